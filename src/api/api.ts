@@ -1,7 +1,7 @@
 // Turns a request into an answer: decides who handles it and in which API version, and turns failures into answers.
 
 import { type Histogram, httpStatusOf, InvariantError, messageOf, SwarmError } from "../base/index.js";
-import { refuseUnsupported, splitVersion, VersionTooOld, versionDefault } from "../docker/index.js";
+import { checkVersionSupported, splitVersion, VersionTooOld, versionDefault } from "../docker/index.js";
 import type { Control } from "../manager/control/index.js";
 import type { Call, HandlerResult, SharedState } from "./call.js";
 import { type Caller, decodeCaller } from "./caller.js";
@@ -144,7 +144,7 @@ export class Api {
 
   #route(request: ApiRequest): { readonly call: Call; readonly route: Route | undefined } {
     const { version = versionDefault, rest } = splitVersion(request.path);
-    refuseUnsupported(version);
+    checkVersionSupported(version);
     const { route, id = "" } = this.#router.find(request.method, rest) ?? {};
     return { route, call: { request, version, id, query: new Query(request.query), shared: this.#shared } };
   }

@@ -1,7 +1,7 @@
 // Calls the engine when its answer is merged with the cluster's. The call uses the client's API version, since answers
 // differ between versions.
 
-import { type ApiVersion, earlier } from "../docker/index.js";
+import { type ApiVersion, minVersion } from "../docker/index.js";
 import type { Call } from "./call.js";
 import { type EngineText, withText } from "./collect.js";
 import type { EngineRequest, EngineResponse } from "./modules.js";
@@ -9,7 +9,7 @@ import type { EngineRequest, EngineResponse } from "./modules.js";
 /** `path` has no version. If the client's version is too old for the engine, the engine's oldest is used. */
 export async function openEngine({ version, shared }: Call, request: EngineRequest): Promise<EngineResponse> {
   const ask = (spoken: ApiVersion) => shared.modules.engine.fetch({ ...request, path: `/v${spoken}${request.path}` });
-  const answer = await ask(earlier(version, (await shared.probe.known()).apiVersion));
+  const answer = await ask(minVersion(version, (await shared.probe.known()).apiVersion));
   if (answer.status !== 400) return answer;
   // The engine names its oldest version only in this text.
   const { text } = await withText(answer);

@@ -2,7 +2,7 @@
 
 import { authConfigOf, messageOf, redactAuthConfig, SwarmError, within } from "../base/index.js";
 import { splitVersion } from "../docker/index.js";
-import type { AskedLogin } from "../manager/control/index.js";
+import type { LoginRequest } from "../manager/control/index.js";
 import { loginAuthFor, loginServer } from "../model/index.js";
 import { fetchText } from "./collect.js";
 import type { ApiModules, SwarmNode } from "./modules.js";
@@ -11,7 +11,7 @@ import { unescape } from "./router.js";
 const verifyMs = 10_000;
 
 /** Rejects unless the registry accepts the login. A wrong login would break the pulls of all its services. */
-export async function verifyLogin(login: AskedLogin, { engine, clock }: ApiModules): Promise<void> {
+export async function verifyLogin(login: LoginRequest, { engine, clock }: ApiModules): Promise<void> {
   const config = authConfigOf(login, loginServer(login.id));
   const json = JSON.stringify(config);
   const refusal = await within(clock, verifyMs, async (signal) => {

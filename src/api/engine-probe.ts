@@ -1,7 +1,7 @@
 // Learns the engine's version and headers from its ping. They limit the cluster's API version, and go on every answer.
 
 import { type Clock, within } from "../base/index.js";
-import { type ApiVersion, earlier, versionMax } from "../docker/index.js";
+import { type ApiVersion, minVersion, versionMax } from "../docker/index.js";
 import type { EngineHttp } from "./modules.js";
 
 /** An answer is cached for this long. Then the next request pings again in the background. */
@@ -43,7 +43,7 @@ export class EngineProbe {
 
   /** The version to advertise. It is never above the engine's, because many calls go to the engine. */
   get advertised(): ApiVersion {
-    return earlier(versionMax, this.#facts.apiVersion);
+    return minVersion(versionMax, this.#facts.apiVersion);
   }
 
   /** Resolves once the engine was asked. Only the first caller of a process has to wait. */

@@ -15,7 +15,7 @@ import type {
 import type { LogReadOptions } from "../gen/skep/v1/logs.js";
 import type { Service } from "../gen/skep/v1/objects.js";
 import type { ClusterSpec, NodeAvailability, NodeSpec } from "../gen/skep/v1/specs.js";
-import type { Control, ServiceWish, View } from "../manager/control/index.js";
+import type { Control, ServiceRequest, View } from "../manager/control/index.js";
 import type {
   Execs,
   LogPart,
@@ -72,7 +72,7 @@ export interface Insight {
     read: (taskId: string, options: LogReadOptions) => AsyncIterable<LogPart>,
   ): Promise<readonly TaskOutput[]>;
   /** Refuses what the change itself would refuse, with the same texts. Writes nothing. */
-  plan(control: Control, wish: ServiceWish, nowMs: number): Promise<Planned>;
+  plan(control: Control, wish: ServiceRequest, nowMs: number): Promise<Planned>;
   planNode(
     control: Control,
     wish: { readonly node: string; readonly spec: NodeSpec },

@@ -8,13 +8,13 @@ import {
   encodeServiceSpec,
   encodeTask,
   encodeTaskSpec,
-  type ShownTask,
+  type TaskDetails,
   toJson,
 } from "../docker/index.js";
 import type { Node, Revision, Service, Task } from "../gen/skep/v1/objects.js";
 import { PublishMode } from "../gen/skep/v1/specs.js";
 import type { ManagerStatus, ServiceCounts } from "../manager/control/index.js";
-import { networkWithoutNode, predecessorOf, revisionId, specOf, type View } from "../manager/control/index.js";
+import { networkLackingNodeAddress, predecessorOf, revisionId, specOf, type View } from "../manager/control/index.js";
 import { withDefaults } from "../model/index.js";
 import { addressRows, taskAttachments, virtualIpsOf } from "./encode/network.js";
 import { encodeTaskWait } from "./encode/wait.js";
@@ -63,7 +63,7 @@ export class RowJsonCache {
       task,
       node,
       () => predecessorOf(view, task),
-      () => networkWithoutNode(view, task),
+      () => networkLackingNodeAddress(view, task),
     );
     const encode = (): Pieces => taskPieces({ ...task, waits, attached: taskAttachments(view, task) });
     const places = addressRows(view, task.id, task.networkIds);
@@ -146,7 +146,7 @@ function serviceText(service: Service, specText: string, previousText: string | 
 }
 
 /** The JSON of a task before and after its spec. The spec is the same for all tasks of a revision. */
-function taskPieces(task: ShownTask): Pieces {
+function taskPieces(task: TaskDetails): Pieces {
   const [head, tail] = encodeTask(task);
   return [bytesOf(`${toJson(head).slice(0, -1)},"Spec":`), bytesOf(`,${toJson(tail).slice(1)}`)];
 }

@@ -10,9 +10,9 @@ import {
   withoutCleared,
 } from "../docker/index.js";
 import {
+  checkPortConflicts,
+  checkServiceLimits,
   type PortHolder,
-  refuseExcess,
-  refusePortConflicts,
   validateHealthTest,
   validateNetwork,
   validatePayload,
@@ -35,9 +35,9 @@ export function checkStack({ networks, payloads, services }: Stack): void {
       const model = toModelSpec(withNamesAsIds(spec));
       validateService(model);
       validateHealthTest(model);
-      refuseExcess(model);
+      checkServiceLimits(model);
       const ports = model.endpoint?.ports ?? [];
-      refusePortConflicts(ports, holders);
+      checkPortConflicts(ports, holders);
       holders.push({ id: origin, name, ports });
     });
   }

@@ -1,19 +1,19 @@
 // An object's name and labels, which are part of the spec in Docker's JSON.
 
 import type { Annotations } from "../gen/skep/v1/specs.js";
-import { type Labels, special } from "./fields.js";
+import { custom, type Labels } from "./fields.js";
 import type { Reader } from "./json/reader.js";
-import { allOfMap } from "./json/write.js";
+import { sortedMapOrEmpty } from "./json/write.js";
 import { table } from "./table.js";
 
 const struct = table("swarm.Annotations", {
-  Name: special(
+  Name: custom(
     "name",
     "string",
     (from, name) => from.text(name),
     (value) => value,
   ),
-  Labels: special("labels", "map", (from, name) => from.textMap(name), allOfMap),
+  Labels: custom("labels", "map", (from, name) => from.textMap(name), sortedMapOrEmpty),
 });
 
 interface AnnotationsJson {
@@ -24,22 +24,22 @@ interface AnnotationsJson {
 const embedded = { embeds: true, table: struct } as const;
 const read = (from: Reader): Annotations | undefined => ({ name: from.text("Name"), labels: from.textMap("Labels") });
 
-export const annotations = special(
+export const annotations = custom(
   "annotations",
   "@swarm.Annotations",
   read,
-  (value): AnnotationsJson => ({ Name: value?.name ?? "", Labels: allOfMap(value?.labels) }),
+  (value): AnnotationsJson => ({ Name: value?.name ?? "", Labels: sortedMapOrEmpty(value?.labels) }),
   embedded,
 );
 
 /** A node is known by its host's name, unless it was given one of its own. */
-export const nodeAnnotations = special(
+export const nodeAnnotations = custom(
   "annotations",
   "@swarm.Annotations",
   read,
   (value): AnnotationsJson & { readonly Labels: Labels } => ({
     ...(value?.name && { Name: value.name }),
-    Labels: allOfMap(value?.labels),
+    Labels: sortedMapOrEmpty(value?.labels),
   }),
   embedded,
 );

@@ -14,7 +14,7 @@ export function isBelow(version: ApiVersion, other: ApiVersion): boolean {
   return compareVersions(version, other) < 0;
 }
 
-export function earlier(one: ApiVersion, other: ApiVersion): ApiVersion {
+export function minVersion(one: ApiVersion, other: ApiVersion): ApiVersion {
   return isBelow(one, other) ? one : other;
 }
 
@@ -34,7 +34,7 @@ export class VersionTooOld extends SwarmError {
   }
 }
 
-export function refuseUnsupported(version: ApiVersion): void {
+export function checkVersionSupported(version: ApiVersion): void {
   if (isBelow(version, versionMin)) throw new VersionTooOld(version);
   if (isBelow(versionMax, version)) {
     throw new SwarmError(

@@ -13,28 +13,28 @@ import { type AnyTable, fieldsOf, type NamedField } from "./table.js";
 type Model = Readonly<Record<string, unknown>>;
 
 /** The spec without the fields that Docker ignores when a client of this version sends them. */
-export function forClient(spec: ServiceSpec, version: ApiVersion): ServiceSpec {
+export function withoutIgnoredFields(spec: ServiceSpec, version: ApiVersion): ServiceSpec {
   return isBelow(version, "1.46")
-    ? (drop(serviceSpec, spec as unknown as Model, version) as unknown as ServiceSpec)
+    ? (dropIgnoredFields(serviceSpec, spec as unknown as Model, version) as unknown as ServiceSpec)
     : spec;
 }
 
-function drop(table: AnyTable, value: Model, version: ApiVersion): Model {
-  return mapFields(table, value, (field, had) => {
-    if (had === undefined) return had;
+function dropIgnoredFields(table: AnyTable, value: Model, version: ApiVersion): Model {
+  return mapFields(table, value, (field, existing) => {
+    if (existing === undefined) return existing;
     if (field.isIgnoredBefore && isOlder(version, field)) return field.read(Reader.none, field.name);
     const inner = field.table;
-    return inner ? each(had, (part) => drop(inner, part, version)) : had;
+    return inner ? mapOneOrMany(existing, (part) => dropIgnoredFields(inner, part, version)) : existing;
   });
 }
 
 /** Replaces each field by the result of `change`. The value is copied only if a field changes, which is rare. */
-function mapFields(table: AnyTable, value: Model, change: (field: NamedField, had: unknown) => unknown): Model {
+function mapFields(table: AnyTable, value: Model, change: (field: NamedField, existing: unknown) => unknown): Model {
   let changed = value;
   for (const field of fieldsOf(table)) {
-    const had = changed[field.at];
-    const now = change(field, had);
-    if (now !== had) changed = { ...changed, [field.at]: now };
+    const existing = changed[field.at];
+    const now = change(field, existing);
+    if (now !== existing) changed = { ...changed, [field.at]: now };
   }
   return changed;
 }
@@ -43,8 +43,8 @@ function mapFields(table: AnyTable, value: Model, change: (field: NamedField, ha
  * An update replaces the whole spec. Fields that the client does not know keep their stored values. Docker resets them,
  * so an old client that only adds a label also removes settings of the service.
  */
-export function keepService(asked: ServiceSpec, stored: ServiceSpec, version: ApiVersion): ServiceSpec {
-  const kept = withoutCleared(keep(serviceSpec, asked, stored, version));
+export function preserveServiceFields(asked: ServiceSpec, stored: ServiceSpec, version: ApiVersion): ServiceSpec {
+  const kept = withoutCleared(preserveNewerFields(serviceSpec, asked, stored, version));
   // The mode never changes, and an older client cannot express a job.
   const isJob = stored.mode?.$case === "replicatedJob" || stored.mode?.$case === "globalJob";
   return isJob && isBelow(version, "1.41") ? { ...kept, mode: stored.mode } : kept;
@@ -52,13 +52,13 @@ export function keepService(asked: ServiceSpec, stored: ServiceSpec, version: Ap
 
 /** Removes Skep's own fields where they are empty. A cleared field then equals a field that was never set. */
 export function withoutCleared(spec: ServiceSpec): ServiceSpec {
-  return clear(serviceSpec, spec as unknown as Model) as unknown as ServiceSpec;
+  return clearEmptyFields(serviceSpec, spec as unknown as Model) as unknown as ServiceSpec;
 }
 
-function clear(table: AnyTable, value: Model): Model {
-  return mapFields(table, value, ({ isOurs, table: inner }, had) => {
-    if (had === undefined || (isOurs && isCleared(had))) return undefined;
-    return inner ? each(had, (part) => clear(inner, part)) : had;
+function clearEmptyFields(table: AnyTable, value: Model): Model {
+  return mapFields(table, value, ({ isSkepOnly, table: inner }, existing) => {
+    if (existing === undefined || (isSkepOnly && isCleared(existing))) return undefined;
+    return inner ? mapOneOrMany(existing, (part) => clearEmptyFields(inner, part)) : existing;
   });
 }
 
@@ -66,45 +66,51 @@ function isCleared(value: unknown): boolean {
   return typeof value === "object" && value !== null ? Object.values(value).every(isZero) : isZero(value);
 }
 
-export function keepCluster(asked: ClusterSpec, stored: ClusterSpec, version: ApiVersion): ClusterSpec {
-  return keep(swarmSpec, asked, stored, version);
+export function preserveClusterFields(asked: ClusterSpec, stored: ClusterSpec, version: ApiVersion): ClusterSpec {
+  return preserveNewerFields(swarmSpec, asked, stored, version);
 }
 
 /** `asked`, with the stored value in each field that is newer than the client and missing in the request. */
-function keep<T extends object>(table: AnyTable, asked: T, stored: T, version: ApiVersion): T {
+function preserveNewerFields<T extends object>(table: AnyTable, asked: T, stored: T, version: ApiVersion): T {
   return mapFields(table, asked as Model, (field, sent) => {
-    const had = (stored as Model)[field.at];
-    if (isUnset(field, had)) return sent;
-    if (field.isOurs) return sent ?? had;
-    if (isOlder(version, field)) return isUnset(field, sent) ? had : sent;
-    return field.table ? keepPart(field, field.table, sent, had as Model, version) : sent;
+    const existing = (stored as Model)[field.at];
+    if (isUnset(field, existing)) return sent;
+    if (field.isSkepOnly) return sent ?? existing;
+    if (isOlder(version, field)) return isUnset(field, sent) ? existing : sent;
+    return field.table ? preserveInStruct(field, field.table, sent, existing as Model, version) : sent;
   }) as T;
 }
 
-function keepPart(
-  { isWhole = false }: { readonly isWhole?: boolean },
+function preserveInStruct(
+  { isAtomic = false }: { readonly isAtomic?: boolean },
   table: AnyTable,
   sent: unknown,
-  had: Model,
+  existing: Model,
   version: ApiVersion,
 ): unknown {
-  if (Array.isArray(had)) return keepItems(table, sent as readonly Model[], had as readonly Model[], version);
-  if (sent !== undefined) return keep(table, sent as Model, had, version);
-  if (isWhole) return undefined;
+  if (Array.isArray(existing))
+    return preserveInList(table, sent as readonly Model[], existing as readonly Model[], version);
+  if (sent !== undefined) return preserveNewerFields(table, sent as Model, existing, version);
+  if (isAtomic) return undefined;
   const pointers = Object.values(table.fields).flatMap(({ at, go }) => (go.startsWith("*") ? [at] : []));
   const empty = Object.fromEntries(
-    Object.entries(had).map(([key, value]) => [key, pointers.includes(key) ? undefined : zeroLike(value)]),
+    Object.entries(existing).map(([key, value]) => [key, pointers.includes(key) ? undefined : zeroLike(value)]),
   );
-  const kept = keep(table, empty, had, version);
+  const kept = preserveNewerFields(table, empty, existing, version);
   return deepEqual(kept, empty) ? undefined : kept;
 }
 
 /** Each item keeps values from the stored item that names the same thing. Items of one name pair up in their order. */
-function keepItems(table: AnyTable, sent: readonly Model[], had: readonly Model[], version: ApiVersion): unknown {
-  const known = groupBy(had.toReversed(), (item) => identityOf(item));
+function preserveInList(
+  table: AnyTable,
+  sent: readonly Model[],
+  existing: readonly Model[],
+  version: ApiVersion,
+): unknown {
+  const known = groupBy(existing.toReversed(), (item) => identityOf(item));
   return sent.map((item) => {
     const before = known.get(identityOf(item))?.pop();
-    return before === undefined ? item : keep(table, item, before, version);
+    return before === undefined ? item : preserveNewerFields(table, item, before, version);
   });
 }
 
@@ -117,7 +123,7 @@ function isOlder(version: ApiVersion, { since }: NamedField): boolean {
   return since !== undefined && isBelow(version, since);
 }
 
-function each(value: unknown, change: (part: Model) => Model): unknown {
+function mapOneOrMany(value: unknown, change: (part: Model) => Model): unknown {
   if (!Array.isArray(value)) return change(value as Model);
   return value.length === 0 ? value : value.map((part: Model) => change(part));
 }

@@ -12,26 +12,26 @@ import {
   upgradedDataPolicy,
 } from "../model/index.js";
 import {
+  computed,
   count,
+  custom,
   duration,
   flag,
   type Labels,
-  made,
   map,
   object,
   objects,
+  omitEmptyText,
+  omitZeroCount,
   optionalInt,
-  ours,
+  skepOnly,
   smallCount,
-  special,
   struct,
   text,
-  unshownCount,
-  unshownText,
 } from "./fields.js";
 import { encodeBase64 } from "./json/base64.js";
 import { Reader } from "./json/reader.js";
-import { allOfMap } from "./json/write.js";
+import { sortedMapOrEmpty } from "./json/write.js";
 import { meta, type TLSInfo, tlsInfo } from "./meta.js";
 import type { NodeAvailability } from "./node.js";
 import { decode, encode, type JsonOf, table } from "./table.js";
@@ -42,14 +42,14 @@ const orchestration = table("swarm.OrchestrationConfig", {
 });
 
 const raftConfig = table("swarm.RaftConfig", {
-  SnapshotInterval: unshownCount("snapshotInterval"),
-  KeepOldSnapshots: special(
+  SnapshotInterval: omitZeroCount("snapshotInterval"),
+  KeepOldSnapshots: custom(
     "keepOldSnapshots",
     "*int",
     (from, name): number | undefined => from.optionalCount(name),
     (kept): number | null | undefined => kept ?? 0,
   ),
-  LogEntriesForSlowFollowers: unshownCount("logEntriesForSlowFollowers"),
+  LogEntriesForSlowFollowers: omitZeroCount("logEntriesForSlowFollowers"),
   ElectionTick: smallCount("electionTick", { shown: true }),
   HeartbeatTick: smallCount("heartbeatTick", { shown: true }),
 });
@@ -57,7 +57,7 @@ const raftConfig = table("swarm.RaftConfig", {
 const dispatcherConfig = table("swarm.DispatcherConfig", { HeartbeatPeriod: duration("heartbeatPeriod") });
 
 const externalCa = table("swarm.ExternalCA", {
-  Protocol: special("protocol", "string", decodeProtocol, (protocol) => protocol),
+  Protocol: custom("protocol", "string", decodeProtocol, (protocol) => protocol),
   URL: text("url", { shown: true }),
   Options: map("options"),
   CACert: text("caCert", { shown: true, since: "1.30" }),
@@ -68,14 +68,14 @@ const caConfig = table("swarm.CAConfig", {
   NodeCertExpiry: duration("nodeCertExpiry"),
   ExternalCAs: objects("externalCas", externalCa),
   /** As PEM. Certificate and key can be sent, but are never shown. */
-  SigningCACert: special(
+  SigningCACert: custom(
     "signingCaCert",
     "string",
     (from, name) => from.text(name),
     (): string | undefined => undefined,
     { since: "1.30" },
   ),
-  SigningCAKey: special(
+  SigningCAKey: custom(
     "signingCaKey",
     "string",
     (from, name) => from.text(name),
@@ -92,13 +92,13 @@ const encryption = table("swarm.EncryptionConfig", {
 });
 
 export const swarmSpec = table("swarm.Spec", {
-  Annotations: special(
+  Annotations: custom(
     "annotations",
     "@swarm.Annotations",
     (from): ClusterSpec["annotations"] => ({ name: from.text("Name") || clusterName, labels: from.textMap("Labels") }),
     (value): { readonly Name?: string; readonly Labels: Labels | null } => ({
       Name: value?.name ?? clusterName,
-      Labels: allOfMap(value?.labels),
+      Labels: sortedMapOrEmpty(value?.labels),
     }),
     { embeds: true },
   ),
@@ -108,16 +108,16 @@ export const swarmSpec = table("swarm.Spec", {
   CAConfig: struct("ca", caConfig),
   TaskDefaults: struct("taskDefaults", taskDefaults),
   EncryptionConfig: struct("encryption", encryption),
-  DataPolicy: unshownText("dataPolicy", ours),
+  DataPolicy: omitEmptyText("dataPolicy", skepOnly),
 });
 export type SwarmSpec = JsonOf<typeof swarmSpec>;
 
 /** `present`: the swarm that is updated; absent in an init. */
-export function decodeSwarmSpec(from: Reader | undefined, present?: PresentSwarm): ClusterSpec {
+export function decodeSwarmSpec(from: Reader | undefined, present?: CurrentSwarm): ClusterSpec {
   return present ? decodeUpdate(from ?? Reader.none, present) : decode(swarmSpec, from ?? Reader.none);
 }
 
-interface PresentSwarm {
+interface CurrentSwarm {
   readonly stored: ClusterSpec | undefined;
   readonly nodes: number;
 }
@@ -126,7 +126,7 @@ interface PresentSwarm {
  * Ansible and the Python SDK send only the settings that their user named. So a missing number or duration keeps its
  * stored value, and so do a missing CAConfig and missing TaskDefaults. Docker resets them.
  */
-function decodeUpdate(from: Reader, { stored, nodes }: PresentSwarm): ClusterSpec {
+function decodeUpdate(from: Reader, { stored, nodes }: CurrentSwarm): ClusterSpec {
   const asked = decode(swarmSpec, from);
   const { orchestration, raft, dispatcher, ca, dataPolicy } = asked;
   const periodMs = heartbeatMsOf(stored, nodes);
@@ -157,16 +157,16 @@ function decodeUpdate(from: Reader, { stored, nodes }: PresentSwarm): ClusterSpe
 
 /** The swarm in /info: the same as GET /swarm without the tokens. */
 export const clusterInfo = table("swarm.ClusterInfo", {
-  ID: made("string", ({ id }: Cluster) => id),
+  ID: computed("string", ({ id }: Cluster) => id),
   Meta: meta,
   Spec: struct("spec", swarmSpec),
-  TLSInfo: made("swarm.TLSInfo", ({ rootCa }: Cluster) => encodeRoot(rootCa), { table: tlsInfo }),
-  RootRotationInProgress: made("bool", ({ rootCa }: Cluster): boolean => rootCa?.rotation !== undefined),
-  DefaultAddrPool: made("[]string", ({ defaultAddressPool: pool }: Cluster): readonly string[] | null =>
+  TLSInfo: computed("swarm.TLSInfo", ({ rootCa }: Cluster) => encodeRoot(rootCa), { table: tlsInfo }),
+  RootRotationInProgress: computed("bool", ({ rootCa }: Cluster): boolean => rootCa?.rotation !== undefined),
+  DefaultAddrPool: computed("[]string", ({ defaultAddressPool: pool }: Cluster): readonly string[] | null =>
     pool.length > 0 ? pool : defaultAddressPool,
   ),
-  SubnetSize: made("int", ({ subnetSize }: Cluster) => subnetSize || defaultSubnetSize),
-  DataPathPort: made("int", ({ dataPathPort }: Cluster) => dataPathPort || defaultDataPathPort),
+  SubnetSize: computed("int", ({ subnetSize }: Cluster) => subnetSize || defaultSubnetSize),
+  DataPathPort: computed("int", ({ dataPathPort }: Cluster) => dataPathPort || defaultDataPathPort),
 });
 export type ClusterInfo = JsonOf<typeof clusterInfo>;
 

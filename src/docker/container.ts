@@ -2,23 +2,24 @@
 
 import { SwarmError } from "../base/index.js";
 import type { CredentialSpec as CredentialModel } from "../gen/skep/v1/specs.js";
+import { apparmorNames, seccompNames } from "./enum-names.js";
 import {
+  custom,
   duration,
+  enumField,
   flag,
   ignoredBefore,
   int,
   map,
   object,
   objects,
+  omitZeroCount,
   optionalDuration,
   optionalFlag,
-  ours,
+  skepOnly,
   smallInt,
-  special,
   text,
   texts,
-  unshownCount,
-  word,
 } from "./fields.js";
 import { hostAccess } from "./host-access.js";
 import { decodeBase64, encodeBase64 } from "./json/base64.js";
@@ -26,7 +27,6 @@ import type { Reader } from "./json/reader.js";
 import { mount } from "./mount.js";
 import { configReference, secretReference } from "./references.js";
 import { encode, type JsonOf, table } from "./table.js";
-import { apparmorWords, seccompWords } from "./words.js";
 
 const credentialSpec = table("swarm.CredentialSpec", {
   Config: text("config", { shown: true }),
@@ -43,12 +43,12 @@ const selinuxContext = table("swarm.SELinuxContext", {
 });
 
 const seccomp = table("swarm.SeccompOpts", {
-  Mode: word("mode", seccompWords, {
-    absent: seccompWords.default,
-    refusal: (mode) => `invalid seccomp mode: "${mode}"`,
+  Mode: enumField("mode", seccompNames, {
+    absent: seccompNames.default,
+    errorMessage: (mode) => `invalid seccomp mode: "${mode}"`,
   }),
   /** Padded base64. */
-  Profile: special(
+  Profile: custom(
     "profile",
     "string",
     (from, name) => decodeBase64(from.text(name)),
@@ -57,14 +57,14 @@ const seccomp = table("swarm.SeccompOpts", {
 });
 
 const apparmor = table("swarm.AppArmorOpts", {
-  Mode: word("mode", apparmorWords, {
-    absent: apparmorWords.default,
-    refusal: (mode) => `invalid AppArmor mode: "${mode}"`,
+  Mode: enumField("mode", apparmorNames, {
+    absent: apparmorNames.default,
+    errorMessage: (mode) => `invalid AppArmor mode: "${mode}"`,
   }),
 });
 
 const privileges = table("swarm.Privileges", {
-  CredentialSpec: special(
+  CredentialSpec: custom(
     "credentialSpec",
     "*swarm.CredentialSpec",
     decodeCredentials,
@@ -119,14 +119,14 @@ export const containerSpec = table(
     ReadOnly: flag("readOnly", { since: "1.28" }),
     Mounts: objects("mounts", mount),
     StopGracePeriod: optionalDuration("stopGracePeriod"),
-    Healthcheck: object("healthcheck", healthConfig, { isWhole: true }),
+    Healthcheck: object("healthcheck", healthConfig, { isAtomic: true }),
     /** `IP name alias…` */
     Hosts: texts("hosts", { since: "1.25" }),
     DNSConfig: object("dns", dnsConfig, { since: "1.25" }),
     Secrets: objects("secrets", secretReference, { since: "1.25" }),
     Configs: objects("configs", configReference, { since: "1.30" }),
     /** A missing value is shown as `default`. A client that sends that back changes nothing. */
-    Isolation: special(
+    Isolation: custom(
       "isolation",
       "string",
       decodeIsolation,
@@ -137,15 +137,15 @@ export const containerSpec = table(
     CapabilityAdd: texts("capabilityAdd", ignoredBefore("1.41")),
     CapabilityDrop: texts("capabilityDrop", ignoredBefore("1.41")),
     Ulimits: objects("ulimits", ulimit, ignoredBefore("1.41")),
-    OomScoreAdj: special(
+    OomScoreAdj: custom(
       "oomScoreAdj",
       "int",
       (from, name): number | undefined => from.int(name) || undefined,
       (score) => score || undefined,
       ignoredBefore("1.46"),
     ),
-    ShmSize: unshownCount("shmSize", ours),
-    HostAccess: object("hostAccess", hostAccess, ours),
+    ShmSize: omitZeroCount("shmSize", skepOnly),
+    HostAccess: object("hostAccess", hostAccess, skepOnly),
   },
   // Credentials come in a header of their own, and are never shown.
   { registryAuth: "" },

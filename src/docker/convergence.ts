@@ -108,12 +108,12 @@ export function judgeConvergence(service: ServiceFacts, nowMs: number): Converge
   const latest = (some: readonly TaskFacts[]): number =>
     some.reduce((most, { sinceMs }) => Math.max(most, sinceMs), changedAtMs);
 
-  const tasks = service.tasks.filter(counts).sort((a, b) => a.createdAtMs - b.createdAtMs);
-  const slots = slotTasks(tasks, isJob).filter((task) => !Global || isStillDue(task, spec));
+  const tasks = service.tasks.filter(isCounted).sort((a, b) => a.createdAtMs - b.createdAtMs);
+  const slots = slotTasks(tasks, isJob).filter((task) => !Global || isStillExpected(task, spec));
   const total = isGlobal
     ? Math.max(slots.length, service.nodeCount)
     : (Replicated?.Replicas ?? ReplicatedJob?.TotalCompletions ?? 1);
-  const running = slots.filter(runs).length;
+  const running = slots.filter(isRunning).length;
   const done = isJob ? slots.filter(hasCompleted).length : running;
   const isComplete = (isJob ? done >= total : done === total) && !(isGlobal && total === 0);
   const isUpdating = update?.State === "updating" || update?.State === "rollback_started";
@@ -133,8 +133,8 @@ export function judgeConvergence(service: ServiceFacts, nowMs: number): Converge
     }
     if (outcome !== undefined && quietMs >= settledMs)
       return { State: outcome === "failed" ? "failed" : "converged", Reason: "tasks-ended" };
-    const isStalled = active.length === 0 && idleMs >= stallLimitMs + ownDelaysMs(spec);
-    return { State: isStalled ? "stalled" : "progressing", Reason: reasonOf(slots, isUpdating) };
+    const isStalled = active.length === 0 && idleMs >= stallLimitMs + configuredDelaysMs(spec);
+    return { State: isStalled ? "stalled" : "progressing", Reason: convergenceReason(slots, isUpdating) };
   };
   const monitorMs = (spec.UpdateConfig?.Monitor ?? 0) / 1e6 || stableMs;
   const error = lastError(spec, tasks, isJob);
@@ -153,7 +153,10 @@ export function judgeConvergence(service: ServiceFacts, nowMs: number): Converge
     ...(isComplete && !isJob && { MonitorLeftMs: Math.max(0, monitorMs - quietMs) }),
     ...(outcome && { Outcome: outcome }),
     ...(error && !isComplete && { Error: error }),
-    Tasks: total > listedTasksMax ? [] : labelled(slots, total, isJob).map(([label, task]) => line(label, task, age)),
+    Tasks:
+      total > listedTasksMax
+        ? []
+        : labelSlots(slots, total, isJob).map(([label, task]) => slotProgress(label, task, age)),
   };
 }
 
@@ -170,19 +173,19 @@ const stateOrder: readonly TaskState[] = [
 ];
 
 /** How far a state is on the way to running: 1 is running, and more has ended. */
-export function progressOf(state: TaskState): number {
+export function stateProgress(state: TaskState): number {
   return (stateOrder.indexOf(state) + 1 || stateOrder.length + 1) / stateOrder.length;
 }
 
-const isTerminal = (state: TaskState): boolean => progressOf(state) > 1;
+const isTerminal = (state: TaskState): boolean => stateProgress(state) > 1;
 const isWanted = ({ desired }: TaskFacts): boolean => desired === "complete" || !isTerminal(desired);
-const runs = (task: TaskFacts): boolean => task.state === "running" && isWanted(task);
+const isRunning = (task: TaskFacts): boolean => task.state === "running" && isWanted(task);
 const hasCompleted = ({ state }: TaskFacts): boolean => state === "complete";
 const hasFailed = ({ state }: TaskFacts): boolean => state === "failed" || state === "rejected";
 const isFirstTry = ({ isRetry }: TaskFacts): boolean => !isRetry;
 
 /** Deleted tasks do not count. Nobody knows the state of a task that had not ended when its node went down. */
-function counts({ slot, state, desired, isNodeDown }: TaskFacts): boolean {
+function isCounted({ slot, state, desired, isNodeDown }: TaskFacts): boolean {
   const isGone = desired === "remove" || state === "remove" || state === "orphaned";
   return slot !== "" && !isGone && (!isNodeDown || isTerminal(state));
 }
@@ -198,7 +201,7 @@ function slotTasks(oldestFirst: readonly TaskFacts[], isJob: boolean): readonly 
 }
 
 /** A node that was drained, or no longer fits, keeps the history of a global service and needs no task. */
-function isStillDue(task: TaskFacts, spec: ServiceSpec): boolean {
+function isStillExpected(task: TaskFacts, spec: ServiceSpec): boolean {
   return !task.isNodeDown && (isWanted(task) || (!restartsForever(spec) && (hasFailed(task) || hasCompleted(task))));
 }
 
@@ -215,13 +218,14 @@ function outcomeOf(spec: ServiceSpec, tasks: readonly TaskFacts[], isJob: boolea
   return !isJob && last.some(hasCompleted) ? "completed" : undefined;
 }
 
-function reasonOf(slots: readonly TaskFacts[], isUpdating: boolean): ConvergenceReason {
+function convergenceReason(slots: readonly TaskFacts[], isUpdating: boolean): ConvergenceReason {
   const live = slots.filter((task) => isWanted(task) && !isTerminal(task.state));
   const cause = live.find(({ waitCause }) => waitCause)?.waitCause;
   if (cause !== undefined) return cause;
-  if (slots.some((task) => task.isRetry && isWanted(task) && !runs(task) && !hasCompleted(task))) return "restarting";
+  if (slots.some((task) => task.isRetry && isWanted(task) && !isRunning(task) && !hasCompleted(task)))
+    return "restarting";
   if (isUpdating) return "updating";
-  return live.some((task) => !runs(task) || task.desired === "complete") ? "starting" : "tasks-missing";
+  return live.some((task) => !isRunning(task) || task.desired === "complete") ? "starting" : "tasks-missing";
 }
 
 function lastError({ TaskTemplate }: ServiceSpec, tasks: readonly TaskFacts[], isJob: boolean): string | undefined {
@@ -231,13 +235,13 @@ function lastError({ TaskTemplate }: ServiceSpec, tasks: readonly TaskFacts[], i
 }
 
 /** Between two tasks an update may pause, monitor the last task, and wait for the old one to stop. */
-function ownDelaysMs({ UpdateConfig, RollbackConfig, TaskTemplate }: ServiceSpec): number {
+function configuredDelaysMs({ UpdateConfig, RollbackConfig, TaskTemplate }: ServiceSpec): number {
   const rollouts = [UpdateConfig, RollbackConfig].map((config) => (config?.Delay ?? 0) + (config?.Monitor ?? 0));
   return (Math.max(...rollouts) + (TaskTemplate.ContainerSpec?.StopGracePeriod ?? 0)) / 1e6;
 }
 
 /** A slot keeps its number while an update replaces its task. A slot beyond the count gets a free number. */
-function labelled(slots: readonly TaskFacts[], total: number, isJob: boolean): (readonly [string, TaskFacts])[] {
+function labelSlots(slots: readonly TaskFacts[], total: number, isJob: boolean): (readonly [string, TaskFacts])[] {
   const numberOf = ({ slot }: TaskFacts): number => Number(slot) + (isJob ? 1 : 0);
   const taken = new Set(slots.map(numberOf));
   const free = Array.from({ length: total }, (_, index) => index + 1).filter((number) => !taken.has(number));
@@ -250,7 +254,7 @@ function labelled(slots: readonly TaskFacts[], total: number, isJob: boolean): (
     .sort(([a], [b]) => a.localeCompare(b, "en", { numeric: true }));
 }
 
-function line(Label: string, task: TaskFacts, age: (atMs: number) => number): SlotProgress {
+function slotProgress(Label: string, task: TaskFacts, age: (atMs: number) => number): SlotProgress {
   const message = task.state === "running" || hasCompleted(task) ? undefined : task.error || task.waitMessage;
   return {
     Label,

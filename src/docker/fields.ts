@@ -4,10 +4,10 @@
 import { SwarmError } from "../base/index.js";
 import type { Duration } from "../gen/google/protobuf/duration.js";
 import type { ApiVersion } from "./api-version.js";
+import { type EnumNames, enumName, parseEnum } from "./enum-names.js";
 import { Reader } from "./json/reader.js";
 import { type Nanoseconds, nanoseconds, sortedMap } from "./json/write.js";
 import { type AnyTable, decode, type Encodable, encode, type Field, type JsonOf, type ModelOf } from "./table.js";
-import { valueOf, type Words, wordOf } from "./words.js";
 
 export type Labels = Readonly<Record<string, string>>;
 export type Texts = readonly string[];
@@ -15,9 +15,9 @@ export type Texts = readonly string[];
 interface Options extends Versions {
   readonly shown?: boolean;
 }
-type Versions = Pick<Field<string, unknown, unknown>, "since" | "isIgnoredBefore" | "isWhole" | "isOurs">;
+type Versions = Pick<Field<string, unknown, unknown>, "since" | "isIgnoredBefore" | "isAtomic" | "isSkepOnly">;
 /** For a field that Docker does not have. Its value is undefined if a client leaves it out. */
-export const ours = { isOurs: true } as const;
+export const skepOnly = { isSkepOnly: true } as const;
 /** For a field that Docker ignores when a client older than `since` sends it. */
 export const ignoredBefore = (since: ApiVersion) => ({ since, isIgnoredBefore: true }) as const;
 
@@ -88,13 +88,13 @@ export const optionalInt = pointer(
   (value) => value,
 );
 /** The model distinguishes 0 from a missing value; the JSON shows neither. */
-export const unshownCount = pointer(
+export const omitZeroCount = pointer(
   "int",
   (from, name) => from.optionalCount(name),
   (value) => value || undefined,
 );
 /** The model distinguishes "" from a missing value; the JSON shows neither. */
-export const unshownText = pointer(
+export const omitEmptyText = pointer(
   "string",
   (from, name) => (from.has(name) ? from.text(name) : undefined),
   (value) => value || undefined,
@@ -130,34 +130,34 @@ export const oneOf = <const A extends string>(
   write: (value) => value || undefined,
 });
 
-interface WordOptions<Value> extends Versions {
+interface EnumOptions<Value> extends Versions {
   /** The value of an empty word. If it is absent, a client must send a word. */
   readonly absent?: Value;
   /** Docker's error for an unknown word. */
-  readonly refusal: (word: string) => string;
+  readonly errorMessage: (word: string) => string;
   readonly isAnyCase?: boolean;
 }
 
 /** One of Docker's words for the values of an enum. */
-export const word = <
+export const enumField = <
   const A extends string,
   const W extends string,
   const V extends number,
-  const O extends WordOptions<V>,
+  const O extends EnumOptions<V>,
 >(
   at: A,
-  words: Words<W, V>,
+  words: EnumNames<W, V>,
   options: O,
 ): Field<A, V, O extends { readonly absent: V } ? W | "" | undefined : W> => ({
   ...options,
   at,
   go: "string",
   read: (from, name) => {
-    const { absent, refusal, isAnyCase } = options;
+    const { absent, errorMessage, isAnyCase } = options;
     const given = isAnyCase ? from.text(name).toLowerCase() : from.text(name);
-    return given === "" && absent !== undefined ? absent : valueOf<V>(words, given, refusal(given));
+    return given === "" && absent !== undefined ? absent : parseEnum<V>(words, given, errorMessage(given));
   },
-  write: (value) => wordOf(words, value),
+  write: (value) => enumName(words, value),
 });
 
 /** A struct behind a pointer, which may be missing. With `shown` a missing one is null. */
@@ -206,7 +206,7 @@ export const objects = <const A extends string, T extends AnyTable>(
 });
 
 /** A field with its own functions. `read` gets the object around the field. */
-export const special = <const A extends string, Value, Json, const O extends SpecialOptions = SpecialOptions>(
+export const custom = <const A extends string, Value, Json, const O extends SpecialOptions = SpecialOptions>(
   at: A,
   go: string,
   read: (from: Reader, name: string) => Value,
@@ -220,7 +220,7 @@ interface SpecialOptions extends Versions {
 }
 
 /** A field of an answer, computed from the whole row. Undefined leaves it out. */
-export const made = <Row, Json, const O extends SpecialOptions = SpecialOptions>(
+export const computed = <Row, Json, const O extends SpecialOptions = SpecialOptions>(
   go: string,
   write: (row: Row) => Json,
   options?: O,
@@ -228,7 +228,7 @@ export const made = <Row, Json, const O extends SpecialOptions = SpecialOptions>
 
 /** A field that clients know, but which this table does not write. */
 export const unused = <Json>(go: string, table?: AnyTable): Field<"", undefined, Json | undefined> =>
-  special(
+  custom(
     "",
     go,
     () => undefined,
@@ -237,8 +237,8 @@ export const unused = <Json>(go: string, table?: AnyTable): Field<"", undefined,
   );
 
 /** A field that is always present. Its JSON is added later, because many objects share it. */
-export const elsewhere = <Json>(go: string, table: AnyTable): Field<"", undefined, Json> =>
-  special(
+export const encodedSeparately = <Json>(go: string, table: AnyTable): Field<"", undefined, Json> =>
+  custom(
     "",
     go,
     () => undefined,

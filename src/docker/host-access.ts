@@ -1,7 +1,7 @@
 // HostAccess: the options of `docker run` that Docker's services lack. The names are those of the engine's HostConfig.
 
 import type { DeviceCapabilities } from "../gen/skep/v1/specs.js";
-import { flag, int, map, objects, special, type Texts, text, texts } from "./fields.js";
+import { custom, flag, int, map, objects, type Texts, text, texts } from "./fields.js";
 import { type JsonOf, table } from "./table.js";
 
 const device = table("container.DeviceMapping", {
@@ -14,7 +14,7 @@ const deviceRequest = table("container.DeviceRequest", {
   Driver: text("driver"),
   Count: int("count"),
   DeviceIDs: texts("deviceIds"),
-  Capabilities: special(
+  Capabilities: custom(
     "capabilities",
     "[]any",
     (from, name): readonly DeviceCapabilities[] => from.textLists(name).map((all) => ({ all })),

@@ -12,12 +12,18 @@
 
 export * from "./api-version.js";
 export * from "./capabilities.js";
-export { forClient, keepCluster, keepService, withoutCleared } from "./client-version.js";
+export {
+  preserveClusterFields,
+  preserveServiceFields,
+  withoutCleared,
+  withoutIgnoredFields,
+} from "./client-version.js";
 export * from "./cluster.js";
 export type * from "./common.js";
 export type * from "./container.js";
 export * from "./convergence.js";
 export { differences } from "./differences.js";
+export * from "./enum-names.js";
 export type { Labels } from "./fields.js";
 export type * from "./host-access.js";
 export type * from "./insight.js";
@@ -55,4 +61,3 @@ export * from "./volume.js";
 export * from "./volume-archive.js";
 export * from "./volume-move.js";
 export * from "./volume-record.js";
-export * from "./words.js";

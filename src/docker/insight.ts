@@ -5,7 +5,7 @@ import type { Verdict } from "./convergence.js";
 import type { TaskState } from "./task.js";
 import type { VolumeRecord } from "./volume.js";
 
-export type ServiceModeWord = "replicated" | "global" | "replicated-job" | "global-job";
+export type ServiceModeName = "replicated" | "global" | "replicated-job" | "global-job";
 
 /** GET /skep/v1/services/{id}/explain */
 export interface Explanation {
@@ -13,7 +13,7 @@ export interface Explanation {
   readonly At: string;
   readonly ID: string;
   readonly Name: string;
-  readonly Mode: ServiceModeWord;
+  readonly Mode: ServiceModeName;
   /** Absent in the answer of an earlier release. */
   readonly Verdict?: Verdict;
   readonly Running: number;
@@ -168,7 +168,7 @@ export interface PlanRequest {
 export interface Plan extends PlannedData {
   readonly Action: "create" | "update" | "rollback";
   readonly Name: string;
-  readonly Mode: ServiceModeWord;
+  readonly Mode: ServiceModeName;
   /** For an update: the changed fields, by their path in Docker's spec. */
   readonly Changes: readonly PlannedChange[];
   readonly Tasks: PlannedTasks;

@@ -2,10 +2,10 @@
 
 import { SwarmError } from "../base/index.js";
 import type { MountType as TypeModel } from "../gen/skep/v1/specs.js";
-import { flag, ignoredBefore, int, map, object, oneOf, smallCount, special, text } from "./fields.js";
+import { enumName, mountTypeNames, parseEnum } from "./enum-names.js";
+import { custom, flag, ignoredBefore, int, map, object, oneOf, smallCount, text } from "./fields.js";
 import type { Reader } from "./json/reader.js";
 import { type JsonOf, table } from "./table.js";
-import { mountTypeWords, valueOf, wordOf } from "./words.js";
 
 const propagations = ["", "rprivate", "private", "rshared", "shared", "rslave", "slave"];
 const consistencies = ["", "default", "consistent", "cached", "delegated"];
@@ -34,17 +34,17 @@ const tmpfsOptions = table("mount.TmpfsOptions", {
   /** Permission bits as a plain integer. */
   Mode: smallCount("mode", { since: "1.25" }),
   /** `["noexec"]` or `["uid", "1000"]` */
-  Options: special("options", "[]any", decodeTmpfsOptions, encodeTmpfsOptions, ignoredBefore("1.46")),
+  Options: custom("options", "[]any", decodeTmpfsOptions, encodeTmpfsOptions, ignoredBefore("1.46")),
 });
 
 export const mount = table("mount.Mount", {
-  Type: special("type", "string", decodeMountType, (type) => wordOf(mountTypeWords, type)),
+  Type: custom("type", "string", decodeMountType, (type) => enumName(mountTypeNames, type)),
   Source: text("source"),
   Target: text("target"),
   ReadOnly: flag("readOnly"),
   Consistency: oneOf("consistency", consistencies, "MountConsistency", { since: "1.28" }),
-  BindOptions: object("bind", bindOptions, { isWhole: true }),
-  VolumeOptions: object("volume", volumeOptions, { isWhole: true }),
+  BindOptions: object("bind", bindOptions, { isAtomic: true }),
+  VolumeOptions: object("volume", volumeOptions, { isAtomic: true }),
   ImageOptions: object("image", imageOptions, { since: "1.48" }),
   TmpfsOptions: object("tmpfs", tmpfsOptions),
 });
@@ -57,8 +57,8 @@ export type TmpfsOptions = JsonOf<typeof tmpfsOptions>;
 
 function decodeMountType(from: Reader, name: string): TypeModel {
   const word = from.text(name);
-  const type = valueOf<TypeModel>(mountTypeWords, word, `invalid MountType: "${word}"`);
-  if (type !== mountTypeWords.cluster) return type;
+  const type = parseEnum<TypeModel>(mountTypeNames, word, `invalid MountType: "${word}"`);
+  if (type !== mountTypeNames.cluster) return type;
   throw new SwarmError("Unimplemented", "cluster volumes are not built yet: use a mount of type volume or bind");
 }
 

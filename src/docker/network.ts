@@ -3,9 +3,9 @@
 import type { Network as NetworkRow } from "../gen/skep/v1/objects.js";
 import type { IpamConfig, NetworkSpec } from "../gen/skep/v1/specs.js";
 import { ipv4Config, ipv6Of } from "../model/index.js";
-import { flag, type Labels, made, map, objects, optionalFlag, struct, text } from "./fields.js";
+import { computed, flag, type Labels, map, objects, optionalFlag, struct, text } from "./fields.js";
 import type { Reader } from "./json/reader.js";
-import { allOfMap, timeText } from "./json/write.js";
+import { sortedMapOrEmpty, timeText } from "./json/write.js";
 import { meta } from "./meta.js";
 import { decode, encode, type JsonOf, table } from "./table.js";
 import { type Driver, driver } from "./task-spec.js";
@@ -41,7 +41,7 @@ const createRequest = table("network.CreateRequest", {
 export type NetworkCreateRequest = Partial<JsonOf<typeof createRequest>>;
 
 /** The request of `POST /networks/create`. */
-export interface WantedNetwork {
+export interface DecodedNetworkRequest {
   readonly name: string;
   /** "": the default driver of the scope. */
   readonly driver: string;
@@ -55,7 +55,7 @@ export interface WantedNetwork {
   readonly configFrom: string;
 }
 
-export function decodeNetwork(from: Reader): WantedNetwork {
+export function decodeNetwork(from: Reader): DecodedNetworkRequest {
   const { name, driver, scope, labels, ipv4, ipam, configOnly, configFrom, ...spec } = decode(createRequest, from);
   const configs: readonly IpamConfig[] = ipam.configs;
   return {
@@ -111,7 +111,7 @@ export interface NetworkStatus {
 }
 
 /** A row, with everything known about the network's users. */
-export interface ShownNetwork {
+export interface NetworkDetails {
   readonly row: NetworkRow;
   readonly containers: Readonly<Record<string, NetworkContainer>> | null;
   readonly peers?: readonly NetworkPeer[];
@@ -129,9 +129,9 @@ function configsOf({ spec, allocation }: NetworkRow): readonly IpamConfig[] {
 }
 
 const ipam = table("network.IPAM", {
-  Driver: made("string", ({ spec }: NetworkRow) => (spec ? spec.ipamDriver || "default" : "")),
-  Options: made("map", ({ spec }: NetworkRow) => mapOrNull(spec?.ipamOptions)),
-  Config: made(
+  Driver: computed("string", ({ spec }: NetworkRow) => (spec ? spec.ipamDriver || "default" : "")),
+  Options: computed("map", ({ spec }: NetworkRow) => mapOrNull(spec?.ipamOptions)),
+  Config: computed(
     "[]network.IPAMConfig",
     (row: NetworkRow) => configsOf(row).map((config) => encode(ipamConfig, config)),
     { table: ipamConfig },
@@ -139,38 +139,38 @@ const ipam = table("network.IPAM", {
 });
 
 export const network = table("network.Inspect", {
-  Name: made("string", ({ row }: ShownNetwork) => row.name),
-  Id: made("string", ({ row }: ShownNetwork) => row.id),
-  Created: made("time", ({ row }: ShownNetwork) => timeText(row.meta?.createdAt)),
-  Scope: made("string", () => "swarm" as "swarm" | "local"),
-  Driver: made("string", ({ row }: ShownNetwork) => row.driver),
-  EnableIPv4: made("bool", () => true as boolean),
-  EnableIPv6: made("bool", ({ row }: ShownNetwork) => row.spec?.ipv6 ?? false),
-  IPAM: made("network.IPAM", ({ row }: ShownNetwork) => encode(ipam, row), { table: ipam }),
-  Internal: made("bool", ({ row }: ShownNetwork) => row.spec?.internal ?? false),
-  Attachable: made("bool", ({ row }: ShownNetwork) => row.spec?.attachable ?? false),
-  Ingress: made("bool", ({ row }: ShownNetwork) => row.spec?.ingress ?? false),
-  ConfigFrom: made(
+  Name: computed("string", ({ row }: NetworkDetails) => row.name),
+  Id: computed("string", ({ row }: NetworkDetails) => row.id),
+  Created: computed("time", ({ row }: NetworkDetails) => timeText(row.meta?.createdAt)),
+  Scope: computed("string", () => "swarm" as "swarm" | "local"),
+  Driver: computed("string", ({ row }: NetworkDetails) => row.driver),
+  EnableIPv4: computed("bool", () => true as boolean),
+  EnableIPv6: computed("bool", ({ row }: NetworkDetails) => row.spec?.ipv6 ?? false),
+  IPAM: computed("network.IPAM", ({ row }: NetworkDetails) => encode(ipam, row), { table: ipam }),
+  Internal: computed("bool", ({ row }: NetworkDetails) => row.spec?.internal ?? false),
+  Attachable: computed("bool", ({ row }: NetworkDetails) => row.spec?.attachable ?? false),
+  Ingress: computed("bool", ({ row }: NetworkDetails) => row.spec?.ingress ?? false),
+  ConfigFrom: computed(
     "network.ConfigReference",
-    ({ row }: ShownNetwork) => encode(configReference, { network: row.nodeLocal?.configFrom ?? "" }),
+    ({ row }: NetworkDetails) => encode(configReference, { network: row.nodeLocal?.configFrom ?? "" }),
     {
       table: configReference,
     },
   ),
-  ConfigOnly: made("bool", () => false as boolean),
-  Containers: made("map", ({ containers }: ShownNetwork) => containers),
-  Options: made("map", ({ row }: ShownNetwork) => mapOrNull(driverState(row))),
+  ConfigOnly: computed("bool", () => false as boolean),
+  Containers: computed("map", ({ containers }: NetworkDetails) => containers),
+  Options: computed("map", ({ row }: NetworkDetails) => mapOrNull(driverState(row))),
   /** Docker shows missing labels as null, but as an empty map on a node that takes part in the network. */
-  Labels: made("map", ({ row, containers }: ShownNetwork) => {
+  Labels: computed("map", ({ row, containers }: NetworkDetails) => {
     if (row.predefined) return { "com.docker.swarm.predefined": "true" };
-    return containers ? allOfMap(row.labels) : mapOrNull(row.labels);
+    return containers ? sortedMapOrEmpty(row.labels) : mapOrNull(row.labels);
   }),
-  Peers: made("[]any", ({ peers }: ShownNetwork) => peers),
-  Services: made("map", ({ services }: ShownNetwork) => services),
-  Status: made("any", ({ status }: ShownNetwork) => status),
+  Peers: computed("[]any", ({ peers }: NetworkDetails) => peers),
+  Services: computed("map", ({ services }: NetworkDetails) => services),
+  Status: computed("any", ({ status }: NetworkDetails) => status),
 });
 export type Network = JsonOf<typeof network>;
-export const encodeNetwork = (shown: ShownNetwork): Network => encode(network, withSpec(shown));
+export const encodeNetwork = (shown: NetworkDetails): Network => encode(network, withSpec(shown));
 
 /** Docker shows the spec of a node-local network in the same fields as the spec of an overlay network. */
 function withSpec<T extends { readonly row: NetworkRow }>(shown: T): T {
@@ -186,7 +186,7 @@ function driverState({ spec, allocation }: NetworkRow): Labels | undefined {
 }
 
 function mapOrNull(map: Labels | undefined): Labels | null {
-  return map === undefined || Object.keys(map).length === 0 ? null : allOfMap(map);
+  return map === undefined || Object.keys(map).length === 0 ? null : sortedMapOrEmpty(map);
 }
 
 /** The same, but with the names that the swarm's own API uses for networks of tasks. */
@@ -201,12 +201,12 @@ interface SwarmIpam {
   readonly configs: readonly IpamConfig[];
 }
 const swarmIpam = table("swarm.IPAMOptions", {
-  Driver: made(
+  Driver: computed(
     "swarm.Driver",
     ({ spec }: SwarmIpam): Driver => encode(driver, { name: spec.ipamDriver, options: spec.ipamOptions }),
     { table: driver },
   ),
-  Configs: made(
+  Configs: computed(
     "[]swarm.IPAMConfig",
     ({ configs }: SwarmIpam) =>
       configs.length === 0 ? undefined : configs.map((config) => encode(swarmIpamConfig, config)),
@@ -215,20 +215,20 @@ const swarmIpam = table("swarm.IPAMOptions", {
 });
 
 const networkSpec = table("swarm.NetworkSpec", {
-  Name: made("string", ({ name }: NetworkRow) => name),
-  Labels: made("map", ({ labels, predefined }: NetworkRow) =>
-    predefined ? { "com.docker.swarm.predefined": "true" } : allOfMap(labels),
+  Name: computed("string", ({ name }: NetworkRow) => name),
+  Labels: computed("map", ({ labels, predefined }: NetworkRow) =>
+    predefined ? { "com.docker.swarm.predefined": "true" } : sortedMapOrEmpty(labels),
   ),
-  DriverConfiguration: made(
+  DriverConfiguration: computed(
     "*swarm.Driver",
     ({ driver: name, spec }: NetworkRow): Driver => encode(driver, { name, options: spec?.driverOptions ?? {} }),
     { table: driver },
   ),
-  IPv6Enabled: made("bool", ({ spec }: NetworkRow) => spec?.ipv6 || undefined),
-  Internal: made("bool", ({ spec }: NetworkRow) => spec?.internal || undefined),
-  Attachable: made("bool", ({ spec }: NetworkRow) => spec?.attachable || undefined),
-  Ingress: made("bool", ({ spec }: NetworkRow) => spec?.ingress || undefined),
-  IPAMOptions: made(
+  IPv6Enabled: computed("bool", ({ spec }: NetworkRow) => spec?.ipv6 || undefined),
+  Internal: computed("bool", ({ spec }: NetworkRow) => spec?.internal || undefined),
+  Attachable: computed("bool", ({ spec }: NetworkRow) => spec?.attachable || undefined),
+  Ingress: computed("bool", ({ spec }: NetworkRow) => spec?.ingress || undefined),
+  IPAMOptions: computed(
     "*swarm.IPAMOptions",
     ({ spec }: NetworkRow) =>
       spec && (spec.ipamDriver !== "" || spec.ipam.length > 0)
@@ -236,19 +236,19 @@ const networkSpec = table("swarm.NetworkSpec", {
         : undefined,
     { table: swarmIpam },
   ),
-  Scope: made("string", () => "swarm"),
+  Scope: computed("string", () => "swarm"),
 });
 
 const swarmNetwork = table("swarm.Network", {
-  ID: made("string", ({ id }: NetworkRow) => id),
+  ID: computed("string", ({ id }: NetworkRow) => id),
   Meta: meta,
-  Spec: made("swarm.NetworkSpec", (row: NetworkRow) => encode(networkSpec, row), { table: networkSpec }),
-  DriverState: made(
+  Spec: computed("swarm.NetworkSpec", (row: NetworkRow) => encode(networkSpec, row), { table: networkSpec }),
+  DriverState: computed(
     "swarm.Driver",
     (row: NetworkRow): Driver => encode(driver, { name: row.driver, options: driverState(row) ?? {} }),
     { table: driver },
   ),
-  IPAMOptions: made(
+  IPAMOptions: computed(
     "*swarm.IPAMOptions",
     (row: NetworkRow) => {
       const { spec } = row;
@@ -266,8 +266,8 @@ export interface AttachedNetwork {
   readonly addresses: readonly string[];
 }
 export const networkAttached = table("swarm.NetworkAttachment", {
-  Network: made("swarm.Network", ({ row }: AttachedNetwork) => encode(swarmNetwork, row), { table: swarmNetwork }),
-  Addresses: made("[]string", ({ addresses }: AttachedNetwork) => (addresses.length > 0 ? addresses : undefined)),
+  Network: computed("swarm.Network", ({ row }: AttachedNetwork) => encode(swarmNetwork, row), { table: swarmNetwork }),
+  Addresses: computed("[]string", ({ addresses }: AttachedNetwork) => (addresses.length > 0 ? addresses : undefined)),
 });
 export type NetworkAttachment = JsonOf<typeof networkAttached>;
 export const encodeAttached = (attached: AttachedNetwork): NetworkAttachment =>

@@ -6,33 +6,33 @@ import type { NodeDescription as DescriptionModel, Node as NodeRow, OverlayAbili
 import type { Allowances, NodeSpec as NodeSpecModel } from "../gen/skep/v1/specs.js";
 import { allowances } from "../model/index.js";
 import { nodeAnnotations } from "./annotations.js";
-import { made, map, objects, ours, special, struct, text, word } from "./fields.js";
+import { availabilityNames, enumName, nodeStateNames, parseEnum, roleNames } from "./enum-names.js";
+import { computed, custom, enumField, map, objects, skepOnly, struct, text } from "./fields.js";
 import type { Reader } from "./json/reader.js";
 import { type Nanoseconds, nanoseconds } from "./json/write.js";
 import { meta, tlsInfo } from "./meta.js";
 import { decode, encode, type JsonOf, table } from "./table.js";
 import { platform, resources } from "./task-spec.js";
-import { availabilityWords, nodeStateWords, roleWords, valueOf, wordOf } from "./words.js";
 
 /** An update replaces the whole spec, so role and availability must both be given. */
 export const nodeSpec = table("swarm.NodeSpec", {
   Annotations: nodeAnnotations,
-  Role: word("desiredRole", roleWords, { refusal: (role) => `invalid Role: "${role}"` }),
-  Availability: word("availability", availabilityWords, {
-    refusal: (availability) => `invalid Availability: "${availability}"`,
+  Role: enumField("desiredRole", roleNames, { errorMessage: (role) => `invalid Role: "${role}"` }),
+  Availability: enumField("availability", availabilityNames, {
+    errorMessage: (availability) => `invalid Availability: "${availability}"`,
   }),
   /**
    * Only Skep has this field: how long a drain waits for replacements of start-first tasks. An update without it keeps
    * the value.
    */
-  DrainTimeout: special(
+  DrainTimeout: custom(
     "drainTimeout",
     "duration",
     decodeDrainTimeout,
     (timeout): Nanoseconds | undefined => timeout && nanoseconds(timeout),
   ),
   /** Only Skep has this field: the kinds of host access that tasks may have. An update without it keeps the value. */
-  Allow: special("allow", "[]string", decodeAllow, (allow) => allow?.kinds),
+  Allow: custom("allow", "[]string", decodeAllow, (allow) => allow?.kinds),
 });
 export type NodeSpec = JsonOf<typeof nodeSpec>;
 export type NodeRole = NodeSpec["Role"];
@@ -41,7 +41,7 @@ export type NodeAvailability = NodeSpec["Availability"];
 /** For a node that joins: a missing value means active. */
 export function decodeAvailability(from: Reader): NodeSpecModel["availability"] {
   const word = from.text("Availability");
-  return word === "" ? availabilityWords.active : valueOf(availabilityWords, word, `invalid Availability: "${word}"`);
+  return word === "" ? availabilityNames.active : parseEnum(availabilityNames, word, `invalid Availability: "${word}"`);
 }
 
 export const decodeNodeSpec = (from: Reader): NodeSpecModel => decode(nodeSpec, from);
@@ -74,9 +74,9 @@ const overlay = table("skep.Overlay", {
   /** Why the node cannot take part in overlay networks. */
   Missing: text("missing"),
   DataPathAddr: text("dataPathAddr"),
-  EncryptionMissing: made("string", ({ encryptionMissing }: OverlayAbility) => encryptionMissing),
-  Warnings: made("[]string", ({ warnings }: OverlayAbility) => warnings?.texts),
-  Notices: made("[]string", ({ warnings }: OverlayAbility) => warnings?.notices),
+  EncryptionMissing: computed("string", ({ encryptionMissing }: OverlayAbility) => encryptionMissing),
+  Warnings: computed("[]string", ({ warnings }: OverlayAbility) => warnings?.texts),
+  Notices: computed("[]string", ({ warnings }: OverlayAbility) => warnings?.notices),
 });
 
 /** Its structs are always present, whatever the node left out. */
@@ -85,61 +85,61 @@ const nodeDescription = table("swarm.NodeDescription", {
   Platform: struct("platform", platform),
   Resources: struct("resources", resources),
   Engine: struct("engine", engineDescription),
-  TLSInfo: made("swarm.TLSInfo", (from: DescriptionModel) => (from.tlsInfo ? encode(tlsInfo, from.tlsInfo) : {}), {
+  TLSInfo: computed("swarm.TLSInfo", (from: DescriptionModel) => (from.tlsInfo ? encode(tlsInfo, from.tlsInfo) : {}), {
     table: tlsInfo,
   }),
-  CSIInfo: made("[]any", (): readonly unknown[] | undefined => undefined),
-  Overlay: made("*skep.Overlay", (from: DescriptionModel) => from.overlay && encode(overlay, from.overlay), {
-    ...ours,
+  CSIInfo: computed("[]any", (): readonly unknown[] | undefined => undefined),
+  Overlay: computed("*skep.Overlay", (from: DescriptionModel) => from.overlay && encode(overlay, from.overlay), {
+    ...skepOnly,
     table: overlay,
   }),
 });
 
 /** The beginning of the status message of a node whose worker runs while its manager cannot. */
-const brokenManager = "the manager on this node is broken: ";
+const managerErrorPrefix = "the manager on this node is broken: ";
 
 const nodeStatus = table("swarm.NodeStatus", {
-  State: made("string", ({ status }: NodeRow) => wordOf(nodeStateWords, status?.state ?? nodeStateWords.unknown)),
-  Message: made("string", ({ status, description }: NodeRow) => {
-    const managerError = description?.managerError ? `${brokenManager}${description.managerError}` : "";
+  State: computed("string", ({ status }: NodeRow) => enumName(nodeStateNames, status?.state ?? nodeStateNames.unknown)),
+  Message: computed("string", ({ status, description }: NodeRow) => {
+    const managerError = description?.managerError ? `${managerErrorPrefix}${description.managerError}` : "";
     return status?.message || managerError || undefined;
   }),
-  Addr: made("string", ({ status }: NodeRow) => status?.addr || undefined),
+  Addr: computed("string", ({ status }: NodeRow) => status?.addr || undefined),
 });
 export type NodeState = JsonOf<typeof nodeStatus>["State"];
 
 export type Reachability = "unknown" | "unreachable" | "reachable";
 
-interface ManagerPlace {
+interface ManagerStatusInput {
   readonly leader: boolean;
   readonly reachability: Reachability;
   readonly addr: string;
 }
 export const managerStatus = table("swarm.ManagerStatus", {
   /** True or absent. */
-  Leader: made("bool", ({ leader }: ManagerPlace) => leader || undefined),
-  Reachability: made("string", ({ reachability }: ManagerPlace) => reachability),
+  Leader: computed("bool", ({ leader }: ManagerStatusInput) => leader || undefined),
+  Reachability: computed("string", ({ reachability }: ManagerStatusInput) => reachability),
   /** `ip:2377` */
-  Addr: made("string", ({ addr }: ManagerPlace) => addr),
+  Addr: computed("string", ({ addr }: ManagerStatusInput) => addr),
 });
 export type ManagerStatus = JsonOf<typeof managerStatus>;
-export const encodeManagerStatus = (place: ManagerPlace): ManagerStatus => encode(managerStatus, place);
+export const encodeManagerStatus = (place: ManagerStatusInput): ManagerStatus => encode(managerStatus, place);
 
 const noSpec: NodeSpecModel = { annotations: undefined, desiredRole: 0, availability: 0 };
 const noDescription = { hostname: "" } as DescriptionModel;
 
 export const node = table("swarm.Node", {
-  ID: made("string", ({ id }: NodeRow) => id),
+  ID: computed("string", ({ id }: NodeRow) => id),
   Meta: meta,
-  Spec: made("swarm.NodeSpec", ({ spec }: NodeRow) => encode(nodeSpec, spec ?? noSpec), { table: nodeSpec }),
-  Description: made(
+  Spec: computed("swarm.NodeSpec", ({ spec }: NodeRow) => encode(nodeSpec, spec ?? noSpec), { table: nodeSpec }),
+  Description: computed(
     "swarm.NodeDescription",
     ({ description }: NodeRow) => encode(nodeDescription, description ?? noDescription),
     { table: nodeDescription },
   ),
-  Status: made("swarm.NodeStatus", (row: NodeRow) => encode(nodeStatus, row), { table: nodeStatus }),
+  Status: computed("swarm.NodeStatus", (row: NodeRow) => encode(nodeStatus, row), { table: nodeStatus }),
   /** Only on managers. */
-  ManagerStatus: made("*swarm.ManagerStatus", (): ManagerStatus | undefined => undefined, { table: managerStatus }),
+  ManagerStatus: computed("*swarm.ManagerStatus", (): ManagerStatus | undefined => undefined, { table: managerStatus }),
 });
 export type Node = JsonOf<typeof node>;
 /** Without ManagerStatus, which is not stored in the row. */
@@ -147,5 +147,5 @@ export const encodeNode = (row: NodeRow): Node => encode(node, row);
 
 /** Why the node's manager cannot run. Docker's JSON has only the status message for it. */
 export function managerErrorOf({ Status: { Message = "" } }: Node): string | undefined {
-  return Message.startsWith(brokenManager) ? Message.slice(brokenManager.length) : undefined;
+  return Message.startsWith(managerErrorPrefix) ? Message.slice(managerErrorPrefix.length) : undefined;
 }

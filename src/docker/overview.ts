@@ -1,7 +1,7 @@
 // The answers of /skep/v1/overview, and the plans for nodes. Docker has no such calls.
 
 import type { Labels } from "./fields.js";
-import type { Explanation, PlacedTasks, PlannedData, ServiceModeWord } from "./insight.js";
+import type { Explanation, PlacedTasks, PlannedData, ServiceModeName } from "./insight.js";
 import type { NodeAvailability, NodeRole, NodeState, Reachability } from "./node.js";
 import type { UpdateStatus } from "./service.js";
 import type { PortConfig } from "./service-spec.js";
@@ -57,7 +57,7 @@ export interface ServiceOverview {
   /** Empty for a service outside of stacks. */
   readonly Stack: string;
   readonly Image: string;
-  readonly Mode: ServiceModeWord;
+  readonly Mode: ServiceModeName;
   readonly Revision: number;
   /** When the current revision was made. */
   readonly RevisedAt: number;

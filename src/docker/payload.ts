@@ -4,7 +4,7 @@ import { SwarmError } from "../base/index.js";
 import type { Payload as PayloadRow } from "../gen/skep/v1/objects.js";
 import type { PayloadSpec as SpecModel } from "../gen/skep/v1/specs.js";
 import { annotations } from "./annotations.js";
-import { made, map, object, special, text } from "./fields.js";
+import { computed, custom, map, object, text } from "./fields.js";
 import { decodeBase64, encodeBase64 } from "./json/base64.js";
 import type { Reader } from "./json/reader.js";
 import { meta } from "./meta.js";
@@ -17,28 +17,32 @@ const readData = (from: Reader, name: string): Buffer => decodeBase64(from.text(
 
 const secretSpec = table("swarm.SecretSpec", {
   Annotations: annotations,
-  Data: special("data", "bytes", readData, (): string | undefined => undefined),
-  Driver: special("", "*swarm.Driver", refuseDriver, (): JsonOf<typeof driver> | undefined => undefined),
+  Data: custom("data", "bytes", readData, (): string | undefined => undefined),
+  Driver: custom("", "*swarm.Driver", rejectDriver, (): JsonOf<typeof driver> | undefined => undefined),
   Templating: templating,
 });
 
 const configSpec = table("swarm.ConfigSpec", {
   Annotations: annotations,
-  Data: special("data", "bytes", readData, encodeBase64),
+  Data: custom("data", "bytes", readData, encodeBase64),
   Templating: templating,
 });
 
 const noSpec: SpecModel = { annotations: undefined, data: Buffer.alloc(0), templating: undefined };
-const head = { ID: made("string", ({ id }: PayloadRow) => id), Meta: meta };
+const head = { ID: computed("string", ({ id }: PayloadRow) => id), Meta: meta };
 
 export const secret = table("swarm.Secret", {
   ...head,
-  Spec: made("swarm.SecretSpec", ({ spec }: PayloadRow) => encode(secretSpec, spec ?? noSpec), { table: secretSpec }),
+  Spec: computed("swarm.SecretSpec", ({ spec }: PayloadRow) => encode(secretSpec, spec ?? noSpec), {
+    table: secretSpec,
+  }),
 });
 
 export const config = table("swarm.Config", {
   ...head,
-  Spec: made("swarm.ConfigSpec", ({ spec }: PayloadRow) => encode(configSpec, spec ?? noSpec), { table: configSpec }),
+  Spec: computed("swarm.ConfigSpec", ({ spec }: PayloadRow) => encode(configSpec, spec ?? noSpec), {
+    table: configSpec,
+  }),
 });
 
 export type PayloadKind = "secret" | "config";
@@ -53,7 +57,7 @@ export function decodePayloadSpec(kind: PayloadKind, from: Reader): SpecModel {
   return kind === "secret" ? decode(secretSpec, from) : decode(configSpec, from);
 }
 
-function refuseDriver(from: Reader, name: string): undefined {
+function rejectDriver(from: Reader, name: string): undefined {
   if (!from.object(name)?.text("Name")) return;
   throw new SwarmError(
     "Unimplemented",

@@ -2,7 +2,7 @@
 
 import { SwarmError } from "../base/index.js";
 import type { PayloadReference } from "../gen/skep/v1/specs.js";
-import { object, smallCount, special, text } from "./fields.js";
+import { custom, object, smallCount, text } from "./fields.js";
 import type { Reader } from "./json/reader.js";
 import { decode, type JsonOf, table } from "./table.js";
 
@@ -27,7 +27,7 @@ type RuntimeTarget = Readonly<Record<string, never>> | null | undefined;
 export const configReference = table("swarm.ConfigReference", {
   File: object("file", fileTarget),
   /** The model has no field of its own: a config without a file is for the runtime. */
-  Runtime: special("file", "any", onlyTarget, (file): RuntimeTarget => (file ? undefined : {})),
+  Runtime: custom("file", "any", onlyTarget, (file): RuntimeTarget => (file ? undefined : {})),
   ConfigID: text("id", shown),
   ConfigName: text("name", shown),
 });

@@ -4,18 +4,19 @@ import { SwarmError } from "../base/index.js";
 import type { ServiceSpec as ServiceModel, TaskSpec as TaskModel } from "../gen/skep/v1/specs.js";
 import { deepEqual } from "../model/index.js";
 import { annotations } from "./annotations.js";
+import { endpointModeNames, failureActionNames, orderNames, protocolNames, publishModeNames } from "./enum-names.js";
 import {
+  computed,
   count,
+  custom,
   duration,
-  made,
+  enumField,
   object,
   objects,
-  ours,
+  omitEmptyText,
+  skepOnly,
   smallCount,
-  special,
   text,
-  unshownText,
-  word,
 } from "./fields.js";
 import type { Reader } from "./json/reader.js";
 import { decode, encode, type JsonOf, table } from "./table.js";
@@ -26,7 +27,6 @@ import {
   type TaskSpec,
   taskSpec,
 } from "./task-spec.js";
-import { endpointModeWords, failureActionWords, orderWords, protocolWords, publishModeWords } from "./words.js";
 
 const replicated = table("swarm.ReplicatedService", { Replicas: count("replicas", { shown: true }) });
 const replicatedJob = table("swarm.ReplicatedJob", {
@@ -48,15 +48,15 @@ const updateConfig = table("swarm.UpdateConfig", {
   /** 0 = all at once. */
   Parallelism: count("parallelism", { shown: true }),
   Delay: duration("delay"),
-  FailureAction: word("failureAction", failureActionWords, {
-    absent: failureActionWords.pause,
-    refusal: (action) => `unrecognized update failure action ${action}`,
+  FailureAction: enumField("failureAction", failureActionNames, {
+    absent: failureActionNames.pause,
+    errorMessage: (action) => `unrecognized update failure action ${action}`,
   }),
   Monitor: duration("monitor", { since: "1.25" }),
-  MaxFailureRatio: special("maxFailureRatio", "int", (from, name) => from.ratio(name), shortest, { since: "1.25" }),
-  Order: word("order", orderWords, {
-    absent: orderWords["stop-first"],
-    refusal: (order) => `unrecognized update order ${order}`,
+  MaxFailureRatio: custom("maxFailureRatio", "int", (from, name) => from.ratio(name), shortest, { since: "1.25" }),
+  Order: enumField("order", orderNames, {
+    absent: orderNames["stop-first"],
+    errorMessage: (order) => `unrecognized update order ${order}`,
     since: "1.29",
   }),
 });
@@ -67,29 +67,29 @@ export type UpdateConfig = JsonOf<typeof updateConfig>;
  */
 export const portConfig = table("swarm.PortConfig", {
   Name: text("name"),
-  Protocol: word("protocol", protocolWords, {
-    absent: protocolWords.tcp,
-    refusal: (protocol) => `invalid protocol: "${protocol}"`,
+  Protocol: enumField("protocol", protocolNames, {
+    absent: protocolNames.tcp,
+    errorMessage: (protocol) => `invalid protocol: "${protocol}"`,
     isAnyCase: true,
   }),
   TargetPort: smallCount("targetPort"),
   PublishedPort: smallCount("publishedPort"),
-  PublishMode: word("publishMode", publishModeWords, {
-    absent: publishModeWords.ingress,
-    refusal: (mode) => `invalid publish mode: "${mode}"`,
+  PublishMode: enumField("publishMode", publishModeNames, {
+    absent: publishModeNames.ingress,
+    errorMessage: (mode) => `invalid publish mode: "${mode}"`,
     isAnyCase: true,
     since: "1.25",
   }),
-  HostIP: unshownText("hostIp", ours),
+  HostIP: omitEmptyText("hostIp", skepOnly),
 });
 export type PortConfig = JsonOf<typeof portConfig>;
-export type PortProtocol = keyof typeof protocolWords;
-export type PublishMode = keyof typeof publishModeWords;
+export type PortProtocol = keyof typeof protocolNames;
+export type PublishMode = keyof typeof publishModeNames;
 
 export const endpointSpec = table("swarm.EndpointSpec", {
-  Mode: word("mode", endpointModeWords, {
-    absent: endpointModeWords.vip,
-    refusal: (mode) => `invalid resolution mode: "${mode}"`,
+  Mode: enumField("mode", endpointModeNames, {
+    absent: endpointModeNames.vip,
+    errorMessage: (mode) => `invalid resolution mode: "${mode}"`,
   }),
   Ports: objects("ports", portConfig),
 });
@@ -97,12 +97,12 @@ export type EndpointSpec = JsonOf<typeof endpointSpec>;
 
 export const serviceSpec = table("swarm.ServiceSpec", {
   Annotations: annotations,
-  TaskTemplate: special("task", "swarm.TaskSpec", decodeTemplate, encodeTemplate, { table: taskSpec }),
-  Mode: special("mode", "swarm.ServiceMode", decodeMode, encodeMode),
-  UpdateConfig: object("update", updateConfig, { isWhole: true }),
+  TaskTemplate: custom("task", "swarm.TaskSpec", decodeTemplate, encodeTemplate, { table: taskSpec }),
+  Mode: custom("mode", "swarm.ServiceMode", decodeMode, encodeMode),
+  UpdateConfig: object("update", updateConfig, { isAtomic: true }),
   RollbackConfig: object("rollback", updateConfig, { since: "1.28" }),
   /** Docker's former place for the networks of tasks. It is shown if the client used it. */
-  Networks: made("[]swarm.NetworkAttachmentConfig", encodeTopLevelNetworks),
+  Networks: computed("[]swarm.NetworkAttachmentConfig", encodeTopLevelNetworks),
   EndpointSpec: object("endpoint", endpointSpec),
 });
 export type ServiceSpec = JsonOf<typeof serviceSpec>;

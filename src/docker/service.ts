@@ -6,12 +6,12 @@ import type {
   Service as ServiceRow,
   UpdateStatus as UpdateModel,
 } from "../gen/skep/v1/objects.js";
-import { elsewhere, int, made, objects, text, unused } from "./fields.js";
+import { enumName, updateStateNames } from "./enum-names.js";
+import { computed, encodedSeparately, int, objects, text, unused } from "./fields.js";
 import { timeText } from "./json/write.js";
 import { meta, version } from "./meta.js";
 import { type EndpointSpec, endpointSpec, portConfig, type ServiceSpec, serviceSpec } from "./service-spec.js";
 import { encode, encodeAround, type JsonOf, table } from "./table.js";
-import { updateStateWords, wordOf } from "./words.js";
 
 const virtualIp = table("swarm.EndpointVirtualIP", {
   NetworkID: text("networkId"),
@@ -21,7 +21,7 @@ const virtualIp = table("swarm.EndpointVirtualIP", {
 
 const endpoint = table("swarm.Endpoint", {
   /** Empty until the allocator has handled the service. */
-  Spec: made(
+  Spec: computed(
     "swarm.EndpointSpec",
     ({ spec }: EndpointModel): EndpointSpec => (spec ? encode(endpointSpec, spec) : {}),
     {
@@ -35,9 +35,9 @@ export type Endpoint = JsonOf<typeof endpoint>;
 const noEndpoint: EndpointModel = { spec: undefined, ports: [], virtualIps: [] };
 
 const updateStatus = table("swarm.UpdateStatus", {
-  State: made("string", ({ state }: UpdateModel) => (state === 0 ? undefined : wordOf(updateStateWords, state))),
-  StartedAt: made("time", ({ startedAt }: UpdateModel) => startedAt && timeText(startedAt)),
-  CompletedAt: made("time", ({ completedAt }: UpdateModel) => completedAt && timeText(completedAt)),
+  State: computed("string", ({ state }: UpdateModel) => (state === 0 ? undefined : enumName(updateStateNames, state))),
+  StartedAt: computed("time", ({ startedAt }: UpdateModel) => startedAt && timeText(startedAt)),
+  CompletedAt: computed("time", ({ completedAt }: UpdateModel) => completedAt && timeText(completedAt)),
   Message: text("message"),
   /** Only Skep has these fields: the number of slots to change, changed, and failed in this update. */
   Total: int("total"),
@@ -52,8 +52,8 @@ export function jobIndex(index: number): { readonly Index?: number } {
 }
 
 const jobStatus = table("swarm.JobStatus", {
-  JobIteration: made("swarm.Version", ({ iteration }: JobStatus) => jobIndex(iteration), { table: version }),
-  LastExecution: made("time", ({ lastExecution }: JobStatus) => timeText(lastExecution)),
+  JobIteration: computed("swarm.Version", ({ iteration }: JobStatus) => jobIndex(iteration), { table: version }),
+  LastExecution: computed("time", ({ lastExecution }: JobStatus) => timeText(lastExecution)),
 });
 
 const serviceStatus = table("swarm.ServiceStatus", {
@@ -66,22 +66,22 @@ export const encodeCounts = (counts: { running: number; desired: number; complet
   encode(serviceStatus, counts);
 
 export const service = table("swarm.Service", {
-  ID: made("string", ({ id }: ServiceRow) => id),
+  ID: computed("string", ({ id }: ServiceRow) => id),
   Meta: meta,
   /** Both specs belong to revisions, so each is encoded once. */
-  Spec: elsewhere<ServiceSpec>("swarm.ServiceSpec", serviceSpec),
+  Spec: encodedSeparately<ServiceSpec>("swarm.ServiceSpec", serviceSpec),
   PreviousSpec: unused<ServiceSpec>("*swarm.ServiceSpec", serviceSpec),
-  Endpoint: made("swarm.Endpoint", (row: ServiceRow) => encode(endpoint, row.endpoint ?? noEndpoint), {
+  Endpoint: computed("swarm.Endpoint", (row: ServiceRow) => encode(endpoint, row.endpoint ?? noEndpoint), {
     table: endpoint,
   }),
-  UpdateStatus: made(
+  UpdateStatus: computed(
     "*swarm.UpdateStatus",
     (row: ServiceRow) => row.updateStatus && encode(updateStatus, row.updateStatus),
     { table: updateStatus },
   ),
   /** Only with `?status=true` in a list. */
   ServiceStatus: unused<ServiceStatus>("*swarm.ServiceStatus", serviceStatus),
-  JobStatus: made("*swarm.JobStatus", (row: ServiceRow) => row.jobStatus && encode(jobStatus, row.jobStatus), {
+  JobStatus: computed("*swarm.JobStatus", (row: ServiceRow) => row.jobStatus && encode(jobStatus, row.jobStatus), {
     table: jobStatus,
   }),
 });

@@ -18,9 +18,9 @@ export interface Field<At extends string, Value, Json, Taken = Value> {
    * Whether the value is useless without its older fields. Then an older client that leaves out the whole value clears
    * it.
    */
-  readonly isWhole?: boolean;
+  readonly isAtomic?: boolean;
   /** Whether Docker lacks the field. Then an update without it keeps the value, and an empty value clears it. */
-  readonly isOurs?: boolean;
+  readonly isSkepOnly?: boolean;
   /** The table of the value, or of each item of a list. */
   readonly table?: AnyTable;
   /** Whether its fields are merged into the object around it. */
@@ -46,20 +46,26 @@ export interface Table<S extends Fields, Own extends object = object> {
 }
 export type AnyTable = Table<Fields>;
 
-type Written<F> = F extends { write(value: never): infer Json } ? Json : never;
+type JsonType<F> = F extends { write(value: never): infer Json } ? Json : never;
 type Flat<T> = { [K in keyof T]: T[K] };
-type All<T> = (T extends unknown ? (each: T) => void : never) extends (all: infer Every) => void ? Every : never;
+type UnionToIntersection<T> = (T extends unknown ? (each: T) => void : never) extends (all: infer Every) => void
+  ? Every
+  : never;
 
 /** How a field appears in the JSON: always, sometimes, or merged into the object as with Go's embedded structs. */
-type Place<F> = F extends { readonly embeds: true } ? "merged" : undefined extends Written<F> ? "optional" : "always";
+type Presence<F> = F extends { readonly embeds: true }
+  ? "merged"
+  : undefined extends JsonType<F>
+    ? "optional"
+    : "always";
 
 /** The type of the object's JSON. */
 export type JsonOf<T extends AnyTable> =
   T extends Table<infer S>
     ? Flat<
-        { readonly [K in keyof S as Place<S[K]> extends "always" ? K : never]: Written<S[K]> } & {
-          readonly [K in keyof S as Place<S[K]> extends "optional" ? K : never]?: Exclude<Written<S[K]>, undefined>;
-        } & All<{ [K in keyof S]: Place<S[K]> extends "merged" ? Written<S[K]> : object }[keyof S]>
+        { readonly [K in keyof S as Presence<S[K]> extends "always" ? K : never]: JsonType<S[K]> } & {
+          readonly [K in keyof S as Presence<S[K]> extends "optional" ? K : never]?: Exclude<JsonType<S[K]>, undefined>;
+        } & UnionToIntersection<{ [K in keyof S]: Presence<S[K]> extends "merged" ? JsonType<S[K]> : object }[keyof S]>
       >
     : never;
 
@@ -74,9 +80,9 @@ export type Encodable<T extends AnyTable> =
   T extends Table<infer S>
     ? {
         readonly [K in keyof S as undefined extends Taken<S[K]> ? never : Exclude<S[K]["at"], "*">]: Taken<S[K]>;
-      } & { readonly [K in keyof S as undefined extends Taken<S[K]> ? S[K]["at"] : never]?: Taken<S[K]> } & All<
-          { [K in keyof S]: S[K]["at"] extends "*" ? Taken<S[K]> : object }[keyof S]
-        >
+      } & {
+        readonly [K in keyof S as undefined extends Taken<S[K]> ? S[K]["at"] : never]?: Taken<S[K]>;
+      } & UnionToIntersection<{ [K in keyof S]: S[K]["at"] extends "*" ? Taken<S[K]> : object }[keyof S]>
     : never;
 type Taken<F> = F extends { write(value: infer Value): unknown } ? Value : never;
 
@@ -95,9 +101,9 @@ export type NamedField = ReturnType<typeof named>;
 
 function named([name, field]: readonly [string, AnyField]) {
   const { at, go, since, table, read, write } = field;
-  const { isIgnoredBefore = false, isWhole = false, isOurs = false, embeds = false } = field;
+  const { isIgnoredBefore = false, isAtomic = false, isSkepOnly = false, embeds = false } = field;
   const isStored = at !== "" && at !== "*";
-  return { name, at, go, since, table, read, write, isIgnoredBefore, isWhole, isOurs, embeds, isStored } as const;
+  return { name, at, go, since, table, read, write, isIgnoredBefore, isAtomic, isSkepOnly, embeds, isStored } as const;
 }
 
 interface Layout {

@@ -8,8 +8,11 @@ import type {
   TaskSpec as TaskModel,
 } from "../gen/skep/v1/specs.js";
 import { type ContainerSpec, containerSpec } from "./container.js";
+import { conditionNames } from "./enum-names.js";
 import {
   count,
+  custom,
+  enumField,
   ignoredBefore,
   int,
   map,
@@ -17,15 +20,12 @@ import {
   objects,
   optionalDuration,
   optionalInt,
-  special,
   text,
   texts,
   unused,
-  word,
 } from "./fields.js";
 import type { Reader } from "./json/reader.js";
 import { decode, encode, type JsonOf, table } from "./table.js";
-import { conditionWords } from "./words.js";
 
 export const driver = table("swarm.Driver", { Name: text("name"), Options: map("options") });
 export type Driver = JsonOf<typeof driver>;
@@ -74,7 +74,7 @@ const limit = table("swarm.Limit", {
 export const resources = table("swarm.Resources", {
   NanoCPUs: int("nanoCpus"),
   MemoryBytes: int("memoryBytes"),
-  GenericResources: special(
+  GenericResources: custom(
     "generic",
     "[]any",
     (from, name): readonly GenericModel[] => from.objects(name).map(decodeGeneric),
@@ -93,13 +93,13 @@ const resourceRequirements = table("swarm.ResourceRequirements", {
 export type ResourceRequirements = JsonOf<typeof resourceRequirements>;
 
 const restartPolicy = table("swarm.RestartPolicy", {
-  Condition: word("condition", conditionWords, {
-    absent: conditionWords.any,
-    refusal: (condition) => `invalid RestartCondition: "${condition}"`,
+  Condition: enumField("condition", conditionNames, {
+    absent: conditionNames.any,
+    errorMessage: (condition) => `invalid RestartCondition: "${condition}"`,
   }),
   Delay: optionalDuration("delay"),
   /** Docker stores a number here. So a missing value comes back as 0. */
-  MaxAttempts: special(
+  MaxAttempts: custom(
     "maxAttempts",
     "*int",
     (from, name): number | undefined => from.count(name),
@@ -111,7 +111,7 @@ export type RestartPolicy = JsonOf<typeof restartPolicy>;
 
 const placement = table("swarm.Placement", {
   Constraints: texts("constraints"),
-  Preferences: special("preferences", "[]any", decodePreferences, encodePreferences, { since: "1.27" }),
+  Preferences: custom("preferences", "[]any", decodePreferences, encodePreferences, { since: "1.27" }),
   MaxReplicas: count("maxReplicas", ignoredBefore("1.40")),
   Platforms: objects("platforms", platform, { since: "1.30" }),
 });
@@ -122,7 +122,7 @@ export interface PlacementJson {
 }
 
 export const taskSpec = table("swarm.TaskSpec", {
-  ContainerSpec: special(
+  ContainerSpec: custom(
     "container",
     "*swarm.ContainerSpec",
     (from): ContainerModel | undefined => decode(containerSpec, containerOf(from)),

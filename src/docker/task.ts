@@ -2,8 +2,8 @@
 
 import { escapeControls } from "../base/index.js";
 import type { Task as TaskRow } from "../gen/skep/v1/objects.js";
-import { drainingMark, isStranded, shownSlot, stateText } from "../model/index.js";
-import { elsewhere, type Labels, made, unused } from "./fields.js";
+import { drainingSuffix, isStranded, shownSlot, stateText } from "../model/index.js";
+import { computed, encodedSeparately, type Labels, unused } from "./fields.js";
 import { timeText } from "./json/write.js";
 import { meta, version } from "./meta.js";
 import { type AttachedNetwork, encodeAttached, networkAttached } from "./network.js";
@@ -46,18 +46,18 @@ export function shownDesiredState(row: TaskRow): TaskState {
 }
 
 const taskStatus = table("swarm.TaskStatus", {
-  Timestamp: made("time", ({ status }: TaskRow) => timeText(status?.timestamp)),
-  State: made("string", ({ status }: TaskRow) => stateText(status?.state ?? 0) as TaskState),
-  Message: made("string", ({ status }: TaskRow) => printable(status?.message)),
+  Timestamp: computed("time", ({ status }: TaskRow) => timeText(status?.timestamp)),
+  State: computed("string", ({ status }: TaskRow) => stateText(status?.state ?? 0) as TaskState),
+  Message: computed("string", ({ status }: TaskRow) => printable(status?.message)),
   /** If there was no other error, this shows why a manager stopped the task, or that it is stranded. */
-  Err: made("string", (row: TaskRow) =>
+  Err: computed("string", (row: TaskRow) =>
     printable(row.status?.err || (isStranded(row) ? strandedText : row.stopReason)),
   ),
-  ContainerStatus: made("*swarm.ContainerStatus", ({ status }: TaskRow): ContainerStatus | undefined => {
+  ContainerStatus: computed("*swarm.ContainerStatus", ({ status }: TaskRow): ContainerStatus | undefined => {
     const container = status?.container;
     return container && { ContainerID: container.containerId, PID: container.pid, ExitCode: container.exitCode };
   }),
-  PortStatus: made("swarm.PortStatus", ({ status }: TaskRow): { readonly Ports?: readonly PortConfig[] } =>
+  PortStatus: computed("swarm.PortStatus", ({ status }: TaskRow): { readonly Ports?: readonly PortConfig[] } =>
     status && status.ports.length > 0 ? { Ports: status.ports.map((port) => encode(portConfig, port)) } : {},
   ),
 });
@@ -77,45 +77,45 @@ export interface TaskWait {
 }
 
 /** A task's row, its addresses in networks, and the reason why it waits. */
-export interface ShownTask extends TaskRow {
+export interface TaskDetails extends TaskRow {
   readonly attached?: readonly AttachedNetwork[];
   readonly waits?: TaskWait | undefined;
 }
 
 export const task = table("swarm.Task", {
-  ID: made("string", ({ id }: TaskRow) => id),
+  ID: computed("string", ({ id }: TaskRow) => id),
   Meta: meta,
   Name: unused<string>("string"),
-  Labels: made("map", (): Labels => ({})),
+  Labels: computed("map", (): Labels => ({})),
   /** All tasks of a revision share it, so it is encoded once. */
-  Spec: elsewhere<TaskSpec>("swarm.TaskSpec", taskSpec),
-  ServiceID: made("string", ({ serviceId }: TaskRow) => serviceId || undefined),
+  Spec: encodedSeparately<TaskSpec>("swarm.TaskSpec", taskSpec),
+  ServiceID: computed("string", ({ serviceId }: TaskRow) => serviceId || undefined),
   /** Absent for global tasks and for slot 0 of jobs. */
-  Slot: made("int", (row: TaskRow) => (shownSlot(row) > 0 ? shownSlot(row) : undefined)),
-  NodeID: made("string", ({ nodeId }: TaskRow) => nodeId || undefined),
-  Status: made("swarm.TaskStatus", (row: TaskRow) => encode(taskStatus, row), { table: taskStatus }),
-  DesiredState: made("string", shownDesiredState),
-  NetworksAttachments: made(
+  Slot: computed("int", (row: TaskRow) => (shownSlot(row) > 0 ? shownSlot(row) : undefined)),
+  NodeID: computed("string", ({ nodeId }: TaskRow) => nodeId || undefined),
+  Status: computed("swarm.TaskStatus", (row: TaskRow) => encode(taskStatus, row), { table: taskStatus }),
+  DesiredState: computed("string", shownDesiredState),
+  NetworksAttachments: computed(
     "[]swarm.NetworkAttachment",
-    ({ attached = [] }: ShownTask) => (attached.length > 0 ? attached.map(encodeAttached) : undefined),
+    ({ attached = [] }: TaskDetails) => (attached.length > 0 ? attached.map(encodeAttached) : undefined),
     { table: networkAttached },
   ),
-  GenericResources: made("[]any", ({ assignedGeneric }: TaskRow) =>
+  GenericResources: computed("[]any", ({ assignedGeneric }: TaskRow) =>
     assignedGeneric.length > 0 ? assignedGeneric.map(encodeGeneric) : undefined,
   ),
-  JobIteration: made(
+  JobIteration: computed(
     "*swarm.Version",
     ({ jobIteration }: TaskRow) => (jobIteration === undefined ? undefined : jobIndex(jobIteration)),
     { table: version },
   ),
   /** Always there, null if none. */
-  Volumes: made("[]any", (): readonly unknown[] | null => null),
+  Volumes: computed("[]any", (): readonly unknown[] | null => null),
   /** Only Skep has this field: why the task waits. It is missing if the task does not. Docker's clients ignore it. */
-  Wait: made("any", ({ waits }: ShownTask) => waits),
+  Wait: computed("any", ({ waits }: TaskDetails) => waits),
 });
 export type Task = JsonOf<typeof task>;
 /** The JSON before and after the task's spec. */
-export const encodeTask: (row: ShownTask) => readonly [object, object] = encodeAround(task, "Spec");
+export const encodeTask: (row: TaskDetails) => readonly [object, object] = encodeAround(task, "Spec");
 
 /** Docker's CLI prints these texts as they are, and an engine's error may quote a path or a registry's answer. */
 function printable(text: string | undefined): string | undefined {
@@ -124,5 +124,5 @@ function printable(text: string | undefined): string | undefined {
 
 /** Whether the task waits for its connections to end. Docker's JSON has only the status message for it. */
 export function isDraining({ Status }: Task): boolean {
-  return Status.State === "running" && Status.Message?.endsWith(drainingMark) === true;
+  return Status.State === "running" && Status.Message?.endsWith(drainingSuffix) === true;
 }

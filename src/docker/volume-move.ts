@@ -1,7 +1,7 @@
 // Skep's JSON for a volume's move. Docker has no such object.
 
 /** The answer of `POST /skep/v1/volumes/{name}/move`. */
-export interface MoveBegun {
+export interface MoveStarted {
   /** Empty: the volume is on that node already. */
   readonly ID: string;
   readonly NodeID: string;

@@ -8,9 +8,9 @@ export function problemsOfVolume(record: Omit<VolumeRecord, "Problems">): readon
   return [lostHome(record), leftBehind(record), failedMove(record)].flatMap((problem) => problem ?? []);
 }
 
-type Judge = (record: Omit<VolumeRecord, "Problems">) => VolumeProblem | undefined;
+type ProblemCheck = (record: Omit<VolumeRecord, "Problems">) => VolumeProblem | undefined;
 
-const lostHome: Judge = ({ Name, Home, Services }) => {
+const lostHome: ProblemCheck = ({ Name, Home, Services }) => {
   if (Home === undefined || Home.State === "ready" || Services.length === 0) return undefined;
   const state = Home.State === "down" ? "is down" : "has left the swarm";
   const forget = `'skep volume forget ${Name}' to start empty`;
@@ -24,14 +24,14 @@ const lostHome: Judge = ({ Name, Home, Services }) => {
   };
 };
 
-const leftBehind: Judge = ({ Name, Warning }) =>
+const leftBehind: ProblemCheck = ({ Name, Warning }) =>
   Warning && {
     Kind: "left behind",
     Message: `${Warning.Message}.`,
     WouldHelp: [`'skep volume inspect ${Name}' to compare the copies`, `'skep volume dismiss ${Name}' to accept it`],
   };
 
-const failedMove: Judge = ({ Name, Home, Failure }) => {
+const failedMove: ProblemCheck = ({ Name, Home, Failure }) => {
   if (Failure === undefined) return undefined;
   const { To, Count, Message, Requested } = Failure;
   const what = To ? `The move of ${dataName(Name)} to ${To.Hostname} failed` : `The ${dataName(Name)} cannot move`;

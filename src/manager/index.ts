@@ -4,7 +4,7 @@
  *
  * What must stay true: the parts never import one another; they meet in the store. Whatever runs only while leading
  * writes through the handle of its term, so nothing from an old term is ever written. Start at manager.ts (runs
- * always), then leading.ts (runs while leading).
+ * always), then leader-runtime.ts (runs while leading).
  */
 export {
   type BackupModules,
@@ -18,6 +18,6 @@ export {
   restoredSnapshot,
 } from "./backup/index.js";
 export type { NewSwarm } from "./bootstrap.js";
-export type { Leading } from "./leading.js";
+export type { LeaderRuntime } from "./leader-runtime.js";
 export { Manager, type ManagerModules, type ManagerOptions } from "./manager.js";
 export type { KnownManager } from "./members/index.js";

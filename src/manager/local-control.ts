@@ -18,11 +18,11 @@ export interface LocalControlModules {
 }
 
 export function localControl(modules: LocalControlModules): Control {
-  const ca = new Ca({ ...modules, writer: refusing });
-  return new Control({ signal: modules.signal }, { ...modules, writer: refusing, ca });
+  const ca = new Ca({ ...modules, writer: readOnlyWriter });
+  return new Control({ signal: modules.signal }, { ...modules, writer: readOnlyWriter, ca });
 }
 
-const refusing: Writer = {
+const readOnlyWriter: Writer = {
   term: 0,
   update: () => Promise.reject(new NotLeader()),
   once: () => Promise.reject(new NotLeader()),

@@ -18,18 +18,18 @@ import { bootstrapSwarm, type NewSwarm } from "./bootstrap.js";
 import type { KeyPair, Pki } from "./ca/index.js";
 import { type Control, type ManagerStatuses } from "./control/index.js";
 import { exposeData } from "./insight/index.js";
-import { Leading } from "./leading.js";
+import { LeaderRuntime } from "./leader-runtime.js";
 import { localControl } from "./local-control.js";
 import {
   asStoreError,
   Directory,
-  forgetOthers,
-  Heard,
   type KnownManager,
   managerStatusesOf,
+  PeerActivity,
   QuorumWatch,
-  snapshotsOf,
-  ticksOf,
+  raftTickSettings,
+  removeOtherMembers,
+  snapshotSettings,
 } from "./members/index.js";
 import { namedLog } from "./named-log.js";
 
@@ -72,7 +72,7 @@ export interface ManagerModules extends Omit<RaftModules, "stateMachine"> {
 }
 
 /** After a part of the leading work failed, all of it starts again after this time. */
-const restartLeadingMs = 1_000;
+const restartDelayMs = 1_000;
 /** A manager that stops waits this long for another one to take over. */
 const handOverMs = 1_000;
 /** If no manager could take over just now, the next try comes after this time. */
@@ -87,17 +87,17 @@ export class Manager {
   readonly #directory: Directory;
   /** The managers as this one sees them. */
   readonly #managerStatuses: ManagerStatuses;
-  readonly #heard: Heard;
+  readonly #peerActivity: PeerActivity;
   readonly #quorum: QuorumWatch;
-  readonly #life = new AbortController();
+  readonly #lifetime = new AbortController();
   #localControl: Control | undefined;
-  #leading: Leading | undefined;
+  #leaderRuntime: LeaderRuntime | undefined;
   /** The writer of the current term; absent while not leading. */
   #writer: Writer | undefined;
   /** Earlier leading work that has not ended yet. */
-  #ending: Promise<void> = Promise.resolve();
+  #previousStopped: Promise<void> = Promise.resolve();
   #restart: Timer | undefined;
-  #hasForgotten = false;
+  #hasRemovedOthers = false;
   readonly #waiters = new Set<() => void>();
 
   constructor(options: ManagerOptions, modules: ManagerModules) {
@@ -123,20 +123,20 @@ export class Manager {
         bootstrap: newSwarm !== undefined,
         join,
         forceNewCluster,
-        ticks: () => ticksOf(this.store),
+        ticks: () => raftTickSettings(this.store),
         // A caller that sets its own sizes keeps them, whatever the cluster's spec says.
-        snapshots: () => (raftSizes?.snapshotEntries === undefined ? snapshotsOf(this.store) : undefined),
+        snapshots: () => (raftSizes?.snapshotEntries === undefined ? snapshotSettings(this.store) : undefined),
       },
       { ...modules, stateMachine: stateMachineOf(this.store) },
     );
     this.#self = { nodeId, raftId, addr };
     exposeData(metrics, () => this.leading && this.store);
     this.#directory = new Directory(this.#self, peers, this.store);
-    this.#heard = new Heard(clock);
-    const seen = { raftId, directory: this.#directory, heard: this.#heard };
+    this.#peerActivity = new PeerActivity(clock);
+    const seen = { raftId, directory: this.#directory, peerActivity: this.#peerActivity };
     this.#managerStatuses = managerStatusesOf({ ...seen, consensus: this.#raft });
     this.#quorum = new QuorumWatch({ ...seen, clock, metrics, store: this.store, status: () => this.#raft.status });
-    this.#raft.onLeadership(({ leading, term }) => (leading ? this.#lead(term) : this.#unlead()));
+    this.#raft.onLeadership(({ leading, term }) => (leading ? this.#becomeLeader(term) : this.#stepDown()));
     this.#raft.onLeader(() => this.#quorum.leaderChanged());
     this.#raft.onLeader(() => options.onLeader?.());
     this.#raft.onFatal(options.onFatal);
@@ -146,9 +146,9 @@ export class Manager {
    * The parts that only the leader has. Absent while this manager does not lead, or stalled for so long that it may
    * have lost leadership.
    */
-  get leading(): Leading | undefined {
+  get leading(): LeaderRuntime | undefined {
     // Checks the clock: a process that was stopped may get a read before its first tick.
-    return this.#raft.leadingTerm() === undefined ? undefined : this.#leading;
+    return this.#raft.leadingTerm() === undefined ? undefined : this.#leaderRuntime;
   }
 
   get raftStatus(): RaftStatus {
@@ -170,7 +170,7 @@ export class Manager {
       ...this.#modules,
       store: this.store,
       managerStatuses: this.#managerStatuses,
-      signal: this.#life.signal,
+      signal: this.#lifetime.signal,
     });
     return this.#localControl;
   }
@@ -199,8 +199,8 @@ export class Manager {
   }
 
   /** Sets the managers from the answer to Join. Their messages are accepted before the store lists them. */
-  peersAre(peers: readonly KnownManager[]): void {
-    this.#directory.peersAre(peers);
+  setPeers(peers: readonly KnownManager[]): void {
+    this.#directory.setPeers(peers);
   }
 
   /** All managers known now, to be remembered for the next start. */
@@ -218,7 +218,7 @@ export class Manager {
    */
   async start(): Promise<void> {
     await this.#raft.start();
-    this.#refuseForeignData();
+    this.#checkLogOwner();
     this.#quorum.start();
   }
 
@@ -226,13 +226,13 @@ export class Manager {
   async stop(): Promise<void> {
     this.#restart?.cancel();
     const { clock } = this.#modules;
-    await Promise.race([this.handOver(), sleep(clock, handOverMs, this.#life.signal)]);
+    await Promise.race([this.handOver(), sleep(clock, handOverMs, this.#lifetime.signal)]);
     this.#restart?.cancel();
     this.#quorum.stop();
-    this.#life.abort(new Error("the manager is stopping"));
-    await this.#leading?.stop("the manager is stopping");
+    this.#lifetime.abort(new Error("the manager is stopping"));
+    await this.#leaderRuntime?.stop("the manager is stopping");
     await this.#raft.stop();
-    await this.#ending;
+    await this.#previousStopped;
   }
 
   /** True once this manager no longer leads; false: no other manager could take over. */
@@ -251,12 +251,12 @@ export class Manager {
 
   /** Takes a message of another member. */
   step(message: Message): void {
-    this.#heard.note(message.from);
+    this.#peerActivity.note(message.from);
     this.#raft.step(message);
   }
 
   receiveSnapshot(message: Message, chunks: AsyncIterable<Uint8Array>): Promise<void> {
-    this.#heard.note(message.from);
+    this.#peerActivity.note(message.from);
     return this.#raft.receiveSnapshot(message, chunks);
   }
 
@@ -267,7 +267,7 @@ export class Manager {
 
   /** The connection to this member broke, in either direction. */
   connectionBroken(raftId: number): void {
-    this.#heard.broke(raftId);
+    this.#peerActivity.markDisconnected(raftId);
     this.#raft.connectionBroken(raftId);
   }
 
@@ -278,10 +278,10 @@ export class Manager {
   }
 
   /** Resolves once this manager leads and its work has begun. Rejects with the signal's reason. */
-  async untilLeading(signal: AbortSignal): Promise<Leading> {
+  async untilLeading(signal: AbortSignal): Promise<LeaderRuntime> {
     for (;;) {
       signal.throwIfAborted();
-      if (this.#leading) return this.#leading;
+      if (this.#leaderRuntime) return this.#leaderRuntime;
       await new Promise<void>((resolve) => {
         this.#waiters.add(resolve);
         signal.addEventListener("abort", () => resolve(), { once: true });
@@ -290,27 +290,27 @@ export class Manager {
   }
 
   /** not leading → leading. The first leader of a new swarm writes its first rows before anything else. */
-  #lead(term: number): void {
+  #becomeLeader(term: number): void {
     const writer = this.store.lead(term);
     this.#writer = writer;
-    this.#beginOrFail(writer);
+    this.#startOrFail(writer);
   }
 
-  #beginOrFail(writer: Writer): void {
-    this.#begin(writer).catch((error: unknown) => {
-      if (!isOfTerm(error)) this.#options.onFatal(asError(error));
-      else if (this.#writer === writer) this.#beginLater(writer);
+  #startOrFail(writer: Writer): void {
+    this.#startLeaderRuntime(writer).catch((error: unknown) => {
+      if (!isLeadershipLost(error)) this.#options.onFatal(asError(error));
+      else if (this.#writer === writer) this.#scheduleRestart(writer);
     });
   }
 
-  async #begin(writer: Writer): Promise<void> {
-    await this.#ending;
+  async #startLeaderRuntime(writer: Writer): Promise<void> {
+    await this.#previousStopped;
     // Only now does the store have everything that was committed before this start.
-    this.#refuseForeignData();
+    this.#checkLogOwner();
     await this.#writeFirstRows(writer);
     if (this.#writer !== writer) return;
-    const leading = new Leading(
-      { onFailure: (component, error) => this.#leadingFailed(writer, component, error) },
+    const leading = new LeaderRuntime(
+      { onFailure: (component, error) => this.#onComponentFailure(writer, component, error) },
       {
         ...this.#modules,
         store: this.store,
@@ -320,10 +320,10 @@ export class Manager {
         consensus: this.#raft,
         readIndex: () => this.readIndex(),
         directory: this.#directory,
-        heard: this.#heard,
+        peerActivity: this.#peerActivity,
       },
     );
-    this.#leading = leading;
+    this.#leaderRuntime = leading;
     leading.start();
     this.#options.onLeader?.();
     for (const waiter of this.#waiters) waiter();
@@ -335,37 +335,37 @@ export class Manager {
     if (newSwarm && this.store.cluster === undefined) {
       await bootstrapSwarm(newSwarm, { raftId, addr }, writer, this.#modules.random);
     }
-    if (!forceNewCluster || this.#hasForgotten) return;
-    await forgetOthers(this.#self, writer);
-    this.#hasForgotten = true;
+    if (!forceNewCluster || this.#hasRemovedOthers) return;
+    await removeOtherMembers(this.#self, writer);
+    this.#hasRemovedOthers = true;
   }
 
   /** leading → not leading. Queued writes are rejected before the parts are told to stop. */
-  #unlead(): void {
+  #stepDown(): void {
     this.#writer = undefined;
-    this.store.unlead();
-    this.#end("leadership ended");
+    this.store.stepDown();
+    this.#stopLeaderRuntime("leadership ended");
   }
 
-  #end(reason: string): void {
+  #stopLeaderRuntime(reason: string): void {
     this.#restart?.cancel();
-    const leading = this.#leading;
-    this.#leading = undefined;
+    const leading = this.#leaderRuntime;
+    this.#leaderRuntime = undefined;
     this.#options.onLeader?.();
-    if (leading) this.#ending = leading.stop(reason);
+    if (leading) this.#previousStopped = leading.stop(reason);
   }
 
   /**
    * A bug ends the process. Any other failure ends this leading work: another manager takes over, or this one begins
    * again if it is alone.
    */
-  #leadingFailed(writer: Writer, component: string, error: Error): void {
+  #onComponentFailure(writer: Writer, component: string, error: Error): void {
     if (this.#writer !== writer) return;
     if (error instanceof InvariantError) return this.#options.onFatal(error);
     // Writes are refused during a handover, which may still fail.
-    this.#end(`component ${component} failed`);
-    this.#beginLater(writer);
-    if (isOfTerm(error)) return;
+    this.#stopLeaderRuntime(`component ${component} failed`);
+    this.#scheduleRestart(writer);
+    if (isLeadershipLost(error)) return;
     this.#modules.log.error("control loop failed, restarting the leader's loops", {
       component,
       error: messageOf(error),
@@ -373,15 +373,15 @@ export class Manager {
     void this.#handOverAfterFailure();
   }
 
-  #beginLater(writer: Writer): void {
+  #scheduleRestart(writer: Writer): void {
     this.#restart?.cancel();
-    this.#restart = this.#modules.clock.after(restartLeadingMs, () => {
-      if (this.#writer === writer && !this.#life.signal.aborted) this.#beginOrFail(writer);
+    this.#restart = this.#modules.clock.after(restartDelayMs, () => {
+      if (this.#writer === writer && !this.#lifetime.signal.aborted) this.#startOrFail(writer);
     });
   }
 
   /** A copied data folder would make this manager pose as the node it was copied from. */
-  #refuseForeignData(): void {
+  #checkLogOwner(): void {
     const { nodeId, raftId } = this.#self;
     const { clusterId } = this.#options;
     const loadedId = this.store.cluster?.id;
@@ -411,6 +411,6 @@ function stateMachineOf(store: Store): StateMachine {
 }
 
 /** Whether the error means that leadership is lost, or may be. */
-function isOfTerm(error: unknown): boolean {
+function isLeadershipLost(error: unknown): boolean {
   return error instanceof NotLeader || error instanceof UnknownOutcome;
 }

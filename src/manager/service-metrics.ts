@@ -42,7 +42,7 @@ export class ServiceMetrics {
     metrics.collected(
       "skep_service_update_state",
       "1 for the state of a service's last update.",
-      each(({ updateStatus }) => [[1, { state: stateWord(updateStatus?.state) }]]),
+      each(({ updateStatus }) => [[1, { state: updateStateName(updateStatus?.state) }]]),
     );
     metrics.collected(
       "skep_service_convergence",
@@ -67,7 +67,7 @@ function labelsOf(view: View, service: Service): Readonly<Record<string, string>
 }
 
 /** The words of Docker's `UpdateStatus.State`. */
-function stateWord(state: UpdateState | undefined): string {
+function updateStateName(state: UpdateState | undefined): string {
   const name = state ? Object.entries(UpdateState).find(([, value]) => value === state)?.[0] : undefined;
   return name?.toLowerCase() ?? "none";
 }

@@ -39,12 +39,12 @@ export function satisfiesAll(node: Node, constraints: readonly Constraint[]): bo
 
 /** Whether a node satisfies one constraint. An unknown key never matches. */
 export function satisfies(node: Node, constraint: Constraint): boolean {
-  return matcherOf([constraint])(node);
+  return constraintsMatcher([constraint])(node);
 }
 
 /** The same as `satisfiesAll`, but prepared for many nodes. */
-export function matcherOf(constraints: readonly Constraint[]): (node: Node) => boolean {
-  const matchers = constraints.map(matcherOfOne);
+export function constraintsMatcher(constraints: readonly Constraint[]): (node: Node) => boolean {
+  const matchers = constraints.map(constraintMatcher);
   return (node) => matchers.every((matches) => matches(node));
 }
 
@@ -52,7 +52,7 @@ export function matcherOf(constraints: readonly Constraint[]): (node: Node) => b
  * A function that reads the value of a constraint's key from a node; an absent label is "". Undefined for an unknown
  * key.
  */
-export function readerOf(key: string): ((node: Node) => string) | undefined {
+export function attributeReader(key: string): ((node: Node) => string) | undefined {
   const lower = key.toLowerCase();
   // The names of labels are case-sensitive; only the prefix is not.
   if (lower.startsWith(nodeLabel)) {
@@ -63,7 +63,7 @@ export function readerOf(key: string): ((node: Node) => string) | undefined {
     const label = key.slice(engineLabel.length);
     return (node) => node.description?.engine?.labels[label] ?? "";
   }
-  return subjects[lower];
+  return nodeAttributes[lower];
 }
 
 function parseConstraint(expression: string): Constraint {
@@ -79,7 +79,7 @@ function parseConstraint(expression: string): Constraint {
   throw new SwarmError("InvalidArgument", `constraint expected one operator from ${operators.join(", ")}`);
 }
 
-const subjects: Readonly<Record<string, (node: Node) => string>> = {
+const nodeAttributes: Readonly<Record<string, (node: Node) => string>> = {
   "node.id": (node) => node.id,
   "node.hostname": (node) => node.description?.hostname ?? "",
   "node.ip": (node) => node.status?.addr ?? "",
@@ -90,8 +90,8 @@ const subjects: Readonly<Record<string, (node: Node) => string>> = {
 const nodeLabel = "node.labels.";
 const engineLabel = "engine.labels.";
 
-function matcherOfOne({ key, equal, value }: Constraint): (node: Node) => boolean {
-  const read = readerOf(key);
+function constraintMatcher({ key, equal, value }: Constraint): (node: Node) => boolean {
+  const read = attributeReader(key);
   if (read === undefined) return () => false;
   if (key.toLowerCase() === "node.ip") {
     // Compares with an address or a CIDR. Any other value never matches, not even with `!=`.

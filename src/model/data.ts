@@ -52,9 +52,9 @@ export function localDataOf(spec: ServiceSpec, serviceId: string, slot: number):
     const id = sourceIn(slot, "a");
     if (!id || id !== sourceIn(slot, "b")) continue;
     const isOwn = hasOneSlot(spec) || (slot > 0 && id !== sourceIn(slot + 1, "a"));
-    const isMadeHere = mount.type === MountType.VOLUME || mount.bind?.createMountpoint === true;
+    const isCreatedOnNode = mount.type === MountType.VOLUME || mount.bind?.createMountpoint === true;
     const isWritten = !mount.readOnly || (found.get(id)?.isWritten ?? false);
-    const isOnlyCopy = (isOwn && isMadeHere && !mount.readOnly) || (found.get(id)?.isOnlyCopy ?? false);
+    const isOnlyCopy = (isOwn && isCreatedOnNode && !mount.readOnly) || (found.get(id)?.isOnlyCopy ?? false);
     found.set(id, { id, isOwn, isWritten, isOnlyCopy });
   }
   return [...found.values()];
@@ -90,11 +90,11 @@ export function isLocalMount({ type, source, volume }: Mount): boolean {
 
 /** Whether a volume with this driver and these options keeps its data on the node's own disk. */
 export function isLocalVolume(driver: string, options: Readonly<Record<string, string>>): boolean {
-  return (driver === "" || driver === "local") && !isElsewhere(options);
+  return (driver === "" || driver === "local") && !isRemoteOrTmpfs(options);
 }
 
 /** The local driver can also mount a network file system, or memory. */
-function isElsewhere({ type = "", o = "" }: Readonly<Record<string, string>>): boolean {
+function isRemoteOrTmpfs({ type = "", o = "" }: Readonly<Record<string, string>>): boolean {
   return /^(nfs4?|cifs|smb3?|ceph|glusterfs|lustre|davfs|9p|fuse\..+|tmpfs)$/.test(type) || /(^|,)addr=/.test(o);
 }
 

@@ -10,11 +10,11 @@ const drainDefaultMs = 2_000;
 
 /** The time is never longer than the stop grace period. */
 export function drainMsOf(container: ContainerSpec | undefined): number {
-  return Math.min(drainMsAsked(container) ?? drainDefaultMs, graceMsOf(container));
+  return Math.min(requestedDrainMs(container) ?? drainDefaultMs, graceMsOf(container));
 }
 
 /** Undefined: the container has no such label, or the label is not a duration. */
-export function drainMsAsked(container: ContainerSpec | undefined): number | undefined {
+export function requestedDrainMs(container: ContainerSpec | undefined): number | undefined {
   const text = container?.labels[drainLabel];
   if (text === undefined || text.startsWith("-")) return undefined;
   try {
@@ -26,7 +26,7 @@ export function drainMsAsked(container: ContainerSpec | undefined): number | und
 
 export function validateDrain(container: ContainerSpec | undefined): void {
   if (container?.labels[drainLabel] === undefined) return;
-  const [askedMs, graceMs] = [drainMsAsked(container), graceMsOf(container)];
+  const [askedMs, graceMs] = [requestedDrainMs(container), graceMsOf(container)];
   if (askedMs !== undefined && askedMs <= graceMs) return;
   const range = `from 0s to the stop grace period (${graceMs / 1000}s)`;
   throw rpcError("InvalidArgument", `ContainerSpec: label ${drainLabel} must be a duration ${range}`);
@@ -37,4 +37,4 @@ function graceMsOf(container: ContainerSpec | undefined): number {
 }
 
 /** Ends the status message of a draining task in every release. */
-export const drainingMark = " finishing";
+export const drainingSuffix = " finishing";

@@ -4,7 +4,7 @@ import { parseImage } from "../base/index.js";
 import { type Network, type Node, type Task, TaskState } from "../gen/skep/v1/objects.js";
 import { EndpointMode, type Mount, PublishMode, type ServiceSpec } from "../gen/skep/v1/specs.js";
 import { parseConstraints, satisfiesAll } from "./constraints.js";
-import { restartOf } from "./policy.js";
+import { effectiveRestartPolicy } from "./policy.js";
 import { stateOf } from "./task.js";
 
 /**
@@ -23,7 +23,7 @@ export function deepEqual(a: unknown, b: unknown): boolean {
 export interface DirtyInput {
   readonly task: Task;
   /** The spec the task was made from. */
-  readonly made: ServiceSpec;
+  readonly taskSpec: ServiceSpec;
   /** The service's current revision and spec. */
   readonly revision: number;
   readonly current: ServiceSpec;
@@ -35,15 +35,15 @@ export interface DirtyInput {
 
 /** Whether an update must replace this task. */
 export function isDirty(input: DirtyInput): boolean {
-  const { task, made, current } = input;
+  const { task, taskSpec, current } = input;
   if (task.revision === input.revision) return false;
-  const between = differencesOf(made, current);
+  const differences = differencesOf(taskSpec, current);
   return (
-    between.rest ||
-    (between.placement && !nodeStillFits(input)) ||
-    (between.auth && !(task.desiredState <= TaskState.RUNNING && hasImage(task))) ||
-    (between.createdSources && !hasContainer(task)) ||
-    (between.aliases && !swarmServesAliases(input))
+    differences.rest ||
+    (differences.placement && !nodeStillFits(input)) ||
+    (differences.auth && !(task.desiredState <= TaskState.RUNNING && hasImage(task))) ||
+    (differences.createdSources && !hasContainer(task)) ||
+    (differences.aliases && !swarmServesAliases(input))
   );
 }
 
@@ -58,53 +58,53 @@ interface Differences {
 }
 
 /** Specs never change, and thousands of tasks share one. So each pair is compared only once. */
-const known = new WeakMap<ServiceSpec, WeakMap<ServiceSpec, Differences>>();
+const differencesCache = new WeakMap<ServiceSpec, WeakMap<ServiceSpec, Differences>>();
 
-function differencesOf(made: ServiceSpec, current: ServiceSpec): Differences {
-  let ofMade = known.get(made);
-  if (ofMade === undefined) known.set(made, (ofMade = new WeakMap()));
-  let differences = ofMade.get(current);
-  if (differences === undefined) ofMade.set(current, (differences = compare(made, current)));
+function differencesOf(taskSpec: ServiceSpec, current: ServiceSpec): Differences {
+  let byCurrentSpec = differencesCache.get(taskSpec);
+  if (byCurrentSpec === undefined) differencesCache.set(taskSpec, (byCurrentSpec = new WeakMap()));
+  let differences = byCurrentSpec.get(current);
+  if (differences === undefined) byCurrentSpec.set(current, (differences = compare(taskSpec, current)));
   return differences;
 }
 
-function compare(made: ServiceSpec, current: ServiceSpec): Differences {
-  const differs = (part: (spec: ServiceSpec) => unknown): boolean => !deepEqual(part(made), part(current));
+function compare(taskSpec: ServiceSpec, current: ServiceSpec): Differences {
+  const differs = (part: (spec: ServiceSpec) => unknown): boolean => !deepEqual(part(taskSpec), part(current));
   return {
     placement: differs(({ task }) => task?.placement),
     auth: differs(({ task }) => task?.container?.registryAuth),
     createdSources: differs((spec) => mountsOf(spec).map(({ bind }) => bind?.createMountpoint === true)),
     aliases: differs(({ task }) => task?.networks.map(({ aliases }) => aliases)),
-    rest: differs(restOfTask) || differs(endpointOf),
+    rest: differs(normalizedTaskSpec) || differs(normalizedEndpoint),
   };
 }
 
 /** Clients write the same container in different ways: with or without defaults, and with lists in another order. */
-function restOfTask(spec: ServiceSpec): unknown {
+function normalizedTaskSpec(spec: ServiceSpec): unknown {
   const { task } = spec;
   const container = task?.container && {
     ...task.container,
     image: parseImage(task.container.image) ?? task.container.image,
     registryAuth: "",
-    mounts: mountsOf(spec).map(effectOf),
+    mounts: mountsOf(spec).map(normalizedMount),
     secrets: sorted(task.container.secrets, ({ file }) => file?.name ?? ""),
     configs: sorted(task.container.configs, ({ file }) => file?.name ?? ""),
   };
   const networks = task?.networks.map((network) => ({ ...network, aliases: [] }));
-  return { ...task, container, networks, restart: restartOf(task?.restart), placement: undefined };
+  return { ...task, container, networks, restart: effectiveRestartPolicy(task?.restart), placement: undefined };
 }
 
 const mountsOf = ({ task }: ServiceSpec): readonly Mount[] =>
   sorted(task?.container?.mounts ?? [], ({ target }) => target);
 
 /** The consistency of a mount has no effect on Linux. */
-function effectOf(mount: Mount): unknown {
+function normalizedMount(mount: Mount): unknown {
   const options = Object.entries(mount.bind ?? {}).filter(([name, value]) => value && name !== "createMountpoint");
   return { ...mount, consistency: "", bind: Object.fromEntries(options) };
 }
 
 /** The address of an ingress port belongs to the routing mesh, and the name of a port reaches no container. */
-function endpointOf({ endpoint }: ServiceSpec): unknown {
+function normalizedEndpoint({ endpoint }: ServiceSpec): unknown {
   const ports = (endpoint?.ports ?? []).map(({ protocol, targetPort, publishedPort, publishMode, hostIp = "" }) =>
     [protocol, targetPort, publishedPort, publishMode, publishMode === PublishMode.HOST ? hostIp : ""].join(),
   );

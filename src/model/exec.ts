@@ -13,7 +13,7 @@ export interface ExecRequest {
   readonly serviceId: string;
   readonly command: Omit<ExecCommand, "containerId">;
   /** Who asked, for the log. */
-  readonly asker: Readonly<Record<string, string>>;
+  readonly caller: Readonly<Record<string, string>>;
 }
 
 export type ExecOutput =

@@ -10,20 +10,20 @@ export * from "./attachments.js";
 export * from "./client-address.js";
 export * from "./cluster-defaults.js";
 export {
+  attributeReader,
   type Constraint,
-  matcherOf,
+  constraintsMatcher,
   parseConstraints,
   placementConstraints,
-  readerOf,
   satisfies,
   satisfiesAll,
 } from "./constraints.js";
 export * from "./data.js";
 export * from "./defaults.js";
-export { drainingMark, drainMsAsked, drainMsOf } from "./drain.js";
+export { drainingSuffix, drainMsOf, requestedDrainMs } from "./drain.js";
 export * from "./duration.js";
-export { engineDiedTwice, hasKilledEngines } from "./engine-deaths.js";
-export { type EngineNeed, engineNeedOf, isEngineTooOld } from "./engine-needs.js";
+export { engineCrashedTwiceError, hasCrashedEngine } from "./engine-crashes.js";
+export { type EngineRequirement, engineRequirementOf, isEngineTooOld } from "./engine-needs.js";
 export { type DirtyInput, deepEqual, isDirty } from "./equal.js";
 export {
   type ExecHandle,
@@ -36,27 +36,26 @@ export {
 export type * from "./forwarded.js";
 export { crashesEngine, validateHealthTest } from "./health.js";
 export { heartbeatMsOf } from "./heartbeat.js";
-export { type Held, heldBy, heldByPredecessor, nodeName, type Predecessor, stopWaitOf } from "./held.js";
-export { type LevelNeed, levelNeedOf, nodeLocalNeed } from "./level-needs.js";
+export { type LevelRequirement, levelRequirementOf, nodeLocalRequirement } from "./level-needs.js";
 export { loginAuthFor, loginId, loginServer } from "./login.js";
 export { validateMount } from "./mounts.js";
 export { generatedName, validateName } from "./names.js";
 export { networkDigest, networkRowHash, networkRowKey } from "./network-rows.js";
 export { networkWarnings } from "./network-warnings.js";
-export { endedInOutage, isAnswering, isStranded } from "./outage.js";
+export { endedInOutage, isResponsive, isStranded } from "./outage.js";
 export { expandPayload, type PayloadSources } from "./payload-template.js";
 export * from "./payloads.js";
-export { architectureOf, runsAny } from "./platform.js";
+export { normalizeArchitecture, supportsAnyPlatform } from "./platform.js";
 export * from "./policy.js";
-export { dynamicPorts, ingressPortsOf, type PortHolder, portKey, refusePortConflicts } from "./port-conflicts.js";
+export { checkPortConflicts, dynamicPorts, ingressPortsOf, type PortHolder, portKey } from "./port-conflicts.js";
 export type { Quorum, QuorumManager } from "./quorum.js";
 export { withRemovedNode } from "./removed.js";
 export * from "./resources.js";
-export { backoffMaxMs, mayRestart, ranLong, recordAfterEnd } from "./restarts.js";
+export { backoffMaxMs, mayRestart, ranPastBackoffReset, restartRecordAfterExit } from "./restarts.js";
 export { certificatesIn, trustedRoots } from "./roots.js";
 export type { SessionPeer } from "./session-peer.js";
 export { specWarnings } from "./spec-warnings.js";
-export { spreadOf, spreadPath } from "./spread.js";
+export { spreadDescriptors, spreadPath } from "./spread.js";
 export * from "./subnet.js";
 export * from "./subnet6.js";
 export type { LogPart, LogSelector, SwarmLine } from "./swarm-logs.js";
@@ -68,30 +67,38 @@ export {
   encryptionBytes,
   encryptionMissing,
   isEncrypted,
-  networkLack,
+  networkUnsupportedReason,
   nodeLocalLabel,
-  overlayMissing,
   overlayMtuOf,
+  overlayUnsupportedReason,
   vxlanBytes,
 } from "./underlay.js";
 export { usagePeriodMs, usageTasksMax } from "./usage.js";
 export { clusterName, validateCluster } from "./validation/cluster.js";
-export { attemptsMax, portsMax, refuseExcess, replicasMax, tasksMax } from "./validation/excess.js";
 export { splitSecurityOption } from "./validation/host-access.js";
+export { attemptsMax, checkServiceLimits, portsMax, replicasMax, tasksMax } from "./validation/limits.js";
 export {
   ingressVxlanId,
-  mtuAsked,
   type NetworkRequest,
+  requestedMtu,
+  requestedVxlanId,
   validateIpv6,
   validateNetwork,
-  vxlanIdAsked,
 } from "./validation/network.js";
 export { ipv6MtuMin } from "./validation/network-ipv6.js";
 export { validatePayload } from "./validation/payload.js";
 export { validateService } from "./validation/service.js";
-export { TemplateTrial } from "./validation/start.js";
+export { TemplateChecker } from "./validation/start.js";
 export * from "./volume-archives.js";
 export type { CopyOrder, CopyProgress, VolumeCopier } from "./volume-copier.js";
 export * from "./volume-copies.js";
 export type { VolumeMoves } from "./volume-moves.js";
 export type * from "./volumes.js";
+export {
+  nodeName,
+  type Predecessor,
+  predecessorWait,
+  stopTimeoutMs,
+  type WaitReason,
+  waitReasonOf,
+} from "./wait-reason.js";

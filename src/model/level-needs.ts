@@ -3,7 +3,7 @@
 import { PublishMode, type ServiceSpec } from "../gen/skep/v1/specs.js";
 import { usesPayloads } from "./payloads.js";
 
-export interface LevelNeed {
+export interface LevelRequirement {
   /** The lowest level of the stored format that a node must announce. */
   readonly level: number;
   /** The part's name for users. */
@@ -11,22 +11,22 @@ export interface LevelNeed {
 }
 
 /** Sorted by level. */
-const needs: readonly (LevelNeed & { readonly isAsked: (spec: ServiceSpec) => boolean })[] = [
-  { level: 2, part: "--shm-size", isAsked: ({ task }) => Boolean(task?.container?.shmSize) },
-  { level: 2, part: "a secret or config", isAsked: ({ task }) => usesPayloads(task?.container) },
-  { level: 2, part: "host access", isAsked: ({ task }) => task?.container?.hostAccess !== undefined },
+const requirements: readonly (LevelRequirement & { readonly isUsed: (spec: ServiceSpec) => boolean })[] = [
+  { level: 2, part: "--shm-size", isUsed: ({ task }) => Boolean(task?.container?.shmSize) },
+  { level: 2, part: "a secret or config", isUsed: ({ task }) => usesPayloads(task?.container) },
+  { level: 2, part: "host access", isUsed: ({ task }) => task?.container?.hostAccess !== undefined },
   {
     level: 2,
     part: "a port on one address",
-    isAsked: ({ endpoint }) =>
+    isUsed: ({ endpoint }) =>
       endpoint?.ports.some((port) => port.publishMode === PublishMode.HOST && port.hostIp) ?? false,
   },
 ];
 
 /** The part that needs the newest agent; undefined: any agent will do. */
-export function levelNeedOf(spec: ServiceSpec): LevelNeed | undefined {
-  return needs.findLast(({ isAsked }) => isAsked(spec));
+export function levelRequirementOf(spec: ServiceSpec): LevelRequirement | undefined {
+  return requirements.findLast(({ isUsed }) => isUsed(spec));
 }
 
 /** A spec names only the id of such a network, so the scheduler adds this need. */
-export const nodeLocalNeed: LevelNeed = { level: 2, part: "a node-local network" };
+export const nodeLocalRequirement: LevelRequirement = { level: 2, part: "a node-local network" };

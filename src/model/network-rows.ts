@@ -22,7 +22,7 @@ export function networkRowHash(bytes: Uint8Array): number {
     low = Math.imul(low ^ byte, 0x01000193);
     high = Math.imul(high ^ byte, 0x85ebca6b);
   }
-  return (mixed(high) & 0xffffff) * 2 ** 24 + (mixed(low) & 0xffffff);
+  return (avalanche(high) & 0xffffff) * 2 ** 24 + (avalanche(low) & 0xffffff);
 }
 
 /** The digest of a network after rows with these hashes were added and removed. */
@@ -30,7 +30,7 @@ export function networkDigest(digest: number, added: number, removed = 0): numbe
   return (digest + added + modulus - removed) % modulus;
 }
 
-function mixed(hash: number): number {
+function avalanche(hash: number): number {
   const once = Math.imul(hash ^ (hash >>> 16), 0x7feb352d);
   const twice = Math.imul(once ^ (once >>> 15), 0x846ca68b);
   return twice ^ (twice >>> 16);

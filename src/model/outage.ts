@@ -5,7 +5,7 @@ import { type Node, NodeState, type Task } from "../gen/skep/v1/objects.js";
 import { isOnNode, isWanted, statusAtMs } from "./task.js";
 
 /** A node that is back has this long to inspect its containers, and to report those that ended meanwhile. */
-const reportMs = 30_000;
+const reportGraceMs = 30_000;
 
 /** Whether the task waits for its node to return. Its stored state is the last that the node reported. */
 export function isStranded(task: Task): boolean {
@@ -16,10 +16,10 @@ export function isStranded(task: Task): boolean {
 export function endedInOutage(task: Task): boolean {
   const { outage } = task;
   if (outage === undefined) return false;
-  return outage.endedAt === undefined || Math.abs(statusAtMs(task) - millis(outage.endedAt)) <= reportMs;
+  return outage.endedAt === undefined || Math.abs(statusAtMs(task) - millis(outage.endedAt)) <= reportGraceMs;
 }
 
 /** Whether both the node's daemon and its engine answer. */
-export function isAnswering(node: Node | undefined): boolean {
+export function isResponsive(node: Node | undefined): boolean {
   return node?.status?.state === NodeState.READY && !node.status.suspended;
 }

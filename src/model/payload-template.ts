@@ -3,7 +3,7 @@
 import { messageOf, SwarmError } from "../base/index.js";
 import { Budget, fn, parseTemplate, TemplateError } from "../gotemplate/index.js";
 import type { PayloadKind, PayloadUse } from "./payloads.js";
-import { contextOf, join, type TemplateFacts } from "./templates.js";
+import { join, type TemplateFacts, templateContext } from "./templates.js";
 
 /** The work limit for one file. */
 const payloadStepsMax = 1_000_000;
@@ -45,7 +45,9 @@ export function expandPayload(use: PayloadUse, template: Uint8Array, sources: Pa
   const functions = { join, env, secret: reader("secret"), config: reader("config") };
   try {
     const options = { name: "expansion", functions, missingKey: "error", budget: new Budget(payloadStepsMax) } as const;
-    const data = new TextEncoder().encode(parseTemplate(textOf(template), options).execute(contextOf(sources.facts)));
+    const data = new TextEncoder().encode(
+      parseTemplate(textOf(template), options).execute(templateContext(sources.facts)),
+    );
     return data.length <= expandedBytesMax ? data : refuse(`the result is larger than ${expandedBytesMax} bytes`);
   } catch (error) {
     const place = error instanceof TemplateError ? `line ${error.line}: ` : "";

@@ -5,17 +5,17 @@ import type { Platform } from "../gen/skep/v1/specs.js";
 const aliases: Readonly<Record<string, string>> = { x86_64: "amd64", aarch64: "arm64" };
 
 /** The architecture's name in Docker's images. */
-export function architectureOf(name: string): string {
+export function normalizeArchitecture(name: string): string {
   return aliases[name] ?? name;
 }
 
 /** Whether a node runs images for one of these platforms. An empty field accepts any. */
-export function runsAny(node: Platform | undefined, platforms: readonly Platform[]): boolean {
+export function supportsAnyPlatform(node: Platform | undefined, platforms: readonly Platform[]): boolean {
   const os = node?.os ?? "";
-  const architecture = architectureOf(node?.architecture ?? "");
+  const architecture = normalizeArchitecture(node?.architecture ?? "");
   return platforms.some(
     (platform) =>
       (platform.os === "" || platform.os === os) &&
-      (platform.architecture === "" || architectureOf(platform.architecture) === architecture),
+      (platform.architecture === "" || normalizeArchitecture(platform.architecture) === architecture),
   );
 }

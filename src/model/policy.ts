@@ -23,7 +23,7 @@ export interface EffectiveRestart {
 }
 
 /** Without a policy a task is always restarted, 5 s after it ended. */
-export function restartOf(policy: RestartPolicy | undefined): EffectiveRestart {
+export function effectiveRestartPolicy(policy: RestartPolicy | undefined): EffectiveRestart {
   return {
     condition: policy?.condition ?? RestartCondition.ANY,
     delayMs: policy?.delay === undefined ? defaultRestartDelayMs : millis(policy.delay),
@@ -33,8 +33,8 @@ export function restartOf(policy: RestartPolicy | undefined): EffectiveRestart {
 }
 
 /** The policy for a service's tasks. In jobs `any` means `on-failure`, because a completed task is done (R-222). */
-export function restartFor(spec: ServiceSpec): EffectiveRestart {
-  const policy = restartOf(spec.task?.restart);
+export function serviceRestartPolicy(spec: ServiceSpec): EffectiveRestart {
+  const policy = effectiveRestartPolicy(spec.task?.restart);
   const condition = isJob(spec) && policy.condition === RestartCondition.ANY ? RestartCondition.ON_FAILURE : undefined;
   return condition === undefined ? policy : { ...policy, condition };
 }
@@ -51,7 +51,7 @@ export interface EffectiveUpdate {
 }
 
 /** The settings of an update or, while rolling back, those of a rollback. Both have the same defaults. */
-export function updateOf(spec: ServiceSpec, rollingBack: boolean): EffectiveUpdate {
+export function effectiveUpdateConfig(spec: ServiceSpec, rollingBack: boolean): EffectiveUpdate {
   const config = rollingBack ? spec.rollback : spec.update;
   return {
     parallelism: config?.parallelism ?? 1,

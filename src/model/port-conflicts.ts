@@ -17,7 +17,7 @@ export interface PortHolder {
  * Refuses ports of another service. An ingress port is open on every node, so nobody else can use its number. Two host
  * ports of the same number are allowed: the scheduler keeps them on different nodes.
  */
-export function refusePortConflicts(wanted: readonly PortConfig[], others: Iterable<PortHolder>): void {
+export function checkPortConflicts(wanted: readonly PortConfig[], others: Iterable<PortHolder>): void {
   const published = new Map<string, PublishMode[]>();
   for (const port of wanted) {
     if (port.publishedPort !== 0) append(published, portKey(port), port.publishMode);

@@ -6,7 +6,7 @@ import type { GenericResource } from "../gen/skep/v1/specs.js";
 /** The amount of a kind: its count, or the number of names. */
 export function amountOf(resources: readonly GenericResource[], kind: string): number {
   let amount = 0;
-  for (const resource of resources) if (resource.kind === kind) amount += countOf(resource);
+  for (const resource of resources) if (resource.kind === kind) amount += resourceCount(resource);
   return amount;
 }
 
@@ -25,7 +25,7 @@ export interface Claim {
 export function claimGeneric(available: readonly GenericResource[], wanted: readonly GenericResource[]): Claim {
   return wanted.reduce<Claim>(
     (claim, want) => {
-      const next = claimKind(claim.left, want.kind, countOf(want));
+      const next = claimKind(claim.left, want.kind, resourceCount(want));
       return { claimed: [...claim.claimed, ...next.claimed], left: next.left };
     },
     { claimed: [], left: available },
@@ -39,17 +39,17 @@ export function withoutGeneric(
 ): readonly GenericResource[] {
   return taken.reduce((left, resource) => {
     const amount = resource.amount;
-    if (amount?.$case !== "named") return claimKind(left, resource.kind, countOf(resource)).left;
-    return left.filter((each) => each.kind !== resource.kind || nameOf(each) !== amount.value);
+    if (amount?.$case !== "named") return claimKind(left, resource.kind, resourceCount(resource)).left;
+    return left.filter((each) => each.kind !== resource.kind || resourceName(each) !== amount.value);
   }, available);
 }
 
 /** Whether a node still has every resource it once gave: names by name, counts by count. */
 export function stillHasGeneric(offered: readonly GenericResource[], given: readonly GenericResource[]): boolean {
   return given.every((resource) => {
-    const name = nameOf(resource);
+    const name = resourceName(resource);
     if (name === undefined) return amountOf(offered, resource.kind) >= amountOf(given, resource.kind);
-    return offered.some((each) => each.kind === resource.kind && nameOf(each) === name);
+    return offered.some((each) => each.kind === resource.kind && resourceName(each) === name);
   });
 }
 
@@ -58,24 +58,24 @@ function claimKind(available: readonly GenericResource[], kind: string, count: n
   const left: GenericResource[] = [];
   let missing = count;
   for (const resource of available) {
-    const take = resource.kind === kind ? Math.min(missing, countOf(resource)) : 0;
+    const take = resource.kind === kind ? Math.min(missing, resourceCount(resource)) : 0;
     missing -= take;
     if (take === 0) left.push(resource);
-    else if (nameOf(resource) !== undefined) claimed.push(resource);
+    else if (resourceName(resource) !== undefined) claimed.push(resource);
     else {
       claimed.push(discrete(kind, take));
-      if (countOf(resource) > take) left.push(discrete(kind, countOf(resource) - take));
+      if (resourceCount(resource) > take) left.push(discrete(kind, resourceCount(resource) - take));
     }
   }
   return { claimed, left };
 }
 
-function countOf(resource: GenericResource): number {
+function resourceCount(resource: GenericResource): number {
   if (resource.amount === undefined) return 0;
   return resource.amount.$case === "named" ? 1 : resource.amount.value;
 }
 
-function nameOf(resource: GenericResource): string | undefined {
+function resourceName(resource: GenericResource): string | undefined {
   return resource.amount?.$case === "named" ? resource.amount.value : undefined;
 }
 

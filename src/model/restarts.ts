@@ -3,32 +3,32 @@
 import { millis, type WallTime, wallTime } from "../base/index.js";
 import { type RestartRecord, type Task, TaskState } from "../gen/skep/v1/objects.js";
 import { RestartCondition } from "../gen/skep/v1/specs.js";
-import { hasKilledEngines } from "./engine-deaths.js";
+import { hasCrashedEngine } from "./engine-crashes.js";
 import type { EffectiveRestart } from "./policy.js";
 import { stateOf, statusAtMs } from "./task.js";
-import { attemptsMax } from "./validation/excess.js";
+import { attemptsMax } from "./validation/limits.js";
 
 /** The maximum restart delay of a task that keeps failing. */
 export const backoffMaxMs = 5 * 60_000;
 /** The growing delay starts at this value if the policy's delay is shorter. */
 const backoffFirstMs = 1_000;
 /** The delay is reset once a task has run for this long. */
-const healthyMs = 5 * 60_000;
+const backoffResetMs = 5 * 60_000;
 
 /** Whether the policy lets an ended task be restarted. The task's record holds the restarts that count. */
 export function mayRestart(policy: EffectiveRestart, task: Task): boolean {
-  if (policy.condition === RestartCondition.NONE || hasKilledEngines(task)) return false;
+  if (policy.condition === RestartCondition.NONE || hasCrashedEngine(task)) return false;
   if (policy.condition === RestartCondition.ON_FAILURE && stateOf(task) === TaskState.COMPLETE) return false;
   return policy.maxAttempts === 0 || countedStarts(policy, task).length < policy.maxAttempts;
 }
 
 /** The record for the replacement of an ended task, within the same revision. */
-export function recordAfterEnd(policy: EffectiveRestart, task: Task, nowMs: number): RestartRecord {
+export function restartRecordAfterExit(policy: EffectiveRestart, task: Task, nowMs: number): RestartRecord {
   const delay = delayMs(policy, task);
   return {
     starts: policy.maxAttempts > 0 ? [...countedStarts(policy, task), wallTime(nowMs)].slice(-attemptsMax) : [],
     // Never 0, because this also distinguishes a restarted task from one that an update made.
-    backoffMs: stateOf(task) === TaskState.COMPLETE ? Math.max(1, policy.delayMs) : grown(policy, delay),
+    backoffMs: stateOf(task) === TaskState.COMPLETE ? Math.max(1, policy.delayMs) : nextBackoffMs(policy, delay),
     notBefore: delay > 0 ? wallTime(nowMs + delay) : undefined,
     replaces: task.id,
     runningSince: undefined,
@@ -42,20 +42,20 @@ export function recordAfterEnd(policy: EffectiveRestart, task: Task, nowMs: numb
  */
 function delayMs(policy: EffectiveRestart, task: Task): number {
   if (policy.maxAttempts > 0) return policy.delayMs;
-  if (stateOf(task) === TaskState.COMPLETE || ranLong(task)) return policy.delayMs;
+  if (stateOf(task) === TaskState.COMPLETE || ranPastBackoffReset(task)) return policy.delayMs;
   return Math.max(policy.delayMs, task.restart?.backoffMs ?? 0);
 }
 
 /** Doubles the last delay, up to the bound. It is never shorter than the policy's own. */
-function grown(policy: EffectiveRestart, delay: number): number {
+function nextBackoffMs(policy: EffectiveRestart, delay: number): number {
   if (policy.maxAttempts > 0) return Math.max(1, policy.delayMs);
   return Math.max(policy.delayMs, Math.min(backoffMaxMs, Math.max(backoffFirstMs, delay * 2)));
 }
 
 /** Whether the task ran for so long that earlier failures no longer count. */
-export function ranLong(task: Task): boolean {
+export function ranPastBackoffReset(task: Task): boolean {
   const since = task.restart?.runningSince;
-  return since !== undefined && statusAtMs(task) - millis(since) >= healthyMs;
+  return since !== undefined && statusAtMs(task) - millis(since) >= backoffResetMs;
 }
 
 /** The restarts that count against max_attempts. With a window, only those within it before the task ended. */

@@ -2,7 +2,7 @@
 
 import { type ServiceSpec, UpdateOrder } from "../gen/skep/v1/specs.js";
 import { isBindFolder, localDataOf } from "./data.js";
-import { isJob, updateOf } from "./policy.js";
+import { effectiveUpdateConfig, isJob } from "./policy.js";
 import { traefikWarning } from "./traefik.js";
 
 export function specWarnings(spec: ServiceSpec): readonly string[] {
@@ -11,7 +11,7 @@ export function specWarnings(spec: ServiceSpec): readonly string[] {
 
 /** Under start-first, the new task starts on the volume's home while the old task still runs there. */
 function twoWritersWarning(spec: ServiceSpec): string | undefined {
-  if (isJob(spec) || ![false, true].some((back) => updateOf(spec, back).order === UpdateOrder.START_FIRST))
+  if (isJob(spec) || ![false, true].some((back) => effectiveUpdateConfig(spec, back).order === UpdateOrder.START_FIRST))
     return undefined;
   const volume = localDataOf(spec, "", 1).find(({ id, isOnlyCopy }) => isOnlyCopy && !isBindFolder(id));
   if (volume === undefined) return undefined;

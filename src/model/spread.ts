@@ -4,7 +4,7 @@ import type { Node } from "../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
 
 /** The label descriptors, outermost first. Other preferences are ignored, as in Docker. */
-export function spreadOf(spec: ServiceSpec): readonly string[] {
+export function spreadDescriptors(spec: ServiceSpec): readonly string[] {
   const preferences = spec.task?.placement?.preferences ?? [];
   return preferences.map((preference) => preference.spread).filter((spread) => labelPattern.test(spread));
 }

@@ -17,7 +17,7 @@ export function ipv6Of({ subnet, subnet6 }: DualSubnet, ip: string): string | un
 }
 
 /** The reverse of `ipv6Of`. Undefined: no container can have this address. */
-export function ipv4Behind({ subnet, subnet6 = "" }: DualSubnet, ip6: string): string | undefined {
+export function ipv4ForIpv6({ subnet, subnet6 = "" }: DualSubnet, ip6: string): string | undefined {
   const [four, six, address] = [parseSubnet(subnet), parseSubnet6(subnet6), parseIpv6(ip6)];
   if (!four || !six || address === undefined) return undefined;
   const host = address - six.first;
@@ -41,9 +41,11 @@ export function subnets6Overlap(a: string, b: string): boolean {
 /** The subnet that the user chose, otherwise a private /64 that follows from the network's random id. */
 export function subnet6Of(id: string, spec: NetworkSpec | undefined): string | undefined {
   if (!spec?.ipv6) return undefined;
-  const drawn = id.split("").reduce((sum, letter) => BigInt.asUintN(56, sum * 131n + BigInt(letter.charCodeAt(0))), 0n);
+  const idHash = id
+    .split("")
+    .reduce((sum, letter) => BigInt.asUintN(56, sum * 131n + BigInt(letter.charCodeAt(0))), 0n);
   const asked = parseSubnet6(ipv6Config(spec)?.subnet ?? "");
-  return subnet6Text(asked ?? { first: (0xfdn << 120n) | (drawn << 64n), prefix: 64 });
+  return subnet6Text(asked ?? { first: (0xfdn << 120n) | (idHash << 64n), prefix: 64 });
 }
 
 export function ipv4Config(spec: NetworkSpec | undefined): IpamConfig | undefined {

@@ -17,7 +17,7 @@ export interface SwarmLine {
   readonly serviceId: string;
   readonly taskId: string;
   /** A line or, while following, a text about lines that are missing from here on. */
-  readonly said:
+  readonly content:
     | { readonly $case: "line"; readonly line: LogLine }
     | { readonly $case: "warning"; readonly text: string };
 }

@@ -10,7 +10,7 @@ export type StatusWriter = "allocator" | "scheduler" | "agent" | "orphaning" | "
  * The states to which each writer may move a task, and from which (both ends included). An observed state never goes
  * back. But an agent may repeat a state with another message, and the scheduler may update why a task waits.
  */
-const moves: Readonly<
+const transitions: Readonly<
   Record<StatusWriter, readonly { readonly from: readonly [TaskState, TaskState]; readonly to: readonly TaskState[] }[]>
 > = {
   allocator: [{ from: [TaskState.NEW, TaskState.NEW], to: [TaskState.PENDING] }],
@@ -38,9 +38,10 @@ const moves: Readonly<
 };
 
 /** Whether `writer` may move a task from one observed state to another. */
-export function mayMove(writer: StatusWriter, from: TaskState, to: TaskState): boolean {
+export function mayTransition(writer: StatusWriter, from: TaskState, to: TaskState): boolean {
   return (
-    to >= from && moves[writer].some((move) => from >= move.from[0] && from <= move.from[1] && move.to.includes(to))
+    to >= from &&
+    transitions[writer].some((move) => from >= move.from[0] && from <= move.from[1] && move.to.includes(to))
   );
 }
 
@@ -76,7 +77,7 @@ export function neverRuns(task: Task): boolean {
 }
 
 /** The desired state after a request for `wanted`: it only moves forward. */
-export function laterDesired(current: TaskState, wanted: TaskState): TaskState {
+export function advanceDesiredState(current: TaskState, wanted: TaskState): TaskState {
   return wanted > current ? wanted : current;
 }
 

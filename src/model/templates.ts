@@ -28,12 +28,12 @@ type Expand = (text: string) => string;
  * Docker's text. It contains the field and the name of the variable, but never its value.
  */
 export function expandContainer(container: ContainerSpec, facts: TemplateFacts, budget?: Budget): ContainerSpec {
-  const expand = expanderOf(facts, budget);
+  const expand = templateExpander(facts, budget);
   return {
     ...container,
     env: container.env.map((entry) => expandEnv(entry, expand)),
     mounts: container.mounts.map((mount) => expandMount(mount, expand)),
-    hostname: during("expanding hostname failed", () => expand(container.hostname)),
+    hostname: withErrorContext("expanding hostname failed", () => expand(container.hostname)),
   };
 }
 
@@ -41,14 +41,14 @@ export function expandContainer(container: ContainerSpec, facts: TemplateFacts, 
 export function expandSource(source: string, facts: TemplateFacts): string | undefined {
   if (!source.includes("{{")) return source;
   try {
-    return parseTemplate(source, templateOptions).execute(contextOf(facts));
+    return parseTemplate(source, templateOptions).execute(templateContext(facts));
   } catch {
     return undefined;
   }
 }
 
-export function expanderOf(facts: TemplateFacts, budget?: Budget): Expand {
-  const context = contextOf(facts);
+export function templateExpander(facts: TemplateFacts, budget?: Budget): Expand {
+  const context = templateContext(facts);
   const options = { ...templateOptions, ...(budget && { budget }) };
   return (text) => {
     if (!text.includes("{{")) return text;
@@ -68,7 +68,7 @@ function expandEnv(entry: string, expand: Expand): string {
   const at = entry.indexOf("=");
   if (at < 0) return entry;
   const name = entry.slice(0, at);
-  return `${name}=${during(`expanding env failed: expanding env "${name}"`, () => expand(entry.slice(at + 1)))}`;
+  return `${name}=${withErrorContext(`expanding env failed: expanding env "${name}"`, () => expand(entry.slice(at + 1)))}`;
 }
 
 function expandMount(mount: Mount, expand: Expand): Mount {
@@ -76,8 +76,8 @@ function expandMount(mount: Mount, expand: Expand): Mount {
   const what = "expanding mounts failed: expanding";
   return {
     ...mount,
-    source: during(`${what} mount source "${mount.source}"`, () => expand(mount.source)),
-    target: during(`${what} mount target "${mount.target}"`, () => expand(mount.target)),
+    source: withErrorContext(`${what} mount source "${mount.source}"`, () => expand(mount.source)),
+    target: withErrorContext(`${what} mount target "${mount.target}"`, () => expand(mount.target)),
     volume: volume && expandVolume(volume, expand, what),
   };
 }
@@ -102,12 +102,12 @@ function expandValues(
   return Object.fromEntries(
     Object.entries(map).map(([key, value]) => [
       key,
-      during(`${what}: expanding map entry "${key}"`, () => expand(value)),
+      withErrorContext(`${what}: expanding map entry "${key}"`, () => expand(value)),
     ]),
   );
 }
 
-function during<T>(what: string, work: () => T): T {
+function withErrorContext<T>(what: string, work: () => T): T {
   try {
     return work();
   } catch (cause) {
@@ -116,7 +116,7 @@ function during<T>(what: string, work: () => T): T {
   }
 }
 
-export function contextOf({ service, node, task }: TemplateFacts): TemplateObject {
+export function templateContext({ service, node, task }: TemplateFacts): TemplateObject {
   const platform = new Struct("template.Platform", { Architecture: node.architecture, OS: node.os });
   return new Struct("*template.Context", {
     Service: new Struct("struct { ID string; Name string; Labels map[string]string }", {

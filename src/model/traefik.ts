@@ -7,7 +7,7 @@ import { isJob } from "./policy.js";
 
 /** Traefik's default `refreshSeconds`. */
 const pollMs = 15_000;
-const byDrain = "the container label skep.drain=20s and a stop grace period of 20s";
+const drainRemedy = "the container label skep.drain=20s and a stop grace period of 20s";
 
 /** Undefined if Traefik does not route to the service's tasks, or the service has a remedy. */
 export function traefikWarning(spec: ServiceSpec): string | undefined {
@@ -17,14 +17,14 @@ export function traefikWarning(spec: ServiceSpec): string | undefined {
   );
   if (isJob(spec) || !isRouted(labels) || drainMsOf(spec.task?.container) > pollMs) return undefined;
   const hasVirtualAddress = spec.endpoint?.mode !== EndpointMode.DNSRR;
-  const usesIt = isTrue(labels.get("traefik.swarm.lbswarm") ?? labels.get("traefik.docker.lbswarm"));
-  if (hasVirtualAddress && usesIt) return undefined;
+  const usesVirtualAddress = isTrue(labels.get("traefik.swarm.lbswarm") ?? labels.get("traefik.docker.lbswarm"));
+  if (hasVirtualAddress && usesVirtualAddress) return undefined;
   // A sticky session needs the address of its task.
   const isSticky = [...labels.keys()].some((key) => /^traefik\..*\.loadbalancer\.sticky/.test(key));
   const remedy =
     hasVirtualAddress && !isSticky
       ? "the service label traefik.swarm.lbswarm=true (Traefik 2: traefik.docker.lbswarm=true)"
-      : byDrain;
+      : drainRemedy;
   return `Traefik loses requests for up to 15 s when a task of ${spec.annotations?.name} is replaced. Add ${remedy}.`;
 }
 

@@ -22,7 +22,7 @@ export function addressesWithin(subnet: Subnet, { status, description, manager }
 }
 
 /** Why the node cannot take part in overlay networks, as a clause; empty: it can. */
-export function overlayMissing({ description }: Node): string {
+export function overlayUnsupportedReason({ description }: Node): string {
   return description?.overlay?.missing ?? "its Skep is too old for overlay networks";
 }
 
@@ -38,8 +38,8 @@ export function vxlanBytes(dataPathAddr = ""): number {
 }
 
 /** Whether the node can take part in an overlay network with packets of this size. */
-function carriesOverlay(node: Node, mtu: number): boolean {
-  return overlayMissing(node) === "" && (overlayMtuOf(node) || mtu) >= mtu;
+function supportsOverlayMtu(node: Node, mtu: number): boolean {
+  return overlayUnsupportedReason(node) === "" && (overlayMtuOf(node) || mtu) >= mtu;
 }
 
 type WithOptions = Pick<NetworkSpec, "driverOptions">;
@@ -60,10 +60,10 @@ export function encryptionMissing({ description }: Node): string {
 }
 
 /** Why the node cannot take part in this network, as a clause; empty: it can. */
-export function networkLack(node: Node, { spec, allocation }: Network): string {
-  const missing = overlayMissing(node) || (isEncrypted(spec) ? encryptionMissing(node) : "");
+export function networkUnsupportedReason(node: Node, { spec, allocation }: Network): string {
+  const missing = overlayUnsupportedReason(node) || (isEncrypted(spec) ? encryptionMissing(node) : "");
   const needed = (allocation?.mtu ?? 0) + encryptionBytes(spec);
-  if (missing !== "" || carriesOverlay(node, needed)) return missing;
+  if (missing !== "" || supportsOverlayMtu(node, needed)) return missing;
   return `it carries packets of ${overlayMtuOf(node)} bytes between nodes, the network has ${needed}`;
 }
 

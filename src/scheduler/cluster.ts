@@ -5,14 +5,14 @@ import { invariant } from "../base/index.js";
 import { type Task, TaskState } from "../gen/skep/v1/objects.js";
 import { hasLocalMounts, isOnNode, isTerminal, isWanted, stateOf, statusAtMs } from "../model/index.js";
 import { type RowChange, revisionId, taskSpecOf, type View } from "../store/index.js";
-import { failureLastsMs } from "./decide/failures.js";
+import { failureTtlMs } from "./decide/failures.js";
 import { activeFilters } from "./decide/filters.js";
 import type { Needs } from "./decide/needs.js";
 import type { NodeInfo } from "./decide/node-info.js";
 import { NodeSet } from "./decide/node-set.js";
 import type { Group } from "./decide/place.js";
-import { Homebound } from "./homes/homebound.js";
-import { needsIn, nodesInFullNetworks } from "./networks.js";
+import { LocalDataQueue } from "./homes/local-data-queue.js";
+import { needsWithNetworks, nodesInFullNetworks } from "./networks.js";
 import { Pending } from "./pending.js";
 import { Preassigned } from "./preassigned.js";
 import { isSchedulable, isStale } from "./write.js";
@@ -23,7 +23,7 @@ export class ClusterState {
   /** Tasks whose node was chosen when they were made. */
   readonly preassigned = new Preassigned();
   /** Waiting tasks with local mounts. They join `pending` or `preassigned` only if their data leaves the choice open. */
-  readonly homebound = new Homebound();
+  readonly localDataQueue = new LocalDataQueue();
   /** Tasks that were never placed and that nobody wants any more. */
   readonly stale = new Set<string>();
   /** Nodes that may now take tasks they refused before. */
@@ -35,8 +35,8 @@ export class ClusterState {
   readonly #view: View;
   readonly #onStarted: (taskId: string) => void;
   /** What tasks ask, by service and revision. */
-  readonly #asks = new Map<string, Asks>();
-  readonly #kinds = new Map<string, Asks>();
+  readonly #requirements = new Map<string, Requirements>();
+  readonly #interned = new Map<string, Requirements>();
   /** During a rebuild: tasks whose failure was counted already, since a rebuild may meet a task twice. */
   #failed: Set<string> | undefined;
 
@@ -54,18 +54,19 @@ export class ClusterState {
     this.nodes = new NodeSet();
     this.pending = new Pending();
     this.preassigned.clear();
-    this.homebound.clear();
+    this.localDataQueue.clear();
     this.stale.clear();
     this.freed.clear();
-    this.#asks.clear();
+    this.#requirements.clear();
     this.#failed = new Set();
     for (const node of this.#view.table("node").all()) {
       this.nodes.put(node);
       yield;
     }
     for (const task of this.#view.table("task").all()) {
-      this.#see(task.id, task);
-      if (hasFailed(task) && statusAtMs(task) + failureLastsMs(task.restart?.backoffMs ?? 0) > nowMs) this.#fail(task);
+      this.#syncTask(task.id, task);
+      if (hasFailed(task) && statusAtMs(task) + failureTtlMs(task.restart?.backoffMs ?? 0) > nowMs)
+        this.#recordFailure(task);
       yield;
     }
     this.#failed = undefined;
@@ -75,18 +76,18 @@ export class ClusterState {
     for (const change of changes) {
       if (change.table === "node") this.#noteNode(change.id);
       else if (change.table === "task") this.#noteTask(change.id, change.row, change.previous);
-      else if (change.table === "revision" && change.row === undefined) this.#forget(change.id);
-      else if (change.table === "volume") this.homebound.wake(change.id);
+      else if (change.table === "revision" && change.row === undefined) this.#forgetRevision(change.id);
+      else if (change.table === "volume") this.localDataQueue.wake(change.id);
       else if (change.table === "service" && change.row?.revision !== change.previous?.revision)
-        this.homebound.wake(change.id);
-      else if (change.table === "cluster") this.homebound.wakeAll();
+        this.localDataQueue.wake(change.id);
+      else if (change.table === "cluster") this.localDataQueue.wakeAll();
     }
   }
 
   /** The write of a placement has ended, with success or without: from now on the stored row counts. */
-  landed(taskId: string): void {
+  finishWrite(taskId: string): void {
     this.inFlight.delete(taskId);
-    this.#see(taskId);
+    this.#syncTask(taskId);
   }
 
   /** Lets the task wait for any node that fits, or for the confirmation of its own. */
@@ -102,19 +103,19 @@ export class ClusterState {
   }
 
   groupOf(task: Task): Group {
-    const { needs, filters } = this.#asksOf(task);
+    const { needs, filters } = this.#requirementsOf(task);
     return { serviceId: task.serviceId, key: revisionId(task.serviceId, task.revision), needs, filters };
   }
 
   #noteNode(id: string): void {
     this.reasonsAreStale = true;
-    this.homebound.wakeNode(id);
+    this.localDataQueue.wakeNode(id);
     const row = this.#view.table("node").get(id);
     if (row === undefined) return this.nodes.delete(id);
     const isKnown = this.nodes.get(id) !== undefined;
     const info = this.nodes.put(row);
     this.freed.add(info);
-    if (!isKnown) for (const task of this.#view.table("task").by("node", id)) this.#see(task.id);
+    if (!isKnown) for (const task of this.#view.table("task").by("node", id)) this.#syncTask(task.id);
   }
 
   /** The nodes that the task should go to if they take it; undefined: it has no such preference. */
@@ -125,30 +126,30 @@ export class ClusterState {
 
   #noteTask(id: string, row: Task | undefined, previous: Task | undefined): void {
     if (row !== undefined && previous !== undefined && hasFailed(row) && !isTerminal(stateOf(previous)))
-      this.#fail(row);
-    this.#see(id);
+      this.#recordFailure(row);
+    this.#syncTask(id);
   }
 
   /** Updates what is known of one task from its row. */
-  #see(taskId: string, task = this.#view.table("task").get(taskId)): void {
+  #syncTask(taskId: string, task = this.#view.table("task").get(taskId)): void {
     if (this.inFlight.has(taskId)) return;
-    this.#place(taskId, task);
-    if (task !== undefined && isSchedulable(task)) this.#wait(task);
-    else this.#forgetWait(taskId);
+    this.#syncPlacement(taskId, task);
+    if (task !== undefined && isSchedulable(task)) this.#addWaiting(task);
+    else this.#removeWaiting(taskId);
     if (task !== undefined && isStale(task)) this.stale.add(taskId);
     else this.stale.delete(taskId);
-    if (task !== undefined && hasStarted(task) && this.#asksOf(task).hasLocalMounts) this.#onStarted(taskId);
+    if (task !== undefined && hasStarted(task) && this.#requirementsOf(task).hasLocalMounts) this.#onStarted(taskId);
   }
 
-  #place(taskId: string, task: Task | undefined): void {
-    const before = this.nodes.placeOf(taskId);
+  #syncPlacement(taskId: string, task: Task | undefined): void {
+    const before = this.nodes.nodeOfTask(taskId);
     const info = task !== undefined && isOnNode(task) ? this.nodes.get(task.nodeId) : undefined;
     const known = before?.occupants.get(taskId);
     if (task !== undefined && info !== undefined) {
       const isActive = isWanted(task);
       if (before === info && known?.isActive === isActive) return;
       const { serviceId, assignedGeneric: generic } = task;
-      this.nodes.occupy(info, { taskId, serviceId, needs: this.#asksOf(task).needs, generic, isActive });
+      this.nodes.occupy(info, { taskId, serviceId, needs: this.#requirementsOf(task).needs, generic, isActive });
       if (before === info) this.freed.add(info);
     } else if (before !== undefined) {
       this.nodes.vacate(taskId);
@@ -156,56 +157,58 @@ export class ClusterState {
     }
   }
 
-  #wait(task: Task): void {
-    if (this.#asksOf(task).hasLocalMounts) this.homebound.add(task.id);
+  #addWaiting(task: Task): void {
+    if (this.#requirementsOf(task).hasLocalMounts) this.localDataQueue.add(task.id);
     else this.enqueue(task);
   }
 
-  #forgetWait(taskId: string): void {
+  #removeWaiting(taskId: string): void {
     this.dequeue(taskId);
-    this.homebound.delete(taskId);
+    this.localDataQueue.delete(taskId);
   }
 
-  #fail(task: Task): void {
+  #recordFailure(task: Task): void {
     if (this.#failed?.has(task.id)) return;
     this.#failed?.add(task.id);
     const key = revisionId(task.serviceId, task.revision);
     this.nodes.fail(task.nodeId, key, statusAtMs(task), task.restart?.backoffMs);
   }
 
-  #forget(revision: string): void {
+  #forgetRevision(revision: string): void {
     this.nodes.failures.forget(revision);
-    this.#asks.delete(revision);
+    this.#requirements.delete(revision);
   }
 
   /** The needs of a task's revision. A revision never changes, so they are worked out once; equal needs are shared. */
-  #asksOf(task: Task): Asks {
+  #requirementsOf(task: Task): Requirements {
     const key = revisionId(task.serviceId, task.revision);
-    const known = this.#asks.get(key);
+    const known = this.#requirements.get(key);
     if (known !== undefined) return known;
     const spec = taskSpecOf(this.#view, task);
-    const asks = this.#shared(needsIn(this.#view, spec, task.networkIds), hasLocalMounts(spec));
-    this.#asks.set(key, asks);
-    invariant(this.#asks.size <= revisionsMax, "revisions that are gone are forgotten", { revisions: this.#asks.size });
-    return asks;
+    const requirements = this.#intern(needsWithNetworks(this.#view, spec, task.networkIds), hasLocalMounts(spec));
+    this.#requirements.set(key, requirements);
+    invariant(this.#requirements.size <= revisionsMax, "revisions that are gone are forgotten", {
+      revisions: this.#requirements.size,
+    });
+    return requirements;
   }
 
-  #shared(needs: Needs, hasLocalMounts: boolean): Asks {
+  #intern(needs: Needs, hasLocalMounts: boolean): Requirements {
     const key = `${hasLocalMounts} ${needs.maxReplicas} ${needs.classKey}`;
-    const known = this.#kinds.get(key);
+    const known = this.#interned.get(key);
     if (known !== undefined) return known;
-    if (this.#kinds.size >= kindsMax) this.#kinds.clear();
-    const asks = { needs, filters: activeFilters(needs), hasLocalMounts };
-    this.#kinds.set(key, asks);
-    return asks;
+    if (this.#interned.size >= internedMax) this.#interned.clear();
+    const requirements = { needs, filters: activeFilters(needs), hasLocalMounts };
+    this.#interned.set(key, requirements);
+    return requirements;
   }
 }
 
 /** What tasks ask, and the filters that have something to check for it. */
-type Asks = Pick<Group, "needs" | "filters"> & { readonly hasLocalMounts: boolean };
+type Requirements = Pick<Group, "needs" | "filters"> & { readonly hasLocalMounts: boolean };
 
 /** The maximum number of kinds of needs that services share. */
-const kindsMax = 10_000;
+const internedMax = 10_000;
 
 /** The maximum number of revisions remembered at once: far more than a cluster has. */
 const revisionsMax = 1_000_000;

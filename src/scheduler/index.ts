@@ -10,24 +10,25 @@
  * SC5 a task is placed away from the home of its data only under `prefer`, and the same transaction records that.
  *
  * decide/ is pure and synchronous: needs.ts (the needs of a revision), filters.ts, scorers.ts and place.ts. Start at
- * place.ts. scheduler.ts is the loop, cluster.ts its view of the cluster. outlook.ts tells other areas why a task waits
- * and where it would go; it writes nothing. homes/ keeps tasks with their data; start at stay.ts.
+ * place.ts. scheduler.ts is the loop, cluster.ts its view of the cluster. dry-run.ts tells other areas why a task waits
+ * and where it would go; it writes nothing. homes/ keeps tasks with their data; start at placement.ts.
  */
-export { explain as explainRefusals, type FilterName, type RefusalCount } from "./decide/filters.js";
-export type { Asked, Needs } from "./decide/needs.js";
+
+export { type FilterFailure, type FilterResult, firstFilterFailure, runFilters } from "./decide/filter-failure.js";
+export { explain as explainRefusals, type FilterName, type RejectionCount } from "./decide/filters.js";
+export type { Needs, PlacementRequest } from "./decide/needs.js";
 export type { NodeInfo } from "./decide/node-info.js";
 export type { NodeSet } from "./decide/node-set.js";
-export { type Check, checksOf, type Refusal, refusalOf } from "./decide/refusal.js";
-export type { DataCause, DataWait } from "./homes/waits.js";
 export {
-  askedBy,
-  askedByTask,
+  buildNodeSetInSteps,
   dataWaitOf,
   nodeInfoOf,
-  nodeSetBySteps,
   nodeSetOf,
   type PlannedPlacement,
   type PlannedTask,
+  placementRequest,
+  placementRequestOfTask,
   planPlacement,
-} from "./outlook.js";
+} from "./dry-run.js";
+export type { DataCause, DataWait } from "./homes/waits.js";
 export { Scheduler, type SchedulerModules } from "./scheduler.js";

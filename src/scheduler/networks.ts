@@ -2,7 +2,7 @@
 
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
 import { encryptionBytes, isEncrypted } from "../model/index.js";
-import { capacityOf, hasAddresses, type View } from "../store/index.js";
+import { addressCapacity, usesAtLeastAddresses, type View } from "../store/index.js";
 import { type Needs, needsOf } from "./decide/needs.js";
 
 /** For a network without a subnet yet: any node that takes part in overlay networks will do. */
@@ -16,7 +16,7 @@ export function nodesInFullNetworks(view: View, taskId: string): ReadonlySet<str
   let nodeIds: Set<string> | undefined;
   for (const id of view.table("task").get(taskId)?.networkIds ?? []) {
     const network = view.table("network").get(id);
-    if (!network?.allocation || !hasAddresses(view, id, capacityOf(network))) continue;
+    if (!network?.allocation || !usesAtLeastAddresses(view, id, addressCapacity(network))) continue;
     const owners = Array.from(view.table("address").by("network", id), ({ owner }) => owner);
     const here = owners.flatMap((owner) => (owner?.$case === "nodeId" ? owner.value : []));
     nodeIds = new Set(here.filter((nodeId) => nodeIds?.has(nodeId) ?? true));
@@ -24,7 +24,7 @@ export function nodesInFullNetworks(view: View, taskId: string): ReadonlySet<str
   return nodeIds;
 }
 
-export function needsIn(view: View, spec: ServiceSpec, networkIds: readonly string[]): Needs {
+export function needsWithNetworks(view: View, spec: ServiceSpec, networkIds: readonly string[]): Needs {
   const networks = networkIds.map((id) => view.table("network").get(id));
   const overlay = networks.flatMap((network) =>
     network?.spec ? [(network.allocation?.mtu || anyMtu) + encryptionBytes(network.spec)] : [],

@@ -9,9 +9,9 @@ export interface PendingGroup extends Group {
   /** The task that each one replaces, if any. */
   replaces: Map<string, string> | undefined;
   /** The tasks that were told why they wait, and the reason. */
-  told: { readonly taskIds: Set<string>; readonly reason: string } | undefined;
+  reported: { readonly taskIds: Set<string>; readonly reason: string } | undefined;
   /** Whether a try could find a node: a task came, or a node got better. */
-  isHungry: boolean;
+  isQueued: boolean;
   /** Whether the last try found no node. */
   isBlocked: boolean;
 }
@@ -32,8 +32,8 @@ export class Pending {
     return this.#groupOf.size;
   }
 
-  get hasHungry(): boolean {
-    while (this.#queue[this.#queueAt]?.isHungry === false) this.#pass();
+  get hasQueued(): boolean {
+    while (this.#queue[this.#queueAt]?.isQueued === false) this.#advanceQueue();
     return this.#queueAt < this.#queue.length;
   }
 
@@ -51,7 +51,7 @@ export class Pending {
     let group = this.#groups.get(key);
     if (group === undefined) {
       const { serviceId, needs, filters } = make();
-      const state = { replaces: undefined, told: undefined, isHungry: false, isBlocked: false };
+      const state = { replaces: undefined, reported: undefined, isQueued: false, isBlocked: false };
       group = { serviceId, key, needs, filters, tasks: new Set(), ...state };
       this.#groups.set(key, group);
     }
@@ -67,31 +67,31 @@ export class Pending {
     if (group === undefined) return;
     this.#groupOf.delete(taskId);
     group.tasks.delete(taskId);
-    group.told?.taskIds.delete(taskId);
+    group.reported?.taskIds.delete(taskId);
     group.replaces?.delete(taskId);
     if (group.tasks.size > 0) return;
     this.#groups.delete(group.key);
     this.#unblock(group);
-    group.isHungry = false;
+    group.isQueued = false;
   }
 
   wake(group: PendingGroup): void {
-    if (group.isHungry) return;
+    if (group.isQueued) return;
     this.#unblock(group);
-    group.isHungry = true;
+    group.isQueued = true;
     this.#queue.push(group);
   }
 
   /** The next group to try. The caller must then wake it again, block it, or empty it. */
-  nextHungry(): PendingGroup | undefined {
-    if (!this.hasHungry) return undefined;
+  nextQueued(): PendingGroup | undefined {
+    if (!this.hasQueued) return undefined;
     const group = this.#queue[this.#queueAt];
-    this.#pass();
-    if (group) group.isHungry = false;
+    this.#advanceQueue();
+    if (group) group.isQueued = false;
     return group;
   }
 
-  #pass(): void {
+  #advanceQueue(): void {
     this.#queue[this.#queueAt] = undefined;
     this.#queueAt += 1;
     if (this.#queueAt > queueSlack && this.#queueAt * 2 > this.#queue.length) {
@@ -102,7 +102,7 @@ export class Pending {
 
   /** The try found no node: the group waits until it is woken. */
   block(group: PendingGroup): void {
-    if (group.isHungry || group.tasks.size === 0) return;
+    if (group.isQueued || group.tasks.size === 0) return;
     group.isBlocked = true;
     const groups = this.#blocked.get(group.needs.classKey);
     if (groups) groups.add(group);

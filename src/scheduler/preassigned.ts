@@ -2,7 +2,7 @@
 // that the node takes them. After a refusal it asks again only when that node changed.
 
 import { claimGeneric } from "../model/index.js";
-import { countRefusals, explainBare, passesAll } from "./decide/filters.js";
+import { countRejections, explainRejections, passesAll } from "./decide/filters.js";
 import type { NodeSet } from "./decide/node-set.js";
 import type { Group, Placement } from "./decide/place.js";
 
@@ -22,14 +22,14 @@ export class Preassigned {
   readonly #byNode = new Map<string, Map<string, Group>>();
   readonly #nodeOf = new Map<string, string>();
   /** Nodes to ask again: a task came for them, or they changed. */
-  readonly #hungry = new Set<string>();
+  readonly #queued = new Set<string>();
 
   get size(): number {
     return this.#nodeOf.size;
   }
 
-  get hasHungry(): boolean {
-    return this.#hungry.size > 0;
+  get hasQueued(): boolean {
+    return this.#queued.size > 0;
   }
 
   add(taskId: string, nodeId: string, make: () => Group): void {
@@ -37,7 +37,7 @@ export class Preassigned {
     const tasks = this.#byNode.get(nodeId) ?? new Map<string, Group>();
     this.#byNode.set(nodeId, tasks.set(taskId, make()));
     this.#nodeOf.set(taskId, nodeId);
-    this.#hungry.add(nodeId);
+    this.#queued.add(nodeId);
   }
 
   delete(taskId: string): void {
@@ -52,12 +52,12 @@ export class Preassigned {
   clear(): void {
     this.#byNode.clear();
     this.#nodeOf.clear();
-    this.#hungry.clear();
+    this.#queued.clear();
   }
 
   /** The node changed: it is asked again about its tasks. */
   wake(nodeId: string): void {
-    if (this.#byNode.has(nodeId)) this.#hungry.add(nodeId);
+    if (this.#byNode.has(nodeId)) this.#queued.add(nodeId);
   }
 
   /**
@@ -70,17 +70,17 @@ export class Preassigned {
   ): { readonly confirmed: readonly Confirmed[]; readonly refused: readonly Refused[] } {
     const confirmed: Confirmed[] = [];
     const refused: Refused[] = [];
-    let asked = 0;
-    for (const nodeId of this.#hungry) {
-      if (asked >= budget) break;
-      asked += 1;
-      this.#hungry.delete(nodeId);
+    let checkedNodes = 0;
+    for (const nodeId of this.#queued) {
+      if (checkedNodes >= budget) break;
+      checkedNodes += 1;
+      this.#queued.delete(nodeId);
       const info = nodes.get(nodeId);
       if (info === undefined) continue;
       for (const [taskId, group] of [...(this.#byNode.get(nodeId) ?? [])]) {
         const { needs, serviceId } = group;
         if (!passesAll(info, group)) {
-          refused.push({ taskId, reason: explainBare(countRefusals([info], group)) });
+          refused.push({ taskId, reason: explainRejections(countRejections([info], group)) });
           continue;
         }
         const generic = needs.generic.length === 0 ? [] : claimGeneric(info.freeGeneric, needs.generic).claimed;

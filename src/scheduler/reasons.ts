@@ -3,7 +3,7 @@
 
 import type { Clock, Timer } from "../base/index.js";
 import type { ClusterState } from "./cluster.js";
-import { countRefusals, explain } from "./decide/filters.js";
+import { countRejections, explain } from "./decide/filters.js";
 import type { PendingGroup } from "./pending.js";
 
 /** Reasons are refreshed at most this often, and refreshing takes at most a tenth of the time. */
@@ -11,7 +11,7 @@ const refreshMs = 1_000;
 const refreshShare = 10;
 
 /** A reason, and the tasks that are to show it. */
-export interface Told {
+export interface ReasonUpdate {
   readonly taskIds: readonly string[];
   readonly reason: string;
   readonly group: PendingGroup;
@@ -20,59 +20,59 @@ export interface Told {
 export class Reasons {
   readonly #cluster: ClusterState;
   readonly #clock: Clock;
-  readonly #ring: () => void;
+  readonly #onRefreshDue: () => void;
   /** Reasons by needs, for groups that are tried without a change in between. */
-  readonly #known = new Map<string, string>();
+  readonly #cache = new Map<string, string>();
   #nextAtMs = 0;
   #timer: Timer | undefined;
 
-  /** `notify`: called when a refresh that had to wait is due. */
-  constructor(cluster: ClusterState, clock: Clock, notify: () => void) {
+  /** `onRefreshDue`: called when a refresh that had to wait is due. */
+  constructor(cluster: ClusterState, clock: Clock, onRefreshDue: () => void) {
     this.#cluster = cluster;
     this.#clock = clock;
-    this.#ring = notify;
+    this.#onRefreshDue = onRefreshDue;
   }
 
   /** After a try that found no node: the reason, for those tasks of the group that do not show it yet. */
-  tell(group: PendingGroup): Told | undefined {
-    if (group.told?.taskIds.size === group.tasks.size) {
+  updateAfterFailure(group: PendingGroup): ReasonUpdate | undefined {
+    if (group.reported?.taskIds.size === group.tasks.size) {
       this.#cluster.reasonsAreStale = true;
       return undefined;
     }
-    return this.#settle(group, this.#reasonFor(group));
+    return this.#updateFor(group, this.#reasonFor(group));
   }
 
   /** These tasks still wait for the task they replace. They get this reason later, if it still holds. */
-  tooEarly({ group }: Told, taskIds: readonly string[]): void {
-    for (const id of taskIds) group.told?.taskIds.delete(id);
+  postpone({ group }: ReasonUpdate, taskIds: readonly string[]): void {
+    for (const id of taskIds) group.reported?.taskIds.delete(id);
     if (taskIds.length > 0) this.#cluster.reasonsAreStale = true;
   }
 
   /** Placing tasks may have changed the known reasons. */
   forget(): void {
-    this.#known.clear();
+    this.#cache.clear();
   }
 
-  /** Whether a refresh may begin now. If it has to wait, `notify` is called when it is due. */
+  /** Whether a refresh may begin now. If it has to wait, `onRefreshDue` is called when it is due. */
   isDue(): boolean {
     if (!this.#cluster.reasonsAreStale || !this.#cluster.pending.hasBlocked) return false;
     const restMs = this.#nextAtMs - this.#clock.monotonic();
     if (restMs <= 0) return true;
     this.#timer ??= this.#clock.after(restMs, () => {
       this.#timer = undefined;
-      this.#ring();
+      this.#onRefreshDue();
     });
     return false;
   }
 
   /** All waiting groups whose reason has changed. */
-  *refresh(): Generator<Told | undefined, void> {
+  *refresh(): Generator<ReasonUpdate | undefined, void> {
     const beganAt = this.#clock.monotonic();
     this.#cluster.reasonsAreStale = false;
-    this.#known.clear();
+    this.#cache.clear();
     try {
       for (const groups of [...this.#cluster.pending.blocked()]) {
-        for (const group of [...groups]) yield this.#settle(group, this.#reasonFor(group));
+        for (const group of [...groups]) yield this.#updateFor(group, this.#reasonFor(group));
       }
     } finally {
       const tookMs = this.#clock.monotonic() - beganAt;
@@ -85,20 +85,20 @@ export class Reasons {
     this.#timer = undefined;
   }
 
-  #settle(group: PendingGroup, reason: string): Told | undefined {
-    const known = group.told?.reason === reason ? group.told.taskIds : undefined;
+  #updateFor(group: PendingGroup, reason: string): ReasonUpdate | undefined {
+    const known = group.reported?.reason === reason ? group.reported.taskIds : undefined;
     const taskIds = known === undefined ? [...group.tasks] : [...group.tasks].filter((id) => !known.has(id));
-    group.told = { taskIds: new Set(group.tasks), reason };
+    group.reported = { taskIds: new Set(group.tasks), reason };
     return taskIds.length === 0 ? undefined : { taskIds, reason, group };
   }
 
   #reasonFor(group: PendingGroup): string {
     const { classKey, maxReplicas } = group.needs;
     const key = maxReplicas > 0 ? `${classKey} ${maxReplicas} ${group.serviceId}` : classKey;
-    const known = this.#known.get(key);
+    const known = this.#cache.get(key);
     if (known !== undefined) return known;
-    const reason = explain(countRefusals(this.#cluster.nodes.all(), group));
-    this.#known.set(key, reason);
+    const reason = explain(countRejections(this.#cluster.nodes.all(), group));
+    this.#cache.set(key, reason);
     return reason;
   }
 }

@@ -4,11 +4,11 @@
 import { type Task, WaitStage } from "../gen/skep/v1/objects.js";
 import { dataUserOf, type View } from "../store/index.js";
 import type { ClusterState } from "./cluster.js";
-import { type Placement, place, placeBeside, putOn } from "./decide/place.js";
-import { type Findings, stayOf } from "./homes/stay.js";
+import { type Placement, place, placeBesideReplaced, reserveOnNode } from "./decide/place.js";
+import { decideDataPlacement, type Findings } from "./homes/placement.js";
 import type { PendingGroup } from "./pending.js";
 import type { Refused } from "./preassigned.js";
-import type { Reasons, Told } from "./reasons.js";
+import type { Reasons, ReasonUpdate } from "./reasons.js";
 import type { Assignment } from "./write.js";
 
 /** Tasks decided and written at a time. The batch is small enough not to block the loop, and shares one log entry. */
@@ -19,7 +19,7 @@ const turnMax = 100;
 export class Round {
   readonly assignments: Assignment[] = [];
   /** Groups with tasks that still wait, and the reason. */
-  readonly told: Told[] = [];
+  readonly reported: ReasonUpdate[] = [];
   /** Tasks that their given nodes or their homes refuse. */
   readonly refused: Refused[] = [];
   readonly #cluster: ClusterState;
@@ -32,7 +32,7 @@ export class Round {
   }
 
   get isFull(): boolean {
-    return this.assignments.length >= roundMax || this.told.length + this.refused.length >= roundMax;
+    return this.assignments.length >= roundMax || this.reported.length + this.refused.length >= roundMax;
   }
 
   confirmPreassigned(): void {
@@ -43,16 +43,17 @@ export class Round {
   }
 
   /** Sends a task with local mounts to its data, lets it wait, or leaves it to its group. */
-  decideHomebound(view: View, task: Task, findings: Findings, nowMs: number): void {
-    const { nodes, homebound } = this.#cluster;
+  decideLocalDataTask(view: View, task: Task, findings: Findings, nowMs: number): void {
+    const { nodes, localDataQueue } = this.#cluster;
     const group = this.#cluster.groupOf(task);
-    const stay = stayOf(dataUserOf(view, task), { view, nodes, group, task, findings, nowMs });
-    homebound.decided(task.id, stay);
-    if (stay.kind === "anywhere") return this.#cluster.enqueue(task);
+    const decision = decideDataPlacement(dataUserOf(view, task), { view, nodes, group, task, findings, nowMs });
+    localDataQueue.decided(task.id, decision);
+    if (decision.kind === "anywhere") return this.#cluster.enqueue(task);
     this.#cluster.dequeue(task.id);
-    if (stay.kind === "node") return this.#assign(putOn(nodes, group, task.id, stay.info), group);
-    const isTold = task.wait?.stage === WaitStage.SCHEDULER && task.wait.reason === stay.wait.reason;
-    if (!isTold && stay.wait.cause !== "asking") this.refused.push({ taskId: task.id, reason: stay.wait.reason });
+    if (decision.kind === "node") return this.#assign(reserveOnNode(nodes, group, task.id, decision.info), group);
+    const isReported = task.wait?.stage === WaitStage.SCHEDULER && task.wait.reason === decision.wait.reason;
+    if (!isReported && decision.wait.cause !== "asking")
+      this.refused.push({ taskId: task.id, reason: decision.wait.reason });
   }
 
   /** Places a share of a group. A group with more to place has its next turn after the others. */
@@ -74,7 +75,7 @@ export class Round {
     let placed = 0;
     for (const [taskId, replacedId] of [...group.replaces]) {
       if (placed >= turnMax) break;
-      const placement = placeBeside(this.#cluster.nodes, group, taskId, replacedId);
+      const placement = placeBesideReplaced(this.#cluster.nodes, group, taskId, replacedId);
       if (placement === undefined) continue;
       this.#assign(placement, group);
       placed += 1;
@@ -83,13 +84,13 @@ export class Round {
   }
 
   #block(group: PendingGroup): void {
-    const told = this.#reasons.tell(group);
-    if (told) this.told.push(told);
+    const reported = this.#reasons.updateAfterFailure(group);
+    if (reported) this.reported.push(reported);
     this.#cluster.pending.block(group);
   }
 
   #assign(placement: Placement, { needs }: Pick<PendingGroup, "needs">): void {
-    this.assignments.push({ ...placement, needs, basis: this.#cluster.homebound.take(placement.taskId) });
+    this.assignments.push({ ...placement, needs, inputs: this.#cluster.localDataQueue.take(placement.taskId) });
     this.#cluster.inFlight.add(placement.taskId);
     this.#cluster.pending.delete(placement.taskId);
   }

@@ -15,8 +15,8 @@ import {
 import { ClusterState } from "./cluster.js";
 import { passesAll } from "./decide/filters.js";
 import { Locator } from "./homes/locator.js";
-import type { Departure } from "./homes/record.js";
-import { Reasons, type Told } from "./reasons.js";
+import type { DataWarning } from "./homes/record.js";
+import { Reasons, type ReasonUpdate } from "./reasons.js";
 import { Round, roundMax } from "./round.js";
 import { type Assignment, assign, explainWait, isSchedulable, shutDown } from "./write.js";
 
@@ -35,13 +35,13 @@ export interface SchedulerModules extends LoopModules {
 
 export class Scheduler implements ControlLoop {
   readonly tables = ["task", "node", "revision", "volume", "service", "cluster"] as const;
-  readonly bell = new Wake();
+  readonly wakeup = new Wake();
   readonly #modules: SchedulerModules;
   readonly #cluster: ClusterState;
   readonly #reasons: Reasons;
   readonly #locator: Locator;
   readonly #placed: Counter;
-  readonly #departed: Counter;
+  readonly #dataWarnings: Counter;
   /** Whether all rows must be read before anything is decided. */
   #mustRebuild = true;
   /** The write under way. The next round is decided meanwhile. */
@@ -51,14 +51,14 @@ export class Scheduler implements ControlLoop {
   constructor(modules: SchedulerModules) {
     this.#modules = modules;
     this.#cluster = new ClusterState(modules.store, (taskId) => this.#locator.started(taskId));
-    const onNews = (id: string): void => {
-      this.#cluster.homebound.wake(id);
-      this.bell.notify();
+    const onUpdate = (id: string): void => {
+      this.#cluster.localDataQueue.wake(id);
+      this.wakeup.notify();
     };
-    this.#locator = new Locator({ ...modules, onNews, warn: (departure) => this.#warn(departure) });
-    this.#reasons = new Reasons(this.#cluster, modules.clock, () => this.bell.notify());
+    this.#locator = new Locator({ ...modules, onUpdate, warn: (warning) => this.#warn(warning) });
+    this.#reasons = new Reasons(this.#cluster, modules.clock, () => this.wakeup.notify());
     this.#placed = modules.metrics.counter("skep_scheduler_placements_total", "Tasks that were given a node.");
-    this.#departed = modules.metrics.counter(
+    this.#dataWarnings = modules.metrics.counter(
       "skep_scheduler_data_warnings_total",
       "Times that a task started, or may have started, without its data.",
     );
@@ -90,7 +90,7 @@ export class Scheduler implements ControlLoop {
       // Running tasks get their homes when the swarm's format begins to have them.
       if (change.table === "cluster" && change.row?.level !== change.previous?.level) this.#mustRebuild = true;
     }
-    this.bell.notify();
+    this.wakeup.notify();
   }
 
   async work(signal: AbortSignal): Promise<void> {
@@ -99,10 +99,10 @@ export class Scheduler implements ControlLoop {
     for (;;) {
       this.#wakeBlocked();
       if (this.#cluster.stale.size > 0) await this.#shutDownStale();
-      if (this.#locator.hasWork) await this.#follow(this.#locator.step());
-      const { pending, preassigned, homebound } = this.#cluster;
-      if (pending.hasHungry || preassigned.hasHungry || homebound.hasHungry)
-        await this.#follow(this.#write(this.#decide()));
+      if (this.#locator.hasWork) await this.#pipelineWrite(this.#locator.step());
+      const { pending, preassigned, localDataQueue } = this.#cluster;
+      if (pending.hasQueued || preassigned.hasQueued || localDataQueue.hasQueued)
+        await this.#pipelineWrite(this.#write(this.#decide()));
       else if (!this.#locator.hasWork) break;
     }
     await this.#writing;
@@ -127,20 +127,20 @@ export class Scheduler implements ControlLoop {
 
   /** Tries a waiting group again only if a changed node would now take one of its tasks. */
   #wakeBlocked(): void {
-    const { freed, pending, preassigned, homebound } = this.#cluster;
+    const { freed, pending, preassigned, localDataQueue } = this.#cluster;
     if (freed.size === 0) return;
     this.#cluster.reasonsAreStale = true;
     const infos = [...freed];
     freed.clear();
     for (const info of infos) {
       preassigned.wake(info.id);
-      homebound.wakeNode(info.id);
+      localDataQueue.wakeNode(info.id);
     }
     for (const groups of [...pending.blocked()]) {
-      const [asking] = groups;
-      if (asking === undefined) continue;
-      const filters = asking.filters.filter((filter) => filter.name !== "max replicas");
-      const unblocks = infos.length > freedMax || infos.some((info) => passesAll(info, { ...asking, filters }));
+      const [sample] = groups;
+      if (sample === undefined) continue;
+      const filters = sample.filters.filter((filter) => filter.name !== "max replicas");
+      const unblocks = infos.length > freedMax || infos.some((info) => passesAll(info, { ...sample, filters }));
       if (unblocks) for (const group of [...groups]) pending.wake(group);
     }
   }
@@ -148,29 +148,29 @@ export class Scheduler implements ControlLoop {
   #decide(): Round {
     const { pending, preassigned } = this.#cluster;
     const round = new Round(this.#cluster, this.#reasons);
-    this.#decideHomebound(round);
-    if (preassigned.hasHungry) round.confirmPreassigned();
+    this.#decideLocalDataTasks(round);
+    if (preassigned.hasQueued) round.confirmPreassigned();
     while (!round.isFull && !this.#isSliceOver) {
-      const group = pending.nextHungry();
+      const group = pending.nextQueued();
       if (group === undefined) break;
       round.decide(group, this.#modules.clock.now());
     }
     return round;
   }
 
-  #decideHomebound(round: Round): void {
+  #decideLocalDataTasks(round: Round): void {
     const { store, clock } = this.#modules;
-    const { homebound } = this.#cluster;
-    while (homebound.hasHungry && !round.isFull && !this.#isSliceOver) {
-      const task = store.table("task").get(homebound.nextHungry());
+    const { localDataQueue } = this.#cluster;
+    while (localDataQueue.hasQueued && !round.isFull && !this.#isSliceOver) {
+      const task = store.table("task").get(localDataQueue.nextQueued());
       if (task === undefined || !isSchedulable(task)) continue;
-      round.decideHomebound(store, task, (data) => this.#locator.find(data, task), clock.now());
+      round.decideLocalDataTask(store, task, (data) => this.#locator.find(data, task), clock.now());
     }
     this.#locator.ask();
   }
 
   /** At most one write is under way while the next round is decided. */
-  async #follow(write: Promise<void>): Promise<void> {
+  async #pipelineWrite(write: Promise<void>): Promise<void> {
     const before = this.#writing;
     this.#writing = write;
     // The next `await` of this write reports its failure.
@@ -179,38 +179,38 @@ export class Scheduler implements ControlLoop {
     await this.#yieldIfDue();
   }
 
-  async #write({ assignments: decided, told, refused }: Round): Promise<void> {
+  async #write({ assignments: decided, reported, refused }: Round): Promise<void> {
     const assignments = writersFirst(this.#modules.store, decided);
     const now = this.#now();
-    const departures: Departure[] = [];
-    for (const { basis, info } of assignments) basis?.findings.forEach((_, id) => this.#locator.expect(id, info.id));
+    const warnings: DataWarning[] = [];
+    for (const { inputs, info } of assignments) inputs?.findings.forEach((_, id) => this.#locator.expect(id, info.id));
     try {
       await Promise.all([
-        this.#update(assignments, (tx, assignment) => assign(tx, assignment, now, departures)),
+        this.#update(assignments, (tx, assignment) => assign(tx, assignment, now, warnings)),
         this.#update(refused, (tx, { taskId, reason }) => explainWait(tx, taskId, reason, now)),
-        ...told.map((each) => this.#tell(each, now)),
+        ...reported.map((each) => this.#writeReason(each, now)),
       ]);
       this.#placed.add(assignments.length);
-      for (const departure of departures) this.#warn(departure);
+      for (const warning of warnings) this.#warn(warning);
     } finally {
-      for (const { taskId } of assignments) this.#cluster.landed(taskId);
+      for (const { taskId } of assignments) this.#cluster.finishWrite(taskId);
     }
   }
 
-  #warn({ volume, message }: Departure): void {
-    this.#departed.add();
+  #warn({ volume, message }: DataWarning): void {
+    this.#dataWarnings.add();
     this.#modules.log.warn("a task may lack its data", { volume, reason: message });
   }
 
-  async #tell(told: Told, now: WallTime): Promise<void> {
-    const { taskIds, reason } = told;
+  async #writeReason(reported: ReasonUpdate, now: WallTime): Promise<void> {
+    const { taskIds, reason } = reported;
     const early = new Set<string>();
     for (let at = 0; at < taskIds.length; at += roundMax) {
       await this.#update(taskIds.slice(at, at + roundMax), (tx, id) => {
         if (!explainWait(tx, id, reason, now)) early.add(id);
       });
     }
-    this.#reasons.tooEarly(told, [...early]);
+    this.#reasons.postpone(reported, [...early]);
   }
 
   /** One transaction for all `items`. */
@@ -222,8 +222,8 @@ export class Scheduler implements ControlLoop {
   }
 
   async #refreshReasons(): Promise<void> {
-    for (const told of this.#reasons.refresh()) {
-      if (told) await this.#tell(told, this.#now());
+    for (const reported of this.#reasons.refresh()) {
+      if (reported) await this.#writeReason(reported, this.#now());
       await this.#yieldIfDue();
       // Placing tasks comes before writing why others wait.
       if (this.#cluster.freed.size > 0 || this.#mustRebuild) return;
@@ -256,8 +256,8 @@ export class Scheduler implements ControlLoop {
 
 /** A writer's placement writes the home. A reader that was sent to another node is then decided again. */
 function writersFirst(view: View, assignments: readonly Assignment[]): readonly Assignment[] {
-  const writes = ({ basis, taskId }: Assignment): boolean => {
-    const task = basis && view.table("task").get(taskId);
+  const writes = ({ inputs, taskId }: Assignment): boolean => {
+    const task = inputs && view.table("task").get(taskId);
     return task !== undefined && dataUserOf(view, task).data.some(({ isOnlyCopy }) => isOnlyCopy);
   };
   const writers = new Set(assignments.filter(writes));

@@ -2,32 +2,32 @@
 
 import type { WallTime } from "../base/index.js";
 import { type Task, TaskState, WaitStage } from "../gen/skep/v1/objects.js";
-import { heldByPredecessor, isAnswering, isWanted, managerStatus, stateOf } from "../model/index.js";
+import { isResponsive, isWanted, managerStatus, predecessorWait, stateOf } from "../model/index.js";
 import { predecessorOf, type Transaction } from "../store/index.js";
 import type { Needs } from "./decide/needs.js";
 import { acceptsTasks, isOnlyPaused } from "./decide/node-info.js";
 import type { Placement } from "./decide/place.js";
-import { type Departure, recordHomes } from "./homes/record.js";
-import { type Basis, stillHolds } from "./homes/stay.js";
+import { type DecisionInputs, isDecisionCurrent } from "./homes/placement.js";
+import { type DataWarning, recordHomes } from "./homes/record.js";
 
 /** A placement, with the task's needs. */
 export interface Assignment extends Placement {
   readonly needs: Needs;
   /** Present: the task has local mounts. */
-  readonly basis?: Basis | undefined;
+  readonly inputs?: DecisionInputs | undefined;
 }
 
 /**
  * PENDING → ASSIGNED, together with the homes of the task's data. If the task, its node or a home changed meanwhile,
- * nothing is written and the result is false. `departures` gets the data that the task starts without.
+ * nothing is written and the result is false. `warnings` gets the data that the task starts without.
  */
-export function assign(tx: Transaction, assignment: Assignment, now: WallTime, departures: Departure[] = []): boolean {
+export function assign(tx: Transaction, assignment: Assignment, now: WallTime, warnings: DataWarning[] = []): boolean {
   const task = tx.table("task").get(assignment.taskId);
   if (task === undefined || !isSchedulable(task) || !stillAccepts(tx, assignment)) return false;
-  const { basis, info } = assignment;
-  if (basis !== undefined) {
-    if (!stillHolds(tx, task, basis)) return false;
-    departures.push(...recordHomes(tx, task, info.node, basis, now));
+  const { inputs, info } = assignment;
+  if (inputs !== undefined) {
+    if (!isDecisionCurrent(tx, task, inputs)) return false;
+    warnings.push(...recordHomes(tx, task, info.node, inputs, now));
   }
   const message = task.nodeId === "" ? assigned : confirmed;
   tx.put("task", {
@@ -60,7 +60,7 @@ const confirmed = "scheduler confirmed task can run on preassigned node";
 export function explainWait(tx: Transaction, taskId: string, found: string, now: WallTime): boolean {
   const task = tx.table("task").get(taskId);
   if (task === undefined || !isSchedulable(task)) return true;
-  const isEarly = heldByPredecessor(task, predecessorOf(tx, task)) !== undefined;
+  const isEarly = predecessorWait(task, predecessorOf(tx, task)) !== undefined;
   const reason = isEarly ? replacing : found;
   const waits = task.wait?.stage === WaitStage.SCHEDULER;
   if (waits && task.wait?.reason === reason && task.status?.err === reason) return !isEarly;
@@ -94,10 +94,10 @@ export function isStale(task: Task): boolean {
   return stateOf(task) === TaskState.PENDING && task.desiredState === TaskState.SHUTDOWN;
 }
 
-function stillAccepts(tx: Transaction, { info, needs, basis }: Assignment): boolean {
+function stillAccepts(tx: Transaction, { info, needs, inputs }: Assignment): boolean {
   const node = tx.table("node").get(info.id);
   // `info` may be newer than the decision: the node's labels may have changed in between.
-  if (basis?.keptHome === info.id) return isAnswering(node);
+  if (inputs?.keptHome === info.id) return isResponsive(node);
   if (node === undefined || !needs.matches(node)) return false;
-  return acceptsTasks(node) || (basis?.pausedHome === node.id && isOnlyPaused(node));
+  return acceptsTasks(node) || (inputs?.pausedHome === node.id && isOnlyPaused(node));
 }

@@ -5,18 +5,18 @@ import { ipv4Config, isInSubnet, parseIpv4, parseSubnet, subnetLast, subnetSize 
 import type { View } from "./view.js";
 
 /** The number of addresses that the allocator may give. It is 0 until the network has a subnet. */
-export function capacityOf({ spec, allocation }: Network): number {
+export function addressCapacity({ spec, allocation }: Network): number {
   const subnet = parseSubnet(allocation?.subnet ?? "");
   if (subnet === undefined) return 0;
   const asked = ipv4Config(spec);
   const range = parseSubnet(asked?.ipRange ?? "") ?? subnet;
   const named = [allocation?.gateway ?? "", ...Object.values(asked?.auxiliaryAddresses ?? {})].map(parseIpv4);
-  const kept = [...new Set([subnet.first, subnetLast(subnet), ...named])];
-  return subnetSize(range) - kept.filter((address) => address !== undefined && isInSubnet(address, range)).length;
+  const reserved = [...new Set([subnet.first, subnetLast(subnet), ...named])];
+  return subnetSize(range) - reserved.filter((address) => address !== undefined && isInSubnet(address, range)).length;
 }
 
 /** Whether at least `count` addresses of the network are in use or rest. */
-export function hasAddresses(view: View, networkId: string, count: number): boolean {
+export function usesAtLeastAddresses(view: View, networkId: string, count: number): boolean {
   const addresses = view.table("address");
   if (addresses.size < count) return false;
   let left = count;

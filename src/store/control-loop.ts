@@ -20,7 +20,7 @@ export interface LoopModules {
 
 export interface ControlLoop {
   readonly tables: readonly TableName[];
-  readonly bell: Wake;
+  readonly wakeup: Wake;
   /**
    * Reads all applied rows, one a step: at the start, and after events or writes were lost. Other code may run between
    * two steps, so rows come and go, `onChanges` is called and `work` continues. A table's iterator allows that: it
@@ -49,13 +49,17 @@ export async function runControlLoop(
   loop: ControlLoop,
   signal: AbortSignal,
 ): Promise<void> {
-  const own = childController(signal);
-  const batches = store.watch({ tables: loop.tables }, own.signal);
+  const loopAbort = childController(signal);
+  const batches = store.watch({ tables: loop.tables }, loopAbort.signal);
   const rebuild = new Rebuild(store, loop);
   try {
-    await Promise.race([read(batches, loop, rebuild), act(clock, loop, rebuild, own.signal), rebuild.run(own.signal)]);
+    await Promise.race([
+      followChanges(batches, loop, rebuild),
+      runWorker(clock, loop, rebuild, loopAbort.signal),
+      rebuild.run(loopAbort.signal),
+    ]);
   } finally {
-    own.abort(new Error("the loop ended"));
+    loopAbort.abort(new Error("the loop ended"));
   }
 }
 
@@ -63,26 +67,26 @@ export async function runControlLoop(
 class Rebuild {
   readonly #store: Store;
   readonly #loop: ControlLoop;
-  readonly #bell = new Wake();
+  readonly #wakeup = new Wake();
   #isDue = true;
 
   constructor(store: Store, loop: ControlLoop) {
     this.#store = store;
     this.#loop = loop;
-    this.#bell.notify();
+    this.#wakeup.notify();
   }
 
-  ask(): void {
+  request(): void {
     this.#isDue = true;
-    this.#bell.notify();
+    this.#wakeup.notify();
   }
 
   async run(signal: AbortSignal): Promise<never> {
     for (;;) {
-      await this.#bell.wait(signal);
+      await this.#wakeup.wait(signal);
       if (!this.#isDue) continue;
       await this.#store.turns.run(this.#steps(), signal);
-      this.#loop.bell.notify();
+      this.#loop.wakeup.notify();
     }
   }
 
@@ -97,22 +101,22 @@ class Rebuild {
   }
 }
 
-async function read(batches: Reader, loop: ControlLoop, rebuild: Rebuild): Promise<void> {
+async function followChanges(batches: Reader, loop: ControlLoop, rebuild: Rebuild): Promise<void> {
   for await (const batch of batches) {
-    if (batch.resync) rebuild.ask();
+    if (batch.resync) rebuild.request();
     else loop.onChanges(batch.changes);
   }
 }
 
-async function act(clock: Clock, loop: ControlLoop, rebuild: Rebuild, signal: AbortSignal): Promise<never> {
+async function runWorker(clock: Clock, loop: ControlLoop, rebuild: Rebuild, signal: AbortSignal): Promise<never> {
   for (;;) {
-    await loop.bell.wait(signal);
+    await loop.wakeup.wait(signal);
     try {
       await loop.work(signal);
     } catch (error) {
       if (!mayRetry(error)) throw error;
       await sleep(clock, retryMs, signal);
-      rebuild.ask();
+      rebuild.request();
     }
   }
 }

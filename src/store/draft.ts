@@ -5,7 +5,7 @@ import type { WallTime } from "../base/index.js";
 import { invariant } from "../base/index.js";
 import type { Cluster, Task, TaskStatus } from "../gen/skep/v1/objects.js";
 import { type Change, withStatus } from "./change.js";
-import { levelOf, newestLevel, withoutNewer } from "./format.js";
+import { clusterLevel, newestLevel, withoutNewerFields } from "./format.js";
 import { type Indexes, type Rows, type TableName, tableNames } from "./schema.js";
 import { type ReadTable, Table } from "./table.js";
 import type { View } from "./view.js";
@@ -48,7 +48,7 @@ export class Draft implements Transaction {
     this.#base = tables;
     this.#baseVersion = version;
     this.#now = now;
-    this.#baseLevel = levelOf(tables.cluster.oldest());
+    this.#baseLevel = clusterLevel(tables.cluster.oldest());
   }
 
   /** The version of the transaction being written. */
@@ -72,7 +72,7 @@ export class Draft implements Transaction {
       createdAt: previous?.meta?.createdAt ?? this.#now,
       updatedAt: this.#now,
     };
-    const stamped = withoutNewer(table, { ...row, meta } as Rows[T], this.#level);
+    const stamped = withoutNewerFields(table, { ...row, meta } as Rows[T], this.#level);
     this.#write(target, row.id, stamped, previous !== undefined);
     this.#changes.push({ kind: "put", table, row: stamped } as Change);
     if (table === "task") this.tasksWritten.push(stamped as Task);
@@ -82,18 +82,18 @@ export class Draft implements Transaction {
     const target = this.#table(table);
     const previous = target.get(id);
     if (previous === undefined) return;
-    this.#write(target, id, gone, true);
+    this.#write(target, id, tombstone, true);
     if (table === "task") this.tasksWritten.push(previous as Task);
     this.#changes.push({ kind: "delete", table, id });
   }
 
-  setStatus(taskId: string, said: TaskStatus): void {
+  setStatus(taskId: string, status: TaskStatus): void {
     const target = this.#table("task");
     const task = target.get(taskId);
     invariant(task !== undefined, "a status is written to a task that exists", { taskId });
-    const written = withoutNewer("task", withStatus(task, said, this.version + 1), this.#level);
+    const written = withoutNewerFields("task", withStatus(task, status, this.version + 1), this.#level);
     this.#write(target, taskId, written, true);
-    this.#changes.push({ kind: "status", taskId, status: written.status ?? said });
+    this.#changes.push({ kind: "status", taskId, status: written.status ?? status });
     this.tasksWritten.push(task);
   }
 
@@ -120,38 +120,43 @@ export class Draft implements Transaction {
 
   /** The format level that the entry will have. Newer fields are left out: not every manager could read or keep them. */
   get #level(): number {
-    return this.#baseLevel >= newestLevel ? this.#baseLevel : levelOf(this.cluster);
+    return this.#baseLevel >= newestLevel ? this.#baseLevel : clusterLevel(this.cluster);
   }
 
   #table<T extends TableName>(name: T): DraftTable<T> {
     const known = this.#tables[name];
     if (known !== undefined) return known as unknown as DraftTable<T>;
-    const made = new DraftTable<T>(name, this.#base[name] as Table<T>);
-    this.#tables[name] = made as unknown as DraftTable<TableName>;
-    return made;
+    const created = new DraftTable<T>(name, this.#base[name] as Table<T>);
+    this.#tables[name] = created as unknown as DraftTable<TableName>;
+    return created;
   }
 
-  #write<T extends TableName>(target: DraftTable<T>, id: string, row: Rows[T] | typeof gone, isThere: boolean): void {
-    this.#undo.push({ target, id, before: target.set(id, row, isThere) });
+  #write<T extends TableName>(
+    target: DraftTable<T>,
+    id: string,
+    row: Rows[T] | typeof tombstone,
+    exists: boolean,
+  ): void {
+    this.#undo.push({ target, id, before: target.set(id, row, exists) });
   }
 }
 
 /** The draft's own entry for an id: none, a row, or the mark that the row is gone. */
-type Over<T extends TableName> = Rows[T] | typeof gone | undefined;
-const gone = null;
+type OverlayEntry<T extends TableName> = Rows[T] | typeof tombstone | undefined;
+const tombstone = null;
 
 interface Undo {
-  readonly target: { restore(id: string, before: Over<TableName>): void };
+  readonly target: { restore(id: string, before: OverlayEntry<TableName>): void };
   readonly id: string;
-  readonly before: Over<TableName>;
+  readonly before: OverlayEntry<TableName>;
 }
 
 /** A table with the draft's writes laid over it. */
 class DraftTable<T extends TableName> implements ReadTable<T> {
   readonly #name: T;
   readonly #base: Table<T>;
-  readonly #over = new Map<string, Rows[T] | typeof gone>();
-  /** The rows of `#over` with their indexes, once somebody asked for one: most transactions never do. */
+  readonly #overlay = new Map<string, Rows[T] | typeof tombstone>();
+  /** The rows of `#overlay` with their indexes, once somebody asked for one: most transactions never do. */
   #indexed: Table<T> | undefined;
   #sizeDelta = 0;
 
@@ -165,56 +170,56 @@ class DraftTable<T extends TableName> implements ReadTable<T> {
   }
 
   get(id: string): Rows[T] | undefined {
-    const over = this.#over.get(id);
-    return over === undefined ? this.#base.get(id) : (over ?? undefined);
+    const entry = this.#overlay.get(id);
+    return entry === undefined ? this.#base.get(id) : (entry ?? undefined);
   }
 
   oldest(): Rows[T] | undefined {
-    for (const row of this.#base.all()) if (!this.#over.has(row.id)) return row;
-    for (const row of this.#over.values()) if (row !== gone) return row;
+    for (const row of this.#base.all()) if (!this.#overlay.has(row.id)) return row;
+    for (const row of this.#overlay.values()) if (row !== tombstone) return row;
     return undefined;
   }
 
   all(): Iterable<Rows[T]> {
-    return this.#merge(this.#base.all(), this.#written().all());
+    return this.#merge(this.#base.all(), this.#indexedOverlay().all());
   }
 
   by(index: Indexes[T], key: string): Iterable<Rows[T]> {
-    if (this.#over.size === 0) return [...this.#base.by(index, key)];
-    return this.#merge(this.#base.by(index, key), this.#written().by(index, key));
+    if (this.#overlay.size === 0) return [...this.#base.by(index, key)];
+    return this.#merge(this.#base.by(index, key), this.#indexedOverlay().by(index, key));
   }
 
   byPrefix(prefix: string): Iterable<Rows[T]> {
-    return this.#merge(this.#base.byPrefix(prefix), this.#written().byPrefix(prefix));
+    return this.#merge(this.#base.byPrefix(prefix), this.#indexedOverlay().byPrefix(prefix));
   }
 
-  /** Writes or deletes a row; `isThere` says whether it exists now. Returns the former entry, for `restore`. */
-  set(id: string, row: Rows[T] | typeof gone, isThere: boolean): Over<T> {
-    const before = this.#over.get(id);
-    this.#sizeDelta += Number(row !== gone) - Number(isThere);
-    this.#over.set(id, row);
+  /** Writes or deletes a row; `exists` says whether it exists now. Returns the former entry, for `restore`. */
+  set(id: string, row: Rows[T] | typeof tombstone, exists: boolean): OverlayEntry<T> {
+    const before = this.#overlay.get(id);
+    this.#sizeDelta += Number(row !== tombstone) - Number(exists);
+    this.#overlay.set(id, row);
     this.#index(id, row);
     return before;
   }
 
   /** `before`: the value that `set` returned. */
-  restore(id: string, before: Over<TableName>): void {
-    const isThere = this.get(id) !== undefined;
-    if (before === undefined) this.#over.delete(id);
-    else this.#over.set(id, before as Rows[T] | typeof gone);
-    this.#index(id, before as Over<T>);
-    this.#sizeDelta += Number(this.get(id) !== undefined) - Number(isThere);
+  restore(id: string, before: OverlayEntry<TableName>): void {
+    const exists = this.get(id) !== undefined;
+    if (before === undefined) this.#overlay.delete(id);
+    else this.#overlay.set(id, before as Rows[T] | typeof tombstone);
+    this.#index(id, before as OverlayEntry<T>);
+    this.#sizeDelta += Number(this.get(id) !== undefined) - Number(exists);
   }
 
-  #index(id: string, row: Over<T>): void {
-    if (row === undefined || row === gone) this.#indexed?.delete(id);
+  #index(id: string, row: OverlayEntry<T>): void {
+    if (row === undefined || row === tombstone) this.#indexed?.delete(id);
     else this.#indexed?.set(row);
   }
 
-  #written(): Table<T> {
+  #indexedOverlay(): Table<T> {
     if (this.#indexed !== undefined) return this.#indexed;
     const indexed = new Table(this.#name);
-    for (const row of this.#over.values()) if (row !== gone) indexed.set(row);
+    for (const row of this.#overlay.values()) if (row !== tombstone) indexed.set(row);
     this.#indexed = indexed;
     return indexed;
   }
@@ -222,7 +227,7 @@ class DraftTable<T extends TableName> implements ReadTable<T> {
   /** A copy, so that a transaction may write while it walks. */
   #merge(base: Iterable<Rows[T]>, written: Iterable<Rows[T]>): readonly Rows[T][] {
     const rows: Rows[T][] = [];
-    for (const row of base) if (!this.#over.has(row.id)) rows.push(row);
+    for (const row of base) if (!this.#overlay.has(row.id)) rows.push(row);
     for (const row of written) rows.push(row);
     return rows;
   }

@@ -50,13 +50,13 @@ export type Addition = keyof typeof additions;
 type Levels = Readonly<Record<string, number>>;
 
 /** The level at which the swarm writes. Before there is a swarm, no other manager has to read it. */
-export function levelOf(cluster: Cluster | undefined): number {
+export function clusterLevel(cluster: Cluster | undefined): number {
   return cluster?.level || newestLevel;
 }
 
 /** Whether every manager can read and keep this field. If not, the store leaves it out of its writes. */
 export function mayWrite(view: View, addition: Addition): boolean {
-  return levelOf(view.cluster) >= sinceOf(addition);
+  return clusterLevel(view.cluster) >= levelOfAddition(addition);
 }
 
 /**
@@ -65,7 +65,9 @@ export function mayWrite(view: View, addition: Addition): boolean {
  */
 export function requireWritable(view: View, addition: Addition, what: string): void {
   if (mayWrite(view, addition)) return;
-  const old = [...view.table("node").by("manager", anyManager)].filter((node) => levelIn(node) < sinceOf(addition));
+  const old = [...view.table("node").by("manager", anyManager)].filter(
+    (node) => nodeLevel(node) < levelOfAddition(addition),
+  );
   const names = old.map(({ id, description }) => description?.hostname || id).join(", ");
   throw new SwarmError(
     "FailedPrecondition",
@@ -74,27 +76,29 @@ export function requireWritable(view: View, addition: Addition, what: string): v
 }
 
 /** The same check for all fields of a row: a write would leave out those above the swarm's level. */
-export function requireWhole<T extends TableName>(view: View, table: T, row: Rows[T]): void {
-  if (asWritten(view, table, row) === row) return;
+export function requireAllFieldsWritable<T extends TableName>(view: View, table: T, row: Rows[T]): void {
+  if (asStored(view, table, row) === row) return;
   const lost = Object.keys(additions).find((path) => {
-    return withoutNewer(table, row, levelOf(view.cluster), { [path]: sinceOf(path as Addition) }) !== row;
+    return (
+      withoutNewerFields(table, row, clusterLevel(view.cluster), { [path]: levelOfAddition(path as Addition) }) !== row
+    );
   });
   const field = lost?.split(".").at(-1) ?? "";
   requireWritable(view, lost as Addition, field.charAt(0).toUpperCase() + field.slice(1));
 }
 
-function sinceOf(addition: Addition): number {
+function levelOfAddition(addition: Addition): number {
   return (additions as Levels)[addition] ?? newestLevel;
 }
 
 /** The level that a node announced; 0: it has announced none yet. */
-export function levelIn({ description }: Node): number {
+export function nodeLevel({ description }: Node): number {
   return description?.level ?? 0;
 }
 
 /** Why a node that reads up to `level` cannot be a manager of the swarm; undefined: it can. */
-export function levelRefusal(cluster: Cluster | undefined, level: number, node: string): SwarmError | undefined {
-  const needed = levelOf(cluster);
+export function levelTooLowError(cluster: Cluster | undefined, level: number, node: string): SwarmError | undefined {
+  const needed = clusterLevel(cluster);
   if (level >= needed) return undefined;
   return new SwarmError(
     "FailedPrecondition",
@@ -113,12 +117,12 @@ export function checkFormat(what: string, format: number): void {
 }
 
 /** The row as the store would write it now. */
-export function asWritten<T extends TableName>({ cluster }: View, table: T, row: Rows[T]): Rows[T] {
-  return withoutNewer(table, row, levelOf(cluster));
+export function asStored<T extends TableName>({ cluster }: View, table: T, row: Rows[T]): Rows[T] {
+  return withoutNewerFields(table, row, clusterLevel(cluster));
 }
 
 /** The row without the fields added above the level; the same object if it has none. */
-export function withoutNewer<T extends TableName>(
+export function withoutNewerFields<T extends TableName>(
   table: T,
   row: Rows[T],
   level: number,
@@ -128,28 +132,28 @@ export function withoutNewer<T extends TableName>(
   let result: unknown = row;
   for (const [path, since] of Object.entries(added)) {
     const [first, ...fields] = path.split(".");
-    if (first === table && since > level) result = without(result, fields);
+    if (first === table && since > level) result = withoutField(result, fields);
   }
   return result as Rows[T];
 }
 
 /** A copy without the field. The path leads through each element of a list, and into the oneof case that it names. */
-function without(value: unknown, [field = "", ...rest]: readonly string[]): unknown {
+function withoutField(value: unknown, [field = "", ...rest]: readonly string[]): unknown {
   if (typeof value !== "object" || value === null) return value;
-  if (Array.isArray(value)) return replaced(value, (each) => without(each, [field, ...rest]));
+  if (Array.isArray(value)) return mapIfChanged(value, (each) => withoutField(each, [field, ...rest]));
   if ("$case" in value && "value" in value) {
     if (value.$case !== field) return value;
     if (rest.length === 0) return undefined;
-    const inner = without(value.value, rest);
+    const inner = withoutField(value.value, rest);
     return inner === value.value ? value : { ...value, value: inner };
   }
   const before = (value as Readonly<Record<string, unknown>>)[field];
   if (before === undefined || (Array.isArray(before) && before.length === 0)) return value;
-  const after = rest.length > 0 ? without(before, rest) : Array.isArray(before) ? [] : undefined;
+  const after = rest.length > 0 ? withoutField(before, rest) : Array.isArray(before) ? [] : undefined;
   return after === before ? value : { ...value, [field]: after };
 }
 
-function replaced(list: readonly unknown[], by: (each: unknown) => unknown): readonly unknown[] {
+function mapIfChanged(list: readonly unknown[], by: (each: unknown) => unknown): readonly unknown[] {
   const after = list.map(by);
   return after.some((each, at) => each !== list[at]) ? after : list;
 }

@@ -18,12 +18,12 @@ import { slotKey } from "./schema.js";
 import type { View } from "./view.js";
 
 /** The rows whose home the task must run on. Empty: the task may run anywhere. */
-export function volumesOf(view: View, task: Task): readonly Volume[] {
+export function boundVolumesOf(view: View, task: Task): readonly Volume[] {
   if (!hasLocalMounts(taskSpecOf(view, task))) return [];
   const user = dataUserOf(view, task);
   return user.data.flatMap((data) => {
     const row = view.table("volume").get(data.id);
-    return row !== undefined && isBoundBy(view, user, data, row) ? [row] : [];
+    return row !== undefined && isBoundToHome(view, user, data, row) ? [row] : [];
   });
 }
 
@@ -40,19 +40,19 @@ export interface DataUser {
 
 /** The mounts are the task's. The policy and the number of replicas are the service's, since they change no task. */
 export function dataUserOf(view: View, task: Task): DataUser {
-  const made = taskSpecOf(view, task);
+  const taskSpec = taskSpecOf(view, task);
   const service = view.table("service").get(task.serviceId);
-  return dataUserIn(view, task, service === undefined ? made : specOf(view, service), made);
+  return dataUserForSpec(view, task, service === undefined ? taskSpec : specOf(view, service), taskSpec);
 }
 
 /** The same for a task that need not exist. */
-export function dataUserIn(
+export function dataUserForSpec(
   view: View,
   { serviceId, slot }: Pick<Task, "serviceId" | "slot">,
   spec: ServiceSpec,
-  made = spec,
+  taskSpec = spec,
 ): DataUser {
-  const data = localDataOf(made === spec ? made : { ...made, mode: spec.mode }, serviceId, slot);
+  const data = localDataOf(taskSpec === spec ? taskSpec : { ...taskSpec, mode: spec.mode }, serviceId, slot);
   const policy = dataPolicyOf(spec, view.cluster);
   return { serviceId, serviceName: spec.annotations?.name ?? "", slot, spec, policy, data };
 }
@@ -61,23 +61,23 @@ export function dataUserIn(
  * Whether the slot belongs on the row's home. A global service has a copy on each node. A service that was scaled up
  * leaves the data to one slot, because two databases on one volume destroy it.
  */
-export function isBoundBy(view: View, user: DataUser, data: LocalData, row: Volume): boolean {
+export function isBoundToHome(view: View, user: DataUser, data: LocalData, row: Volume): boolean {
   if (isGlobal(user.spec)) return false;
   if (data.isOwn || !data.isWritten || isJob(user.spec) || row.service !== user.serviceName) return true;
-  return user.slot === slotWith(view, user.serviceId, row);
+  return user.slot === owningSlot(view, user.serviceId, row);
 }
 
 /** The slot of a replicated service that has the data which all its slots name. Undefined: no slot has a home. */
-export function keptSlotOf(view: View, service: Service): number | undefined {
+export function slotWithHome(view: View, service: Service): number | undefined {
   for (const { id } of localDataOf(specOf(view, service), service.id, 1)) {
     const row = view.table("volume").get(id);
-    if (row?.service === service.name) return slotWith(view, service.id, row);
+    if (row?.service === service.name) return owningSlot(view, service.id, row);
   }
   return undefined;
 }
 
 /** The row's slot, or the first slot if the service no longer has that slot. */
-function slotWith(view: View, serviceId: string, { slot }: Volume): number {
+function owningSlot(view: View, serviceId: string, { slot }: Volume): number {
   if (slot <= 1) return 1;
   for (const task of view.table("task").by("slot", slotKey(serviceId, slot, ""))) if (isWanted(task)) return slot;
   return 1;

@@ -12,13 +12,21 @@
  * Start at store.ts; draft.ts holds transactions, watch.ts tells loops what was committed, schema.ts lists the tables.
  */
 
-export { capacityOf, hasAddresses } from "./addresses.js";
+export { addressCapacity, usesAtLeastAddresses } from "./addresses.js";
 export { type ControlLoop, type LoopModules, runControlLoop } from "./control-loop.js";
 export type { Transaction } from "./draft.js";
 export { ChangeTooLarge } from "./entry.js";
-export { asWritten, levelIn, levelRefusal, mayWrite, newestLevel, requireWhole, requireWritable } from "./format.js";
-export { type DataUser, dataUserIn, dataUserOf, isBoundBy, keptSlotOf, volumesOf } from "./homes.js";
-export { networkWithoutNode, predecessorOf, revisionOf, specOf, taskSpecOf } from "./joins.js";
+export {
+  asStored,
+  levelTooLowError,
+  mayWrite,
+  newestLevel,
+  nodeLevel,
+  requireAllFieldsWritable,
+  requireWritable,
+} from "./format.js";
+export { boundVolumesOf, type DataUser, dataUserForSpec, dataUserOf, isBoundToHome, slotWithHome } from "./homes.js";
+export { networkLackingNodeAddress, predecessorOf, revisionOf, specOf, taskSpecOf } from "./joins.js";
 export { NotLeader, type ReplicatedLog, UnknownOutcome } from "./log.js";
 export { ingressOf, isMeshUsed, networkIdsOf, portHolders } from "./mesh.js";
 export { homedVolumesOf, switchingVolumeOf, volumesToMove } from "./moves.js";

@@ -24,10 +24,10 @@ export function taskSpecOf(view: View, task: Task): ServiceSpec {
 export function predecessorOf(
   view: View,
   task: Task,
-): { readonly task: Task; readonly made: ServiceSpec; readonly node: Node | undefined } | undefined {
-  const replaced = view.table("task").get(task.restart?.replaces ?? "") ?? stoppingBeside(view, task);
+): { readonly task: Task; readonly taskSpec: ServiceSpec; readonly node: Node | undefined } | undefined {
+  const replaced = view.table("task").get(task.restart?.replaces ?? "") ?? stoppingTaskInSlot(view, task);
   return (
-    replaced && { task: replaced, made: taskSpecOf(view, replaced), node: view.table("node").get(replaced.nodeId) }
+    replaced && { task: replaced, taskSpec: taskSpecOf(view, replaced), node: view.table("node").get(replaced.nodeId) }
   );
 }
 
@@ -35,7 +35,7 @@ export function predecessorOf(
  * The overlay network that holds back an ASSIGNED task. The task's node has no address in it, for example because other
  * nodes took the last ones.
  */
-export function networkWithoutNode(view: View, task: Task): Network | undefined {
+export function networkLackingNodeAddress(view: View, task: Task): Network | undefined {
   if (task.status?.state !== TaskState.ASSIGNED || task.networkIds.length === 0) return undefined;
   const has = new Set([...view.table("address").by("owner", task.nodeId)].map(({ networkId }) => networkId));
   for (const id of task.networkIds) {
@@ -45,7 +45,7 @@ export function networkWithoutNode(view: View, task: Task): Network | undefined 
   return undefined;
 }
 
-function stoppingBeside(view: View, { id, serviceId, slot, nodeId }: Task): Task | undefined {
+function stoppingTaskInSlot(view: View, { id, serviceId, slot, nodeId }: Task): Task | undefined {
   for (const other of view.table("task").by("slot", slotKey(serviceId, slot, nodeId))) {
     if (other.id !== id && !isWanted(other) && isOnNode(other)) return other;
   }

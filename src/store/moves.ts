@@ -4,7 +4,7 @@ import { NodeState, type Task } from "../gen/skep/v1/objects.js";
 import { NodeAvailability, type ServiceSpec } from "../gen/skep/v1/specs.js";
 import { MovePhase, type Volume } from "../gen/skep/v1/volume.js";
 import { dataPolicyOf, isBindFolder, localDataOf, placementConstraints, satisfiesAll } from "../model/index.js";
-import { type DataUser, dataUserIn, isBoundBy } from "./homes.js";
+import { type DataUser, dataUserForSpec, isBoundToHome } from "./homes.js";
 import { taskSpecOf } from "./joins.js";
 import type { View } from "./view.js";
 
@@ -18,7 +18,7 @@ export function volumesToMove(
   { serviceId, slot }: Pick<Task, "serviceId" | "slot">,
 ): readonly Volume[] {
   if (slot === 0 || !spec.task?.container?.mounts.length || dataPolicyOf(spec, view.cluster) !== "follow") return [];
-  const volumes = homedVolumesOf(view, dataUserIn(view, { serviceId, slot }, spec));
+  const volumes = homedVolumesOf(view, dataUserForSpec(view, { serviceId, slot }, spec));
   const home = view.table("node").get(volumes[0]?.home ?? "");
   if (home === undefined || home.status?.state === NodeState.DOWN) return [];
   if (volumes.some((volume) => volume.home !== home.id || volume.isUnverified || isBindFolder(volume.id))) return [];
@@ -30,7 +30,7 @@ export function volumesToMove(
 export function homedVolumesOf(view: View, user: DataUser): readonly Volume[] {
   return user.data.flatMap((data) => {
     const row = view.table("volume").get(data.id);
-    return row?.home && isBoundBy(view, user, data, row) ? [row] : [];
+    return row?.home && isBoundToHome(view, user, data, row) ? [row] : [];
   });
 }
 

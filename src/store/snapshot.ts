@@ -4,7 +4,7 @@ import { invariant } from "../base/index.js";
 import { Row, SnapshotChunk, type SnapshotHeader, SnapshotRows } from "../gen/skep/v1/store.js";
 import { decodeRow, encodeRow } from "./change.js";
 import type { Tables } from "./draft.js";
-import { checkFormat, levelOf } from "./format.js";
+import { checkFormat, clusterLevel } from "./format.js";
 import { type AnyRow, type TableName, tableNames } from "./schema.js";
 
 /**
@@ -20,7 +20,7 @@ const rowsTag = (2 << 3) | 2;
 export function writeSnapshot(tables: Tables, version: number): Iterable<Uint8Array> {
   // Only references are copied here. That is quick, and rows never change.
   const rows = tableNames.map((table) => ({ table, rows: [...tables[table].all()] as readonly AnyRow[] }));
-  return encodeChunks(rows, { format: levelOf(tables.cluster.oldest()), revision: version });
+  return encodeChunks(rows, { format: clusterLevel(tables.cluster.oldest()), revision: version });
 }
 
 function* encodeChunks(

@@ -21,7 +21,7 @@ import {
   entryChangesMax,
   entrySharedMax,
 } from "./entry.js";
-import { levelOf } from "./format.js";
+import { clusterLevel } from "./format.js";
 import { deepFreeze } from "./freeze.js";
 import { JobQueue } from "./job-queue.js";
 import { NotLeader, type ReplicatedLog, UnknownOutcome } from "./log.js";
@@ -37,13 +37,13 @@ import { Watches } from "./watches.js";
  * The version of an empty store. Bootstrap and the first node's session are two transactions. So the first service of a
  * new swarm gets version 11, as on a fresh Docker swarm: public tests of clients assert that number.
  */
-const versionOfNothing = 8;
+const initialVersion = 8;
 /** The maximum number of transactions that may wait for the entry in flight. */
 const queuedMax = 20_000;
 /** After an entry with this many changes, other work in the event loop has its turn. */
-const breathMin = 100;
+const yieldAfterChanges = 100;
 /** The store runs queued functions for this long, then other work in the event loop has its turn. */
-const runMs = 8;
+const timeSliceMs = 8;
 /** API writes whose answers are remembered (S4). */
 const requestsMax = 10_000;
 
@@ -85,7 +85,7 @@ interface Job {
   reject(error: unknown): void;
 }
 
-interface Applied {
+interface AppliedJob {
   readonly job: Job;
   readonly value: unknown;
 }
@@ -99,12 +99,12 @@ export class Store implements View {
   readonly #nextTurn: StoreModules["nextTurn"];
   readonly #tables: Tables = newTables();
   readonly #watches: Watches;
-  readonly #seconds: Histogram;
+  readonly #updateSeconds: Histogram;
   readonly #queueSize: Gauge;
-  #version = versionOfNothing;
+  #version = initialVersion;
   #writer: Writer | undefined;
   readonly #queue = new JobQueue<Job>();
-  #pumping = false;
+  #isFlushing = false;
   /** The entry in flight, kept so that this member need not decode its own writes. */
   #inFlight: { readonly term: number; readonly transactions: readonly (readonly Change[])[] } | undefined;
 
@@ -115,7 +115,7 @@ export class Store implements View {
     this.#nextTurn = modules.nextTurn;
     this.turns = new Turns(options, modules);
     this.#watches = new Watches(modules.nextTurn);
-    this.#seconds = modules.metrics.histogram(
+    this.#updateSeconds = modules.metrics.histogram(
       "skep_store_update_seconds",
       "Time from queueing a transaction to applying it.",
     );
@@ -143,7 +143,7 @@ export class Store implements View {
    * Runs `fn` on a draft of the applied state and throws the draft away. It shows what a write would do, or how it
    * would be refused. Nothing is written, and this member need not lead.
    */
-  rehearse<T>(fn: (tx: Transaction) => T): T {
+  dryRun<T>(fn: (tx: Transaction) => T): T {
     return fn(new Draft(this.#tables, this.#version, wallTime(this.#clock.now())));
   }
 
@@ -165,7 +165,7 @@ export class Store implements View {
   }
 
   /** leading → not leading. The queued writes are rejected before anybody else learns of it. */
-  unlead(): void {
+  stepDown(): void {
     this.#writer = undefined;
     for (const job of this.#queue.takeAll()) job.reject(new NotLeader());
   }
@@ -173,9 +173,9 @@ export class Store implements View {
   /** Applies one committed entry of the log. The state machine calls this in the log's order. */
   apply(entry: { readonly term: number; readonly data: Uint8Array }): void {
     if (entry.data.length === 0) return;
-    const mine = this.#inFlight?.term === entry.term ? this.#inFlight : undefined;
-    this.#inFlight = mine ? undefined : this.#inFlight;
-    for (const changes of mine?.transactions ?? this.#decode(entry.data)) this.#applyTransaction(changes);
+    const ownEntry = this.#inFlight?.term === entry.term ? this.#inFlight : undefined;
+    this.#inFlight = ownEntry ? undefined : this.#inFlight;
+    for (const changes of ownEntry?.transactions ?? this.#decode(entry.data)) this.#applyTransaction(changes);
   }
 
   /** A consistent snapshot as chunks; encoding happens while they are read. */
@@ -186,9 +186,9 @@ export class Store implements View {
   /** Replaces the whole state by a snapshot, and tells watchers to read all rows again. */
   async restore(chunks: AsyncIterable<Uint8Array>): Promise<void> {
     const tables = newTables();
-    const version = await readSnapshot(chunks, tables, (row) => this.#frozen(row));
+    const version = await readSnapshot(chunks, tables, (row) => this.#freezeIfEnabled(row));
     // All tables change in one synchronous step: a loop sees either the old state or the new one.
-    for (const name of tableNames) adopt(name, this.#tables, tables);
+    for (const name of tableNames) replaceTable(name, this.#tables, tables);
     this.#version = version;
     this.#watches.resync(version);
   }
@@ -206,7 +206,7 @@ export class Store implements View {
     return new Promise<T>((resolve, reject) => {
       const queuedAt = this.#clock.monotonic();
       this.#queue.push({ writer, fn, queuedAt, resolve: resolve as (value: unknown) => void, reject }, isUrgent);
-      if (!this.#pumping) void this.#pump(isUrgent);
+      if (!this.#isFlushing) void this.#flushQueue(isUrgent);
     });
   }
 
@@ -214,22 +214,22 @@ export class Store implements View {
    * Writes one entry after the other. Each takes the transactions that gathered while the last was in flight. Never
    * rejects.
    */
-  async #pump(isUrgent: boolean): Promise<void> {
-    this.#pumping = true;
+  async #flushQueue(isUrgent: boolean): Promise<void> {
+    this.#isFlushing = true;
     // The transactions of the leader's loops wait for a turn without other long work. A user's write does not wait for
     // that.
-    if (!isUrgent && this.#nextTurn) await this.#breath();
+    if (!isUrgent && this.#nextTurn) await this.#yieldToEventLoop();
     while (this.#queue.size > 0) {
       this.#queueSize.set(this.#queue.size);
       const beganMs = this.#clock.monotonic();
       const draft = new Draft(this.#tables, this.#version, wallTime(this.#clock.now()));
-      const { applied, refused, transactions, encoded } = this.#runQueued(draft, beganMs + runMs);
-      const isLong = this.#clock.monotonic() - beganMs >= runMs;
+      const { applied, refused, transactions, encoded } = this.#runQueued(draft, beganMs + timeSliceMs);
+      const isLong = this.#clock.monotonic() - beganMs >= timeSliceMs;
       try {
         if (transactions.length > 0)
-          await this.#propose(transactions, encodeEntry(levelOf(draft.cluster), this.#version, encoded));
+          await this.#propose(transactions, encodeEntry(clusterLevel(draft.cluster), this.#version, encoded));
         for (const { job, value } of applied) {
-          this.#seconds.observe((this.#clock.monotonic() - job.queuedAt) / 1000);
+          this.#updateSeconds.observe((this.#clock.monotonic() - job.queuedAt) / 1000);
           job.resolve(value);
         }
         for (const { job, error } of refused) job.reject(error);
@@ -239,12 +239,12 @@ export class Store implements View {
         for (const { job } of refused) job.reject(new NotLeader());
       }
       // After much work the watchers learn of the writes, and other work can run, before the store decides on more.
-      if (isLong || changesIn(transactions) >= breathMin) await this.#breath();
+      if (isLong || countChanges(transactions) >= yieldAfterChanges) await this.#yieldToEventLoop();
     }
-    this.#pumping = false;
+    this.#isFlushing = false;
   }
 
-  #breath(): Promise<void> {
+  #yieldToEventLoop(): Promise<void> {
     return new Promise((resolve) => (this.#nextTurn ? this.#nextTurn(resolve) : resolve()));
   }
 
@@ -257,12 +257,12 @@ export class Store implements View {
     draft: Draft,
     untilMs: number,
   ): {
-    applied: Applied[];
+    applied: AppliedJob[];
     refused: { readonly job: Job; readonly error: unknown }[];
     transactions: (readonly Change[])[];
     encoded: Uint8Array[];
   } {
-    const applied: Applied[] = [];
+    const applied: AppliedJob[] = [];
     const refused: { readonly job: Job; readonly error: unknown }[] = [];
     const transactions: (readonly Change[])[] = [];
     const encoded: Uint8Array[] = [];
@@ -337,7 +337,7 @@ export class Store implements View {
       delete(id: string): void;
     };
     const previous = target.get(id);
-    if (row) target.set(this.#frozen(row));
+    if (row) target.set(this.#freezeIfEnabled(row));
     else target.delete(id);
     return rowChange(table, id, row, previous);
   }
@@ -358,12 +358,12 @@ export class Store implements View {
     }
   }
 
-  #frozen<Row extends AnyRow>(row: Row): Row {
+  #freezeIfEnabled<Row extends AnyRow>(row: Row): Row {
     return this.#options.freeze ? deepFreeze(row) : row;
   }
 }
 
-function changesIn(transactions: readonly (readonly Change[])[]): number {
+function countChanges(transactions: readonly (readonly Change[])[]): number {
   return transactions.reduce((sum, changes) => sum + changes.length, 0);
 }
 
@@ -394,6 +394,6 @@ function unknownOutcome(cause: unknown): UnknownOutcome {
   return error;
 }
 
-function adopt<T extends TableName>(name: T, target: Tables, source: Tables): void {
-  (target[name] as Table<T>).become(source[name] as Table<T>);
+function replaceTable<T extends TableName>(name: T, target: Tables, source: Tables): void {
+  (target[name] as Table<T>).replaceWith(source[name] as Table<T>);
 }

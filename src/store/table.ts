@@ -82,7 +82,7 @@ export class Table<T extends TableName> implements ReadTable<T> {
   }
 
   /** Takes over the rows of `other` at once, however many there are. `other` must not be used afterwards. */
-  become(other: Table<T>): void {
+  replaceWith(other: Table<T>): void {
     this.#rows = other.#rows;
     this.#indexes = other.#indexes;
   }

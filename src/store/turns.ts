@@ -57,22 +57,22 @@ export class Turns {
 export class Turn {
   readonly #clock: Clock;
   readonly #endMs: number;
-  #left: number;
-  #toClock = clockSteps;
+  #stepsLeft: number;
+  #stepsUntilClockCheck = clockSteps;
 
   constructor(clock: Clock, steps: number) {
     this.#clock = clock;
     this.#endMs = clock.monotonic() + turnMs;
-    this.#left = steps;
+    this.#stepsLeft = steps;
   }
 
   /** Counts `steps`. */
   isOver(steps = 1): boolean {
-    this.#left -= steps;
-    this.#toClock -= steps;
-    if (this.#left <= 0) return true;
-    if (this.#toClock > 0) return false;
-    this.#toClock = clockSteps;
+    this.#stepsLeft -= steps;
+    this.#stepsUntilClockCheck -= steps;
+    if (this.#stepsLeft <= 0) return true;
+    if (this.#stepsUntilClockCheck > 0) return false;
+    this.#stepsUntilClockCheck = clockSteps;
     return this.#clock.monotonic() >= this.#endMs;
   }
 }

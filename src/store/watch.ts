@@ -56,19 +56,19 @@ export class Watch implements Reader {
    */
   push(version: number, changes: readonly RowChange[]): boolean {
     const tables = this.#tables;
-    const mine = tables ? changes.filter((change) => tables.has(change.table)) : changes;
-    if (mine.length === 0) return false;
+    const relevant = tables ? changes.filter((change) => tables.has(change.table)) : changes;
+    if (relevant.length === 0) return false;
     this.#version = version;
     if (this.#resync) return true;
-    if (this.#changes.length + mine.length > this.#max) this.#startOver();
-    else for (const change of mine) this.#changes.push(change);
+    if (this.#changes.length + relevant.length > this.#max) this.#requireResync();
+    else for (const change of relevant) this.#changes.push(change);
     return true;
   }
 
   /** Called by the store when its state was replaced: the reader must read all rows again. */
   resync(version: number): void {
     this.#version = version;
-    this.#startOver();
+    this.#requireResync();
     this.#wake.notify();
   }
 
@@ -95,7 +95,7 @@ export class Watch implements Reader {
     }
   }
 
-  #startOver(): void {
+  #requireResync(): void {
     this.#changes = [];
     this.#resync = true;
   }

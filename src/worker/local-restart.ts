@@ -4,7 +4,7 @@
 import { millis, wallTime } from "../base/index.js";
 import type { TaskAssignment } from "../gen/skep/v1/dispatcher.js";
 import { RestartRecord, Task, TaskState, type TaskStatus } from "../gen/skep/v1/objects.js";
-import { mayRestart, recordAfterEnd, restartOf } from "../model/index.js";
+import { effectiveRestartPolicy, mayRestart, restartRecordAfterExit } from "../model/index.js";
 
 /** Keeps a container that exits at once from occupying the engine. */
 const delayMinMs = 1_000;
@@ -25,8 +25,8 @@ export function localRestartOf(task: TaskAssignment, end: TaskStatus, ranMs: num
   const runningSince = wallTime(Math.max(0, nowMs - ranMs));
   const restart = { ...(task.restart ?? RestartRecord.fromPartial({})), runningSince };
   const ended: Task = { ...Task.fromPartial({ id: task.id }), status: end, restart };
-  const policy = restartOf(task.spec?.restart);
+  const policy = effectiveRestartPolicy(task.spec?.restart);
   if (!mayRestart(policy, ended)) return undefined;
-  const record = recordAfterEnd(policy, ended, nowMs);
+  const record = restartRecordAfterExit(policy, ended, nowMs);
   return { delayMs: Math.max(delayMinMs, millis(record.notBefore) - nowMs), record };
 }

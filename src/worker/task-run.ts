@@ -4,7 +4,7 @@ import { backoffMs, isKind, messageOf, onAbort, SwarmError, type Timer, Wake } f
 import type { ContainerSummary, PullProgress } from "../engine/index.js";
 import type { TaskAssignment } from "../gen/skep/v1/dispatcher.js";
 import { TaskState, type TaskStatus } from "../gen/skep/v1/objects.js";
-import { deepEqual, engineDiedTwice, isTerminal, stateText, withoutPayloads } from "../model/index.js";
+import { deepEqual, engineCrashedTwiceError, isTerminal, stateText, withoutPayloads } from "../model/index.js";
 import { hasStaleSocket, withApiSocket } from "./container/api-socket.js";
 import { containerConfig, stopGraceSeconds } from "./container/config.js";
 import { slotName, taskName } from "./container/names.js";
@@ -302,7 +302,7 @@ export class TaskRun {
     if (hasEnded(observed) && this.#shouldBeRunning) {
       const cause = await this.#outages.causeOf(observed.id, this.sinceStartMs, this.#modules.engine, signal);
       this.#setInterrupted(cause !== "itself");
-      if (cause === "killedEngine") return this.#report(toFailure(this.#status, engineDiedTwice));
+      if (cause === "killedEngine") return this.#report(toFailure(this.#status, engineCrashedTwiceError));
       if (cause === "engine") this.#modules.log.info("task ended because the engine stopped", { task: this.#name });
     }
     this.#outages.settle();

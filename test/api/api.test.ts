@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { ApiResponse, ForwardedRequest } from "../../src/api/index.js";
 import { sortedById } from "../../src/api/list.js";
 import { SwarmError } from "../../src/base/index.js";
-import { decodeService, forClient, parseJson, Reader } from "../../src/docker/index.js";
+import { decodeService, parseJson, Reader, withoutIgnoredFields } from "../../src/docker/index.js";
 import { TaskState, WaitStage } from "../../src/gen/skep/v1/objects.js";
 import { newTask } from "../../src/model/index.js";
 import { apiFixture, type Fixture, fastClock, serviceBody, workerId } from "./fixture.js";
@@ -134,7 +134,10 @@ describe("a client that is older than a field", () => {
     },
   });
   const seen = (version: string) => {
-    const { task } = forClient(decodeService(Reader.of(parseJson(JSON.stringify(body)), "ServiceSpec")), version);
+    const { task } = withoutIgnoredFields(
+      decodeService(Reader.of(parseJson(JSON.stringify(body)), "ServiceSpec")),
+      version,
+    );
     return {
       sysctls: Object.keys(task?.container?.sysctls ?? {}).length,
       maxReplicas: task?.placement?.maxReplicas,

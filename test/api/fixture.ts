@@ -199,7 +199,7 @@ export async function swarmOfTwo(
       ca: {
         settingsFor,
         rotateTokens: () => undefined,
-        settleUnlockKey: () => undefined,
+        reconcileUnlockKey: () => undefined,
         unlockKey: () => "",
       },
       managerStatuses: {

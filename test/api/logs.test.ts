@@ -44,9 +44,12 @@ const get = (path: string) => fixture.ask("GET", path);
 const lineOrigin = { timestamp, nodeId: "n1", serviceId: "s1", taskId: "t1" };
 function aLine(text: string, options: { readonly isStderr?: boolean; readonly details?: string } = {}): LogPart {
   const line = { taskId: "t1", timestamp, isStderr: false, details: "", ...options, data: Buffer.from(text) };
-  return { kind: "lines", lines: [{ ...lineOrigin, said: { $case: "line", line } }] };
+  return { kind: "lines", lines: [{ ...lineOrigin, content: { $case: "line", line } }] };
 }
-const warning: LogPart = { kind: "lines", lines: [{ ...lineOrigin, said: { $case: "warning", text: "n2 is gone" } }] };
+const warning: LogPart = {
+  kind: "lines",
+  lines: [{ ...lineOrigin, content: { $case: "warning", text: "n2 is gone" } }],
+};
 
 /** The stream and the payload of each frame. */
 function framesOf(text: string): (readonly [number, string])[] {

@@ -79,7 +79,7 @@ export class Managers {
 
   /** From now on there is no leader. */
   depose(): void {
-    this.store.unlead();
+    this.store.stepDown();
     this.leader = undefined;
     this.#writer = rejectingWriter;
     for (const node of this.nodes) node.changed();
@@ -99,7 +99,7 @@ export class Managers {
     const ca = {
       settingsFor: async <Config>(config: Config) => ({ config }),
       rotateTokens: () => undefined,
-      settleUnlockKey: () => undefined,
+      reconcileUnlockKey: () => undefined,
       unlockKey: () => "",
     };
     const managerStatuses = { all: () => new Map() };

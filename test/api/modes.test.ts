@@ -33,7 +33,7 @@ describe.each(binaries)("docker $version", ({ path }) => {
     loops = new Scope(silentLog, () => undefined);
     const agents = new FakeAgents(modules);
     // Tasks of jobs complete soon. All others keep running.
-    agents.fateOf = (task) => (task.jobIteration === undefined ? {} : { ends: { afterMs: 20, as: "COMPLETE" } });
+    agents.behaviorOf = (task) => (task.jobIteration === undefined ? {} : { ends: { afterMs: 20, as: "COMPLETE" } });
     loops.start("agents", (signal) => agents.run(signal));
     loops.start("orchestrator", (signal) => new Orchestrator({}, modules).run(signal));
     loops.start("allocator", (signal) => new Allocator(modules).run(signal));

@@ -5,7 +5,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { systemClock } from "../../src/base/host/index.js";
 import { silentLog } from "../../src/base/index.js";
 import { NodeRole, type NodeSpec } from "../../src/gen/skep/v1/specs.js";
-import { issueAlone } from "../../src/manager/ca/index.js";
+import { issueWithoutLeader } from "../../src/manager/ca/index.js";
 import { LeaderLink } from "../../src/rpc/index.js";
 import { LocalNodes, type TestNode } from "../support/local-nodes.js";
 import { pki } from "../support/pki.js";
@@ -115,7 +115,11 @@ test("a manager that was removed while it was off gets no access, even with a ce
   const current = identityOf(again)?.current;
   if (!own || !current) throw new Error("it is still a manager in its own eyes");
   const { csr, key } = await pki.createRequest();
-  const { certificate } = await issueAlone(nodeId, current.certificate, csr, { store: own, clock: systemClock, pki });
+  const { certificate } = await issueWithoutLeader(nodeId, current.certificate, csr, {
+    store: own,
+    clock: systemClock,
+    pki,
+  });
   const link = new LeaderLink({
     credentials: () => ({ ...current, certificate, key }),
     clock: systemClock,

@@ -135,13 +135,13 @@ describe("a backup is refused", () => {
   test("when it is truncated anywhere", async () => {
     const bytes = await backup();
     for (let length = 0; length < bytes.length; length += 1) {
-      const says =
+      const expectedError =
         length < 20 ? /^this is not a backup: / : /^the backup ends at byte \d+ and is incomplete: use a complete/;
-      await expect(read(bytes.subarray(0, length)), `${length} bytes`).rejects.toThrow(says);
+      await expect(read(bytes.subarray(0, length)), `${length} bytes`).rejects.toThrow(expectedError);
     }
   });
 
-  const rows: readonly [title: string, change: (bytes: Buffer) => Buffer, says: RegExp][] = [
+  const rows: readonly [title: string, change: (bytes: Buffer) => Buffer, expectedError: RegExp][] = [
     ["when something follows it", (bytes) => Buffer.concat([bytes, bytes]), /there is data after its end/],
     [
       "when it is something else",
@@ -155,8 +155,8 @@ describe("a backup is refused", () => {
       /^the backup has format 2, this Skep reads up to 1: Skep 3.1.4 or newer is needed$/,
     ],
   ];
-  test.each(rows)("%s", async (_title, change, says) => {
-    await expect(read(change(await backup()))).rejects.toThrow(says);
+  test.each(rows)("%s", async (_title, change, expectedError) => {
+    await expect(read(change(await backup()))).rejects.toThrow(expectedError);
   });
 });
 

@@ -33,17 +33,17 @@ interface Taken {
 }
 
 /**
- * A leader starts while others write, with a few rows per turn. Then everything settles. With `isDeaf`, the leader
+ * A leader starts while others write, with a few rows per turn. Then everything settles. With `dropsEvents`, the leader
  * learns of no change meanwhile.
  */
-async function takeOver(seed: number, { isDeaf = false } = {}): Promise<Taken> {
+async function takeOver(seed: number, { dropsEvents = false } = {}): Promise<Taken> {
   const random = new SeededRandom(seed);
   const clock = new VirtualClock();
   const turns = new ManualTurns(clock);
   const m = memoryStore(clock, seed, { turnSteps: 1 + random.int(3), nextTurn: turns.nextTurn });
   const written = [m.writer.update((tx) => fill(tx, random))];
   await turns.all();
-  const hears = isDeaf ? deafen(m) : undefined;
+  const hears = dropsEvents ? dropEvents(m) : undefined;
   const stop = lead(m, turns);
   for (let writes = 25; writes > 0; ) {
     if (turns.isDue && random.chance(0.85)) await turns.one();
@@ -82,7 +82,7 @@ test.each(seeds)("a takeover sees all concurrent writes: seed %i", async (seed) 
 
 test("the check detects a leader that misses concurrent writes", async () => {
   const left = [];
-  for (const seed of seeds.slice(0, 10)) left.push(...(await leftToDo(await takeOver(seed, { isDeaf: true }))));
+  for (const seed of seeds.slice(0, 10)) left.push(...(await leftToDo(await takeOver(seed, { dropsEvents: true }))));
   expect(left.length).toBeGreaterThan(10);
 });
 
@@ -90,7 +90,7 @@ function lead(m: MemoryStore, turns: ManualTurns): () => Promise<void> {
   const life = new AbortController();
   const modules = { ...m, writer: m.writer, nextTurn: turns.nextTurn };
   const loops = [
-    new Orchestrator({ keptMin: 0 }, modules),
+    new Orchestrator({ cacheMinTasks: 0 }, modules),
     new Allocator(modules),
     new Scheduler(modules),
     new Enforcer(modules),
@@ -107,20 +107,20 @@ function lead(m: MemoryStore, turns: ManualTurns): () => Promise<void> {
 }
 
 /** Hides committed changes from readers until the returned function is called. */
-function deafen({ store }: MemoryStore): () => void {
-  let isDeaf = true;
+function dropEvents({ store }: MemoryStore): () => void {
+  let dropsEvents = true;
   const watch = store.watch.bind(store);
   store.watch = (options, signal): Reader => {
     const reader = watch(options, signal);
     return {
       take: () => reader.take(),
       async *[Symbol.asyncIterator]() {
-        for await (const batch of reader) if (!isDeaf) yield batch;
+        for await (const batch of reader) if (!dropsEvents) yield batch;
       },
     };
   };
   return () => {
-    isDeaf = false;
+    dropsEvents = false;
     store.watch = watch;
   };
 }

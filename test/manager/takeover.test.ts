@@ -132,12 +132,18 @@ async function loseEvents(): Promise<void> {
 }
 
 test("the check detects a loop that scans everything in one turn", async () => {
-  const bell = new Wake();
+  const wakeup = new Wake();
   const rebuild = (): Iterable<never> => {
     for (const task of m.store.table("task").all()) if (task.id === "") throw new Error("no id");
     return [];
   };
-  const greedy = { tables: ["task"] as const, bell, rebuild, onChanges: () => undefined, work: async () => undefined };
+  const greedy = {
+    tables: ["task"] as const,
+    wakeup,
+    rebuild,
+    onChanges: () => undefined,
+    work: async () => undefined,
+  };
   const { most } = await mostReads(() => begun({ run: (signal) => runControlLoop(m.store, clock, greedy, signal) }));
   expect(most).toBeGreaterThanOrEqual(services * tasksOfEach);
 });

@@ -16,10 +16,10 @@ function specOf({ container = {}, task = {}, Ports = [] as object[] }) {
 
 type Parts = Parameters<typeof specOf>[0];
 
-const replaces = (made: Parts, current: Parts, state: TaskState = TaskState.RUNNING): boolean =>
+const replaces = (taskSpec: Parts, current: Parts, state: TaskState = TaskState.RUNNING): boolean =>
   isDirty({
     task: Task.fromPartial({ revision: 1, desiredState: TaskState.RUNNING, status: { state } }),
-    made: specOf(made),
+    taskSpec: specOf(taskSpec),
     current: specOf(current),
     revision: 2,
     node: undefined,

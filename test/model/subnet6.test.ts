@@ -3,13 +3,13 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { IpamConfig, NetworkSpec } from "../../src/gen/skep/v1/specs.js";
-import { ipv4Behind, ipv6Of, parseSubnet6, subnet6Of, subnet6Text, validateIpv6 } from "../../src/model/index.js";
+import { ipv4ForIpv6, ipv6Of, parseSubnet6, subnet6Of, subnet6Text, validateIpv6 } from "../../src/model/index.js";
 
 test("a container has the same host number in both subnets", () => {
   const both = { subnet: "10.9.0.0/16", subnet6: "fd00:9::/64" };
   expect(ipv6Of(both, "10.9.1.12")).toBe("fd00:9::10c");
-  expect(ipv4Behind(both, "FD00:9:0::010C")).toBe("10.9.1.12");
-  expect(ipv4Behind(both, "fd00:9::1:0")).toBeUndefined();
+  expect(ipv4ForIpv6(both, "FD00:9:0::010C")).toBe("10.9.1.12");
+  expect(ipv4ForIpv6(both, "fd00:9::1:0")).toBeUndefined();
 });
 
 test("networks without a chosen subnet get different private subnets", () => {

@@ -2,11 +2,11 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { PortProtocol, PublishMode } from "../../src/gen/skep/v1/specs.js";
 import {
+  checkPortConflicts,
   durationOf,
   generatedName,
   nanosecondsMax,
   nanosecondsOf,
-  refusePortConflicts,
   validateName,
   withDefaults,
 } from "../../src/model/index.js";
@@ -74,14 +74,14 @@ describe("published ports of two services", () => {
     ["HOST", "INGRESS", "as an ingress port"],
     ["HOST", "HOST", undefined],
   ] as const)("%s wanted, %s held: %s", (wanted, held, refusal) => {
-    const check = (): void => refusePortConflicts([port(wanted)], [{ id: "i", name: "n", ports: [port(held)] }]);
+    const check = (): void => checkPortConflicts([port(wanted)], [{ id: "i", name: "n", ports: [port(held)] }]);
     if (refusal === undefined) expect(check).not.toThrow();
     else expect(check).toThrow(`port '80' is already in use by service 'n' (i) ${refusal}`);
   });
   test("other numbers, other protocols and any free port are no conflict", () => {
     const held = [{ id: "i", name: "n", ports: [port("INGRESS")] }];
     for (const wanted of [port("INGRESS", 81), port("INGRESS", 80, PortProtocol.UDP), port("INGRESS", 0)]) {
-      expect(() => refusePortConflicts([wanted], held)).not.toThrow();
+      expect(() => checkPortConflicts([wanted], held)).not.toThrow();
     }
   });
 });

@@ -7,7 +7,7 @@ import { type Task, UpdateState, UpdateStatus } from "../../src/gen/skep/v1/obje
 import { NodeAvailability, UpdateOrder } from "../../src/gen/skep/v1/specs.js";
 import { freshRecord } from "../../src/manager/orchestrator/restart/policy.js";
 import { supervise } from "../../src/manager/orchestrator/restart/supervise.js";
-import { settle } from "../../src/manager/orchestrator/update/progress.js";
+import { stopSurplusTasks } from "../../src/manager/orchestrator/update/progress.js";
 import { aNode, aTask, type ServiceOptions, type TaskOptions } from "../support/memory.js";
 import { aServiceContext, lines, nowMs } from "../support/service-context.js";
 
@@ -59,7 +59,7 @@ function look(tasks: readonly Task[], options: Options = {}) {
   return {
     lines: lines(steps),
     reasons: steps.flat().flatMap((change) => (change.kind === "desire" ? change.reason : [])),
-    settled: lines(settle(context, tasks)),
+    settled: lines(stopSurplusTasks(context, tasks)),
     requeueAfterMs,
   };
 }

@@ -3,8 +3,8 @@
 import { describe, expect, test } from "vitest";
 import { Revision, type Task } from "../../src/gen/skep/v1/objects.js";
 import { violations } from "../../src/manager/orchestrator/enforcer/violations.js";
-import { historyLimit, surplus } from "../../src/manager/orchestrator/reaper/history.js";
-import { revisionsKept, unneeded } from "../../src/manager/orchestrator/reaper/revisions.js";
+import { excessHistory, historyLimit } from "../../src/manager/orchestrator/reaper/history.js";
+import { revisionsKept, unusedRevisions } from "../../src/manager/orchestrator/reaper/revisions.js";
 import {
   aCluster,
   aNode,
@@ -60,7 +60,7 @@ describe("R-603 which tasks are deleted", () => {
     { title: "nothing when the limit is negative", tasks: [live, dead("a", 2), dead("b", 3)], limit: -1, gone: [] },
   ];
   test.each(rows)("$title", ({ tasks, limit, gone }) => {
-    expect(surplus(tasks, limit).map((task) => task.id)).toEqual(gone);
+    expect(excessHistory(tasks, limit).map((task) => task.id)).toEqual(gone);
   });
 });
 
@@ -69,8 +69,10 @@ describe("R-605 which specs are kept", () => {
     Revision.fromPartial({ id: `s.${at + 1}`, serviceId: "s", number: at + 1 }),
   );
   const { service } = aService({ id: "s", number: 14 });
-  const gone = (options: Parameters<typeof unneeded>[1], used: readonly number[] = []) =>
-    unneeded(revisions, options, (revision) => used.includes(revision.number)).map((revision) => revision.number);
+  const gone = (options: Parameters<typeof unusedRevisions>[1], used: readonly number[] = []) =>
+    unusedRevisions(revisions, options, (revision) => used.includes(revision.number)).map(
+      (revision) => revision.number,
+    );
 
   test("the ten newest specs stay", () => {
     expect(revisionsKept).toBe(10);
@@ -88,7 +90,7 @@ describe("R-605 which specs are kept", () => {
 
 describe("R-606 tasks that no longer fit a changed node", () => {
   const placed = (id: string, service: ServiceOptions, task: TaskOptions = {}) => {
-    const made = aServiceSpec(service);
+    const taskSpec = aServiceSpec(service);
     const createdAt = { seconds: Number(id.slice(1)), nanos: 0 };
     return {
       task: aTask({
@@ -98,8 +100,8 @@ describe("R-606 tasks that no longer fit a changed node", () => {
         ...task,
         task: { meta: { version: 1, createdAt, updatedAt: createdAt }, ...task.task },
       }),
-      made,
-      current: made,
+      taskSpec,
+      current: taskSpec,
     };
   };
   const ids = (...args: Parameters<typeof violations>) => violations(...args).map((task) => task.id);

@@ -48,7 +48,7 @@ describe("missing logs", () => {
     const reader = swarm.subscribe();
     swarm.publish("b").lines(1).cut();
     await reader.over;
-    expect(reader.said).toEqual(["b 1", missing("node a is not available, node b disconnected unexpectedly")]);
+    expect(reader.content).toEqual(["b 1", missing("node a is not available, node b disconnected unexpectedly")]);
     const [frame, bare] = [true, false].map((framed) =>
       encodeErrorFrame("rpc error: …", { framed, timestamps: true, details: true }),
     );
@@ -64,8 +64,8 @@ describe("missing logs", () => {
     await swarm.m.clock.advance(500);
     a.cut();
     await swarm.m.clock.advance(500);
-    expect(reader.said).toEqual(["a 1", missing("node a disconnected unexpectedly")]);
-    expect(swarm.askedOf("a").options?.since).toBe("1795132801.000000001");
+    expect(reader.content).toEqual(["a 1", missing("node a disconnected unexpectedly")]);
+    expect(swarm.subscriptionsOf("a").options?.since).toBe("1795132801.000000001");
   });
 
   test("R-908 a node that does not answer delays a request by 5 s", async () => {
@@ -74,7 +74,7 @@ describe("missing logs", () => {
     const reader = swarm.subscribe();
     await swarm.m.clock.advance(5_000);
     await reader.over;
-    expect(reader.said).toEqual([missing("node a is not available")]);
+    expect(reader.content).toEqual([missing("node a is not available")]);
   });
 });
 
@@ -89,7 +89,7 @@ test("R-904 a request that follows includes later tasks, and ends when the servi
   await swarm.m.clock.advance(500);
   swarm.publish("b").lines(1).end();
   await swarm.m.clock.advance(5_000);
-  expect(reader.said).toContain("b 1");
+  expect(reader.content).toContain("b 1");
   expect(reader.isOver).toBe(false);
   await swarm.m.writer.update((tx) => {
     for (const id of ["t-a", "t-b"]) tx.delete("task", id);
@@ -111,7 +111,7 @@ test("R-907 the lines of all nodes are emitted in time order, and a late line is
   await swarm.m.clock.advance(500);
   a.lines(1);
   await swarm.m.clock.advance(500);
-  expect(reader.said).toEqual(["b 2", "a 3", "a 4", "b 5", "a 1"]);
+  expect(reader.content).toEqual(["b 2", "a 3", "a 4", "b 5", "a 1"]);
 });
 
 test("R-911 a node's lines are buffered up to a limit while the client does not read, and none is lost", async () => {
@@ -125,7 +125,7 @@ test("R-911 a node's lines are buffered up to a limit while the client does not 
   async function* published(subscriptionId: string): AsyncGenerator<LogBatch, void, void> {
     for (taken = 0; taken < 500; taken += 1) yield { subscriptionId, lines: [line], failures: [] };
   }
-  void swarm.broker.publish("a", published(swarm.askedOf("a").id), gone.signal);
+  void swarm.broker.publish("a", published(swarm.subscriptionsOf("a").id), gone.signal);
   await swarm.m.clock.advance(60_000);
   expect(taken).toBeLessThan(100);
   let lines = 0;
@@ -137,9 +137,9 @@ test("R-912 a change of leader ends the stream with an error", async () => {
   const swarm = new LogSwarm();
   await swarm.service(["a"]);
   const reader = swarm.subscribe({ follow: true });
-  await swarm.unlead();
+  await swarm.stepDown();
   await reader.over;
-  expect(reader.said).toEqual([expect.stringContaining("changed or lost its leader")]);
+  expect(reader.content).toEqual([expect.stringContaining("changed or lost its leader")]);
 });
 
 test("R-909 a node publishes lines of its own tasks only", async () => {
@@ -160,9 +160,9 @@ test.each([
 ])("%s", (_, format, text) => {
   const line = { timestamp: "2026", data: Buffer.from("hi"), details: "", isStderr: false };
   const bytes = encodeLogLine(line, { nodeId: "n", serviceId: "s", taskId: "t" }, format);
-  const said = Buffer.from(bytes).toString();
-  if (typeof text === "string") expect(said).toBe(text);
-  else expect(said).toMatch(text);
+  const content = Buffer.from(bytes).toString();
+  if (typeof text === "string") expect(content).toBe(text);
+  else expect(content).toMatch(text);
 });
 
 test("R-902 an invalid request is refused with Docker's message", () => {

@@ -5,9 +5,9 @@ import { Service, type Task, TaskState } from "../../src/gen/skep/v1/objects.js"
 import { NodeAvailability, type ServiceSpec, UpdateConfig, UpdateOrder } from "../../src/gen/skep/v1/specs.js";
 import { countTasks } from "../../src/manager/control/status.js";
 import { updateService } from "../../src/manager/control/update.js";
-import { coverNode, coverNodes, mayUpdate } from "../../src/manager/orchestrator/global/nodes.js";
+import { mayUpdate, reconcileAllNodes, reconcileNode } from "../../src/manager/orchestrator/global/nodes.js";
 import { type JobLimits, runJob } from "../../src/manager/orchestrator/jobs/replicated.js";
-import { surplus } from "../../src/manager/orchestrator/reaper/history.js";
+import { excessHistory } from "../../src/manager/orchestrator/reaper/history.js";
 import { slotsOf } from "../../src/manager/orchestrator/replicated/slots.js";
 import { supervise } from "../../src/manager/orchestrator/restart/supervise.js";
 import { slotProgressOf } from "../../src/manager/orchestrator/update/progress.js";
@@ -52,11 +52,11 @@ const ofJob = (slot: number, options: TaskOptions & { readonly iteration?: numbe
 
 function cover(options: Options, ...tasks: readonly Task[]): readonly string[] {
   const seen = context(global, options);
-  return lines(coverNodes(seen, slotsOf(seen, tasks)));
+  return lines(reconcileAllNodes(seen, slotsOf(seen, tasks)));
 }
 
 function coverOne(options: Options, nodeId: string, ...tasks: readonly Task[]): readonly string[] {
-  return lines(coverNode(context(global, options), { serviceId: "service", slot: 0, nodeId }, tasks));
+  return lines(reconcileNode(context(global, options), { serviceId: "service", slot: 0, nodeId }, tasks));
 }
 
 const drain = NodeAvailability.DRAIN;
@@ -83,7 +83,7 @@ describe("R-211 one task on each eligible node", () => {
 
   test("the task has its node from the beginning, and its slot is 0", () => {
     const seen = context(global);
-    const [task] = created(coverNodes(seen, slotsOf(seen, [])));
+    const [task] = created(reconcileAllNodes(seen, slotsOf(seen, [])));
     expect(task).toMatchObject({ slot: 0, nodeId: "n1", desiredState: TaskState.RUNNING });
   });
 
@@ -284,7 +284,7 @@ describe("R-223 hard stops", () => {
   test("a node that failed permanently gets no new task on any event", () => {
     const seen = context(globalJob, { restart: "NONE" });
     const failed = ofJob(0, { id: "t", nodeId: "n1", state: "FAILED", desired: "SHUTDOWN" });
-    expect(lines(coverNode(seen, { serviceId: "service", slot: 0, nodeId: "n1" }, [failed]))).toEqual([]);
+    expect(lines(reconcileNode(seen, { serviceId: "service", slot: 0, nodeId: "n1" }, [failed]))).toEqual([]);
   });
 });
 
@@ -362,7 +362,7 @@ describe("R-227 the history of jobs", () => {
     { limit: 0, gone: ["run0"] },
     { limit: -1, gone: [] },
   ])("limit $limit", ({ limit, gone }) => {
-    expect(surplus([run0, run1], limit).map(({ id }) => id)).toEqual(gone);
+    expect(excessHistory([run0, run1], limit).map(({ id }) => id)).toEqual(gone);
   });
 
   test("slots outside the current execution are deleted", () => {
@@ -396,7 +396,7 @@ describe("R-228 a global job", () => {
   test.each(rows)("$title", ({ node, task, expected }) => {
     const seen = context(globalJob, { nodes: [{ id: "n1", ...node }] });
     const ref = { serviceId: "service", slot: 0, nodeId: "n1" };
-    expect(lines(coverNode(seen, ref, task ? [task] : []))).toEqual(expected);
+    expect(lines(reconcileNode(seen, ref, task ? [task] : []))).toEqual(expected);
   });
 
   test("stops on a drained node, and gets no replacement there", () => {

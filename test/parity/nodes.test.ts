@@ -103,7 +103,7 @@ describe("R-1002 the first message", () => {
       "h1",
       "10.0.0.1",
     ]);
-    expect(agent.heard[0]?.message).toMatchObject({
+    expect(agent.received[0]?.message).toMatchObject({
       $case: "welcome",
       value: { state: { node, managers: leader.managers, heartbeatPeriod: { seconds: 1 } } },
     });
@@ -119,7 +119,7 @@ describe("R-1002 the first message", () => {
       if (tx.cluster) tx.put("cluster", { ...tx.cluster, rootCa: RootCa.fromPartial({ certificate: "pem" }) });
     });
     await leader.clock.settle();
-    const told = agent.heard.flatMap(({ message }) => (message?.$case === "state" ? [message.value] : []));
+    const told = agent.received.flatMap(({ message }) => (message?.$case === "state" ? [message.value] : []));
     expect(told.map((state) => [state.managers.length, state.node?.role, state.rootCa])).toEqual([
       [2, 0, ""],
       [2, 1, ""],
@@ -283,11 +283,11 @@ describe("R-1010 a status", () => {
     await leader.clock.settle();
     expect(states("own", "ahead", "other")).toEqual(["STARTING", "RUNNING", "ASSIGNED"]);
     expect(leader.store.table("task").get("own")?.status?.appliedAt).toEqual(wallTime(leader.clock.now()));
-    expect(agent.heard.at(-1)?.message).toEqual({ $case: "statuses", value: { number: 7 } });
+    expect(agent.received.at(-1)?.message).toEqual({ $case: "statuses", value: { number: 7 } });
     const { version: revision } = leader.store;
     agent.report({ number: 8, tasks });
     await leader.clock.settle();
-    expect(agent.heard.at(-1)?.message).toEqual({ $case: "statuses", value: { number: 8 } });
+    expect(agent.received.at(-1)?.message).toEqual({ $case: "statuses", value: { number: 8 } });
     expect(leader.store.version).toBe(revision);
   });
 

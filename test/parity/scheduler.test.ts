@@ -11,11 +11,11 @@ import {
   NodeRole,
 } from "../../src/gen/skep/v1/specs.js";
 import { parseConstraints, satisfiesAll } from "../../src/model/index.js";
-import { failuresFor, failuresMax, failureWindowMs } from "../../src/scheduler/decide/failures.js";
-import { activeFilters, countRefusals, explain, filters } from "../../src/scheduler/decide/filters.js";
+import { failuresMax, failureWeight, failureWindowMs } from "../../src/scheduler/decide/failures.js";
+import { activeFilters, countRejections, explain, filters } from "../../src/scheduler/decide/filters.js";
 import { needsOf } from "../../src/scheduler/decide/needs.js";
 import { NodeSet } from "../../src/scheduler/decide/node-set.js";
-import { place, placeBeside } from "../../src/scheduler/decide/place.js";
+import { place, placeBesideReplaced } from "../../src/scheduler/decide/place.js";
 import { aNode, aServiceSpec, type NodeOptions, type ServiceOptions } from "../support/memory.js";
 
 const nowMs = 10_000_000;
@@ -205,7 +205,7 @@ describe("R-501 the filters, with Docker's messages", () => {
     const why = (...ids: readonly string[]) => {
       const needs = needsOf(aServiceSpec(asks), networks, { overlayMtu: mtu });
       return explain(
-        countRefusals(nodeSet(...ids.map((id) => aNode({ id, ...node }))).all(), { serviceId: "s", needs }),
+        countRejections(nodeSet(...ids.map((id) => aNode({ id, ...node }))).all(), { serviceId: "s", needs }),
       );
     };
     expect(why("a")).toBe(one === undefined ? "no suitable node" : `no suitable node (${one})`);
@@ -216,7 +216,7 @@ describe("R-501 the filters, with Docker's messages", () => {
     const set = nodeSet(aNode({ id: "a" }));
     occupy(set, "a", 1, { hostPorts: [8080] });
     expect(
-      explain(countRefusals(set.all(), { serviceId: "s", needs: needsOf(aServiceSpec({ hostPorts: [8080] })) })),
+      explain(countRejections(set.all(), { serviceId: "s", needs: needsOf(aServiceSpec({ hostPorts: [8080] })) })),
     ).toBe("no suitable node (host-mode port already in use on 1 node)");
     expect(placed(set, 1, { hostPorts: [8081] })).toEqual(["a"]);
   });
@@ -226,7 +226,7 @@ describe("R-501 the filters, with Docker's messages", () => {
     occupy(set, "a", 1, { serviceId: "s" });
     expect(placed(set, 1, { maxReplicas: 1 })).toEqual([]);
     expect(
-      explain(countRefusals(set.all(), { serviceId: "s", needs: needsOf(aServiceSpec({ maxReplicas: 1 })) })),
+      explain(countRejections(set.all(), { serviceId: "s", needs: needsOf(aServiceSpec({ maxReplicas: 1 })) })),
     ).toBe("no suitable node (max replicas per node limit exceed)");
   });
 });
@@ -239,7 +239,7 @@ test("R-502 the reasons are sorted by their number of nodes, and each node count
     aNode({ id: "d" }),
   );
   const needs = needsOf(aServiceSpec({ nanoCpus: 1e9, constraints: ["node.labels.disk==ssd"] }));
-  expect(explain(countRefusals(set.all(), { serviceId: "s", needs }))).toBe(
+  expect(explain(countRejections(set.all(), { serviceId: "s", needs }))).toBe(
     "no suitable node (insufficient resources on 2 nodes; 1 node not available for new tasks; scheduling constraints not satisfied on 1 node)",
   );
 });
@@ -306,7 +306,7 @@ describe("R-504 a node where such tasks failed", () => {
     { backoffMs: 300_000, count: 5 },
     { backoffMs: 3_600_000, count: 5 },
   ])("a failure before a delay of $backoffMs ms counts as $count", ({ backoffMs, count }) => {
-    expect(failuresFor(backoffMs)).toBe(count);
+    expect(failureWeight(backoffMs)).toBe(count);
   });
 
   test("is ranked lower, but not excluded", () => {
@@ -421,7 +421,7 @@ describe("R-514 a limit of replicas per node and tasks that replace others", () 
     return set;
   };
   const beside = (set: NodeSet, replaced: string, options: ServiceOptions = limited) =>
-    placeBeside(set, group(options), "new", replaced)?.info.id;
+    placeBesideReplaced(set, group(options), "new", replaced)?.info.id;
 
   test("a full service has no room for a new task, but has room for a replacement beside the old task", () => {
     expect(placed(full(), 1, limited)).toEqual([]);

@@ -4,9 +4,9 @@ import { describe, expect, test } from "vitest";
 import { wallTime } from "../../src/base/index.js";
 import { TaskState } from "../../src/gen/skep/v1/objects.js";
 import {
+  advanceDesiredState,
   isTerminal,
-  laterDesired,
-  mayMove,
+  mayTransition,
   newTask,
   type StatusWriter,
   stateText,
@@ -57,13 +57,13 @@ describe("R-102 the writers of a task's state", () => {
     ["enforcer", "FAILED", "REJECTED", false],
   ];
   test.each(rows)("%s: %s → %s is %s", (writer, from, to, may) => {
-    expect(mayMove(writer, TaskState[from], TaskState[to])).toBe(may);
+    expect(mayTransition(writer, TaskState[from], TaskState[to])).toBe(may);
   });
 });
 
 test("R-103 the desired state only moves forward", () => {
-  expect(laterDesired(TaskState.READY, TaskState.RUNNING)).toBe(TaskState.RUNNING);
-  expect(laterDesired(TaskState.REMOVE, TaskState.SHUTDOWN)).toBe(TaskState.REMOVE);
+  expect(advanceDesiredState(TaskState.READY, TaskState.RUNNING)).toBe(TaskState.RUNNING);
+  expect(advanceDesiredState(TaskState.REMOVE, TaskState.SHUTDOWN)).toBe(TaskState.REMOVE);
 });
 
 test("R-104 the name of a task", () => {

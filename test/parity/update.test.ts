@@ -108,7 +108,7 @@ describe("R-401 the changes that make a task dirty", () => {
   const base: ServiceOptions = { name: "service", image: "old" };
   const rows: readonly {
     title: string;
-    made?: ServiceSpec;
+    taskSpec?: ServiceSpec;
     current: ServiceSpec;
     task?: TaskOptions;
     node?: string;
@@ -163,14 +163,14 @@ describe("R-401 the changes that make a task dirty", () => {
   ];
   test.each(rows)("$title: $dirty", ({ current, task: options, node = "n1", dirty }) => {
     const found = nodes.find((each) => each.id === node);
-    expect(isDirty({ task: task(1, { ...options, nodeId: node }), made: old, revision: 2, current, node: found })).toBe(
-      dirty,
-    );
+    expect(
+      isDirty({ task: task(1, { ...options, nodeId: node }), taskSpec: old, revision: 2, current, node: found }),
+    ).toBe(dirty);
   });
 
   test("the same revision is never dirty", () => {
     expect(
-      isDirty({ task: task(1, { revision: 2 }), made: old, revision: 2, current: withAuth("x"), node: undefined }),
+      isDirty({ task: task(1, { revision: 2 }), taskSpec: old, revision: 2, current: withAuth("x"), node: undefined }),
     ).toBe(false);
   });
 });
@@ -231,10 +231,10 @@ describe("one slot after the other", () => {
     { title: "1, one under way", parallelism: 1, tasks: [replaced(1), updated(1), task(2), task(3)], slots: [] },
     { title: "1, one done", parallelism: 1, tasks: [replaced(1), updated(1, 1_000), task(2), task(3)], slots: ["2"] },
   ])("R-404 parallelism $title", ({ parallelism, tasks, slots }) => {
-    const made = look(tasks, { config: { parallelism }, updateStatus: status() }).lines.filter((line) =>
+    const created = look(tasks, { config: { parallelism }, updateStatus: status() }).lines.filter((line) =>
       line.includes("create"),
     );
-    expect(made.map((line) => line.split("create ")[1]?.[0])).toEqual(slots);
+    expect(created.map((line) => line.split("create ")[1]?.[0])).toEqual(slots);
   });
 
   test.each([
@@ -340,11 +340,11 @@ describe("R-407 the failure action", () => {
 describe("R-412 a task without progress", () => {
   const minutes = 60_000;
   const late = (options: TaskOptions & { readonly idleMs: number; readonly restart?: Partial<RestartRecord> }) => {
-    const made = updated(1, undefined, { nodeId: "", state: "PENDING", ...options });
+    const created = updated(1, undefined, { nodeId: "", state: "PENDING", ...options });
     const restart = { ...freshRecord("old1"), ...options.restart };
     const updatedAt = wallTime(nowMs - options.idleMs);
     return {
-      ...made,
+      ...created,
       restart,
       meta: { version: 1, createdAt: wallTime(startedMs + 1), updatedAt },
       ...options.task,
@@ -456,21 +456,21 @@ describe("R-413 the running tasks", () => {
   ])("$title", ({ parallelism, agoMs, slots }) => {
     const options = { ...tolerant, config: { ...tolerant.config, parallelism } };
     const begun = status({ failed: 1, startedAt: wallTime(nowMs - 11 * 60_000) });
-    const made = { createdAt: wallTime(nowMs - 10.5 * 60_000), updatedAt: wallTime(nowMs), version: 1 };
-    const tasks = [replaced(1), { ...failed(agoMs), meta: made }, again, task(2), task(3)];
+    const created = { createdAt: wallTime(nowMs - 10.5 * 60_000), updatedAt: wallTime(nowMs), version: 1 };
+    const tasks = [replaced(1), { ...failed(agoMs), meta: created }, again, task(2), task(3)];
     expect(starts(tasks, { ...options, updateStatus: begun })).toEqual(slots);
   });
 
   test("a task that does not run is replaced all the same", () => {
-    const made = { createdAt: wallTime(startedMs + 1), updatedAt: wallTime(nowMs), version: 1 };
-    const tasks = [replaced(1), { ...failed(1_000), meta: made }, again, task(2), task(3, { state: "PREPARING" })];
+    const created = { createdAt: wallTime(startedMs + 1), updatedAt: wallTime(nowMs), version: 1 };
+    const tasks = [replaced(1), { ...failed(1_000), meta: created }, again, task(2), task(3, { state: "PREPARING" })];
     expect(starts(tasks, tolerant)).toEqual(["3"]);
     expect(starts(tasks, { ...tolerant, config: { ...tolerant.config, parallelism: 2 } })).toEqual(["3"]);
   });
 
   test("R-405 its replacement still waits for the delay", () => {
-    const made = { createdAt: wallTime(startedMs + 1), updatedAt: wallTime(nowMs), version: 1 };
-    const tasks = [replaced(1), { ...failed(1_000), meta: made }, again, task(3, { state: "PREPARING" })];
+    const created = { createdAt: wallTime(startedMs + 1), updatedAt: wallTime(nowMs), version: 1 };
+    const tasks = [replaced(1), { ...failed(1_000), meta: created }, again, task(3, { state: "PREPARING" })];
     const seen = look(tasks, { ...tolerant, config: { ...tolerant.config, delay: wallTime(4_000) } });
     expect(seen.lines.filter((line) => line.includes("create"))).toEqual([]);
     expect(seen.requeueAfterMs).toBe(3_000);

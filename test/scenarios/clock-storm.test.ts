@@ -18,7 +18,7 @@ describe("random changes of wall clocks and leaders", () => {
   test.each(seeds)("R-308 never runs more in a slot than its order allows: seed %i", async (seed) => {
     const random = new SeededRandom(seed);
     const o = orchestration();
-    o.agents.fateOf = (task) => {
+    o.agents.behaviorOf = (task) => {
       const own = random.fork(task.id);
       const ends = own.chance(0.2) && { afterMs: own.int(20_000), as: "FAILED" as const };
       return { prepareMs: own.int(400), startMs: own.int(200), stopMs: own.int(stopMaxMs), ...(ends && { ends }) };

@@ -194,13 +194,13 @@ class Reader {
     for await (const part of parts) {
       if (part.kind === "incomplete") this.texts.push(part.text);
       else
-        for (const { said, taskId } of part.lines) {
-          const text = said.$case === "line" ? said.line.data.toString() : said.text;
+        for (const { content, taskId } of part.lines) {
+          const text = content.$case === "line" ? content.line.data.toString() : content.text;
           this.texts.push(text);
           (this.byTask[taskId] ??= []).push(text);
-          if (said.$case !== "line") continue;
-          this.times.push(said.line.timestamp);
-          this.streams.add(`${said.line.isStderr ? "stderr" : "stdout"} ${text}`);
+          if (content.$case !== "line") continue;
+          this.times.push(content.line.timestamp);
+          this.streams.add(`${content.line.isStderr ? "stderr" : "stdout"} ${text}`);
         }
       if (pauseMs !== undefined) await new Promise<void>((resolve) => this.#cluster.clock.after(pauseMs, resolve));
     }

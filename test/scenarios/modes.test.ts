@@ -184,7 +184,7 @@ describe("a global service", () => {
 
   test("its history on a node is kept to the limit", async () => {
     await cluster(1);
-    o.agents.fateOf = () => ({ ends: { afterMs: 100, as: "FAILED" } });
+    o.agents.behaviorOf = () => ({ ends: { afterMs: 100, as: "FAILED" } });
     await create({ mode: global, restartDelayMs: 0 });
     await o.clock.advance(600_000);
     expect(tasksOf(o, "web").length).toBeLessThanOrEqual(5);
@@ -267,7 +267,7 @@ describe("a replicated job", () => {
 
   test("runs at its concurrency until it reaches its completions", async () => {
     await cluster(2);
-    o.agents.fateOf = () => completes;
+    o.agents.behaviorOf = () => completes;
     await create({ mode: job(5, 2) });
     let most = 0;
     for (let ms = 0; ms < 10_000; ms += 50) {
@@ -287,7 +287,7 @@ describe("a replicated job", () => {
   test("retries a failed task in its slot but not a completed task, also with condition any", async () => {
     await cluster(1);
     let failures = 2;
-    o.agents.fateOf = (task) => (task.slot === 1 && failures-- > 0 ? fails : completes);
+    o.agents.behaviorOf = (task) => (task.slot === 1 && failures-- > 0 ? fails : completes);
     await create({ mode: job(2), restart: "ANY", restartDelayMs: 100 });
     await o.clock.advance(60_000);
     expect(
@@ -300,7 +300,7 @@ describe("a replicated job", () => {
 
   test("max_attempts is a hard stop, also when other tasks go on", async () => {
     await cluster(1);
-    o.agents.fateOf = (task) => (task.slot === 1 ? fails : completes);
+    o.agents.behaviorOf = (task) => (task.slot === 1 ? fails : completes);
     await create({ mode: job(4, 1), maxAttempts: 2, restartDelayMs: 0 });
     await o.clock.advance(600_000);
     expect(
@@ -313,7 +313,7 @@ describe("a replicated job", () => {
 
   test("condition none: a failed task is not tried again", async () => {
     await cluster(1);
-    o.agents.fateOf = (task) => (task.slot === 1 ? fails : completes);
+    o.agents.behaviorOf = (task) => (task.slot === 1 ? fails : completes);
     await create({ mode: job(3, 1), restart: "NONE" });
     await o.clock.advance(60_000);
     expect(tasksOf(o, "web").length).toBe(3);
@@ -322,7 +322,7 @@ describe("a replicated job", () => {
 
   test("an unfinished task of a lost node runs again at once elsewhere, also with condition none", async () => {
     await cluster(2);
-    o.agents.fateOf = () => ({ ends: { afterMs: 60_000, as: "COMPLETE" } });
+    o.agents.behaviorOf = () => ({ ends: { afterMs: 60_000, as: "COMPLETE" } });
     await create({ mode: job(2), restart: "NONE" });
     expect(replicas(o, "web")).toEqual(["1 n1 RUNNING", "2 n2 RUNNING"]);
     await o.agents.kill("n2");
@@ -332,7 +332,7 @@ describe("a replicated job", () => {
 
   test("a completed task stays completed when its node is lost later", async () => {
     await cluster(2);
-    o.agents.fateOf = () => completes;
+    o.agents.behaviorOf = () => completes;
     await create({ mode: job(2) });
     await o.clock.advance(5_000);
     await o.agents.kill("n2");
@@ -342,7 +342,7 @@ describe("a replicated job", () => {
 
   test("an update runs it again, stops the tasks of the previous run, and keeps the concurrency limit", async () => {
     await cluster(2);
-    o.agents.fateOf = () => ({ ends: { afterMs: 10_000, as: "COMPLETE" }, stopMs: 2_000 });
+    o.agents.behaviorOf = () => ({ ends: { afterMs: 10_000, as: "COMPLETE" }, stopMs: 2_000 });
     await create({ mode: job(4, 2) });
     await o.clock.advance(11_000);
     await update({ mode: job(4, 2), image: "nginx:2" });
@@ -359,7 +359,7 @@ describe("a replicated job", () => {
   test("its history is trimmed to the limit, but keeps the completed tasks of the current run", async () => {
     await cluster(1);
     await o.writer.update((tx) => tx.put("cluster", aCluster({ historyLimit: 0 })));
-    o.agents.fateOf = () => completes;
+    o.agents.behaviorOf = () => completes;
     await create({ mode: job(2) });
     await o.clock.advance(5_000);
     for (let run = 1; run <= 4; run++) {
@@ -375,7 +375,7 @@ describe("a replicated job", () => {
 
   test("a run with fewer completions leaves no surplus slots", async () => {
     await cluster(1);
-    o.agents.fateOf = () => completes;
+    o.agents.behaviorOf = () => completes;
     await create({ mode: job(4) });
     await o.clock.advance(5_000);
     await update({ mode: job(1) });
@@ -389,7 +389,7 @@ describe("a replicated job", () => {
 
   test("a drained node's tasks run elsewhere", async () => {
     await cluster(2);
-    o.agents.fateOf = () => ({ ends: { afterMs: 60_000, as: "COMPLETE" } });
+    o.agents.behaviorOf = () => ({ ends: { afterMs: 60_000, as: "COMPLETE" } });
     await create({ mode: job(2) });
     await setAvailability("n1", NodeAvailability.DRAIN);
     await o.clock.advance(100);
@@ -399,7 +399,7 @@ describe("a replicated job", () => {
 
   test("goes on under another leader", async () => {
     await cluster(2);
-    o.agents.fateOf = () => completes;
+    o.agents.behaviorOf = () => completes;
     await create({ mode: job(5, 1) });
     await o.clock.advance(2_500);
     await o.failOver();
@@ -414,7 +414,7 @@ describe("a global job", () => {
 
   test("runs once on every node, at once also on one that joins later", async () => {
     await cluster(2);
-    o.agents.fateOf = () => completes;
+    o.agents.behaviorOf = () => completes;
     await create({ mode: globalJob });
     await o.clock.advance(5_000);
     expect(replicas(o, "web")).toEqual(["0 n1 COMPLETE", "0 n2 COMPLETE"]);
@@ -437,7 +437,7 @@ describe("a global job", () => {
 
   test("retries a task that a drain interrupted, but not a completed task", async () => {
     await cluster(2);
-    o.agents.fateOf = (task) => (task.nodeId === "n1" ? completes : {});
+    o.agents.behaviorOf = (task) => (task.nodeId === "n1" ? completes : {});
     await create({ mode: globalJob });
     await o.clock.advance(5_000);
     await setAvailability("n1", NodeAvailability.DRAIN);
@@ -450,7 +450,7 @@ describe("a global job", () => {
 
   test("max_attempts is a hard stop on each node, node events or not", async () => {
     await cluster(1);
-    o.agents.fateOf = () => ({ ends: { afterMs: 100, as: "FAILED" } });
+    o.agents.behaviorOf = () => ({ ends: { afterMs: 100, as: "FAILED" } });
     await create({ mode: globalJob, maxAttempts: 1, restartDelayMs: 0 });
     await o.clock.advance(60_000);
     await putNode({ id: "n1", labels: { any: "thing" } });
@@ -460,7 +460,7 @@ describe("a global job", () => {
 
   test("an update runs it again on all nodes", async () => {
     await cluster(2);
-    o.agents.fateOf = () => completes;
+    o.agents.behaviorOf = () => completes;
     await create({ mode: globalJob });
     await o.clock.advance(5_000);
     await update({ mode: globalJob, image: "nginx:2" });
@@ -489,7 +489,7 @@ describe("a wall clock that jumps", () => {
     { title: "an hour ahead", byMs: 3_600_000 },
   ])("$title: a replacement waits as long as before for the task it replaces", async ({ byMs }) => {
     await cluster(2);
-    o.agents.fateOf = () => ({ stopMs: 30_000 });
+    o.agents.behaviorOf = () => ({ stopMs: 30_000 });
     await create({ mode: { $case: "replicated", value: { replicas: 1 } } });
     await setAvailability("n1", NodeAvailability.DRAIN);
     o.clock.jumpWall(byMs);
@@ -504,7 +504,7 @@ describe("a wall clock that jumps", () => {
 
   test("an hour back: a new leader waits the full time again, and no longer", async () => {
     await cluster(2);
-    o.agents.fateOf = () => ({ stopMs: 3_600_000 });
+    o.agents.behaviorOf = () => ({ stopMs: 3_600_000 });
     await create({ mode: { $case: "replicated", value: { replicas: 1 } } });
     await setAvailability("n1", NodeAvailability.DRAIN);
     o.clock.jumpWall(-3_600_000);
@@ -520,7 +520,7 @@ describe("the constraint enforcer and jobs", () => {
   test("a running task that no longer fits runs elsewhere, and a completed task stays", async () => {
     await cluster(0);
     await putNode({ id: "n1", labels: { disk: "ssd" } });
-    o.agents.fateOf = (task) => (task.slot === 1 ? { ends: { afterMs: 1_000, as: "COMPLETE" } } : {});
+    o.agents.behaviorOf = (task) => (task.slot === 1 ? { ends: { afterMs: 1_000, as: "COMPLETE" } } : {});
     await create({ mode: job(2), constraints: ["node.labels.disk==ssd"] });
     await o.clock.advance(2_000);
     await putNode({ id: "n2", labels: { disk: "ssd" } });

@@ -6,7 +6,7 @@ import { UpdateState } from "../../src/gen/skep/v1/objects.js";
 import { Mount, MountType, type ServiceSpec, UpdateFailureAction } from "../../src/gen/skep/v1/specs.js";
 import { MovePhase } from "../../src/gen/skep/v1/volume.js";
 import { findService } from "../../src/manager/control/index.js";
-import type { Leading } from "../../src/manager/leading.js";
+import type { LeaderRuntime } from "../../src/manager/leader-runtime.js";
 import { SimCluster, type SimClusterOptions, type SimServiceOptions } from "../../src/sim/cluster/index.js";
 
 /** A cluster in which the service `db` runs on the volume `data`. */
@@ -39,7 +39,7 @@ async function database(serviceOptions: Partial<SimServiceOptions> = {}, options
     update: () => findService(cluster.store, "db").updateStatus,
     /** Makes the first pass or the last pass fail, until the result is restored. */
     breakPass: (isFinal: boolean) => {
-      const { copier } = cluster.leading as Leading;
+      const { copier } = cluster.leading as LeaderRuntime;
       const copy = copier.copy.bind(copier);
       return vi.spyOn(copier, "copy").mockImplementation((order, ...rest) => {
         return order.isFinal === isFinal ? Promise.reject(new SwarmError("Aborted", "no luck")) : copy(order, ...rest);
@@ -205,7 +205,7 @@ describe("a user's move", () => {
   test("can be cancelled while the task runs", async () => {
     const { cluster, other, row, isUntouched } = await database();
     await cluster.do(cluster.user.moveVolume("data", other));
-    await cluster.do((cluster.leading as Leading).mover.cancel("cancel", "data"));
+    await cluster.do((cluster.leading as LeaderRuntime).mover.cancel("cancel", "data"));
     await cluster.throughout("db stays", isUntouched, 5_000);
     expect([row()?.move, row()?.failure]).toEqual([undefined, undefined]);
   });
@@ -234,7 +234,7 @@ test.each(["its work ends", "the leader changes"])("a hold keeps the task stoppe
   let release = (): void => undefined;
   let during: readonly string[] | undefined;
   const work = () => new Promise<void>((resolve) => ([during, release] = [hostsOf(), resolve]));
-  void (cluster.leading as Leading).mover.hold("data", work, new AbortController().signal);
+  void (cluster.leading as LeaderRuntime).mover.hold("data", work, new AbortController().signal);
   await cluster.eventually("the work begins", () => during !== undefined);
   await cluster.advance(10_000);
   expect([during, hostsOf()]).toEqual([[], []]);
@@ -252,7 +252,7 @@ test.each(["follow", "prefer"] as const)(
     cluster.host(home).cutLine();
     await cluster.eventually("the home is down", () => !cluster.isReady(home));
     await cluster.advance(1_000);
-    const { volumeRecords } = (cluster.leading as Leading).control;
+    const { volumeRecords } = (cluster.leading as LeaderRuntime).control;
     await cluster.do(volumeRecords.forget("forget", "data", { force: false, home: "" }));
     cluster.host(home).healLine();
     await cluster.advance(20_000);

@@ -54,7 +54,7 @@ const wanted = (): readonly Task[] => tasksOf(o, "web").filter(isWanted);
 describe("a drained node", () => {
   test("R-209 a start-first service never runs less than it should", async () => {
     await running(3, { replicas: 6, ...startFirst });
-    o.agents.fateOf = () => ({ prepareMs: 5_000, stopMs: 3_000 });
+    o.agents.behaviorOf = () => ({ prepareMs: 5_000, stopMs: 3_000 });
     await available("n1", NodeAvailability.DRAIN);
     for (let step = 0; step < 200; step++) {
       await o.clock.advance(100);
@@ -88,13 +88,13 @@ describe("a drained node", () => {
 
   test("R-209 the old tasks keep running while their replacements keep failing", async () => {
     await running(2, { replicas: 2, ...startFirst });
-    o.agents.fateOf = ({ nodeId }) => (nodeId === "n2" ? { ends: { afterMs: 0, as: "REJECTED" } } : {});
+    o.agents.behaviorOf = ({ nodeId }) => (nodeId === "n2" ? { ends: { afterMs: 0, as: "REJECTED" } } : {});
     const [before] = [spread(o, "web")];
     expect(before).toEqual({ n1: 1, n2: 1 });
     await available("n1", NodeAvailability.DRAIN);
     await o.clock.advance(9 * minute);
     expect([...o.agents.running.values()].map(({ nodeId }) => nodeId).sort()).toEqual(["n1", "n2"]);
-    o.agents.fateOf = () => ({});
+    o.agents.behaviorOf = () => ({});
     await o.clock.advance(10 * minute);
     expect(spread(o, "web")).toEqual({ n2: 2 });
   });

@@ -4,7 +4,7 @@
 import { describe, expect, test } from "vitest";
 import { NodeState, UpdateState } from "../../src/gen/skep/v1/objects.js";
 import { NodeAvailability, UpdateOrder } from "../../src/gen/skep/v1/specs.js";
-import { isOnNode, isWanted, replicasOf, stateOf, updateOf } from "../../src/model/index.js";
+import { effectiveUpdateConfig, isOnNode, isWanted, replicasOf, stateOf } from "../../src/model/index.js";
 import { SeededRandom } from "../../src/sim/index.js";
 import { specOf } from "../../src/store/index.js";
 import { aCluster, aNode, aService, aServiceSpec, putRevision, putService, stateName } from "../support/memory.js";
@@ -18,7 +18,7 @@ describe("random changes to services and hosts", () => {
   test.each(seeds)("end in convergence, and no stop-first slot ever runs twice: seed %i", async (seed) => {
     const random = new SeededRandom(seed);
     const o = orchestration();
-    o.agents.fateOf = (task) => {
+    o.agents.behaviorOf = (task) => {
       const own = random.fork(task.id);
       return {
         prepareMs: own.int(400),
@@ -104,8 +104,8 @@ async function heal(o: Orchestration): Promise<void> {
     await o.agents.revive(`n${n}`);
     await setNode(o, `n${n}`, NodeState.READY, NodeAvailability.ACTIVE);
   }
-  const fate = o.agents.fateOf;
-  o.agents.fateOf = (task) => {
+  const fate = o.agents.behaviorOf;
+  o.agents.behaviorOf = (task) => {
     const { ends: _, ...kind } = fate(task);
     return kind;
   };
@@ -140,7 +140,7 @@ function checkSettled(o: Orchestration): void {
     expect(new Set(wanted.map((task) => task.slot)).size).toBe(wanted.length);
     for (const task of wanted) expect(`${task.id} ${stateName(stateOf(task))}`).toBe(`${task.id} RUNNING`);
     expect([undefined, UpdateState.COMPLETED, UpdateState.ROLLBACK_COMPLETED]).toContain(service.updateStatus?.state);
-    expect(updateOf(spec, false).monitorMs).toBeGreaterThan(0);
+    expect(effectiveUpdateConfig(spec, false).monitorMs).toBeGreaterThan(0);
   }
   const owned = new Set([...o.store.table("service").all()].map((service) => service.id));
   for (const task of o.store.table("task").all()) expect(owned.has(task.serviceId), task.id).toBe(true);

@@ -63,7 +63,7 @@ describe("a replicated service", () => {
 
   test("a drained node is emptied; no slot ever runs twice, and the new task waits for the old to stop", async () => {
     await cluster(2);
-    o.agents.fateOf = () => ({ stopMs: 10_000 });
+    o.agents.behaviorOf = () => ({ stopMs: 10_000 });
     await create(o, { replicas: 4 });
     await o.clock.advance(100);
     expect(spread(o, "web")).toEqual({ n1: 2, n2: 2 });
@@ -81,7 +81,7 @@ describe("a replicated service", () => {
     { title: "5 minutes", grace: { seconds: 300, nanos: 0 }, waitsMs: 360_000 },
   ])("R-308 a replacement waits for a task that does not stop: grace $title", async ({ grace, waitsMs }) => {
     await cluster(2);
-    o.agents.fateOf = () => ({ stopMs: 3_600_000 });
+    o.agents.behaviorOf = () => ({ stopMs: 3_600_000 });
     await create(o, { replicas: 1, spec: { task: { container: { image: "a", stopGracePeriod: grace } } } });
     await o.clock.advance(100);
     await setAvailability("n1", NodeAvailability.DRAIN);
@@ -93,7 +93,7 @@ describe("a replicated service", () => {
 
   test("R-308 a new leader whose clock is minutes ahead waits the whole time again", async () => {
     await cluster(2);
-    o.agents.fateOf = () => ({ stopMs: 3_600_000 });
+    o.agents.behaviorOf = () => ({ stopMs: 3_600_000 });
     await create(o, { replicas: 1 });
     await o.clock.advance(100);
     await setAvailability("n1", NodeAvailability.DRAIN);
@@ -108,14 +108,14 @@ describe("a replicated service", () => {
 
   test("R-308 a replaced task on a lost host is waited for when the host returns", async () => {
     await cluster(2);
-    o.agents.fateOf = () => ({ stopMs: 30_000, ends: { afterMs: 1_000, as: "FAILED" } });
+    o.agents.behaviorOf = () => ({ stopMs: 30_000, ends: { afterMs: 1_000, as: "FAILED" } });
     await create(o, { replicas: 1, restartDelayMs: 120_000 });
     await o.clock.advance(500);
     await o.agents.cut("n1");
     await o.clock.advance(2_000);
     // The second task failed and is restarted in two minutes. The first still runs, and its host is heard from again.
     await o.clock.advance(115_000);
-    o.agents.fateOf = () => ({ stopMs: 30_000 });
+    o.agents.behaviorOf = () => ({ stopMs: 30_000 });
     await o.agents.mend("n1");
     await o.clock.advance(20_000);
     expect(replicas(o, "web")).toEqual(["1 n2 READY"]);
@@ -229,7 +229,7 @@ describe("an update of the image", () => {
 
   test("goes slot by slot, stop first, and is complete after the monitor", async () => {
     await cluster(3);
-    o.agents.fateOf = () => ({ stopMs: 500 });
+    o.agents.behaviorOf = () => ({ stopMs: 500 });
     await create(o, { replicas: 3 });
     await o.clock.advance(100);
     await update({});
@@ -279,7 +279,7 @@ describe("an update of the image", () => {
     await cluster(3);
     await create(o, { replicas: 3 });
     await o.clock.advance(100);
-    o.agents.fateOf = (task) => (task.revision === 2 ? { ends: { afterMs: 1_000, as: "FAILED" } } : {});
+    o.agents.behaviorOf = (task) => (task.revision === 2 ? { ends: { afterMs: 1_000, as: "FAILED" } } : {});
     await update({ spec: { update: { parallelism: 1, delay: { seconds: 3, nanos: 0 } } } });
     await o.clock.advance(2_000);
     const failed = tasksOf(o, "web").find((task) => stateOf(task) === TaskState.FAILED);
@@ -297,7 +297,7 @@ describe("an update of the image", () => {
     await cluster(3);
     await create(o, { replicas: 3 });
     await o.clock.advance(100);
-    o.agents.fateOf = (task) => (task.revision === 2 ? { ends: { afterMs: 0, as: "REJECTED" } } : {});
+    o.agents.behaviorOf = (task) => (task.revision === 2 ? { ends: { afterMs: 0, as: "REJECTED" } } : {});
     await update({ spec: { update: { failureAction: 2, parallelism: 1, monitor: { seconds: 5, nanos: 0 } } } });
     await o.clock.advance(1_000);
     expect(status()).toMatchObject({ state: 4 });
@@ -341,7 +341,7 @@ describe("tasks that always fail", () => {
     await o.writer.update((tx) =>
       putService(tx, aService({ id: "limited", spec: { task: { container: { image: "x" }, restart } } })),
     );
-    o.agents.fateOf = () => fails;
+    o.agents.behaviorOf = () => fails;
     await o.clock.advance(60_000);
     const ended = tasksOf(o, "limited");
     expect(ended).toHaveLength(6);
@@ -352,7 +352,7 @@ describe("tasks that always fail", () => {
 
   test("R-504 leave each bad node in turn, though the delay between failures grows", async () => {
     await cluster(4);
-    o.agents.fateOf = (task) => (task.nodeId === "n4" ? {} : fails);
+    o.agents.behaviorOf = (task) => (task.nodeId === "n4" ? {} : fails);
     await o.writer.update((tx) => putService(tx, aService({ id: "picky" })));
     await o.clock.advance(30 * 60_000);
     expect(replicas(o, "picky")).toEqual(["1 n4 RUNNING"]);

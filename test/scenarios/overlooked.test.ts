@@ -20,7 +20,7 @@ describe("after random changes to services of all modes", () => {
   test.each(seeds)("the store is quiet, and a new leader has nothing to do: seed %i", async (seed) => {
     const random = new SeededRandom(seed);
     const o = orchestration();
-    o.agents.fateOf = (task) => {
+    o.agents.behaviorOf = (task) => {
       const own = random.fork(task.id);
       const ends = task.jobIteration !== undefined || own.chance(0.1);
       return {
@@ -38,7 +38,7 @@ describe("after random changes to services of all modes", () => {
       await disturb(o, random);
       await o.clock.advance(random.int(2_500));
     }
-    o.agents.fateOf = (task) => (task.jobIteration === undefined ? {} : { ends: { afterMs: 100, as: "COMPLETE" } });
+    o.agents.behaviorOf = (task) => (task.jobIteration === undefined ? {} : { ends: { afterMs: 100, as: "COMPLETE" } });
     await o.clock.advance(3 * hour);
     const before = rowsOf(o);
     await o.clock.advance(hour);
@@ -70,7 +70,7 @@ test("R-606 a new leader during an update of constraints stops no task at once",
   const o = await halfLabelled();
   const order = UpdateOrder.START_FIRST;
   const options = { name: "web", replicas: 8, spec: { update: { order, parallelism: 1 } } } as const;
-  o.agents.fateOf = () => ({ prepareMs: 3_000 });
+  o.agents.behaviorOf = () => ({ prepareMs: 3_000 });
   await o.writer.update((tx) => putService(tx, aService({ id: "web", ...options })));
   await o.clock.advance(10_000);
   await o.writer.update((tx) =>
@@ -124,7 +124,7 @@ test("R-225 a job starts again when the host of its stopping old run is down", a
   const o = await halfLabelled();
   const mode = { $case: "replicatedJob", value: { totalCompletions: 1, maxConcurrent: 1 } } as const;
   const options = { name: "web", constraints: ["node.labels.disk==ssd"], spec: { mode } } as const;
-  o.agents.fateOf = ({ jobIteration }) =>
+  o.agents.behaviorOf = ({ jobIteration }) =>
     jobIteration === 0 ? { stopMs: hour } : { ends: { afterMs: 1, as: "COMPLETE" } };
   await o.writer.update((tx) => putService(tx, aService({ id: "web", ...options })));
   await o.clock.advance(1_000);

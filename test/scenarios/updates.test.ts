@@ -6,7 +6,7 @@ import { type Task, TaskState, UpdateState } from "../../src/gen/skep/v1/objects
 import { NodeAvailability, UpdateConfig, UpdateFailureAction, UpdateOrder } from "../../src/gen/skep/v1/specs.js";
 import { isWanted, stateOf } from "../../src/model/index.js";
 import { SeededRandom } from "../../src/sim/index.js";
-import type { Fate } from "../support/agents.js";
+import type { TaskBehavior } from "../support/agents.js";
 import {
   aCluster,
   aNode,
@@ -95,10 +95,13 @@ function update(image: string, fields: Partial<UpdateConfig>, options: ServiceOp
 const status = () => o.store.table("service").get("web")?.updateStatus;
 
 /** Starts, stops and preparations take different times, as on real hosts. */
-function unevenly(seed: number, fails: (task: Task, random: SeededRandom) => Fate["ends"] = () => undefined): void {
+function unevenly(
+  seed: number,
+  fails: (task: Task, random: SeededRandom) => TaskBehavior["ends"] = () => undefined,
+): void {
   const random = new SeededRandom(seed);
   const upTo = (ms: number): number => Math.floor(random.next() * ms);
-  o.agents.fateOf = (task) => {
+  o.agents.behaviorOf = (task) => {
     const ends = fails(task, random);
     return { prepareMs: upTo(2_000), startMs: upTo(1_000), stopMs: upTo(4_000), ...(ends && { ends }) };
   };
@@ -167,11 +170,11 @@ test("R-403 start-first: the old task keeps running while the new task keeps fai
   const failureAction = UpdateFailureAction.CONTINUE;
   const fields = { order: UpdateOrder.START_FIRST, failureAction };
   const history = await running(fields);
-  o.agents.fateOf = (task) => (task.revision === 1 ? {} : { ends: { afterMs: 0, as: "REJECTED" } });
+  o.agents.behaviorOf = (task) => (task.revision === 1 ? {} : { ends: { afterMs: 0, as: "REJECTED" } });
   await update("missing:1", fields);
   await o.clock.advance(60_000);
   expect(history.least).toBe(25);
-  o.agents.fateOf = () => ({});
+  o.agents.behaviorOf = () => ({});
   await o.clock.advance(600_000);
   expect(tasksOf(o, "web").filter((task) => isWanted(task) && task.revision === 2)).toHaveLength(25);
   expect(history.least).toBe(25);
@@ -193,11 +196,11 @@ test("R-413 an update repairs a service without running tasks at once", async ()
 
 describe("R-413 an image that never runs, under continue", () => {
   const fields = { failureAction: UpdateFailureAction.CONTINUE };
-  const rejected: Fate = { ends: { afterMs: 0, as: "REJECTED" } };
+  const rejected: TaskBehavior = { ends: { afterMs: 0, as: "REJECTED" } };
 
   test("stops no more tasks than the parallelism, and continues with five every ten minutes", async () => {
     const history = await running(fields);
-    o.agents.fateOf = (task) => (task.revision === 1 ? {} : rejected);
+    o.agents.behaviorOf = (task) => (task.revision === 1 ? {} : rejected);
     await update("missing:1", fields);
     await o.clock.advance(9 * 60_000);
     expect(history.least).toBe(20);
@@ -209,7 +212,7 @@ describe("R-413 an image that never runs, under continue", () => {
   test("updates a service without running tasks as fast as Docker does", async () => {
     await running(fields, { restartDelayMs: 3_600_000 });
     for (const task of tasksOf(o, "web")) await o.agents.end(task.id);
-    o.agents.fateOf = () => rejected;
+    o.agents.behaviorOf = () => rejected;
     await update("missing:1", fields, { restartDelayMs: 3_600_000 });
     await o.clock.advance(30_000);
     expect(status()).toMatchObject({ state: UpdateState.COMPLETED, done: 25 });
@@ -217,7 +220,7 @@ describe("R-413 an image that never runs, under continue", () => {
 });
 
 describe("R-406 R-413 a failure ratio above 0", () => {
-  const rejected: Fate = { ends: { afterMs: 0, as: "REJECTED" } };
+  const rejected: TaskBehavior = { ends: { afterMs: 0, as: "REJECTED" } };
 
   test.each([
     { failureAction: UpdateFailureAction.PAUSE, delayMs: 0, withinMs: 15_000 },
@@ -227,7 +230,7 @@ describe("R-406 R-413 a failure ratio above 0", () => {
     const { failureAction, delayMs, withinMs } = row;
     const fields = { failureAction, parallelism: 1, maxFailureRatio: 0.2, delay: wallTime(delayMs) };
     const history = await running(fields);
-    o.agents.fateOf = (task) => (task.revision === 1 ? {} : rejected);
+    o.agents.behaviorOf = (task) => (task.revision === 1 ? {} : rejected);
     await update("missing:1", fields);
     await o.clock.advance(withinMs);
     const isPause = failureAction === UpdateFailureAction.PAUSE;
@@ -240,7 +243,7 @@ describe("R-406 R-413 a failure ratio above 0", () => {
   test("a task that fails after the monitor period still blocks the update", async () => {
     const fields = { parallelism: 1, maxFailureRatio: 0.2 };
     const history = await running(fields);
-    o.agents.fateOf = (task) => (task.revision === 1 ? {} : { ends: { afterMs: 8_000, as: "FAILED" } });
+    o.agents.behaviorOf = (task) => (task.revision === 1 ? {} : { ends: { afterMs: 8_000, as: "FAILED" } });
     await update("late:1", fields);
     await o.clock.advance(60_000);
     expect(status()).toMatchObject({ failed: 0 });
@@ -251,13 +254,13 @@ describe("R-406 R-413 a failure ratio above 0", () => {
 test("R-407 a failed rollback is reported as failed, and stays so", async () => {
   const fields = { failureAction: UpdateFailureAction.ROLLBACK, parallelism: 1 };
   await running(fields);
-  o.agents.fateOf = () => ({ ends: { afterMs: 0, as: "REJECTED" } });
+  o.agents.behaviorOf = () => ({ ends: { afterMs: 0, as: "REJECTED" } });
   await update("broken:1", fields);
   await o.clock.advance(20_000);
   const paused = status();
   expect(paused).toMatchObject({ state: UpdateState.ROLLBACK_PAUSED, failed: 1 });
   expect(paused?.message).toMatch(/^update paused due to failure or early termination of task /);
-  o.agents.fateOf = () => ({});
+  o.agents.behaviorOf = () => ({});
   await o.clock.advance(30 * 60_000);
   expect(status()).toEqual(paused);
   expect(tasksOf(o, "web").filter(countsAs)).toHaveLength(25);
@@ -265,13 +268,13 @@ test("R-407 a failed rollback is reported as failed, and stays so", async () => 
 
 test("R-410 the next update resumes a paused update where it stopped", async () => {
   await running({});
-  o.agents.fateOf = (task) => (task.slot === 7 ? { ends: { afterMs: 0, as: "REJECTED" } } : {});
+  o.agents.behaviorOf = (task) => (task.slot === 7 ? { ends: { afterMs: 0, as: "REJECTED" } } : {});
   await update("nginx:2", {});
   await o.clock.advance(60_000);
   expect(status()).toMatchObject({ state: UpdateState.PAUSED, failed: 1 });
   const changed = tasksOf(o, "web").filter((task) => countsAs(task) && task.revision === 2).length;
   expect(changed).toBeLessThan(12);
-  o.agents.fateOf = () => ({});
+  o.agents.behaviorOf = () => ({});
   await o.writer.update((tx) => {
     const service = tx.table("service").get("web");
     if (service) tx.put("service", { ...service, updateStatus: undefined });
@@ -298,7 +301,7 @@ describe("R-412 an update without progress", () => {
 
   test("waits for a pull that makes progress", async () => {
     await running({});
-    o.agents.fateOf = (task) => (task.revision === 1 ? {} : { prepareMs: 3_600_000 });
+    o.agents.behaviorOf = (task) => (task.revision === 1 ? {} : { prepareMs: 3_600_000 });
     await update("large:1", {});
     for (let minute = 0; minute < 30; minute++) {
       await o.clock.advance(60_000);
@@ -326,7 +329,7 @@ describe("R-416 the order becomes stop-first in the middle", () => {
 
   test("of an update: no slot runs two tasks, and no slot falls below its minimum", async () => {
     const history = await running(startFirst);
-    o.agents.fateOf = () => slow;
+    o.agents.behaviorOf = () => slow;
     await update("image:2", startFirst);
     await o.clock.advance(1_000);
     expect(tasksOf(o, "web").filter(isWanted).length).toBe(30);
@@ -339,7 +342,7 @@ describe("R-416 the order becomes stop-first in the middle", () => {
 
   test("of a drain: the second waits for the first", async () => {
     await running(startFirst);
-    o.agents.fateOf = () => slow;
+    o.agents.behaviorOf = () => slow;
     await setAvailability("n1", NodeAvailability.DRAIN);
     await o.clock.advance(1_000);
     expect(tasksOf(o, "web").filter(isWanted).length).toBe(30);

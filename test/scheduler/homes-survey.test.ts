@@ -46,7 +46,7 @@ describe("R-521 a volume without a row", () => {
     for (const id of ["n1", "n2"]) w.copy(id, 1, more);
     await w.node("n3", down);
     await w.add("db1");
-    await w.become("db1", "RUNNING");
+    await w.setState("db1", "RUNNING");
     expect([w.where("db1"), w.row()]).toEqual(["n1", undefined]);
   });
 
@@ -293,7 +293,7 @@ describe("a bind folder", () => {
     w.copy("n3", 0, { name, driver: "" });
     await w.node("n2", down);
     await w.add("db1");
-    await w.become("db1", "RUNNING");
+    await w.setState("db1", "RUNNING");
     expect([w.where("db1"), w.row(name), w.questions[0]?.measure]).toEqual(["n3", undefined, false]);
   });
 

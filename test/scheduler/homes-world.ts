@@ -128,14 +128,14 @@ export async function homesWorld({ level = 3 } = {}) {
           );
         }
       }),
-    become: (id: string, state: keyof typeof TaskState, desired?: keyof typeof TaskState) =>
+    setState: (id: string, state: keyof typeof TaskState, desired?: keyof typeof TaskState) =>
       write((tx) => {
         const row = tx.table("task").get(id) as Task;
         const desiredState = desired ? TaskState[desired] : row.desiredState;
         const status = { ...(row.status as TaskStatus), state: TaskState[state], timestamp: wallTime(m.clock.now()) };
         tx.put("task", { ...row, desiredState, status });
       }),
-    end: (id: string) => world.become(id, "SHUTDOWN", "SHUTDOWN"),
+    end: (id: string) => world.setState(id, "SHUTDOWN", "SHUTDOWN"),
     node: (id: string, options = {}) => write((tx) => tx.put("node", nodeRow(id, options))),
     home: (home: string, more = {}) =>
       write((tx) => tx.put("volume", Volume.fromPartial({ id: "data", home, service: "db", slot: 1, ...more }))),

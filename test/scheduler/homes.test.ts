@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { MovePhase } from "../../src/gen/skep/v1/volume.js";
 import { dataWaitOf, nodeSetOf, planPlacement } from "../../src/scheduler/index.js";
-import { revisionOf, volumesOf } from "../../src/store/index.js";
+import { boundVolumesOf, revisionOf } from "../../src/store/index.js";
 import { down, drained, folder, homesWorld, paused, volume } from "./homes-world.js";
 
 async function started(options = {}) {
@@ -19,7 +19,7 @@ describe("R-519 the first home", () => {
     await w.add("db1");
     expect(w.row()).toMatchObject({ home: "n1", hostname: "n1", service: "db", slot: 1, stale: [] });
     expect(w.row().meta?.version).toBe(w.task("db1").meta?.version);
-    expect(volumesOf(w.store, w.task("db1"))).toEqual([w.row()]);
+    expect(boundVolumesOf(w.store, w.task("db1"))).toEqual([w.row()]);
   });
 
   test("is one node for two services that start together", async () => {
@@ -113,7 +113,7 @@ describe("under prefer a task", () => {
     const message = `db.1 was placed on n1 without its data: volume data is on n3, ${text}`;
     expect([w.warnings, w.counted.skep_scheduler_data_warnings_total]).toEqual([[message], 1]);
     expect(w.row()).toMatchObject({ home: "n3", warning: { message } });
-    await w.become("db1", "RUNNING");
+    await w.setState("db1", "RUNNING");
     expect(w.row()).toMatchObject({ home: "n1", stale: ["n3"], successor: "" });
   });
 
@@ -131,12 +131,12 @@ describe("under prefer a task", () => {
   test("keeps its home if the home returned and kept the old task just before the start", async () => {
     const w = await started({ policy: "prefer" });
     await w.add("db1");
-    await w.become("db1", "RUNNING");
+    await w.setState("db1", "RUNNING");
     await w.node("n1", down);
     await w.add("db2");
     await w.node("n1");
-    await w.become("db2", "STARTING", "REMOVE");
-    await w.become("db2", "RUNNING");
+    await w.setState("db2", "STARTING", "REMOVE");
+    await w.setState("db2", "RUNNING");
     expect(w.row()).toMatchObject({ home: "n1", stale: ["n2"], successor: "" });
   });
 
@@ -146,7 +146,7 @@ describe("under prefer a task", () => {
     await w.home("n3");
     await w.node("n3", down);
     await w.add("db1", "strict1");
-    await w.become("db1", "RUNNING");
+    await w.setState("db1", "RUNNING");
     expect([w.row().home, w.where("strict1")]).toEqual(["n3", expect.stringContaining("which is down")]);
   });
 
@@ -162,7 +162,7 @@ describe("under prefer a task", () => {
     const w = await started({ policy: "prefer", hostPorts: [5432] });
     await w.home("n3");
     await w.add("db1");
-    await w.become("db1", "RUNNING", "SHUTDOWN");
+    await w.setState("db1", "RUNNING", "SHUTDOWN");
     await w.add(["db2", replacing("db1", { desired: "READY" })]);
     expect(w.where("db2")).toBe("waiting for the task it replaces to stop");
     await w.end("db1");
@@ -183,7 +183,7 @@ describe("under prefer a task", () => {
     await w.service("tool", { policy: "prefer", constraints: ["node.id==n1"] });
     await w.home("n3");
     await w.add("tool1");
-    await w.become("tool1", "RUNNING");
+    await w.setState("tool1", "RUNNING");
     expect(w.row()).toMatchObject({ home: "n3", stale: ["n1"] });
     expect(w.warnings).toHaveLength(1);
   });
@@ -225,7 +225,7 @@ describe("a task goes to the home", () => {
     const w = await started();
     await w.add("db1");
     await w.node("n1", paused);
-    await w.become("db1", "FAILED", "SHUTDOWN");
+    await w.setState("db1", "FAILED", "SHUTDOWN");
     await w.add("db2");
     expect(w.where("db2")).toBe("n1");
   });

@@ -16,10 +16,10 @@ test("a group whose tasks are placed is released with its spec", async () => {
       return { serviceId: task.serviceId, key: task.serviceId, needs: { classKey: "any" } as never, filters };
     });
     // Every second service is removed before its turn.
-    if (number % 2 === 0) expect(pending.nextHungry()?.key).toBe(task.serviceId);
+    if (number % 2 === 0) expect(pending.nextQueued()?.key).toBe(task.serviceId);
     pending.delete(task.id);
   }
-  expect(pending.hasHungry).toBe(false);
+  expect(pending.hasQueued).toBe(false);
   await collectGarbage();
   expect(held.filter((each) => each.deref() !== undefined)).toHaveLength(0);
 });

@@ -89,12 +89,12 @@ describe("R-516 a task that is made for one node", () => {
 it("a node that lost its label between decision and write takes nothing", async () => {
   const { spec } = aService({ constraints: ["node.labels.zone==a"] });
   const set = new NodeSet();
-  const hear = async (labels: Readonly<Record<string, string>>) => {
+  const applyChanges = async (labels: Readonly<Record<string, string>>) => {
     await m.writer.update((tx) => tx.put("node", aNode({ id: "n1", labels })));
     return set.put(m.store.table("node").get("n1") ?? aNode());
   };
-  const info = await hear({ zone: "a" });
-  await hear({});
+  const info = await applyChanges({ zone: "a" });
+  await applyChanges({});
   await m.writer.update((tx) => {
     tx.put("task", { ...preassigned("t", ""), status: TaskStatus.fromPartial({ state: TaskState.PENDING }) });
     expect(assign(tx, { taskId: "t", info, generic: [], needs: needsOf(spec) }, wallTime(0))).toBe(false);

@@ -6,12 +6,12 @@ import { aNode, memoryStore } from "../support/memory.js";
 import { ManualTurns } from "../support/turns.js";
 
 function aLoop(work: (seen: readonly string[]) => void): ControlLoop & { readonly calls: string[] } {
-  const bell = new Wake();
+  const wakeup = new Wake();
   const calls: string[] = [];
   let seen: string[] = [];
   return {
     tables: ["node"],
-    bell,
+    wakeup,
     calls,
     rebuild: () => {
       calls.push("rebuild");
@@ -19,7 +19,7 @@ function aLoop(work: (seen: readonly string[]) => void): ControlLoop & { readonl
     },
     onChanges: (changes: readonly RowChange[]) => {
       seen.push(...changes.map((change) => change.id));
-      bell.notify();
+      wakeup.notify();
     },
     work: async () => {
       const now = seen;
@@ -78,12 +78,12 @@ describe("a rebuild in turns", () => {
     const clock = new VirtualClock();
     const turns = new ManualTurns(clock);
     const m = memoryStore(clock, 1, { turnSteps: 2, nextTurn: turns.nextTurn });
-    const bell = new Wake();
+    const wakeup = new Wake();
     const calls: string[] = [];
     let failures: Error[] = [];
     const f: ControlLoop = {
       tables: ["node"],
-      bell,
+      wakeup,
       *rebuild() {
         calls.push("begin");
         for (const node of m.store.table("node").all()) {
@@ -94,7 +94,7 @@ describe("a rebuild in turns", () => {
       },
       onChanges: (changes) => {
         calls.push(`note ${changes.map(({ id }) => id).join(",")}`);
-        bell.notify();
+        wakeup.notify();
       },
       work: async () => {
         calls.push("work");
@@ -161,7 +161,7 @@ describe("a rebuild in turns", () => {
     await s.m.clock.settle();
     await untilSeen(s, "see n3");
     s.failNext(new UnknownOutcome());
-    s.f.bell.notify();
+    s.f.wakeup.notify();
     await s.m.clock.advance(100);
     await s.turns.all();
     expect(s.calls.filter((call) => call === "begin").length).toBe(2);

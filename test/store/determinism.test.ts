@@ -82,7 +82,7 @@ describe("the same entries make the same state, to the byte", () => {
         const writer = leader?.lead(term);
         if (!leader || !writer) throw new Error("there is a leader");
         await writeSome(writer, random, 30);
-        leader.unlead();
+        leader.stepDown();
         const [first, ...others] = members.map(({ store }) => bytesOf(store));
         for (const other of others) expect(other).toBe(first);
         // A member that continues from a snapshot also has the same rows, now and after all later entries.

@@ -7,7 +7,7 @@ import { SwarmError, silentMetrics } from "../../src/base/index.js";
 import { Cluster, type DeepPartial, Node, Revision, Task, TaskStatus } from "../../src/gen/skep/v1/objects.js";
 import { Entry, SnapshotChunk } from "../../src/gen/skep/v1/store.js";
 import { VirtualClock } from "../../src/sim/index.js";
-import { additions, levelOf, withoutNewer } from "../../src/store/format.js";
+import { additions, clusterLevel, withoutNewerFields } from "../../src/store/format.js";
 import { newestLevel, requireWritable, Store, type Transaction } from "../../src/store/index.js";
 import { storedPaths } from "./stored-paths.js";
 
@@ -25,7 +25,7 @@ function aMember(): { store: Store; entries: Uint8Array[]; write: (fn: (tx: Tran
   const store: Store = new Store({ freeze: true }, { clock: new VirtualClock(), log, metrics: silentMetrics });
   const write = async (fn: (tx: Transaction) => void): Promise<void> => {
     await store.lead(1).update(fn);
-    store.unlead();
+    store.stepDown();
   };
   return { store, entries, write };
 }
@@ -77,18 +77,20 @@ describe("a field that is newer than the swarm's level", () => {
     ["a field that is not there", "task.status.appliedAt", task, task],
     ["another table's", "node.role", task, task],
   ] as const)("%s is left out", (_title, path, row, expected) => {
-    expect(withoutNewer("task", row, 1, { [path]: 2 })).toEqual(expected);
-    expect(withoutNewer("task", row, 2, { [path]: 2 })).toBe(row);
+    expect(withoutNewerFields("task", row, 1, { [path]: 2 })).toEqual(expected);
+    expect(withoutNewerFields("task", row, 2, { [path]: 2 })).toBe(row);
   });
 
   test("is left out in each element of a list, and in the case of a oneof", () => {
-    const mounts = withoutNewer("revision", revision, 1, { "revision.spec.task.container.mounts.target": 2 });
+    const mounts = withoutNewerFields("revision", revision, 1, { "revision.spec.task.container.mounts.target": 2 });
     expect(mounts.spec?.task?.container?.mounts.map(({ target }) => target)).toEqual([undefined]);
-    const replicas = withoutNewer("revision", revision, 1, { "revision.spec.mode.replicated.replicas": 2 });
+    const replicas = withoutNewerFields("revision", revision, 1, { "revision.spec.mode.replicated.replicas": 2 });
     expect(replicas.spec?.mode).toEqual({ $case: "replicated", value: { replicas: undefined } });
     const other = { "revision.spec.mode.global.field": 2, "revision.spec.task.container.mounts.nothing": 2 };
-    expect(withoutNewer("revision", revision, 1, other)).toBe(revision);
-    expect(withoutNewer("revision", revision, 1, { "revision.spec.mode.replicated": 2 }).spec?.mode).toBeUndefined();
+    expect(withoutNewerFields("revision", revision, 1, other)).toBe(revision);
+    expect(
+      withoutNewerFields("revision", revision, 1, { "revision.spec.mode.replicated": 2 }).spec?.mode,
+    ).toBeUndefined();
   });
 
   test("is refused where a user asked for it, and the managers that are too old are named", async () => {
@@ -124,7 +126,7 @@ describe("entries and snapshots", () => {
     await member.write((tx) => tx.put("cluster", cluster(2)));
     await member.write((tx) => tx.delete("node", "n"));
     expect(formatsOf(member)).toEqual([1, 1, 2, 2, 2]);
-    expect(levelOf(undefined)).toBe(newestLevel);
+    expect(clusterLevel(undefined)).toBe(newestLevel);
   });
 
   test("of a newer format are refused with a remedy", () => {

@@ -147,14 +147,14 @@ describe("update", () => {
           if (tx.table("node").get("a")) throw new SwarmError("AlreadyExists", "a is taken");
         }),
       ]);
-      let isTold = false;
+      let isSettled = false;
       void outcome.then(() => {
-        isTold = true;
+        isSettled = true;
       });
       log.held[0]?.commit();
       await before;
       await settle();
-      expect([log.held.length, isTold]).toEqual([2, false]);
+      expect([log.held.length, isSettled]).toEqual([2, false]);
       decide(log);
       const [, second] = await outcome;
       expect(second?.status === "rejected" && String(second.reason)).toBe(told);
@@ -243,7 +243,7 @@ describe("leadership", () => {
     const inFlight = writer.update((tx) => tx.put("node", node("a"))).catch((error: unknown) => error);
     await settle();
     const queued = writer.update((tx) => tx.put("node", node("b"))).catch((error: unknown) => error);
-    store.unlead();
+    store.stepDown();
     expect(await queued).toBeInstanceOf(NotLeader);
     log.held[0]?.fail(new UnknownOutcome());
     expect(await inFlight).toBeInstanceOf(UnknownOutcome);
@@ -253,7 +253,7 @@ describe("leadership", () => {
   it("a handle of an old term never writes in a new one", async () => {
     const { store, log } = aStore();
     const old = store.lead(1);
-    store.unlead();
+    store.stepDown();
     const now = store.lead(2);
     expect(await old.update((tx) => tx.put("node", node("a"))).catch((error: unknown) => error)).toBeInstanceOf(
       NotLeader,

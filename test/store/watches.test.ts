@@ -5,42 +5,42 @@ import { aNode } from "../support/memory.js";
 
 const change: RowChange = { table: "node", id: "n", row: aNode({ id: "n" }), previous: undefined };
 
-/** Watchers whose turns the test runs. `heard` lists the watchers that got changes, in order. */
+/** Watchers whose turns the test runs. `received` lists the watchers that got changes, in order. */
 function someWatches(count: number) {
   const turns: (() => void)[] = [];
   const watches = new Watches((fn) => void turns.push(fn));
-  const heard: number[] = [];
+  const received: number[] = [];
   const stop = new AbortController();
   for (let at = 0; at < count; at += 1) {
     const watch = watches.open({ tables: [at === 0 ? "task" : "node"] }, stop.signal);
     void (async () => {
-      for await (const batch of watch) heard.push(...batch.changes.map(() => at));
+      for await (const batch of watch) received.push(...batch.changes.map(() => at));
     })().catch(() => undefined);
   }
   const turn = async (): Promise<void> => {
     turns.shift()?.();
     for (let at = 0; at < 10; at += 1) await Promise.resolve();
   };
-  return { watches, heard, turns, turn };
+  return { watches, received, turns, turn };
 }
 
 test("each watcher with events gets a turn of its own, and the others get none", async () => {
-  const { watches, heard, turns, turn } = someWatches(3);
+  const { watches, received, turns, turn } = someWatches(3);
   await turn();
   watches.committed(1, [change]);
   expect(turns.length).toBe(2);
   await turn();
-  expect(heard).toEqual([1]);
+  expect(received).toEqual([1]);
   await turn();
-  expect(heard).toEqual([1, 2]);
+  expect(received).toEqual([1, 2]);
 });
 
 test("commits before a watcher's turn are delivered together", async () => {
-  const { watches, heard, turns, turn } = someWatches(2);
+  const { watches, received, turns, turn } = someWatches(2);
   await turn();
   watches.committed(1, [change]);
   watches.committed(2, [change]);
   expect(turns.length).toBe(1);
   await turn();
-  expect(heard).toEqual([1, 1]);
+  expect(received).toEqual([1, 1]);
 });

@@ -7,7 +7,7 @@ import { isOnNode, isTerminal, isWanted, stateOf } from "../../src/model/index.j
 import type { MemoryStore } from "./memory.js";
 
 /** What becomes of a task's container. */
-export interface Fate {
+export interface TaskBehavior {
   /** From ASSIGNED to READY. */
   readonly prepareMs?: number;
   /** From READY to RUNNING. */
@@ -32,7 +32,7 @@ export class FakeAgents {
   readonly most = new Map<string, number>();
   /** Hosts that are switched off. */
   readonly #off = new Set<string>();
-  fateOf: (task: Task) => Fate = () => ({});
+  behaviorOf: (task: Task) => TaskBehavior = () => ({});
   /** If set, every report names this container. */
   container: ContainerStatus | undefined;
 
@@ -96,16 +96,16 @@ export class FakeAgents {
     this.#timers.delete(taskId);
     if (task === undefined || !isOnNode(task)) return this.#stopped(taskId);
     if (this.#off.has(task.nodeId)) return;
-    const fate = this.fateOf(task);
-    if (!isWanted(task)) return this.#later(taskId, fate.stopMs ?? 10, TaskState.SHUTDOWN);
-    const rejects = fate.ends?.as === "REJECTED";
+    const behavior = this.behaviorOf(task);
+    if (!isWanted(task)) return this.#later(taskId, behavior.stopMs ?? 10, TaskState.SHUTDOWN);
+    const rejects = behavior.ends?.as === "REJECTED";
     const state = stateOf(task);
     if (state < TaskState.READY) {
-      this.#later(taskId, fate.prepareMs ?? 20, rejects ? TaskState.REJECTED : TaskState.READY);
+      this.#later(taskId, behavior.prepareMs ?? 20, rejects ? TaskState.REJECTED : TaskState.READY);
     } else if (state === TaskState.READY) {
-      if (task.desiredState >= TaskState.RUNNING) this.#later(taskId, fate.startMs ?? 20, TaskState.RUNNING);
-    } else if (state === TaskState.RUNNING && fate.ends && !rejects) {
-      this.#later(taskId, fate.ends.afterMs, TaskState[fate.ends.as]);
+      if (task.desiredState >= TaskState.RUNNING) this.#later(taskId, behavior.startMs ?? 20, TaskState.RUNNING);
+    } else if (state === TaskState.RUNNING && behavior.ends && !rejects) {
+      this.#later(taskId, behavior.ends.afterMs, TaskState[behavior.ends.as]);
     }
   }
 

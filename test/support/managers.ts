@@ -9,7 +9,7 @@ import type { Cluster, Node } from "../../src/gen/skep/v1/objects.js";
 import { NodeAvailability, NodeRole } from "../../src/gen/skep/v1/specs.js";
 import { createCluster } from "../../src/manager/ca/index.js";
 import { findNode } from "../../src/manager/control/index.js";
-import { type KnownManager, type Leading, Manager, type NewSwarm } from "../../src/manager/index.js";
+import { type KnownManager, type LeaderRuntime, Manager, type NewSwarm } from "../../src/manager/index.js";
 import {
   defaultAddressPool,
   defaultDataPathPort,
@@ -83,7 +83,7 @@ export class ManagersSwarm {
   }
 
   /** The leading manager's parts, among them the user's interface. */
-  get leading(): Leading | undefined {
+  get leading(): LeaderRuntime | undefined {
     return this.leader?.life?.manager.leading;
   }
 
@@ -350,7 +350,7 @@ export class ManagersSwarm {
   }
 
   /** The request fails when the leader that was asked dies. */
-  #ask<T>(request: (leading: Leading) => Promise<T>): Promise<T> {
+  #ask<T>(request: (leading: LeaderRuntime) => Promise<T>): Promise<T> {
     const { leading } = this;
     if (leading === undefined) return Promise.reject(rpcError("Unavailable", "there is no leader"));
     const died = new Promise<never>((_, reject) => {

@@ -64,7 +64,7 @@ export function memoryStore(clock = new VirtualClock(), seed = 1, options: Memor
       return writer;
     },
     changeLeader: () => {
-      store.unlead();
+      store.stepDown();
       writer = store.lead(writer.term + 1);
       return writer;
     },

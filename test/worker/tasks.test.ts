@@ -3,7 +3,7 @@ import { SwarmError } from "../../src/base/index.js";
 import type { EmbeddedEngine, Engine } from "../../src/engine/index.js";
 import type { TaskAssignment } from "../../src/gen/skep/v1/dispatcher.js";
 import { TaskState } from "../../src/gen/skep/v1/objects.js";
-import { engineDiedTwice } from "../../src/model/index.js";
+import { engineCrashedTwiceError } from "../../src/model/index.js";
 import { type LocalState, MemoryState } from "../../src/worker/state.js";
 import { Bench } from "./bench.js";
 import { anAssignment } from "./support.js";
@@ -297,7 +297,7 @@ describe("whose container", () => {
       await bench.clock.advance(3_000);
     }
     expect(bench.containers("running")).toEqual(["web.1.old"]);
-    expect(bench.statuses.get("bad")).toMatchObject({ state: FAILED, err: engineDiedTwice });
+    expect(bench.statuses.get("bad")).toMatchObject({ state: FAILED, err: engineCrashedTwiceError });
   });
 
   test("a container that exits by itself while the engine is away counts as ended", async () => {

@@ -24,7 +24,9 @@ export async function measureFeed(): Promise<readonly Figure[]> {
   const bytesOfMoving = async (count: number, state: TaskState): Promise<number> => {
     await leader.writer.update((tx) => moveTasks(tx, count, state));
     await leader.clock.advance(1_000);
-    const sent = agents.flatMap(({ heard }) => heard.splice(0)).filter(({ message }) => message?.$case === "networks");
+    const sent = agents
+      .flatMap(({ received }) => received.splice(0))
+      .filter(({ message }) => message?.$case === "networks");
     if (sent.length < agents.length) throw new Error(`only ${sent.length} nodes heard of the network`);
     return sent.reduce((sum, message) => sum + ManagerMessage.encode(message).finish().length, 0);
   };

@@ -1,7 +1,15 @@
 // Lets plain containers join attachable networks. The engine gets the client's request with an address from the leader.
 
 import { SwarmError, within } from "../../base/index.js";
-import { earlier, JsonObject, type Network, objectAt, parseJson, printJson, withFields } from "../../docker/index.js";
+import {
+  JsonObject,
+  minVersion,
+  type Network,
+  objectAt,
+  parseJson,
+  printJson,
+  withFields,
+} from "../../docker/index.js";
 import { type Call, type HandlerResult, passToEngine } from "../call.js";
 import { collect } from "../collect.js";
 import { type EngineContainer, type EngineEndpoint, engineContainer, isTask } from "../engine-container.js";
@@ -167,5 +175,5 @@ function containerIn(body: JsonObject): string {
 }
 
 function hasEndpointMac(version: string): boolean {
-  return earlier(version, endpointMacSince) === endpointMacSince;
+  return minVersion(version, endpointMacSince) === endpointMacSince;
 }

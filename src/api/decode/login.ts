@@ -2,7 +2,7 @@
 
 import { SwarmError } from "../../base/index.js";
 import type { Reader } from "../../docker/index.js";
-import type { AskedLogin } from "../../manager/control/index.js";
+import type { LoginRequest } from "../../manager/control/index.js";
 import { loginId, nanosecondsOf } from "../../model/index.js";
 import { valueLengthMax } from "./registry-auth.js";
 
@@ -10,7 +10,7 @@ const refreshDefaultMs = 5 * 60_000;
 const refreshMinMs = 1_000;
 const refreshMaxMs = 24 * 60 * 60_000;
 
-export function decodeLogin(body: Reader): AskedLogin {
+export function decodeLogin(body: Reader): LoginRequest {
   const id = loginId(body.text("Registry"));
   const [username, secret, helper] = [body.text("Username"), body.text("Password"), body.text("Helper")];
   if (helper !== "") {

@@ -2,13 +2,13 @@
 
 import { encodeServiceSpec, type ServiceHistory, type ServiceRevision, timeText } from "../../docker/index.js";
 import type { Service } from "../../gen/skep/v1/objects.js";
-import type { KeptRevision } from "../../manager/control/index.js";
+import type { HistoryEntry } from "../../manager/control/index.js";
 
-export function encodeHistory({ id, name }: Service, kept: readonly KeptRevision[]): ServiceHistory {
+export function encodeHistory({ id, name }: Service, kept: readonly HistoryEntry[]): ServiceHistory {
   return { ServiceID: id, ServiceName: name, Revisions: kept.flatMap(encodeRevision) };
 }
 
-function encodeRevision({ revision, isCurrent, isPrevious, changes }: KeptRevision): readonly ServiceRevision[] {
+function encodeRevision({ revision, isCurrent, isPrevious, changes }: HistoryEntry): readonly ServiceRevision[] {
   const { spec } = revision;
   if (spec === undefined) return [];
   return [

@@ -4,10 +4,10 @@ import { append } from "../../base/index.js";
 import type {
   AttachedNetwork,
   NetworkContainer,
+  NetworkDetails,
   NetworkPeer,
   NetworkServiceInfo,
   NetworkTask,
-  ShownNetwork,
 } from "../../docker/index.js";
 import type { Address, Network, Service, Task, VirtualIp } from "../../gen/skep/v1/objects.js";
 import type { View } from "../../manager/control/index.js";
@@ -47,7 +47,7 @@ export function encodeNetworkDetails(
   view: View,
   row: Network,
   { nodeId, isVerbose }: { readonly nodeId: string; readonly isVerbose: boolean },
-): ShownNetwork {
+): NetworkDetails {
   if (row.spec === undefined) return { row, containers: null };
   const addresses = [...view.table("address").by("network", row.id)].filter(({ endedAt }) => endedAt === undefined);
   const peers = addresses.flatMap((address) => encodePeer(view, address));

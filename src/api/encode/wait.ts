@@ -4,7 +4,7 @@
 import { wallTime } from "../../base/index.js";
 import { type TaskWait as TaskWaitJson, timeText } from "../../docker/index.js";
 import { type Network, type Node, type Task, TaskState, WaitStage } from "../../gen/skep/v1/objects.js";
-import { type Held, heldBy, isWanted, type Predecessor, stateOf } from "../../model/index.js";
+import { isWanted, type Predecessor, stateOf, type WaitReason, waitReasonOf } from "../../model/index.js";
 
 const stageNames: Readonly<Record<number, string>> = {
   [WaitStage.ALLOCATOR]: "allocator",
@@ -13,7 +13,7 @@ const stageNames: Readonly<Record<number, string>> = {
 
 /**
  * Undefined for a task that runs, has ended, or should not run. `predecessor`: the task it replaces; `full`: as in
- * heldBy.
+ * waitReasonOf.
  */
 export function encodeTaskWait(
   task: Task,
@@ -23,14 +23,14 @@ export function encodeTaskWait(
 ): TaskWaitJson | undefined {
   const state = stateOf(task);
   if (state >= TaskState.RUNNING || !isWanted(task)) return undefined;
-  if (state >= TaskState.ASSIGNED) return heldTaskWait(task, heldBy(task, node, predecessor(), full()));
+  if (state >= TaskState.ASSIGNED) return heldTaskWait(task, waitReasonOf(task, node, predecessor(), full()));
   const stage = task.wait && stageNames[task.wait.stage];
   return stage === undefined
     ? undefined
     : { Stage: stage, Reason: task.wait?.reason ?? "", Since: timeText(task.wait?.since) };
 }
 
-function heldTaskWait(task: Task, { stage, reason, untilMs }: Held): TaskWaitJson {
+function heldTaskWait(task: Task, { stage, reason, untilMs }: WaitReason): TaskWaitJson {
   return {
     Stage: stage,
     Reason: reason,

@@ -1,13 +1,13 @@
 // Turns a change of a row into the event that Docker would send.
 
 import {
-  availabilityWords,
+  availabilityNames,
   encodeVolumeRecord,
-  nodeStateWords,
-  roleWords,
+  enumName,
+  nodeStateNames,
+  roleNames,
   stateOfHome,
-  updateStateWords,
-  wordOf,
+  updateStateNames,
 } from "../../docker/index.js";
 import type { Network, Node, Payload, Service } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability, NodeRole } from "../../gen/skep/v1/specs.js";
@@ -132,7 +132,7 @@ function replicasIn(spec: ReturnType<typeof specIn>): string | undefined {
 }
 
 function updateState(service: Service): string | undefined {
-  return service.updateStatus && wordOf(updateStateWords, service.updateStatus.state);
+  return service.updateStatus && enumName(updateStateNames, service.updateStatus.state);
 }
 
 function nodeDifferences(before: Node | undefined, after: Node | undefined) {
@@ -145,15 +145,15 @@ function nodeDifferences(before: Node | undefined, after: Node | undefined) {
 }
 
 function availability({ spec }: Node): string {
-  return wordOf(availabilityWords, spec?.availability ?? NodeAvailability.ACTIVE);
+  return enumName(availabilityNames, spec?.availability ?? NodeAvailability.ACTIVE);
 }
 
 function role({ spec }: Node): string {
-  return wordOf(roleWords, spec?.desiredRole ?? NodeRole.WORKER);
+  return enumName(roleNames, spec?.desiredRole ?? NodeRole.WORKER);
 }
 
 function state({ status }: Node): string {
-  return wordOf(nodeStateWords, status?.state ?? 0);
+  return enumName(nodeStateNames, status?.state ?? 0);
 }
 
 function difference(name: string, before: string | undefined, after: string | undefined): Record<string, string> {

@@ -31,7 +31,7 @@ function create(call: LeaderCall): ApiResponse {
   const { id: serviceId, name } = findService(control.view, service);
   const claimedName = printable(query.get("by"));
   const requester = { ...callerFields(request.caller, call.shared), ...(claimedName && { claimedName }) };
-  const { id, taskId } = requireExecs(call).create({ serviceId, slot: slot.join("."), command, asker: requester });
+  const { id, taskId } = requireExecs(call).create({ serviceId, slot: slot.join("."), command, caller: requester });
   return { ...jsonText(JSON.stringify({ ID: id, TaskID: taskId }), 201), logFields: [{ id: serviceId, name }] };
 }
 

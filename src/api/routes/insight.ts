@@ -5,16 +5,16 @@ import {
   decodeService,
   differences,
   encodeServiceSpec,
-  forClient,
-  keepService,
   type Plan,
+  preserveServiceFields,
   Reader,
   stackLabel,
   toJson,
   withoutCleared,
+  withoutIgnoredFields,
 } from "../../docker/index.js";
 import { NodeAvailability, NodeSpec, type ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { findNode, findService, type ServiceWish, specOf } from "../../manager/control/index.js";
+import { findNode, findService, type ServiceRequest, specOf } from "../../manager/control/index.js";
 import { withDefaults } from "../../model/index.js";
 import { type LeaderCall } from "../call.js";
 import { readBody } from "../decode/body.js";
@@ -74,13 +74,13 @@ async function planNode({ control, id, shared }: LeaderCall, spec: NodeSpec): Pr
   return jsonText(JSON.stringify(await insight.planNode(control, { node: id, spec }, clock.now())));
 }
 
-function decodeServiceChange({ control, request, version }: LeaderCall, nowMs: number): ServiceWish {
+function decodeServiceChange({ control, request, version }: LeaderCall, nowMs: number): ServiceRequest {
   const body = readBody(request, "PlanRequest");
   const service = body.text("Service");
   const rollback = body.flag("Rollback");
   const stored = service === "" ? undefined : specOf(control.view, findService(control.view, service));
   const requested = (): ServiceSpec =>
-    forClient(decodeService(body.object("Spec") ?? Reader.of(undefined, "Spec")), version);
+    withoutIgnoredFields(decodeService(body.object("Spec") ?? Reader.of(undefined, "Spec")), version);
   return {
     service: service === "" ? undefined : service,
     version: body.optionalCount("Version"),
@@ -89,7 +89,7 @@ function decodeServiceChange({ control, request, version }: LeaderCall, nowMs: n
         ? withoutCleared(requested())
         : rollback
           ? stored
-          : keepService(requested(), stored, version),
+          : preserveServiceFields(requested(), stored, version),
     options: { rollback, registryAuthFrom: "spec", nowMs },
   };
 }

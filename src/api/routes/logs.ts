@@ -88,10 +88,10 @@ function* encodedLines(
   { format, now, hasStderr }: Encoder,
 ): Generator<Uint8Array, void, void> {
   for (const line of lines) {
-    if (line.said.$case === "line") yield encodeLogLine(line.said.line, line, format);
+    if (line.content.$case === "line") yield encodeLogLine(line.content.line, line, format);
     // The client would end at an error of the daemon's own stream. So the text is sent as an error line of the task.
     else if (hasStderr) {
-      const data = Buffer.from(line.said.text);
+      const data = Buffer.from(line.content.text);
       const timestamp = now().toISOString().replace("Z", "000000Z");
       yield encodeLogLine({ timestamp, data, details: "", isStderr: true }, line, format);
     }

@@ -1,7 +1,7 @@
 // /nodes
 
 import { SwarmError } from "../../base/index.js";
-import { decodeNodeSpec, roleWords } from "../../docker/index.js";
+import { decodeNodeSpec, roleNames } from "../../docker/index.js";
 import type { Node } from "../../gen/skep/v1/objects.js";
 import { NodeRole } from "../../gen/skep/v1/specs.js";
 import { findNode } from "../../manager/control/index.js";
@@ -49,7 +49,7 @@ async function remove({ control, id, query, request }: LeaderCall): Promise<ApiR
 /** Docker answers 500 here, and clients' tests compare the text. */
 function validateFilterValues(filters: Filters): void {
   for (const role of filters.get("role") ?? []) {
-    if (!Object.hasOwn(roleWords, role)) throw new SwarmError("Unknown", `Invalid role filter: '${printable(role)}'`);
+    if (!Object.hasOwn(roleNames, role)) throw new SwarmError("Unknown", `Invalid role filter: '${printable(role)}'`);
   }
   for (const membership of filters.get("membership") ?? []) {
     if (membership !== "accepted" && membership !== "pending") {

@@ -1,7 +1,7 @@
 // /skep/v1/secrets and /skep/v1/configs: the versions of a secret or config. Docker has no such calls.
 
 import { decodePayloadSpec, type PayloadVersion, type Rotation, timeText, toJson } from "../../docker/index.js";
-import { findPayload, type Rotated, usersOf, versionsOf } from "../../manager/control/index.js";
+import { findPayload, type RotationResult, servicesUsing, versionsOf } from "../../manager/control/index.js";
 import { type PayloadKind, payloadKinds, payloadName } from "../../model/index.js";
 import { type LeaderCall } from "../call.js";
 import { type ApiResponse, jsonText } from "../http.js";
@@ -21,7 +21,7 @@ function history(kind: PayloadKind, { control: { view }, id }: LeaderCall): ApiR
       ID: row.id,
       Number: row.number,
       CreatedAt: timeText(row.meta?.createdAt),
-      Services: usersOf(view, kind, [row]).map(({ name }) => name),
+      Services: servicesUsing(view, kind, [row]).map(({ name }) => name),
     }),
   );
   return jsonText(toJson(versions));
@@ -33,7 +33,7 @@ async function rotate(kind: PayloadKind, { control, id, query, request }: Leader
   const { data, annotations, templating } = decodePayloadSpec(kind, body);
   const labels = body.has("Labels") ? annotations?.labels : undefined;
   const rotationRequest = { data, labels, templating, except: new Set(query.get("except").split(",")) };
-  if (query.flag("dryRun")) return { ...answer(control.rotations.rehearse(kind, id, rotationRequest)), logFields: [] };
+  if (query.flag("dryRun")) return { ...answer(control.rotations.dryRun(kind, id, rotationRequest)), logFields: [] };
   return answer(await control.rotations.rotate(request.id, kind, id, rotationRequest));
 }
 
@@ -45,7 +45,7 @@ async function prune(kind: PayloadKind, { control, id, request }: LeaderCall): P
   return jsonText(toJson({ VersionsDeleted: await control.payloads.prune(request.id, kind, id) }));
 }
 
-function answer({ current, isChanged, services }: Rotated): ApiResponse {
+function answer({ current, isChanged, services }: RotationResult): ApiResponse {
   const rotation: Rotation = {
     ID: current.id,
     Number: current.number,

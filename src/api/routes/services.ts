@@ -1,7 +1,13 @@
 // /services
 
 import { SwarmError } from "../../base/index.js";
-import { decodeService, forClient, isBelow, keepService, withoutCleared } from "../../docker/index.js";
+import {
+  decodeService,
+  isBelow,
+  preserveServiceFields,
+  withoutCleared,
+  withoutIgnoredFields,
+} from "../../docker/index.js";
 import type { Service } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { countTasks, findService, specOf, type UpdateOptions, type View } from "../../manager/control/index.js";
@@ -74,7 +80,7 @@ async function update({ control, id, query, request, version, shared }: LeaderCa
   const requested = specOfRequest(request, version);
   const stored = specOf(control.view, findService(control.view, id));
   refuseTopLevelChange(readBody(request, "ServiceSpec"), requested, stored);
-  const spec = keepService(requested, stored, version);
+  const spec = preserveServiceFields(requested, stored, version);
   const options = updateOptions(query, shared.modules.clock.now());
   await control.services.update(request.id, id, query.version("service"), spec, options);
   return jsonText(JSON.stringify({ Warnings: collectWarnings(spec) }));
@@ -87,7 +93,7 @@ async function remove({ control, id, request }: LeaderCall): Promise<ApiResponse
 
 /** The credentials come in a header of their own, and are stored with the spec. */
 function specOfRequest(request: LeaderCall["request"], version: string): ServiceSpec {
-  const spec = byNetworkName(forClient(decodeService(readBody(request, "ServiceSpec")), version), request);
+  const spec = byNetworkName(withoutIgnoredFields(decodeService(readBody(request, "ServiceSpec")), version), request);
   if (!isBelow(version, "1.52")) refuseSwapWithoutLimit(spec);
   const registryAuth = decodeRegistryAuth(request.headers["x-registry-auth"]);
   if (registryAuth === "" || spec.task?.container === undefined) return spec;

@@ -8,7 +8,7 @@ import {
   type SwarmVolumeList,
   type VolumeRemoval,
 } from "../../docker/index.js";
-import { findNode, forgettable, volumeUsers } from "../../manager/control/index.js";
+import { findNode, requireForgettable, volumeUsers } from "../../manager/control/index.js";
 import { type LeaderCall } from "../call.js";
 import { printable, readBody } from "../decode/body.js";
 import { Filters } from "../filters.js";
@@ -94,7 +94,7 @@ function removal(report: VolumeRemoval, isDryRun = false): ApiResponse {
 async function forget({ id: name, query, control, request }: LeaderCall): Promise<ApiResponse> {
   const { view } = control;
   const options = { force: query.flag("force"), home: query.get("home") };
-  const row = forgettable(view, name, options);
+  const row = requireForgettable(view, name, options);
   const services = (volumeUsers(view).get(name) ?? []).map(({ service }) => service.name).sort();
   const before = encodeVolumeRecord(row, services, view.table("node"));
   if (query.flag("dryRun") || before.Home === undefined) return { ...json(before), logFields: [] };

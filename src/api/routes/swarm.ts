@@ -5,7 +5,7 @@ import {
   decodeAvailability,
   decodeSwarmSpec,
   encodeSwarm,
-  keepCluster,
+  preserveClusterFields,
   type Reader,
   toJson,
 } from "../../docker/index.js";
@@ -50,7 +50,7 @@ async function update({ control, query, request, version: clientVersion }: Leade
   };
   const stored = control.view.cluster?.spec;
   const fromRequest = decodeSwarmSpec(readBody(request, "Spec"), { stored, nodes: control.view.table("node").size });
-  const spec = stored === undefined ? fromRequest : keepCluster(fromRequest, stored, clientVersion);
+  const spec = stored === undefined ? fromRequest : preserveClusterFields(fromRequest, stored, clientVersion);
   await control.cluster.update(request.id, version, spec, rotate);
   return done();
 }

@@ -1,7 +1,7 @@
 // /skep/v1/volumes/{name}/move: moves a volume to another node. Docker has no such calls.
 
 import { SwarmError } from "../../base/index.js";
-import { type MoveBegun, type MoveStatus, toJson } from "../../docker/index.js";
+import { type MoveStarted, type MoveStatus, toJson } from "../../docker/index.js";
 import { MovePhase } from "../../gen/skep/v1/volume.js";
 import { findNode } from "../../manager/control/index.js";
 import { nodeName, type VolumeMoves } from "../../model/index.js";
@@ -23,7 +23,7 @@ async function begin(call: LeaderCall): Promise<ApiResponse> {
   const node = findNode(control.view, query.get("node"));
   const moveId = await requireMoves(call).begin(request.id, id, node.id);
   const together = moveId === "" ? [] : [...control.view.table("volume").by("move", moveId)].map((row) => row.id);
-  const begun: MoveBegun = {
+  const begun: MoveStarted = {
     ID: moveId,
     NodeID: node.id,
     Hostname: nodeName(node),

@@ -1,7 +1,7 @@
 // Asks the nodes for their copies, and removes copies from nodes and rows.
 
 import type { SwarmVolumeCopy, SwarmVolumeList, VolumeRemoval } from "../../docker/index.js";
-import type { GoneCopy } from "../../manager/control/index.js";
+import type { RemovedCopy } from "../../manager/control/index.js";
 import { isBindFolder, type NodeCopies, type NodeVolumes } from "../../model/index.js";
 import type { LeaderCall } from "../call.js";
 import { whileLeading } from "../to-leader.js";
@@ -63,7 +63,7 @@ export async function removeCopies(call: LeaderCall, copies: readonly SwarmVolum
   const absent = volumes.filter((copy) => copy.Presence !== "present" && isReachable(copy));
   const removed = [...outcomes.flatMap(({ Removed }) => Removed), ...absent, ...folders];
   await call.control.volumeRecords.dropCopies(
-    removed.map(({ Name, Node }): GoneCopy => ({ name: Name, nodeId: Node.ID })),
+    removed.map(({ Name, Node }): RemovedCopy => ({ name: Name, nodeId: Node.ID })),
   );
   const silent = volumes.filter((copy) => !isReachable(copy));
   return {

@@ -1,7 +1,7 @@
 // Prints progress: bars that are redrawn on a terminal, or else a line for each change.
 
 import { escapeControls } from "../../base/index.js";
-import { progressOf, type SlotProgress } from "../../docker/index.js";
+import { type SlotProgress, stateProgress } from "../../docker/index.js";
 import { ellipsis } from "../words.js";
 import type { Output } from "../world.js";
 
@@ -64,7 +64,7 @@ export class ProgressView {
     if (Message !== undefined) return `${head}${escapeControls(Message)}${seconds}`;
     const words = `${head}${Node === undefined ? "" : `on ${Node}`}`;
     if (this.output.columns < barColumnsMin) return words.trimEnd();
-    return `${words.padEnd(40)} ${bar(Math.min(1, progressOf(State)))}`;
+    return `${words.padEnd(40)} ${bar(Math.min(1, stateProgress(State)))}`;
   }
 
   private once(key: string, text: string): void {

@@ -1,6 +1,6 @@
 // The facts about a stack that the conversion of a service needs.
 import { type Labels, stackLabel } from "../../docker/index.js";
-import type { TemplateTrial } from "../../model/index.js";
+import type { TemplateChecker } from "../../model/index.js";
 import type { ReadContext } from "../read/documents.js";
 import type { Value } from "./value.js";
 
@@ -12,7 +12,7 @@ export interface Scope {
   readonly inactive: readonly string[];
   /** The top-level networks, secrets and configs that a service uses. */
   readonly used: Set<Value>;
-  readonly templates: TemplateTrial;
+  readonly templates: TemplateChecker;
 }
 
 export function stackLabels(object: Value, { name }: Scope): Labels {

@@ -1,6 +1,6 @@
 // Turns a merged Compose file into the objects of a swarm, in Docker's JSON.
 import type { ServiceSpec } from "../../docker/index.js";
-import { TemplateTrial } from "../../model/index.js";
+import { TemplateChecker } from "../../model/index.js";
 import type { Project } from "../load.js";
 import { placeText } from "../messages.js";
 import { normalize } from "../read/normalize.js";
@@ -39,7 +39,7 @@ export async function convertStack({ tree, inactive, reading }: Project, name: s
   // A service may need the default network although its file does not say so.
   const withDefault = withDefaults(child(tree, "networks") ?? mapping(tree.place), { default: {} });
   const root = new Value(normalize(withKeys(tree, { networks: withDefault }), name), tree.place, reading.warnings);
-  const scope: Scope = { name, root, reading, inactive, used: new Set(), templates: new TemplateTrial() };
+  const scope: Scope = { name, root, reading, inactive, used: new Set(), templates: new TemplateChecker() };
   const services = await convertServices(scope);
   const networks = convertNetworks(scope);
   const payloads = [...(await convertPayloads("secret", scope)), ...(await convertPayloads("config", scope))];

@@ -1,5 +1,5 @@
 // Finds the text with `{{` that the managers would refuse, so that the error has its line.
-import type { TemplateTrial } from "../../model/index.js";
+import type { TemplateChecker } from "../../model/index.js";
 import { refuse } from "../messages.js";
 import { child, entriesOf, itemsOf, scalarText, type Tree, textAt } from "../tree.js";
 
@@ -7,7 +7,7 @@ interface TemplatedFields {
   readonly name: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly volumes: Tree | undefined;
-  readonly trial: TemplateTrial;
+  readonly trial: TemplateChecker;
 }
 
 /** The error does not quote the text, because it may be secret. */

@@ -2,7 +2,7 @@
 
 import { messageOf, SwarmError } from "../../base/index.js";
 import { IssueRequest, type IssueResponse } from "../../gen/skep/v1/ca.js";
-import { type AloneModules, issueAlone, type Pki } from "../../manager/ca/index.js";
+import { issueWithoutLeader, type LeaderlessModules, type Pki } from "../../manager/ca/index.js";
 import { issueCertificate } from "../../rpc/index.js";
 import { type IdentityModules, isValidNow, type TimedCredentials, validateCredentials } from "./credentials.js";
 
@@ -13,7 +13,7 @@ export interface Issuers {
   /** The host:port of managers, the most likely leader first. */
   managers(): readonly string[];
   /** This manager's own store, used when nobody leads; absent on a worker. */
-  store?(): AloneModules["store"] | undefined;
+  store?(): LeaderlessModules["store"] | undefined;
 }
 
 /** New credentials for the same node, not stored yet. Rejects when nobody issued any. */
@@ -44,12 +44,12 @@ export async function requestRenewal(
 /** New credentials that a manager issues to itself, with the root's key from its own store. */
 export async function selfIssueCredentials(
   credentials: TimedCredentials,
-  store: AloneModules["store"],
+  store: LeaderlessModules["store"],
   modules: IdentityModules,
 ): Promise<TimedCredentials> {
   const { pki } = modules;
   const { csr, key } = await pki.createRequest();
-  const response = await issueAlone(credentials.nodeId, credentials.certificate, csr, { ...modules, store });
+  const response = await issueWithoutLeader(credentials.nodeId, credentials.certificate, csr, { ...modules, store });
   return credentialsFromResponse(response, credentials, key, pki);
 }
 

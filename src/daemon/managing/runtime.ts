@@ -278,7 +278,7 @@ export class ManagerRuntime {
           return this.#callManagersInOrder((addr, each) => joinMembers(addr, identity.current, request, each), until);
         },
         joined: async ({ peers }) => {
-          this.manager.peersAre(peers);
+          this.manager.setPeers(peers);
           await record.change((membership) => ({ ...membership, peers }));
         },
       },

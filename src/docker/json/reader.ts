@@ -41,7 +41,7 @@ export class Reader {
 
   text(name: string): string {
     const value = this.#value(name);
-    return value === undefined ? "" : textOf(value, this.#at(name));
+    return value === undefined ? "" : expectString(value, this.#at(name));
   }
 
   flag(name: string): boolean {
@@ -94,7 +94,7 @@ export class Reader {
   optionalDuration(name: string): Duration | undefined {
     const value = this.#value(name);
     if (value === undefined) return undefined;
-    return durationOf(bigOf(value, this.#at(name), "time.Duration", -nanosecondsMax - 1n, nanosecondsMax));
+    return durationOf(expectBigInt(value, this.#at(name), "time.Duration", -nanosecondsMax - 1n, nanosecondsMax));
   }
 
   /** For a duration for which zero and a missing value mean the same. */
@@ -104,7 +104,7 @@ export class Reader {
   }
 
   texts(name: string): readonly string[] {
-    return this.#items(name, "[]string").map((item) => (item === null ? "" : textOf(item, this.#at(name))));
+    return this.#items(name, "[]string").map((item) => (item === null ? "" : expectString(item, this.#at(name))));
   }
 
   textMap(name: string): Readonly<Record<string, string>> {
@@ -128,7 +128,7 @@ export class Reader {
   textLists(name: string): readonly (readonly string[])[] {
     return this.#items(name, "[][]string").map((item) => {
       if (!Array.isArray(item)) throw mismatch(item, this.#at(name), "[]string");
-      return item.map((text: Json) => textOf(text, this.#at(name)));
+      return item.map((text: Json) => expectString(text, this.#at(name)));
     });
   }
 
@@ -152,7 +152,7 @@ export class Reader {
   #integer(name: string, type: string, min: bigint, max: bigint): number | undefined {
     const value = this.#value(name);
     if (value === undefined) return undefined;
-    const number = Number(bigOf(value, this.#at(name), type, min, max));
+    const number = Number(expectBigInt(value, this.#at(name), type, min, max));
     if (Number.isSafeInteger(number)) return number;
     throw invalidJson(
       `json: field ${this.#at(name)}: ${(value as JsonNumber).text} is beyond ${Number.MAX_SAFE_INTEGER}`,
@@ -166,7 +166,7 @@ export class Reader {
   }
 
   #mapText(name: string, item: Json): string {
-    return item === null ? "" : textOf(item, this.#at(name));
+    return item === null ? "" : expectString(item, this.#at(name));
   }
 
   #at(name: string): string {
@@ -174,12 +174,12 @@ export class Reader {
   }
 }
 
-function textOf(value: Json, at: string): string {
+function expectString(value: Json, at: string): string {
   if (typeof value !== "string") throw mismatch(value, at, "string");
   return value;
 }
 
-function bigOf(value: Json, at: string, type: string, min: bigint, max: bigint): bigint {
+function expectBigInt(value: Json, at: string, type: string, min: bigint, max: bigint): bigint {
   if (!(value instanceof JsonNumber) || !/^-?[0-9]{1,20}$/.test(value.text)) throw mismatch(value, at, type);
   const number = BigInt(value.text);
   if (number < min || number > max) throw mismatch(value, at, type);
@@ -187,14 +187,14 @@ function bigOf(value: Json, at: string, type: string, min: bigint, max: bigint):
 }
 
 function mismatch(value: Json, at: string, type: string): Error {
-  return invalidJson(`json: cannot unmarshal ${kindOf(value)} into field ${at} of type ${type}`);
+  return invalidJson(`json: cannot unmarshal ${jsonTypeName(value)} into field ${at} of type ${type}`);
 }
 
 function tooMany(at: string): Error {
   return invalidJson(`json: field ${at} has more than ${entriesMax} entries`);
 }
 
-function kindOf(value: Json): string {
+function jsonTypeName(value: Json): string {
   if (value === null) return "null";
   if (Array.isArray(value)) return "array";
   if (value instanceof JsonNumber) return `number ${value.text.slice(0, 40)}`;

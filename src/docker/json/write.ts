@@ -11,11 +11,11 @@ export type Nanoseconds = number;
 /** A map with its keys in order; undefined when empty. */
 export function sortedMap(map: Readonly<Record<string, string>> | undefined): Record<string, string> | undefined {
   const keys = Object.keys(map ?? {});
-  return keys.length === 0 ? undefined : allOfMap(map);
+  return keys.length === 0 ? undefined : sortedMapOrEmpty(map);
 }
 
 /** For a map that is shown even if it is empty. */
-export function allOfMap(map: Readonly<Record<string, string>> | undefined): Record<string, string> {
+export function sortedMapOrEmpty(map: Readonly<Record<string, string>> | undefined): Record<string, string> {
   return Object.fromEntries(Object.entries(map ?? {}).sort(([one], [other]) => (one < other ? -1 : 1)));
 }
 
@@ -55,15 +55,15 @@ export function toJson(value: unknown): string {
   try {
     return JSON.stringify(value);
   } catch (error) {
-    if (error instanceof TypeError) return withDigits(value);
+    if (error instanceof TypeError) return stringifyWithBigInts(value);
     throw error;
   }
 }
 
-function withDigits(value: unknown): string {
+function stringifyWithBigInts(value: unknown): string {
   if (typeof value === "bigint") return String(value);
-  if (Array.isArray(value)) return `[${value.map(withDigits).join(",")}]`;
+  if (Array.isArray(value)) return `[${value.map(stringifyWithBigInts).join(",")}]`;
   if (typeof value !== "object" || value === null) return JSON.stringify(value);
   const fields = Object.entries(value).filter(([, field]) => field !== undefined);
-  return `{${fields.map(([name, field]) => `${JSON.stringify(name)}:${withDigits(field)}`).join(",")}}`;
+  return `{${fields.map(([name, field]) => `${JSON.stringify(name)}:${stringifyWithBigInts(field)}`).join(",")}}`;
 }

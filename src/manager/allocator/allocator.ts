@@ -29,7 +29,7 @@ import { Ipam } from "./ipam.js";
 import { AddressPools } from "./pools.js";
 import { reconcile } from "./reconcile.js";
 import { SlotAddresses } from "./slot-addresses.js";
-import { groupOf, isUnplaced } from "./unplaced.js";
+import { allocationGroupOf, isUnplaced } from "./unplaced.js";
 import { freePort, type Item, type Waiter, WaitList, WorkQueue } from "./work-queue.js";
 
 /** The maximum number of rows checked in one transaction. */
@@ -40,7 +40,7 @@ const changesMax = 500;
  * A released address is not reused for this long, because other nodes still know its former owner. The time starts when
  * this leader sees the release.
  */
-const addressRestMs = 30_000;
+const addressQuarantineMs = 30_000;
 
 export interface AllocatorModules {
   readonly store: Store;
@@ -56,7 +56,7 @@ interface BatchResult {
 
 export class Allocator implements ControlLoop {
   readonly tables = ["task", "network", "service", "node", "address", "attachment"] as const;
-  readonly bell = new Wake();
+  readonly wakeup = new Wake();
   readonly #modules: AllocatorModules;
   readonly #queue = new WorkQueue();
   readonly #waiting = new WaitList();
@@ -71,9 +71,9 @@ export class Allocator implements ControlLoop {
   /** The id of the ingress network while every node takes part in it. */
   #meshId: string | undefined;
   /** Whether a node was reconciled with another mesh. One entry can remove the last port and add the next. */
-  #sawOtherMesh = false;
+  #meshChangedDuringBatch = false;
   /** The last nodes of tasks that are gone, kept until the tasks' addresses have ended. */
-  readonly #nodeOf = new Map<string, string>();
+  readonly #lastNodeByOwner = new Map<string, string>();
   /** Ended addresses with the monotonic time at which they are free, in that order. */
   readonly #quarantine = new Map<string, number>();
   #timer: Timer | undefined;
@@ -134,7 +134,7 @@ export class Allocator implements ControlLoop {
     }
     this.#noteMesh();
     this.#enqueueWoken();
-    if (!this.#queue.isEmpty) this.bell.notify();
+    if (!this.#queue.isEmpty) this.wakeup.notify();
   }
 
   async work(signal: AbortSignal): Promise<void> {
@@ -159,14 +159,14 @@ export class Allocator implements ControlLoop {
       now,
       subnetErrors: this.#subnetErrors,
       portErrors: this.#portErrors,
-      nodeOf: this.#nodeOf,
+      lastNodeByOwner: this.#lastNodeByOwner,
     };
     for (const [at, item] of items.entries()) {
       if (ipam.changes >= changesMax) return { given: ipam.given, waits, left: items.slice(at) };
-      this.#sawOtherMesh ||= item.kind === "node" && meshIdOf(tx) !== this.#meshId;
+      this.#meshChangedDuringBatch ||= item.kind === "node" && meshIdOf(tx) !== this.#meshId;
       for (const networkId of reconcile(context, item)) {
         const task = item.kind === "task" ? tx.table("task").get(item.id) : undefined;
-        waits.push({ networkId, item: { ...item, group: task && groupOf(tx, task) } });
+        waits.push({ networkId, item: { ...item, group: task && allocationGroupOf(tx, task) } });
       }
     }
     return { given: ipam.given, waits, left: [] };
@@ -176,12 +176,12 @@ export class Allocator implements ControlLoop {
     const awaited = new Map(waits.map(({ networkId, item }) => [item.id, networkId]));
     for (const { kind, id } of items.slice(0, items.length - left.length)) {
       if (kind === "task") this.#waiting.delete(id, awaited.get(id));
-      if (kind === "endedTask" || kind === "attachment") this.#nodeOf.delete(id);
+      if (kind === "endedTask" || kind === "attachment") this.#lastNodeByOwner.delete(id);
       // An address that is kept for a slot is checked again, because the slot may stop waiting.
-      if (kind === "expired" && this.#modules.store.table("address").get(id)?.endedAt) this.#rest(id);
+      if (kind === "expired" && this.#modules.store.table("address").get(id)?.endedAt) this.#quarantineAddress(id);
     }
     // The store reports these rows only later. Until then the next transaction must not search the same places again.
-    for (const row of given) this.#pools.took(row);
+    for (const row of given) this.#pools.markTaken(row);
     for (const { networkId, item } of waits) this.#waiting.add(networkId, item);
     for (const { kind, id } of left) this.#queue.add(kind, id);
   }
@@ -205,7 +205,7 @@ export class Allocator implements ControlLoop {
     this.#queue.add("endedTask", id);
     if (nodeId === "") return;
     this.#queue.add("node", nodeId);
-    this.#nodeOf.set(id, nodeId);
+    this.#lastNodeByOwner.set(id, nodeId);
   }
 
   #noteAttachment(row: Attachment | undefined, previous: Attachment | undefined): void {
@@ -217,7 +217,7 @@ export class Allocator implements ControlLoop {
     this.#queue.add("node", nodeId);
     if (row) return;
     this.#waiting.delete(id);
-    this.#nodeOf.set(id, nodeId);
+    this.#lastNodeByOwner.set(id, nodeId);
   }
 
   #noteNetwork(id: string, row: Network | undefined, previous: Network | undefined): void {
@@ -243,8 +243,8 @@ export class Allocator implements ControlLoop {
   #noteMesh(): void {
     const { store } = this.#modules;
     const meshId = meshIdOf(store);
-    if (meshId === this.#meshId && !this.#sawOtherMesh) return;
-    this.#sawOtherMesh = false;
+    if (meshId === this.#meshId && !this.#meshChangedDuringBatch) return;
+    this.#meshChangedDuringBatch = false;
     this.#meshId = meshId;
     for (const { id } of store.table("node").all()) this.#queue.add("node", id);
   }
@@ -267,11 +267,11 @@ export class Allocator implements ControlLoop {
     const address = row ?? previous;
     if (address === undefined) return;
     const { id, networkId } = address;
-    if (row === undefined) this.#pools.released(address);
-    else if (previous === undefined) this.#pools.took(row);
+    if (row === undefined) this.#pools.markReleased(address);
+    else if (previous === undefined) this.#pools.markTaken(row);
     if (row?.owner?.value !== previous?.owner?.value) this.#slotAddresses.forget(id);
     if (row?.endedAt === undefined) this.#quarantine.delete(id);
-    else this.#rest(id);
+    else this.#quarantineAddress(id);
     // A node that has its address no longer needs a reserved address, so a waiting task may get that address.
     if (row === undefined || (previous === undefined && row.owner?.$case === "nodeId")) this.#wake(networkId);
     const isFreed = row === undefined || row.endedAt !== undefined;
@@ -279,9 +279,9 @@ export class Allocator implements ControlLoop {
       this.#queue.add("network", networkId);
   }
 
-  #rest(addressId: string): void {
+  #quarantineAddress(addressId: string): void {
     if (this.#quarantine.has(addressId)) return;
-    this.#quarantine.set(addressId, this.#modules.clock.monotonic() + addressRestMs);
+    this.#quarantine.set(addressId, this.#modules.clock.monotonic() + addressQuarantineMs);
     this.#setTimer();
   }
 
@@ -331,7 +331,7 @@ export class Allocator implements ControlLoop {
     const { clock } = this.#modules;
     this.#timer = clock.after(Math.max(0, dueMs - clock.monotonic()), () => {
       this.#timer = undefined;
-      this.bell.notify();
+      this.wakeup.notify();
     });
   }
 

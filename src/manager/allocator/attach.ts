@@ -4,9 +4,9 @@ import { SwarmError } from "../../base/index.js";
 import type { Attachment, AttachmentSpec, Network, Node } from "../../gen/skep/v1/objects.js";
 import {
   deepEqual,
-  ipv4Behind,
   ipv4Config,
-  networkLack,
+  ipv4ForIpv6,
+  networkUnsupportedReason,
   notAttachable,
   parseIpv4,
   parseSubnet,
@@ -18,21 +18,21 @@ import type { Owner } from "./ipam.js";
 
 /** Returns the networks that the attachment waits for. */
 export function reconcileAttachment(context: ReconcileContext, id: string): readonly string[] {
-  const { tx, ipam, nodeOf } = context;
+  const { tx, ipam, lastNodeByOwner } = context;
   const attachment = tx.table("attachment").get(id);
   const node = attachment && tx.table("node").get(attachment.nodeId);
   if (!attachment?.spec || !node) {
-    ipam.setNetworks(ownerOf(id), [], nodeOf.get(id));
+    ipam.setNetworks(attachmentOwner(id), [], lastNodeByOwner.get(id));
     if (attachment) tx.delete("attachment", id);
     return [];
   }
   const { spec } = attachment;
   const held = heldNetwork(tx, id);
   if (held && (!held.removedAt || spec.running)) return [];
-  if (held) ipam.setNetworks(ownerOf(id), [], node.id);
+  if (held) ipam.setNetworks(attachmentOwner(id), [], node.id);
   const network = namedNetwork(tx, spec.network);
   const error = network
-    ? (refusalOf(context, network, node) ?? allocate(context, { id, spec, node, network }))
+    ? (attachmentError(context, network, node) ?? allocate(context, { id, spec, node, network }))
     : new SwarmError("NotFound", `network ${spec.network} not found`);
   storeRefusal(context, attachment, error);
   return network && (error || !network.allocation) ? [network.id] : [];
@@ -43,7 +43,7 @@ export function attachedNetworkIds(view: View, nodeId: string): readonly string[
   return [...view.table("attachment").by("node", nodeId)].flatMap(({ id }) => heldNetwork(view, id)?.id ?? []);
 }
 
-function ownerOf(attachmentId: string): Owner {
+function attachmentOwner(attachmentId: string): Owner {
   return { $case: "attachmentId", value: attachmentId };
 }
 
@@ -60,11 +60,11 @@ function namedNetwork(view: View, input: string): Network | undefined {
   return found.length === 1 ? found[0] : undefined;
 }
 
-function refusalOf({ subnetErrors }: ReconcileContext, network: Network, node: Node): SwarmError | undefined {
+function attachmentError({ subnetErrors }: ReconcileContext, network: Network, node: Node): SwarmError | undefined {
   const { id, name, spec } = network;
   if (!spec?.attachable) return notAttachable(name);
   if (subnetErrors.has(id)) return new SwarmError("FailedPrecondition", `network ${name} ${subnetErrors.get(id)}`);
-  const lack = networkLack(node, network);
+  const lack = networkUnsupportedReason(node, network);
   if (lack === "") return undefined;
   return new SwarmError("FailedPrecondition", `this node cannot take part in network ${name}: ${lack}`);
 }
@@ -79,19 +79,19 @@ interface Request {
 /** The container and its node get their addresses together, or neither gets an address. */
 function allocate({ tx, ipam }: ReconcileContext, { id, spec, node, network }: Request): SwarmError | undefined {
   if (!network.allocation) return undefined;
-  const asked = askedAddress(tx, network, spec);
+  const asked = requestedAddress(tx, network, spec);
   if (asked instanceof SwarmError) return asked;
-  if (ipam.allocateWithNode(network, ownerOf(id), { nodeId: node.id, asked })) return undefined;
+  if (ipam.allocateWithNode(network, attachmentOwner(id), { nodeId: node.id, asked })) return undefined;
   const full = `network ${network.name} has no free address (${network.allocation.subnet})`;
   return new SwarmError("ResourceExhausted", full);
 }
 
 /** The address of `--ip` or `--ip6`; undefined: any. */
-function askedAddress(view: View, network: Network, spec: AttachmentSpec): string | SwarmError | undefined {
+function requestedAddress(view: View, network: Network, spec: AttachmentSpec): string | SwarmError | undefined {
   const { id, name, allocation } = network;
   const subnet = parseSubnet(allocation?.subnet ?? "");
   if (!allocation || !subnet || spec.ip + spec.ip6 === "") return undefined;
-  const behind = ipv4Behind(allocation, spec.ip6);
+  const behind = ipv4ForIpv6(allocation, spec.ip6);
   const ip = spec.ip || behind || "";
   if (spec.ip6 !== "" && behind !== ip) {
     const rule = allocation.subnet6

@@ -15,5 +15,5 @@ export interface ReconcileContext {
   /** Why services lack an ingress port, by their id. */
   readonly portErrors: Map<string, string>;
   /** The last node of tasks and attachments that are gone, by their id. */
-  readonly nodeOf: ReadonlyMap<string, string>;
+  readonly lastNodeByOwner: ReadonlyMap<string, string>;
 }

@@ -68,13 +68,13 @@ export function pendingStatus(task: Task, now: WallTime): NonNullable<Task["stat
 }
 
 /** A task that gave its addresses back. The allocator writes its reason when it checks the task again. */
-export function newAgain(task: Task, now: WallTime): Task {
+export function resetToNew(task: Task, now: WallTime): Task {
   const status = { ...pendingStatus(task, now), state: TaskState.NEW, message: "created" };
   return { ...task, status, wait: undefined, networkIds: [] };
 }
 
 /** Why a NEW task waits. The object stays the same while the reason does. */
-export function waitOf(task: Task, reason: string, now: WallTime): TaskWait {
+export function allocatorWait(task: Task, reason: string, now: WallTime): TaskWait {
   const wait = task.wait;
   if (wait?.stage === WaitStage.ALLOCATOR && wait.reason === reason) return wait;
   return { stage: WaitStage.ALLOCATOR, reason, since: wait?.stage === WaitStage.ALLOCATOR ? wait.since : now };

@@ -2,9 +2,9 @@
 
 import { invariant, type WallTime } from "../../base/index.js";
 import { Address, type Network, type Task, TaskState } from "../../gen/skep/v1/objects.js";
-import { ipv4Text, overlayMissing, stateOf } from "../../model/index.js";
+import { ipv4Text, overlayUnsupportedReason, stateOf } from "../../model/index.js";
 import type { Transaction } from "../../store/index.js";
-import { newAgain } from "./grant.js";
+import { resetToNew } from "./grant.js";
 import type { AddressPools } from "./pools.js";
 import { type Group, isUnplaced, PendingHolders } from "./unplaced.js";
 
@@ -60,9 +60,9 @@ export class Ipam {
     if (cursor.free <= this.#tx.table("node").size + 1) {
       cursor.reserve ??= this.#reserveOf(network.id);
       const { tasks, nodes } = cursor.reserve;
-      if (cursor.free <= Math.min(tasks + 1, nodes)) return this.#ofUnplaced(network, group());
+      if (cursor.free <= Math.min(tasks + 1, nodes)) return this.#addressOfUnplacedTask(network, group());
     }
-    return this.#next(network) ?? this.#ofUnplaced(network, group());
+    return this.#next(network) ?? this.#addressOfUnplacedTask(network, group());
   }
 
   /** The address must be free, have rested, or belong to an unplaced task. That task loses all its addresses. */
@@ -75,7 +75,7 @@ export class Ipam {
     const before = this.#tx.table("address").get(id);
     if (before) {
       this.#put({ ...before, owner, endedAt: undefined, endedOn: "" });
-      if (before.owner && !before.endedAt) this.#takeBack(before.owner.value);
+      if (before.owner && !before.endedAt) this.#reclaim(before.owner.value);
       return;
     }
     cursor.free -= 1;
@@ -96,7 +96,7 @@ export class Ipam {
       else if (!isWanted && !row.endedAt) this.#put({ ...row, endedAt: this.#now, endedOn });
     }
     return [...missing.values()].filter((network) => {
-      const ip = this.#next(network) ?? this.#ofUnplaced(network);
+      const ip = this.#next(network) ?? this.#addressOfUnplacedTask(network);
       if (ip !== undefined) this.allocate(network, ip, owner);
       return ip === undefined;
     });
@@ -108,12 +108,12 @@ export class Ipam {
    */
   allocateWithNode(network: Network, owner: Owner, request: { nodeId: string; asked: string | undefined }): boolean {
     const own = [...this.#tx.table("address").by("owner", request.nodeId)].find((row) => row.networkId === network.id);
-    const ip = request.asked ?? this.#next(network) ?? this.#ofUnplaced(network);
+    const ip = request.asked ?? this.#next(network) ?? this.#addressOfUnplacedTask(network);
     if (ip === undefined) return false;
     if (own === undefined) {
       const next = this.#next(network);
       const free = next === ip ? this.#next(network) : next;
-      const nodeIp = free !== undefined && free !== ip ? free : this.#ofUnplaced(network, undefined, ip);
+      const nodeIp = free !== undefined && free !== ip ? free : this.#addressOfUnplacedTask(network, undefined, ip);
       if (nodeIp === undefined) return false;
       this.allocate(network, nodeIp, { $case: "nodeId", value: request.nodeId });
     } else if (own.endedAt) this.#put({ ...own, endedAt: undefined, endedOn: "" });
@@ -128,7 +128,7 @@ export class Ipam {
   }
 
   /** The address of a task that finds no node and gives way to `taker`, other than the address `except`. */
-  #ofUnplaced(network: Network, taker?: Group, except?: string): string | undefined {
+  #addressOfUnplacedTask(network: Network, taker?: Group, except?: string): string | undefined {
     const cursor = this.#cursorOf(network);
     const addresses = this.#tx.table("address");
     cursor.holders ??= new PendingHolders(this.#tx, this.#tasksIn(network.id));
@@ -138,11 +138,11 @@ export class Ipam {
   }
 
   /** A task has all its addresses or none. */
-  #takeBack(taskId: string): void {
+  #reclaim(taskId: string): void {
     const task = this.#tx.table("task").get(taskId);
     invariant(task !== undefined && isUnplaced(task), "only an unplaced task loses an address", { taskId });
     for (const { id } of [...this.#tx.table("address").by("owner", taskId)]) this.release(id);
-    this.#tx.put("task", newAgain(task, this.#now));
+    this.#tx.put("task", resetToNew(task, this.#now));
     this.#changes += 1;
   }
 
@@ -184,7 +184,8 @@ export class Ipam {
       if (owner?.$case === "nodeId") here.add(owner.value);
     }
     let nodes = 0;
-    for (const node of this.#tx.table("node").all()) if (overlayMissing(node) === "" && !here.has(node.id)) nodes += 1;
+    for (const node of this.#tx.table("node").all())
+      if (overlayUnsupportedReason(node) === "" && !here.has(node.id)) nodes += 1;
     const isSettled = (task: Task): boolean => stateOf(task) >= TaskState.ASSIGNED && here.has(task.nodeId);
     return { tasks: tasks.filter((task) => !isSettled(task)).length, nodes };
   }

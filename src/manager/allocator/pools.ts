@@ -30,11 +30,11 @@ export class AddressPools {
   }
 
   /** Notes a new row. A row that only changed still has the same address. */
-  took(row: Address): void {
+  markTaken(row: Address): void {
     this.#pools.get(row.networkId)?.take(addressOf(row));
   }
 
-  released(row: Address): void {
+  markReleased(row: Address): void {
     this.#pools.get(row.networkId)?.release(addressOf(row));
   }
 

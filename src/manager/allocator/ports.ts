@@ -12,23 +12,23 @@ export interface TakenPorts {
   readonly named: ReadonlySet<string>;
 }
 
-export interface GivenPorts {
+export interface AllocatedPorts {
   readonly ports: readonly PortConfig[];
   /** Why a port is missing, in words for users; undefined: the service has all its ports. */
   readonly lack: string | undefined;
 }
 
 /**
- * `had`: the ports that the service has now. A port without a number keeps the number that its target had. `readTaken`
+ * `current`: the ports that the service has now. A port without a number keeps the number that its target had. `readTaken`
  * is called only when the service needs a new number.
  */
 export function allocatePorts(
   asked: readonly PortConfig[],
-  had: readonly PortConfig[],
+  current: readonly PortConfig[],
   readTaken: () => TakenPorts,
-): GivenPorts {
-  const numbered = withKeptNumbers(asked, had);
-  const own = new Set(had.map(portKey));
+): AllocatedPorts {
+  const numbered = withKeptNumbers(asked, current);
+  const own = new Set(current.map(portKey));
   if (numbered.every((port) => own.has(portKey(port)))) return { ports: numbered, lack: undefined };
   const { holders, named } = readTaken();
   const nextFree = freeNumbers(new Set([...holders.keys(), ...named, ...numbered.map(portKey)]));
@@ -45,11 +45,11 @@ export function allocatePorts(
   return { ports, lack };
 }
 
-function withKeptNumbers(asked: readonly PortConfig[], had: readonly PortConfig[]): readonly PortConfig[] {
+function withKeptNumbers(asked: readonly PortConfig[], current: readonly PortConfig[]): readonly PortConfig[] {
   const named = new Set(asked.map(portKey));
   const targetOf = ({ targetPort, protocol }: PortConfig): string => `${targetPort}/${protocol}`;
   const spare = new Map<string, number[]>();
-  for (const port of had) {
+  for (const port of current) {
     const isDynamic = port.publishedPort >= dynamicPorts.first && port.publishedPort <= dynamicPorts.last;
     if (!isDynamic || named.has(portKey(port))) continue;
     append(spare, targetOf(port), port.publishedPort);

@@ -3,7 +3,14 @@
 import { type WallTime } from "../../base/index.js";
 import { type Network, type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import { EndpointMode } from "../../gen/skep/v1/specs.js";
-import { ingressPortsOf, isOnNode, isTerminal, isWanted, networkLack, stateOf } from "../../model/index.js";
+import {
+  ingressPortsOf,
+  isOnNode,
+  isTerminal,
+  isWanted,
+  networkUnsupportedReason,
+  stateOf,
+} from "../../model/index.js";
 import {
   ingressOf,
   isMeshUsed,
@@ -15,11 +22,11 @@ import {
 } from "../../store/index.js";
 import { attachedNetworkIds, reconcileAttachment } from "./attach.js";
 import type { ReconcileContext } from "./context.js";
-import { grant, pendingStatus, waitOf } from "./grant.js";
+import { allocatorWait, grant, pendingStatus } from "./grant.js";
 import type { Ipam } from "./ipam.js";
 import { publish } from "./publish.js";
 import { allocationOf } from "./subnets.js";
-import { groupOf } from "./unplaced.js";
+import { allocationGroupOf } from "./unplaced.js";
 import { freePort, type Item } from "./work-queue.js";
 
 /** The maximum number of ended addresses of a removed network that are deleted at a time. */
@@ -52,7 +59,7 @@ export function reconcile(context: ReconcileContext, { kind, id }: Item): readon
 function reconcileNetwork({ tx, subnetErrors, ipam }: ReconcileContext, id: string): readonly string[] {
   const network = tx.table("network").get(id);
   subnetErrors.delete(id);
-  if (network?.removedAt) return clear(tx, ipam, id);
+  if (network?.removedAt) return purgeRemovedNetwork(tx, ipam, id);
   if (network?.spec === undefined || network.allocation) return [];
   // The ingress network waits for its first port. By then the nodes have reported their routes and packet sizes.
   if (network.spec.ingress && network.spec.ipam.length === 0 && !isMeshUsed(tx)) return [];
@@ -72,7 +79,7 @@ function reconcileNetwork({ tx, subnetErrors, ipam }: ReconcileContext, id: stri
  * Deletes the ended addresses of a removed network: nobody will ask for them again, so they need no delay. The
  * network's row goes with the last of them.
  */
-function clear(tx: Transaction, ipam: Ipam, networkId: string): readonly string[] {
+function purgeRemovedNetwork(tx: Transaction, ipam: Ipam, networkId: string): readonly string[] {
   const rows = [...tx.table("address").by("network", networkId)];
   const ended = rows.filter(({ endedAt }) => endedAt).slice(0, deletedMax);
   for (const { id } of ended) ipam.release(id);
@@ -86,7 +93,7 @@ function networksOfNode(view: View, nodeId: string): readonly Network[] {
   const node = view.table("node").get(nodeId);
   if (node === undefined) return [];
   const ingress = isMeshUsed(view) ? ingressOf(view) : undefined;
-  if (ingress?.allocation && networkLack(node, ingress) === "") ids.add(ingress.id);
+  if (ingress?.allocation && networkUnsupportedReason(node, ingress) === "") ids.add(ingress.id);
   for (const task of view.table("task").by("node", nodeId)) {
     if (isOnNode(task)) for (const id of task.networkIds) ids.add(id);
   }
@@ -136,10 +143,10 @@ function virtualNetworks(view: View, service: Service): readonly Network[] {
   });
 }
 
-function endTask({ tx, ipam, nodeOf }: ReconcileContext, id: string): readonly string[] {
+function endTask({ tx, ipam, lastNodeByOwner }: ReconcileContext, id: string): readonly string[] {
   const task = tx.table("task").get(id);
   if (task === undefined || isTerminal(stateOf(task))) {
-    ipam.setNetworks({ $case: "taskId", value: id }, [], task?.nodeId ?? nodeOf.get(id));
+    ipam.setNetworks({ $case: "taskId", value: id }, [], task?.nodeId ?? lastNodeByOwner.get(id));
   }
   return [];
 }
@@ -168,11 +175,11 @@ function reconcileTask(context: ReconcileContext, id: string): readonly string[]
     find: (idOrName) => findNetwork(tx, idOrName),
     reasonOf: ({ id }) => subnetErrors.get(id),
     address: (network) =>
-      slotAddresses.keptFor(tx, task, network) ?? ipam.nextForTask(network, () => groupOf(tx, task)),
+      slotAddresses.keptFor(tx, task, network) ?? ipam.nextForTask(network, () => allocationGroupOf(tx, task)),
   });
   if (granted.kind === "waiting") {
     slotAddresses.claim(tx, task);
-    const wait = waitOf(task, granted.reason, now);
+    const wait = allocatorWait(task, granted.reason, now);
     if (wait !== task.wait) tx.put("task", { ...task, wait });
     return [granted.networkId];
   }

@@ -4,7 +4,7 @@
 import { type Network, type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import { isWanted, stateOf } from "../../model/index.js";
 import { networkIdsOf, slotKey, taskSpecOf, type View } from "../../store/index.js";
-import { slotMates } from "./unplaced.js";
+import { otherTasksInSlot } from "./unplaced.js";
 
 export class SlotAddresses {
   /** The slot that asked for an address, by the address's id. */
@@ -15,7 +15,7 @@ export class SlotAddresses {
   /** A task waits: it asks for the addresses of the earlier tasks of its slot. */
   claim(view: View, task: Task): void {
     // The row of the replaced task may be gone.
-    for (const id of [task.restart?.replaces ?? "", ...slotMates(view, task).map((other) => other.id)]) {
+    for (const id of [task.restart?.replaces ?? "", ...otherTasksInSlot(view, task).map((other) => other.id)]) {
       for (const address of view.table("address").by("owner", id)) this.#slots.set(address.id, slotOf(task));
     }
   }

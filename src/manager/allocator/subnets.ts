@@ -10,10 +10,11 @@ import {
   ipv4Config,
   ipv4Text,
   ipv6MtuMin,
-  mtuAsked,
-  overlayMissing,
   overlayMtuOf,
+  overlayUnsupportedReason,
   parseSubnet,
+  requestedMtu,
+  requestedVxlanId,
   type Subnet,
   subnet6Of,
   subnetLast,
@@ -22,11 +23,10 @@ import {
   subnetsOverlap,
   subnetText,
   vxlanBytes,
-  vxlanIdAsked,
 } from "../../model/index.js";
 
 /** The largest packet on an Ethernet of 1,500 bytes. It is used until a node has said what its network carries. */
-const usualMtu = 1_450;
+const defaultMtu = 1_450;
 /** The ingress network has an address for each node and each task with a port. So it is large if the pool is large. */
 const largeIngress = { prefix: 20, poolPrefixMax: 16 };
 
@@ -55,15 +55,16 @@ export function allocationOf(network: Network, context: SubnetContext): Allocate
   });
   const subnet = asked
     ? parseSubnet(asked.subnet)
-    : freeSubnet(taken, context, network.spec?.ingress ? ingressSubnet : usualSubnet);
+    : freeSubnet(taken, context, network.spec?.ingress ? ingressSubnet : defaultSubnet);
   if (subnet === undefined) {
     const pools = poolsOf(context).join(", ");
-    return none(`has no subnet: networks and the nodes' routes use up the address pool ${pools}`);
+    return unallocated(`has no subnet: networks and the nodes' routes use up the address pool ${pools}`);
   }
   const holder = taken.find((other) => subnetsOverlap(other, subnet));
-  if (holder) return none(`waits for the subnet ${subnetText(subnet)}: containers are left in network ${holder.name}`);
+  if (holder)
+    return unallocated(`waits for the subnet ${subnetText(subnet)}: containers are left in network ${holder.name}`);
   const vni = vniOf(network, context.networks);
-  if (vni === undefined) return none("waits for its vxlan id: containers are left in the network that had it");
+  if (vni === undefined) return unallocated("waits for its vxlan id: containers are left in the network that had it");
   const gateway = asked?.gateway || ipv4Text(subnet.first + 1);
   return withIpv6(network, context, { vni, subnet: subnetText(subnet), gateway, mtu: mtuOf(network, context.nodes) });
 }
@@ -72,13 +73,14 @@ function withIpv6({ id, spec }: Network, { networks }: SubnetContext, allocation
   const subnet6 = subnet6Of(id, spec);
   if (subnet6 === undefined) return { kind: "given", allocation };
   const holder = networks.find((other) => subnets6Overlap(other.allocation?.subnet6 ?? "", subnet6));
-  if (holder) return none(`waits for the subnet ${subnet6}: containers are left in network ${holder.name}`);
+  if (holder) return unallocated(`waits for the subnet ${subnet6}: containers are left in network ${holder.name}`);
   const { mtu } = allocation;
-  if (mtu < ipv6MtuMin) return none(`needs packets of ${ipv6MtuMin} bytes for IPv6, and a node carries only ${mtu}`);
+  if (mtu < ipv6MtuMin)
+    return unallocated(`needs packets of ${ipv6MtuMin} bytes for IPv6, and a node carries only ${mtu}`);
   return { kind: "given", allocation: { ...allocation, subnet6 } };
 }
 
-function none(reason: string): Allocated {
+function unallocated(reason: string): Allocated {
   return { kind: "none", reason };
 }
 
@@ -89,18 +91,22 @@ function poolsOf({ pools }: SubnetContext): readonly string[] {
 /** The VXLAN id the user chose, otherwise the lowest free one. */
 function vniOf({ spec }: Network, networks: readonly Network[]): number | undefined {
   const taken = new Set(networks.map(({ allocation }) => allocation?.vni));
-  const asked = spec && vxlanIdAsked(spec);
+  const asked = spec && requestedVxlanId(spec);
   if (asked !== undefined) return taken.has(asked) ? undefined : asked;
   if (spec?.ingress && !taken.has(ingressVxlanId)) return ingressVxlanId;
   // An id that another network asked for is reserved, even if that network did not get it yet.
-  for (const other of networks) if (other.spec && !other.allocation) taken.add(vxlanIdAsked(other.spec));
+  for (const other of networks) if (other.spec && !other.allocation) taken.add(requestedVxlanId(other.spec));
   let vni = ingressVxlanId + 1;
   while (taken.has(vni)) vni += 1;
   return vni;
 }
 
 /** A subnet in the pools that overlaps no network and no route of a node. */
-function freeSubnet(taken: readonly Subnet[], context: SubnetContext, choose: typeof usualSubnet): Subnet | undefined {
+function freeSubnet(
+  taken: readonly Subnet[],
+  context: SubnetContext,
+  choose: typeof defaultSubnet,
+): Subnet | undefined {
   const prefix = context.subnetSize || defaultSubnetSize;
   const asked = context.networks.flatMap(({ spec, allocation }) =>
     allocation ? [] : subnetsIn(ipv4Config(spec)?.subnet),
@@ -125,7 +131,7 @@ function subnetsIn(text = ""): readonly Subnet[] {
 }
 
 /** Skips the first subnet of the pool, as Docker does. In a small pool the ingress network needs it. */
-function usualSubnet(pool: Subnet, prefix: number, taken: readonly Subnet[]): Subnet | undefined {
+function defaultSubnet(pool: Subnet, prefix: number, taken: readonly Subnet[]): Subnet | undefined {
   return firstFree(pool, prefix, pool.prefix < prefix ? [{ first: pool.first, prefix }, ...taken] : taken);
 }
 
@@ -158,13 +164,13 @@ function firstFree(pool: Subnet, prefix: number, taken: readonly Subnet[]): Subn
  * the headers are taken from it.
  */
 function mtuOf({ spec }: Network, nodes: readonly Node[]): number {
-  const able = nodes.filter((node) => overlayMissing(node) === "");
-  const known = able.map(overlayMtuOf).filter((mtu) => mtu > 0);
-  const least = known.length > 0 ? Math.min(...known) : usualMtu;
+  const capable = nodes.filter((node) => overlayUnsupportedReason(node) === "");
+  const known = capable.map(overlayMtuOf).filter((mtu) => mtu > 0);
+  const least = known.length > 0 ? Math.min(...known) : defaultMtu;
   const headers = Math.max(
     vxlanBytes(),
-    ...able.map(({ description }) => vxlanBytes(description?.overlay?.dataPathAddr)),
+    ...capable.map(({ description }) => vxlanBytes(description?.overlay?.dataPathAddr)),
   );
-  const asked = (spec && mtuAsked(spec)) || Number.POSITIVE_INFINITY;
+  const asked = (spec && requestedMtu(spec)) || Number.POSITIVE_INFINITY;
   return Math.min(least, asked - headers) - encryptionBytes(spec);
 }

@@ -13,17 +13,17 @@ export interface Group {
   readonly isReplacement: boolean;
 }
 
-export function groupOf(view: View, task: Task): Group {
+export function allocationGroupOf(view: View, task: Task): Group {
   const replaces = task.restart?.replaces ?? "";
   // A short task history may have lost the replaced task already.
   const isReplacement =
     (replaces !== "" && view.table("task").get(replaces) === undefined) ||
-    slotMates(view, task).some((other) => isOnNode(other) || other.status?.container !== undefined);
+    otherTasksInSlot(view, task).some((other) => isOnNode(other) || other.status?.container !== undefined);
   return { key: `${task.serviceId}/${task.revision}/${isReplacement}`, isReplacement };
 }
 
 /** The other tasks of the task's slot. */
-export function slotMates(view: View, { id, serviceId, slot, nodeId }: Task): readonly Task[] {
+export function otherTasksInSlot(view: View, { id, serviceId, slot, nodeId }: Task): readonly Task[] {
   return [...view.table("task").by("slot", slotKey(serviceId, slot, nodeId))].filter((other) => other.id !== id);
 }
 
@@ -49,7 +49,7 @@ export class PendingHolders {
   }
 
   add(task: Task): void {
-    const group = groupOf(this.#view, task);
+    const group = allocationGroupOf(this.#view, task);
     const holders = this.#groups.get(group.key) ?? { ...group, taskIds: [] };
     holders.taskIds.push(task.id);
     this.#groups.set(group.key, holders);
@@ -86,6 +86,6 @@ export class PendingHolders {
   /** A stop-first update stops the old task because this task has its addresses. */
   #endsPredecessor(task: Task): boolean {
     if (task.desiredState !== TaskState.READY) return false;
-    return slotMates(this.#view, task).some((other) => isOnNode(other) && !isStranded(other));
+    return otherTasksInSlot(this.#view, task).some((other) => isOnNode(other) && !isStranded(other));
   }
 }

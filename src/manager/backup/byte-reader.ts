@@ -3,8 +3,8 @@
 export class ByteReader {
   readonly #source: AsyncIterator<Uint8Array>;
   /** Bytes that were read from the source and not taken yet. */
-  #pieces: Uint8Array[] = [];
-  #held = 0;
+  #chunks: Uint8Array[] = [];
+  #bufferedBytes = 0;
   /** Bytes taken so far. */
   position = 0;
 
@@ -14,10 +14,10 @@ export class ByteReader {
 
   /** Exactly `count` bytes; undefined when the source ends before. */
   async take(count: number): Promise<Uint8Array | undefined> {
-    while (this.#held < count) if (!(await this.#more())) return undefined;
-    const all = Buffer.concat(this.#pieces);
-    this.#pieces = [all.subarray(count)];
-    this.#held -= count;
+    while (this.#bufferedBytes < count) if (!(await this.#fill())) return undefined;
+    const all = Buffer.concat(this.#chunks);
+    this.#chunks = [all.subarray(count)];
+    this.#bufferedBytes -= count;
     this.position += count;
     return all.subarray(0, count);
   }
@@ -25,22 +25,22 @@ export class ByteReader {
   /** Everything up to and including the first `byte`; undefined when the next `countMax` bytes do not contain it. */
   async takeThrough(byte: number, countMax: number): Promise<Uint8Array | undefined> {
     for (;;) {
-      const at = Buffer.concat(this.#pieces).indexOf(byte);
+      const at = Buffer.concat(this.#chunks).indexOf(byte);
       if (at >= 0) return at < countMax ? this.take(at + 1) : undefined;
-      if (this.#held >= countMax || !(await this.#more())) return undefined;
+      if (this.#bufferedBytes >= countMax || !(await this.#fill())) return undefined;
     }
   }
 
   async isAtEnd(): Promise<boolean> {
-    while (this.#held === 0) if (!(await this.#more())) return true;
+    while (this.#bufferedBytes === 0) if (!(await this.#fill())) return true;
     return false;
   }
 
-  async #more(): Promise<boolean> {
+  async #fill(): Promise<boolean> {
     const { done, value } = await this.#source.next();
     if (done) return false;
-    this.#pieces.push(value);
-    this.#held += value.length;
+    this.#chunks.push(value);
+    this.#bufferedBytes += value.length;
     return true;
   }
 }

@@ -36,12 +36,12 @@ export async function* encodeBackupFile(
   newDigest: NewDigest,
 ): AsyncGenerator<Uint8Array> {
   const whole = newDigest();
-  const noted = (bytes: Uint8Array): Uint8Array => {
+  const hashed = (bytes: Uint8Array): Uint8Array => {
     whole.update(bytes);
     return bytes;
   };
-  yield noted(Buffer.from(`skep-backup ${backupFormat} ${neededVersion}\n`));
-  for await (const { kind, payload } of frames) yield noted(encodeFrame(kind, payload, newDigest));
+  yield hashed(Buffer.from(`skep-backup ${backupFormat} ${neededVersion}\n`));
+  for await (const { kind, payload } of frames) yield hashed(encodeFrame(kind, payload, newDigest));
   yield encodeFrame("end", whole.end(), newDigest);
 }
 
@@ -94,18 +94,18 @@ interface ReadFrame {
 
 async function readFrame(reader: ByteReader, newDigest: NewDigest): Promise<ReadFrame> {
   const at = reader.position;
-  const head = Buffer.from(await taken(reader, frameHeadBytes));
+  const head = Buffer.from(await readExactly(reader, frameHeadBytes));
   const length = head.readUInt32BE(1);
   const kind = (Object.keys(kinds) as FrameKind[]).find((each) => kinds[each] === head[0]);
   if (kind === undefined || length > frameBytesMax) throw damaged(at, "a frame is invalid");
-  const payload = await taken(reader, length);
+  const payload = await readExactly(reader, length);
   if (!same(head.subarray(5), checksum(head.subarray(0, 5), payload, newDigest))) {
     throw damaged(at, "a checksum does not match");
   }
   return { kind, payload, raw: [head, payload] };
 }
 
-async function taken(reader: ByteReader, count: number): Promise<Uint8Array> {
+async function readExactly(reader: ByteReader, count: number): Promise<Uint8Array> {
   const bytes = await reader.take(count);
   if (bytes) return bytes;
   throw new SwarmError(

@@ -8,7 +8,7 @@ import { NodeRole } from "../../gen/skep/v1/specs.js";
 import { SnapshotChunk } from "../../gen/skep/v1/store.js";
 import type { Sealer } from "../../raft/index.js";
 import { Store, type Transaction } from "../../store/index.js";
-import { writeOff } from "../members/index.js";
+import { retireRaftIds } from "../members/index.js";
 import { damaged, decodeBackupFile, type Frame, type NewDigest } from "./file.js";
 import { openedParts } from "./seal.js";
 
@@ -47,7 +47,7 @@ export interface RestoredManager {
 /** Reads the whole backup. If anything in it is wrong, it rejects with a text for the person who typed the command. */
 export async function readBackup(bytes: AsyncIterable<Uint8Array>, modules: ReadBackupModules): Promise<ReadBackup> {
   const frames = decodeBackupFile(bytes, modules.newDigest);
-  const head = await headFrom(frames);
+  const head = await readHeader(frames);
   const header = BackupHeader.decode(head);
   const given = header.sealed ? modules.sealer : undefined;
   const sealer = header.enclosedKey ? modules.sealerOf?.(header.enclosedKey) : given;
@@ -60,10 +60,10 @@ export async function readBackup(bytes: AsyncIterable<Uint8Array>, modules: Read
   }
   const store = scratchStore(modules.clock);
   const chunks = chunksOf(frames);
-  await read(store, jumped(sealer ? openedParts(head, chunks, sealer) : chunks));
+  await loadChunks(store, withRevisionJump(sealer ? openedParts(head, chunks, sealer) : chunks));
   const { cluster } = store;
-  const isWhole = cluster?.rootCa !== undefined && cluster.id === header.clusterId;
-  if (!isWhole || !store.table("node").get(header.nodeId)) throw damaged(0, "it does not contain exactly one swarm");
+  const isComplete = cluster?.rootCa !== undefined && cluster.id === header.clusterId;
+  if (!isComplete || !store.table("node").get(header.nodeId)) throw damaged(0, "it does not contain exactly one swarm");
   return { header, cluster, store };
 }
 
@@ -78,15 +78,15 @@ export async function restoredSnapshot(
   const writer = store.lead(1);
   await writer.update((tx) => {
     makeOnlyManager(tx, header, manager);
-    doubtHomes(tx);
+    markHomesUnverified(tx);
   });
-  store.unlead();
+  store.stepDown();
   return store.snapshot();
 }
 
 function makeOnlyManager(tx: Transaction, header: BackupHeader, { raftId, addr, certificate }: RestoredManager): void {
   const nodes = [...tx.table("node").all()];
-  writeOff(
+  retireRaftIds(
     tx,
     nodes.flatMap((node) => node.manager?.raftId ?? []),
   );
@@ -98,7 +98,7 @@ function makeOnlyManager(tx: Transaction, header: BackupHeader, { raftId, addr, 
 }
 
 /** Data may have moved since the backup. A move that went on would copy the old data over the new. */
-function doubtHomes(tx: Transaction): void {
+function markHomesUnverified(tx: Transaction): void {
   for (const row of [...tx.table("volume").all()])
     tx.put("volume", { ...row, isUnverified: true, move: undefined, successor: "" });
 }
@@ -113,13 +113,13 @@ function isManager({ role, spec, manager }: Node): boolean {
   return role === NodeRole.MANAGER || spec?.desiredRole === NodeRole.MANAGER || manager !== undefined;
 }
 
-async function headFrom(frames: AsyncIterator<Frame>): Promise<Uint8Array> {
+async function readHeader(frames: AsyncIterator<Frame>): Promise<Uint8Array> {
   const { done, value } = await frames.next();
   if (done || value.kind !== "header") throw damaged(0, "its header is missing");
   return value.payload;
 }
 
-async function read(store: Store, chunks: AsyncIterable<Uint8Array>): Promise<void> {
+async function loadChunks(store: Store, chunks: AsyncIterable<Uint8Array>): Promise<void> {
   try {
     await store.restore(chunks);
   } catch (error) {
@@ -137,11 +137,11 @@ async function* chunksOf(frames: AsyncIterable<Frame>): AsyncGenerator<Uint8Arra
 }
 
 /** Raises the revision, which the first chunk holds. */
-async function* jumped(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-  for await (const bytes of chunks) yield bytes.length > revisionChunkBytesMax ? bytes : withJump(bytes);
+async function* withRevisionJump(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  for await (const bytes of chunks) yield bytes.length > revisionChunkBytesMax ? bytes : raiseRevision(bytes);
 }
 
-function withJump(bytes: Uint8Array): Uint8Array {
+function raiseRevision(bytes: Uint8Array): Uint8Array {
   const { chunk } = SnapshotChunk.decode(bytes);
   if (chunk?.$case !== "header") return bytes;
   const value = { ...chunk.value, revision: chunk.value.revision + revisionJump };

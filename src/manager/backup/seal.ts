@@ -31,13 +31,13 @@ export async function* openedParts(
   for await (const part of parts) {
     const opened = Buffer.from(unsealed(sealer, part));
     const content = opened.subarray(numberBytes);
-    if (isEnded || opened.readUInt32BE(0) !== number) throw unsound();
-    if (number === 0 && !content.equals(header)) throw unsound();
+    if (isEnded || opened.readUInt32BE(0) !== number) throw mismatchedPartsError();
+    if (number === 0 && !content.equals(header)) throw mismatchedPartsError();
     isEnded = content.length === 0;
     if (number > 0 && !isEnded) yield content;
     number += 1;
   }
-  if (!isEnded) throw unsound();
+  if (!isEnded) throw mismatchedPartsError();
 }
 
 /** The frame's checksum was right, so the key is the wrong one. */
@@ -49,6 +49,6 @@ function unsealed(sealer: Sealer, part: Uint8Array): Uint8Array {
   }
 }
 
-function unsound(): SwarmError {
+function mismatchedPartsError(): SwarmError {
   return damaged(0, "its parts were not encrypted together");
 }

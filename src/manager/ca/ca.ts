@@ -18,7 +18,7 @@ import { Node, NodeState, type RootCa } from "../../gen/skep/v1/objects.js";
 import { type CaConfig, NodeAvailability, type NodeRole } from "../../gen/skep/v1/specs.js";
 import { trustedRoots } from "../../model/index.js";
 import { type LoopModules, NotLeader, type Transaction, UnknownOutcome, type View } from "../../store/index.js";
-import { type CertificateGrant, grantFor, type Shown } from "./grant.js";
+import { type CertificateGrant, type Credential, grantFor } from "./grant.js";
 import type { IssuedCertificate, SigningRoot } from "./pki.js";
 import { nodeProfile } from "./profile.js";
 import { responseFor } from "./response.js";
@@ -33,7 +33,7 @@ const hostnameLengthMax = 255;
 /** How often a new id is drawn, if the first is taken already. */
 const idTriesMax = 3;
 /** How often the CA looks for removed nodes whose certificates have run out. */
-const forgetPeriodMs = 3_600_000;
+const prunePeriodMs = 3_600_000;
 
 /** The caller, as the transport verified it. */
 export interface Caller {
@@ -52,12 +52,12 @@ export class Ca {
   readonly #signer: Signer;
   readonly #issued: Counter;
   readonly #refused: Counter;
-  readonly #refusals: ThrottledLog;
+  readonly #rejectionLog: ThrottledLog;
 
   constructor(modules: CaModules) {
     this.#modules = modules;
     this.#signer = new Signer(modules);
-    this.#refusals = new ThrottledLog(modules);
+    this.#rejectionLog = new ThrottledLog(modules);
     this.#issued = modules.metrics.counter("skep_ca_issued_total", "Certificates issued.", ["kind"]);
     this.#refused = modules.metrics.counter("skep_ca_refused_total", "Requests for a certificate that were refused.");
   }
@@ -74,7 +74,7 @@ export class Ca {
       return response;
     } catch (error) {
       this.#refused.add();
-      this.#refusals.warn("certificate refused", { address: caller.address, reason: messageOf(error) });
+      this.#rejectionLog.warn("certificate refused", { address: caller.address, reason: messageOf(error) });
       throw isLeadershipLost(error) ? leadershipLost(error) : error;
     }
   }
@@ -97,7 +97,7 @@ export class Ca {
   }
 
   /** Brings the unlock key in line with the cluster's spec, in the caller's transaction. */
-  settleUnlockKey(tx: Transaction, rotate: boolean): void {
+  reconcileUnlockKey(tx: Transaction, rotate: boolean): void {
     const cluster = tx.cluster;
     invariant(cluster !== undefined, "a leader has a cluster");
     const settled = withUnlockKey(cluster, { rotate, version: tx.version + 1, random: this.#modules.random });
@@ -114,8 +114,8 @@ export class Ca {
   async run(signal: AbortSignal): Promise<void> {
     const { clock, writer } = this.#modules;
     for (;;) {
-      if (this.#hasExpiredRemovals(this.#modules.store)) await writer.update((tx) => this.#forgetExpired(tx));
-      await sleep(clock, forgetPeriodMs, signal);
+      if (this.#hasExpiredRemovals(this.#modules.store)) await writer.update((tx) => this.#pruneExpired(tx));
+      await sleep(clock, prunePeriodMs, signal);
     }
   }
 
@@ -124,7 +124,7 @@ export class Ca {
     return view.cluster?.removedNodes.some((removed) => millis(removed.until) <= nowMs) ?? false;
   }
 
-  #forgetExpired(tx: Transaction): void {
+  #pruneExpired(tx: Transaction): void {
     const nowMs = this.#modules.clock.now();
     const cluster = tx.cluster;
     if (cluster === undefined) return;
@@ -136,11 +136,11 @@ export class Ca {
     if (request.csr.length > csrBytesMax) {
       throw new SwarmError("InvalidArgument", `invalid certificate request: larger than ${csrBytesMax} bytes`);
     }
-    checkJoinFacts(request);
-    return this.#issueTo(this.#shownBy(caller, request), request.csr, request);
+    checkJoinInfo(request);
+    return this.#issueTo(this.#credentialOf(caller, request), request.csr, request);
   }
 
-  #shownBy(caller: Caller, request: IssueRequest): Shown {
+  #credentialOf(caller: Caller, request: IssueRequest): Credential {
     if (caller.nodeId !== undefined) return { kind: "certificate", nodeId: caller.nodeId };
     if (request.expiredCertificate === "") return { kind: "token", token: request.joinToken };
     const { pki, store } = this.#modules;
@@ -158,17 +158,17 @@ export class Ca {
   }
 
   /** Decides and signs, then decides again in the transaction that records the certificate (CA2, CA3). */
-  async #issueTo(shown: Shown, csr: string, request: JoinFacts): Promise<IssueResponse> {
+  async #issueTo(credential: Credential, csr: string, request: JoinInfo): Promise<IssueResponse> {
     const { store, clock, random } = this.#modules;
     for (let tries = 1; ; tries += 1) {
       const root = rootOf(store);
-      const grant = this.#grantFor(shown, store);
+      const grant = this.#grantFor(credential, store);
       const nodeId = grant.kind === "join" ? newId(random) : grant.nodeId;
       const clusterId = store.cluster?.id ?? "";
       const expiryMs = millis(certificateExpiry(store.cluster));
       const profile = nodeProfile({ nodeId, clusterId, role: grant.role, nowMs: clock.now(), expiryMs });
       const issued = await this.#signer.sign(authorityOf(root, store.cluster), csr, profile);
-      const isRecorded = await this.#record(shown, { grant, nodeId, issued, root }, request);
+      const isRecorded = await this.#record(credential, { grant, nodeId, issued, root }, request);
       if (isRecorded) return responseFor({ nodeId, clusterId, role: grant.role, issued, root: rootOf(store) });
       if (tries >= idTriesMax)
         throw new SwarmError("Aborted", "the swarm changed while the certificate was being issued");
@@ -179,40 +179,40 @@ export class Ca {
    * Records the certificate. False: the rows changed so that it is wrong now, or the new id is taken. Then nothing was
    * written.
    */
-  #record(shown: Shown, made: Made, request: JoinFacts): Promise<boolean> {
+  #record(credential: Credential, signed: SignedCertificate, request: JoinInfo): Promise<boolean> {
     return this.#modules.writer.update((tx) => {
-      const grant = this.#grantFor(shown, tx);
-      const known = tx.table("node").get(made.nodeId);
-      const fits = grant.kind === made.grant.kind && grant.role === made.grant.role;
+      const grant = this.#grantFor(credential, tx);
+      const known = tx.table("node").get(signed.nodeId);
+      const fits = grant.kind === signed.grant.kind && grant.role === signed.grant.role;
       const isFree = grant.kind === "renew" || known === undefined;
-      if (!fits || !isFree || rootOf(tx).certificate !== made.root.certificate) return false;
-      const { fingerprint, notAfterMs } = made.issued;
+      if (!fits || !isFree || rootOf(tx).certificate !== signed.root.certificate) return false;
+      const { fingerprint, notAfterMs } = signed.issued;
       const certificate = { fingerprint, notAfter: wallTime(notAfterMs) };
-      const node = known ?? newNode(made.nodeId, grant.role, request, tx.version + 1);
+      const node = known ?? newNode(signed.nodeId, grant.role, request, tx.version + 1);
       tx.put("node", { ...node, certificate });
       return true;
     });
   }
 
-  #grantFor(shown: Shown, view: View): CertificateGrant {
+  #grantFor(credential: Credential, view: View): CertificateGrant {
     const { cluster } = view;
     const { pki } = this.#modules;
     invariant(cluster !== undefined, "a leader has a cluster");
     const nodeById = (id: string): Node | undefined => view.table("node").get(id);
-    return grantFor(shown, { cluster, nodeById, sameSecret: (a, b) => pki.sameSecret(a, b) });
+    return grantFor(credential, { cluster, nodeById, sameSecret: (a, b) => pki.sameSecret(a, b) });
   }
 }
 
-type JoinFacts = Pick<IssueRequest, "hostname" | "availability">;
+type JoinInfo = Pick<IssueRequest, "hostname" | "availability">;
 
-interface Made {
+interface SignedCertificate {
   readonly grant: CertificateGrant;
   readonly nodeId: string;
   readonly issued: IssuedCertificate;
   readonly root: SigningRoot;
 }
 
-function checkJoinFacts({ hostname, availability }: JoinFacts): void {
+function checkJoinInfo({ hostname, availability }: JoinInfo): void {
   if (hostname.length > hostnameLengthMax) {
     throw new SwarmError("InvalidArgument", `invalid hostname: longer than ${hostnameLengthMax} characters`);
   }
@@ -223,7 +223,7 @@ function checkJoinFacts({ hostname, availability }: JoinFacts): void {
 }
 
 /** The row of a node that never reported. Its state is unknown, and its hostname is the one it gave when it joined. */
-function newNode(id: string, role: NodeRole, { hostname, availability }: JoinFacts, specVersion: number): Node {
+function newNode(id: string, role: NodeRole, { hostname, availability }: JoinInfo, specVersion: number): Node {
   return Node.fromPartial({
     id,
     spec: { annotations: { name: "", labels: {} }, desiredRole: role, availability },

@@ -8,8 +8,8 @@ import { nodeProfile, rootValidity } from "./profile.js";
 import { newTokens } from "./rotate.js";
 import { givenRoot, storedConfig } from "./settings.js";
 import { externalsOf, Signer } from "./signer.js";
-import { tryAuthority } from "./trial.js";
 import { unlockKeyBytes } from "./unlock.js";
+import { verifyAuthority } from "./verify-authority.js";
 
 export interface CreateClusterOptions {
   /** Validity of node certificates; absent: 90 days. */
@@ -52,7 +52,7 @@ export async function createCluster(options: CreateClusterOptions, modules: Crea
   // No external CA knows a root that was made just now.
   const externals = given ? externalsOf(root.certificate, ca?.externalCas ?? []) : [];
   const authority = { ...root, externals, roots: root.certificate };
-  if (given) await tryAuthority(authority, "current", modules);
+  if (given) await verifyAuthority(authority, "current", modules);
   const request = await pki.createRequest();
   const profile = nodeProfile({
     nodeId,

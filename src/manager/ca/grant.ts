@@ -5,10 +5,10 @@ import type { Cluster, JoinTokens, Node } from "../../gen/skep/v1/objects.js";
 import { NodeRole } from "../../gen/skep/v1/specs.js";
 
 /** Docker's answer to a wrong token. */
-export const joinSentence = "A valid join token is necessary to join this cluster";
+export const invalidTokenMessage = "A valid join token is necessary to join this cluster";
 
 /** The caller's proof: a valid certificate, the key of an expired one, or a token, which may be any text. */
-export type Shown =
+export type Credential =
   | { readonly kind: "certificate"; readonly nodeId: string }
   | { readonly kind: "expired"; readonly nodeId: string; readonly fingerprint: string }
   | { readonly kind: "token"; readonly token: string };
@@ -24,16 +24,16 @@ export interface GrantContext {
 }
 
 /** CA1. Throws the refusal that the caller gets. */
-export function grantFor(shown: Shown, context: GrantContext): CertificateGrant {
-  switch (shown.kind) {
+export function grantFor(credential: Credential, context: GrantContext): CertificateGrant {
+  switch (credential.kind) {
     case "certificate":
-      return renewal(memberById(shown.nodeId, context));
+      return renewal(memberById(credential.nodeId, context));
     case "expired":
-      return renewal(lastHeldBy(memberById(shown.nodeId, context), shown.fingerprint));
+      return renewal(requireLatestCertificate(memberById(credential.nodeId, context), credential.fingerprint));
     case "token":
-      return { kind: "join", role: roleOfToken(shown.token, context) };
+      return { kind: "join", role: roleOfToken(credential.token, context) };
     default:
-      return shown satisfies never;
+      return credential satisfies never;
   }
 }
 
@@ -50,7 +50,7 @@ function memberById(nodeId: string, context: GrantContext): Node {
 }
 
 /** Only the last certificate counts: an older one may have been copied from a backup long ago. */
-function lastHeldBy(node: Node, fingerprint: string): Node {
+function requireLatestCertificate(node: Node, fingerprint: string): Node {
   if (node.certificate?.fingerprint === fingerprint) return node;
   throw new SwarmError(
     "PermissionDenied",
@@ -65,5 +65,5 @@ function roleOfToken(token: string, context: GrantContext): NodeRole {
   const isManager = tokens.manager !== "" && context.sameSecret(token, tokens.manager);
   if (isWorker) return NodeRole.WORKER;
   if (isManager) return NodeRole.MANAGER;
-  throw new SwarmError("InvalidArgument", joinSentence);
+  throw new SwarmError("InvalidArgument", invalidTokenMessage);
 }

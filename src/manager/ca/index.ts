@@ -16,9 +16,10 @@
  * Start at ca.ts. grant.ts decides who gets a certificate, profile.ts decides its contents, pki.ts is the interface of
  * the cryptography (`host/` has the real one). rotation.ts has the steps to a new root.
  */
-export { type AloneModules, issueAlone } from "./alone.js";
+
 export { Ca, type Caller, type CaModules } from "./ca.js";
 export { type CreateClusterModules, createCluster, type NewCluster } from "./create.js";
+export { issueWithoutLeader, type LeaderlessModules } from "./leaderless.js";
 
 export type { CertificateFacts, IssuedCertificate, KeyPair, NewRequest, Pki, SigningRoot } from "./pki.js";
 export { type CertificateProfile, nodeProfile } from "./profile.js";

@@ -10,7 +10,7 @@ const checkGapMs = 100;
 
 export class RootRotator implements ControlLoop {
   readonly tables = ["cluster", "node"] as const;
-  readonly bell = new Wake();
+  readonly wakeup = new Wake();
   readonly #modules: CaModules;
   readonly #isRotating: Gauge;
 
@@ -29,7 +29,7 @@ export class RootRotator implements ControlLoop {
   }
 
   onChanges(): void {
-    this.bell.notify();
+    this.wakeup.notify();
   }
 
   async work(signal: AbortSignal): Promise<void> {

@@ -4,12 +4,12 @@ import { invariant, rpcError } from "../../base/index.js";
 import type { RootCa } from "../../gen/skep/v1/objects.js";
 import { CaConfig, type ExternalCa } from "../../gen/skep/v1/specs.js";
 import { certificatesIn, deepEqual, trustedRoots } from "../../model/index.js";
-import { levelIn, requireWritable, type View } from "../../store/index.js";
+import { nodeLevel, requireWritable, type View } from "../../store/index.js";
 import type { Pki, SigningRoot } from "./pki.js";
 import { rootValidity } from "./profile.js";
 import { withWantedRoot } from "./rotation.js";
 import { type Authority, externalsOf } from "./signer.js";
-import { type TrialModules, tryAuthority } from "./trial.js";
+import { type VerifyModules, verifyAuthority } from "./verify-authority.js";
 
 /** Each rotation that starts before the last rotation has ended adds a root. */
 const trustedRootsMax = 5;
@@ -23,28 +23,28 @@ export interface CaSettings {
 }
 
 /** Writes nothing. The result is right only for the version of the cluster row that `view` has at the call. */
-export async function settingsFor(view: View, asked: CaConfig, modules: TrialModules): Promise<CaSettings> {
+export async function settingsFor(view: View, asked: CaConfig, modules: VerifyModules): Promise<CaSettings> {
   const { cluster } = view;
   invariant(cluster?.rootCa !== undefined, "a leader's cluster has a root");
   const before = { rootCa: cluster.rootCa, config: cluster.spec?.ca ?? CaConfig.fromPartial({}) };
   const wanted = await wantedRoot(asked, before.config, modules);
   const rootCa = wanted ? withWantedRoot(before.rootCa, wanted) : before.rootCa;
   const given = storedConfig(asked, wanted?.certificate ?? rootCa.certificate, modules.pki);
-  const externalCas = [...given.externalCas, ...stillNeeded(before, { rootCa, config: given })];
+  const externalCas = [...given.externalCas, ...externalCasStillNeeded(before, { rootCa, config: given })];
   const after = {
     rootCa,
     config: { ...given, externalCas, forceRotate: asked.forceRotate || before.config.forceRotate },
   };
   if (wanted && wanted.certificate !== rootCa.certificate) {
-    refuseOldNodes(view);
-    refuseNextRoot(wanted.certificate, before.rootCa, modules.pki);
+    checkNodeLevels(view);
+    checkNextRoot(wanted.certificate, before.rootCa, modules.pki);
   }
   for (const which of ["current", "next"] as const) {
     const authority = authorityIn(after, which);
     // An authority that stays the same is not tried. So other settings can change while an external CA is down.
     if (authority === undefined || deepEqual(authority, authorityIn(before, which))) continue;
     requireWritable(view, "cluster.rootCa.rotation", "changing the certificate authority");
-    await tryAuthority({ ...authority, roots: trustedRoots(rootCa) }, which, modules);
+    await verifyAuthority({ ...authority, roots: trustedRoots(rootCa) }, which, modules);
   }
   return after;
 }
@@ -62,7 +62,7 @@ export function storedConfig(asked: CaConfig, root: string, pki: Pki): CaConfig 
 /** The root that the user sent, if any. */
 export function givenRoot(
   { signingCaCert, signingCaKey }: CaConfig,
-  { pki, clock }: TrialModules,
+  { pki, clock }: VerifyModules,
 ): SigningRoot | undefined {
   return signingCaCert === ""
     ? undefined
@@ -70,14 +70,14 @@ export function givenRoot(
 }
 
 /** A ForceRotate of 0 starts nothing, because clients that send a partial spec leave the field out. */
-async function wantedRoot(asked: CaConfig, stored: CaConfig, modules: TrialModules): Promise<SigningRoot | undefined> {
+async function wantedRoot(asked: CaConfig, stored: CaConfig, modules: VerifyModules): Promise<SigningRoot | undefined> {
   const given = givenRoot(asked, modules);
   if (given || asked.forceRotate === 0 || asked.forceRotate === stored.forceRotate) return given;
   return modules.pki.createRoot(rootValidity(modules.clock.now()));
 }
 
 /** Clients replace the whole list when they name the next root. But the current root signs until the switch. */
-function stillNeeded(before: CaSettings, { rootCa, config }: CaSettings): readonly ExternalCa[] {
+function externalCasStillNeeded(before: CaSettings, { rootCa, config }: CaSettings): readonly ExternalCa[] {
   const isLost = rootCa.key === "" && externalsOf(rootCa.certificate, config.externalCas).length === 0;
   return isLost && rootCa.rotation?.nextCertificate ? externalsOf(rootCa.certificate, before.config.externalCas) : [];
 }
@@ -89,8 +89,8 @@ function authorityIn({ rootCa, config }: CaSettings, which: "current" | "next"):
 }
 
 /** A node that has never reported has level 0. The rotation waits for that node. */
-function refuseOldNodes(view: View): void {
-  const old = [...view.table("node").all()].filter((node) => levelIn(node) > 0 && levelIn(node) < rotationLevel);
+function checkNodeLevels(view: View): void {
+  const old = [...view.table("node").all()].filter((node) => nodeLevel(node) > 0 && nodeLevel(node) < rotationLevel);
   if (old.length === 0) return;
   const names = old
     .map(({ id, description }) => description?.hostname || id)
@@ -103,7 +103,7 @@ function refuseOldNodes(view: View): void {
   );
 }
 
-function refuseNextRoot(next: string, rootCa: RootCa, pki: Pki): void {
+function checkNextRoot(next: string, rootCa: RootCa, pki: Pki): void {
   const others = certificatesIn(trustedRoots(rootCa)).filter((root) => root !== next);
   const { publicKey } = pki.issuerOf(next);
   if (others.some((root) => deepEqual(pki.issuerOf(root).publicKey, publicKey))) {

@@ -8,7 +8,7 @@ export const unlockKeyBytes = 32;
 const prefix = "SWMKEY-1-";
 
 /** What a transaction wants of the cluster row's key. */
-export interface UnlockKeyWish {
+export interface UnlockKeyOptions {
   /** Whether to draw a new key. It is ignored unless managers are locked, as in Docker. */
   readonly rotate: boolean;
   /** The version the transaction will have. */
@@ -20,7 +20,7 @@ export interface UnlockKeyWish {
  * The row with the key that its spec asks for: drawn when locking turns on, dropped when it turns off, replaced on
  * request.
  */
-export function withUnlockKey(cluster: Cluster, { rotate, version, random }: UnlockKeyWish): Cluster {
+export function withUnlockKey(cluster: Cluster, { rotate, version, random }: UnlockKeyOptions): Cluster {
   const isLocked = isKey(cluster.unlockKey);
   const locks = cluster.spec?.encryption?.autoLockManagers ?? false;
   if (locks === isLocked && !(locks && rotate)) return cluster;

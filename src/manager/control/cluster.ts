@@ -31,7 +31,7 @@ export interface CertificateAuthority {
   /**
    * Draws, replaces or drops the unlock key, in the caller's transaction. The cluster's spec and `rotate` decide which.
    */
-  settleUnlockKey(tx: Transaction, rotate: boolean): void;
+  reconcileUnlockKey(tx: Transaction, rotate: boolean): void;
   /** The current unlock key as users see it; "" while managers are not locked. Secret. */
   unlockKey(): string;
 }
@@ -61,7 +61,7 @@ export class ClusterControl {
       const { rootCa = cluster.rootCa, config } = settings;
       tx.put("cluster", { ...cluster, rootCa, spec: { ...spec, ca: config } });
       if (rotate.worker || rotate.manager) this.#ca.rotateTokens(tx, rotate);
-      this.#ca.settleUnlockKey(tx, rotate.unlockKey ?? false);
+      this.#ca.reconcileUnlockKey(tx, rotate.unlockKey ?? false);
       return "";
     });
   }

@@ -12,7 +12,7 @@ import { Payloads } from "./payloads/payloads.js";
 import { Rotations } from "./payloads/rotations.js";
 import { Services } from "./services.js";
 import { VolumeRecords } from "./volumes/records.js";
-import { confirmingRefusals, Writes } from "./write.js";
+import { confirmLeaderOnError, Writes } from "./write.js";
 
 export interface ControlOptions {
   /** Aborts when this leadership ends. */
@@ -81,7 +81,7 @@ export class Control {
 
   /** Runs a user's request that changes the swarm. It is never refused because this leader has old rows. */
   change<T>(request: () => Promise<T> | T): Promise<T> {
-    return confirmingRefusals(request, async () => {
+    return confirmLeaderOnError(request, async () => {
       const [round] = await Promise.allSettled([this.#readIndex?.()]);
       return round.status === "fulfilled" && !this.signal.aborted;
     });

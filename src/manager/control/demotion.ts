@@ -7,21 +7,21 @@ import { anyManager, type View } from "../../store/index.js";
 import type { ManagerStatus, ManagerStatuses } from "./manager-statuses.js";
 
 /** Why the manager may not be demoted; undefined when it may. A manager that has no vote yet may always be demoted. */
-export function demotionRefusal(node: Node, view: View, managerStatuses: ManagerStatuses): SwarmError | undefined {
-  const wanted = [...view.table("node").by("manager", anyManager)].filter(isWanted);
-  if (wanted.every(({ id }) => id === node.id)) return lastManager();
+export function demotionError(node: Node, view: View, managerStatuses: ManagerStatuses): SwarmError | undefined {
+  const wanted = [...view.table("node").by("manager", anyManager)].filter(isDesiredManager);
+  if (wanted.every(({ id }) => id === node.id)) return lastManagerError();
   const managers = managerStatuses.all();
   const itself = managers.get(node.id);
   if (itself === undefined || itself.isLearner) return undefined;
   // Managers that are being demoted already do not count either.
-  const staying = [...managers].filter(([id]) => id !== node.id && isWanted(view.table("node").get(id)));
-  if (staying.every(([, { isLearner }]) => isLearner)) return lastManager();
+  const staying = [...managers].filter(([id]) => id !== node.id && isDesiredManager(view.table("node").get(id)));
+  if (staying.every(([, { isLearner }]) => isLearner)) return lastManagerError();
   const voters = [...managers].filter(([id, { isLearner }]) => id !== node.id && !isLearner);
   if (isQuorate(voters.map(([, status]) => status))) return undefined;
   return rpcError("FailedPrecondition", "can't remove member from the raft: this would result in a loss of quorum");
 }
 
-function isWanted(node: Node | undefined): boolean {
+function isDesiredManager(node: Node | undefined): boolean {
   return node?.spec?.desiredRole === NodeRole.MANAGER;
 }
 
@@ -31,6 +31,6 @@ function isQuorate(voters: readonly ManagerStatus[]): boolean {
   return reachable >= Math.floor(voters.length / 2) + 1;
 }
 
-function lastManager(): SwarmError {
+function lastManagerError(): SwarmError {
   return rpcError("FailedPrecondition", "attempting to demote the last manager of the swarm");
 }

@@ -16,11 +16,11 @@ export function findService(view: View, input: string): Service {
 /** Finds no network that was removed, even while its row still exists. */
 export function findNetwork(view: View, input: string): Network {
   const table = view.table("network");
-  const isThere = ({ removedAt }: Network): boolean => removedAt === undefined;
+  const isNotRemoved = ({ removedAt }: Network): boolean => removedAt === undefined;
   const exact = table.get(input);
   const named = (): readonly Network[] => [...table.by("name", nameKey(input))].filter(({ name }) => name === input);
-  const prefixed = (): readonly Network[] => [...table.byPrefix(input)].filter(isThere);
-  return find("network", input, exact && isThere(exact) ? exact : undefined, named, prefixed);
+  const prefixed = (): readonly Network[] => [...table.byPrefix(input)].filter(isNotRemoved);
+  return find("network", input, exact && isNotRemoved(exact) ? exact : undefined, named, prefixed);
 }
 
 /** A node's name is its hostname, which need not be unique. */
@@ -62,10 +62,14 @@ export function find<Row>(
 ): Row {
   if (exact !== undefined) return exact;
   const rows = named();
-  return only(kind, input, rows) ?? only(kind, input, input === "" ? [] : [...prefixed()]) ?? notFound(kind, input);
+  return (
+    uniqueMatch(kind, input, rows) ??
+    uniqueMatch(kind, input, input === "" ? [] : [...prefixed()]) ??
+    notFound(kind, input)
+  );
 }
 
-function only<Row>(kind: string, input: string, rows: readonly Row[]): Row | undefined {
+function uniqueMatch<Row>(kind: string, input: string, rows: readonly Row[]): Row | undefined {
   if (rows.length > 1) {
     throw new SwarmError("InvalidArgument", `${kind} ${input} is ambiguous (${rows.length} matches found)`);
   }

@@ -4,15 +4,15 @@ import { type Clock, rpcError, SwarmError, type WallTime, wallTime } from "../..
 import type { Revision, Service } from "../../gen/skep/v1/objects.js";
 import type { Store, Transaction, View } from "../../store/index.js";
 import { findService } from "./find.js";
-import { refusePorts } from "./ingress.js";
-import { refuseRemovedNetworks } from "./networks.js";
-import { refuseRemovedPayloads } from "./payloads/users.js";
+import { checkPorts } from "./ingress.js";
+import { checkNetworksExist } from "./networks.js";
+import { checkRollbackPayloads } from "./payloads/users.js";
 import { specChanges } from "./spec-changes.js";
 import { rollbackStarted } from "./update.js";
-import { refuseStale } from "./version.js";
+import { checkVersion } from "./version.js";
 import type { Writes } from "./write.js";
 
-export interface KeptRevision {
+export interface HistoryEntry {
   readonly revision: Revision;
   /** Whether this is the service's current spec. */
   readonly isCurrent: boolean;
@@ -23,8 +23,8 @@ export interface KeptRevision {
 }
 
 /** The kept specs of a service, newest first. */
-export function historyOf(view: View, service: Service): readonly KeptRevision[] {
-  const kept = keptOf(view, service);
+export function historyOf(view: View, service: Service): readonly HistoryEntry[] {
+  const kept = storedRevisions(view, service);
   return kept
     .map((revision, at) => ({
       revision,
@@ -52,7 +52,7 @@ export class History {
     await this.#writes.once(requestId, (tx) => {
       const service = tx.table("service").get(id);
       if (service === undefined) throw new SwarmError("NotFound", `service ${id} not found`);
-      if (version !== undefined) refuseStale(service, version);
+      if (version !== undefined) checkVersion(service, version);
       rollBackTo(tx, service, to, wallTime(this.#clock.now()));
       return "";
     });
@@ -60,8 +60,8 @@ export class History {
 }
 
 function rollBackTo(tx: Transaction, service: Service, to: number, now: WallTime): void {
-  const target = keptOf(tx, service).find((revision) => revision.number === to);
-  if (target?.spec === undefined) throw notKept(tx, service, to);
+  const target = storedRevisions(tx, service).find((revision) => revision.number === to);
+  if (target?.spec === undefined) throw revisionNotFound(tx, service, to);
   if (to === service.revision) {
     throw rpcError("FailedPrecondition", `revision ${to} of service ${service.name} is the current one`);
   }
@@ -71,9 +71,9 @@ function rollBackTo(tx: Transaction, service: Service, to: number, now: WallTime
       `service ${service.name} is a job: it cannot be rolled back, so run it again instead`,
     );
   }
-  refuseRemovedPayloads(tx, target.spec);
-  refuseRemovedNetworks(tx, target.spec);
-  refusePorts(tx, service.id, target.spec);
+  checkRollbackPayloads(tx, target.spec);
+  checkNetworksExist(tx, target.spec);
+  checkPorts(tx, service.id, target.spec);
   tx.put("service", {
     ...service,
     specVersion: tx.version + 1,
@@ -83,8 +83,8 @@ function rollBackTo(tx: Transaction, service: Service, to: number, now: WallTime
   });
 }
 
-function notKept(view: View, service: Service, to: number): SwarmError {
-  const kept = keptOf(view, service).map(({ number }) => number);
+function revisionNotFound(view: View, service: Service, to: number): SwarmError {
+  const kept = storedRevisions(view, service).map(({ number }) => number);
   return new SwarmError(
     "NotFound",
     `no revision ${to} of service ${service.name} is stored; available revisions: ${kept.join(", ")}`,
@@ -92,7 +92,7 @@ function notKept(view: View, service: Service, to: number): SwarmError {
 }
 
 /** Oldest first. */
-function keptOf(view: View, service: Service): readonly Revision[] {
+function storedRevisions(view: View, service: Service): readonly Revision[] {
   return [...view.table("revision").by("service", service.id)].sort((a, b) => a.number - b.number);
 }
 

@@ -14,26 +14,26 @@
  * Start at control.ts; services.ts and update.ts hold most of the rules.
  */
 export type { Batch, RowChange, View } from "../../store/index.js";
-export { networkWithoutNode, predecessorOf, revisionId, specOf } from "../../store/index.js";
+export { networkLackingNodeAddress, predecessorOf, revisionId, specOf } from "../../store/index.js";
 export { type CertificateAuthority, type TokenRotation } from "./cluster.js";
 export { Control, type ControlModules, type ControlOptions } from "./control.js";
-export { demotionRefusal } from "./demotion.js";
+export { demotionError } from "./demotion.js";
 export { findNetwork, findNode, findService, findTask } from "./find.js";
-export { historyOf, type KeptRevision } from "./history.js";
+export { type HistoryEntry, historyOf } from "./history.js";
 export { defaultIngress } from "./ingress.js";
-export type { AskedLogin } from "./logins/logins.js";
+export type { LoginRequest } from "./logins/logins.js";
 export { LoginRefresher } from "./logins/refresher.js";
 export type { ManagerStatus, ManagerStatuses } from "./manager-statuses.js";
 export { predefinedNetworks } from "./networks.js";
 export { VersionReaper } from "./payloads/reaper.js";
-export type { Rotated } from "./payloads/rotations.js";
-export { usersOf } from "./payloads/users.js";
+export type { RotationResult } from "./payloads/rotations.js";
+export { servicesUsing } from "./payloads/users.js";
 export { currentPayloads, findPayload, versionsOf } from "./payloads/versions.js";
-export type { ServiceWish } from "./services.js";
+export type { ServiceRequest } from "./services.js";
 export { specChanges } from "./spec-changes.js";
-export { countTasks, isUpToDate, runs, type ServiceCounts } from "./status.js";
+export { countTasks, isTaskRunning, isUpToDate, type ServiceCounts } from "./status.js";
 export { hasOlderManagers, requireStorableCluster, requireStorableNode, requireStorableSpec } from "./storable.js";
 export type { UpdateOptions } from "./update.js";
-export { forgettable, type GoneCopy } from "./volumes/records.js";
+export { type RemovedCopy, requireForgettable } from "./volumes/records.js";
 export { type VolumeUser, volumeUsers } from "./volumes/users.js";
 export { lostLeadership, noLeaderMessage, Writes } from "./write.js";

@@ -3,7 +3,7 @@
 import { rpcError } from "../../base/index.js";
 import { Network } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { ingressPortsOf, refusePortConflicts } from "../../model/index.js";
+import { checkPortConflicts, ingressPortsOf } from "../../model/index.js";
 import { ingressOf, portHolders, requireWritable, specOf, type View } from "../../store/index.js";
 
 /** The ingress network that a swarm gets without asking. */
@@ -12,8 +12,8 @@ export function defaultIngress(id: string): Network {
 }
 
 /** Refuses ports that the service could not get. The spec must name its networks by id. */
-export function refusePorts(view: View, serviceId: string, spec: ServiceSpec): void {
-  refusePortConflicts(spec.endpoint?.ports ?? [], portHolders(view, serviceId));
+export function checkPorts(view: View, serviceId: string, spec: ServiceSpec): void {
+  checkPortConflicts(spec.endpoint?.ports ?? [], portHolders(view, serviceId));
   if (ingressPortsOf(spec).length === 0) return;
   requireWritable(view, "network.spec", "a port in ingress mode");
   if (ingressOf(view) === undefined) {
@@ -27,12 +27,12 @@ export function refusePorts(view: View, serviceId: string, spec: ServiceSpec): v
   }
 }
 
-export function refuseSecondIngress(view: View): void {
+export function checkNoIngress(view: View): void {
   const ingress = ingressOf(view);
   if (ingress) throw rpcError("AlreadyExists", `ingress network (${ingress.id}) is already present`);
 }
 
-export function refuseIngressRemoval(view: View): void {
+export function checkIngressUnused(view: View): void {
   for (const service of view.table("service").all()) {
     if (ingressPortsOf(specOf(view, service)).length === 0) continue;
     throw rpcError(

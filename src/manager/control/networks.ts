@@ -11,6 +11,7 @@ import {
   type NetworkRequest,
   nodeName,
   parseSubnet,
+  requestedVxlanId,
   type Subnet,
   stateOf,
   subnet6Of,
@@ -20,11 +21,10 @@ import {
   taskName,
   validateIpv6,
   validateNetwork,
-  vxlanIdAsked,
 } from "../../model/index.js";
 import { nameKey, requireWritable, specOf, type Transaction, type View } from "../../store/index.js";
 import { findNetwork } from "./find.js";
-import { refuseIngressRemoval, refuseSecondIngress } from "./ingress.js";
+import { checkIngressUnused, checkNoIngress } from "./ingress.js";
 import type { Writes } from "./write.js";
 
 /** The maximum number of networks. Each one is a bridge and two devices on every node that takes part. */
@@ -55,7 +55,7 @@ export class Networks {
   async remove(requestId: string, input: string): Promise<void> {
     await this.#writes.once(requestId, (tx) => {
       const network = findNetwork(tx, input);
-      refuseRemoval(tx, network);
+      checkRemovable(tx, network);
       tx.put("network", { ...network, removedAt: wallTime(this.#clock.now()) });
       return "";
     });
@@ -68,20 +68,20 @@ function createNetwork(
   { name, driver, labels, spec, configFrom = "" }: NetworkRequest,
 ): string {
   requireWritable(tx, "network.spec", driver === "overlay" ? "an overlay network" : "a node-local network");
-  if (spec.ingress) refuseSecondIngress(tx);
-  refuseName(tx, name);
+  if (spec.ingress) checkNoIngress(tx);
+  checkNameFree(tx, name);
   const others = [...tx.table("network").all()].filter((network) => !network.predefined && !network.removedAt);
   if (others.length >= networksMax) {
     throw rpcError("FailedPrecondition", `the swarm has ${others.length} networks, and the limit is ${networksMax}`);
   }
-  if (driver === "overlay") refuseConflicts(tx, id, spec, others);
-  else refuseUnknownDriver(tx, driver);
+  if (driver === "overlay") checkConflicts(tx, id, spec, others);
+  else checkDriverKnown(tx, driver);
   const kind = driver === "overlay" ? { spec } : { nodeLocal: { spec, configFrom } };
   tx.put("network", Network.fromPartial({ id, name, driver, labels: { ...labels }, ...kind }));
   return id;
 }
 
-function refuseUnknownDriver(view: View, driver: string): void {
+function checkDriverKnown(view: View, driver: string): void {
   const plugins = [...view.table("node").all()].flatMap(({ description }) => description?.engine?.plugins ?? []);
   if (plugins.some(({ type, name }) => type === "Network" && [driver, `${driver}:latest`].includes(name))) return;
   throw new SwarmError(
@@ -90,16 +90,16 @@ function refuseUnknownDriver(view: View, driver: string): void {
   );
 }
 
-function refuseConflicts(tx: View, id: string, spec: NetworkSpec, others: readonly Network[]): void {
-  refuseVxlanId(spec, others);
+function checkConflicts(tx: View, id: string, spec: NetworkSpec, others: readonly Network[]): void {
+  checkVxlanIdFree(spec, others);
   validateIpv6(spec, tx.cluster?.subnetSize || defaultSubnetSize);
-  refuseSubnet6(subnet6Of(id, spec), others);
+  checkSubnet6Free(subnet6Of(id, spec), others);
   const subnet = parseSubnet(ipv4Config(spec)?.subnet ?? "");
-  if (subnet) refuseSubnet(tx, subnet, others);
+  if (subnet) checkSubnetFree(tx, subnet, others);
 }
 
 /** Docker's daemon compares the exact name first, then its store refuses one that differs only in case. */
-function refuseName(view: View, name: string): void {
+function checkNameFree(view: View, name: string): void {
   for (const other of view.table("network").by("name", nameKey(name))) {
     if (other.name === name) throw new SwarmError("AlreadyExists", `network with name ${name} already exists`);
     throw rpcError("Unknown", `name conflicts with an existing object: network ${other.name} already exists`);
@@ -109,20 +109,20 @@ function refuseName(view: View, name: string): void {
   }
 }
 
-function refuseVxlanId(spec: NetworkSpec, others: readonly Network[]): void {
-  const asked = vxlanIdAsked(spec);
+function checkVxlanIdFree(spec: NetworkSpec, others: readonly Network[]): void {
+  const asked = requestedVxlanId(spec);
   if (asked === undefined) return;
   const holder = others.find(
-    (other) => other.allocation?.vni === asked || (other.spec && vxlanIdAsked(other.spec) === asked),
+    (other) => other.allocation?.vni === asked || (other.spec && requestedVxlanId(other.spec) === asked),
   );
   if (holder) throw new SwarmError("InvalidArgument", `vxlan id ${asked} is in use by network ${holder.name}`);
 }
 
 /** Two networks with overlapping subnets could not be told apart on a node that has both. */
-function refuseSubnet(view: View, subnet: Subnet, others: readonly Network[]): void {
+function checkSubnetFree(view: View, subnet: Subnet, others: readonly Network[]): void {
   for (const other of others) {
     const taken = parseSubnet(other.allocation?.subnet ?? ipv4Config(other.spec)?.subnet ?? "");
-    if (taken && subnetsOverlap(taken, subnet)) throw overlap(other.name, subnetText(taken));
+    if (taken && subnetsOverlap(taken, subnet)) throw overlapError(other.name, subnetText(taken));
   }
   for (const node of view.table("node").all()) {
     const [address] = addressesWithin(subnet, node);
@@ -134,25 +134,25 @@ function refuseSubnet(view: View, subnet: Subnet, others: readonly Network[]): v
   }
 }
 
-function refuseSubnet6(subnet6: string | undefined, others: readonly Network[]): void {
+function checkSubnet6Free(subnet6: string | undefined, others: readonly Network[]): void {
   if (subnet6 === undefined) return;
   for (const { id, name, spec } of others) {
     const taken = subnet6Of(id, spec);
-    if (taken && subnets6Overlap(taken, subnet6)) throw overlap(name, taken);
+    if (taken && subnets6Overlap(taken, subnet6)) throw overlapError(name, taken);
   }
 }
 
-function overlap(network: string, subnet: string): SwarmError {
+function overlapError(network: string, subnet: string): SwarmError {
   return new SwarmError(
     "PermissionDenied",
     `invalid pool request: Pool overlaps with other one on this address space: network ${network} has ${subnet}`,
   );
 }
 
-function refuseRemoval(view: View, { id, name, predefined, spec }: Network): void {
+function checkRemovable(view: View, { id, name, predefined, spec }: Network): void {
   if (predefined) throw new SwarmError("PermissionDenied", `${name} is a pre-defined network and cannot be removed`);
-  if (spec?.ingress) refuseIngressRemoval(view);
-  const user = userOf(view, id) ?? attachedUserOf(view, id);
+  if (spec?.ingress) checkIngressUnused(view);
+  const user = serviceOrTaskUsing(view, id) ?? containerUsing(view, id);
   if (user) throw rpcError("FailedPrecondition", `network ${name} is in use by ${user}`);
 }
 
@@ -160,7 +160,7 @@ function refuseRemoval(view: View, { id, name, predefined, spec }: Network): voi
  * Tasks that were told to stop, or whose service is gone, do not count. `docker stack rm` removes the networks right
  * after the services.
  */
-function userOf(view: View, networkId: string): string | undefined {
+function serviceOrTaskUsing(view: View, networkId: string): string | undefined {
   for (const service of view.table("service").all()) {
     if (specOf(view, service).task?.networks.some(({ target }) => target === networkId))
       return `service ${service.name}`;
@@ -183,7 +183,7 @@ function tasksIn(view: View, networkId: string): readonly Task[] {
 }
 
 /** A container on a node that is down does not count, because nobody could stop it. */
-function attachedUserOf(view: View, networkId: string): string | undefined {
+function containerUsing(view: View, networkId: string): string | undefined {
   for (const { owner } of view.table("address").by("network", networkId)) {
     const attachment = owner?.$case === "attachmentId" ? view.table("attachment").get(owner.value) : undefined;
     const node = attachment && view.table("node").get(attachment.nodeId);
@@ -240,7 +240,7 @@ function withId(view: View, attachment: NetworkAttachmentConfig): NetworkAttachm
  * A stored spec may name a network that was removed since. If a service took up such a spec again, its tasks would wait
  * forever.
  */
-export function refuseRemovedNetworks(view: View, spec: ServiceSpec | undefined): void {
+export function checkNetworksExist(view: View, spec: ServiceSpec | undefined): void {
   for (const { target } of spec?.task?.networks ?? []) {
     const network = view.table("network").get(target);
     if (network !== undefined && !network.removedAt) continue;

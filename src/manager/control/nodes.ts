@@ -4,12 +4,12 @@ import { type Clock, rpcError, SwarmError, wallTime } from "../../base/index.js"
 import { type Node, NodeState } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability, NodeRole, type NodeSpec } from "../../gen/skep/v1/specs.js";
 import { isOnNode, orphanedStatus, withRemovedNode } from "../../model/index.js";
-import { levelIn, levelRefusal, type Store, type Transaction } from "../../store/index.js";
-import { demotionRefusal } from "./demotion.js";
+import { levelTooLowError, nodeLevel, type Store, type Transaction } from "../../store/index.js";
+import { demotionError } from "./demotion.js";
 import { findNode } from "./find.js";
 import type { ManagerStatuses } from "./manager-statuses.js";
 import { requireStorableNode } from "./storable.js";
-import { refuseStale } from "./version.js";
+import { checkVersion } from "./version.js";
 import type { Writes } from "./write.js";
 
 /** The maximum number of tasks orphaned in one transaction: far fewer than an entry holds. */
@@ -42,21 +42,21 @@ export class Nodes {
     await this.#writes.once(requestId, (tx) => {
       const node = tx.table("node").get(id);
       if (node === undefined) throw new SwarmError("NotFound", `node ${id} not found`);
-      this.#refuseRoleChange(tx, node, spec.desiredRole);
-      refuseStale(node, version);
+      this.#checkRoleChange(tx, node, spec.desiredRole);
+      checkVersion(node, version);
       requireStorableNode(tx, spec);
-      tx.put("node", this.#changed(node, spec, tx.version + 1));
+      tx.put("node", this.#withSpec(node, spec, tx.version + 1));
       return "";
     });
   }
 
   /** The rows as `update` would leave them. It fails with the same errors. Nothing is written. */
-  rehearse(input: string, spec: NodeSpec): { readonly draft: Transaction; readonly node: Node } {
-    return this.#store.rehearse((draft) => {
+  dryRun(input: string, spec: NodeSpec): { readonly draft: Transaction; readonly node: Node } {
+    return this.#store.dryRun((draft) => {
       const before = findNode(draft, input);
-      this.#refuseRoleChange(draft, before, spec.desiredRole);
+      this.#checkRoleChange(draft, before, spec.desiredRole);
       requireStorableNode(draft, spec);
-      const node = this.#changed(before, spec, draft.version + 1);
+      const node = this.#withSpec(before, spec, draft.version + 1);
       draft.put("node", node);
       return { draft, node };
     });
@@ -71,12 +71,12 @@ export class Nodes {
     // After a finished removal a repeated request would find no such node (C3).
     if (this.#store.table("request").get(requestId) !== undefined) return;
     const { id } = findNode(this.#store, input);
-    while (await this.#writes.step((tx) => this.#orphanSome(tx, id, force))) {
+    while (await this.#writes.step((tx) => this.#orphanBatch(tx, id, force))) {
       // Each pass orphans up to `orphansMax` tasks of this node. It ends: while the node is down it gets no new ones.
     }
     await this.#writes.once(requestId, (tx) => {
       const node = findNode(tx, id);
-      this.#refuseRemoval(node, force);
+      this.#checkRemovable(node, force);
       this.#orphan(tx, runningTasks(tx, id));
       tx.delete("node", id);
       this.#rememberRemoved(tx, node);
@@ -85,7 +85,7 @@ export class Nodes {
   }
 
   /** Docker's clients send no drain timeout and no allowances. Then the stored values are kept. */
-  #changed(node: Node, asked: NodeSpec, specVersion: number): Node {
+  #withSpec(node: Node, asked: NodeSpec, specVersion: number): Node {
     const drainTimeout = asked.drainTimeout ?? node.spec?.drainTimeout;
     const allow = asked.allow ?? node.spec?.allow;
     const spec = { ...asked, drainTimeout, allow: allow?.kinds.length ? allow : undefined };
@@ -95,15 +95,14 @@ export class Nodes {
     return { ...changed, drainingSince: before ?? wallTime(this.#clock.now()) };
   }
 
-  #refuseRoleChange(tx: Transaction, node: Node, role: NodeRole): void {
+  #checkRoleChange(tx: Transaction, node: Node, role: NodeRole): void {
     const before = node.spec?.desiredRole ?? NodeRole.WORKER;
     if (before === role) return;
-    const refusal =
-      role === NodeRole.MANAGER ? promotionRefusal(node, tx) : demotionRefusal(node, tx, this.#managerStatuses);
-    if (refusal) throw refusal;
+    const error = role === NodeRole.MANAGER ? promotionError(node, tx) : demotionError(node, tx, this.#managerStatuses);
+    if (error) throw error;
   }
 
-  #refuseRemoval(node: Node, force: boolean): void {
+  #checkRemovable(node: Node, force: boolean): void {
     if (node.spec?.desiredRole === NodeRole.MANAGER && this.#managerStatuses.all().has(node.id)) {
       throw rpcError(
         "FailedPrecondition",
@@ -116,10 +115,10 @@ export class Nodes {
   }
 
   /** Returns whether tasks are left for another transaction. */
-  #orphanSome(tx: Transaction, nodeId: string, force: boolean): boolean {
+  #orphanBatch(tx: Transaction, nodeId: string, force: boolean): boolean {
     const node = tx.table("node").get(nodeId);
     if (node === undefined) return false;
-    this.#refuseRemoval(node, force);
+    this.#checkRemovable(node, force);
     const tasks = runningTasks(tx, nodeId);
     if (tasks.length <= orphansMax) return false;
     this.#orphan(tx, tasks.slice(0, orphansMax));
@@ -145,7 +144,7 @@ function runningTasks(tx: Transaction, nodeId: string): readonly string[] {
 }
 
 /** A node that never announced its format level is checked when it joins. */
-function promotionRefusal(node: Node, { cluster }: Transaction): SwarmError | undefined {
-  const level = levelIn(node);
-  return level === 0 ? undefined : levelRefusal(cluster, level, `node ${node.description?.hostname || node.id}`);
+function promotionError(node: Node, { cluster }: Transaction): SwarmError | undefined {
+  const level = nodeLevel(node);
+  return level === 0 ? undefined : levelTooLowError(cluster, level, `node ${node.description?.hostname || node.id}`);
 }

@@ -3,14 +3,14 @@
 import { type Clock, newId, type Random, rpcError, type WallTime, wallTime } from "../../base/index.js";
 import { Service } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { generatedName, isJob, refuseExcess, validateHealthTest, validateService } from "../../model/index.js";
+import { checkServiceLimits, generatedName, isJob, validateHealthTest, validateService } from "../../model/index.js";
 import { nameKey, type Store, type Transaction, type View } from "../../store/index.js";
+import { checkTaskCapacity } from "./capacity.js";
 import { findService } from "./find.js";
-import { refusePorts } from "./ingress.js";
+import { checkPorts } from "./ingress.js";
 import { withNetworkIds } from "./networks.js";
-import { refuseUnknownPayloads } from "./payloads/users.js";
+import { checkPayloadsExist } from "./payloads/users.js";
 import { putRevision } from "./revisions.js";
-import { refuseFullSwarm } from "./room.js";
 import { type UpdateOptions, updateService } from "./update.js";
 import type { Writes } from "./write.js";
 
@@ -18,7 +18,7 @@ import type { Writes } from "./write.js";
 const generatedNameTries = 10;
 
 /** A create or an update that is only tried. */
-export interface ServiceWish {
+export interface ServiceRequest {
   /** Id, name or id prefix of the service to change; undefined: a new service. */
   readonly service: string | undefined;
   /** The version the caller saw; undefined accepts any. */
@@ -73,19 +73,19 @@ export class Services {
   }
 
   /**
-   * Calls `look` with the rows as `create` or `update` would leave them. It fails with the same errors as they do.
+   * Calls `inspect` with the rows as `create` or `update` would leave them. It fails with the same errors as they do.
    * Nothing is written.
    */
-  rehearse<T>(wish: ServiceWish, look: (draft: Transaction, id: string) => T): T {
-    const named = this.#named(wish.spec);
-    const known = wish.service === undefined ? undefined : findService(this.#store, wish.service);
-    if (!wish.options.rollback) validateService(named);
+  dryRun<T>(request: ServiceRequest, inspect: (draft: Transaction, id: string) => T): T {
+    const named = this.#named(request.spec);
+    const known = request.service === undefined ? undefined : findService(this.#store, request.service);
+    if (!request.options.rollback) validateService(named);
     if (known === undefined) validateHealthTest(named);
-    return this.#store.rehearse((tx) => {
+    return this.#store.dryRun((tx) => {
       const id = known?.id ?? newId(this.#random);
       if (known === undefined) createService(tx, id, named, this.#now());
-      else updateService(tx, id, wish.version ?? known.meta?.version ?? 0, named, wish.options);
-      return look(tx, id);
+      else updateService(tx, id, request.version ?? known.meta?.version ?? 0, named, request.options);
+      return inspect(tx, id);
     });
   }
 
@@ -120,11 +120,11 @@ function createService(tx: Transaction, id: string, asked: ServiceSpec, now: Wal
   if (isTaken(tx, name)) {
     throw rpcError("AlreadyExists", `name conflicts with an existing object: service ${name} already exists`);
   }
-  refuseExcess(asked);
-  refuseFullSwarm(tx, asked);
-  refuseUnknownPayloads(tx, asked);
+  checkServiceLimits(asked);
+  checkTaskCapacity(tx, asked);
+  checkPayloadsExist(tx, asked);
   const spec = withNetworkIds(tx, asked);
-  refusePorts(tx, id, spec);
+  checkPorts(tx, id, spec);
   putRevision(tx, id, 1, spec);
   const row = { id, name, specVersion: tx.version + 1, revision: 1, lastRevision: 1 };
   const jobStatus = isJob(spec) ? { iteration: 0, lastExecution: now } : undefined;

@@ -2,7 +2,14 @@
 
 import type { ClusterSpec, NodeSpec, ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { dataLabel, validateDataPolicy } from "../../model/index.js";
-import { nameKey, newestLevel, requireWhole, requireWritable, specOf, type View } from "../../store/index.js";
+import {
+  nameKey,
+  newestLevel,
+  requireAllFieldsWritable,
+  requireWritable,
+  specOf,
+  type View,
+} from "../../store/index.js";
 
 export function hasOlderManagers({ cluster }: View): boolean {
   return (cluster?.level || newestLevel) < newestLevel;
@@ -12,7 +19,7 @@ export function requireStorableSpec(view: View, asked: ServiceSpec): void {
   requireDataLabel(view, asked);
   // The networks are stored in any case. Only their place in an answer is lost.
   const { showsTopLevelNetworks: _, ...spec } = asked;
-  requireWhole(view, "revision", { id: "", meta: undefined, serviceId: "", number: 0, spec });
+  requireAllFieldsWritable(view, "revision", { id: "", meta: undefined, serviceId: "", number: 0, spec });
 }
 
 /** A stored value is not checked again, because an earlier release stored any text. An older leader ignores the label. */

@@ -3,15 +3,15 @@
 import { rpcError, SwarmError, type WallTime, wallTime } from "../../base/index.js";
 import { type Service, UpdateState, type UpdateStatus } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { deepEqual, isJob, refuseExcess, validateHealthTest } from "../../model/index.js";
+import { checkServiceLimits, deepEqual, isJob, validateHealthTest } from "../../model/index.js";
 import { specOf, type Transaction } from "../../store/index.js";
-import { refusePorts } from "./ingress.js";
-import { refuseRemovedNetworks, withNetworkIds } from "./networks.js";
+import { checkTaskCapacity } from "./capacity.js";
+import { checkPorts } from "./ingress.js";
+import { checkNetworksExist, withNetworkIds } from "./networks.js";
 import { withStoredOrder } from "./payloads/order.js";
-import { refuseRemovedPayloads, refuseUnknownPayloads } from "./payloads/users.js";
+import { checkPayloadsExist, checkRollbackPayloads } from "./payloads/users.js";
 import { previousSpecOf, putRevision } from "./revisions.js";
-import { refuseFullSwarm } from "./room.js";
-import { refuseStale } from "./version.js";
+import { checkVersion } from "./version.js";
 
 export interface UpdateOptions {
   /** Whether to go back to the spec before this one. Then the spec in the request does not count. */
@@ -32,25 +32,25 @@ export function updateService(
   const service = tx.table("service").get(id);
   if (service === undefined) throw new SwarmError("NotFound", `service ${id} not found`);
   const current = specOf(tx, service);
-  refuseOtherService(current, asked);
-  refuseStale(service, version);
+  checkImmutableFields(current, asked);
+  checkVersion(service, version);
   if (options.rollback) return rollBack(tx, service, wallTime(options.nowMs));
-  refuseExcess(asked, current);
-  refuseFullSwarm(tx, asked, current);
-  refuseUnknownPayloads(tx, asked);
+  checkServiceLimits(asked, current);
+  checkTaskCapacity(tx, asked, current);
+  checkPayloadsExist(tx, asked);
   validateHealthTest(asked, current);
   const spec = withRegistryAuth(tx, service, withNetworkIds(tx, withStoredOrder(asked, current)), options);
-  refusePorts(tx, id, spec);
-  putSpec(tx, executedAgain(service, spec, wallTime(options.nowMs)), current, spec);
+  checkPorts(tx, id, spec);
+  putSpec(tx, withNextJobIteration(service, spec, wallTime(options.nowMs)), current, spec);
 }
 
 /** Every update executes a job again, even one that changes nothing: `--force` works that way (R-224). */
-function executedAgain(service: Service, spec: ServiceSpec, now: WallTime): Service {
+function withNextJobIteration(service: Service, spec: ServiceSpec, now: WallTime): Service {
   if (!isJob(spec)) return service;
   return { ...service, jobStatus: { iteration: (service.jobStatus?.iteration ?? 0) + 1, lastExecution: now } };
 }
 
-function refuseOtherService(current: ServiceSpec, asked: ServiceSpec): void {
+function checkImmutableFields(current: ServiceSpec, asked: ServiceSpec): void {
   if (current.mode?.$case !== asked.mode?.$case) {
     throw rpcError("Unimplemented", "service mode change is not allowed");
   }
@@ -84,9 +84,9 @@ function rollBack(tx: Transaction, service: Service, now: WallTime): void {
     throw rpcError("FailedPrecondition", `service ${service.id} does not have a previous spec`);
   }
   const previous = previousSpecOf(tx, service);
-  refuseRemovedPayloads(tx, previousSpecOf(tx, service));
-  refuseRemovedNetworks(tx, previous);
-  if (previous) refusePorts(tx, service.id, previous);
+  checkRollbackPayloads(tx, previousSpecOf(tx, service));
+  checkNetworksExist(tx, previous);
+  if (previous) checkPorts(tx, service.id, previous);
   tx.put("service", {
     ...service,
     specVersion: tx.version + 1,
@@ -118,8 +118,8 @@ function withRegistryAuth(
 ): ServiceSpec {
   const { task } = spec;
   if (task?.container === undefined || task.container.registryAuth !== "") return spec;
-  const lender = registryAuthFrom === "spec" ? specOf(tx, service) : previousSpecOf(tx, service);
-  if (lender === undefined) throw new SwarmError("Unknown", "service does not have a previous spec");
-  const registryAuth = lender.task?.container?.registryAuth ?? "";
+  const authSource = registryAuthFrom === "spec" ? specOf(tx, service) : previousSpecOf(tx, service);
+  if (authSource === undefined) throw new SwarmError("Unknown", "service does not have a previous spec");
+  const registryAuth = authSource.task?.container?.registryAuth ?? "";
   return { ...spec, task: { ...task, container: { ...task.container, registryAuth } } };
 }

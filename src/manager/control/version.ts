@@ -10,7 +10,7 @@ export interface Versioned {
 }
 
 /** Accepts every version since the spec last changed. */
-export function refuseStale(row: Versioned, asked: number): void {
+export function checkVersion(row: Versioned, asked: number): void {
   const latest = row.meta?.version ?? 0;
   if (asked < Math.max(1, row.specVersion) || asked > latest) throw outOfSequence();
 }

@@ -20,18 +20,18 @@ export class Writes {
 
   /** A write whose answer is kept in case the same request is repeated (C3). */
   once(requestId: string, fn: (tx: Transaction) => string): Promise<string> {
-    return this.#bounded(this.#writer.once(requestId, fn));
+    return this.#withTimeout(this.#writer.once(requestId, fn));
   }
 
   /** A preparatory write. It is correct even if the final write, which stores the answer, never happens. */
   step<T>(fn: (tx: Transaction) => T): Promise<T> {
-    return this.#bounded(this.#writer.update(fn));
+    return this.#withTimeout(this.#writer.update(fn));
   }
 
-  #bounded<T>(write: Promise<T>): Promise<T> {
-    const translated = write.catch((error: unknown) => Promise.reject(inDockersWords(error)));
-    const late = () => rpcError("DeadlineExceeded", "context deadline exceeded");
-    return orTimeout(this.#clock, requestTimeoutMs, translated, late);
+  #withTimeout<T>(write: Promise<T>): Promise<T> {
+    const translated = write.catch((error: unknown) => Promise.reject(toDockerError(error)));
+    const timeoutError = () => rpcError("DeadlineExceeded", "context deadline exceeded");
+    return orTimeout(this.#clock, requestTimeoutMs, translated, timeoutError);
   }
 }
 
@@ -39,18 +39,18 @@ export class Writes {
  * Passes a refusal on only when `isCurrent` confirms this leader. A leader that was replaced without noticing would
  * refuse because of old rows. A write that succeeds needs no such round, because a majority has stored it.
  */
-export async function confirmingRefusals<T>(
+export async function confirmLeaderOnError<T>(
   write: () => Promise<T> | T,
   isCurrent: () => Promise<boolean>,
 ): Promise<T> {
   try {
     return await write();
   } catch (error) {
-    throw isRefusal(error) && !(await isCurrent()) ? inDockersWords(new NotLeader()) : error;
+    throw isRejection(error) && !(await isCurrent()) ? toDockerError(new NotLeader()) : error;
   }
 }
 
-function isRefusal(error: unknown): boolean {
+function isRejection(error: unknown): boolean {
   if (!(error instanceof SwarmError) || lostLeadership(error) !== undefined) return false;
   return error.kind !== "DeadlineExceeded" && error.kind !== "Unavailable";
 }
@@ -65,7 +65,7 @@ export function lostLeadership(error: unknown): "nothing happened" | "unknown" |
   return error.cause instanceof UnknownOutcome ? "unknown" : undefined;
 }
 
-function inDockersWords(error: unknown): Error {
+function toDockerError(error: unknown): Error {
   if (error instanceof NotLeader) return new SwarmError("Unknown", noLeaderMessage, { rpc: true, cause: error });
   if (error instanceof UnknownOutcome)
     return new SwarmError("Unknown", outcomeText(error), { rpc: true, cause: error });
@@ -76,7 +76,7 @@ function inDockersWords(error: unknown): Error {
 
 /** A person can repair a failed disk, so the error names that. */
 function outcomeText({ message, cause }: UnknownOutcome): string {
-  const code = codeOf(cause);
+  const code = errnoCode(cause);
   const disk = code === undefined ? undefined : (diskTexts[code] ?? `this manager's disk failed (${code})`);
   return disk === undefined
     ? message
@@ -90,7 +90,7 @@ const diskTexts: Readonly<Record<string, string>> = {
 };
 
 /** The operating system's code for an error, from anywhere in its chain of causes. */
-function codeOf(error: unknown): string | undefined {
+function errnoCode(error: unknown): string | undefined {
   for (let each: unknown = error; each instanceof Error; each = each.cause) {
     const { code } = each as NodeJS.ErrnoException;
     if (typeof code === "string") return code;

@@ -6,7 +6,7 @@ import type { Task } from "../../gen/skep/v1/objects.js";
 import { isOnNode, isWanted, payloadUses, usesPayloads } from "../../model/index.js";
 import { taskSpecOf, type View } from "../../store/index.js";
 
-export class Deliveries {
+export class PayloadDeliveries {
   /** Ids of the payloads that the agent keeps for tasks still to come. */
   readonly #sent = new Set<string>();
   #part: AssignedPayload[] = [];

@@ -13,15 +13,15 @@ import { AttachmentReports } from "./networks/attachments.js";
 import { Detach } from "./networks/detach.js";
 import { NetworkFeeds } from "./networks/feeds.js";
 import { NodeRows } from "./node-rows.js";
-import { orphanSome, withOrphans } from "./orphans.js";
+import { findNodesToOrphan, orphanBatch } from "./orphans.js";
 import { heartbeatPeriodMs, SessionStates } from "./session-state.js";
 import { Sessions } from "./sessions.js";
 import { StatusReports } from "./status-reports.js";
-import { isAssigned, versionOf } from "./task-assignment.js";
+import { assignmentVersion, isAssigned } from "./task-assignment.js";
 import { VolumeRequests } from "./volume-requests.js";
 
 /** The longest wait between two judgements, and so the precision with which a stall of this process is noticed. */
-const pulseMs = 250;
+const livenessTickMs = 250;
 /** If a pulse is this late, the process was stalled and the agents' messages are still unread. */
 const stallMs = 100;
 /** How often the dispatcher looks for nodes that have been down for a day. */
@@ -29,7 +29,7 @@ const orphanPeriodMs = 60_000;
 /** Node rows written in one transaction. */
 const nodesMax = 100;
 /** The number of rows read before the loop yields to other work. */
-const lookedMax = 1_000;
+const scannedMax = 1_000;
 
 export interface DispatcherModules extends LoopModules {
   readonly random: Random;
@@ -44,7 +44,7 @@ export interface DispatcherModules extends LoopModules {
 export class Dispatcher {
   readonly volumes: VolumeRequests;
   readonly #modules: DispatcherModules;
-  readonly #bell = new Wake();
+  readonly #wakeup = new Wake();
   readonly #liveness = new Liveness();
   readonly #rows: NodeRows;
   readonly #reports: StatusReports;
@@ -56,9 +56,9 @@ export class Dispatcher {
   readonly #downCount: Gauge;
   readonly #down = new Set<string>();
   /** Nodes whose row may be out of date. */
-  readonly #toStore = new Set<string>();
+  readonly #dirtyNodes = new Set<string>();
   /** Nodes whose tasks will be orphaned. */
-  readonly #gone = new Set<string>();
+  readonly #nodesToOrphan = new Set<string>();
 
   constructor(modules: DispatcherModules) {
     this.#modules = modules;
@@ -85,7 +85,7 @@ export class Dispatcher {
       reports: this.#reports,
       states: this.#states,
       logs: modules.logs ?? noLogs,
-      bell: this.#bell,
+      wakeup: this.#wakeup,
     });
     this.#sessionsCount = metrics.gauge("skep_dispatcher_sessions", "Nodes with a session.");
     this.#downCount = metrics.gauge("skep_dispatcher_nodes_down", "Nodes that are DOWN.");
@@ -118,7 +118,7 @@ export class Dispatcher {
     const own = childController(signal);
     const loop = {
       tables: ["node", "task", "cluster", "network", "service", "address", "attachment"] satisfies TableName[],
-      bell: this.#bell,
+      wakeup: this.#wakeup,
       rebuild: () => this.#rebuild(),
       onChanges: (changes: readonly RowChange[]) => this.#note(changes),
       work: (until: AbortSignal) => this.#work(until),
@@ -126,8 +126,8 @@ export class Dispatcher {
     try {
       await Promise.race([
         runControlLoop(store, clock, loop, own.signal),
-        this.#pulse(own.signal),
-        this.#lookForOrphans(own.signal),
+        this.#runLivenessTicks(own.signal),
+        this.#scanForOrphans(own.signal),
       ]);
     } finally {
       own.abort(new Error("the dispatcher ended"));
@@ -145,7 +145,7 @@ export class Dispatcher {
       // A node that opened or lost a session meanwhile is known already.
       this.#liveness.expect(node, { ms: clock.monotonic(), wallMs: clock.now() }, heartbeatPeriodMs(store));
       this.#countDown(node.id, node);
-      this.#toStore.add(node.id);
+      this.#dirtyNodes.add(node.id);
       yield;
     }
     for (const nodeId of this.#down) if (nodes.get(nodeId) === undefined) this.#down.delete(nodeId);
@@ -178,8 +178,8 @@ export class Dispatcher {
 
   /** The swarm's format level rose: nodes whose description was cut are written again. */
   #noteLevel(): void {
-    for (const nodeId of this.#rows.heldBack()) this.#toStore.add(nodeId);
-    this.#bell.notify();
+    for (const nodeId of this.#rows.deferredNodeIds()) this.#dirtyNodes.add(nodeId);
+    this.#wakeup.notify();
   }
 
   /** Nine changes in ten are statuses, and the agent knows those already. */
@@ -217,38 +217,38 @@ export class Dispatcher {
   /** Stores what is known of nodes and tasks. News that comes meanwhile waits for the next round. */
   async #work(signal: AbortSignal): Promise<void> {
     // All writes have ended before the next round begins, even if one failed.
-    const ends = await Promise.allSettled([this.#storeNodes(signal), this.#reports.store(), this.#orphan()]);
-    for (const end of ends) if (end.status === "rejected") throw end.reason;
-    if (this.#toStore.size > 0 || this.#gone.size > 0 || !this.#reports.isEmpty) this.#bell.notify();
+    const results = await Promise.allSettled([this.#storeNodes(signal), this.#reports.store(), this.#orphan()]);
+    for (const result of results) if (result.status === "rejected") throw result.reason;
+    if (this.#dirtyNodes.size > 0 || this.#nodesToOrphan.size > 0 || !this.#reports.isEmpty) this.#wakeup.notify();
   }
 
   async #storeNodes(signal: AbortSignal): Promise<void> {
     const { store } = this.#modules;
     const stale: string[] = [];
-    let looked = 0;
-    for (const nodeId of this.#toStore) {
-      if (stale.length >= nodesMax || looked >= lookedMax) break;
-      looked += 1;
-      this.#toStore.delete(nodeId);
+    let scanned = 0;
+    for (const nodeId of this.#dirtyNodes) {
+      if (stale.length >= nodesMax || scanned >= scannedMax) break;
+      scanned += 1;
+      this.#dirtyNodes.delete(nodeId);
       if (this.#rows.isStale(store, nodeId)) stale.push(nodeId);
     }
     // If nothing is written, nothing here waits, so the loop yields to other work.
-    if (looked >= lookedMax) await store.turns.next(signal);
-    const ends = await Promise.allSettled(stale.map((nodeId) => this.#rows.write(nodeId)));
-    for (const end of ends) if (end.status === "rejected") throw end.reason;
+    if (scanned >= scannedMax) await store.turns.next(signal);
+    const results = await Promise.allSettled(stale.map((nodeId) => this.#rows.write(nodeId)));
+    for (const result of results) if (result.status === "rejected") throw result.reason;
   }
 
   async #orphan(): Promise<void> {
-    const [nodeId] = this.#gone;
+    const [nodeId] = this.#nodesToOrphan;
     if (nodeId === undefined) return;
     const { writer, clock, log } = this.#modules;
-    const count = await writer.update((tx) => orphanSome(tx, nodeId, wallTime(clock.now())));
-    if (count === 0) this.#gone.delete(nodeId);
+    const count = await writer.update((tx) => orphanBatch(tx, nodeId, wallTime(clock.now())));
+    if (count === 0) this.#nodesToOrphan.delete(nodeId);
     else log.warn("tasks marked as orphaned", { node: nodeId, count, reason: "its node is down for 24 h" });
   }
 
   /** Looks at the clock from time to time: nodes and engines may have been silent for too long. */
-  async #pulse(signal: AbortSignal): Promise<never> {
+  async #runLivenessTicks(signal: AbortSignal): Promise<never> {
     const { clock } = this.#modules;
     let waitMs = 0;
     let nowMs = clock.monotonic();
@@ -257,15 +257,15 @@ export class Dispatcher {
       const beforeMs = nowMs;
       await sleep(clock, waitMs, signal);
       nowMs = clock.monotonic();
-      this.#forgive(nowMs, nowMs - beforeMs, waitMs);
-      waitMs = this.#judge(nowMs);
+      this.#compensateStall(nowMs, nowMs - beforeMs, waitMs);
+      waitMs = this.#checkLiveness(nowMs);
       this.#refreshStates();
       this.#sessionsCount.set(this.#sessions.size);
     }
   }
 
   /** After a stall of this process, messages of the nodes are still unread. So the stall does not count as silence. */
-  #forgive(nowMs: number, passedMs: number, waitMs: number): void {
+  #compensateStall(nowMs: number, passedMs: number, waitMs: number): void {
     if (passedMs - waitMs < stallMs) return;
     this.#modules.log.warn("dispatcher stalled", { stallMs: Math.round(passedMs - waitMs) });
     this.#liveness.shift(passedMs);
@@ -273,23 +273,23 @@ export class Dispatcher {
   }
 
   /** Returns how long to wait before the next judgement. */
-  #judge(nowMs: number): number {
+  #checkLiveness(nowMs: number): number {
     const { changed, nextMs } = this.#liveness.judge(nowMs);
     for (const nodeId of changed) {
       if (this.#liveness.isLost(nodeId)) this.#sessions.endLost(nodeId);
       if (!this.#rows.isStale(this.#modules.store, nodeId)) continue;
-      this.#toStore.add(nodeId);
-      this.#bell.notify();
+      this.#dirtyNodes.add(nodeId);
+      this.#wakeup.notify();
     }
-    return Math.min(pulseMs, nextMs - nowMs);
+    return Math.min(livenessTickMs, nextMs - nowMs);
   }
 
-  async #lookForOrphans(signal: AbortSignal): Promise<never> {
+  async #scanForOrphans(signal: AbortSignal): Promise<never> {
     const { store, clock } = this.#modules;
     for (;;) {
-      const goneForGood = withOrphans(store, clock.now(), (nodeId) => this.#gone.add(nodeId));
-      await store.turns.run(goneForGood, signal);
-      if (this.#gone.size > 0) this.#bell.notify();
+      const scan = findNodesToOrphan(store, clock.now(), (nodeId) => this.#nodesToOrphan.add(nodeId));
+      await store.turns.run(scan, signal);
+      if (this.#nodesToOrphan.size > 0) this.#wakeup.notify();
       await sleep(clock, orphanPeriodMs, signal);
     }
   }
@@ -297,5 +297,7 @@ export class Dispatcher {
 
 function differsForAgent(task: Task | undefined, previous: Task | undefined, nodeId: string): boolean {
   if (!task || !previous) return true;
-  return isAssigned(task, nodeId) !== isAssigned(previous, nodeId) || versionOf(task) !== versionOf(previous);
+  return (
+    isAssigned(task, nodeId) !== isAssigned(previous, nodeId) || assignmentVersion(task) !== assignmentVersion(previous)
+  );
 }

@@ -3,12 +3,12 @@
 import { type Clock, type Log, wallTime } from "../../base/index.js";
 import { type Node, type NodeDescription, NodeState, type NodeStatus } from "../../gen/skep/v1/objects.js";
 import { deepEqual } from "../../model/index.js";
-import { asWritten, type View, type Writer } from "../../store/index.js";
+import { asStored, type View, type Writer } from "../../store/index.js";
 import type { Liveness } from "./liveness.js";
-import { type Verdict, withVerdict } from "./presence.js";
+import { type NodeVerdict, withVerdict } from "./presence.js";
 
 /** News from an agent about its node; absent: none. */
-export interface NodeSays {
+export interface NodeReport {
   readonly description?: NodeDescription | undefined;
   /** The host at which other nodes reach it. */
   readonly addr?: string;
@@ -20,7 +20,7 @@ export class NodeRows {
   readonly #log: Log;
   readonly #liveness: Liveness;
   /** Descriptions with fields that not every manager can read yet. */
-  readonly #heldBack = new Map<string, NodeDescription>();
+  readonly #deferred = new Map<string, NodeDescription>();
 
   constructor(modules: {
     readonly clock: Clock;
@@ -35,48 +35,48 @@ export class NodeRows {
   }
 
   /** Nodes whose description could not be written in full. They are written again when the swarm's level has risen. */
-  heldBack(): Iterable<string> {
-    return this.#heldBack.keys();
+  deferredNodeIds(): Iterable<string> {
+    return this.#deferred.keys();
   }
 
   /** Whether the row differs from what is known. */
   isStale(view: View, nodeId: string): boolean {
     const node = view.table("node").get(nodeId);
-    if (this.#heldBack.has(nodeId)) return true;
+    if (this.#deferred.has(nodeId)) return true;
     const verdict = this.#verdict(nodeId);
     return node !== undefined && verdict !== undefined && this.#status(node, verdict, {}) !== node.status;
   }
 
   /** Resolves once the row is up to date; it writes only if needed. True if the row exists. */
-  async write(nodeId: string, says: NodeSays = {}): Promise<boolean> {
+  async write(nodeId: string, report: NodeReport = {}): Promise<boolean> {
     const { found, before, after } = await this.#writer.update((tx) => {
       const node = tx.table("node").get(nodeId);
-      const said = says.description ?? this.#heldBack.get(nodeId);
-      this.#heldBack.delete(nodeId);
+      const reported = report.description ?? this.#deferred.get(nodeId);
+      this.#deferred.delete(nodeId);
       if (node === undefined) return { found: false };
-      const status = this.#status(node, this.#verdict(nodeId), says);
-      const { description: readable } = asWritten(tx, "node", { ...node, description: said });
-      if (said && readable !== said) this.#heldBack.set(nodeId, said);
+      const status = this.#status(node, this.#verdict(nodeId), report);
+      const { description: readable } = asStored(tx, "node", { ...node, description: reported });
+      if (reported && readable !== reported) this.#deferred.set(nodeId, reported);
       const description = merged(node.description, readable);
       if (status === node.status && description === node.description) return { found: true };
       tx.put("node", { ...node, status, description });
       return { found: true, before: node.status, after: status };
     });
-    if (after !== undefined) this.#tell(nodeId, before, after);
+    if (after !== undefined) this.#logTransition(nodeId, before, after);
     return found;
   }
 
-  #verdict(nodeId: string): Verdict | undefined {
+  #verdict(nodeId: string): NodeVerdict | undefined {
     return this.#liveness.verdict(nodeId, this.#clock.monotonic());
   }
 
-  #status(node: Node, verdict: Verdict | undefined, { addr }: NodeSays): NodeStatus | undefined {
+  #status(node: Node, verdict: NodeVerdict | undefined, { addr }: NodeReport): NodeStatus | undefined {
     const now = wallTime(this.#clock.now());
     const status = verdict ? withVerdict(node.status, verdict, now) : node.status;
     return status && addr !== undefined && addr !== status.addr ? { ...status, addr } : status;
   }
 
-  #tell(nodeId: string, before: NodeStatus | undefined, { state, message, suspended }: NodeStatus): void {
+  #logTransition(nodeId: string, before: NodeStatus | undefined, { state, message, suspended }: NodeStatus): void {
     if (before?.state === state && before.message === message && before.suspended === suspended) return;
     const reason = message === "" ? {} : { reason: message };
     if (state === NodeState.DOWN) this.#log.warn("node down", { node: nodeId, ...reason });
@@ -86,6 +86,9 @@ export class NodeRows {
 }
 
 /** Returns the same object when there is nothing new. */
-function merged(known: NodeDescription | undefined, said: NodeDescription | undefined): NodeDescription | undefined {
-  return said === undefined || deepEqual(known, said) ? known : said;
+function merged(
+  known: NodeDescription | undefined,
+  reported: NodeDescription | undefined,
+): NodeDescription | undefined {
+  return reported === undefined || deepEqual(known, reported) ? known : reported;
 }

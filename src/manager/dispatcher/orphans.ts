@@ -7,15 +7,15 @@ import { type Node, NodeState, type Task } from "../../gen/skep/v1/objects.js";
 import { isOnNode, isStranded, orphanedStatus } from "../../model/index.js";
 import type { Transaction, View } from "../../store/index.js";
 
-export const orphanMs = 24 * 3_600_000;
+export const orphanTimeoutMs = 24 * 3_600_000;
 /** Tasks orphaned in one transaction. */
 const tasksMax = 500;
 
 /** Finds nodes that have been down for a day and still have tasks, in steps. */
-export function* withOrphans(view: View, nowMs: number, found: (nodeId: string) => void): Iterable<void> {
+export function* findNodesToOrphan(view: View, nowMs: number, found: (nodeId: string) => void): Iterable<void> {
   for (const node of view.table("node").all()) {
     yield;
-    if (!isGoneForGood(node, nowMs)) continue;
+    if (!isPastOrphanTimeout(node, nowMs)) continue;
     for (const task of view.table("task").by("node", node.id)) {
       yield;
       if (!mayBeOrphaned(task)) continue;
@@ -26,9 +26,9 @@ export function* withOrphans(view: View, nowMs: number, found: (nodeId: string) 
 }
 
 /** Orphans some tasks of the node, if it is still down. Returns how many. */
-export function orphanSome(tx: Transaction, nodeId: string, now: WallTime): number {
+export function orphanBatch(tx: Transaction, nodeId: string, now: WallTime): number {
   const node = tx.table("node").get(nodeId);
-  if (node === undefined || !isGoneForGood(node, millis(now))) return 0;
+  if (node === undefined || !isPastOrphanTimeout(node, millis(now))) return 0;
   const taskIds = orphansOf(tx, nodeId, tasksMax);
   const message = "Task belonged to a node that is down for 24 h";
   for (const id of taskIds) tx.setStatus(id, orphanedStatus(tx.table("task").get(id), now, message));
@@ -39,8 +39,10 @@ function mayBeOrphaned(task: Task): boolean {
   return isOnNode(task) && !isStranded(task);
 }
 
-function isGoneForGood({ status }: Node, nowMs: number): boolean {
-  return status?.state === NodeState.DOWN && status.since !== undefined && nowMs - millis(status.since) >= orphanMs;
+function isPastOrphanTimeout({ status }: Node, nowMs: number): boolean {
+  return (
+    status?.state === NodeState.DOWN && status.since !== undefined && nowMs - millis(status.since) >= orphanTimeoutMs
+  );
 }
 
 function orphansOf(view: View, nodeId: string, max: number): readonly string[] {

@@ -5,15 +5,15 @@ import type { EngineHealth } from "../../gen/skep/v1/dispatcher.js";
 import { NodeState, type NodeStatus } from "../../gen/skep/v1/objects.js";
 
 /** A daemon that announced a restart may be away for this long. */
-export const restartMs = 30_000;
+export const restartGraceMs = 30_000;
 /** An engine may be silent for this long before its node is DOWN. */
 export const engineGraceMs = 15_000;
 
 /** Docker's text for a node that fell silent. */
 export const heartbeatFailure = "heartbeat failure";
 const leftMessage = "node is shutting down or leaving the swarm";
-const restartOverdue = `daemon did not come back within ${restartMs / 1000} s of its restart`;
-const restarting = "daemon restarting since ";
+const restartOverdue = `daemon did not come back within ${restartGraceMs / 1000} s of its restart`;
+const restartingPrefix = "daemon restarting since ";
 
 /** All times are monotonic milliseconds of this leader. */
 export type Presence =
@@ -22,11 +22,16 @@ export type Presence =
       readonly kind: "present";
       readonly lastBeatMs: number;
       readonly dueMs: number;
-      readonly isMassHeld: boolean;
-      readonly engine: EngineSilence | undefined;
+      readonly hasExtendedGrace: boolean;
+      readonly engine: EngineOutage | undefined;
     }
   /** The node was READY when this leader began, and has not come yet. */
-  | { readonly kind: "expected"; readonly lastBeatMs: number; readonly dueMs: number; readonly isMassHeld: boolean }
+  | {
+      readonly kind: "expected";
+      readonly lastBeatMs: number;
+      readonly dueMs: number;
+      readonly hasExtendedGrace: boolean;
+    }
   | { readonly kind: "restarting"; readonly dueMs: number; readonly since: string }
   /** `isSilent`: the node fell silent without notice. `hasLeft`: it said that it shuts down or leaves. */
   | {
@@ -37,13 +42,13 @@ export type Presence =
       readonly hasLeft?: true;
     };
 
-export interface EngineSilence {
+export interface EngineOutage {
   readonly downAtMs: number;
   readonly error: string;
 }
 
 /** The status that a node should have. */
-export interface Verdict {
+export interface NodeVerdict {
   readonly state: NodeState;
   readonly message: string;
   readonly suspended: boolean;
@@ -51,25 +56,29 @@ export interface Verdict {
 }
 
 /** any → present. */
-export function present(nowMs: number, graceMs: number, engine: EngineSilence | undefined): Presence {
-  return { kind: "present", lastBeatMs: nowMs, dueMs: nowMs + graceMs, isMassHeld: false, engine };
+export function present(nowMs: number, graceMs: number, engine: EngineOutage | undefined): Presence {
+  return { kind: "present", lastBeatMs: nowMs, dueMs: nowMs + graceMs, hasExtendedGrace: false, engine };
 }
 
 /** READY under an earlier leader → expected. The node gets extra time to find the new leader. */
 export function expected(nowMs: number, graceMs: number): Presence {
-  return { kind: "expected", lastBeatMs: nowMs, dueMs: nowMs + graceMs, isMassHeld: false };
+  return { kind: "expected", lastBeatMs: nowMs, dueMs: nowMs + graceMs, hasExtendedGrace: false };
 }
 
 /** present → restarting, because the daemon announced it. */
-export function goesToRestart(nowMs: number, wallMs: number): Presence {
-  return { kind: "restarting", dueMs: nowMs + restartMs, since: new Date(wallMs).toISOString() };
+export function restartAnnounced(nowMs: number, wallMs: number): Presence {
+  return { kind: "restarting", dueMs: nowMs + restartGraceMs, since: new Date(wallMs).toISOString() };
 }
 
 /** The same, if it was announced to an earlier leader; `status` is what that leader stored. */
-export function restartingBefore(status: NodeStatus, now: { ms: number; wallMs: number }, graceMs: number): Presence {
-  const leftMs = millis(status.since) + restartMs - now.wallMs;
-  const dueMs = now.ms + Math.min(restartMs, Math.max(graceMs, leftMs));
-  return { kind: "restarting", dueMs, since: status.message.slice(restarting.length) };
+export function restartingFromStatus(
+  status: NodeStatus,
+  now: { ms: number; wallMs: number },
+  graceMs: number,
+): Presence {
+  const leftMs = millis(status.since) + restartGraceMs - now.wallMs;
+  const dueMs = now.ms + Math.min(restartGraceMs, Math.max(graceMs, leftMs));
+  return { kind: "restarting", dueMs, since: status.message.slice(restartingPrefix.length) };
 }
 
 /** present → lost: the machine goes down or the node leaves. */
@@ -93,7 +102,7 @@ export function lost(presence: Presence): Presence {
 }
 
 /** The engine's silence that an agent reported, on this leader's clock; undefined if the engine answers. */
-export function engineSilence(health: EngineHealth | undefined, nowMs: number): EngineSilence | undefined {
+export function engineOutage(health: EngineHealth | undefined, nowMs: number): EngineOutage | undefined {
   if (health?.silentFor === undefined) return undefined;
   const silentMs = Math.max(0, millis(health.silentFor));
   return { downAtMs: nowMs + Math.max(0, engineGraceMs - silentMs), error: health.error };
@@ -101,18 +110,18 @@ export function engineSilence(health: EngineHealth | undefined, nowMs: number): 
 
 /** Whether a stored status says that the daemon is restarting. */
 export function isRestarting(status: NodeStatus): boolean {
-  return status.state === NodeState.READY && status.suspended && status.message.startsWith(restarting);
+  return status.state === NodeState.READY && status.suspended && status.message.startsWith(restartingPrefix);
 }
 
 /** The status that the node should have now; undefined if nothing new is known. */
-export function verdictOf(presence: Presence, nowMs: number): Verdict | undefined {
+export function verdictOf(presence: Presence, nowMs: number): NodeVerdict | undefined {
   switch (presence.kind) {
     case "present":
       return presence.engine ? engineVerdict(presence.engine, nowMs) : ready("");
     case "expected":
       return undefined;
     case "restarting":
-      return { ...ready(restarting + presence.since), suspended: true };
+      return { ...ready(restartingPrefix + presence.since), suspended: true };
     case "lost":
       return {
         state: NodeState.DOWN,
@@ -125,20 +134,20 @@ export function verdictOf(presence: Presence, nowMs: number): Verdict | undefine
   }
 }
 
-function engineVerdict({ downAtMs, error }: EngineSilence, nowMs: number): Verdict {
+function engineVerdict({ downAtMs, error }: EngineOutage, nowMs: number): NodeVerdict {
   const message = `engine does not answer: ${error}`;
   if (nowMs >= downAtMs) return { state: NodeState.DOWN, message, suspended: false };
   return { ...ready(message), suspended: true };
 }
 
-function ready(message: string): Verdict {
+function ready(message: string): NodeVerdict {
   return { state: NodeState.READY, message, suspended: false };
 }
 
 /**
  * The status with the verdict applied; the same object if nothing changed. `since`: when state or message changed last.
  */
-export function withVerdict(status: NodeStatus | undefined, verdict: Verdict, now: WallTime): NodeStatus {
+export function withVerdict(status: NodeStatus | undefined, verdict: NodeVerdict, now: WallTime): NodeStatus {
   const { state, message, suspended } = verdict;
   if (status?.state === state && status.message === message && status.suspended === suspended) return status;
   return { ...verdict, addr: status?.addr ?? "", since: now };

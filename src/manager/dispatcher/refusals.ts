@@ -27,7 +27,7 @@ export function nodeRefusal(nodeId: string, view: View): Refusal | undefined {
 }
 
 /** Tells an agent whether the nodes that share its engine look after their containers, or were removed. */
-export function standingsOf(
+export function nodeStatesFor(
   { nodeIds }: NodeQuestion,
   view: View,
   hasSession: (nodeId: string) => boolean,

@@ -16,7 +16,7 @@ import { refusalsOf } from "./networks/attachments.js";
 import type { Detach } from "./networks/detach.js";
 import type { NetworkFeeds } from "./networks/feeds.js";
 import { NetworkSet } from "./networks/network-set.js";
-import type { Pace, Speaker } from "./pace.js";
+import type { Sender, SendLimiter } from "./send-limiter.js";
 import { taskAddresses } from "./task-assignment.js";
 import { TaskSet, touchedMax } from "./task-set.js";
 
@@ -28,7 +28,7 @@ const reportsMax = 16;
 /** The most requests of users that wait for an agent that does not read. */
 const requestsMax = 100;
 
-export type ManagerSays = NonNullable<ManagerMessage["message"]>;
+export type ManagerPayload = NonNullable<ManagerMessage["message"]>;
 
 export interface SessionContext {
   readonly view: View;
@@ -38,35 +38,35 @@ export interface SessionContext {
   /** The logs that the node is asked for. The object stays the same while nothing changed. */
   readonly logs: () => LogSubscriptions;
   readonly assignmentsSent: (count: number) => void;
-  readonly pace: Pace;
+  readonly limiter: SendLimiter;
   readonly feeds: NetworkFeeds;
   readonly detach: Detach;
 }
 
-type End =
+type SessionEnd =
   | { readonly kind: "refused"; readonly refusal: Refusal }
   | { readonly kind: "failed"; readonly error: Error }
   | { readonly kind: "over" };
 
-export class Session implements Speaker {
+export class Session implements Sender {
   readonly id: string;
   readonly nodeId: string;
   readonly #context: SessionContext;
   readonly #tasks: TaskSet;
   readonly #networks: NetworkSet;
-  readonly #bell = new Wake();
-  readonly #requests: ManagerSays[] = [];
-  #end: End | undefined;
-  #beat = { heard: 0, answered: 0, toldMs: 0 };
-  #reports = { heard: 0, stored: 0, acknowledged: 0, waiting: 0 };
-  #toldState: SessionState | undefined;
+  readonly #wakeup = new Wake();
+  readonly #requests: ManagerPayload[] = [];
+  #end: SessionEnd | undefined;
+  #beat = { received: 0, answered: 0, sentPeriodMs: 0 };
+  #reports = { received: 0, stored: 0, acknowledged: 0, waiting: 0 };
+  #sentState: SessionState | undefined;
   #isStateTouched = false;
-  #toldLogs: LogSubscriptions | undefined;
+  #sentLogs: LogSubscriptions | undefined;
   #isLogsTouched = true;
-  #toldRefusals: AttachmentRefusals = { refusals: {} };
+  #sentRefusals: AttachmentRefusals = { refusals: {} };
   #isAttachmentsTouched = true;
   /** Whether it is this session's turn to send messages that can wait. */
-  #isSpeaking = false;
+  #hasSendPermit = false;
 
   constructor(id: string, nodeId: string, open: AgentOpen, context: SessionContext) {
     this.id = id;
@@ -92,39 +92,39 @@ export class Session implements Speaker {
    * still being told a shorter period, the longer one counts.
    */
   beat(number: number): number {
-    const toldMs = millis(this.#toldState?.heartbeatPeriod);
-    const periodMs = Math.max(toldMs, this.#beat.toldMs);
-    const { heard, answered } = this.#beat;
-    this.#beat = { heard: Math.max(heard, number), answered, toldMs };
-    this.#context.pace.answer(this);
+    const sentPeriodMs = millis(this.#sentState?.heartbeatPeriod);
+    const periodMs = Math.max(sentPeriodMs, this.#beat.sentPeriodMs);
+    const { received, answered } = this.#beat;
+    this.#beat = { received: Math.max(received, number), answered, sentPeriodMs };
+    this.#context.limiter.answer(this);
     return periodMs;
   }
 
   /** The messages for the agent, until the session ends. Throws the reason if that is a failure. */
   async *messages(signal: AbortSignal): AsyncGenerator<ManagerMessage, void, void> {
     if (!this.#end) yield { message: this.#welcome() };
-    const notify = (): void => this.#bell.notify();
+    const notify = (): void => this.#wakeup.notify();
     signal.addEventListener("abort", notify, { once: true });
     for (;;) {
       if (this.#end) break;
       signal.throwIfAborted();
       const message = this.#next();
       if (message) yield { message };
-      else await this.#bell.next();
+      else await this.#wakeup.next();
     }
     signal.removeEventListener("abort", notify);
     if (this.#end.kind === "refused") yield { message: { $case: "refusal", value: this.#end.refusal } };
     if (this.#end.kind === "failed") throw this.#end.error;
   }
 
-  /** Called by `pace` when it is this session's turn. */
-  maySpeak(): void {
-    this.#isSpeaking = true;
-    this.#bell.notify();
+  /** Called by `limiter` when it is this session's turn. */
+  onSendAllowed(): void {
+    this.#hasSendPermit = true;
+    this.#wakeup.notify();
   }
 
-  mayAnswer(): void {
-    if (this.#beat.heard !== this.#beat.answered) this.#bell.notify();
+  onAckAllowed(): void {
+    if (this.#beat.received !== this.#beat.answered) this.#wakeup.notify();
   }
 
   /** A report came. False: the agent has more reports under way than allowed. */
@@ -137,7 +137,7 @@ export class Session implements Speaker {
   acknowledge(number: number): void {
     this.#reports.waiting -= 1;
     this.#reports.stored = Math.max(this.#reports.stored, number);
-    this.#bell.notify();
+    this.#wakeup.notify();
   }
 
   /** Something in the task that its agent must know may have changed. */
@@ -150,20 +150,20 @@ export class Session implements Speaker {
         ),
       );
     }
-    this.#bell.notify();
+    this.#wakeup.notify();
   }
 
   /** Something of these overlay networks may have changed. */
   touchNetworks(networkIds: Iterable<string>): void {
-    let isNews = false;
-    for (const id of networkIds) if (this.#networks.touch(id)) isNews = true;
-    if (isNews) this.#bell.notify();
+    let isChanged = false;
+    for (const id of networkIds) if (this.#networks.touch(id)) isChanged = true;
+    if (isChanged) this.#wakeup.notify();
   }
 
   /** Asks the agent to answer once its kernel has the current rows of its networks. */
   askNetworks(round: number): void {
     this.#networks.ask(round);
-    this.#bell.notify();
+    this.#wakeup.notify();
   }
 
   networksDone(number: number): void {
@@ -182,25 +182,25 @@ export class Session implements Speaker {
   /** The refusals for the node's plain containers may have changed. */
   touchAttachments(): void {
     this.#isAttachmentsTouched = true;
-    this.#bell.notify();
+    this.#wakeup.notify();
   }
 
   touchState(): void {
     this.#isStateTouched = true;
-    this.#bell.notify();
+    this.#wakeup.notify();
   }
 
   /** The node's log requests changed. */
   touchLogs(): void {
     this.#isLogsTouched = true;
-    this.#bell.notify();
+    this.#wakeup.notify();
   }
 
   /** False: the agent will not get the request. */
-  request(message: ManagerSays): boolean {
+  request(message: ManagerPayload): boolean {
     if (this.isOver || this.#requests.length >= requestsMax) return false;
     this.#requests.push(message);
-    this.#bell.notify();
+    this.#wakeup.notify();
     return true;
   }
 
@@ -218,97 +218,97 @@ export class Session implements Speaker {
     this.#finish({ kind: "over" });
   }
 
-  #finish(end: End): void {
+  #finish(end: SessionEnd): void {
     this.#end ??= end;
-    this.#context.pace.leave(this);
-    this.#bell.notify();
+    this.#context.limiter.leave(this);
+    this.#wakeup.notify();
   }
 
-  #welcome(): ManagerSays {
+  #welcome(): ManagerPayload {
     const state = this.#context.state();
-    this.#toldState = state;
+    this.#sentState = state;
     return { $case: "welcome", value: { sessionId: this.id, clusterId: this.#context.clusterId, state } };
   }
 
   /** A heartbeat's answer never waits behind an assignment. Messages about tasks wait for the session's turn. */
-  #next(): ManagerSays | undefined {
+  #next(): ManagerPayload | undefined {
     return (
       this.#heartbeat() ??
       this.#stateChange() ??
       this.#requests.shift() ??
-      this.#speech() ??
+      this.#rateLimitedMessage() ??
       this.#logsChange() ??
       this.#refusalsChange()
     );
   }
 
   /** In one turn: an acknowledgement, a part about networks, and a part about tasks once the networks are complete. */
-  #speech(): ManagerSays | undefined {
+  #rateLimitedMessage(): ManagerPayload | undefined {
     const hasMore = this.#networks.hasMore || this.#tasks.hasMore;
     if (!hasMore && this.#reports.stored === this.#reports.acknowledged) return undefined;
-    if (!this.#isSpeaking) this.#context.pace.ask(this);
-    if (!this.#isSpeaking) return undefined;
+    if (!this.#hasSendPermit) this.#context.limiter.ask(this);
+    if (!this.#hasSendPermit) return undefined;
     const acknowledgement = this.#acknowledgement();
     if (acknowledgement && hasMore) return acknowledgement;
-    this.#isSpeaking = false;
+    this.#hasSendPermit = false;
     if (acknowledgement) return acknowledgement;
     const networks = this.#networkChange();
     // The turn continues for the tasks. Otherwise a network that changes between any two turns would hold them up
     // forever.
-    if (networks) this.#isSpeaking = !this.#networks.hasMore && this.#tasks.hasMore;
+    if (networks) this.#hasSendPermit = !this.#networks.hasMore && this.#tasks.hasMore;
     return networks ?? this.#assignments();
   }
 
-  #heartbeat(): ManagerSays | undefined {
-    const { heard, answered } = this.#beat;
-    if (heard === answered) return undefined;
-    this.#beat = { ...this.#beat, answered: heard };
-    return { $case: "heartbeat", value: { number: heard } };
+  #heartbeat(): ManagerPayload | undefined {
+    const { received, answered } = this.#beat;
+    if (received === answered) return undefined;
+    this.#beat = { ...this.#beat, answered: received };
+    return { $case: "heartbeat", value: { number: received } };
   }
 
-  #acknowledgement(): ManagerSays | undefined {
+  #acknowledgement(): ManagerPayload | undefined {
     const { stored, acknowledged } = this.#reports;
     if (stored === acknowledged) return undefined;
     this.#reports.acknowledged = stored;
     return { $case: "statuses", value: { number: stored } };
   }
 
-  #stateChange(): ManagerSays | undefined {
+  #stateChange(): ManagerPayload | undefined {
     if (!this.#isStateTouched) return undefined;
     this.#isStateTouched = false;
     const state = this.#context.state();
-    if (state === this.#toldState) return undefined;
-    this.#toldState = state;
+    if (state === this.#sentState) return undefined;
+    this.#sentState = state;
     return { $case: "state", value: state };
   }
 
   /** An agent that does not know its tasks yet has no logs to read. */
-  #logsChange(): ManagerSays | undefined {
+  #logsChange(): ManagerPayload | undefined {
     if (!this.#isLogsTouched) return undefined;
     this.#isLogsTouched = false;
     const logs = this.#context.logs();
-    if (logs === this.#toldLogs || (this.#toldLogs === undefined && logs.subscriptions.length === 0)) return undefined;
-    this.#toldLogs = logs;
+    if (logs === this.#sentLogs || (this.#sentLogs === undefined && logs.subscriptions.length === 0)) return undefined;
+    this.#sentLogs = logs;
     return { $case: "logs", value: logs };
   }
 
-  #refusalsChange(): ManagerSays | undefined {
+  #refusalsChange(): ManagerPayload | undefined {
     if (!this.#isAttachmentsTouched) return undefined;
     this.#isAttachmentsTouched = false;
     const refusals = refusalsOf(this.#context.view, this.nodeId);
-    if (deepEqual(refusals, this.#toldRefusals)) return undefined;
-    this.#toldRefusals = refusals;
+    if (deepEqual(refusals, this.#sentRefusals)) return undefined;
+    this.#sentRefusals = refusals;
     return { $case: "attachments", value: refusals };
   }
 
-  #networkChange(): ManagerSays | undefined {
+  #networkChange(): ManagerPayload | undefined {
     if (!this.#networks.hasMore) return undefined;
     const change = this.#networks.next();
-    if (!this.#networks.hasMore) this.#tasks.touchKept();
+    if (!this.#networks.hasMore) this.#tasks.touchAwaitingNetworks();
     return change && { $case: "networks", value: change };
   }
 
-  #assignments(): ManagerSays | undefined {
+  #assignments(): ManagerPayload | undefined {
     if (!this.#tasks.hasMore) return undefined;
     const assignments = this.#tasks.next(this.#context.view);
     if (!assignments) return undefined;

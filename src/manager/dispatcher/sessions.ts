@@ -29,16 +29,16 @@ import type { AttachmentReports } from "./networks/attachments.js";
 import type { Detach } from "./networks/detach.js";
 import type { NetworkFeeds } from "./networks/feeds.js";
 import type { NodeRows } from "./node-rows.js";
-import { Pace } from "./pace.js";
 import { heartbeatFailure } from "./presence.js";
-import { nodeRefusal, notLeading, refusalFor, standingsOf, superseded } from "./refusals.js";
+import { nodeRefusal, nodeStatesFor, notLeading, refusalFor, superseded } from "./refusals.js";
+import { SendLimiter } from "./send-limiter.js";
 import { Session } from "./session.js";
 import { heartbeatPeriodMs, type SessionStates } from "./session-state.js";
 import type { StatusReports } from "./status-reports.js";
 import type { VolumeRequests } from "./volume-requests.js";
 
 /** The first message of an agent must come within this time. */
-const openMs = 5_000;
+const openTimeoutMs = 5_000;
 /** The maximum number of open streams, including those that have not identified themselves. */
 export const sessionsMax = 10_000;
 
@@ -56,31 +56,31 @@ export interface SessionsModules extends Omit<LoopModules, "writer"> {
   readonly attachments: AttachmentReports;
   readonly detach: Detach;
   /** Notified when there is something to store. */
-  readonly bell: Wake;
+  readonly wakeup: Wake;
 }
 
 export class Sessions {
   readonly #modules: SessionsModules;
   readonly #byNode = new Map<string, Session>();
   readonly #assignments: Counter;
-  readonly #late: Counter;
-  readonly #pace: Pace;
+  readonly #lateHeartbeats: Counter;
+  readonly #limiter: SendLimiter;
   #streams = 0;
   #isClosed = false;
 
-  readonly #refusals: ThrottledLog;
+  readonly #rejectionLog: ThrottledLog;
 
   constructor(modules: SessionsModules) {
     this.#modules = modules;
-    this.#refusals = new ThrottledLog(modules);
+    this.#rejectionLog = new ThrottledLog(modules);
     const { metrics, clock } = modules;
-    this.#pace = new Pace(clock, () => this.#byNode.size);
+    this.#limiter = new SendLimiter(clock, () => this.#byNode.size);
     modules.logs.onChange((nodeId) => this.#byNode.get(nodeId)?.touchLogs());
     this.#assignments = metrics.counter(
       "skep_dispatcher_assignments_total",
       "Task assignments sent, removals included.",
     );
-    this.#late = metrics.counter(
+    this.#lateHeartbeats = metrics.counter(
       "skep_dispatcher_heartbeats_late_total",
       "Heartbeats that arrived at least one period late.",
     );
@@ -126,7 +126,7 @@ export class Sessions {
     this.#streams += 1;
     try {
       if (this.#streams > sessionsMax) throw tooMany();
-      const open = await this.#firstOf(messages);
+      const open = await this.#readOpen(messages);
       const refusal = this.#refusalFor(peer, open);
       if (refusal) yield { message: { $case: "refusal", value: refusal } };
       else yield* this.#serveNode(peer, open, messages, signal);
@@ -162,13 +162,14 @@ export class Sessions {
 
   #refusalFor({ nodeId, address }: SessionPeer, open: AgentOpen): Refusal | undefined {
     const refusal = this.#isClosed ? notLeading : refusalFor(nodeId, open, this.#modules.store);
-    if (refusal) this.#refusals.warn("session refused", { node: nodeId, address, reason: refusal.message });
+    if (refusal) this.#rejectionLog.warn("session refused", { node: nodeId, address, reason: refusal.message });
     return refusal;
   }
 
-  async #firstOf(messages: AsyncIterator<AgentMessage>): Promise<AgentOpen> {
-    const late = () => new SwarmError("DeadlineExceeded", `the agent sent nothing for ${openMs / 1000} s`);
-    const step = await orTimeout(this.#modules.clock, openMs, messages.next(), late);
+  async #readOpen(messages: AsyncIterator<AgentMessage>): Promise<AgentOpen> {
+    const timeoutError = () =>
+      new SwarmError("DeadlineExceeded", `the agent sent nothing for ${openTimeoutMs / 1000} s`);
+    const step = await orTimeout(this.#modules.clock, openTimeoutMs, messages.next(), timeoutError);
     const message = step.done ? undefined : step.value.message;
     if (message?.$case === "open") return message.value;
     throw new SwarmError("InvalidArgument", "a session must begin with the agent's list of tasks");
@@ -185,7 +186,7 @@ export class Sessions {
       state: states.of(nodeId),
       logs: () => logs.of(nodeId),
       assignmentsSent: (count) => this.#assignments.add(count),
-      pace: this.#pace,
+      limiter: this.#limiter,
       feeds,
       detach,
     });
@@ -216,7 +217,7 @@ export class Sessions {
         const step = await messages.next();
         if (session.isOver) return;
         if (step.done) return session.finish();
-        if (step.value.message) await this.#hear(session, step.value.message);
+        if (step.value.message) await this.#handleMessage(session, step.value.message);
       }
     } catch (error) {
       session.fail(error);
@@ -227,23 +228,23 @@ export class Sessions {
    * Only a goodbye is awaited, so a heartbeat behind any other message is handled at once. Every message shows that the
    * node lives.
    */
-  #hear(session: Session, message: NonNullable<AgentMessage["message"]>): Promise<void> | void {
-    this.#modules.liveness.heard(session.nodeId, this.#modules.clock.monotonic());
+  #handleMessage(session: Session, message: NonNullable<AgentMessage["message"]>): Promise<void> | void {
+    this.#modules.liveness.recordActivity(session.nodeId, this.#modules.clock.monotonic());
     switch (message.$case) {
       case "open":
         return session.fail(new SwarmError("InvalidArgument", "the session is already open"));
       case "heartbeat":
-        return this.#beat(session, message.value.number);
+        return this.#handleHeartbeat(session, message.value.number);
       case "statuses": {
-        const isHonest = session.reported() && this.#modules.reports.add(session, message.value);
-        if (!isHonest) session.fail(new SwarmError("ResourceExhausted", "too many task statuses at once"));
-        return this.#modules.bell.notify();
+        const isWithinLimits = session.reported() && this.#modules.reports.add(session, message.value);
+        if (!isWithinLimits) session.fail(new SwarmError("ResourceExhausted", "too many task statuses at once"));
+        return this.#modules.wakeup.notify();
       }
       case "description":
-        return this.#store(session, { description: message.value });
+        return this.#storeNode(session, { description: message.value });
       case "engine":
         this.#modules.liveness.engine(session.nodeId, this.#modules.clock.monotonic(), message.value);
-        return this.#store(session, {});
+        return this.#storeNode(session, {});
       case "copies":
       case "volumesPruned":
         return this.#modules.volumes.answered(session.nodeId, message.value);
@@ -253,7 +254,7 @@ export class Sessions {
         this.#modules.attachments.store(session.nodeId, message.value).catch((error: unknown) => session.fail(error));
         return;
       case "askNodes": {
-        const value = standingsOf(message.value, this.#modules.store, (nodeId) => this.#byNode.has(nodeId));
+        const value = nodeStatesFor(message.value, this.#modules.store, (nodeId) => this.#byNode.has(nodeId));
         return void session.request({ $case: "nodes", value });
       }
       case "transfer":
@@ -267,15 +268,15 @@ export class Sessions {
     }
   }
 
-  #beat(session: Session, number: number): void {
+  #handleHeartbeat(session: Session, number: number): void {
     const { liveness, clock, store } = this.#modules;
     const periodMs = Math.max(session.beat(number), heartbeatPeriodMs(store));
     const silentMs = liveness.beat(session.nodeId, clock.monotonic(), periodMs);
-    if (silentMs !== undefined && silentMs >= 2 * periodMs) this.#late.add();
+    if (silentMs !== undefined && silentMs >= 2 * periodMs) this.#lateHeartbeats.add();
   }
 
-  #store(session: Session, says: Parameters<NodeRows["write"]>[1]): void {
-    this.#modules.rows.write(session.nodeId, says).catch((error: unknown) => session.fail(error));
+  #storeNode(session: Session, report: Parameters<NodeRows["write"]>[1]): void {
+    this.#modules.rows.write(session.nodeId, report).catch((error: unknown) => session.fail(error));
   }
 
   /** The session ends for the agent once its goodbye is stored. */

@@ -14,13 +14,13 @@ const reportStatusesMax = 2_000;
 const reportBytesMax = 256 * 1024;
 
 /** The session that is told once its report is stored. */
-export interface Reporting {
+export interface ReportSender {
   readonly nodeId: string;
   acknowledge(reportNumber: number): void;
 }
 
-interface Waiting {
-  readonly from: Reporting;
+interface QueuedReport {
+  readonly from: ReportSender;
   readonly report: StatusReport;
   readonly bytes: number;
 }
@@ -29,7 +29,7 @@ export class StatusReports {
   readonly #clock: Clock;
   readonly #writer: Writer;
   readonly #statuses: Counter;
-  #waiting: Waiting[] = [];
+  #waiting: QueuedReport[] = [];
 
   constructor(modules: { readonly clock: Clock; readonly writer: Writer; readonly metrics: Metrics }) {
     this.#clock = modules.clock;
@@ -40,7 +40,7 @@ export class StatusReports {
   }
 
   /** False: the report is larger than a correct agent sends. Each session bounds how many of its reports wait. */
-  add(from: Reporting, report: StatusReport): boolean {
+  add(from: ReportSender, report: StatusReport): boolean {
     const bytes = StatusReport.encode(report).finish().length;
     if (report.tasks.length > reportStatusesMax || bytes > reportBytesMax) return false;
     this.#waiting.push({ from, report, bytes });
@@ -65,7 +65,7 @@ export class StatusReports {
     for (const { from, report } of batch) from.acknowledge(report.number);
   }
 
-  #take(): readonly Waiting[] {
+  #take(): readonly QueuedReport[] {
     let statuses = 0;
     let bytes = 0;
     let count = 0;
@@ -78,7 +78,7 @@ export class StatusReports {
     return this.#waiting.splice(0, count);
   }
 
-  #apply(tx: Transaction, batch: readonly Waiting[]): ReadonlyMap<string, number> {
+  #apply(tx: Transaction, batch: readonly QueuedReport[]): ReadonlyMap<string, number> {
     const now = wallTime(this.#clock.now());
     const results = new Map<string, number>();
     for (const { from, report } of batch) {

@@ -17,7 +17,7 @@ export function isAssigned(task: Task, nodeId: string): boolean {
  * Task id and version identify the content. Once a task is assigned, its spec, slot, networks and generic resources
  * never change. Only the desired state still moves, and only forward.
  */
-export function versionOf(task: Task): number {
+export function assignmentVersion(task: Task): number {
   return task.desiredState;
 }
 
@@ -29,7 +29,7 @@ export function taskAssignment(view: View, task: Task): TaskAssignment {
   const spec = taskSpecOf(view, task);
   return {
     id: task.id,
-    version: versionOf(task),
+    version: assignmentVersion(task),
     serviceId: task.serviceId,
     serviceName: spec.annotations?.name ?? "",
     serviceLabels: spec.annotations?.labels ?? {},

@@ -3,7 +3,14 @@
 import type { TaskData } from "../../gen/skep/v1/dispatcher.js";
 import { type Task, TaskState, UpdateState } from "../../gen/skep/v1/objects.js";
 import { type ServiceSpec, UpdateOrder } from "../../gen/skep/v1/specs.js";
-import { isOnNode, isWanted, type LocalData, localDataOf, shownSlot, updateOf } from "../../model/index.js";
+import {
+  effectiveUpdateConfig,
+  isOnNode,
+  isWanted,
+  type LocalData,
+  localDataOf,
+  shownSlot,
+} from "../../model/index.js";
 import { specOf, taskSpecOf, type View } from "../../store/index.js";
 
 /** Undefined: the task has no mounts, or will not start. */
@@ -22,7 +29,7 @@ function startsFirst(view: View, { serviceId }: Task): boolean {
   const service = view.table("service").get(serviceId);
   if (service === undefined) return false;
   const isRollingBack = service.updateStatus?.state === UpdateState.ROLLBACK_STARTED;
-  return updateOf(specOf(view, service), isRollingBack).order === UpdateOrder.START_FIRST;
+  return effectiveUpdateConfig(specOf(view, service), isRollingBack).order === UpdateOrder.START_FIRST;
 }
 
 /** The order to stop them may reach the agent after this task, because it waits for the balancers. */

@@ -5,8 +5,8 @@ import { type Assignments, type HeldAssignment, TaskAssignment } from "../../gen
 import type { Task } from "../../gen/skep/v1/objects.js";
 import { isWanted, withoutPayloads } from "../../model/index.js";
 import type { View } from "../../store/index.js";
-import { Deliveries } from "./deliveries.js";
-import { isAssigned, taskAssignment, versionOf } from "./task-assignment.js";
+import { PayloadDeliveries } from "./deliveries.js";
+import { assignmentVersion, isAssigned, taskAssignment } from "./task-assignment.js";
 
 /**
  * A message has at most 64 kB of tasks, and the rest is room for its frame. A single larger task is sent alone. Secrets
@@ -26,18 +26,18 @@ export class TaskSet {
   /** Whether the agent knows the task's networks and addresses. */
   readonly #isReady: (task: Task) => boolean;
   /** Whether the order to stop must wait. The task is touched again when the wait is over. */
-  readonly #isHeld: (task: Task) => boolean;
+  readonly #isStopDelayed: (task: Task) => boolean;
   /**
    * Tasks that wait until the agent knows their networks. None of them has ever run, so no other task waits for them.
    */
-  readonly #kept = new Set<string>();
+  readonly #awaitingNetworks = new Set<string>();
   /** Version per task that the agent has, or will have once it has read all messages sent. */
-  readonly #held: Map<string, number>;
+  readonly #agentVersions: Map<string, number>;
   /** Tasks to compare, oldest first. */
   readonly #touched = new Set<string>();
   /** How many of these belong to the first whole set; undefined once that is complete. */
-  #firstLeft: number | undefined;
-  readonly #deliveries = new Deliveries();
+  #initialSetLeft: number | undefined;
+  readonly #deliveries = new PayloadDeliveries();
   #number = 0;
 
   constructor(
@@ -45,14 +45,14 @@ export class TaskSet {
     held: readonly HeldAssignment[],
     view: View,
     isReady: (task: Task) => boolean = () => true,
-    isHeld: (task: Task) => boolean = () => false,
+    isStopDelayed: (task: Task) => boolean = () => false,
   ) {
     this.#nodeId = nodeId;
     this.#isReady = isReady;
-    this.#isHeld = isHeld;
-    this.#held = new Map(held.map(({ id, version }) => [id, version]));
+    this.#isStopDelayed = isStopDelayed;
+    this.#agentVersions = new Map(held.map(({ id, version }) => [id, version]));
     this.#touchAll(view);
-    this.#firstLeft = this.#touched.size;
+    this.#initialSetLeft = this.#touched.size;
   }
 
   /**
@@ -61,13 +61,13 @@ export class TaskSet {
    */
   touch(taskId: string): boolean {
     this.#touched.add(taskId);
-    return this.#firstLeft !== undefined || this.#touched.size <= touchedMax;
+    return this.#initialSetLeft !== undefined || this.#touched.size <= touchedMax;
   }
 
   /** The agent learned of networks, so the tasks that waited for them are compared again. */
-  touchKept(): void {
-    for (const taskId of this.#kept) this.#touched.add(taskId);
-    this.#kept.clear();
+  touchAwaitingNetworks(): void {
+    for (const taskId of this.#awaitingNetworks) this.#touched.add(taskId);
+    this.#awaitingNetworks.clear();
   }
 
   /** Events were lost, so every task is compared again. */
@@ -76,7 +76,7 @@ export class TaskSet {
   }
 
   get hasMore(): boolean {
-    return this.#touched.size > 0 || this.#firstLeft !== undefined;
+    return this.#touched.size > 0 || this.#initialSetLeft !== undefined;
   }
 
   /** The next part of the difference; undefined when the agent has everything. */
@@ -85,25 +85,25 @@ export class TaskSet {
     const remove: string[] = [];
     let bytes = 0;
     for (const taskId of this.#touched) {
-      if (this.#firstLeft === 0 || bytes >= partBytesMax || update.length + remove.length >= partIdsMax) break;
-      const found = this.#look(view, taskId);
-      if (found.kind === "update") {
-        const size = TaskAssignment.encode(found.assignment).finish().length;
+      if (this.#initialSetLeft === 0 || bytes >= partBytesMax || update.length + remove.length >= partIdsMax) break;
+      const diff = this.#diffTask(view, taskId);
+      if (diff.kind === "update") {
+        const size = TaskAssignment.encode(diff.assignment).finish().length;
         if (bytes > 0 && bytes + size > partBytesMax) break;
         if (!this.#deliver(view, taskId)) break;
         bytes += size;
-        update.push(found.assignment);
-        this.#held.set(taskId, found.assignment.version);
-      } else if (found.kind === "remove") {
+        update.push(diff.assignment);
+        this.#agentVersions.set(taskId, diff.assignment.version);
+      } else if (diff.kind === "remove") {
         bytes += taskId.length;
         remove.push(taskId);
-        this.#held.delete(taskId);
-      } else if (found.kind === "keep") this.#kept.add(taskId);
+        this.#agentVersions.delete(taskId);
+      } else if (diff.kind === "keep") this.#awaitingNetworks.add(taskId);
       this.#touched.delete(taskId);
-      if (this.#firstLeft !== undefined) this.#firstLeft -= 1;
+      if (this.#initialSetLeft !== undefined) this.#initialSetLeft -= 1;
     }
-    const firstSetComplete = this.#firstLeft === 0;
-    if (firstSetComplete) this.#firstLeft = undefined;
+    const firstSetComplete = this.#initialSetLeft === 0;
+    if (firstSetComplete) this.#initialSetLeft = undefined;
     const delivery = this.#deliveries.take(this.#touched.size === 0);
     if (update.length === 0 && remove.length === 0 && !firstSetComplete && !delivery) return undefined;
     this.#number += 1;
@@ -113,28 +113,28 @@ export class TaskSet {
   /** False: the task's secrets and configs need another part. */
   #deliver(view: View, taskId: string): boolean {
     const task = view.table("task").get(taskId);
-    const hasThem = (this.#held.get(taskId) ?? withoutPayloads) !== withoutPayloads;
-    return hasThem || task === undefined || this.#deliveries.add(view, task, partBytesMax);
+    const hasPayloads = (this.#agentVersions.get(taskId) ?? withoutPayloads) !== withoutPayloads;
+    return hasPayloads || task === undefined || this.#deliveries.add(view, task, partBytesMax);
   }
 
-  #look(view: View, taskId: string): Found {
+  #diffTask(view: View, taskId: string): TaskDiff {
     const task = view.table("task").get(taskId);
-    const heldVersion = this.#held.get(taskId);
+    const heldVersion = this.#agentVersions.get(taskId);
     if (task === undefined || !isAssigned(task, this.#nodeId)) {
       return heldVersion === undefined ? { kind: "same" } : { kind: "remove" };
     }
-    if (heldVersion === versionOf(task)) return { kind: "same" };
-    if (heldVersion !== undefined && this.#isHeld(task)) return { kind: "same" };
+    if (heldVersion === assignmentVersion(task)) return { kind: "same" };
+    if (heldVersion !== undefined && this.#isStopDelayed(task)) return { kind: "same" };
     if (heldVersion === undefined && isWanted(task) && !this.#isReady(task)) return { kind: "keep" };
     return { kind: "update", assignment: taskAssignment(view, task) };
   }
 
   #touchAll(view: View): void {
-    for (const taskId of this.#held.keys()) this.#touched.add(taskId);
+    for (const taskId of this.#agentVersions.keys()) this.#touched.add(taskId);
     for (const task of view.table("task").by("node", this.#nodeId)) this.#touched.add(task.id);
   }
 }
 
-type Found =
+type TaskDiff =
   | { readonly kind: "same" | "keep" | "remove" }
   | { readonly kind: "update"; readonly assignment: TaskAssignment };

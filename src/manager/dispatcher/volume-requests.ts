@@ -6,10 +6,10 @@ import type { CopiesAnswer } from "../../gen/skep/v1/copies.js";
 import type { ManagerMessage, VolumePrune, VolumesPruned } from "../../gen/skep/v1/dispatcher.js";
 import type { Node } from "../../gen/skep/v1/objects.js";
 import type { CopiesQuery, NodeCopies, NodeVolumes, PrunedNode, Removal, Unanswered } from "../../model/index.js";
-import { levelIn, type View } from "../../store/index.js";
+import { nodeLevel, type View } from "../../store/index.js";
 
 /** Shorter than the time for a forwarded call. */
-const volumesAnswerMs = 20_000;
+const volumesTimeoutMs = 20_000;
 /** A request notices this soon that its session has ended. */
 const sessionCheckMs = 250;
 /** An agent of a lower level ignores the request. */
@@ -20,7 +20,7 @@ type Request = NonNullable<ManagerMessage["message"]>;
 type VolumeRequest = Extract<Request, { readonly $case: "listCopies" | "pruneVolumes" }>;
 type Answer = CopiesAnswer | VolumesPruned;
 
-interface AskedSession {
+interface AgentSession {
   readonly isOver: boolean;
   /** False: the agent will not get the request. */
   request(message: Request): boolean;
@@ -29,10 +29,10 @@ interface AskedSession {
 export interface VolumeRequestsModules {
   readonly store: View;
   readonly clock: Clock;
-  readonly sessionOf: (nodeId: string) => AskedSession | undefined;
+  readonly sessionOf: (nodeId: string) => AgentSession | undefined;
 }
 
-const away: Unanswered = { kind: "away", message: "the node is not connected" };
+const notConnected: Unanswered = { kind: "away", message: "the node is not connected" };
 
 export class VolumeRequests implements NodeVolumes {
   readonly #modules: VolumeRequestsModules;
@@ -51,7 +51,7 @@ export class VolumeRequests implements NodeVolumes {
     return Promise.all(
       nodes.map(async (node): Promise<NodeCopies> => {
         if (names?.length === 0) return { node, copies: [] };
-        const outcome = await this.#ask(node, byNameLevel, { $case: "listCopies", value }, withinMs);
+        const outcome = await this.#sendRequest(node, byNameLevel, { $case: "listCopies", value }, withinMs);
         if ("kind" in outcome) return { node, unanswered: outcome };
         if ("copies" in outcome && outcome.error === "") return { node, copies: outcome.copies };
         return { node, unanswered: { kind: "failed", message: "error" in outcome ? outcome.error : "a wrong answer" } };
@@ -82,22 +82,22 @@ export class VolumeRequests implements NodeVolumes {
   }
 
   async #remove(node: Node, level: number, value: VolumePrune): Promise<Removal> {
-    const outcome = await this.#ask(node, level, { $case: "pruneVolumes", value });
+    const outcome = await this.#sendRequest(node, level, { $case: "pruneVolumes", value });
     if ("removed" in outcome) return { removed: outcome.removed, errors: outcome.errors };
     return { removed: [], errors: ["kind" in outcome ? outcome.message : "a wrong answer"] };
   }
 
-  async #ask(
+  async #sendRequest(
     node: Node,
     level: number,
     request: VolumeRequest,
-    withinMs = volumesAnswerMs,
+    withinMs = volumesTimeoutMs,
   ): Promise<Answer | Unanswered> {
     const { clock, sessionOf } = this.#modules;
     const session = sessionOf(node.id);
-    if (session === undefined) return away;
-    if (levelIn(node) < level) return { kind: "old", message: "its Skep is too old: upgrade that node" };
-    if (!session.request(request)) return away;
+    if (session === undefined) return notConnected;
+    if (nodeLevel(node) < level) return { kind: "old", message: "its Skep is too old: upgrade that node" };
+    if (!session.request(request)) return notConnected;
     const untilMs = clock.monotonic() + withinMs;
     return new Promise((resolve) => {
       const key = `${node.id} ${request.value.number}`;

@@ -5,7 +5,7 @@ import type { ExecOrder, ExecReport } from "../../gen/skep/v1/exec.js";
 import type { ExecHandle, ExecRequest, Execs } from "../../model/index.js";
 import type { View } from "../../store/index.js";
 import { Relay, type RelayModules } from "./relay.js";
-import { targetOf } from "./target.js";
+import { chooseExecTarget } from "./target.js";
 
 const execsMax = 100;
 
@@ -30,7 +30,7 @@ export class ExecBroker implements Execs {
     if (this.#relays.size >= execsMax) {
       throw new SwarmError("ResourceExhausted", `${execsMax} commands are already running: try again later`);
     }
-    const target = targetOf(store, request.serviceId, request.slot);
+    const target = chooseExecTarget(store, request.serviceId, request.slot);
     const id = newId(random);
     const relay = new Relay({ id, target, request }, { ...this.#modules, ended: () => this.#forget(id) });
     this.#count.set(this.#relays.set(id, relay).size);

@@ -22,9 +22,9 @@ import {
 import type { ExecTarget } from "./target.js";
 
 /** The time from the creation until the command runs. */
-const startMs = 20_000;
+const startTimeoutMs = 20_000;
 /** A write waits this long for the command to read. Then the client asks again, so that no request runs too long. */
-const writeMs = 10_000;
+const writeTimeoutMs = 10_000;
 const ordersMax = 100;
 const programLengthMax = 200;
 
@@ -50,13 +50,13 @@ export class Relay implements ExecHandle {
   readonly #orders = new Queue<ExecOrder>("orders of an exec", ordersMax);
   /** It has one more place, for the exit code. */
   readonly #output = new Queue<ExecOutput>("output of an exec", execPiecesMax + 1);
-  readonly #late: Timer;
+  readonly #startTimer: Timer;
   readonly #started = new Wake();
   readonly #inputTaken = new Wake();
   #phase: "created" | "offered" | "attached" | "running" | "over" = "created";
   #failure: SwarmError | undefined;
   #inputBytes = 0;
-  #isInputUnderWay = false;
+  #isInputInFlight = false;
   #isInputOpen: boolean;
 
   constructor(options: RelayOptions, modules: RelayModules) {
@@ -67,8 +67,8 @@ export class Relay implements ExecHandle {
     this.#modules = modules;
     this.#isInputOpen = request.command.hasInput;
     this.#order({ $case: "start", value: { ...request.command, containerId: target.containerId } });
-    this.#late = modules.clock.after(startMs, () =>
-      this.fail(`node ${target.nodeName} did not start the command within ${startMs / 1000} s`),
+    this.#startTimer = modules.clock.after(startTimeoutMs, () =>
+      this.fail(`node ${target.nodeName} did not start the command within ${startTimeoutMs / 1000} s`),
     );
   }
 
@@ -87,15 +87,15 @@ export class Relay implements ExecHandle {
   }
 
   async write(offset: number, bytes: Uint8Array, signal: AbortSignal): Promise<number> {
-    if (this.#isInputUnderWay) await this.#inputTaken.waitAtMost(this.#modules.clock, writeMs, signal);
+    if (this.#isInputInFlight) await this.#inputTaken.waitAtMost(this.#modules.clock, writeTimeoutMs, signal);
     if (!this.#isInputOpen) throw new SwarmError("FailedPrecondition", "the input of this exec is closed");
     if (offset > this.#inputBytes)
       throw new SwarmError("InvalidArgument", `offset: the next byte of input is ${this.#inputBytes}`);
     // X1: a repeated request brings bytes that were taken already.
     const piece = bytes.subarray(this.#inputBytes - offset).subarray(0, execPieceBytesMax);
-    if (piece.length > 0 && !this.#isInputUnderWay) {
+    if (piece.length > 0 && !this.#isInputInFlight) {
       this.#order({ $case: "input", value: Buffer.from(piece) });
-      this.#isInputUnderWay = true;
+      this.#isInputInFlight = true;
       this.#inputBytes += piece.length;
     }
     return this.#inputBytes;
@@ -119,7 +119,7 @@ export class Relay implements ExecHandle {
       throw new SwarmError("PermissionDenied", "Permission denied: this exec is not waiting for this node");
     }
     this.#phase = "attached";
-    this.#listen(reports).catch((error: unknown) =>
+    this.#readReports(reports).catch((error: unknown) =>
       this.fail(`the connection to node ${target.nodeName} broke: ${messageOf(error)}`),
     );
     return this.#orders;
@@ -132,28 +132,28 @@ export class Relay implements ExecHandle {
     this.#end({ reason });
   }
 
-  async #listen(reports: AsyncIterator<ExecReport>): Promise<void> {
+  async #readReports(reports: AsyncIterator<ExecReport>): Promise<void> {
     for (;;) {
       const step = await reports.next();
       if (this.#phase === "over") return;
       if (step.done) throw new SwarmError("Unavailable", "the stream has ended");
-      if (step.value.report) this.#hear(step.value.report);
+      if (step.value.report) this.#handleReport(step.value.report);
     }
   }
 
-  #hear(report: NonNullable<ExecReport["report"]>): void {
+  #handleReport(report: NonNullable<ExecReport["report"]>): void {
     switch (report.$case) {
       case "execId":
         return;
       case "started":
         this.#phase = "running";
-        this.#late.cancel();
+        this.#startTimer.cancel();
         return this.#started.notify();
       case "stdout":
       case "stderr":
         return this.#output.push(report);
       case "inputTaken":
-        this.#isInputUnderWay = false;
+        this.#isInputInFlight = false;
         return this.#inputTaken.notify();
       case "exitCode":
         this.#output.push(report);
@@ -192,14 +192,14 @@ export class Relay implements ExecHandle {
       program,
       ...(user && { user }),
       tty: terminal !== undefined,
-      ...request.asker,
+      ...request.caller,
     });
   }
 
   #end(outcome: LogFields): void {
     if (this.#phase !== "created") this.#modules.log.info("exec ended", { exec: this.id, ...outcome });
     this.#phase = "over";
-    this.#late.cancel();
+    this.#startTimer.cancel();
     this.#orders.end();
     this.#output.end(this.#failure);
     this.#started.notify();

@@ -3,7 +3,7 @@
 import { SwarmError } from "../../base/index.js";
 import { type Node, NodeState, type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import { isWanted, shownSlot, stateOf, taskName } from "../../model/index.js";
-import { levelIn, type View } from "../../store/index.js";
+import { nodeLevel, type View } from "../../store/index.js";
 
 /** An agent of a lower level ignores the offer of a command. */
 const execLevel = 2;
@@ -17,7 +17,7 @@ export interface ExecTarget {
 }
 
 /** Among the tasks that match, the best has a usable node, is not being stopped, is healthy, and has the lowest slot. */
-export function targetOf(view: View, serviceId: string, slot: string): ExecTarget {
+export function chooseExecTarget(view: View, serviceId: string, slot: string): ExecTarget {
   const service = view.table("service").get(serviceId)?.name ?? serviceId;
   const found = [...view.table("task").by("service", serviceId)].flatMap((task) => {
     const node = view.table("node").get(task.nodeId);
@@ -30,7 +30,7 @@ export function targetOf(view: View, serviceId: string, slot: string): ExecTarge
   }
   const { task, node } = best;
   const [name, nodeName] = [taskName(service, task), node.description?.hostname || node.id];
-  const obstacle = obstacleOf(node);
+  const obstacle = unusableReason(node);
   if (obstacle) throw new SwarmError("FailedPrecondition", `task ${name} is on node ${nodeName}, ${obstacle}`);
   return {
     taskId: task.id,
@@ -53,12 +53,12 @@ function matches(slot: string, task: Task, node: Node): boolean {
 }
 
 function rankOf(task: Task, node: Node): number {
-  if (obstacleOf(node)) return 3;
+  if (unusableReason(node)) return 3;
   if (!isWanted(task)) return 2;
   return stateOf(task) === TaskState.RUNNING ? 0 : 1;
 }
 
-function obstacleOf(node: Node): string | undefined {
+function unusableReason(node: Node): string | undefined {
   if (node.status?.state === NodeState.DOWN) return "which is down";
-  return levelIn(node) < execLevel ? "whose Skep is too old for exec: upgrade that node" : undefined;
+  return nodeLevel(node) < execLevel ? "whose Skep is too old for exec: upgrade that node" : undefined;
 }

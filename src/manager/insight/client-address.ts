@@ -4,7 +4,7 @@ import { type Network, type Node, NodeState, type Task } from "../../gen/skep/v1
 import { PublishMode, type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { byDefaultRoute, hasLegacyBridge, isWanted, keepsClientAddress, nodeName } from "../../model/index.js";
 import { ingressOf, type View } from "../../store/index.js";
-import { naturally } from "./names.js";
+import { compareNatural } from "./names.js";
 
 const namesMax = 10;
 const notKept = "The client's address is not kept";
@@ -42,6 +42,6 @@ function candidateOf({ name, spec, allocation }: Network) {
 function legacyNodes(view: View, nodeIds: readonly string[], network: Network): string {
   const isLegacy = (node: Node): boolean => node.status?.state !== NodeState.DOWN && hasLegacyBridge(node, network.id);
   const nodes = [...new Set(nodeIds)].flatMap((id) => view.table("node").get(id) ?? []);
-  const names = nodes.filter(isLegacy).map(nodeName).sort(naturally);
+  const names = nodes.filter(isLegacy).map(nodeName).sort(compareNatural);
   return names.slice(0, namesMax).join(", ") + (names.length > namesMax ? ` and ${names.length - namesMax} more` : "");
 }

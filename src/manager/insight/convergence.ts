@@ -12,12 +12,21 @@ import {
   type WaitCause,
 } from "../../docker/index.js";
 import { NodeState, type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
-import { createdAtMs, isJob, isWanted, ranLong, shownSlot, stateOf, stateText, statusAtMs } from "../../model/index.js";
+import {
+  createdAtMs,
+  isJob,
+  isWanted,
+  ranPastBackoffReset,
+  shownSlot,
+  stateOf,
+  stateText,
+  statusAtMs,
+} from "../../model/index.js";
 import { specOf, type View } from "../../store/index.js";
 import { countTasks, isUpToDate } from "../control/index.js";
 import { dataWaitIn } from "./data-help.js";
 import { hostname } from "./names.js";
-import { causeOf } from "./waits.js";
+import { waitCauseOf } from "./waits.js";
 
 export function convergenceOf(view: View, service: Service, nowMs: number): Convergence {
   const spec = specOf(view, service);
@@ -36,7 +45,7 @@ export function convergenceOf(view: View, service: Service, nowMs: number): Conv
 
 function taskFacts(view: View, task: Task, nowMs: number): TaskFacts {
   const state = stateOf(task);
-  const wait = isWanted(task) && state < TaskState.RUNNING ? causeOf(view, task) : undefined;
+  const wait = isWanted(task) && state < TaskState.RUNNING ? waitCauseOf(view, task) : undefined;
   return {
     slot: task.slot > 0 ? shownSlot(task) : task.nodeId,
     node: task.nodeId === "" ? undefined : hostname(view, task.nodeId),
@@ -45,7 +54,7 @@ function taskFacts(view: View, task: Task, nowMs: number): TaskFacts {
     desired: shownDesiredState(task),
     createdAtMs: createdAtMs(task),
     sinceMs: wait?.sinceMs ?? statusAtMs(task),
-    isRetry: (task.restart?.backoffMs ?? 0) > 0 && !ranLong(task),
+    isRetry: (task.restart?.backoffMs ?? 0) > 0 && !ranPastBackoffReset(task),
     error: task.status?.err,
     waitMessage: task.wait || state >= TaskState.ASSIGNED ? wait?.reason : undefined,
     waitCause: wait?.stage === "scheduler" && task.wait ? schedulerCause(view, task, nowMs) : undefined,

@@ -6,11 +6,11 @@ import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { type Volume, VolumeMove } from "../../gen/skep/v1/volume.js";
 import { hasLocalMounts, isBindFolder, localDataOf } from "../../model/index.js";
 import type { PlannedPlacement } from "../../scheduler/index.js";
-import { dataUserIn, isBoundBy, type Transaction, taskSpecOf, volumesToMove } from "../../store/index.js";
+import { dataUserForSpec, isBoundToHome, type Transaction, taskSpecOf, volumesToMove } from "../../store/index.js";
 import { plannedMove } from "../mover/index.js";
 import { volumesListedMax } from "./data.js";
-import { hostname, naturally, slotName } from "./names.js";
-import type { ToPlace } from "./trial.js";
+import { compareNatural, hostname, slotName } from "./names.js";
+import type { TaskToPlace } from "./trial.js";
 
 /** Each trial of a move reads every service. The volumes of further slots count as waiting. */
 const movesTriedMax = 100;
@@ -25,7 +25,7 @@ const worstFirst: readonly DataStep["Effect"][] = [
 ];
 
 /** One for each plan. */
-export class DataTrial {
+export class DataPlanner {
   readonly #draft: Transaction;
   readonly #steps: DataStep[] = [];
   /** The former home of each volume that moved in the draft. */
@@ -39,7 +39,7 @@ export class DataTrial {
   /** The worst effects come first. Empty: no data is concerned. */
   get planned(): PlannedData {
     const rank = ({ Effect }: DataStep): number => worstFirst.indexOf(Effect);
-    const steps = this.#steps.toSorted((a, b) => rank(a) - rank(b) || naturally(a.Volume, b.Volume));
+    const steps = this.#steps.toSorted((a, b) => rank(a) - rank(b) || compareNatural(a.Volume, b.Volume));
     const DataLeftOut = Math.max(0, steps.length - volumesListedMax);
     return steps.length === 0 ? {} : { Data: steps.slice(0, volumesListedMax), DataLeftOut };
   }
@@ -65,7 +65,7 @@ export class DataTrial {
   }
 
   /** Notes where each new task's data is, compared with the task's node. */
-  placed(tasks: readonly ToPlace[], placements: readonly PlannedPlacement[]): void {
+  placed(tasks: readonly TaskToPlace[], placements: readonly PlannedPlacement[]): void {
     const nodeIds = new Map(placements.map(({ taskId, nodeId }) => [taskId, nodeId]));
     for (const task of tasks)
       if (task.slot > 0 && hasLocalMounts(task.spec)) this.#placed(task, nodeIds.get(task.taskId));
@@ -75,25 +75,25 @@ export class DataTrial {
   dropped(service: Service, tasks: readonly Task[], spec: ServiceSpec | undefined): void {
     const view = this.#draft;
     for (const task of tasks) {
-      const made = taskSpecOf(view, task);
-      if (!hasLocalMounts(made)) continue;
+      const taskSpec = taskSpecOf(view, task);
+      if (!hasLocalMounts(taskSpec)) continue;
       const kept = new Set(spec ? localDataOf(spec, service.id, task.slot).map(({ id }) => id) : []);
-      for (const { id, isOnlyCopy } of localDataOf(made, service.id, task.slot)) {
+      for (const { id, isOnlyCopy } of localDataOf(taskSpec, service.id, task.slot)) {
         const row = view.table("volume").get(id);
         if (row?.home && isOnlyCopy && !kept.has(id)) this.#note("unused", row, slotName(view, service.name, task));
       }
     }
   }
 
-  #placed(task: ToPlace, nodeId: string | undefined): void {
+  #placed(task: TaskToPlace, nodeId: string | undefined): void {
     const view = this.#draft;
-    const user = dataUserIn(view, task, task.spec);
+    const user = dataUserForSpec(view, task, task.spec);
     for (const data of user.data) {
       const row = view.table("volume").get(data.id);
       if (!row?.home) {
         if (data.isOnlyCopy && !isBindFolder(data.id))
           this.#steps.push({ Volume: data.id, Task: task.name, Effect: "new" });
-      } else if (isBoundBy(view, user, data, row)) {
+      } else if (isBoundToHome(view, user, data, row)) {
         const To = nodeId === undefined ? undefined : hostname(view, nodeId);
         this.#note(this.#effectOf(row, nodeId), row, task.name, To === undefined ? {} : { To });
       }

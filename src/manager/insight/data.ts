@@ -23,7 +23,7 @@ import {
 } from "../../model/index.js";
 import { specOf, type View } from "../../store/index.js";
 import { volumeUsers } from "../control/index.js";
-import { naturally } from "./names.js";
+import { compareNatural } from "./names.js";
 
 /** The most volumes in an explanation, and the most problems and services in a summary. */
 export const volumesListedMax = 20;
@@ -32,7 +32,7 @@ export function volumeRecords(view: View): readonly VolumeRecord[] {
   if (view.table("volume").size === 0) return [];
   const users = volumeUsers(view);
   return [...view.table("volume").all()].map((row) => {
-    const services = (users.get(row.id) ?? []).map(({ service }) => service.name).sort(naturally);
+    const services = (users.get(row.id) ?? []).map(({ service }) => service.name).sort(compareNatural);
     return encodeVolumeRecord(row, services, view.table("node"));
   });
 }
@@ -51,7 +51,7 @@ export function explainData(view: View, service: Service, tasks: readonly Task[]
   if (rows.size === 0) return undefined;
   const records = [...rows]
     .map((row) => encodeVolumeRecord(row, [service.name], view.table("node")))
-    .sort((a, b) => b.Problems.length - a.Problems.length || naturally(a.Name, b.Name));
+    .sort((a, b) => b.Problems.length - a.Problems.length || compareNatural(a.Name, b.Name));
   return {
     Policy: dataPolicyOf(spec, view.cluster),
     Volumes: records.slice(0, volumesListedMax),
@@ -65,10 +65,10 @@ export function summarizeData(view: View): { summary: DataSummary; warnings: rea
   const atRisk = servicesAtRisk(view);
   if (records.length + atRisk.length === 0) return undefined;
   const problems = records.flatMap(({ Problems }) => Problems);
-  const told = problems
+  const listed = problems
     .slice(0, volumesListedMax)
     .map((each) => `${each.Message} Possible fix: ${each.WouldHelp.join(", or ")}.`);
-  const left = problems.length - told.length;
+  const left = problems.length - listed.length;
   return {
     summary: {
       Volumes: records.length,
@@ -77,7 +77,7 @@ export function summarizeData(view: View): { summary: DataSummary; warnings: rea
       AtRisk: atRisk.map(({ name }) => name),
     },
     warnings: [
-      ...told,
+      ...listed,
       ...(left > 0 ? [`The volumes have ${left} more problems: 'skep volume ls' shows them.`] : []),
       ...riskWarning(view, atRisk),
     ],
@@ -95,7 +95,7 @@ function servicesAtRisk(view: View): readonly Service[] {
       const spec = specOf(view, service);
       return !isJob(spec) && dataPolicyOf(spec, view.cluster) === "prefer" && hasOnlyCopy(spec, service);
     })
-    .sort((a, b) => naturally(a.name, b.name));
+    .sort((a, b) => compareNatural(a.name, b.name));
 }
 
 /** A user who set the label has chosen the risk, and gets no warning. */

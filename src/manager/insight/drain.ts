@@ -4,59 +4,59 @@ import type { DrainedService, DrainPlan } from "../../docker/index.js";
 import type { Node, Service, Task } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability, type NodeSpec } from "../../gen/skep/v1/specs.js";
 import { isOnNode, isWanted } from "../../model/index.js";
-import { type NodeSet, nodeSetBySteps, planPlacement } from "../../scheduler/index.js";
+import { buildNodeSetInSteps, type NodeSet, planPlacement } from "../../scheduler/index.js";
 import { specOf, taskSpecOf, type View } from "../../store/index.js";
 import type { Control } from "../control/index.js";
 import { rejections } from "../orchestrator/index.js";
-import { DataTrial } from "./data-steps.js";
-import { naturally } from "./names.js";
+import { DataPlanner } from "./data-steps.js";
+import { compareNatural } from "./names.js";
 import { countByNode } from "./placing.js";
 import { inTurns, type Turn } from "./plan.js";
-import { isUnplaced, placedMax, toPlace } from "./trial.js";
+import { isUnplaced, placedMax, tasksToPlace } from "./trial.js";
 
-export interface NodeWish {
+export interface NodeRequest {
   /** An id, a hostname or an id prefix. */
   readonly node: string;
   readonly spec: NodeSpec;
 }
 
 /** Refuses what the change itself would refuse. */
-export async function planNode(control: Control, wish: NodeWish, nowMs: number, turn: Turn): Promise<DrainPlan> {
-  const nodes = await inTurns(nodeSetBySteps(control.view, nowMs), turn);
-  const { draft, node } = control.nodes.rehearse(wish.node, wish.spec);
+export async function planNode(control: Control, request: NodeRequest, nowMs: number, turn: Turn): Promise<DrainPlan> {
+  const nodes = await inTurns(buildNodeSetInSteps(control.view, nowMs), turn);
+  const { draft, node } = control.nodes.dryRun(request.node, request.spec);
   // The role follows a moment later, and constraints can name it.
-  const changed = { ...node, role: wish.spec.desiredRole };
+  const changed = { ...node, role: request.spec.desiredRole };
   draft.put("node", changed);
   nodes.put(changed);
-  const all = leaving(draft, changed);
+  const all = evictedTasks(draft, changed);
   const tried = all.slice(0, placedMax);
   const services = [...new Set(tried.map(({ serviceId }) => serviceId))]
     .flatMap((id) => draft.table("service").get(id) ?? [])
-    .sort((a, b) => naturally(a.name, b.name));
+    .sort((a, b) => compareNatural(a.name, b.name));
   const tasksOf = ({ id }: Service): readonly Task[] => tried.filter(({ serviceId }) => serviceId === id);
-  const data = new DataTrial(draft);
+  const data = new DataPlanner(draft);
   return {
-    Services: services.map((service) => drained(draft, service, tasksOf(service), { nodes, nowMs, data })),
+    Services: services.map((service) => planDrainedService(draft, service, tasksOf(service), { nodes, nowMs, data })),
     LeftOut: all.length - tried.length,
     ...data.planned,
   };
 }
 
-function leaving(view: View, node: Node): readonly Task[] {
+function evictedTasks(view: View, node: Node): readonly Task[] {
   const tasks = [...view.table("task").by("node", node.id)].filter((task) => isWanted(task) && isOnNode(task));
   if (node.spec?.availability === NodeAvailability.DRAIN) return tasks;
   const placed = tasks.flatMap((task) => {
     const service = view.table("service").get(task.serviceId);
-    return service ? { task, made: taskSpecOf(view, task), current: specOf(view, service) } : [];
+    return service ? { task, taskSpec: taskSpecOf(view, task), current: specOf(view, service) } : [];
   });
   return rejections(node, placed).map(({ task }) => task);
 }
 
-function drained(
+function planDrainedService(
   view: View,
   service: Service,
   tasks: readonly Task[],
-  { data, ...where }: { readonly nodes: NodeSet; readonly nowMs: number; readonly data: DataTrial },
+  { data, ...where }: { readonly nodes: NodeSet; readonly nowMs: number; readonly data: DataPlanner },
 ): DrainedService {
   const spec = specOf(view, service);
   const global = tasks.filter(({ slot }) => slot === 0);
@@ -65,7 +65,7 @@ function drained(
     spec,
     tasks.filter(({ slot }) => slot > 0),
   );
-  const replacements = toPlace(view, { service, spec }, moved);
+  const replacements = tasksToPlace(view, { service, spec }, moved);
   const placements = planPlacement(view, replacements, {
     ...where,
     leaving: [...global, ...moved].map(({ id }) => id),

@@ -6,14 +6,14 @@ import type { Service, Task } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { isJob, isWanted, placementConstraints, replicasMax, replicasOf } from "../../model/index.js";
 import { slotKey, specOf, type View } from "../../store/index.js";
-import { countTasks, findService, runs } from "../control/index.js";
+import { countTasks, findService, isTaskRunning } from "../control/index.js";
 import { explainClientAddress } from "./client-address.js";
 import { convergenceOf } from "./convergence.js";
 import { explainData } from "./data.js";
 import { failuresOf } from "./failures.js";
 import { hintsMax, typoHints } from "./help.js";
 import { lackingNodes } from "./lacking.js";
-import { modeWord, timeText } from "./names.js";
+import { modeName, timeText } from "./names.js";
 import { explainNetworkWarnings } from "./network-warnings.js";
 import { explainUpdate } from "./update.js";
 import { waitsOf } from "./waits.js";
@@ -36,9 +36,9 @@ export function explain(view: View, input: string, nowMs: number): Explanation {
     At: timeText(nowMs),
     ID: service.id,
     Name: service.name,
-    Mode: modeWord(spec),
+    Mode: modeName(spec),
     Verdict: { State, ...(Reason && { Reason }) },
-    Running: tasks.filter((task) => isWanted(task) && runs(view, task)).length,
+    Running: tasks.filter((task) => isWanted(task) && isTaskRunning(view, task)).length,
     Desired: counts.desired,
     ...(isJob(spec) ? { Job: jobOf(service, spec, counts.completed) } : {}),
     ...(update === undefined ? {} : { Update: update }),
@@ -69,8 +69,8 @@ function excessHints({ name }: Service, spec: ServiceSpec): readonly string[] {
 /** A global service with a mistyped constraint has no task that could wait. */
 function globalHints(view: View, { name }: Service, spec: ServiceSpec): readonly string[] {
   if (spec.mode?.$case !== "global" && spec.mode?.$case !== "globalJob") return [];
-  const asker = { serviceName: name, constraints: spec.task?.placement?.constraints ?? [] };
-  return typoHints(view, placementConstraints(spec), asker).texts;
+  const subject = { serviceName: name, constraints: spec.task?.placement?.constraints ?? [] };
+  return typoHints(view, placementConstraints(spec), subject).texts;
 }
 
 function slotsOf(tasks: readonly Task[]): Iterable<readonly Task[]> {

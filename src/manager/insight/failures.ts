@@ -5,18 +5,18 @@ import { millis } from "../../base/index.js";
 import type { ExplainedFailure } from "../../docker/index.js";
 import { type Service, type Task, TaskState, UpdateState } from "../../gen/skep/v1/objects.js";
 import {
+  effectiveRestartPolicy,
   isStranded,
   isTerminal,
   isWanted,
   mayRestart,
-  restartFor,
-  restartOf,
+  serviceRestartPolicy,
   stateOf,
   stateText,
   statusAtMs,
 } from "../../model/index.js";
 import { taskSpecOf, type View } from "../../store/index.js";
-import { hostname, naturally, slotName, timeText } from "./names.js";
+import { compareNatural, hostname, slotName, timeText } from "./names.js";
 
 /** Slots listed; further ones are only counted. */
 export const failuresMax = 20;
@@ -24,7 +24,7 @@ export const failuresMax = 20;
  * A task that has run for this long counts as healthy, and earlier failures are not shown. The restart delay starts
  * again then, too.
  */
-const wellMs = 5 * 60_000;
+const recoveredAfterMs = 5 * 60_000;
 
 export interface Failures {
   readonly failures: readonly ExplainedFailure[];
@@ -34,7 +34,7 @@ export interface Failures {
 /** `bySlot`: all tasks of each slot. */
 export function failuresOf(view: View, service: Service, bySlot: Iterable<readonly Task[]>, nowMs: number): Failures {
   const all = [...bySlot].flatMap((tasks) => failureOf(view, service, tasks, nowMs) ?? []);
-  const failures = all.sort((a, b) => naturally(a.Task, b.Task));
+  const failures = all.sort((a, b) => compareNatural(a.Task, b.Task));
   return { failures: failures.slice(0, failuresMax), leftOut: Math.max(0, failures.length - failuresMax) };
 }
 
@@ -43,9 +43,10 @@ function failureOf(view: View, service: Service, tasks: readonly Task[], nowMs: 
   const last = ended.at(-1);
   if (last === undefined) return undefined;
   const next = tasks.filter(isWanted).find((task) => !isTerminal(stateOf(task)) && !isStranded(task));
-  if (next === undefined ? !isNewest(last, tasks) : isWell(next, last, nowMs)) return undefined;
+  if (next === undefined ? !isNewest(last, tasks) : hasRecovered(next, last, nowMs)) return undefined;
   // A task that ended while it was held back is replaced when its own delay is over.
-  const held = next ?? tasks.find((task) => isWanted(task) && mayRestart(restartFor(taskSpecOf(view, task)), task));
+  const held =
+    next ?? tasks.find((task) => isWanted(task) && mayRestart(serviceRestartPolicy(taskSpecOf(view, task)), task));
   const notBeforeMs = held && stateOf(held) !== TaskState.RUNNING ? millis(held.restart?.notBefore) : 0;
   const attemptsLeft = held && attemptsLeftOf(view, held);
   const exitCode = last.status?.container?.exitCode ?? 0;
@@ -61,7 +62,7 @@ function failureOf(view: View, service: Service, tasks: readonly Task[], nowMs: 
     ...(notBeforeMs > nowMs ? { NextAt: timeText(notBeforeMs) } : {}),
     ...(attemptsLeft === undefined ? {} : { AttemptsLeft: attemptsLeft }),
     GivenUp: held === undefined,
-    ...(ended.length === 1 && next && cameUp(next, last, tasks) && { Recovered: true }),
+    ...(ended.length === 1 && next && replacementStarted(next, last, tasks) && { Recovered: true }),
   };
 }
 
@@ -82,7 +83,7 @@ function currentFailures({ updateStatus, revision }: Service, tasks: readonly Ta
 }
 
 /** Whether the task after the failed one runs, or ran until a drain or the loss of its node moved it. */
-function cameUp(next: Task, last: Task, tasks: readonly Task[]): boolean {
+function replacementStarted(next: Task, last: Task, tasks: readonly Task[]): boolean {
   const wasMoved = (task: Task): boolean =>
     !isWanted(task) && task.revision === next.revision && statusAtMs(task) > statusAtMs(last);
   return stateOf(next) === TaskState.RUNNING || tasks.some(wasMoved);
@@ -100,12 +101,12 @@ function isNewest(last: Task, tasks: readonly Task[]): boolean {
 }
 
 /** Whether the next task has run long enough, or replaces a failed one of an older spec. */
-function isWell(next: Task, last: Task, nowMs: number): boolean {
+function hasRecovered(next: Task, last: Task, nowMs: number): boolean {
   if (stateOf(next) !== TaskState.RUNNING) return false;
-  return nowMs - statusAtMs(next) >= wellMs || next.revision !== last.revision;
+  return nowMs - statusAtMs(next) >= recoveredAfterMs || next.revision !== last.revision;
 }
 
 function attemptsLeftOf(view: View, next: Task): number | undefined {
-  const { maxAttempts } = restartOf(taskSpecOf(view, next).task?.restart);
+  const { maxAttempts } = effectiveRestartPolicy(taskSpecOf(view, next).task?.restart);
   return maxAttempts === 0 ? undefined : Math.max(0, maxAttempts - (next.restart?.starts.length ?? 0));
 }

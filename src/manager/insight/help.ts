@@ -4,17 +4,17 @@
 import { NodeState } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability } from "../../gen/skep/v1/specs.js";
 import { type Constraint, nodeName, notAllowed, satisfiesAll } from "../../model/index.js";
-import type { Asked, Check, FilterName } from "../../scheduler/index.js";
+import type { FilterName, FilterResult, PlacementRequest } from "../../scheduler/index.js";
 import type { View } from "../../store/index.js";
 import { serviceOfTask } from "./names.js";
-import type { Examined } from "./nodes.js";
+import type { EvaluatedNode } from "./nodes.js";
 import { typoIn } from "./typos.js";
 
 /** Hints for one cause, the best first. */
 export const hintsMax = 5;
 
 /** The task that waits, with the names that go into commands. */
-export interface Asker {
+export interface HintSubject {
   readonly serviceName: string;
   /** The constraints as the user wrote them. */
   readonly constraints: readonly string[];
@@ -27,14 +27,19 @@ interface Hint {
 }
 
 /** Quoted commands and short instructions, the smallest intervention first. */
-export function wouldHelp(view: View, asked: Asked, asker: Asker, nodes: readonly Examined[]): readonly string[] {
-  const typos = typoHints(view, asked.needs.constraints, asker);
+export function placementHints(
+  view: View,
+  request: PlacementRequest,
+  subject: HintSubject,
+  nodes: readonly EvaluatedNode[],
+): readonly string[] {
+  const typos = typoHints(view, request.needs.constraints, subject);
   // No other hint can help while a constraint is impossible.
   if (typos.isCertain) return typos.texts;
   const least = Math.min(...nodes.map(({ refused }) => refused));
   const hints = nodes
     .filter(({ refused }) => refused > 0 && refused === least)
-    .flatMap((node) => hintsFor({ view, asked, asker, node }));
+    .flatMap((node) => hintsFor({ view, request, subject, node }));
   const texts = hints.sort((a, b) => a.rank - b.rank).map(({ text }) => text);
   return [...new Set(nodes.length === 0 ? [noNodes] : [...typos.texts, ...texts])].slice(0, hintsMax);
 }
@@ -46,18 +51,18 @@ const typosMax = 20;
 export function typoHints(
   view: View,
   constraints: readonly Constraint[],
-  asker: Asker,
+  subject: HintSubject,
 ): { readonly texts: readonly string[]; readonly isCertain: boolean } {
   const nodes = constraints.length === 0 ? [] : [...view.table("node").all()];
   const typos = constraints.slice(0, typosMax).flatMap((each, at) => {
     const typo = typoIn(each, nodes);
-    return typo === undefined ? [] : [{ ...typo, written: asker.constraints[at] ?? constraintText(each) }];
+    return typo === undefined ? [] : [{ ...typo, written: subject.constraints[at] ?? constraintText(each) }];
   });
   const flags = typos.map(
-    ({ written, meant }) =>
-      `--constraint-rm ${word(written)} --constraint-add ${meant ? word(constraintText(meant)) : "CONSTRAINT"}`,
+    ({ written, suggestion }) =>
+      `--constraint-rm ${shellQuote(written)} --constraint-add ${suggestion ? shellQuote(constraintText(suggestion)) : "CONSTRAINT"}`,
   );
-  const command = `'skep service update ${flags.join(" ")} ${asker.serviceName}'`;
+  const command = `'skep service update ${flags.join(" ")} ${subject.serviceName}'`;
   const texts = typos.length === 0 ? [] : [`${command}, because ${typos.map(({ why }) => why).join(" and ")}`];
   return { texts, isCertain: typos.some(({ isCertain }) => isCertain) };
 }
@@ -68,50 +73,50 @@ function constraintText({ key, equal, value }: Constraint): string {
 
 const noNodes = "'skep swarm join-token worker' shows how to add a node";
 
-interface Case {
+interface HintContext {
   readonly view: View;
-  readonly asked: Asked;
-  readonly asker: Asker;
-  readonly node: Examined;
+  readonly request: PlacementRequest;
+  readonly subject: HintSubject;
+  readonly node: EvaluatedNode;
 }
 
 /** Every reason of this node must go, so several hints are joined into one. */
-function hintsFor(each: Case): readonly Hint[] {
-  const parts = each.node.checks.flatMap((check) => (check.refusal ? [remedies[check.filter](each, check)] : []));
+function hintsFor(each: HintContext): readonly Hint[] {
+  const parts = each.node.checks.flatMap((check) => (check.failure ? [remedies[check.filter](each, check)] : []));
   if (parts.length === 0) return [];
   const rank = parts.reduce((sum, part) => sum + part.rank, 0);
   return [{ rank, text: parts.map(({ text }) => text).join(" and ") }];
 }
 
-const remedies: Readonly<Record<FilterName, (each: Case, check: Check) => Hint>> = {
-  ready: ({ node }) => ready(node),
-  constraint: constraint,
-  "host port": hostPort,
-  resource: resource,
-  "max replicas": ({ asked, asker }) => ({
+const remedies: Readonly<Record<FilterName, (each: HintContext, check: FilterResult) => Hint>> = {
+  ready: ({ node }) => readinessHint(node),
+  constraint: constraintHint,
+  "host port": hostPortHint,
+  resource: resourceHint,
+  "max replicas": ({ request, subject }) => ({
     rank: 5,
-    text: `'skep service update --replicas-max-per-node ${asked.needs.maxReplicas + 1} ${asker.serviceName}'`,
+    text: `'skep service update --replicas-max-per-node ${request.needs.maxReplicas + 1} ${subject.serviceName}'`,
   }),
-  plugin: ({ node }, { refusal }) => ({
+  plugin: ({ node }, { failure }) => ({
     rank: 6,
-    text: `install the missing plugin on ${nodeName(node.info.node)} (${refusal?.detail ?? ""})`,
+    text: `install the missing plugin on ${nodeName(node.info.node)} (${failure?.detail ?? ""})`,
   }),
-  engine: ({ node, asked }) => ({
+  engine: ({ node, request }) => ({
     rank: 6,
-    text: `upgrade the engine of ${nodeName(node.info.node)} to ${asked.needs.engine?.major} or newer`,
+    text: `upgrade the engine of ${nodeName(node.info.node)} to ${request.needs.engine?.major} or newer`,
   }),
   version: ({ node }) => ({ rank: 6, text: `upgrade Skep on ${nodeName(node.info.node)}` }),
-  allowance: ({ node: { info }, asked }) => ({
+  allowance: ({ node: { info }, request }) => ({
     rank: 2,
-    text: `'skep node update --allow ${notAllowed(info.node, asked.needs.allowances).join(",")} ${nodeName(info.node)}'`,
+    text: `'skep node update --allow ${notAllowed(info.node, request.needs.allowances).join(",")} ${nodeName(info.node)}'`,
   }),
-  network: ({ node }, { refusal }) => ({
+  network: ({ node }, { failure }) => ({
     rank: 6,
-    text: `set up ${nodeName(node.info.node)} for overlay networks (${refusal?.detail ?? ""})`,
+    text: `set up ${nodeName(node.info.node)} for overlay networks (${failure?.detail ?? ""})`,
   }),
-  encryption: ({ node }, { refusal }) => ({
+  encryption: ({ node }, { failure }) => ({
     rank: 6,
-    text: `install WireGuard on ${nodeName(node.info.node)} and restart its daemon (${refusal?.detail ?? ""})`,
+    text: `install WireGuard on ${nodeName(node.info.node)} and restart its daemon (${failure?.detail ?? ""})`,
   }),
   platform: ({ node }) => {
     const { os = "", architecture = "" } = node.info.node.description?.platform ?? {};
@@ -119,7 +124,7 @@ const remedies: Readonly<Record<FilterName, (each: Case, check: Check) => Hint>>
   },
 };
 
-function ready({ info: { node } }: Examined): Hint {
+function readinessHint({ info: { node } }: EvaluatedNode): Hint {
   const name = nodeName(node);
   if (node.status?.state !== NodeState.READY)
     return { rank: 3, text: `bring ${name} back${because(node.status?.message)}` };
@@ -134,19 +139,21 @@ function because(message: string | undefined): string {
 }
 
 /** A user can add a label or change a role, but not a node's other properties. */
-function constraint({ asked, asker, node }: Case): Hint {
+function constraintHint({ request, subject, node }: HintContext): Hint {
   const { node: row } = node.info;
   const labels: string[] = [];
   const others: string[] = [];
-  for (const [at, each] of asked.needs.constraints.entries()) {
+  for (const [at, each] of request.needs.constraints.entries()) {
     if (satisfiesAll(row, [each])) continue;
     const label = /^node\.labels\.(.+)$/i.exec(each.key)?.[1];
-    const written = asker.constraints[at] ?? constraintText(each);
+    const written = subject.constraints[at] ?? constraintText(each);
     if (label !== undefined)
-      labels.push(each.equal ? `--label-add ${word(`${label}=${each.value}`)}` : `--label-rm ${word(label)}`);
+      labels.push(
+        each.equal ? `--label-add ${shellQuote(`${label}=${each.value}`)}` : `--label-rm ${shellQuote(label)}`,
+      );
     else if (/^node\.role$/i.test(each.key))
       others.push(`'skep node ${wantsManager(each) ? "promote" : "demote"} ${nodeName(row)}'`);
-    else others.push(`'skep service update --constraint-rm ${word(written)} ${asker.serviceName}'`);
+    else others.push(`'skep service update --constraint-rm ${shellQuote(written)} ${subject.serviceName}'`);
   }
   const update = labels.length === 0 ? [] : [`'skep node update ${labels.join(" ")} ${nodeName(row)}'`];
   return { rank: others.length === 0 ? 1 : 4, text: [...update, ...others].join(" and ") };
@@ -156,28 +163,28 @@ function wantsManager({ equal, value }: { readonly equal: boolean; readonly valu
   return (value.toLowerCase() === "manager") === equal;
 }
 
-function hostPort({ view, asker }: Case, { refusal }: Check): Hint {
-  const holder = serviceOfTask(view, refusal?.holderId ?? "");
-  if (holder !== undefined && holder.name !== asker.serviceName)
+function hostPortHint({ view, subject }: HintContext, { failure }: FilterResult): Hint {
+  const holder = serviceOfTask(view, failure?.holderId ?? "");
+  if (holder !== undefined && holder.name !== subject.serviceName)
     return { rank: 2, text: `'skep service rm ${holder.name}'` };
   return { rank: 6, text: "add a node, because each node can run only one task with this port" };
 }
 
 /** Suggests a reservation that fits into the node's free resources, or another node. */
-function resource({ asked, asker, node }: Case): Hint {
-  const { needs } = asked;
+function resourceHint({ request, subject, node }: HintContext): Hint {
+  const { needs } = request;
   const { freeCpus, freeMemory } = node.info;
   const flags = [
     ...(freeCpus < needs.cpus && freeCpus > 0 ? [`--reserve-cpu ${Math.floor(freeCpus / 1e6) / 1e3}`] : []),
     ...(freeMemory < needs.memory && freeMemory >= mib ? [`--reserve-memory ${Math.floor(freeMemory / mib)}m`] : []),
   ];
-  if (flags.length > 0) return { rank: 4, text: `'skep service update ${flags.join(" ")} ${asker.serviceName}'` };
+  if (flags.length > 0) return { rank: 4, text: `'skep service update ${flags.join(" ")} ${subject.serviceName}'` };
   return { rank: 6, text: "add a node with more resources" };
 }
 
 const mib = 2 ** 20;
 
 /** The text quoted for a shell. */
-function word(text: string): string {
+function shellQuote(text: string): string {
   return /^[\w@%+=:,./!-]+$/.test(text) ? text : `"${text}"`;
 }

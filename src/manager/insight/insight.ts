@@ -1,8 +1,8 @@
 // The functions of this area as the API calls them.
 
-import type { Control, ServiceWish } from "../control/index.js";
+import type { Control, ServiceRequest } from "../control/index.js";
 import { convergenceOf } from "./convergence.js";
-import { type NodeWish, planNode } from "./drain.js";
+import { type NodeRequest, planNode } from "./drain.js";
 import { explain } from "./explain.js";
 import { outputsOf } from "./output.js";
 import { Overview } from "./overview.js";
@@ -13,8 +13,8 @@ export function createInsight(turn: Turn) {
     convergence: convergenceOf,
     explain,
     outputs: outputsOf,
-    plan: (control: Control, wish: ServiceWish, nowMs: number) => plan(control, wish, nowMs, turn),
-    planNode: (control: Control, wish: NodeWish, nowMs: number) => planNode(control, wish, nowMs, turn),
+    plan: (control: Control, request: ServiceRequest, nowMs: number) => plan(control, request, nowMs, turn),
+    planNode: (control: Control, request: NodeRequest, nowMs: number) => planNode(control, request, nowMs, turn),
     overview: (control: Control) => new Overview(control),
   };
 }

@@ -5,9 +5,15 @@ import type { LackingNodes } from "../../docker/index.js";
 import type { Service, Task } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { isStranded, isWanted, nodeName } from "../../model/index.js";
-import { type Asked, askedBy, type Needs, nodeInfoOf, refusalOf } from "../../scheduler/index.js";
+import {
+  firstFilterFailure,
+  type Needs,
+  nodeInfoOf,
+  type PlacementRequest,
+  placementRequest,
+} from "../../scheduler/index.js";
 import type { View } from "../../store/index.js";
-import { naturally } from "./names.js";
+import { compareNatural } from "./names.js";
 
 /** The maximum number of nodes named for each reason, and the most reasons. */
 export const lackingNamesMax = 20;
@@ -20,19 +26,19 @@ export function lackingNodes(
   tasks: readonly Task[],
 ): readonly LackingNodes[] {
   const served = new Set(tasks.filter((task) => isWanted(task) && !isStranded(task)).map(({ nodeId }) => nodeId));
-  const asked = suitability(askedBy(view, service.id, spec, []));
+  const request = withoutResourceNeeds(placementRequest(view, service.id, spec, []));
   const known = new Map<string, Needs>();
   const byReason = new Map<string, string[]>();
   for (const node of view.table("node").all()) {
     if (served.has(node.id)) continue;
     const reason =
-      refusalOf(asked, nodeInfoOf(view, node, known))?.detail ??
+      firstFilterFailure(request, nodeInfoOf(view, node, known))?.detail ??
       "its task was not made yet, or ended and is not restarted";
     append(byReason, reason, nodeName(node));
   }
   return [...byReason].slice(0, reasonsMax).map(([reason, names]) => ({
     Reason: reason,
-    Nodes: names.sort(naturally).slice(0, lackingNamesMax),
+    Nodes: names.sort(compareNatural).slice(0, lackingNamesMax),
     NodeCount: names.length,
   }));
 }
@@ -41,6 +47,6 @@ export function lackingNodes(
  * The node's properties decide whether it gets a task at all. If only free resources are missing, the task exists and
  * waits for them.
  */
-function suitability({ serviceId, needs }: Asked): Asked {
+function withoutResourceNeeds({ serviceId, needs }: PlacementRequest): PlacementRequest {
   return { serviceId, needs: { ...needs, cpus: 0, memory: 0, generic: [], hostPorts: [], maxReplicas: 0 } };
 }

@@ -1,7 +1,7 @@
 // Names and times as explanations show them: `web.3`, `h2`, `09:14:10`.
 
 import { millis } from "../../base/index.js";
-import type { ServiceModeWord } from "../../docker/index.js";
+import type { ServiceModeName } from "../../docker/index.js";
 import type { Service, Task } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { nodeName } from "../../model/index.js";
@@ -30,15 +30,15 @@ export function hostname(view: View, nodeId: string): string {
   return node === undefined ? nodeId : nodeName(node);
 }
 
-const modeWords: Readonly<Record<string, ServiceModeWord>> = {
+const modeNames: Readonly<Record<string, ServiceModeName>> = {
   replicated: "replicated",
   global: "global",
   replicatedJob: "replicated-job",
   globalJob: "global-job",
 };
 
-export function modeWord(spec: ServiceSpec): ServiceModeWord {
-  return modeWords[spec.mode?.$case ?? ""] ?? "replicated";
+export function modeName(spec: ServiceSpec): ServiceModeName {
+  return modeNames[spec.mode?.$case ?? ""] ?? "replicated";
 }
 
 /** RFC3339, to the millisecond. */
@@ -51,7 +51,7 @@ export function timeOf(time: Parameters<typeof millis>[0]): string {
 }
 
 /** Sorts web.2 before web.10. */
-export function naturally(a: string, b: string): number {
+export function compareNatural(a: string, b: string): number {
   return a.localeCompare(b, "en", { numeric: true });
 }
 

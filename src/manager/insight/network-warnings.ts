@@ -4,7 +4,7 @@ import type { ExplainedNetworkWarning } from "../../docker/index.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { networkWarnings, nodeName } from "../../model/index.js";
 import { networkIdsOf, type View } from "../../store/index.js";
-import { naturally } from "./names.js";
+import { compareNatural } from "./names.js";
 
 /** The maximum number of nodes in one explanation. */
 const nodesMax = 10;
@@ -18,6 +18,6 @@ export function explainNetworkWarnings(view: View, spec: ServiceSpec): readonly 
     .filter((node) => networkWarnings(node).length > 0)
     .filter(({ id }) => [...addresses.by("owner", id)].some(({ networkId }) => networkIds.has(networkId)))
     .map((node) => ({ Node: nodeName(node), Warnings: networkWarnings(node) }))
-    .sort((a, b) => b.Warnings.length - a.Warnings.length || naturally(a.Node, b.Node))
+    .sort((a, b) => b.Warnings.length - a.Warnings.length || compareNatural(a.Node, b.Node))
     .slice(0, nodesMax);
 }

@@ -20,22 +20,24 @@ export const maskedLinesMax = 200;
 export type ReadLogs = (taskId: string, options: LogReadOptions) => AsyncIterable<LogPart>;
 
 export async function outputsOf(view: View, explanation: Explanation, read: ReadLogs): Promise<readonly TaskOutput[]> {
-  const outputs = await Promise.all(chosen(view, explanation).map((task) => outputOf(view, explanation, task, read)));
+  const outputs = await Promise.all(
+    tasksToSample(view, explanation).map((task) => outputOf(view, explanation, task, read)),
+  );
   return outputs.filter(({ Healthcheck, Log, Missing }) => Healthcheck ?? Missing ?? Log.length > 0);
 }
 
 /** Failed tasks come first, and among them one task for each error. */
-function chosen(view: View, { ID, Failures, Update }: Explanation): readonly Task[] {
+function tasksToSample(view: View, { ID, Failures, Update }: Explanation): readonly Task[] {
   const tasks = [...view.table("task").by("service", ID)].filter(({ status }) => status?.container?.containerId);
   const failed = tasks.filter((task) => stateOf(task) === TaskState.FAILED);
   const listed = Failures.flatMap(({ TaskID }) => failed.find(({ id }) => id === TaskID) ?? []);
   const distinct = listed.filter((task) => listed.find((each) => each.status?.err === task.status?.err) === task);
   if (distinct.length > 0) return distinct.slice(0, outputTasksMax);
   // The task that stopped an update is no longer listed once an older task runs in its slot.
-  const culprit = failed.sort((a, b) => statusAtMs(a) - statusAtMs(b)).at(-1);
+  const lastFailed = failed.sort((a, b) => statusAtMs(a) - statusAtMs(b)).at(-1);
   const isRolledBack = Update?.State.startsWith("rollback") === true;
-  if (isRolledBack && culprit !== undefined && culprit.revision !== view.table("service").get(ID)?.revision)
-    return [culprit];
+  if (isRolledBack && lastFailed !== undefined && lastFailed.revision !== view.table("service").get(ID)?.revision)
+    return [lastFailed];
   const starting = tasks.filter((task) => isWanted(task) && stateOf(task) === TaskState.STARTING);
   return starting.sort(bySlot).slice(0, 1);
 }
@@ -43,13 +45,13 @@ function chosen(view: View, { ID, Failures, Update }: Explanation): readonly Tas
 async function outputOf(view: View, { Name }: Explanation, task: Task, read: ReadLogs): Promise<TaskOutput> {
   const named = { Task: slotName(view, Name, task), TaskID: task.id, Node: hostname(view, task.nodeId) };
   const secrets = secretsOf(view, task);
-  const shown = (line: string): string => cut(masked(line, secrets));
+  const shown = (line: string): string => truncate(masked(line, secrets));
   const { log, check, missing } = await lastLines(task.id, read);
-  const Output = textOf(check).split("\n").filter(Boolean).slice(-outputLinesMax).map(shown);
+  const Output = lineText(check).split("\n").filter(Boolean).slice(-outputLinesMax).map(shown);
   return {
     ...named,
     ...(check && { Healthcheck: { ExitCode: check.healthcheckExitCode ?? 0, Output } }),
-    Log: log.map(textOf).map(shown),
+    Log: log.map(lineText).map(shown),
     ...(missing !== undefined && { Missing: missing }),
   };
 }
@@ -66,10 +68,11 @@ async function lastLines(taskId: string, read: ReadLogs): Promise<LastLines> {
   try {
     for await (const part of read(taskId, options)) {
       if (part.kind === "incomplete") found.missing = part.text;
-      for (const { said } of part.kind === "lines" ? part.lines : []) {
-        if (said.$case !== "line") continue;
-        if (said.line.healthcheckExitCode === undefined) found.log = [...found.log, said.line].slice(-outputLinesMax);
-        else found.check = said.line;
+      for (const { content } of part.kind === "lines" ? part.lines : []) {
+        if (content.$case !== "line") continue;
+        if (content.line.healthcheckExitCode === undefined)
+          found.log = [...found.log, content.line].slice(-outputLinesMax);
+        else found.check = content.line;
       }
     }
   } catch (error) {
@@ -78,7 +81,7 @@ async function lastLines(taskId: string, read: ReadLogs): Promise<LastLines> {
   return found;
 }
 
-function textOf(line: LogLine | undefined): string {
+function lineText(line: LogLine | undefined): string {
   return new TextDecoder().decode(line?.data);
 }
 
@@ -103,6 +106,6 @@ function masked(line: string, secrets: readonly string[]): string {
   return secrets.reduce((text, secret) => text.replaceAll(secret, "***"), line.trimEnd());
 }
 
-function cut(line: string): string {
+function truncate(line: string): string {
   return line.length > outputLineMax ? `${line.slice(0, outputLineMax)}…` : line;
 }

@@ -4,24 +4,24 @@ import { plural, wallTime } from "../../base/index.js";
 import type { ExplainedWait, PlacedTasks, Plan, PlannedData } from "../../docker/index.js";
 import { type Service, TaskState } from "../../gen/skep/v1/objects.js";
 import { UpdateOrder } from "../../gen/skep/v1/specs.js";
-import { newTask, updateOf } from "../../model/index.js";
-import { askedBy, type NodeSet, type PlannedPlacement } from "../../scheduler/index.js";
+import { effectiveUpdateConfig, newTask } from "../../model/index.js";
+import { type NodeSet, type PlannedPlacement, placementRequest } from "../../scheduler/index.js";
 import { networkIdsOf, type Transaction, type View } from "../../store/index.js";
 import { isRollingBack } from "../orchestrator/index.js";
 import { dataHelp } from "./data-help.js";
-import { DataTrial } from "./data-steps.js";
-import { wouldHelp } from "./help.js";
-import { hostname, naturally, timeText } from "./names.js";
-import { examine, explainNode, refusals } from "./nodes.js";
-import type { TasksBetween } from "./tasks-between.js";
+import { DataPlanner } from "./data-steps.js";
+import { placementHints } from "./help.js";
+import { compareNatural, hostname, timeText } from "./names.js";
+import { evaluateNodes, explainNode, rejectionsByFilter } from "./nodes.js";
+import type { TaskDiff } from "./tasks-between.js";
 import {
-  firstExtras,
   isUnplaced,
   place,
   placedMax,
+  placeSurgeTasks,
   type ServiceChange,
-  type ToPlace,
-  toPlace,
+  type TaskToPlace,
+  tasksToPlace,
   type Unplaced,
 } from "./trial.js";
 import { namesMax } from "./waits.js";
@@ -29,61 +29,61 @@ import { namesMax } from "./waits.js";
 /** The maximum number of nodes listed with the tasks they would get. */
 export const placesMax = 100;
 
-type Places = Pick<Plan, "Placed" | "PlacedLeftOut" | "Unplaced" | "UnplacedWhy" | "Warnings" | "WouldHelp"> &
+type PlacementPlan = Pick<Plan, "Placed" | "PlacedLeftOut" | "Unplaced" | "UnplacedWhy" | "Warnings" | "WouldHelp"> &
   PlannedData;
 
 /** Afterwards `draft` and `nodes` contain the placed tasks. So the caller can see what refuses the others. */
-export function* placing(
+export function* planPlacements(
   draft: Transaction,
   change: ServiceChange,
   nodes: NodeSet,
   nowMs: number,
-): Generator<void, Places> {
-  const { service, spec, between } = change;
-  const data = new DataTrial(draft);
-  data.dropped(service, between.replaced, spec);
-  data.dropped(service, between.removed, undefined);
-  const replaced = data.move(service, spec, between.replaced);
-  const asking = [...data.move(service, spec, between.added), ...replaced];
-  const tried = toPlace(draft, change, asking.slice(0, placedMax));
-  const startFirst = updateOf(spec, isRollingBack(service)).order === UpdateOrder.START_FIRST;
+): Generator<void, PlacementPlan> {
+  const { service, spec, diff } = change;
+  const data = new DataPlanner(draft);
+  data.dropped(service, diff.replaced, spec);
+  data.dropped(service, diff.removed, undefined);
+  const replaced = data.move(service, spec, diff.replaced);
+  const needingNodes = [...data.move(service, spec, diff.added), ...replaced];
+  const tried = tasksToPlace(draft, change, needingNodes.slice(0, placedMax));
+  const startFirst = effectiveUpdateConfig(spec, isRollingBack(service)).order === UpdateOrder.START_FIRST;
   // Under start-first, the new tasks need room beside the old ones, for as many slots as change at a time.
-  const cramped = startFirst ? firstExtras(draft, change, nodes, nowMs).filter(isUnplaced) : [];
-  const gone = [...between.removed, ...replaced].map(({ id }) => id);
-  const placements = place(draft, tried, { nodes, leaving: gone, nowMs });
+  const blockedSurge = startFirst ? placeSurgeTasks(draft, change, nodes, nowMs).filter(isUnplaced) : [];
+  const leaving = [...diff.removed, ...replaced].map(({ id }) => id);
+  const placements = place(draft, tried, { nodes, leaving, nowMs });
   data.placed(tried, placements);
   yield;
-  const homeless = placements.filter(isUnplaced);
-  if (homeless.length > 0) settleDraft(draft, service, tried, { placements, gone });
-  const worst = homeless.length > 0 ? homeless : cramped;
+  const unschedulable = placements.filter(isUnplaced);
+  if (unschedulable.length > 0) applyToDraft(draft, service, tried, { placements, leaving });
+  const worst = unschedulable.length > 0 ? unschedulable : blockedSurge;
   const names = new Map(tried.map(({ taskId, name }) => [taskId, name]));
-  const why = worst.length === 0 ? undefined : unplaced(draft, change, { homeless: worst, names, nowMs });
+  const why = worst.length === 0 ? undefined : explainUnplaced(draft, change, { unschedulable: worst, names, nowMs });
   const listed = countByNode(draft, placements);
   return {
     // Tasks that cannot start beside the old ones have no node yet.
-    Placed: cramped.length > 0 ? [] : listed.slice(0, placesMax),
+    Placed: blockedSurge.length > 0 ? [] : listed.slice(0, placesMax),
     PlacedLeftOut: Math.max(0, listed.length - placesMax),
-    Unplaced: homeless.length,
+    Unplaced: unschedulable.length,
     ...(why === undefined ? {} : { UnplacedWhy: why.wait }),
     ...data.planned,
     WouldHelp: why?.help ?? [],
     Warnings: warnings({
-      between,
-      homeless: homeless.length,
-      cramped: cramped.length,
+      diff,
+      unschedulable: unschedulable.length,
+      blockedSurge: blockedSurge.length,
       startFirst,
-      asked: asking.length,
+      requested: needingNodes.length,
     }),
   };
 }
 
-function settleDraft(
+function applyToDraft(
   draft: Transaction,
   { id: serviceId, revision }: Service,
-  tried: readonly ToPlace[],
-  { placements, gone }: { readonly placements: readonly PlannedPlacement[]; readonly gone: readonly string[] },
+  tried: readonly TaskToPlace[],
+  { placements, leaving }: { readonly placements: readonly PlannedPlacement[]; readonly leaving: readonly string[] },
 ): void {
-  for (const id of gone) draft.delete("task", id);
+  for (const id of leaving) draft.delete("task", id);
   const slots = new Map(tried.map(({ taskId, slot }) => [taskId, slot]));
   for (const { taskId: id, nodeId } of placements) {
     if (nodeId === undefined) continue;
@@ -97,59 +97,59 @@ export function countByNode(view: View, placements: readonly PlannedPlacement[])
   for (const { nodeId } of placements) if (nodeId !== undefined) counts.set(nodeId, (counts.get(nodeId) ?? 0) + 1);
   return [...counts]
     .map(([NodeID, Tasks]) => ({ NodeID, Hostname: hostname(view, NodeID), Tasks }))
-    .sort((a, b) => b.Tasks - a.Tasks || naturally(a.Hostname, b.Hostname));
+    .sort((a, b) => b.Tasks - a.Tasks || compareNatural(a.Hostname, b.Hostname));
 }
 
-function unplaced(
+function explainUnplaced(
   view: View,
   { service, spec }: ServiceChange,
   found: {
-    readonly homeless: readonly Unplaced[];
+    readonly unschedulable: readonly Unplaced[];
     readonly names: ReadonlyMap<string, string>;
     readonly nowMs: number;
   },
 ): { readonly wait: ExplainedWait; readonly help: readonly string[] } {
-  const { homeless, names, nowMs } = found;
-  const asked = askedBy(view, service.id, spec, networkIdsOf(view, spec));
-  const data = homeless[0]?.data;
+  const { unschedulable, names, nowMs } = found;
+  const request = placementRequest(view, service.id, spec, networkIdsOf(view, spec));
+  const data = unschedulable[0]?.data;
   // Other nodes do not matter to a task that waits for its home.
   const home = view.table("node").get(view.table("volume").get(data?.volume ?? "")?.home ?? "");
-  const { nodes, leftOut } = examine(view, asked, data ? (home ? [home] : []) : view.table("node").all());
-  const asker = { serviceName: service.name, constraints: spec.task?.placement?.constraints ?? [] };
+  const { nodes, leftOut } = evaluateNodes(view, request, data ? (home ? [home] : []) : view.table("node").all());
+  const subject = { serviceName: service.name, constraints: spec.task?.placement?.constraints ?? [] };
   return {
     wait: {
       Stage: "scheduler",
       State: "pending",
-      Reason: homeless[0]?.reason ?? "",
+      Reason: unschedulable[0]?.reason ?? "",
       ...(data && { DataCause: data.cause }),
       Since: timeText(nowMs),
-      Tasks: homeless.slice(0, namesMax).map(({ taskId }) => names.get(taskId) ?? taskId),
-      TaskCount: homeless.length,
+      Tasks: unschedulable.slice(0, namesMax).map(({ taskId }) => names.get(taskId) ?? taskId),
+      TaskCount: unschedulable.length,
       Nodes: nodes.map((node) => explainNode(view, node)),
       NodesLeftOut: leftOut,
-      Refused: refusals(nodes),
+      Refused: rejectionsByFilter(nodes),
     },
-    help: [...new Set([...(data ? dataHelp(view, data) : []), ...wouldHelp(view, asked, asker, nodes)])],
+    help: [...new Set([...(data ? dataHelp(view, data) : []), ...placementHints(view, request, subject, nodes)])],
   };
 }
 
 function warnings(found: {
-  readonly between: TasksBetween;
-  readonly homeless: number;
-  readonly cramped: number;
+  readonly diff: TaskDiff;
+  readonly unschedulable: number;
+  readonly blockedSurge: number;
   readonly startFirst: boolean;
-  readonly asked: number;
+  readonly requested: number;
 }): readonly string[] {
-  const { between, homeless, cramped, startFirst, asked } = found;
+  const { diff, unschedulable, blockedSurge, startFirst, requested } = found;
   return [
-    ...(asked > placedMax ? [`Only ${placedMax} of ${asked} new tasks were checked for placement.`] : []),
-    ...(homeless > 0 ? [`${plural(homeless, "new task")} would find no node and wait.`] : []),
-    ...(homeless > 0 && between.replaced.length > 0 && !startFirst
+    ...(requested > placedMax ? [`Only ${placedMax} of ${requested} new tasks were checked for placement.`] : []),
+    ...(unschedulable > 0 ? [`${plural(unschedulable, "new task")} would find no node and wait.`] : []),
+    ...(unschedulable > 0 && diff.replaced.length > 0 && !startFirst
       ? [
           "With order stop-first an old task is stopped before its replacement has a node. With --update-order start-first the old task would keep running.",
         ]
       : []),
-    ...(homeless === 0 && cramped > 0
+    ...(unschedulable === 0 && blockedSurge > 0
       ? [
           "There is no room for a new task beside the old tasks, so the update would wait. Use --update-order stop-first to avoid this.",
         ]

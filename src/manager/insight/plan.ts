@@ -5,14 +5,14 @@ import type { Planned } from "../../docker/index.js";
 import type { Service } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { isJob, isWanted, specWarnings } from "../../model/index.js";
-import { type NodeSet, nodeSetBySteps } from "../../scheduler/index.js";
+import { buildNodeSetInSteps, type NodeSet } from "../../scheduler/index.js";
 import { specOf, type Transaction, type View } from "../../store/index.js";
-import type { Control, ServiceWish } from "../control/index.js";
+import type { Control, ServiceRequest } from "../control/index.js";
 import { dryRun } from "../orchestrator/index.js";
-import { modeWord } from "./names.js";
-import { placing } from "./placing.js";
+import { modeName } from "./names.js";
+import { planPlacements } from "./placing.js";
 import { rolloutOf } from "./rollout.js";
-import { tasksBetween } from "./tasks-between.js";
+import { diffTasks } from "./tasks-between.js";
 
 /** Resolves once other work had its turn. */
 export type Turn = () => Promise<void>;
@@ -20,14 +20,14 @@ export type Turn = () => Promise<void>;
 /**
  * Refuses what the change itself would refuse. With many tasks it works in turns, so that other work is not held up.
  */
-export async function plan(control: Control, wish: ServiceWish, nowMs: number, turn: Turn): Promise<Planned> {
+export async function plan(control: Control, request: ServiceRequest, nowMs: number, turn: Turn): Promise<Planned> {
   const before = control.view;
-  control.services.rehearse(wish, () => undefined);
-  const nodes = await inTurns(nodeSetBySteps(before, nowMs), turn);
+  control.services.dryRun(request, () => undefined);
+  const nodes = await inTurns(buildNodeSetInSteps(before, nowMs), turn);
   // The draft is an overlay on the applied state. Changes committed between two turns show in the draft, as they would
   // in the real update.
-  const { draft, id } = control.services.rehearse(wish, (draft, id) => ({ draft, id }));
-  return inTurns(planned(wish, { before, nodes, nowMs }, draft, id), turn);
+  const { draft, id } = control.services.dryRun(request, (draft, id) => ({ draft, id }));
+  return inTurns(buildPlan(request, { before, nodes, nowMs }, draft, id), turn);
 }
 
 export async function inTurns<T>(steps: Generator<void, T>, turn: Turn): Promise<T> {
@@ -38,30 +38,35 @@ export async function inTurns<T>(steps: Generator<void, T>, turn: Turn): Promise
   }
 }
 
-interface Now {
+interface PlanInputs {
   readonly before: View;
   readonly nodes: NodeSet;
   readonly nowMs: number;
 }
 
-function* planned(wish: ServiceWish, now: Now, draft: Transaction, id: string): Generator<void, Planned> {
+function* buildPlan(
+  request: ServiceRequest,
+  now: PlanInputs,
+  draft: Transaction,
+  id: string,
+): Generator<void, Planned> {
   const { before, nodes, nowMs } = now;
   const service = serviceIn(draft, id);
   const spec = specOf(draft, service);
   const previous = before.table("service").get(id);
-  yield* look(draft, service, spec, nowMs);
-  const between = tasksBetween(before, draft, service);
+  yield* simulateReconcile(draft, service, spec, nowMs);
+  const diff = diffTasks(before, draft, service);
   yield;
-  const rollout = between.replaced.length === 0 ? undefined : rolloutOf(draft, service, spec, between);
-  const places = yield* placing(draft, { service, spec, between }, nodes, nowMs);
+  const rollout = diff.replaced.length === 0 ? undefined : rolloutOf(draft, service, spec, diff);
+  const places = yield* planPlacements(draft, { service, spec, diff }, nodes, nowMs);
   return {
     before: previous && specOf(before, previous),
     after: spec,
     plan: {
-      Action: previous === undefined ? "create" : wish.options.rollback ? "rollback" : "update",
+      Action: previous === undefined ? "create" : request.options.rollback ? "rollback" : "update",
       Name: service.name,
-      Mode: modeWord(spec),
-      Tasks: between.counts,
+      Mode: modeName(spec),
+      Tasks: diff.counts,
       ...(rollout === undefined ? {} : { Rollout: rollout }),
       ...places,
       Warnings: [...warningsOf(previous, spec), ...specWarnings(spec), ...places.Warnings],
@@ -72,7 +77,12 @@ function* planned(wish: ServiceWish, now: Now, draft: Transaction, id: string): 
 /**
  * The orchestrator's next steps. For a job that is executed again they include those after the old tasks have stopped.
  */
-function* look(draft: Transaction, { id }: Service, spec: ServiceSpec, nowMs: number): Generator<void, void> {
+function* simulateReconcile(
+  draft: Transaction,
+  { id }: Service,
+  spec: ServiceSpec,
+  nowMs: number,
+): Generator<void, void> {
   let made = 0;
   const inputs = { nowMs, newId: () => `planned-${(made += 1)}` };
   yield* dryRun(draft, id, inputs);

@@ -6,15 +6,15 @@ import { type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import { isStranded, isWanted, stateOf } from "../../model/index.js";
 import { timeText } from "./names.js";
 
-interface Tally {
+interface WaitCounter {
   count: number;
   oldestMs: number;
 }
 
 /** Passes over the rows once and looks nothing up, so it is cheap with many tasks. */
 export function summarizeTasks(tasks: Iterable<Task>): TasksSummary {
-  const waiting = new Map<string, Tally>();
-  const failing: Tally = { count: 0, oldestMs: Number.POSITIVE_INFINITY };
+  const waiting = new Map<string, WaitCounter>();
+  const failing: WaitCounter = { count: 0, oldestMs: Number.POSITIVE_INFINITY };
   let running = 0;
   let pending = 0;
   for (const task of tasks) {
@@ -27,9 +27,9 @@ export function summarizeTasks(tasks: Iterable<Task>): TasksSummary {
     pending += 1;
     if (isFailing(task)) count(failing, millis(task.meta?.createdAt));
     const stage = stageOf(task, state);
-    const tally = waiting.get(stage) ?? { count: 0, oldestMs: Number.POSITIVE_INFINITY };
-    count(tally, sinceMs(task));
-    waiting.set(stage, tally);
+    const counter = waiting.get(stage) ?? { count: 0, oldestMs: Number.POSITIVE_INFINITY };
+    count(counter, sinceMs(task));
+    waiting.set(stage, counter);
   }
   return {
     Running: running,
@@ -37,7 +37,7 @@ export function summarizeTasks(tasks: Iterable<Task>): TasksSummary {
     Failing: failing.count,
     ...(failing.count === 0 ? {} : { FailingSince: timeText(failing.oldestMs) }),
     Waiting: [...waiting]
-      .map(([Stage, tally]) => ({ Stage, Count: tally.count, OldestSince: timeText(tally.oldestMs) }))
+      .map(([Stage, counter]) => ({ Stage, Count: counter.count, OldestSince: timeText(counter.oldestMs) }))
       .sort((a, b) => b.Count - a.Count),
   };
 }
@@ -57,7 +57,7 @@ function sinceMs(task: Task): number {
   return millis(task.wait?.since ?? task.status?.appliedAt ?? task.status?.timestamp ?? task.meta?.createdAt);
 }
 
-function count(tally: Tally, atMs: number): void {
-  tally.count += 1;
-  tally.oldestMs = Math.min(tally.oldestMs, atMs);
+function count(counter: WaitCounter, atMs: number): void {
+  counter.count += 1;
+  counter.oldestMs = Math.min(counter.oldestMs, atMs);
 }

@@ -5,7 +5,7 @@ import { type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js
 import { isDirty, isJob, isTerminal, isWanted, replicasOf, stateOf } from "../../model/index.js";
 import { slotKey, specOf, taskSpecOf, type View } from "../../store/index.js";
 
-export interface TasksBetween {
+export interface TaskDiff {
   readonly counts: PlannedTasks;
   /** Tasks for new slots. */
   readonly added: readonly Task[];
@@ -15,16 +15,18 @@ export interface TasksBetween {
 }
 
 /** `draft`: the rows after the orchestrator has handled the service. */
-export function tasksBetween(before: View, draft: View, service: Service): TasksBetween {
+export function diffTasks(before: View, draft: View, service: Service): TaskDiff {
   const live = [...before.table("task").by("service", service.id)].filter(
     (task) => isWanted(task) && !isTerminal(stateOf(task)),
   );
   const drafted = [...draft.table("task").by("service", service.id)];
-  return isJob(specOf(draft, service)) ? ofJob(live, drafted) : ofSlots(before, draft, service, { live, drafted });
+  return isJob(specOf(draft, service))
+    ? diffJobTasks(live, drafted)
+    : diffSlotTasks(before, draft, service, { live, drafted });
 }
 
 /** In a job no task is replaced: another execution has tasks of its own. */
-function ofJob(live: readonly Task[], drafted: readonly Task[]): TasksBetween {
+function diffJobTasks(live: readonly Task[], drafted: readonly Task[]): TaskDiff {
   const known = new Set(live.map(({ id }) => id));
   const left = new Set(drafted.filter(isWanted).map(({ id }) => id));
   const added = drafted.filter((task) => isWanted(task) && !isTerminal(stateOf(task)) && !known.has(task.id));
@@ -32,16 +34,16 @@ function ofJob(live: readonly Task[], drafted: readonly Task[]): TasksBetween {
   return { added, removed, replaced: [], counts: countsOf(live, { added, removed, replaced: [] }) };
 }
 
-function ofSlots(
+function diffSlotTasks(
   before: View,
   draft: View,
   service: Service,
   { live, drafted }: { readonly live: readonly Task[]; readonly drafted: readonly Task[] },
-): TasksBetween {
+): TaskDiff {
   const replicas = replicasOf(specOf(draft, service));
   const slots = slotsOf(live);
-  const added = drafted.filter((task) => !slots.has(keyOf(task)) && isWanted(task) && !isTerminal(stateOf(task)));
-  const left = new Set(drafted.filter(isWanted).map(keyOf));
+  const added = drafted.filter((task) => !slots.has(slotKeyOf(task)) && isWanted(task) && !isTerminal(stateOf(task)));
+  const left = new Set(drafted.filter(isWanted).map(slotKeyOf));
   const removed = [...slots].flatMap(([key, task]) => (left.has(key) ? [] : [task]));
   const replaced = [...slots].flatMap(([key, task]) =>
     left.has(key) && isReplaced(before, draft, service, task) ? [task] : [],
@@ -53,8 +55,8 @@ function ofSlots(
 function slotsOf(tasks: readonly Task[]): ReadonlyMap<string, Task> {
   const slots = new Map<string, Task>();
   for (const task of tasks) {
-    const known = slots.get(keyOf(task));
-    if (known === undefined || isBetter(task, known)) slots.set(keyOf(task), task);
+    const known = slots.get(slotKeyOf(task));
+    if (known === undefined || isBetter(task, known)) slots.set(slotKeyOf(task), task);
   }
   return slots;
 }
@@ -66,7 +68,7 @@ function isBetter(task: Task, known: Task): boolean {
 function isReplaced(before: View, draft: View, service: Service, task: Task): boolean {
   return isDirty({
     task,
-    made: taskSpecOf(before, task),
+    taskSpec: taskSpecOf(before, task),
     revision: service.revision,
     current: specOf(draft, service),
     node: before.table("node").get(task.nodeId),
@@ -80,7 +82,7 @@ function isReplaced(before: View, draft: View, service: Service, task: Task): bo
  */
 function countsOf(
   live: readonly Task[],
-  { added, removed, replaced }: Omit<TasksBetween, "counts">,
+  { added, removed, replaced }: Omit<TaskDiff, "counts">,
   after = live.length + added.length - removed.length,
 ): PlannedTasks {
   const Removed = Math.max(removed.length, live.length - after);
@@ -96,6 +98,6 @@ function countsOf(
   };
 }
 
-function keyOf(task: Task): string {
+function slotKeyOf(task: Task): string {
   return slotKey(task.serviceId, task.slot, task.nodeId);
 }

@@ -2,22 +2,22 @@
 
 import type { Node, Service, Task } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { updateOf } from "../../model/index.js";
+import { effectiveUpdateConfig } from "../../model/index.js";
 import {
-  type Asked,
-  askedBy,
   explainRefusals,
+  firstFilterFailure,
   type NodeSet,
   nodeInfoOf,
+  type PlacementRequest,
   type PlannedPlacement,
   type PlannedTask,
+  placementRequest,
   planPlacement,
-  refusalOf,
 } from "../../scheduler/index.js";
 import { networkIdsOf, type View } from "../../store/index.js";
 import { isRollingBack } from "../orchestrator/index.js";
 import { slotName } from "./names.js";
-import type { TasksBetween } from "./tasks-between.js";
+import type { TaskDiff } from "./tasks-between.js";
 
 /** The maximum number of tasks placed on trial. The others are assumed to go the same way. */
 export const placedMax = 1_000;
@@ -26,54 +26,54 @@ export const placedMax = 1_000;
 export interface ServiceChange {
   readonly service: Service;
   readonly spec: ServiceSpec;
-  readonly between: TasksBetween;
+  readonly diff: TaskDiff;
 }
 
 /** A task to place; it has a node if that is decided already. */
-export interface ToPlace extends PlannedTask {
+export interface TaskToPlace extends PlannedTask {
   readonly node: Node | undefined;
   readonly slot: number;
   /** `web.3` */
   readonly name: string;
 }
 
-interface Where {
+interface PlacementOptions {
   readonly nodes: NodeSet;
   readonly leaving: readonly string[];
   readonly nowMs: number;
 }
 
-export function place(view: View, tasks: readonly ToPlace[], where: Where): readonly PlannedPlacement[] {
+export function place(view: View, tasks: readonly TaskToPlace[], where: PlacementOptions): readonly PlannedPlacement[] {
   for (const taskId of where.leaving) where.nodes.vacate(taskId);
   const free = tasks.filter(({ node }) => node === undefined);
   const [first] = tasks;
-  const asked = first && askedBy(view, first.serviceId, first.spec, first.networkIds);
+  const request = first && placementRequest(view, first.serviceId, first.spec, first.networkIds);
   const settled = tasks.flatMap((task) =>
-    task.node === undefined || asked === undefined
+    task.node === undefined || request === undefined
       ? []
-      : [settle(view, task, task.node, { asked, nodes: where.nodes })],
+      : [checkPreassigned(view, task, task.node, { request, nodes: where.nodes })],
   );
   return [...settled, ...planPlacement(view, free, where)];
 }
 
 /** In a global service the slot is the node, which takes the task or refuses it. */
-function settle(
+function checkPreassigned(
   view: View,
-  task: ToPlace,
+  task: TaskToPlace,
   node: Node,
-  { asked, nodes }: { readonly asked: Asked; readonly nodes: NodeSet },
+  { request, nodes }: { readonly request: PlacementRequest; readonly nodes: NodeSet },
 ): PlannedPlacement {
-  const refusal = refusalOf(asked, nodes.get(node.id) ?? nodeInfoOf(view, node));
+  const refusal = firstFilterFailure(request, nodes.get(node.id) ?? nodeInfoOf(view, node));
   if (refusal === undefined) return { taskId: task.taskId, nodeId: node.id };
   const refused = [{ filter: refusal.filter, count: 1 }];
   return { taskId: task.taskId, nodeId: undefined, reason: explainRefusals(refused), refused };
 }
 
-export function toPlace(
+export function tasksToPlace(
   view: View,
-  { service, spec }: Omit<ServiceChange, "between">,
+  { service, spec }: Omit<ServiceChange, "diff">,
   tasks: readonly Task[],
-): readonly ToPlace[] {
+): readonly TaskToPlace[] {
   const networkIds = networkIdsOf(view, spec);
   return tasks.map(({ id, slot, nodeId }) => ({
     taskId: `new-${id}`,
@@ -88,17 +88,17 @@ export function toPlace(
 }
 
 /** The first tasks that would be replaced, each placed beside its old one. Afterwards `nodes` are as before. */
-export function firstExtras(
+export function placeSurgeTasks(
   view: View,
   change: ServiceChange,
   nodes: NodeSet,
   nowMs: number,
 ): readonly PlannedPlacement[] {
-  const { service, spec, between } = change;
-  const { parallelism } = updateOf(spec, isRollingBack(service));
-  const first = between.replaced.slice(0, parallelism === 0 ? placedMax : Math.min(parallelism, placedMax));
-  const tasks = toPlace(view, change, first);
-  const placements = place(view, tasks, { nodes, leaving: between.removed.map(({ id }) => id), nowMs });
+  const { service, spec, diff } = change;
+  const { parallelism } = effectiveUpdateConfig(spec, isRollingBack(service));
+  const first = diff.replaced.slice(0, parallelism === 0 ? placedMax : Math.min(parallelism, placedMax));
+  const tasks = tasksToPlace(view, change, first);
+  const placements = place(view, tasks, { nodes, leaving: diff.removed.map(({ id }) => id), nowMs });
   for (const { taskId } of tasks) nodes.vacate(taskId);
   return placements;
 }

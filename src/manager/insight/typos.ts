@@ -2,13 +2,13 @@
 
 import { nearest } from "../../base/index.js";
 import type { Node } from "../../gen/skep/v1/objects.js";
-import { architectureOf, type Constraint, readerOf, satisfies } from "../../model/index.js";
+import { attributeReader, type Constraint, normalizeArchitecture, satisfies } from "../../model/index.js";
 
 export interface Typo {
   /** Why the constraint looks wrong. */
   readonly why: string;
   /** Undefined: no known key or value is similar. */
-  readonly meant: Constraint | undefined;
+  readonly suggestion: Constraint | undefined;
   /** Whether no change of a node could satisfy the constraint. */
   readonly isCertain: boolean;
 }
@@ -24,31 +24,31 @@ const wordMax = 100;
 /** Undefined if a node satisfies the constraint, or nothing suggests a typing error. */
 export function typoIn(constraint: Constraint, nodes: readonly Node[]): Typo | undefined {
   const { key, value } = constraint;
-  const read = readerOf(key);
+  const read = attributeReader(key);
   if (read === undefined) return unknownKey(constraint, nodes);
   if (!constraint.equal || nodes.some((node) => satisfies(node, constraint))) return undefined;
   if (key.toLowerCase() === "node.role") return unknownRole(constraint);
   const values = [...new Set(nodes.map(read))].filter((each) => each !== "");
   if (values.length === 0) return unknownLabel(constraint, nodes);
-  const meant =
+  const suggestion =
     key.toLowerCase() === "node.platform.arch"
-      ? values.find((each) => architectureOf(each) === architectureOf(value.toLowerCase()))
+      ? values.find((each) => normalizeArchitecture(each) === normalizeArchitecture(value.toLowerCase()))
       : similar(value, values.filter(mayBeMistypedAs(value)));
-  if (meant === undefined) return undefined;
-  return { why: `no node has ${key} "${value}"`, meant: { ...constraint, value: meant }, isCertain: false };
+  if (suggestion === undefined) return undefined;
+  return { why: `no node has ${key} "${value}"`, suggestion: { ...constraint, value: suggestion }, isCertain: false };
 }
 
 function unknownKey(constraint: Constraint, nodes: readonly Node[]): Typo {
-  const key = meantKey(constraint.key, nodes);
+  const key = suggestedKey(constraint.key, nodes);
   const known = [...plainKeys, ...labelKeys.map((prefix) => `${prefix}.NAME`)].join(", ");
   return {
     why: `${constraint.key} is not a known attribute${key === undefined ? ` (these are: ${known})` : ""}`,
-    meant: key === undefined ? undefined : { ...constraint, key },
+    suggestion: key === undefined ? undefined : { ...constraint, key },
     isCertain: true,
   };
 }
 
-function meantKey(key: string, nodes: readonly Node[]): string | undefined {
+function suggestedKey(key: string, nodes: readonly Node[]): string | undefined {
   const parts = key.split(".");
   // `node.label.tier`, `nodes.lables.tier` and `labels.tier`
   const at = parts.findIndex((part) => similar(part.toLowerCase(), ["labels"]) !== undefined);
@@ -67,16 +67,20 @@ function meantKey(key: string, nodes: readonly Node[]): string | undefined {
 function unknownRole(constraint: Constraint): Typo | undefined {
   const value = constraint.value.toLowerCase();
   if (roles.includes(value)) return undefined;
-  const meant = ["master", "leader"].includes(value) ? "manager" : similar(value, roles);
+  const suggestion = ["master", "leader"].includes(value) ? "manager" : similar(value, roles);
   const why = `a role is ${roles.join(" or ")}`;
-  return { why, meant: meant === undefined ? undefined : { ...constraint, value: meant }, isCertain: true };
+  return {
+    why,
+    suggestion: suggestion === undefined ? undefined : { ...constraint, value: suggestion },
+    isCertain: true,
+  };
 }
 
 /** No node has the label, but a label with a similar name has the wanted value. */
 function unknownLabel(constraint: Constraint, nodes: readonly Node[]): Typo | undefined {
   const key = similarKey(constraint.key, labelsOf(nodes));
   if (key === undefined || !nodes.some((node) => satisfies(node, { ...constraint, key }))) return undefined;
-  return { why: `no node has ${constraint.key}`, meant: { ...constraint, key }, isCertain: false };
+  return { why: `no node has ${constraint.key}`, suggestion: { ...constraint, key }, isCertain: false };
 }
 
 function labelsOf(nodes: readonly Node[]): readonly string[] {
@@ -90,8 +94,8 @@ function labelsOf(nodes: readonly Node[]): readonly string[] {
 /** Compares the last parts, because the common beginning would make all keys similar. */
 function similarKey(key: string, known: readonly string[]): string | undefined {
   const last = (each: string): string => each.slice(each.lastIndexOf(".") + 1).toLowerCase();
-  const meant = similar(last(key), known.map(last).filter(mayBeMistypedAs(last(key))));
-  return known.find((each) => last(each) === last(key)) ?? known.find((each) => last(each) === meant);
+  const suggestion = similar(last(key), known.map(last).filter(mayBeMistypedAs(last(key))));
+  return known.find((each) => last(each) === last(key)) ?? known.find((each) => last(each) === suggestion);
 }
 
 /** `db-1` and `db-2` are two hosts, and `zone-a` and `zone-b` two zones. Neither is a typing error of the other. */
@@ -104,6 +108,6 @@ function mayBeMistypedAs(word: string): (other: string) => boolean {
 function similar(word: string, known: readonly string[]): string | undefined {
   if (word.length > wordMax) return undefined;
   const close = known.filter((each) => Math.abs(each.length - word.length) <= 2);
-  const [meant, other] = nearest(word, close);
-  return other === undefined ? meant : undefined;
+  const [suggestion, other] = nearest(word, close);
+  return other === undefined ? suggestion : undefined;
 }

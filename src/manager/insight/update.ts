@@ -4,7 +4,7 @@ import { plural } from "../../base/index.js";
 import type { UpdateExplanation } from "../../docker/index.js";
 import { type Service, UpdateState } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { updateOf } from "../../model/index.js";
+import { effectiveUpdateConfig } from "../../model/index.js";
 import { timeOf } from "./names.js";
 
 /** Undefined: there is no update to explain. `blocked`: what has to be done before it continues. */
@@ -13,18 +13,18 @@ export function explainUpdate(service: Service, spec: ServiceSpec, blocked?: str
   if (status === undefined || status.state === UpdateState.COMPLETED || status.state === UpdateState.UNKNOWN)
     return undefined;
   return {
-    State: words[status.state] ?? "",
+    State: stateNames[status.state] ?? "",
     Message: status.message,
     ...(status.startedAt === undefined ? {} : { StartedAt: timeOf(status.startedAt) }),
     Total: status.total,
     Done: status.done,
     Failed: status.failed,
-    Next: nextOf(service, spec, { state: status.state, blocked }),
+    Next: nextStepText(service, spec, { state: status.state, blocked }),
   };
 }
 
 /** Docker's names of these states. */
-const words: Readonly<Record<number, string>> = {
+const stateNames: Readonly<Record<number, string>> = {
   [UpdateState.UPDATING]: "updating",
   [UpdateState.PAUSED]: "paused",
   [UpdateState.ROLLBACK_STARTED]: "rollback_started",
@@ -32,7 +32,7 @@ const words: Readonly<Record<number, string>> = {
   [UpdateState.ROLLBACK_COMPLETED]: "rollback_completed",
 };
 
-function nextOf(
+function nextStepText(
   service: Service,
   spec: ServiceSpec,
   { state, blocked }: { readonly state: UpdateState; readonly blocked: string | undefined },
@@ -49,12 +49,12 @@ function nextOf(
       return "the service runs its previous spec, and you can try another update";
     default:
       if (blocked !== undefined) return `it is blocked: ${blocked}`;
-      return `it continues automatically, ${paceOf(spec, state === UpdateState.ROLLBACK_STARTED)}`;
+      return `it continues automatically, ${rolloutRateText(spec, state === UpdateState.ROLLBACK_STARTED)}`;
   }
 }
 
-function paceOf(spec: ServiceSpec, rollingBack: boolean): string {
-  const { parallelism, delayMs, monitorMs } = updateOf(spec, rollingBack);
+function rolloutRateText(spec: ServiceSpec, rollingBack: boolean): string {
+  const { parallelism, delayMs, monitorMs } = effectiveUpdateConfig(spec, rollingBack);
   const pace = parallelism === 0 ? "all tasks at once" : `${plural(parallelism, "task")} at a time`;
   const delay = delayMs === 0 ? "" : `, ${delayMs / 1000} s apart`;
   return `${pace}${delay}, each watched for ${monitorMs / 1000} s`;

@@ -3,14 +3,22 @@
 import { millis } from "../../base/index.js";
 import type { ExplainedWait, WaitStage } from "../../docker/index.js";
 import { type Node, type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
-import { heldBy, heldByPredecessor, isStranded, isWanted, nodeName, stateOf, stateText } from "../../model/index.js";
-import { askedByTask, nodeInfoOf, refusalOf } from "../../scheduler/index.js";
-import { ingressOf, networkWithoutNode, predecessorOf, taskSpecOf, type View } from "../../store/index.js";
+import {
+  isStranded,
+  isWanted,
+  nodeName,
+  predecessorWait,
+  stateOf,
+  stateText,
+  waitReasonOf,
+} from "../../model/index.js";
+import { firstFilterFailure, nodeInfoOf, placementRequestOfTask } from "../../scheduler/index.js";
+import { ingressOf, networkLackingNodeAddress, predecessorOf, taskSpecOf, type View } from "../../store/index.js";
 import { isRollingBack } from "../orchestrator/index.js";
 import { dataHelp, dataWaitIn, isUnfit } from "./data-help.js";
-import { wouldHelp } from "./help.js";
+import { placementHints } from "./help.js";
 import { bySlot, hostname, slotName, timeText } from "./names.js";
-import { type Examined, examine, explainNode, refusals } from "./nodes.js";
+import { type EvaluatedNode, evaluateNodes, explainNode, rejectionsByFilter } from "./nodes.js";
 
 /** The maximum number of reasons listed, and the most tasks named for each. */
 export const waitsMax = 50;
@@ -39,7 +47,7 @@ interface Group extends Cause {
 }
 
 export function waitsOf(view: View, service: Service, tasks: readonly Task[], nowMs: number): Waits {
-  const groups = gathered(
+  const groups = groupByCause(
     view,
     tasks.filter((task) => isWanted(task) && !isStranded(task) && stateOf(task) < TaskState.RUNNING),
   );
@@ -47,7 +55,7 @@ export function waitsOf(view: View, service: Service, tasks: readonly Task[], no
   let blocked: string | undefined;
   let examined = 0;
   const waits = groups.slice(0, waitsMax).map((group) => {
-    const base = told(view, service, group);
+    const base = explainGroup(view, service, group);
     const data = group.stage === "scheduler" && group.tasks[0] ? dataWaitIn(view, group.tasks[0], nowMs) : undefined;
     if (data !== undefined) hints.push(...dataHelp(view, data));
     // Other nodes do not matter to a task that waits for its home.
@@ -56,7 +64,7 @@ export function waitsOf(view: View, service: Service, tasks: readonly Task[], no
     if (group.stage !== "scheduler" || examined >= examinedMax) return base;
     examined += 1;
     const { wait, help } = withNodes(view, service, group, data ? { ...base, DataCause: data.cause } : base, home);
-    const blocker = blockerOf(view, service, group);
+    const blocker = startFirstDeadlockHint(view, service, group);
     blocked ??= blocker;
     hints.push(...(blocker === undefined ? help : [blocker]));
     return wait;
@@ -65,10 +73,10 @@ export function waitsOf(view: View, service: Service, tasks: readonly Task[], no
   return { waits, leftOut, hints, blocked };
 }
 
-function gathered(view: View, tasks: readonly Task[]): readonly Group[] {
+function groupByCause(view: View, tasks: readonly Task[]): readonly Group[] {
   const groups = new Map<string, Cause & { sinceMs: number; readonly tasks: Task[] }>();
   for (const task of tasks.toSorted(bySlot)) {
-    const cause = causeOf(view, task);
+    const cause = waitCauseOf(view, task);
     // The task's revision decides which nodes can take it.
     const key = JSON.stringify([cause.stage, cause.reason, stateOf(task), task.nodeId, task.revision]);
     const known = groups.get(key);
@@ -85,14 +93,17 @@ function gathered(view: View, tasks: readonly Task[]): readonly Group[] {
  * A NEW task waits for the allocator, and a PENDING one for the scheduler. A task with a node waits for that node, its
  * restart delay, or the task it replaces.
  */
-export function causeOf(view: View, task: Task): Cause {
+export function waitCauseOf(view: View, task: Task): Cause {
   const state = stateOf(task);
   const reachedMs = millis(task.status?.appliedAt ?? task.status?.timestamp ?? task.meta?.createdAt);
   if (state >= TaskState.ASSIGNED) {
     const node = view.table("node").get(task.nodeId);
-    return { ...heldBy(task, node, predecessorOf(view, task), networkWithoutNode(view, task)), sinceMs: reachedMs };
+    return {
+      ...waitReasonOf(task, node, predecessorOf(view, task), networkLackingNodeAddress(view, task)),
+      sinceMs: reachedMs,
+    };
   }
-  const held = heldByPredecessor(task, predecessorOf(view, task));
+  const held = predecessorWait(task, predecessorOf(view, task));
   if (held !== undefined) return { ...held, sinceMs: reachedMs };
   const stage = state === TaskState.NEW ? "allocator" : "scheduler";
   const reason = task.wait?.reason || `the ${stage} has not got to it yet`;
@@ -103,7 +114,7 @@ export function causeOf(view: View, task: Task): Cause {
  * Finds a start-first update that cannot continue. The new task would fit only on the old task's node, and only without
  * the old one. But the old one stays until the new one runs.
  */
-function blockerOf(view: View, service: Service, { tasks }: Group): string | undefined {
+function startFirstDeadlockHint(view: View, service: Service, { tasks }: Group): string | undefined {
   const [task] = tasks;
   if (task === undefined) return undefined;
   const old = predecessorOf(view, task);
@@ -111,13 +122,13 @@ function blockerOf(view: View, service: Service, { tasks }: Group): string | und
     return undefined;
   const info = nodeInfoOf(view, old.node);
   info.remove(old.task.id);
-  if (refusalOf(askedByTask(view, task), info) !== undefined) return undefined;
+  if (firstFilterFailure(placementRequestOfTask(view, task), info) !== undefined) return undefined;
   const flag = isRollingBack(service) ? "--rollback-order" : "--update-order";
   const name = slotName(view, service.name, old.task);
   return `'skep service update ${flag} stop-first ${service.name}', because ${name} on ${nodeName(old.node)} holds resources that its replacement needs`;
 }
 
-function told(view: View, service: Service, { stage, reason, untilMs, sinceMs, tasks }: Group): ExplainedWait {
+function explainGroup(view: View, service: Service, { stage, reason, untilMs, sinceMs, tasks }: Group): ExplainedWait {
   const [first] = tasks;
   return {
     Stage: stage,
@@ -140,27 +151,27 @@ function withNodes(
 ): { readonly wait: ExplainedWait; readonly help: readonly string[] } {
   const [task] = tasks;
   if (task === undefined) return { wait, help: [] };
-  const asked = askedByTask(view, task);
+  const request = placementRequestOfTask(view, task);
   const own = home ?? view.table("node").get(task.nodeId);
-  const { nodes, leftOut } = examine(view, asked, own === undefined ? view.table("node").all() : [own]);
+  const { nodes, leftOut } = evaluateNodes(view, request, own === undefined ? view.table("node").all() : [own]);
   const constraints = taskSpecOf(view, task).task?.placement?.constraints ?? [];
   return {
     wait: {
       ...wait,
       Nodes: nodes.map((node) => explainNode(view, node)),
       NodesLeftOut: leftOut,
-      Refused: refusals(nodes),
+      Refused: rejectionsByFilter(nodes),
     },
     help: [
-      ...wouldHelp(view, asked, { serviceName: service.name, constraints }, nodes),
+      ...placementHints(view, request, { serviceName: service.name, constraints }, nodes),
       ...meshHelp(view, task, nodes),
     ],
   };
 }
 
 /** A user who only published a port may not know that the task needs an overlay network. */
-function meshHelp(view: View, { networkIds }: Task, nodes: readonly Examined[]): readonly string[] {
+function meshHelp(view: View, { networkIds }: Task, nodes: readonly EvaluatedNode[]): readonly string[] {
   const isOnlyInMesh = networkIds.length === 1 && networkIds[0] === ingressOf(view)?.id;
-  const isRefused = nodes.some(({ checks }) => checks.some(({ filter, refusal }) => filter === "network" && refusal));
+  const isRefused = nodes.some(({ checks }) => checks.some(({ filter, failure }) => filter === "network" && failure));
   return isOnlyInMesh && isRefused ? ["publish with mode=host, because the routing mesh needs overlay networks"] : [];
 }

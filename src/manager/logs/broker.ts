@@ -23,9 +23,9 @@ import { texts } from "./texts.js";
 /** The maximum number of requests for logs at a time. */
 export const subscriptionsMax = 100;
 /** A node that opens a stream must name its subscription within this time. */
-const openMs = 5_000;
+const openTimeoutMs = 5_000;
 /** Time between two checks of which nodes have the tasks that are followed. */
-const settleMs = 100;
+const retargetIntervalMs = 100;
 
 export interface LogBrokerModules {
   readonly store: Store;
@@ -41,15 +41,15 @@ export class LogBroker {
   readonly #modules: LogBrokerModules;
   readonly #subscriptions = new Map<string, Subscription>();
   /** Requests by node, made when needed and dropped when one changes. */
-  readonly #wanted = new Map<string, LogSubscriptions>();
+  readonly #requestsByNode = new Map<string, LogSubscriptions>();
   readonly #listeners: ((nodeId: string) => void)[] = [];
   /** Notified when the first request with `follow` begins. */
-  readonly #begun = new Wake();
-  readonly #bell = new Wake();
-  readonly #toLookAt = new Set<Subscription>();
+  readonly #subscribed = new Wake();
+  readonly #wakeup = new Wake();
+  readonly #toRetarget = new Set<Subscription>();
   #idle = new AbortController();
   readonly #count: Gauge;
-  #isOver = false;
+  #isStopped = false;
 
   constructor(modules: LogBrokerModules) {
     this.#modules = modules;
@@ -60,7 +60,7 @@ export class LogBroker {
    * Starts a request for logs. Its lines are kept from now on, so read them once and soon. Aborting the signal ends it.
    */
   subscribe(selector: LogSelector, read: LogReadOptions, signal: AbortSignal): AsyncIterable<LogPart> {
-    if (this.#isOver) throw new SwarmError("Unavailable", texts.leaderChanged);
+    if (this.#isStopped) throw new SwarmError("Unavailable", texts.leaderChanged);
     if (this.#subscriptions.size >= subscriptionsMax) {
       throw new SwarmError(
         "ResourceExhausted",
@@ -76,18 +76,18 @@ export class LogBroker {
     this.#count.set(this.#subscriptions.size);
     signal.addEventListener("abort", () => subscription.end(), { once: true });
     subscription.begin();
-    this.#begun.notify();
+    this.#subscribed.notify();
     return subscription.parts(signal);
   }
 
   /** All current requests to a node. The object stays the same until one of them changes. */
   of(nodeId: string): LogSubscriptions {
     if (this.#subscriptions.size === 0) return nothing;
-    const known = this.#wanted.get(nodeId);
+    const known = this.#requestsByNode.get(nodeId);
     if (known) return known;
     const subscriptions = [...this.#subscriptions.values()].flatMap((each) => each.requestTo(nodeId) ?? []);
     const wanted = { subscriptions };
-    this.#wanted.set(nodeId, wanted);
+    this.#requestsByNode.set(nodeId, wanted);
     return wanted;
   }
 
@@ -103,7 +103,7 @@ export class LogBroker {
     const { clock, log } = this.#modules;
     const iterator = batches[Symbol.asyncIterator]();
     try {
-      const first = await nextWithin(iterator, { silentMs: openMs, clock, signal });
+      const first = await nextWithin(iterator, { silentMs: openTimeoutMs, clock, signal });
       if (first.done) return;
       const subscription = this.#subscriptions.get(first.value.subscriptionId);
       await subscription?.publish(nodeId, startingWith(first.value, iterator), signal);
@@ -123,7 +123,7 @@ export class LogBroker {
     const { store, clock } = this.#modules;
     const loop = {
       tables: ["task", "node"] satisfies TableName[],
-      bell: this.#bell,
+      wakeup: this.#wakeup,
       rebuild: () => this.#rebuild(),
       onChanges: (changes: readonly RowChange[]) => this.#note(changes),
       work: (until: AbortSignal) => this.#work(until),
@@ -131,7 +131,7 @@ export class LogBroker {
     try {
       // Tasks are watched only while a request has `follow` set, which is rare.
       for (;;) {
-        await this.#begun.wait(signal);
+        await this.#subscribed.wait(signal);
         if (!this.#isFollowing) continue;
         this.#idle = new AbortController();
         await runControlLoop(store, clock, loop, AbortSignal.any([signal, this.#idle.signal])).catch(
@@ -141,7 +141,7 @@ export class LogBroker {
         );
       }
     } finally {
-      this.#isOver = true;
+      this.#isStopped = true;
       for (const subscription of this.#subscriptions.values()) subscription.fail(texts.leaderChanged);
     }
   }
@@ -151,7 +151,7 @@ export class LogBroker {
   }
 
   *#rebuild(): Iterable<void> {
-    for (const subscription of this.#subscriptions.values()) this.#toLookAt.add(subscription);
+    for (const subscription of this.#subscriptions.values()) this.#toRetarget.add(subscription);
     for (const { id } of this.#modules.store.table("node").all()) {
       for (const subscription of this.#subscriptions.values()) {
         subscription.nodeChanged(id);
@@ -163,7 +163,7 @@ export class LogBroker {
   #note(changes: readonly RowChange[]): void {
     for (const change of changes) {
       if (change.table === "node") this.#nodeChanged(change.id);
-      else if (change.table === "task" && moved(change.row, change.previous))
+      else if (change.table === "task" && nodeDiffers(change.row, change.previous))
         this.#taskMoved(change.row ?? change.previous);
     }
   }
@@ -174,36 +174,36 @@ export class LogBroker {
 
   #taskMoved(task: Task | undefined): void {
     for (const subscription of this.#subscriptions.values()) {
-      if (task && subscription.concerns(task)) this.#toLookAt.add(subscription);
+      if (task && subscription.concerns(task)) this.#toRetarget.add(subscription);
     }
-    if (this.#toLookAt.size > 0) this.#bell.notify();
+    if (this.#toRetarget.size > 0) this.#wakeup.notify();
   }
 
   /** Updates one subscription per turn, because a service may have many tasks. */
   async #work(signal: AbortSignal): Promise<void> {
-    for (const subscription of this.#toLookAt) {
+    for (const subscription of this.#toRetarget) {
       await this.#modules.store.turns.next(signal);
-      this.#toLookAt.delete(subscription);
+      this.#toRetarget.delete(subscription);
       subscription.retarget();
     }
-    await sleep(this.#modules.clock, settleMs, signal);
+    await sleep(this.#modules.clock, retargetIntervalMs, signal);
   }
 
   #touched(nodeId: string): void {
-    this.#wanted.delete(nodeId);
+    this.#requestsByNode.delete(nodeId);
     for (const listener of this.#listeners) listener(nodeId);
   }
 
   #ended(id: string): void {
     this.#subscriptions.delete(id);
     this.#count.set(this.#subscriptions.size);
-    this.#wanted.clear();
+    this.#requestsByNode.clear();
     if (!this.#isFollowing) this.#idle.abort(new Error("nobody follows logs"));
   }
 }
 
 /** Whether the task's node changed: nothing else matters here. */
-function moved(task: Task | undefined, previous: Task | undefined): boolean {
+function nodeDiffers(task: Task | undefined, previous: Task | undefined): boolean {
   return task?.nodeId !== previous?.nodeId;
 }
 

@@ -31,13 +31,13 @@ export async function* publishedLines(
       for (const failure of failures) options.failed(failure);
       const checked: SwarmLine[] = [];
       for (const line of lines) {
-        const serviceId = serviceIds.get(line.taskId) ?? ownerOf(line.taskId, options);
+        const serviceId = serviceIds.get(line.taskId) ?? serviceIdOf(line.taskId, options);
         // The task belongs to another service, is deleted, or is about to be deleted. A client that looks it up would
         // find nothing.
         if (serviceId === undefined) continue;
         serviceIds.set(line.taskId, serviceId);
         const { timestamp, taskId } = line;
-        checked.push({ timestamp, nodeId: options.nodeId, serviceId, taskId, said: { $case: "line", line } });
+        checked.push({ timestamp, nodeId: options.nodeId, serviceId, taskId, content: { $case: "line", line } });
       }
       yield checked;
     }
@@ -47,7 +47,7 @@ export async function* publishedLines(
   }
 }
 
-function ownerOf(taskId: string, { nodeId, taskOf }: PublishedOptions): string | undefined {
+function serviceIdOf(taskId: string, { nodeId, taskOf }: PublishedOptions): string | undefined {
   const task = taskOf(taskId);
   if (task !== undefined && task.nodeId !== nodeId) {
     throw new SwarmError(
@@ -64,6 +64,6 @@ export async function nextWithin(
 ): Promise<IteratorResult<LogBatch>> {
   signal.throwIfAborted();
   const next = orAborted(batches.next(), signal);
-  const late = () => new SwarmError("DeadlineExceeded", `the node was silent for ${silentMs ?? 0} ms`);
-  return silentMs === undefined ? next : orTimeout(clock, silentMs, next, late);
+  const timeoutError = () => new SwarmError("DeadlineExceeded", `the node was silent for ${silentMs ?? 0} ms`);
+  return silentMs === undefined ? next : orTimeout(clock, silentMs, next, timeoutError);
 }

@@ -18,11 +18,11 @@ const historyWindowMs = 1_000;
 /** How long the first lines wait for nodes that have not begun. */
 const expectMs = 1_000;
 /** A node that is alive begins within this time. */
-const answerMs = 5_000;
+const firstResponseMs = 5_000;
 /**
  * Without `follow`, a node sends something every second. The broker gives up on a node that is silent for this long.
  */
-const silentMs = 5_000;
+const idleTimeoutMs = 5_000;
 /** The maximum number of bytes of lines that wait for their order, for the whole request. */
 const heldBytesMax = 2 * 1024 * 1024;
 /** The maximum number of reasons for missing lines that are kept. */
@@ -45,16 +45,16 @@ export interface SubscriptionModules {
 }
 
 /** A node that was asked for lines. */
-interface Asked {
+interface NodeStream {
   /** One of the node's tasks: a warning about the node is shown as a line of this task. */
   readonly task: Task;
   state: "asked" | "reading" | "done";
   /** Runs until the node answers. */
-  readonly answer: Timer;
+  readonly responseTimer: Timer;
   /** The number of streams the node has opened: only the newest counts. */
   streams: number;
   /** Whether the client was told that the node is missing, and it has not come back since. */
-  isMissed: boolean;
+  isReportedMissing: boolean;
   /** The time of the node's last line. */
   last: string | undefined;
 }
@@ -63,9 +63,9 @@ export class Subscription {
   readonly #options: SubscriptionOptions;
   readonly #modules: SubscriptionModules;
   readonly #stream: MergedStream<SwarmLine>;
-  readonly #nodes = new Map<string, Asked>();
+  readonly #nodes = new Map<string, NodeStream>();
   readonly #reasons = new Set<string>();
-  readonly #over = new AbortController();
+  readonly #closed = new AbortController();
   #warnings = 0;
 
   constructor(options: SubscriptionOptions, modules: SubscriptionModules) {
@@ -87,24 +87,24 @@ export class Subscription {
   begin(): void {
     const { nodes, unscheduled } = this.#targets();
     for (const nodeId of nodes.keys()) this.#stream.expect(nodeId);
-    for (const [nodeId, task] of nodes) this.#ask(nodeId, task);
+    for (const [nodeId, task] of nodes) this.#requestFrom(nodeId, task);
     if (this.follows) return;
-    for (const taskId of unscheduled) this.#note(texts.unscheduled(taskId));
+    for (const taskId of unscheduled) this.#addReason(texts.unscheduled(taskId));
     this.#finishIfDone();
   }
 
   /** Tasks changed: a request that follows may have to ask other nodes. */
   retarget(): void {
-    if (!this.follows || this.#over.signal.aborted) return;
+    if (!this.follows || this.#closed.signal.aborted) return;
     const { nodes, isGone } = this.#targets();
-    for (const [nodeId, task] of nodes) if (!this.#nodes.has(nodeId)) this.#ask(nodeId, task);
+    for (const [nodeId, task] of nodes) if (!this.#nodes.has(nodeId)) this.#requestFrom(nodeId, task);
     for (const nodeId of [...this.#nodes.keys()]) if (!nodes.has(nodeId)) this.#drop(nodeId);
     if (isGone) this.#stream.finish();
   }
 
   /** The node's row changed: it may be down. */
   nodeChanged(nodeId: string): void {
-    if (this.follows && !this.#isThere(nodeId)) this.#giveUp(nodeId, texts.unavailable(nodeId));
+    if (this.follows && !this.#isNodeUp(nodeId)) this.#giveUp(nodeId, texts.unavailable(nodeId));
   }
 
   /**
@@ -131,12 +131,12 @@ export class Subscription {
     if (node.state === "done" && !this.follows) return;
     const number = this.#read(node);
     const isCurrent = (): boolean => this.#nodes.get(nodeId) === node && node.streams === number;
-    const either = AbortSignal.any([signal, this.#over.signal]);
+    const either = AbortSignal.any([signal, this.#closed.signal]);
     try {
       await this.#stream.attach(nodeId, this.#linesOf(nodeId, node, batches, either));
       if (isCurrent()) node.state = "done";
     } catch (error) {
-      if (this.#over.signal.aborted || !isCurrent()) return;
+      if (this.#closed.signal.aborted || !isCurrent()) return;
       this.#giveUp(nodeId, texts.disconnected(nodeId));
       throw error;
     } finally {
@@ -159,7 +159,7 @@ export class Subscription {
 
   /** Ends the request with this reason as its last line. Lines that are here already still go out. */
   fail(reason: string): void {
-    this.#note(reason);
+    this.#addReason(reason);
     this.#stop();
   }
 
@@ -169,8 +169,8 @@ export class Subscription {
   }
 
   #stop(): void {
-    if (this.#over.signal.aborted) return;
-    this.#over.abort(new SwarmError("Aborted", "the log subscription has ended"));
+    if (this.#closed.signal.aborted) return;
+    this.#closed.abort(new SwarmError("Aborted", "the log subscription has ended"));
     for (const nodeId of [...this.#nodes.keys()]) this.#drop(nodeId);
     this.#stream.finish();
   }
@@ -179,25 +179,32 @@ export class Subscription {
     return targetsOf(this.#modules.store, this.#options.selector, this.follows);
   }
 
-  #isThere(nodeId: string): boolean {
+  #isNodeUp(nodeId: string): boolean {
     const node = this.#modules.store.table("node").get(nodeId);
     return node !== undefined && node.status?.state !== NodeState.DOWN;
   }
 
   /** nothing → asked. A node that is known to be down is not waited for. */
-  #ask(nodeId: string, task: Task): void {
+  #requestFrom(nodeId: string, task: Task): void {
     const giveUp = (): void => this.#giveUp(nodeId, texts.unavailable(nodeId));
-    const answer = this.#modules.clock.after(answerMs, giveUp);
-    this.#nodes.set(nodeId, { task, answer, state: "asked", streams: 0, isMissed: false, last: undefined });
-    if (this.#isThere(nodeId)) this.#modules.touched(nodeId);
+    const responseTimer = this.#modules.clock.after(firstResponseMs, giveUp);
+    this.#nodes.set(nodeId, {
+      task,
+      responseTimer,
+      state: "asked",
+      streams: 0,
+      isReportedMissing: false,
+      last: undefined,
+    });
+    if (this.#isNodeUp(nodeId)) this.#modules.touched(nodeId);
     else giveUp();
   }
 
   /** asked, done → reading. Returns the number of its stream. */
-  #read(node: Asked): number {
-    node.answer.cancel();
+  #read(node: NodeStream): number {
+    node.responseTimer.cancel();
     node.state = "reading";
-    node.isMissed = false;
+    node.isReportedMissing = false;
     node.streams += 1;
     return node.streams;
   }
@@ -207,18 +214,18 @@ export class Subscription {
    */
   #giveUp(nodeId: string, reason: string): void {
     const node = this.#nodes.get(nodeId);
-    if (!node || node.isMissed) return;
-    node.answer.cancel();
+    if (!node || node.isReportedMissing) return;
+    node.responseTimer.cancel();
     node.state = "done";
-    node.isMissed = true;
+    node.isReportedMissing = true;
     this.#stream.end(nodeId);
-    this.#miss(reason, nodeId, node.task);
+    this.#reportMissing(reason, nodeId, node.task);
     this.#modules.touched(nodeId);
     this.#finishIfDone();
   }
 
   #drop(nodeId: string): void {
-    this.#nodes.get(nodeId)?.answer.cancel();
+    this.#nodes.get(nodeId)?.responseTimer.cancel();
     this.#nodes.delete(nodeId);
     this.#stream.end(nodeId);
     this.#modules.touched(nodeId);
@@ -226,7 +233,7 @@ export class Subscription {
 
   async *#linesOf(
     nodeId: string,
-    node: Asked,
+    node: NodeStream,
     batches: AsyncIterator<LogBatch>,
     signal: AbortSignal,
   ): AsyncGenerator<readonly SwarmLine[], void, void> {
@@ -235,12 +242,12 @@ export class Subscription {
       nodeId,
       clock,
       signal,
-      silentMs: this.follows ? undefined : silentMs,
+      silentMs: this.follows ? undefined : idleTimeoutMs,
       taskOf: (taskId) => {
         const task = store.table("task").get(taskId);
         return task && this.concerns(task) ? task : undefined;
       },
-      failed: (failure) => this.#miss(reasonOf(failure), nodeId, node.task, failure.taskId),
+      failed: (failure) => this.#reportMissing(reasonOf(failure), nodeId, node.task, failure.taskId),
     });
     for await (const some of lines) {
       for (const { timestamp } of some) if (node.last === undefined || timestamp > node.last) node.last = timestamp;
@@ -249,18 +256,18 @@ export class Subscription {
   }
 
   /** Tells the client that lines are missing: among the lines while following, otherwise at the end. */
-  #miss(reason: string, nodeId: string, task: Task, taskId = task.id): void {
-    if (!this.follows) return this.#note(reason);
+  #reportMissing(reason: string, nodeId: string, task: Task, taskId = task.id): void {
+    if (!this.follows) return this.#addReason(reason);
     this.#warnings += 1;
-    const said = { $case: "warning", text: incomplete([reason]) } as const;
-    const warning = { timestamp: "", nodeId, serviceId: task.serviceId, taskId: taskId || task.id, said };
+    const content = { $case: "warning", text: incomplete([reason]) } as const;
+    const warning = { timestamp: "", nodeId, serviceId: task.serviceId, taskId: taskId || task.id, content };
     async function* once(): AsyncGenerator<readonly SwarmLine[], void, void> {
       yield [warning];
     }
     void this.#stream.attach(`warning ${this.#warnings}`, once());
   }
 
-  #note(reason: string): void {
+  #addReason(reason: string): void {
     if (this.#reasons.size < reasonsMax) this.#reasons.add(reason);
   }
 
@@ -275,6 +282,6 @@ function reasonOf({ taskId, message }: LogFailure): string {
   return taskId === "" ? message : `task ${taskId}: ${message}`;
 }
 
-function bytesOf({ said }: SwarmLine): number {
-  return lineOverheadBytes + (said.$case === "line" ? said.line.data.length + said.line.details.length : 0);
+function bytesOf({ content }: SwarmLine): number {
+  return lineOverheadBytes + (content.$case === "line" ? content.line.data.length + content.line.details.length : 0);
 }

@@ -15,7 +15,7 @@ export interface Targets {
 
 /** Without `follow`, a service's tasks are left out if they never ran or are about to be deleted (R-901). */
 export function targetsOf(view: View, selector: LogSelector, follow: boolean): Targets {
-  const tasks = matching(view, selector).filter((task) => isOfUse(task, selector, follow));
+  const tasks = matching(view, selector).filter((task) => mayHaveLogs(task, selector, follow));
   const nodes = new Map<string, Task>();
   for (const task of tasks) if (task.nodeId !== "" && !nodes.has(task.nodeId)) nodes.set(task.nodeId, task);
   const unscheduled = tasks.filter((task) => task.nodeId === "").map(({ id }) => id);
@@ -35,7 +35,7 @@ function matching(view: View, { kind, id }: LogSelector): readonly Task[] {
   return task === undefined ? [] : [task];
 }
 
-function isOfUse(task: Task, selector: LogSelector, follow: boolean): boolean {
+function mayHaveLogs(task: Task, selector: LogSelector, follow: boolean): boolean {
   const state = stateOf(task);
   // The task's node was removed, or was down for a day. Nobody will ever get its lines, so clients are not told each
   // time.

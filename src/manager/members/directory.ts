@@ -24,7 +24,7 @@ export class Directory {
     this.#peers = peers;
   }
 
-  peersAre(peers: readonly KnownManager[]): void {
+  setPeers(peers: readonly KnownManager[]): void {
     this.#peers = peers;
   }
 

@@ -8,10 +8,10 @@
  */
 export { asStoreError, type Consensus } from "./consensus.js";
 export { Directory, type KnownManager } from "./directory.js";
-export { forgetOthers } from "./forget-others.js";
-export { Heard } from "./heard.js";
 export { managerStatusesOf } from "./manager-statuses.js";
 export { Members } from "./members.js";
+export { PeerActivity } from "./peer-activity.js";
 export { QuorumWatch } from "./quorum.js";
-export { snapshotsOf, ticksOf } from "./raft-wishes.js";
-export { RoleManager, writeOff } from "./role-manager.js";
+export { raftTickSettings, snapshotSettings } from "./raft-settings.js";
+export { removeOtherMembers } from "./remove-others.js";
+export { RoleManager, retireRaftIds } from "./role-manager.js";

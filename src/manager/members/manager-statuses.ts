@@ -4,7 +4,7 @@ import type { ManagerStatus, ManagerStatuses } from "../control/index.js";
 import type { Consensus } from "./consensus.js";
 import { membersOf } from "./consensus.js";
 import type { Directory } from "./directory.js";
-import type { Heard } from "./heard.js";
+import type { PeerActivity } from "./peer-activity.js";
 
 /** A member that was silent for this long is unreachable: Raft's election timeout and a little more. */
 export const reachableMs = 1_500;
@@ -13,7 +13,7 @@ export interface ManagerStatusesModules {
   readonly raftId: number;
   readonly consensus: Consensus;
   readonly directory: Directory;
-  readonly heard: Heard;
+  readonly peerActivity: PeerActivity;
 }
 
 export function managerStatusesOf(modules: ManagerStatusesModules): ManagerStatuses {
@@ -39,8 +39,8 @@ export function managerStatusesOf(modules: ManagerStatusesModules): ManagerStatu
 function reachabilityOf(
   raftId: number,
   isLeader: boolean,
-  { raftId: self, heard }: ManagerStatusesModules,
+  { raftId: self, peerActivity }: ManagerStatusesModules,
 ): ManagerStatus["reachability"] {
-  if (raftId === self || heard.isWithin(raftId, reachableMs)) return "reachable";
+  if (raftId === self || peerActivity.wasActiveWithin(raftId, reachableMs)) return "reachable";
   return isLeader ? "unreachable" : "unknown";
 }

@@ -7,7 +7,7 @@ import type { Node } from "../../gen/skep/v1/objects.js";
 import { NodeRole, NodeSpec } from "../../gen/skep/v1/specs.js";
 import {
   anyManager,
-  levelRefusal,
+  levelTooLowError,
   NotLeader,
   type Store,
   type Transaction,
@@ -15,10 +15,10 @@ import {
   type View,
   type Writer,
 } from "../../store/index.js";
-import { demotionRefusal, type ManagerStatuses } from "../control/index.js";
+import { demotionError, type ManagerStatuses } from "../control/index.js";
 import { type Consensus, membersOf } from "./consensus.js";
 import type { Directory } from "./directory.js";
-import { writeOff } from "./role-manager.js";
+import { retireRaftIds } from "./role-manager.js";
 
 /** The maximum number of members of the consensus: each further one makes every write slower. */
 const membersMax = 31;
@@ -53,13 +53,13 @@ export class Members {
    */
   async join(nodeId: string, { raftId, addr, level }: JoinMembersRequest): Promise<JoinMembersResponse> {
     const { writer, directory } = this.#modules;
-    await inTerm(
+    await retryableOnLeaderChange(
       writer.update((tx) => {
         const node = tx.table("node").get(nodeId);
-        if (node?.manager?.raftId === raftId && node.manager.addr === addr && isDesired(node)) return;
-        const refusal = joinRefusal({ nodeId, node, raftId, addr, level }, tx);
+        if (node?.manager?.raftId === raftId && node.manager.addr === addr && isDesiredManager(node)) return;
+        const refusal = joinError({ nodeId, node, raftId, addr, level }, tx);
         if (refusal) throw refusal;
-        if (node) letIn(tx, node, { raftId, addr });
+        if (node) admitMember(tx, node, { raftId, addr });
       }),
     );
     return { peers: [...directory.all()] };
@@ -68,23 +68,23 @@ export class Members {
   /** Makes the node a worker and removes its member. Resolves once it is no longer a member. */
   async leave(nodeId: string): Promise<void> {
     const { writer, managerStatuses } = this.#modules;
-    await inTerm(
+    await retryableOnLeaderChange(
       writer.update((tx) => {
         const node = tx.table("node").get(nodeId);
-        if (node === undefined || !isDesired(node)) return;
-        const refusal = demotionRefusal(node, tx, managerStatuses);
+        if (node === undefined || !isDesiredManager(node)) return;
+        const refusal = demotionError(node, tx, managerStatuses);
         if (refusal) throw refusal;
         const spec = NodeSpec.fromPartial({ ...node.spec, desiredRole: NodeRole.WORKER });
         tx.put("node", { ...node, spec, specVersion: tx.version + 1 });
       }),
     );
-    await inTerm(this.#untilGone(nodeId));
+    await retryableOnLeaderChange(this.#waitForRemoval(nodeId));
   }
 
-  async #untilGone(nodeId: string): Promise<void> {
+  async #waitForRemoval(nodeId: string): Promise<void> {
     const { clock, signal } = this.#modules;
     const endMs = clock.monotonic() + leaveMs;
-    while (!this.#isGone(nodeId)) {
+    while (!this.#isRemoved(nodeId)) {
       if (signal.aborted) throw new NotLeader();
       if (clock.monotonic() >= endMs) {
         throw new SwarmError("DeadlineExceeded", "the other managers have not removed this manager yet");
@@ -93,7 +93,7 @@ export class Members {
     }
   }
 
-  #isGone(nodeId: string): boolean {
+  #isRemoved(nodeId: string): boolean {
     const { store, consensus } = this.#modules;
     const node = store.table("node").get(nodeId);
     if (node === undefined) return true;
@@ -105,14 +105,14 @@ export class Members {
   }
 }
 
-interface Joiner extends JoinMembersRequest {
+interface JoinCandidate extends JoinMembersRequest {
   readonly nodeId: string;
   readonly node: Node | undefined;
 }
 
-function joinRefusal({ nodeId, node, raftId, addr, level = 1 }: Joiner, view: View): SwarmError | undefined {
+function joinError({ nodeId, node, raftId, addr, level = 1 }: JoinCandidate, view: View): SwarmError | undefined {
   if (node === undefined) return new SwarmError("PermissionDenied", `node ${nodeId} is not a node of this swarm`);
-  if (!isDesired(node)) {
+  if (!isDesiredManager(node)) {
     return new SwarmError("FailedPrecondition", `node ${nodeId} has the worker role: promote it first`);
   }
   if (!Number.isSafeInteger(raftId) || raftId < 1 || raftId > raftIdMax) {
@@ -121,11 +121,11 @@ function joinRefusal({ nodeId, node, raftId, addr, level = 1 }: Joiner, view: Vi
   if (addr === "" || addr.startsWith(":")) {
     return new SwarmError("InvalidArgument", `invalid address "${addr}": other managers could not reach it`);
   }
-  const isTooOld = levelRefusal(view.cluster, level, `node ${nodeId}`);
-  return isTooOld ?? idRefusal(nodeId, raftId, view) ?? crowdRefusal(node, view);
+  const isTooOld = levelTooLowError(view.cluster, level, `node ${nodeId}`);
+  return isTooOld ?? raftIdError(nodeId, raftId, view) ?? memberLimitError(node, view);
 }
 
-function idRefusal(nodeId: string, raftId: number, view: View): SwarmError | undefined {
+function raftIdError(nodeId: string, raftId: number, view: View): SwarmError | undefined {
   if (view.cluster?.removedRaftIds.includes(raftId)) {
     return new SwarmError(
       "AlreadyExists",
@@ -136,24 +136,24 @@ function idRefusal(nodeId: string, raftId: number, view: View): SwarmError | und
   return other && new SwarmError("AlreadyExists", `raft id ${raftId} belongs to node ${other.id}`);
 }
 
-function crowdRefusal(node: Node, view: View): SwarmError | undefined {
+function memberLimitError(node: Node, view: View): SwarmError | undefined {
   const members = [...view.table("node").by("manager", anyManager)].filter(({ manager }) => manager !== undefined);
   if (node.manager !== undefined || members.length < membersMax) return undefined;
   return new SwarmError("ResourceExhausted", `there are ${membersMax} managers already`);
 }
 
 /** A node that lost its log comes with a new raft id. Its old one never returns. */
-function letIn(tx: Transaction, node: Node, manager: NonNullable<Node["manager"]>): void {
-  if (node.manager && node.manager.raftId !== manager.raftId) writeOff(tx, [node.manager.raftId]);
+function admitMember(tx: Transaction, node: Node, manager: NonNullable<Node["manager"]>): void {
+  if (node.manager && node.manager.raftId !== manager.raftId) retireRaftIds(tx, [node.manager.raftId]);
   tx.put("node", { ...node, manager });
 }
 
-function isDesired({ spec }: Node): boolean {
+function isDesiredManager({ spec }: Node): boolean {
   return spec?.desiredRole === NodeRole.MANAGER;
 }
 
 /** The caller may ask again safely, and the error says so. */
-async function inTerm<T>(work: Promise<T>): Promise<T> {
+async function retryableOnLeaderChange<T>(work: Promise<T>): Promise<T> {
   try {
     return await work;
   } catch (error) {

@@ -5,13 +5,13 @@ import type { Quorum, QuorumManager } from "../../model/index.js";
 import type { RaftStatus } from "../../raft/index.js";
 import type { Store } from "../../store/index.js";
 import type { Directory } from "./directory.js";
-import type { Heard } from "./heard.js";
+import type { PeerActivity } from "./peer-activity.js";
 
 export interface QuorumModules {
   readonly raftId: number;
   readonly store: Store;
   readonly directory: Directory;
-  readonly heard: Heard;
+  readonly peerActivity: PeerActivity;
   readonly clock: Clock;
   readonly metrics: Metrics;
   readonly status: () => RaftStatus;
@@ -21,7 +21,7 @@ export interface QuorumModules {
  * Without a leader, members send messages only once per election timeout (1–2 s). So silence counts only after this
  * longer time.
  */
-const answersMs = 4_000;
+const silenceTimeoutMs = 4_000;
 
 export class QuorumWatch {
   readonly #modules: QuorumModules;
@@ -36,11 +36,11 @@ export class QuorumWatch {
   start(): void {
     const { metrics, status } = this.#modules;
     this.leaderChanged();
-    showMetrics(metrics, () => ({ leads: status().role === "leader", managers: this.now().managers }));
+    registerMetrics(metrics, () => ({ leads: status().role === "leader", managers: this.now().managers }));
   }
 
   stop(): void {
-    showMetrics(this.#modules.metrics, stopped);
+    registerMetrics(this.#modules.metrics, stopped);
   }
 
   leaderChanged(): void {
@@ -58,22 +58,23 @@ export class QuorumWatch {
 
   /** Under a leader a follower hears no other member. So a member counts as reachable unless it is known to be gone. */
   #managers(hasLeader: boolean): readonly QuorumManager[] {
-    const { directory, heard, store, raftId: self } = this.#modules;
+    const { directory, peerActivity, store, raftId: self } = this.#modules;
     const isLeader = this.#modules.status().role === "leader";
     return directory.all().map(({ raftId, nodeId, addr }) => {
       const hostname = store.table("node").get(nodeId)?.description?.hostname ?? "";
-      const isSilent = !heard.isWithin(raftId, answersMs) && !heard.isYoung(answersMs);
-      const isGone = heard.isBroken(raftId) || isSilent;
-      const isOut = raftId !== self && isGone && (isLeader || !hasLeader);
-      const known = { nodeId, hostname, addr, reachable: !isOut };
-      return isOut ? { ...known, unreachableSince: heard.lastWallMs(raftId) } : known;
+      const isSilent =
+        !peerActivity.wasActiveWithin(raftId, silenceTimeoutMs) && !peerActivity.startedWithin(silenceTimeoutMs);
+      const isGone = peerActivity.isDisconnected(raftId) || isSilent;
+      const isUnreachable = raftId !== self && isGone && (isLeader || !hasLeader);
+      const known = { nodeId, hostname, addr, reachable: !isUnreachable };
+      return isUnreachable ? { ...known, unreachableSince: peerActivity.lastWallMs(raftId) } : known;
     });
   }
 }
 
 const stopped = () => ({ leads: false, managers: [] });
 
-function showMetrics(metrics: Metrics, read: () => { readonly leads: boolean } & Pick<Quorum, "managers">): void {
+function registerMetrics(metrics: Metrics, read: () => { readonly leads: boolean } & Pick<Quorum, "managers">): void {
   metrics.collected("skep_manager_leads", "1 while this manager leads the swarm.", () => [
     { labels: {}, value: Number(read().leads) },
   ]);

@@ -17,7 +17,7 @@ import {
 import { defaultIngress } from "../control/index.js";
 import { asStoreError, type Consensus } from "./consensus.js";
 import type { KnownManager } from "./directory.js";
-import type { Heard } from "./heard.js";
+import type { PeerActivity } from "./peer-activity.js";
 import { commonLevel, type MemberProgress, nextRoleStep, type RoleContext, type RoleStep } from "./role-step.js";
 
 /** Time between two checks of members that have to catch up, answer, or leave. */
@@ -25,28 +25,28 @@ const pollMs = 50;
 /**
  * A member that was silent for this long does not count for the quorum when another is removed. It is a few heartbeats.
  */
-const silentMs = 350;
+const activeWindowMs = 350;
 /** A learner may vote when it lacks no more entries than this. Under load it never lacks fewer. */
 const catchUpEntries = 1_000;
 /** If no other manager took over the leadership, the leader asks again after this time. */
 const handOverRetryMs = 1_000;
 /** If a member has to wait this long, the reason is logged once. */
-const waitMs = 10_000;
+const warnAfterMs = 10_000;
 /** The maximum number of removed raft ids that are remembered. A log older than that fits no cluster any more. */
 export const removedRaftIdsMax = 1_000;
 
 export interface RoleManagerModules extends Omit<LoopModules, "metrics"> {
   readonly self: KnownManager;
   readonly consensus: Consensus;
-  readonly heard: Heard;
+  readonly peerActivity: PeerActivity;
   readonly random: Random;
 }
 
 export class RoleManager {
   readonly #modules: RoleManagerModules;
-  readonly #bell = new Wake();
+  readonly #wakeup = new Wake();
   #poll: Timer | undefined;
-  #waiting: { readonly text: string; readonly sinceMs: number; isTold: boolean } | undefined;
+  #waiting: { readonly text: string; readonly sinceMs: number; isLogged: boolean } | undefined;
 
   constructor(modules: RoleManagerModules) {
     this.#modules = modules;
@@ -59,7 +59,7 @@ export class RoleManager {
     const { store, clock } = this.#modules;
     const loop = {
       tables: ["node"] satisfies TableName[],
-      bell: this.#bell,
+      wakeup: this.#wakeup,
       rebuild: () => [],
       onChanges: (changes: readonly RowChange[]) => this.#note(changes),
       work: () => this.#work(signal),
@@ -72,32 +72,32 @@ export class RoleManager {
   }
 
   #note(changes: readonly RowChange[]): void {
-    const isOfManagers = (row: unknown): boolean => row !== undefined && mayManage(row as Node);
-    if (changes.some(({ row, previous }) => isOfManagers(row) || isOfManagers(previous))) this.#bell.notify();
+    const concernsManager = (row: unknown): boolean => row !== undefined && isOrBecomesManager(row as Node);
+    if (changes.some(({ row, previous }) => concernsManager(row) || concernsManager(previous))) this.#wakeup.notify();
   }
 
   async #work(signal: AbortSignal): Promise<void> {
     this.#poll?.cancel();
     for (;;) {
       signal.throwIfAborted();
-      const step = nextRoleStep(this.#look());
+      const step = nextRoleStep(this.#readContext());
       if (step.kind === "rest") {
         this.#waiting = undefined;
         return;
       }
       if (step.kind === "wait") return this.#wait(step);
-      await this.#take(step, signal);
+      await this.#applyStep(step, signal);
     }
   }
 
-  #look(): RoleContext {
+  #readContext(): RoleContext {
     const { store, consensus, self } = this.#modules;
     const { voters, learners } = consensus.membership;
     const peers = new Map(consensus.peers.map((peer) => [peer.member, peer]));
     const { lastIndex } = consensus.status;
     const progressOf = (raftId: number): MemberProgress => {
       const match = peers.get(raftId)?.match ?? 0;
-      const isReachable = this.#modules.heard.isWithin(raftId, silentMs);
+      const isReachable = this.#modules.peerActivity.wasActiveWithin(raftId, activeWindowMs);
       return { isReachable, match, isCaughtUp: match > 0 && match + catchUpEntries >= lastIndex };
     };
     return {
@@ -111,17 +111,17 @@ export class RoleManager {
     };
   }
 
-  async #take(step: Exclude<RoleStep, { kind: "wait" | "rest" }>, signal: AbortSignal): Promise<void> {
+  async #applyStep(step: Exclude<RoleStep, { kind: "wait" | "rest" }>, signal: AbortSignal): Promise<void> {
     const { writer, log } = this.#modules;
     switch (step.kind) {
       case "announce":
         return writer.update((tx) => this.#announce(tx));
       case "grant":
-        return writer.update((tx) => grant(tx, step.nodeId));
+        return writer.update((tx) => promote(tx, step.nodeId));
       case "withdraw":
-        return writer.update((tx) => withdraw(tx, step.nodeId));
+        return writer.update((tx) => demote(tx, step.nodeId));
       case "write off":
-        return writer.update((tx) => writeOff(tx, [step.raftId]));
+        return writer.update((tx) => retireRaftIds(tx, [step.raftId]));
       case "raise level":
         log.info("stored format upgraded: all managers support it", { format: step.level });
         return writer.update((tx) => raiseLevel(tx, newId(this.#modules.random)));
@@ -136,10 +136,10 @@ export class RoleManager {
   }
 
   async #change(change: ConfChange, signal: AbortSignal): Promise<void> {
-    const { consensus, writer, log, clock, heard } = this.#modules;
+    const { consensus, writer, log, clock, peerActivity } = this.#modules;
     const refusal = await consensus.proposeConfChange(change, writer.term).catch(asStoreError);
     if (refusal !== undefined) return sleep(clock, pollMs, signal);
-    if (change.kind === ConfChangeKind.REMOVE) heard.forget(change.member);
+    if (change.kind === ConfChangeKind.REMOVE) peerActivity.forget(change.member);
     log.info("raft members changed", { raftId: change.member, change: changeNames[change.kind] });
   }
 
@@ -161,12 +161,12 @@ export class RoleManager {
     const { clock, log } = this.#modules;
     const nowMs = clock.monotonic();
     const text = `${raftId} ${reason}`;
-    if (this.#waiting?.text !== text) this.#waiting = { text, sinceMs: nowMs, isTold: false };
-    if (!this.#waiting.isTold && nowMs - this.#waiting.sinceMs >= waitMs) {
-      this.#waiting.isTold = true;
+    if (this.#waiting?.text !== text) this.#waiting = { text, sinceMs: nowMs, isLogged: false };
+    if (!this.#waiting.isLogged && nowMs - this.#waiting.sinceMs >= warnAfterMs) {
+      this.#waiting.isLogged = true;
       log.warn("raft membership change is waiting", { raftId, reason });
     }
-    this.#poll = clock.after(pollMs, () => this.#bell.notify());
+    this.#poll = clock.after(pollMs, () => this.#wakeup.notify());
   }
 }
 
@@ -176,12 +176,12 @@ const changeNames = {
   [ConfChangeKind.REMOVE]: "removed",
 } as const;
 
-function mayManage({ spec, role, manager }: Node): boolean {
+function isOrBecomesManager({ spec, role, manager }: Node): boolean {
   return spec?.desiredRole === NodeRole.MANAGER || role === NodeRole.MANAGER || manager !== undefined;
 }
 
 /** worker → manager, if a user still wants it. */
-function grant(tx: Transaction, nodeId: string): void {
+function promote(tx: Transaction, nodeId: string): void {
   const node = tx.table("node").get(nodeId);
   if (node?.spec?.desiredRole === NodeRole.MANAGER) tx.put("node", { ...node, role: NodeRole.MANAGER });
 }
@@ -190,10 +190,10 @@ function grant(tx: Transaction, nodeId: string): void {
  * manager → worker. Only this leader changes the members, one step at a time. So a node that was not a member before
  * this call is still not a member.
  */
-function withdraw(tx: Transaction, nodeId: string): void {
+function demote(tx: Transaction, nodeId: string): void {
   const node = tx.table("node").get(nodeId);
   if (node === undefined) return;
-  if (node.manager) writeOff(tx, [node.manager.raftId]);
+  if (node.manager) retireRaftIds(tx, [node.manager.raftId]);
   tx.put("node", { ...node, manager: undefined, role: NodeRole.WORKER });
 }
 
@@ -208,12 +208,12 @@ function raiseLevel(tx: Transaction, ingressId: string): void {
 }
 
 /** MB1. */
-export function writeOff(tx: Transaction, raftIds: readonly number[]): void {
+export function retireRaftIds(tx: Transaction, raftIds: readonly number[]): void {
   const { cluster } = tx;
-  if (cluster) tx.put("cluster", withWrittenOff(cluster, raftIds));
+  if (cluster) tx.put("cluster", withRetiredRaftIds(cluster, raftIds));
 }
 
-function withWrittenOff(cluster: Cluster, raftIds: readonly number[]): Cluster {
+function withRetiredRaftIds(cluster: Cluster, raftIds: readonly number[]): Cluster {
   const others = cluster.removedRaftIds.filter((raftId) => !raftIds.includes(raftId));
   return { ...cluster, removedRaftIds: [...others, ...raftIds].slice(-removedRaftIdsMax) };
 }

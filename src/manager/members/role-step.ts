@@ -10,7 +10,7 @@
 import { type ConfChange, ConfChangeKind } from "../../gen/skep/raft/v1/raft.js";
 import type { Node } from "../../gen/skep/v1/objects.js";
 import { NodeRole } from "../../gen/skep/v1/specs.js";
-import { levelIn } from "../../store/index.js";
+import { nodeLevel } from "../../store/index.js";
 import type { KnownManager } from "./directory.js";
 
 export interface RoleContext {
@@ -55,8 +55,8 @@ type Decide = (context: RoleContext) => RoleStep | undefined;
 
 const decisions: readonly Decide[] = [
   announce,
-  grant,
-  withdraw,
+  promote,
+  demote,
   removeLearner,
   removeVoter,
   addLearner,
@@ -77,22 +77,22 @@ export function nextRoleStep(context: RoleContext): RoleStep {
 
 function announce({ self, nodes, removedRaftIds }: RoleContext): RoleStep | undefined {
   const own = nodes.find(({ id }) => id === self.nodeId);
-  if (own === undefined || !isDesired(own) || removedRaftIds.includes(self.raftId)) return undefined;
-  const isSaid = own.manager?.raftId === self.raftId && own.manager.addr === self.addr;
-  return isSaid ? undefined : { kind: "announce" };
+  if (own === undefined || !isDesiredManager(own) || removedRaftIds.includes(self.raftId)) return undefined;
+  const isAnnounced = own.manager?.raftId === self.raftId && own.manager.addr === self.addr;
+  return isAnnounced ? undefined : { kind: "announce" };
 }
 
-function grant({ nodes }: RoleContext): RoleStep | undefined {
-  const node = nodes.find((each) => isDesired(each) && each.role === NodeRole.WORKER);
+function promote({ nodes }: RoleContext): RoleStep | undefined {
+  const node = nodes.find((each) => isDesiredManager(each) && each.role === NodeRole.WORKER);
   return node && { kind: "grant", nodeId: node.id };
 }
 
-function withdraw({ nodes, voters, learners, removedRaftIds }: RoleContext): RoleStep | undefined {
+function demote({ nodes, voters, learners, removedRaftIds }: RoleContext): RoleStep | undefined {
   const node = nodes.find(({ role, manager, ...rest }) => {
     const isMember = manager !== undefined && (voters.includes(manager.raftId) || learners.includes(manager.raftId));
-    const isWrittenOff = manager !== undefined && removedRaftIds.includes(manager.raftId);
-    const isToGo = !isDesired(rest) || isWrittenOff;
-    return isToGo && !isMember && (role === NodeRole.MANAGER || manager !== undefined);
+    const isRetired = manager !== undefined && removedRaftIds.includes(manager.raftId);
+    const mustLeave = !isDesiredManager(rest) || isRetired;
+    return mustLeave && !isMember && (role === NodeRole.MANAGER || manager !== undefined);
   });
   return node && { kind: "withdraw", nodeId: node.id };
 }
@@ -117,10 +117,10 @@ function removeVoter(context: RoleContext): RoleStep | undefined {
 /** Hands over to a voter that stays and answers, and among those to the one with the most entries. */
 function handOver(context: RoleContext): RoleStep {
   const { self, voters } = context;
-  const able = voters
+  const candidates = voters
     .filter((each) => each !== self.raftId && isWantedMember(each, context) && context.progressOf(each).isReachable)
     .sort((a, b) => context.progressOf(b).match - context.progressOf(a).match);
-  const [to] = able;
+  const [to] = candidates;
   if (to === undefined) return { kind: "wait", raftId: self.raftId, reason: "no other manager can take over from it" };
   return { kind: "hand over", to };
 }
@@ -128,7 +128,7 @@ function handOver(context: RoleContext): RoleStep {
 function addLearner({ nodes, voters, learners, removedRaftIds }: RoleContext): RoleStep | undefined {
   for (const node of nodes) {
     const raftId = node.manager?.raftId;
-    if (raftId === undefined || !isDesired(node) || removedRaftIds.includes(raftId)) continue;
+    if (raftId === undefined || !isDesiredManager(node) || removedRaftIds.includes(raftId)) continue;
     if (!voters.includes(raftId) && !learners.includes(raftId)) return change(ConfChangeKind.ADD_LEARNER, raftId);
   }
   return undefined;
@@ -153,7 +153,7 @@ function raiseLevel({ nodes, level }: RoleContext): RoleStep | undefined {
 
 /** The lowest level that a member announced, future voters included. 0: not all have announced one. */
 export function commonLevel(nodes: Iterable<Node>): number {
-  const announced = [...nodes].filter(({ manager }) => manager !== undefined).map(levelIn);
+  const announced = [...nodes].filter(({ manager }) => manager !== undefined).map(nodeLevel);
   return announced.length === 0 ? 0 : Math.min(...announced);
 }
 
@@ -167,13 +167,13 @@ function change(kind: ConfChangeKind, member: number): RoleStep {
   return { kind: "change", change: { kind, member } };
 }
 
-function isDesired({ spec }: Pick<Node, "spec">): boolean {
+function isDesiredManager({ spec }: Pick<Node, "spec">): boolean {
   return spec?.desiredRole === NodeRole.MANAGER;
 }
 
 function isWantedMember(raftId: number, { nodes, removedRaftIds }: RoleContext): boolean {
   if (removedRaftIds.includes(raftId)) return false;
-  return nodes.some((node) => node.manager?.raftId === raftId && isDesired(node));
+  return nodes.some((node) => node.manager?.raftId === raftId && isDesiredManager(node));
 }
 
 /** Whether more than half of the remaining voters answer. The leader itself always does. */

@@ -16,14 +16,14 @@ const startWaitMs = 2 * 60_000;
 /** More copies would only share the same disk and link. */
 const movesPerNodeMax = 2;
 
-export interface Due {
+export interface DueMoves {
   /** Whether a volume must leave its home. */
   readonly isWaiting: boolean;
   /** The volumes that may try to move now, one for each slot. A service moves one slot at a time. */
   readonly ready: readonly Volume[];
 }
 
-export function dueIn(view: View, service: Service, nowMs: number): Due {
+export function dueMoves(view: View, service: Service, nowMs: number): DueMoves {
   const spec = specOf(view, service);
   if (!mayHaveHomes(view, spec, service.id)) return { isWaiting: false, ready: [] };
   const leaving = new Set<Volume>();
@@ -35,7 +35,9 @@ export function dueIn(view: View, service: Service, nowMs: number): Due {
     else leaving.add(volume);
   }
   const isBusy = isStarting || [...leaving].some(({ move }) => move !== undefined);
-  const ready = isBusy ? [] : [...leaving].filter((each) => mayTry(each, service, nowMs) && hasRoom(view, each.home));
+  const ready = isBusy
+    ? []
+    : [...leaving].filter((each) => mayTry(each, service, nowMs) && hasMoveCapacity(view, each.home));
   return { isWaiting: leaving.size > 0, ready };
 }
 
@@ -60,7 +62,7 @@ function isJustStarting(task: Task, nowMs: number): boolean {
   return stateOf(task) < TaskState.RUNNING && Math.abs(nowMs - createdAtMs(task)) < startWaitMs;
 }
 
-function hasRoom(view: View, home: string): boolean {
+function hasMoveCapacity(view: View, home: string): boolean {
   if (view.table("node").get(home)?.status?.state !== NodeState.READY) return false;
   const moves = new Set([...view.table("volume").by("home", home)].flatMap(({ move }) => move?.id ?? []));
   return moves.size < movesPerNodeMax;

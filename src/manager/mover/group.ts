@@ -5,10 +5,10 @@ import type { Service, Task } from "../../gen/skep/v1/objects.js";
 import { MountType, type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import type { Volume } from "../../gen/skep/v1/volume.js";
 import { isGlobal, isLocalMount, isOnNode, isTerminal, isWanted, stateOf } from "../../model/index.js";
-import { dataUserIn, homedVolumesOf, specOf, taskSpecOf, type View, volumesToMove } from "../../store/index.js";
+import { dataUserForSpec, homedVolumesOf, specOf, taskSpecOf, type View, volumesToMove } from "../../store/index.js";
 
 /** One slot that names local data. A global service counts as one user. */
-export interface User {
+export interface VolumeConsumer {
   readonly service: Service;
   readonly spec: ServiceSpec;
   readonly slot: number;
@@ -22,19 +22,19 @@ export interface Group {
   readonly home: string;
   /** The volume that was asked for comes first. */
   readonly volumes: readonly Volume[];
-  readonly users: readonly User[];
+  readonly users: readonly VolumeConsumer[];
 }
 
 /** The volume, and all data on its home that is tied to it through a chain of slots. It reads every service. */
-export function groupOf(view: View, first: Volume): Group {
-  const usersById = new Map<string, User[]>();
+export function moveGroupOf(view: View, first: Volume): Group {
+  const usersById = new Map<string, VolumeConsumer[]>();
   for (const service of view.table("service").all()) {
-    for (const user of usersIn(view, service)) {
+    for (const user of consumersOf(view, service)) {
       for (const id of user.ids) append(usersById, id, user);
     }
   }
   const volumes = new Map([[first.id, first]]);
-  const users = new Set<User>();
+  const users = new Set<VolumeConsumer>();
   for (const id of volumes.keys()) {
     for (const user of usersById.get(id) ?? []) {
       users.add(user);
@@ -48,7 +48,7 @@ export function groupOf(view: View, first: Volume): Group {
 
 /** Whether a drain or a constraint calls for a move of the volume's group. */
 export function mustLeave(view: View, volume: Volume): boolean {
-  return groupOf(view, volume).users.some(({ spec, task }) => task && volumesToMove(view, spec, task).length > 0);
+  return moveGroupOf(view, volume).users.some(({ spec, task }) => task && volumesToMove(view, spec, task).length > 0);
 }
 
 export function hasLocalVolume({ task }: ServiceSpec): boolean {
@@ -60,7 +60,7 @@ export function isLive(task: Task): boolean {
   return isWanted(task) && !isTerminal(stateOf(task));
 }
 
-function usersIn(view: View, service: Service): readonly User[] {
+function consumersOf(view: View, service: Service): readonly VolumeConsumer[] {
   const spec = specOf(view, service);
   if (!hasLocalVolume(spec)) return [];
   const slots = new Map<number, Task[]>([[isGlobal(spec) ? 0 : 1, []]]);
@@ -69,7 +69,7 @@ function usersIn(view: View, service: Service): readonly User[] {
   }
   return [...slots].map(([slot, tasks]) => {
     const specs = new Set([spec, ...tasks.filter(isOnNode).map((task) => taskSpecOf(view, task))]);
-    const users = [...specs].map((made) => dataUserIn(view, { serviceId: service.id, slot }, spec, made));
+    const users = [...specs].map((taskSpec) => dataUserForSpec(view, { serviceId: service.id, slot }, spec, taskSpec));
     const data = users.flatMap<{ readonly id: string }>((user) =>
       slot === 0 ? user.data : homedVolumesOf(view, user),
     );

@@ -5,7 +5,7 @@ import { MovePhase } from "../../gen/skep/v1/volume.js";
 import type { Store, Writer } from "../../store/index.js";
 import { homedVolume } from "./requests.js";
 import { beginMove } from "./rows.js";
-import { tasksStopped } from "./stopped.js";
+import { waitForTasksStopped } from "./stopped.js";
 
 interface HoldsModules {
   readonly store: Store;
@@ -42,7 +42,7 @@ export class Holds {
         beginMove(tx, [volume], { id, to: volume.home, phase: MovePhase.SWITCHING, isRequested: true, startedAt });
         return volume.home;
       });
-      await tasksStopped(store, clock, { moveId: id, home }, signal);
+      await waitForTasksStopped(store, clock, { moveId: id, home }, signal);
       return await work(home);
     } finally {
       this.#ids.delete(id);

@@ -5,13 +5,13 @@ import { NodeState } from "../../gen/skep/v1/objects.js";
 import { MovePhase, type VolumeMove } from "../../gen/skep/v1/volume.js";
 import { type CopyProgress, nodeName, type VolumeCopier } from "../../model/index.js";
 import { type LoopModules, type Transaction, type View } from "../../store/index.js";
-import { groupOf, mustLeave } from "./group.js";
+import { moveGroupOf, mustLeave } from "./group.js";
 import { beginSwitch, dropMove, failMove, finishMove, volumesOfMove } from "./rows.js";
-import { tasksStopped } from "./stopped.js";
+import { waitForTasksStopped } from "./stopped.js";
 import { obstacleTo } from "./target.js";
 
 /** How long a node may be away before the move fails. It covers an election, and the restart of a daemon. */
-const awayMaxMs = 10_000;
+const unavailableMaxMs = 10_000;
 const retryMs = 500;
 /** A pass that took longer is repeated before the tasks stop, because they wrote much meanwhile. */
 const shortPassMs = 5_000;
@@ -57,7 +57,7 @@ export class Move {
   /** Rejects only if the outcome could not be written. The move is then still in the rows. */
   async run(): Promise<MoveResult> {
     const { log, store } = this.#modules;
-    const { from, to } = { from: nameOf(store, this.from), to: nameOf(store, this.#move.to) };
+    const { from, to } = { from: nodeNameById(store, this.from), to: nodeNameById(store, this.#move.to) };
     const facts = { volumes: this.#names.join(", "), from, to };
     log.info("volume move started", facts);
     const error = await this.#copyAll().then(
@@ -95,7 +95,7 @@ export class Move {
       }
       await writer.update((tx) => this.#switch(tx));
     }
-    await tasksStopped(store, clock, { moveId: this.#move.id, home: this.from }, this.#copying.signal);
+    await waitForTasksStopped(store, clock, { moveId: this.#move.id, home: this.from }, this.#copying.signal);
     await this.#pass(true);
   }
 
@@ -104,7 +104,7 @@ export class Move {
     const [first] = volumesOfMove(tx, this.#move.id);
     const target = tx.table("node").get(this.#move.to);
     if (first === undefined || target === undefined || !this.#isNeeded(tx)) throw aborted("the target was removed");
-    const group = groupOf(tx, first);
+    const group = moveGroupOf(tx, first);
     const added = group.volumes.find(({ id }) => !this.#names.includes(id));
     const obstacle = obstacleTo(tx, group, target) ?? (added && `a task now uses it together with ${added.id}`);
     if (obstacle !== undefined) throw aborted(obstacle);
@@ -128,7 +128,7 @@ export class Move {
         return await copier.copy({ ...this.#order(volume), isFinal }, note, signal);
       } catch (error) {
         signal.throwIfAborted();
-        untilMs ??= clock.monotonic() + awayMaxMs;
+        untilMs ??= clock.monotonic() + unavailableMaxMs;
         if (!isKind(error, "Unavailable") || clock.monotonic() >= untilMs) throw error;
       }
     }
@@ -163,7 +163,7 @@ export class Move {
 
   #lostNode(view: View, ids = [this.from, this.#move.to]): string | undefined {
     const lost = ids.find((id) => (view.table("node").get(id)?.status?.state ?? NodeState.DOWN) === NodeState.DOWN);
-    return lost && `node ${nameOf(view, lost)} is down`;
+    return lost && `node ${nodeNameById(view, lost)} is down`;
   }
 
   #order(volume: string): { moveId: string; volume: string; from: string; to: string } {
@@ -171,7 +171,7 @@ export class Move {
   }
 }
 
-function nameOf(view: View, nodeId: string): string {
+function nodeNameById(view: View, nodeId: string): string {
   const node = view.table("node").get(nodeId);
   return node ? nodeName(node) : nodeId;
 }

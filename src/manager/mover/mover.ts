@@ -23,8 +23,8 @@ import {
   type View,
 } from "../../store/index.js";
 import { Writes } from "../control/index.js";
-import { dueIn, isBeforeUpdate } from "./due.js";
-import { groupOf, hasLocalVolume, mustLeave } from "./group.js";
+import { dueMoves, isBeforeUpdate } from "./due.js";
+import { hasLocalVolume, moveGroupOf, mustLeave } from "./group.js";
 import { Holds } from "./holds.js";
 import { Move, type MoveModules } from "./move.js";
 import { cancelMove, homedVolume, requestMove } from "./requests.js";
@@ -34,7 +34,7 @@ import { plannedMove } from "./target.js";
 /** Time between two looks at volumes that wait for their turn, for a node or for the next try. */
 const recheckMs = 1_000;
 /** Time between two searches for a node while no node and no service changes. */
-const refusalMs = 10_000;
+const noTargetRetryMs = 10_000;
 const stepsPerService = 16;
 /** How long the failure of a move that a user asked for stays in sight. */
 const failureShownMs = 10 * 60_000;
@@ -46,7 +46,7 @@ interface MoverModules extends MoveModules {
 
 export class Mover implements ControlLoop, VolumeMoves {
   readonly tables = ["cluster", "node", "service", "task", "volume"] as const;
-  readonly bell = new Wake();
+  readonly wakeup = new Wake();
   readonly #modules: MoverModules;
   readonly #writes: Writes;
   readonly #holds: Holds;
@@ -56,10 +56,10 @@ export class Mover implements ControlLoop, VolumeMoves {
   /** The services to look at. A service stays here while one of its volumes must leave. */
   readonly #due = new Set<string>();
   /** The volumes with a move or a failure. */
-  readonly #unsettled = new Set<string>();
+  readonly #withMoveOrFailure = new Set<string>();
   readonly #moves = new Map<string, Move>();
   /** When no node could take a volume. The search reads all tasks, so it is not repeated at each look. */
-  readonly #refusedAtMs = new Map<string, number>();
+  readonly #noTargetAtMs = new Map<string, number>();
   #isScanDue = false;
   #nextScanMs = Number.NEGATIVE_INFINITY;
   #recheck: Timer | undefined;
@@ -67,7 +67,7 @@ export class Mover implements ControlLoop, VolumeMoves {
   constructor(modules: MoverModules) {
     this.#modules = modules;
     this.#writes = new Writes(modules);
-    this.#holds = new Holds(modules, () => this.bell.notify());
+    this.#holds = new Holds(modules, () => this.wakeup.notify());
     this.#ended = modules.metrics.counter("skep_volume_moves_total", "Moves of volumes that ended.", ["result"]);
   }
 
@@ -99,7 +99,7 @@ export class Mover implements ControlLoop, VolumeMoves {
   describe(name: string): ReturnType<VolumeMoves["describe"]> {
     const { store } = this.#modules;
     const volume = homedVolume(store, name);
-    const users = groupOf(store, volume).users.filter(({ spec, task }) => task !== undefined && !isJob(spec));
+    const users = moveGroupOf(store, volume).users.filter(({ spec, task }) => task !== undefined && !isJob(spec));
     return { volume, services: [...new Set(users.map(({ service }) => service))] };
   }
 
@@ -128,7 +128,7 @@ export class Mover implements ControlLoop, VolumeMoves {
       }
     }
     this.#isScanDue ||= concernsAll;
-    if (this.#hasWork && changes.some(({ table, previous }) => table !== "task" || !previous)) this.bell.notify();
+    if (this.#hasWork && changes.some(({ table, previous }) => table !== "task" || !previous)) this.wakeup.notify();
   }
 
   async work(signal: AbortSignal): Promise<void> {
@@ -137,27 +137,27 @@ export class Mover implements ControlLoop, VolumeMoves {
     if (this.#isScanDue && clock.monotonic() >= this.#nextScanMs) this.#scan();
     let turn = await store.turns.next(signal);
     for (const id of [...this.#due]) {
-      await this.#beginIn(id);
+      await this.#reconcileService(id);
       if (turn.isOver(stepsPerService)) turn = await store.turns.next(signal);
     }
-    for (const id of [...this.#unsettled]) await this.#settle(id, signal);
+    for (const id of [...this.#withMoveOrFailure]) await this.#reconcileVolume(id, signal);
     if (!this.#hasWork) return;
     this.#recheck ??= clock.after(recheckMs, () => {
       this.#recheck = undefined;
-      this.bell.notify();
+      this.wakeup.notify();
     });
   }
 
   get #hasWork(): boolean {
     if (this.#moves.size > 0) return true;
-    return (this.#isScanDue && this.#withVolumes.size > 0) || this.#due.size > 0 || this.#unsettled.size > 0;
+    return (this.#isScanDue && this.#withVolumes.size > 0) || this.#due.size > 0 || this.#withMoveOrFailure.size > 0;
   }
 
   /** Looks at every service with a volume, at most once in `recheckMs`. */
   #scan(): void {
     this.#isScanDue = false;
     this.#nextScanMs = this.#modules.clock.monotonic() + recheckMs;
-    this.#refusedAtMs.clear();
+    this.#noTargetAtMs.clear();
     for (const id of this.#withVolumes) this.#due.add(id);
   }
 
@@ -167,7 +167,7 @@ export class Mover implements ControlLoop, VolumeMoves {
     if (service === undefined || !hasLocalVolume(specOf(store, service))) return void this.#withVolumes.delete(id);
     this.#withVolumes.add(id);
     this.#due.add(id);
-    this.#refusedAtMs.clear();
+    this.#noTargetAtMs.clear();
   }
 
   #noteTask({ serviceId }: Task): void {
@@ -175,15 +175,15 @@ export class Mover implements ControlLoop, VolumeMoves {
   }
 
   #noteVolume({ id, move, failure }: Volume): void {
-    if (move || failure) this.#unsettled.add(id);
+    if (move || failure) this.#withMoveOrFailure.add(id);
   }
 
-  async #beginIn(serviceId: string): Promise<void> {
+  async #reconcileService(serviceId: string): Promise<void> {
     const { store, writer, clock } = this.#modules;
     const service = store.table("service").get(serviceId);
-    const due = service && dueIn(store, service, clock.now());
+    const due = service && dueMoves(store, service, clock.now());
     if (!due?.isWaiting) this.#due.delete(serviceId);
-    if (due?.ready.some(({ id }) => this.#mayAsk(id))) await writer.update((tx) => this.#begin(tx, serviceId));
+    if (due?.ready.some(({ id }) => this.#maySearchTarget(id))) await writer.update((tx) => this.#begin(tx, serviceId));
   }
 
   /** Begins the first move that is possible, and records why the moves before it are not. */
@@ -192,28 +192,28 @@ export class Mover implements ControlLoop, VolumeMoves {
     const service = tx.table("service").get(serviceId);
     if (service === undefined) return;
     const now = wallTime(clock.now());
-    for (const volume of dueIn(tx, service, clock.now()).ready.filter(({ id }) => this.#mayAsk(id))) {
+    for (const volume of dueMoves(tx, service, clock.now()).ready.filter(({ id }) => this.#maySearchTarget(id))) {
       const { group, to, obstacle } = plannedMove(tx, volume);
       if (group.volumes.some(({ move }) => move !== undefined)) continue;
       const move = { id: newId(random), to: to?.id ?? "", isRequested: false };
       if (to) return beginMove(tx, group.volumes, { ...move, phase: MovePhase.COPYING, startedAt: now });
-      this.#refusedAtMs.set(volume.id, clock.monotonic());
+      this.#noTargetAtMs.set(volume.id, clock.monotonic());
       if (volume.failure?.message === obstacle && !isBeforeUpdate(volume, service)) continue;
       failMove(tx, group.volumes, { move, message: obstacle, at: now });
       log.warn("volume cannot move", { volume: volume.id, reason: obstacle });
     }
   }
 
-  #mayAsk(volumeId: string): boolean {
-    const atMs = this.#refusedAtMs.get(volumeId);
-    return atMs === undefined || this.#modules.clock.monotonic() - atMs >= refusalMs;
+  #maySearchTarget(volumeId: string): boolean {
+    const atMs = this.#noTargetAtMs.get(volumeId);
+    return atMs === undefined || this.#modules.clock.monotonic() - atMs >= noTargetRetryMs;
   }
 
-  async #settle(id: string, signal: AbortSignal): Promise<void> {
+  async #reconcileVolume(id: string, signal: AbortSignal): Promise<void> {
     const { store, writer } = this.#modules;
     const volume = store.table("volume").get(id);
     const move = volume?.move;
-    if (volume === undefined || (!move && !volume.failure)) this.#unsettled.delete(id);
+    if (volume === undefined || (!move && !volume.failure)) this.#withMoveOrFailure.delete(id);
     else if (move === undefined) await this.#forgetFailure(volume);
     else if (move.to !== volume.home) this.#run(move, signal);
     // The request that held the volume has ended, or went to an earlier leader.

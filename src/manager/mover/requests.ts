@@ -5,7 +5,7 @@ import { MovePhase, type Volume } from "../../gen/skep/v1/volume.js";
 import { isBindFolder, nodeName } from "../../model/index.js";
 import { requireWritable, type Transaction, type View } from "../../store/index.js";
 import { findNode } from "../control/index.js";
-import { groupOf } from "./group.js";
+import { moveGroupOf } from "./group.js";
 import { beginMove, dropMove } from "./rows.js";
 import { obstacleTo } from "./target.js";
 
@@ -21,13 +21,13 @@ export function requestMove(tx: Transaction, request: MoveRequest): string {
   requireWritable(tx, "volume", "moving a volume");
   const volume = homedVolume(tx, request.volume);
   const node = findNode(tx, request.node);
-  if (isBindFolder(volume.id)) throw refusal(volume, "it is a bind folder, and bind folders are never copied");
+  if (isBindFolder(volume.id)) throw cannotMoveError(volume, "it is a bind folder, and bind folders are never copied");
   if (volume.move === undefined && volume.home === node.id) return "";
   if (volume.move?.to === node.id && volume.home !== node.id) return volume.move.id;
-  const group = groupOf(tx, volume);
+  const group = moveGroupOf(tx, volume);
   const busy = group.volumes.find(({ move }) => move !== undefined);
   const obstacle = (busy && busyText(tx, busy)) ?? obstacleTo(tx, group, node);
-  if (obstacle !== undefined) throw refusal(volume, obstacle);
+  if (obstacle !== undefined) throw cannotMoveError(volume, obstacle);
   const { id, now: startedAt } = request;
   beginMove(tx, group.volumes, { id, to: node.id, phase: MovePhase.COPYING, isRequested: true, startedAt });
   return id;
@@ -54,6 +54,6 @@ function busyText(view: View, { id, home, move }: Volume): string {
   return `${id} is being moved to ${nodeName(target)}`;
 }
 
-function refusal({ id }: Volume, why: string): SwarmError {
+function cannotMoveError({ id }: Volume, why: string): SwarmError {
   return new SwarmError("FailedPrecondition", `volume ${id} cannot move: ${why}`);
 }

@@ -35,7 +35,7 @@ export function dropMove(tx: Transaction, moveId: string): void {
   for (const volume of volumesOfMove(tx, moveId)) tx.put("volume", { ...volume, move: undefined });
 }
 
-export interface Failed {
+export interface MoveFailure {
   readonly move: Pick<VolumeMove, "id" | "to" | "isRequested">;
   readonly message: string;
   readonly at: WallTime;
@@ -43,7 +43,7 @@ export interface Failed {
   readonly installed?: ReadonlySet<string>;
 }
 
-export function failMove(tx: Transaction, volumes: readonly Volume[], failed: Failed): void {
+export function failMove(tx: Transaction, volumes: readonly Volume[], failed: MoveFailure): void {
   const { id, to, isRequested } = failed.move;
   const message = failed.message.slice(0, messageMax);
   for (const volume of volumes) {

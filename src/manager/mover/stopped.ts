@@ -1,13 +1,13 @@
 // Waits until the tasks of a move's volumes have stopped. The orchestrator tells them to.
 
 import { type Clock, SwarmError, sleep } from "../../base/index.js";
-import { isOnNode, stopWaitOf } from "../../model/index.js";
+import { isOnNode, stopTimeoutMs } from "../../model/index.js";
 import { switchingVolumeOf, taskSpecOf, type View } from "../../store/index.js";
 
 const checkMs = 50;
 
 /** @throws SwarmError if a task outlasts its stop grace period by a minute */
-export async function tasksStopped(
+export async function waitForTasksStopped(
   view: View,
   clock: Clock,
   { moveId, home }: { readonly moveId: string; readonly home: string },
@@ -18,7 +18,7 @@ export async function tasksStopped(
       (task) => isOnNode(task) && switchingVolumeOf(view, task)?.move?.id === moveId,
     );
     if (left.length === 0) return;
-    const late = left.find((task) => clock.monotonic() - startMs > stopWaitOf(taskSpecOf(view, task)));
+    const late = left.find((task) => clock.monotonic() - startMs > stopTimeoutMs(taskSpecOf(view, task)));
     if (late) throw new SwarmError("DeadlineExceeded", `task ${late.id} did not stop`);
   }
 }

@@ -4,9 +4,9 @@ import { type Node, NodeState } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability } from "../../gen/skep/v1/specs.js";
 import type { Volume } from "../../gen/skep/v1/volume.js";
 import { dataLabel, dataPolicyOf, isBindFolder, nodeName } from "../../model/index.js";
-import { askedBy, nodeInfoOf, refusalOf } from "../../scheduler/index.js";
-import { levelIn, networkIdsOf, type View } from "../../store/index.js";
-import { type Group, groupOf, isLive } from "./group.js";
+import { firstFilterFailure, nodeInfoOf, placementRequest } from "../../scheduler/index.js";
+import { networkIdsOf, nodeLevel, type View } from "../../store/index.js";
+import { type Group, isLive, moveGroupOf } from "./group.js";
 
 /** An agent of a lower level cannot copy volumes. */
 const copyLevel = 3;
@@ -19,7 +19,7 @@ export type PlannedMove =
 
 /** The move that a drain or a constraint would cause for the volume. */
 export function plannedMove(view: View, volume: Volume): PlannedMove {
-  const group = groupOf(view, volume);
+  const group = moveGroupOf(view, volume);
   const obstacle = groupObstacle(view, group) ?? pinObstacle(view, group);
   if (obstacle !== undefined) return { group, obstacle };
   const reasons: string[] = [];
@@ -43,7 +43,7 @@ function groupObstacle(view: View, { home, volumes, users }: Group): string | un
   const node = view.table("node").get(home);
   if (node === undefined) return `its node ${home} was removed`;
   if (node.status?.state === NodeState.DOWN) return `its node ${nodeName(node)} is down`;
-  if (levelIn(node) < copyLevel) return `Skep on its node ${nodeName(node)} is too old: upgrade that node`;
+  if (nodeLevel(node) < copyLevel) return `Skep on its node ${nodeName(node)} is too old: upgrade that node`;
   if (volumes.some(({ isUnverified }) => isUnverified)) return "the nodes have not yet said which copy is the newest";
   const folder = volumes.find(({ id }) => isBindFolder(id));
   if (folder) return `a task uses it together with the bind folder ${folder.id}, and bind folders are never copied`;
@@ -60,14 +60,14 @@ function pinObstacle(view: View, { users }: Group): string | undefined {
 function nodeObstacle(view: View, { users }: Group, node: Node): string | undefined {
   if (node.status?.state === NodeState.DOWN) return "it is down";
   if (node.spec?.availability === NodeAvailability.DRAIN) return "it is drained";
-  if (levelIn(node) < copyLevel) return "its Skep is too old";
+  if (nodeLevel(node) < copyLevel) return "its Skep is too old";
   const info = nodeInfoOf(view, node);
   for (const { service, spec, slot, task } of users) {
     if (task === undefined || slot === 0) continue;
-    const asked = askedBy(view, service.id, spec, networkIdsOf(view, spec));
-    const refusal = refusalOf(asked, info);
+    const request = placementRequest(view, service.id, spec, networkIdsOf(view, spec));
+    const refusal = firstFilterFailure(request, info);
     if (refusal !== undefined) return `${refusal.detail}, for ${service.name}`;
-    info.add({ ...asked, taskId: `moved-${task.id}`, generic: [], isActive: true });
+    info.add({ ...request, taskId: `moved-${task.id}`, generic: [], isActive: true });
   }
   return undefined;
 }

@@ -10,7 +10,7 @@ import {
   TaskState,
   type UpdateStatus,
 } from "../../gen/skep/v1/objects.js";
-import { isOnNode, isWanted, laterDesired } from "../../model/index.js";
+import { advanceDesiredState, isOnNode, isWanted } from "../../model/index.js";
 import { revisionOf, type Transaction } from "../../store/index.js";
 
 export type Action =
@@ -38,25 +38,25 @@ export function applyStep(tx: Transaction, step: Step): void {
  * The step that removes a task. Without a container it is deleted at once. Otherwise it is told to stop, and the reaper
  * deletes it afterwards. Empty if that was done already.
  */
-export function removal(task: Task): Step {
+export function removeStep(task: Task): Step {
   if (!isOnNode(task)) return [{ kind: "delete", taskId: task.id }];
   if (task.desiredState >= TaskState.REMOVE) return [];
   return [{ kind: "desire", taskId: task.id, desired: TaskState.REMOVE }];
 }
 
 /** Tells a task to stop and keeps it as history; empty if it was told already. */
-export function stopping(task: Task): Step {
+export function stopStep(task: Task): Step {
   if (!isWanted(task)) return [];
   return [{ kind: "desire", taskId: task.id, desired: TaskState.SHUTDOWN }];
 }
 
 /** The same, with a reason that users see with the task. */
-export function stoppingBecause(reason: string, task: Task): Step {
-  return stopping(task).map((action) => (action.kind === "desire" ? { ...action, reason } : action));
+export function stopStepWithReason(reason: string, task: Task): Step {
+  return stopStep(task).map((action) => (action.kind === "desire" ? { ...action, reason } : action));
 }
 
 /** The tasks of a slot as they will be after a step. */
-export function after(slot: readonly Task[], step: Step): readonly Task[] {
+export function tasksAfter(slot: readonly Task[], step: Step): readonly Task[] {
   return step.reduce<readonly Task[]>((tasks, action) => {
     if (action.kind === "create") return [...tasks, action.task];
     if (action.kind === "delete") return tasks.filter(({ id }) => id !== action.taskId);
@@ -74,7 +74,7 @@ function applyAction(tx: Transaction, action: Action): void {
       return tx.delete("task", action.taskId);
     case "desire": {
       const task = existing(tx, action.taskId);
-      const desiredState = laterDesired(task.desiredState, action.desired);
+      const desiredState = advanceDesiredState(task.desiredState, action.desired);
       return tx.put("task", { ...task, desiredState, ...(action.reason && { stopReason: action.reason }) });
     }
     case "record":

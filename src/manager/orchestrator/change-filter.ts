@@ -7,8 +7,8 @@ import type { Volume } from "../../gen/skep/v1/volume.js";
 import {
   deepEqual,
   hasLocalMounts,
-  isAnswering,
   isGlobal,
+  isResponsive,
   isStranded,
   isTerminal,
   isWanted,
@@ -16,7 +16,7 @@ import {
 } from "../../model/index.js";
 import { type RowChange, specOf, taskSpecOf, type View } from "../../store/index.js";
 import { hasUpdate } from "./service-context.js";
-import { keyOf, slotOf } from "./slot-ref.js";
+import { slotOf, slotRefKey } from "./slot-ref.js";
 import type { WorkQueue } from "./work-queue.js";
 
 export class ChangeFilter {
@@ -80,7 +80,7 @@ export class ChangeFilter {
     const service = this.#view.table("service").get(id);
     if (service === undefined) return;
     this.#index(service);
-    if (previous !== undefined && isCountOnly(row, previous)) queue.addRecount(id);
+    if (previous !== undefined && isProgressOnly(row, previous)) queue.addRecount(id);
     else queue.addService(id);
   }
 
@@ -93,7 +93,7 @@ export class ChangeFilter {
       return;
     }
     const isCounted = mattersToService(service, row, previous);
-    if (isCounted || letsJobGoOn(row, previous)) queue.addRecount(service.id);
+    if (isCounted || freesJobSlot(row, previous)) queue.addRecount(service.id);
     if (isCounted || row === undefined || mattersToSlot(this.#view, row, previous)) queue.addSlot(slotOf(task));
   }
 
@@ -110,10 +110,13 @@ export class ChangeFilter {
         if (service && hasUpdate(service)) queue.addRecount(serviceId);
       }
     }
-    if (isAnswering(row) && !isAnswering(previous)) {
+    if (isResponsive(row) && !isResponsive(previous)) {
       for (const task of this.#view.table("task").by("node", id)) if (isStranded(task)) queue.addSlot(slotOf(task));
     }
-    if (row !== undefined && !(isOut(row) && (previous === undefined || !isOut(previous) || !sameOut(row, previous))))
+    if (
+      row !== undefined &&
+      !(evictsTasks(row) && (previous === undefined || !evictsTasks(previous) || !sameEvictionState(row, previous)))
+    )
       return;
     for (const task of this.#view.table("task").by("node", id)) {
       if (task.serviceId === "") continue;
@@ -129,7 +132,7 @@ export class ChangeFilter {
 }
 
 /** Whether only the update's progress and its message changed. */
-function isCountOnly(row: Service, previous: Service): boolean {
+function isProgressOnly(row: Service, previous: Service): boolean {
   const [now, before] = [row.updateStatus, previous.updateStatus];
   if (now === undefined || before === undefined || now === before) return false;
   return (
@@ -155,7 +158,7 @@ function mattersToService(service: Service, row: Task | undefined, previous: Tas
 }
 
 /** Whether a task of a replicated job ended or was deleted, so that the next one may run. */
-function letsJobGoOn(row: Task | undefined, previous: Task | undefined): boolean {
+function freesJobSlot(row: Task | undefined, previous: Task | undefined): boolean {
   const task = row ?? previous;
   if (task?.jobIteration === undefined || task.slot === 0) return false;
   if (row === undefined) return true;
@@ -174,30 +177,30 @@ function mattersToSlot(view: View, row: Task, previous: Task | undefined): boole
   const placedNow = row.nodeId !== "" && previous?.nodeId !== row.nodeId;
   const allocatedNow = before === TaskState.NEW && state !== TaskState.NEW;
   if (row.desiredState === TaskState.READY)
-    return previous === undefined || ((placedNow || allocatedNow) && hasRival(view, row));
+    return previous === undefined || ((placedNow || allocatedNow) && hasOtherWantedTask(view, row));
   // The task it replaces, or one that was to replace it, may have waited for this. Or its restart delay must be reset
   // later.
   if (state === TaskState.RUNNING && before !== TaskState.RUNNING)
-    return row.restart !== undefined || hasRival(view, row);
-  return placedNow && isOut(view.table("node").get(row.nodeId));
+    return row.restart !== undefined || hasOtherWantedTask(view, row);
+  return placedNow && evictsTasks(view.table("node").get(row.nodeId));
 }
 
 /** Whether the slot has another wanted task. */
-function hasRival(view: View, task: Task): boolean {
-  for (const other of view.table("task").by("slot", keyOf(slotOf(task)))) {
+function hasOtherWantedTask(view: View, task: Task): boolean {
+  for (const other of view.table("task").by("slot", slotRefKey(slotOf(task)))) {
     if (other.id !== task.id && isWanted(other)) return true;
   }
   return false;
 }
 
 /** Whether tasks may not stay on the node: it is gone, DOWN or drained. */
-function isOut(node: Node | undefined): boolean {
+function evictsTasks(node: Node | undefined): boolean {
   return (
     node === undefined || node.status?.state === NodeState.DOWN || node.spec?.availability === NodeAvailability.DRAIN
   );
 }
 
-function sameOut(a: Node, b: Node): boolean {
+function sameEvictionState(a: Node, b: Node): boolean {
   return (
     a.status?.state === b.status?.state &&
     a.spec?.availability === b.spec?.availability &&

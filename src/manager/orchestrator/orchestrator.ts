@@ -17,7 +17,7 @@ const reconcileMs = 3;
  * The maximum number of slots, and services, for one reconcile. Unfinished work goes back into the queue, which costs
  * time.
  */
-const shareMax = 500;
+const batchMax = 500;
 
 export interface OrchestratorModules extends Omit<LoopModules, "metrics"> {
   readonly random: Random;
@@ -25,7 +25,7 @@ export interface OrchestratorModules extends Omit<LoopModules, "metrics"> {
 
 export class Orchestrator implements ControlLoop {
   readonly tables = ["service", "task", "node", "volume", "cluster"] as const;
-  readonly bell = new Wake();
+  readonly wakeup = new Wake();
   readonly #modules: OrchestratorModules;
   /**
    * One timer for each slot or service that must be reconciled later. The times come from the store, so a new leader
@@ -65,13 +65,13 @@ export class Orchestrator implements ControlLoop {
     this.#changeFilter.enqueue(this.#queue, changes);
     this.#stopWaits.note(changes);
     this.#caches.catchUp();
-    if (!this.#queue.isEmpty) this.bell.notify();
+    if (!this.#queue.isEmpty) this.wakeup.notify();
   }
 
   async work(signal: AbortSignal): Promise<void> {
     const { store, writer, clock, random } = this.#modules;
     while (!this.#queue.isEmpty) {
-      const queue = this.#queue.take(shareMax);
+      const queue = this.#queue.take(batchMax);
       // Read before the transaction gets its time. So no task of an update is older than the update's start.
       const inputs = {
         nowMs: clock.now(),
@@ -91,20 +91,20 @@ export class Orchestrator implements ControlLoop {
 
   #requeue(result: ReconcileResult): void {
     for (const [key, { ref, afterMs }] of result.slotRequeues)
-      this.#due(`slot ${key}`, afterMs, () => this.#slotIsDue(ref));
+      this.#setTimer(`slot ${key}`, afterMs, () => this.#slotIsDue(ref));
     for (const [id, afterMs] of result.serviceRequeues)
-      this.#due(`service ${id}`, afterMs, () => this.#serviceIsDue(id));
+      this.#setTimer(`service ${id}`, afterMs, () => this.#serviceIsDue(id));
   }
 
   /** Replaces the timer of `key`. */
-  #due(key: string, afterMs: number | undefined, act: () => void): void {
+  #setTimer(key: string, afterMs: number | undefined, act: () => void): void {
     this.#timers.get(key)?.cancel();
     this.#timers.delete(key);
     if (afterMs === undefined) return;
     const fire = (): void => {
       this.#timers.delete(key);
       act();
-      this.bell.notify();
+      this.wakeup.notify();
     };
     this.#timers.set(key, this.#modules.clock.after(Math.min(afterMs, timerMaxMs), fire));
   }

@@ -3,16 +3,16 @@
 import type { Task } from "../../gen/skep/v1/objects.js";
 import { isGlobal, isJob, replicasMax, tasksMax } from "../../model/index.js";
 import type { Transaction } from "../../store/index.js";
-import { applyStep, removal, type Step } from "./action.js";
-import { awaitsUpdate, coverNode, coverNodes } from "./global/nodes.js";
+import { applyStep, removeStep, type Step } from "./action.js";
+import { awaitsUpdate, reconcileAllNodes, reconcileNode } from "./global/nodes.js";
 import { runJob } from "./jobs/replicated.js";
 import { scale } from "./replicated/scale.js";
 import { supervise } from "./restart/supervise.js";
 import { type ReconcileInputs, type ServiceContext, serviceContextOf } from "./service-context.js";
 import type { SlotCache, SlotScan } from "./slot-cache.js";
 import type { SlotCaches } from "./slot-caches.js";
-import { keyOf, type SlotRef } from "./slot-ref.js";
-import { settle } from "./update/progress.js";
+import { type SlotRef, slotRefKey } from "./slot-ref.js";
+import { stopSurplusTasks } from "./update/progress.js";
 import { update } from "./update/update.js";
 import { WorkQueue } from "./work-queue.js";
 
@@ -28,7 +28,7 @@ export const changesMax = 500;
 export const rowsMax = 1_000;
 
 /** A service that got no new slots, because the swarm is full, is reconciled again after this time. */
-const roomMs = 10_000;
+const fullRetryMs = 10_000;
 
 /** The maximum number of slots whose state is worked out in one transaction. */
 const preparedMax = 500;
@@ -73,9 +73,9 @@ class Reconciliation implements ReconcileResult {
   /**
    * Services with slots that are left for the next reconcile. Scaling and updates of these services wait for it, too.
    */
-  readonly #isBehind = new Set<string>();
+  readonly #withDeferredSlots = new Set<string>();
   /** Services that got no new slots, because there are too many tasks in the swarm. */
-  readonly #awaitRoom = new Set<string>();
+  readonly #awaitingCapacity = new Set<string>();
   #rowsRead = 0;
 
   constructor(tx: Transaction, inputs: ReconcileInputs, caches: SlotCaches) {
@@ -87,12 +87,12 @@ class Reconciliation implements ReconcileResult {
   /** If the service was deleted, all its tasks go (R-205). */
   deleteTasksOf(id: string): void {
     if (this.#tx.table("service").get(id) !== undefined) return;
-    const steps = [...this.#tx.table("task").by("service", id)].map(removal);
+    const steps = [...this.#tx.table("task").by("service", id)].map(removeStep);
     if (!this.#apply(steps)) this.remaining.deletedServices.add(id);
   }
 
   reconcileSlot(ref: SlotRef): void {
-    if (this.#isOver) return this.#requeue(ref);
+    if (this.#isBudgetSpent) return this.#requeue(ref);
     const context = this.#context(ref.serviceId);
     if (context === undefined) return;
     const done = this.#supervise(context, ref, this.#tasksOf(ref)) && this.#apply(this.#completeSlot(context, ref));
@@ -103,29 +103,29 @@ class Reconciliation implements ReconcileResult {
 
   /** For a service whose tasks changed, after their slots were reconciled: scales it, then updates it. */
   recount(id: string): void {
-    const mayGoOn = !this.#isOver && !this.#isBehind.has(id) && this.#isPrepared(id);
+    const mayContinue = !this.#isBudgetSpent && !this.#withDeferredSlots.has(id) && this.#isPrepared(id);
     // The slots of a global service are its nodes, and each is reconciled by itself.
-    const done = mayGoOn && (this.#isOfNodes(id) || this.#scales(id)) && this.#updates(id);
+    const done = mayContinue && (this.#isGlobalOrDeleted(id) || this.#scale(id)) && this.#update(id);
     if (!done) this.remaining.addRecount(id);
   }
 
   /** Restarts come first, then scaling, then updates: each sees the writes of the one before. */
-  reconcileService(id: string, begun?: SlotScan): void {
+  reconcileService(id: string, resumed?: SlotScan): void {
     this.serviceRequeues.set(id, undefined);
-    if (this.#isOver) return begun ? this.remaining.addScan(id, begun) : this.remaining.addService(id);
+    if (this.#isBudgetSpent) return resumed ? this.remaining.addScan(id, resumed) : this.remaining.addService(id);
     const context = this.#context(id);
     if (context === undefined) return;
-    const left = this.#restarts(context, begun);
+    const left = this.#superviseSlots(context, resumed);
     if (left) this.remaining.addScan(id, left);
-    else if (!this.#scales(id)) {
+    else if (!this.#scale(id)) {
       if (isGlobal(context.spec)) this.remaining.addService(id);
       else this.remaining.addRecount(id);
-    } else if (!this.#updates(id)) this.remaining.addRecount(id);
+    } else if (!this.#update(id)) this.remaining.addRecount(id);
   }
 
   #requeue(ref: SlotRef): void {
     this.remaining.addSlot(ref);
-    this.#isBehind.add(ref.serviceId);
+    this.#withDeferredSlots.add(ref.serviceId);
   }
 
   /** Works out the slots' states in slices, too. False: some are still missing. */
@@ -140,28 +140,28 @@ class Reconciliation implements ReconcileResult {
     return isDone;
   }
 
-  #isOfNodes(id: string): boolean {
+  #isGlobalOrDeleted(id: string): boolean {
     const context = this.#context(id);
     return context === undefined || isGlobal(context.spec);
   }
 
   #completeSlot(context: ServiceContext, ref: SlotRef): readonly Step[] {
     const tasks = this.#tasksOf(ref);
-    const covering = isGlobal(context.spec) ? coverNode(context, ref, tasks) : [];
-    if (covering.length > 0 || isJob(context.spec)) return covering;
-    return settle(context, tasks);
+    const nodeSteps = isGlobal(context.spec) ? reconcileNode(context, ref, tasks) : [];
+    if (nodeSteps.length > 0 || isJob(context.spec)) return nodeSteps;
+    return stopSurplusTasks(context, tasks);
   }
 
   /**
    * Reconciles one slot after the other, and works out their states. Returns where the next reconcile must continue.
    */
-  #restarts(context: ServiceContext, begun: SlotScan | undefined): SlotScan | undefined {
+  #superviseSlots(context: ServiceContext, resumed: SlotScan | undefined): SlotScan | undefined {
     const cache = this.#cache(context);
-    const scan = begun?.cache === cache ? begun : cache.scan();
+    const scan = resumed?.cache === cache ? resumed : cache.scan();
     // Without a cache that is kept, the work would begin again each time.
-    const mayWait = begun === undefined || begun.cache === cache;
+    const mayWait = resumed === undefined || resumed.cache === cache;
     for (let at = scan.at; at < scan.slots.length; at++) {
-      if (mayWait && this.#isOver) return { ...scan, at };
+      if (mayWait && this.#isBudgetSpent) return { ...scan, at };
       const slot = scan.slots[at];
       if (slot === undefined || slot.tasks.length === 0) continue;
       this.#rowsRead += slot.tasks.length;
@@ -170,23 +170,23 @@ class Reconciliation implements ReconcileResult {
     return !mayWait || this.#isPrepared(context.service.id) ? undefined : { ...scan, at: scan.slots.length };
   }
 
-  #scales(id: string): boolean {
+  #scale(id: string): boolean {
     const context = this.#context(id);
     if (context === undefined) return true;
     if (isGlobal(context.spec)) this.#rowsRead += this.#tx.table("node").size;
     const { size } = this.#tx.table("task");
     const cache = this.#cache(context);
     if (size >= tasksMax && !hasAllReplicas(context, cache)) {
-      this.#awaitRoom.add(id);
-      this.serviceRequeues.set(id, roomMs);
+      this.#awaitingCapacity.add(id);
+      this.serviceRequeues.set(id, fullRetryMs);
     }
-    return this.#apply(scaled(context, cache, size < tasksMax));
+    return this.#apply(scaleSteps(context, cache, size < tasksMax));
   }
 
   /**
    * Runs at most twice. An update that starts or becomes a rollback changes its first slots in the same transaction.
    */
-  #updates(id: string): boolean {
+  #update(id: string): boolean {
     for (let round = 0; round < 2; round++) {
       const context = this.#context(id);
       if (context === undefined || isJob(context.spec)) return true;
@@ -195,7 +195,7 @@ class Reconciliation implements ReconcileResult {
       const { steps, requeueAfterMs } = update(context, cache.slotProgress());
       this.serviceRequeues.set(
         id,
-        this.#awaitRoom.has(id) ? Math.min(requeueAfterMs ?? roomMs, roomMs) : requeueAfterMs,
+        this.#awaitingCapacity.has(id) ? Math.min(requeueAfterMs ?? fullRetryMs, fullRetryMs) : requeueAfterMs,
       );
       const before = this.written;
       if (!this.#apply(steps)) return false;
@@ -212,12 +212,12 @@ class Reconciliation implements ReconcileResult {
 
   #supervise(context: ServiceContext, ref: SlotRef, tasks: readonly Task[]): boolean {
     const { steps, requeueAfterMs } = supervise(context, tasks);
-    this.slotRequeues.set(keyOf(ref), { ref, afterMs: requeueAfterMs });
+    this.slotRequeues.set(slotRefKey(ref), { ref, afterMs: requeueAfterMs });
     return this.#apply(steps);
   }
 
   #tasksOf(ref: SlotRef): readonly Task[] {
-    const tasks = [...this.#tx.table("task").by("slot", keyOf(ref))];
+    const tasks = [...this.#tx.table("task").by("slot", slotRefKey(ref))];
     this.#rowsRead += tasks.length + 1;
     return tasks;
   }
@@ -229,7 +229,7 @@ class Reconciliation implements ReconcileResult {
   }
 
   /** Whether no further work may begin. */
-  get #isOver(): boolean {
+  get #isBudgetSpent(): boolean {
     return this.#isFull || this.#rowsRead >= rowsMax || this.#inputs.isLate();
   }
 
@@ -252,14 +252,14 @@ class Reconciliation implements ReconcileResult {
  * The steps that bring the service to its number of slots. Nothing grows while the swarm is full. Nor does a service
  * that asks for more replicas than allowed: an earlier release stored any number.
  */
-function scaled(context: ServiceContext, cache: SlotCache, hasRoom: boolean): Iterable<Step> {
+function scaleSteps(context: ServiceContext, cache: SlotCache, hasRoom: boolean): Iterable<Step> {
   const { mode } = context.spec;
   const scaleTo = (replicas: number): Iterable<Step> =>
     scale(context, cache.slots(), replicas, hasRoom && replicas <= replicasMax);
   switch (mode?.$case) {
     case "global":
     case "globalJob":
-      return coverNodes(context, cache.slots(), hasRoom);
+      return reconcileAllNodes(context, cache.slots(), hasRoom);
     case "replicatedJob":
       return runJob(context, cache.tasks(), mode.value, hasRoom && mode.value.totalCompletions <= replicasMax);
     case "replicated":

@@ -26,16 +26,16 @@ import {
   statusAtMs,
 } from "../../model/index.js";
 import {
-  capacityOf,
-  hasAddresses,
-  keptSlotOf,
+  addressCapacity,
+  boundVolumesOf,
   mayWrite,
   networkIdsOf,
+  slotWithHome,
   specOf,
   switchingVolumeOf,
   taskSpecOf,
+  usesAtLeastAddresses,
   type View,
-  volumesOf,
   volumesToMove,
 } from "../../store/index.js";
 
@@ -48,7 +48,7 @@ export interface ServiceContext {
   /** False while a manager of an earlier release could lead. That release stops the tasks of a DOWN node at once. */
   readonly storesOutages: boolean;
   /** The spec a task was made from. */
-  madeOf(task: Task): ServiceSpec;
+  specOfTask(task: Task): ServiceSpec;
   node(id: string): Node | undefined;
   nodes(): Iterable<Node>;
   network(id: string): Network | undefined;
@@ -91,7 +91,7 @@ export function serviceContextOf(view: View, service: Service, inputs: Reconcile
     now: wallTime(nowMs),
     nowMs,
     storesOutages: mayWrite(view, "task.outage"),
-    madeOf: (task) => taskSpecOf(view, task),
+    specOfTask: (task) => taskSpecOf(view, task),
     node: (id) => nodes.get(id),
     nodes: () => nodes.all(),
     network: (id) => view.table("network").get(id),
@@ -103,13 +103,13 @@ export function serviceContextOf(view: View, service: Service, inputs: Reconcile
     switchingVolume: (task) => switchingVolumeOf(view, task),
     bindingVolumes: (task) => {
       const mayLeave = dataPolicyOf(spec, view.cluster) === "prefer";
-      return volumesOf(view, task).filter(({ warning }) => !mayLeave || warning === undefined);
+      return boundVolumesOf(view, task).filter(({ warning }) => !mayLeave || warning === undefined);
     },
     mayLackAddresses: () => {
       mayLackAddresses ??= networkIdsOf(view, spec).some((id) => mayFillUp(view, id, replicasOf(spec) ?? nodes.size));
       return mayLackAddresses;
     },
-    keptSlot: () => keptSlotOf(view, service),
+    keptSlot: () => slotWithHome(view, service),
     stopWaitMs,
     newId,
   };
@@ -119,14 +119,14 @@ export function serviceContextOf(view: View, service: Service, inputs: Reconcile
 function mayFillUp(view: View, networkId: string, added: number): boolean {
   const network = view.table("network").get(networkId);
   if (network?.spec === undefined) return false;
-  return hasAddresses(view, networkId, (capacityOf(network) - view.table("node").size - added) / 2);
+  return usesAtLeastAddresses(view, networkId, (addressCapacity(network) - view.table("node").size - added) / 2);
 }
 
 /** Whether the task differs from the service's current spec. */
 export function isTaskDirty(context: ServiceContext, task: Task): boolean {
   return isDirty({
     task,
-    made: context.madeOf(task),
+    taskSpec: context.specOfTask(task),
     revision: context.service.revision,
     current: context.spec,
     node: task.nodeId === "" ? undefined : context.node(task.nodeId),
@@ -149,7 +149,7 @@ export function isStopping(context: ServiceContext, task: Task): boolean {
 }
 
 /** Whether the task belongs to an earlier execution of its job. */
-export function isOfOlderRun(context: ServiceContext, task: Task): boolean {
+export function isFromEarlierIteration(context: ServiceContext, task: Task): boolean {
   return isJob(context.spec) && task.jobIteration !== iterationOf(context);
 }
 
@@ -159,7 +159,7 @@ export function iterationOf({ service }: ServiceContext): number {
 }
 
 /** The desired state of a task that may start: RUNNING, or COMPLETE for a job. */
-export function goalOf({ spec }: ServiceContext): TaskState {
+export function targetState({ spec }: ServiceContext): TaskState {
   return isJob(spec) ? TaskState.COMPLETE : TaskState.RUNNING;
 }
 
@@ -183,7 +183,7 @@ export function isRollingBack(service: Service): boolean {
  * Whether the update under way made the task, and not a restart since. Such a task has the current revision, replaces
  * another one, has no restarts behind it, and is younger than the update.
  */
-export function isOfUpdate(context: ServiceContext, task: Task): boolean {
+export function isCreatedByUpdate(context: ServiceContext, task: Task): boolean {
   const { service } = context;
   const restart = task.restart;
   if (task.revision !== service.revision || !restart?.replaces) return false;

@@ -6,9 +6,9 @@ import type { Task } from "../../gen/skep/v1/objects.js";
 import { isJob } from "../../model/index.js";
 import type { View } from "../../store/index.js";
 import { mayUpdate } from "./global/nodes.js";
-import { byPlace, bySlot, type DeadSlot, type Slot, type Slots, slotOfTasks } from "./replicated/slots.js";
+import { bySlot, bySlotId, type DeadSlot, type Slot, type Slots, slotOfTasks } from "./replicated/slots.js";
 import { iterationOf, type ServiceContext } from "./service-context.js";
-import { keyOf, type SlotRef } from "./slot-ref.js";
+import { type SlotRef, slotRefKey } from "./slot-ref.js";
 import { type SlotProgress, slotProgressOf } from "./update/progress.js";
 
 interface Entry {
@@ -40,33 +40,33 @@ export class SlotCache {
   /** The entries in the order of their slots; undefined since a slot came or went. */
   #sorted: readonly Entry[] | undefined;
   /** The maximum number of slots whose state may still be unknown. */
-  #open = 0;
+  #unpreparedMax = 0;
   readonly #stale = new Map<string, SlotRef>();
-  #order = "";
+  #fingerprint = "";
   #context: ServiceContext;
   /** Tasks of all slots. */
   size = 0;
 
   constructor(view: View, context: ServiceContext) {
     this.#context = context;
-    this.#order = orderOf(context);
+    this.#fingerprint = serviceFingerprint(context);
     for (const { ref, tasks } of bySlot(view.table("task").by("service", context.service.id))) this.#set(ref, tasks);
   }
 
   /** A task of the slot, or its node, changed. */
   invalidate(ref: SlotRef): void {
-    this.#stale.set(keyOf(ref), ref);
+    this.#stale.set(slotRefKey(ref), ref);
   }
 
   /** Reads the changed slots again; returns the number of rows read. */
   refresh(view: View, context: ServiceContext): number {
-    const order = orderOf(context);
-    if (order !== this.#order || context.spec !== this.#context.spec) {
+    const fingerprint = serviceFingerprint(context);
+    if (fingerprint !== this.#fingerprint || context.spec !== this.#context.spec) {
       for (const entry of this.#entries.values()) entry.facts = undefined;
-      this.#open = this.#entries.size;
+      this.#unpreparedMax = this.#entries.size;
     }
     this.#context = context;
-    this.#order = order;
+    this.#fingerprint = fingerprint;
     let read = 0;
     for (const [key, ref] of this.#stale) {
       const tasks = [...view.table("task").by("slot", key)];
@@ -80,14 +80,14 @@ export class SlotCache {
   /** Works out the missing states of up to `max` slots. Returns how many it did, and whether all are known now. */
   prepare(max: number): { readonly prepared: number; readonly isDone: boolean } {
     let prepared = 0;
-    if (this.#open === 0) return { prepared, isDone: true };
+    if (this.#unpreparedMax === 0) return { prepared, isDone: true };
     for (const entry of this.#entries.values()) {
       if (entry.facts) continue;
       if (prepared >= max) return { prepared, isDone: false };
       prepared += 1;
       this.#factsOf(entry);
     }
-    this.#open = 0;
+    this.#unpreparedMax = 0;
     return { prepared, isDone: true };
   }
 
@@ -102,7 +102,7 @@ export class SlotCache {
   slots(): Slots {
     const live: Slot[] = [];
     const dead: DeadSlot[] = [];
-    for (const entry of this.#byPlace()) {
+    for (const entry of this.#sortedEntries()) {
       const { live: slot } = this.#factsOf(entry);
       if (slot) live.push(slot);
       else dead.push({ slot: entry.ref.slot, nodeId: entry.ref.nodeId, tasks: entry.tasks });
@@ -113,20 +113,20 @@ export class SlotCache {
   /** The slots that an update may change, in order. */
   slotProgress(): readonly SlotProgress[] {
     const slots: SlotProgress[] = [];
-    for (const entry of this.#byPlace()) {
+    for (const entry of this.#sortedEntries()) {
       const each = this.#factsOf(entry).progress;
       if (each) slots.push(each);
     }
     return slots;
   }
 
-  #byPlace(): readonly Entry[] {
-    this.#sorted ??= [...this.#entries.values()].sort((a, b) => byPlace(a.ref, b.ref));
+  #sortedEntries(): readonly Entry[] {
+    this.#sorted ??= [...this.#entries.values()].sort((a, b) => bySlotId(a.ref, b.ref));
     return this.#sorted;
   }
 
   #set(ref: SlotRef, tasks: readonly Task[]): void {
-    const key = keyOf(ref);
+    const key = slotRefKey(ref);
     const known = this.#entries.get(key);
     this.size += tasks.length - (known?.tasks.length ?? 0);
     if (known === undefined || tasks.length === 0) this.#sorted = undefined;
@@ -135,7 +135,7 @@ export class SlotCache {
       this.#entries.delete(key);
       return;
     }
-    this.#open += 1;
+    this.#unpreparedMax += 1;
     if (known === undefined) this.#entries.set(key, { ref, tasks, facts: undefined });
     else Object.assign(known, { tasks, facts: undefined });
   }
@@ -153,7 +153,7 @@ function factsOf(context: ServiceContext, { ref, tasks }: Entry): SlotFacts {
 }
 
 /** The facts that the states of all slots depend on, besides their tasks and nodes. */
-function orderOf(context: ServiceContext): string {
+function serviceFingerprint(context: ServiceContext): string {
   const { revision, updateStatus } = context.service;
   return [revision, iterationOf(context), updateStatus?.state ?? "", millis(updateStatus?.startedAt)].join(" ");
 }

@@ -9,16 +9,16 @@ import { SlotCache } from "./slot-cache.js";
 import { type SlotRef, slotOf } from "./slot-ref.js";
 
 /** A service with fewer tasks than this has no cache: reading its tasks again is as fast. */
-const keptMin = 200;
+const cacheMinTasks = 200;
 /**
  * The maximum number of tasks in all caches. The cache unused for longest goes first. Services take turns, so a lower
  * bound would drop each cache of a large swarm just before its next use.
  */
-const keptTasksMax = tasksMax;
+const cachedTasksMax = tasksMax;
 
 export interface SlotCachesOptions {
   /** For tests: with 0 every service has a cache. */
-  readonly keptMin?: number;
+  readonly cacheMinTasks?: number;
 }
 
 /** The source of a cache: a transaction, with the earlier writes of the same entry. */
@@ -27,7 +27,7 @@ export interface Source extends View {
 }
 
 export class SlotCaches {
-  readonly #keptMin: number;
+  readonly #cacheMinTasks: number;
   /** The cache unused for longest comes first. */
   readonly #caches = new Map<string, SlotCache>();
   #committed: { readonly view: View; readonly reader: Reader } | undefined;
@@ -38,7 +38,7 @@ export class SlotCaches {
   #entry: { readonly written: readonly Task[]; at: number; readonly touched: Map<string, SlotRef[]> } | undefined;
 
   constructor(options: SlotCachesOptions = {}) {
-    this.#keptMin = options.keptMin ?? keptMin;
+    this.#cacheMinTasks = options.cacheMinTasks ?? cacheMinTasks;
   }
 
   /** Follows what is committed from now on. */
@@ -68,7 +68,7 @@ export class SlotCaches {
     const known = this.#caches.get(id);
     if (known === undefined) {
       const cache = new SlotCache(source, context);
-      if (cache.size >= this.#keptMin && source.tasksWritten) this.#keep(id, cache);
+      if (cache.size >= this.#cacheMinTasks && source.tasksWritten) this.#keep(id, cache);
       return { cache, read: cache.size };
     }
     this.#caches.delete(id);
@@ -82,7 +82,7 @@ export class SlotCaches {
     let total = 0;
     for (const each of this.#caches.values()) total += each.size;
     for (const [oldest, { size }] of this.#caches) {
-      if (total <= keptTasksMax || oldest === id) break;
+      if (total <= cachedTasksMax || oldest === id) break;
       total -= size;
       this.#caches.delete(oldest);
     }

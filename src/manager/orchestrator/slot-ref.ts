@@ -20,11 +20,11 @@ export function slotOf({ serviceId, slot, nodeId }: Task): SlotRef {
 }
 
 /** A numbered slot. */
-export function numbered(slot: number): SlotId {
+export function numberedSlot(slot: number): SlotId {
   return { slot, nodeId: "" };
 }
 
 /** The slot's key in the `slot` index of tasks. */
-export function keyOf(ref: SlotRef): string {
+export function slotRefKey(ref: SlotRef): string {
   return slotKey(ref.serviceId, ref.slot, ref.nodeId);
 }

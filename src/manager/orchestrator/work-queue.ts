@@ -2,7 +2,7 @@
 
 import type { View } from "../../store/index.js";
 import type { SlotScan } from "./slot-cache.js";
-import { keyOf, type SlotRef } from "./slot-ref.js";
+import { type SlotRef, slotRefKey } from "./slot-ref.js";
 import { take, takeEntries } from "./take.js";
 
 export class WorkQueue {
@@ -39,7 +39,7 @@ export class WorkQueue {
   }
 
   addSlot(ref: SlotRef): void {
-    this.#slot(keyOf(ref), ref);
+    this.#slot(slotRefKey(ref), ref);
   }
 
   /** Adds the service if it was deleted. */

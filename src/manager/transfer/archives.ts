@@ -14,7 +14,7 @@ import {
   type VolumeArchives,
 } from "../../model/index.js";
 import { Backup } from "./backup.js";
-import { eventsOf, type Telling } from "./events.js";
+import { type ProgressReporter, streamEvents } from "./events.js";
 import { Restore, type RestoreModules } from "./restore.js";
 import { Upload } from "./upload.js";
 
@@ -41,9 +41,9 @@ export class Archives implements VolumeArchives {
     if (this.#modules.store.table("volume").get(volume)?.move && mode !== "live") {
       throw new SwarmError("FailedPrecondition", `volume ${volume} is being moved, backed up or restored`);
     }
-    return this.#events(async (telling) => {
-      const run = (): Promise<ArchiveResult> => new Backup(volume, nodeId, telling, this.#modules).run(mode);
-      const result = await (mode === "snapshot" ? this.#alone(volume, run) : run());
+    return this.#events(async (reporter) => {
+      const run = (): Promise<ArchiveResult> => new Backup(volume, nodeId, reporter, this.#modules).run(mode);
+      const result = await (mode === "snapshot" ? this.#withVolumeLock(volume, run) : run());
       this.#modules.log.info("volume backed up", { volume, node: this.#modules.jobs.nameOf(nodeId), mode });
       return result;
     }, signal);
@@ -56,9 +56,9 @@ export class Archives implements VolumeArchives {
     if (parseCopyName(volume)) throw new SwarmError("InvalidArgument", `${volume} is a name for Skep's own copies`);
     const [id, upload] = [newId(this.#modules.random), new Upload(this.#modules.clock)];
     const restore = new Restore({ volume, moveId: id, nodeId, upload, totalBytes }, this.#modules);
-    const work = (telling: Telling): Promise<ArchiveResult> => {
+    const work = (reporter: ProgressReporter): Promise<ArchiveResult> => {
       this.#uploads.set(id, upload);
-      return this.#alone(volume, () => restore.run(telling)).finally(() => {
+      return this.#withVolumeLock(volume, () => restore.run(reporter)).finally(() => {
         this.#uploads.delete(id);
         upload.close();
       });
@@ -83,28 +83,31 @@ export class Archives implements VolumeArchives {
   }
 
   /** A node that makes a staging copy removes the volume's other ones, so two would destroy each other's files. */
-  async #alone(volume: string, work: () => Promise<ArchiveResult>): Promise<ArchiveResult> {
+  async #withVolumeLock(volume: string, work: () => Promise<ArchiveResult>): Promise<ArchiveResult> {
     if (this.#staged.has(volume))
       throw new SwarmError("FailedPrecondition", `another backup or restore of volume ${volume} is under way`);
     this.#staged.add(volume);
     return work().finally(() => this.#staged.delete(volume));
   }
 
-  async *#events(work: (telling: Telling) => Promise<ArchiveResult>, client: AbortSignal): AsyncIterable<ArchiveEvent> {
+  async *#events(
+    work: (reporter: ProgressReporter) => Promise<ArchiveResult>,
+    client: AbortSignal,
+  ): AsyncIterable<ArchiveEvent> {
     const { clock, signal: leadership } = this.#modules;
     if (this.#count >= archivesMax) {
       throw new SwarmError("ResourceExhausted", `${archivesMax} backups and restores are running: try again later`);
     }
-    const life = childController(client);
-    const depose = (): void => life.abort(new SwarmError("Unavailable", "the swarm changed its leader"));
-    leadership.addEventListener("abort", depose, { once: true });
+    const lifetime = childController(client);
+    const onLeadershipLost = (): void => lifetime.abort(new SwarmError("Unavailable", "the swarm changed its leader"));
+    leadership.addEventListener("abort", onLeadershipLost, { once: true });
     this.#count += 1;
     try {
-      yield* eventsOf(work, clock, life.signal);
+      yield* streamEvents(work, clock, lifetime.signal);
     } finally {
       this.#count -= 1;
-      leadership.removeEventListener("abort", depose);
-      life.abort();
+      leadership.removeEventListener("abort", onLeadershipLost);
+      lifetime.abort();
     }
   }
 

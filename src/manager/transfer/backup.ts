@@ -5,7 +5,7 @@ import { TransferStep } from "../../gen/skep/v1/transfer.js";
 import type { ArchiveResult, BackupMode, CopyProgress, VolumeMoves } from "../../model/index.js";
 import type { View } from "../../store/index.js";
 import type { Copier } from "./copier.js";
-import type { Telling } from "./events.js";
+import type { ProgressReporter } from "./events.js";
 import type { Order, TransferJobs } from "./jobs.js";
 import { type Bytes, Pipes } from "./pipes.js";
 
@@ -26,13 +26,13 @@ export interface BackupModules {
 export class Backup {
   readonly #key: { readonly volume: string; readonly moveId: string };
   readonly #nodeId: string;
-  readonly #telling: Telling;
+  readonly #reporter: ProgressReporter;
   readonly #modules: BackupModules;
 
-  constructor(volume: string, nodeId: string, telling: Telling, modules: BackupModules) {
+  constructor(volume: string, nodeId: string, reporter: ProgressReporter, modules: BackupModules) {
     this.#key = { volume, moveId: newId(modules.random) };
     this.#nodeId = nodeId;
-    this.#telling = telling;
+    this.#reporter = reporter;
     this.#modules = modules;
   }
 
@@ -72,13 +72,13 @@ export class Backup {
   }
 
   async #sendSnapshot(): Promise<void> {
-    const { signal, progress } = this.#telling;
+    const { signal, progress } = this.#reporter;
     const order = { ...this.#key, from: this.#nodeId, to: this.#nodeId, isSnapshot: true };
     const copy = (isFinal: boolean): Promise<void> => {
-      const tell = ({ doneBytes, totalBytes }: CopyProgress): void =>
+      const report = ({ doneBytes, totalBytes }: CopyProgress): void =>
         progress(isFinal ? "stopping" : "copying", doneBytes, totalBytes);
       return this.#modules.copier
-        .copy({ ...order, isFinal }, tell, signal)
+        .copy({ ...order, isFinal }, report, signal)
         .catch(withHint("ResourceExhausted", stopHint));
     };
     await copy(false);
@@ -90,12 +90,12 @@ export class Backup {
 
   #hold(work: () => Promise<void>): Promise<void> {
     const { volume } = this.#key;
-    this.#telling.progress("stopping");
+    this.#reporter.progress("stopping");
     const held = (home: string): Promise<void> => {
       if (home !== this.#nodeId) throw new SwarmError("Aborted", `volume ${volume} was moved during the backup`);
       return work();
     };
-    return this.#modules.moves.hold(volume, held, this.#telling.signal);
+    return this.#modules.moves.hold(volume, held, this.#reporter.signal);
   }
 
   async #estimate(order: Partial<Order> & Pick<Order, "step">): Promise<number> {
@@ -105,7 +105,7 @@ export class Backup {
 
   async #pack(order: Partial<Order>, totalBytes: number): Promise<void> {
     const { jobs, clock } = this.#modules;
-    const { signal, progress, send } = this.#telling;
+    const { signal, progress, send } = this.#reporter;
     const pipes = new Pipes(clock, signal);
     const read = new Wake();
     // The node closes its pipe after the leader's end, so that end must come after the last byte.
@@ -131,7 +131,7 @@ export class Backup {
   }
 
   #step(order: Partial<Order> & Pick<Order, "step">): ReturnType<TransferJobs["run"]> {
-    return this.#modules.jobs.run(this.#nodeId, { ...this.#key, ...order }, this.#telling.signal);
+    return this.#modules.jobs.run(this.#nodeId, { ...this.#key, ...order }, this.#reporter.signal);
   }
 }
 

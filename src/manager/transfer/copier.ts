@@ -24,7 +24,7 @@ export interface CopierModules {
 export type PassOrder = CopyOrder & { readonly isSnapshot?: boolean };
 type OnProgress = (progress: CopyProgress) => void;
 
-type PassEnd =
+type PassResult =
   | { readonly kind: "copied"; readonly labels: TransferResult["labels"] }
   /** An earlier call gave this very state the volume's name. */
   | { readonly kind: "installed" }
@@ -39,7 +39,9 @@ export class Copier implements VolumeCopier {
 
   async copy(order: PassOrder, onProgress: OnProgress, signal: AbortSignal): Promise<void> {
     try {
-      await (order.isFinal ? this.#finish(order, onProgress, signal) : this.#approach(order, onProgress, signal));
+      await (order.isFinal
+        ? this.#copyFinal(order, onProgress, signal)
+        : this.#copyIncremental(order, onProgress, signal));
     } catch (error) {
       if (isKind(error, "ResourceExhausted")) await this.discard(order, signal);
       throw error;
@@ -63,7 +65,7 @@ export class Copier implements VolumeCopier {
     return (await this.#modules.jobs.run(nodeId, { ...order, step: TransferStep.INSTALL }, signal)).aside;
   }
 
-  async #approach(order: PassOrder, onProgress: OnProgress, signal: AbortSignal): Promise<void> {
+  async #copyIncremental(order: PassOrder, onProgress: OnProgress, signal: AbortSignal): Promise<void> {
     for (let count = 1; ; count++) {
       const end = await this.#pass(order, { isFresh: false, onProgress }, signal);
       if (end.kind !== "incomplete") return;
@@ -71,7 +73,7 @@ export class Copier implements VolumeCopier {
     }
   }
 
-  async #finish(order: PassOrder, onProgress: OnProgress, signal: AbortSignal): Promise<void> {
+  async #copyFinal(order: PassOrder, onProgress: OnProgress, signal: AbortSignal): Promise<void> {
     const { volume, moveId, to } = order;
     let end = await this.#pass(order, { isFresh: false, onProgress }, signal);
     if (end.kind === "incomplete") {
@@ -90,19 +92,19 @@ export class Copier implements VolumeCopier {
     order: PassOrder,
     { isFresh, onProgress }: { readonly isFresh: boolean; readonly onProgress: OnProgress },
     signal: AbortSignal,
-  ): Promise<PassEnd> {
+  ): Promise<PassResult> {
     const { jobs, random } = this.#modules;
     const { volume, moveId, from, to, isFinal, isSnapshot = false } = order;
     const pass = newId(random);
     const common = { volume, moveId, isFinal, isSnapshot, pass };
     const source = await jobs.run(from, { ...common, step: TransferStep.CHECK }, signal);
     const target = await jobs.run(to, { ...common, step: TransferStep.PREPARE, isFresh }, signal);
-    this.#refuseOtherIds(order, source.idMapping, target.idMapping);
+    this.#checkIdMapping(order, source.idMapping, target.idMapping);
     const scan = await jobs.run(from, { ...common, step: TransferStep.SCAN, base: target.pass }, signal);
     if (target.isInstalled) {
       return scan.runs.length === 0 ? { kind: "installed" } : this.#pass(order, { isFresh: true, onProgress }, signal);
     }
-    this.refuseFull(order, scan.size, target);
+    this.checkFreeSpace(order, scan.size, target);
 
     const totalBytes = scan.changedBytes;
     let sentBytes = 0;
@@ -154,7 +156,7 @@ export class Copier implements VolumeCopier {
   }
 
   /** Owners are copied as numbers, so containers would see other owners under another mapping. */
-  #refuseOtherIds({ from, to }: PassOrder, sourceIds: string, targetIds: string): void {
+  #checkIdMapping({ from, to }: PassOrder, sourceIds: string, targetIds: string): void {
     if (sourceIds === targetIds) return;
     const on = (nodeId: string, ids: string): string => `${ids || "none"} on ${this.#modules.jobs.nameOf(nodeId)}`;
     const text = `the engines map user ids differently (userns-remap): ${on(from, sourceIds)}, ${on(to, targetIds)}`;
@@ -162,7 +164,7 @@ export class Copier implements VolumeCopier {
   }
 
   /** Throws unless a staging copy has room to grow to `size`. The last argument is the result of PREPARE. */
-  refuseFull(
+  checkFreeSpace(
     { volume, to }: Pick<CopyOrder, "volume" | "to">,
     size: TreeSize | undefined,
     { size: staged, free }: TransferResult,

@@ -5,7 +5,7 @@ import type { ArchiveEvent, ArchiveProgress, ArchiveResult } from "../../model/i
 
 const progressMs = 200;
 
-export interface Telling {
+export interface ProgressReporter {
   /** Aborted when the client has gone. */
   readonly signal: AbortSignal;
   readonly progress: (step: ArchiveProgress["step"], doneBytes?: number, totalBytes?: number) => void;
@@ -13,34 +13,34 @@ export interface Telling {
   readonly send: (bytes: Uint8Array) => Promise<void>;
 }
 
-export async function* eventsOf(
-  work: (telling: Telling) => Promise<ArchiveResult>,
+export async function* streamEvents(
+  work: (reporter: ProgressReporter) => Promise<ArchiveResult>,
   clock: Clock,
   parent: AbortSignal,
 ): AsyncGenerator<ArchiveEvent, void, void> {
-  const life = childController(parent);
-  const [news, taken] = [new Wake(), new Wake()];
+  const lifetime = childController(parent);
+  const [wakeup, taken] = [new Wake(), new Wake()];
   let progress: ArchiveProgress = { step: "preparing", doneBytes: 0, totalBytes: 0 };
   let waiting: Uint8Array | undefined;
   let isOver = false;
   const result = work({
-    signal: life.signal,
+    signal: lifetime.signal,
     progress: (step, doneBytes = 0, totalBytes = 0) => {
       progress = { step, doneBytes, totalBytes };
     },
     send: (bytes) => {
       waiting = bytes;
-      news.notify();
-      return taken.wait(life.signal);
+      wakeup.notify();
+      return taken.wait(lifetime.signal);
     },
   });
   const end = (): void => {
     isOver = true;
-    news.notify();
+    wakeup.notify();
   };
   result.then(end, end);
   try {
-    for (let dueMs = 0; !isOver; await news.waitAtMost(clock, progressMs, life.signal)) {
+    for (let dueMs = 0; !isOver; await wakeup.waitAtMost(clock, progressMs, lifetime.signal)) {
       if (clock.monotonic() >= dueMs) {
         dueMs = clock.monotonic() + progressMs / 2;
         yield { $case: "progress", value: progress };
@@ -53,6 +53,6 @@ export async function* eventsOf(
     yield { $case: "progress", value: progress };
     yield { $case: "result", value: await result };
   } finally {
-    life.abort(new SwarmError("Aborted", "the client has gone"));
+    lifetime.abort(new SwarmError("Aborted", "the client has gone"));
   }
 }

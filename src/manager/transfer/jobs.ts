@@ -12,11 +12,11 @@ import {
 import type { View } from "../../store/index.js";
 import type { Bytes, PipeEnd } from "./pipes.js";
 
-const repeatMs = 1_000;
+const resendMs = 1_000;
 /** A node that answers no order for this long has failed the step. */
-const silentMs = 20_000;
+const responseTimeoutMs = 20_000;
 /** The longest step without a pipe, such as the listing or the flush of a volume. */
-const stepMs = 60 * 60_000;
+const stepTimeoutMs = 60 * 60_000;
 /** The first format level whose agents know these orders. */
 const levelMin = 3;
 
@@ -39,7 +39,7 @@ interface Job {
   outcome: TransferReport["outcome"];
 }
 
-const blank: TransferOrder = {
+const emptyOrder: TransferOrder = {
   jobId: "",
   step: TransferStep.CANCEL,
   volume: "",
@@ -67,27 +67,30 @@ export class TransferJobs {
   async run(nodeId: string, order: Order, signal: AbortSignal, pipe?: PipeEnd): Promise<TransferResult> {
     const { clock, random, ask } = this.#modules;
     signal.throwIfAborted();
-    this.#refuseUnable(nodeId);
+    this.#checkNodeSupport(nodeId);
     const jobId = newId(random);
     const job: Job = { nodeId, pipe, ended: new Wake(), unanswered: 0, outcome: undefined };
-    const lateMs = pipe ? Number.POSITIVE_INFINITY : clock.monotonic() + stepMs;
+    const deadlineMs = pipe ? Number.POSITIVE_INFINITY : clock.monotonic() + stepTimeoutMs;
     this.#jobs.set(jobId, job);
     try {
       while (job.outcome === undefined) {
-        if (job.unanswered++ * repeatMs >= silentMs) {
-          throw new SwarmError("Unavailable", `node ${this.nameOf(nodeId)} did not answer for ${silentMs / 1000} s`);
+        if (job.unanswered++ * resendMs >= responseTimeoutMs) {
+          throw new SwarmError(
+            "Unavailable",
+            `node ${this.nameOf(nodeId)} did not answer for ${responseTimeoutMs / 1000} s`,
+          );
         }
-        if (clock.monotonic() >= lateMs) {
+        if (clock.monotonic() >= deadlineMs) {
           throw new SwarmError("DeadlineExceeded", `node ${this.nameOf(nodeId)} did not end a step within an hour`);
         }
-        ask(nodeId, { ...blank, ...order, jobId });
-        await job.ended.waitAtMost(clock, repeatMs, signal);
+        ask(nodeId, { ...emptyOrder, ...order, jobId });
+        await job.ended.waitAtMost(clock, resendMs, signal);
       }
       if (job.outcome.$case === "result") return job.outcome.value;
       throw errorOf(job.outcome.value, this.nameOf(nodeId));
     } finally {
       this.#jobs.delete(jobId);
-      if (job.outcome === undefined) ask(nodeId, { ...blank, jobId });
+      if (job.outcome === undefined) ask(nodeId, { ...emptyOrder, jobId });
     }
   }
 
@@ -110,7 +113,7 @@ export class TransferJobs {
     return this.#modules.store.table("node").get(nodeId)?.description?.hostname ?? nodeId;
   }
 
-  #refuseUnable(nodeId: string): void {
+  #checkNodeSupport(nodeId: string): void {
     const node = this.#modules.store.table("node").get(nodeId);
     if (node === undefined) throw new SwarmError("FailedPrecondition", `node ${nodeId} is no longer in the swarm`);
     if ((node.description?.level ?? 0) >= levelMin) return;

@@ -6,25 +6,25 @@ export type Bytes = AsyncIterable<Uint8Array>;
 
 /** Pipes that carry no byte for this long have stalled. */
 const stallMs = 5 * 60_000;
-const lookMs = 10_000;
+const stallCheckMs = 10_000;
 /** After one end has failed, the nodes have this long to give their own reasons. */
-const lastWordMs = 1_000;
+const errorGraceMs = 1_000;
 
 /** The pipes end together. Call `close` after use. */
 export class Pipes {
-  readonly #over: AbortController;
+  readonly #closed: AbortController;
   readonly #clock: Clock;
-  #movedAtMs: number;
+  #lastByteAtMs: number;
 
   constructor(clock: Clock, signal: AbortSignal) {
-    this.#over = childController(signal);
+    this.#closed = childController(signal);
     this.#clock = clock;
-    this.#movedAtMs = clock.monotonic();
+    this.#lastByteAtMs = clock.monotonic();
     this.#watch().catch(() => undefined);
   }
 
   get signal(): AbortSignal {
-    return this.#over.signal;
+    return this.#closed.signal;
   }
 
   /** `toNode` is called when the node attaches. */
@@ -37,43 +37,43 @@ export class Pipes {
       yield* source;
     }
     return {
-      fromNode: this.#guarded(fromNode(), onBytes),
+      fromNode: this.#abortable(fromNode(), onBytes),
       attach: (bytes) => {
         if (source !== undefined) throw new SwarmError("FailedPrecondition", "the node lost its part of the transfer");
         source = bytes;
         attached.notify();
-        return this.#guarded(toNode(), () => {});
+        return this.#abortable(toNode(), () => {});
       },
     };
   }
 
   fail(error: unknown): void {
-    sleep(this.#clock, lastWordMs, this.signal).then(
+    sleep(this.#clock, errorGraceMs, this.signal).then(
       () => this.close(error),
       () => undefined,
     );
   }
 
   close(reason: unknown = new SwarmError("Aborted", "the transfer is over")): void {
-    this.#over.abort(reason);
+    this.#closed.abort(reason);
   }
 
   /** Throws at the close, also while the source still waits. */
-  async *#guarded(source: Bytes, onBytes: (count: number) => void): Bytes {
+  async *#abortable(source: Bytes, onBytes: (count: number) => void): Bytes {
     const { signal } = this;
     const iterator = source[Symbol.asyncIterator]();
     for (;;) {
       signal.throwIfAborted();
       const step = await orAborted(iterator.next(), signal);
       if (step.done) return;
-      this.#movedAtMs = this.#clock.monotonic();
+      this.#lastByteAtMs = this.#clock.monotonic();
       onBytes(step.value.length);
       yield step.value;
     }
   }
 
   async #watch(): Promise<void> {
-    while (this.#clock.monotonic() - this.#movedAtMs < stallMs) await sleep(this.#clock, lookMs, this.signal);
+    while (this.#clock.monotonic() - this.#lastByteAtMs < stallMs) await sleep(this.#clock, stallCheckMs, this.signal);
     this.close(
       new SwarmError("DeadlineExceeded", `the transfer stalled: no byte moved for ${stallMs / 60_000} minutes`),
     );

@@ -7,7 +7,7 @@ import { Volume } from "../../gen/skep/v1/volume.js";
 import type { ArchiveResult } from "../../model/index.js";
 import { requireWritable, type Transaction, type View, type Writer } from "../../store/index.js";
 import type { BackupModules } from "./backup.js";
-import type { Telling } from "./events.js";
+import type { ProgressReporter } from "./events.js";
 import type { Order } from "./jobs.js";
 import { Pipes } from "./pipes.js";
 import type { Upload } from "./upload.js";
@@ -37,24 +37,24 @@ export class Restore {
     this.#modules = modules;
     this.#common = { volume: order.volume, moveId: order.moveId, isRestore: true };
     requireWritable(modules.store, "volume", "restoring a volume");
-    this.#rowIn(modules.store);
+    this.#checkedRow(modules.store);
   }
 
-  async run(telling: Telling): Promise<ArchiveResult> {
+  async run(reporter: ProgressReporter): Promise<ArchiveResult> {
     const { jobs, copier, log, signal: leadership } = this.#modules;
     const { volume, moveId, nodeId } = this.#order;
-    const { signal } = telling;
+    const { signal } = reporter;
     try {
       const target = await jobs.run(nodeId, { ...this.#common, step: TransferStep.PREPARE }, signal);
-      copier.refuseFull({ volume, to: nodeId }, { bytes: this.#order.totalBytes, files: 0 }, target);
-      const archive = await this.#unpack(telling);
+      copier.checkFreeSpace({ volume, to: nodeId }, { bytes: this.#order.totalBytes, files: 0 }, target);
+      const archive = await this.#unpack(reporter);
       if (archive.isVerified && archive.idMapping !== target.idMapping) {
         const ids = `${archive.idMapping || "none"} in the backup, ${target.idMapping || "none"} on ${jobs.nameOf(nodeId)}`;
         throw new SwarmError("FailedPrecondition", `the engines map user ids differently (userns-remap): ${ids}`);
       }
-      telling.progress("flushing");
+      reporter.progress("flushing");
       await jobs.run(nodeId, { ...this.#common, step: TransferStep.COMMIT }, signal);
-      const aside = await this.#replace(archive.labels, telling);
+      const aside = await this.#replace(archive.labels, reporter);
       log.info("volume restored", { volume, node: jobs.nameOf(nodeId), ...(aside && { previous: aside }) });
       const warnings = [
         ...(archive.isVerified ? [] : ["the archive is not from Skep and has no checksum, so damage may go unnoticed"]),
@@ -72,7 +72,7 @@ export class Restore {
     return new SwarmError("Unavailable", `${error.message}: the restore may or may not have happened`);
   }
 
-  async #unpack({ signal, progress }: Telling): Promise<TransferResult> {
+  async #unpack({ signal, progress }: ProgressReporter): Promise<TransferResult> {
     const { jobs, clock } = this.#modules;
     const { nodeId, upload, totalBytes } = this.#order;
     const pipes = new Pipes(clock, signal);
@@ -83,33 +83,33 @@ export class Restore {
   }
 
   /** Once the node has the order, a client that leaves changes nothing: the home must follow the data. */
-  async #replace(labels: TransferResult["labels"], { signal, progress }: Telling): Promise<string> {
+  async #replace(labels: TransferResult["labels"], { signal, progress }: ProgressReporter): Promise<string> {
     const { store, writer, moves, copier, signal: leadership } = this.#modules;
     const { volume, nodeId } = this.#order;
     const install = async (): Promise<string> => {
       signal.throwIfAborted();
       this.#isInstalling = true;
       const aside = await copier.install(nodeId, { ...this.#common, labels }, leadership);
-      await writer.update((tx) => this.#settle(tx));
+      await writer.update((tx) => this.#recordHome(tx));
       return aside;
     };
-    if (this.#rowIn(store)?.home !== nodeId) return install();
+    if (this.#checkedRow(store)?.home !== nodeId) return install();
     progress("stopping");
     return moves.hold(volume, install, signal);
   }
 
   /** The restored copy is the data now, whatever other nodes have. */
-  #settle(tx: Transaction): void {
+  #recordHome(tx: Transaction): void {
     const { volume: id, nodeId: home } = this.#order;
     const row = tx.table("volume").get(id) ?? Volume.fromPartial({ id });
-    if (row.home !== home) this.#rowIn(tx);
+    if (row.home !== home) this.#checkedRow(tx);
     const stale = [...new Set([...row.stale, ...row.unasked, row.home])].filter((each) => each !== "" && each !== home);
     const hostname = this.#modules.jobs.nameOf(home);
-    tx.put("volume", { ...row, ...undoubted, home, hostname, stale });
+    tx.put("volume", { ...row, ...verifiedFields, home, hostname, stale });
   }
 
   /** Another home may lose its data only if it is down or removed, because its tasks could not be stopped first. */
-  #rowIn(view: View): Volume | undefined {
+  #checkedRow(view: View): Volume | undefined {
     const { volume, nodeId } = this.#order;
     const row = view.table("volume").get(volume);
     if (row?.move) throw new SwarmError("FailedPrecondition", `volume ${volume} is being moved, backed up or restored`);
@@ -120,4 +120,4 @@ export class Restore {
   }
 }
 
-const undoubted = { isUnverified: false, unasked: [], warning: undefined, successor: "" } as const;
+const verifiedFields = { isUnverified: false, unasked: [], warning: undefined, successor: "" } as const;

@@ -4,12 +4,12 @@ import { type Clock, SwarmError, Wake } from "../../base/index.js";
 import type { Bytes } from "./pipes.js";
 
 /** A request waits this long for room. It is shorter than the time in which a forwarded request must be answered. */
-const roomWaitMs = 10_000;
+const backpressureWaitMs = 10_000;
 
 export class Upload {
   readonly #clock: Clock;
   readonly #arrived = new Wake();
-  #room = new Wake();
+  #spaceFreed = new Wake();
   #piece: Uint8Array | undefined;
   #length = 0;
   #isEnded = false;
@@ -20,10 +20,10 @@ export class Upload {
 
   /** A repeated request adds nothing. */
   async write(offset: number, bytes: Uint8Array, signal: AbortSignal): Promise<number> {
-    if (offset > this.#length) throw this.#misplaced(offset);
+    if (offset > this.#length) throw this.#offsetError(offset);
     if (this.#piece !== undefined) {
-      this.#room = new Wake();
-      await this.#room.waitAtMost(this.#clock, roomWaitMs, signal);
+      this.#spaceFreed = new Wake();
+      await this.#spaceFreed.waitAtMost(this.#clock, backpressureWaitMs, signal);
     }
     const fresh = bytes.subarray(this.#length - offset);
     if (this.#piece !== undefined || this.#isEnded || fresh.length === 0) return this.#length;
@@ -34,14 +34,14 @@ export class Upload {
   }
 
   end(length: number): void {
-    if (length !== this.#length) throw this.#misplaced(length);
+    if (length !== this.#length) throw this.#offsetError(length);
     this.#isEnded = true;
     this.#arrived.notify();
   }
 
   /** Lets a waiting request return. */
   close(): void {
-    this.#room.notify();
+    this.#spaceFreed.notify();
   }
 
   async *read(onRead: (length: number) => void, signal: AbortSignal): Bytes {
@@ -53,13 +53,13 @@ export class Upload {
         continue;
       }
       this.#piece = undefined;
-      this.#room.notify();
+      this.#spaceFreed.notify();
       onRead(this.#length);
       yield piece;
     }
   }
 
-  #misplaced(offset: number): SwarmError {
+  #offsetError(offset: number): SwarmError {
     return new SwarmError("InvalidArgument", `invalid offset ${offset}: the restore has ${this.#length} bytes`);
   }
 }

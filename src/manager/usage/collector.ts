@@ -31,7 +31,7 @@ interface Filter {
 
 export class UsageCollector {
   readonly #modules: UsageCollectorModules;
-  readonly #bell = new Wake();
+  readonly #wakeup = new Wake();
   readonly #reports = new Map<string, { readonly tasks: readonly TaskUsage[]; readonly validUntilMs: number }>();
   readonly #histories = {
     node: new Histories({ seriesMax: sumHistoriesMax, ticksPerPoint: 1 }),
@@ -49,7 +49,7 @@ export class UsageCollector {
   report(nodeId: string, { tasks, periodMs }: UsageReport): void {
     const validUntilMs = this.#modules.clock.monotonic() + periodsValid * periodMs;
     this.#reports.set(nodeId, { tasks: tasks.slice(0, usageTasksMax), validUntilMs });
-    this.#bell.notify();
+    this.#wakeup.notify();
   }
 
   /** Counts only the tasks that match the filter. */
@@ -74,7 +74,7 @@ export class UsageCollector {
     const { store, clock } = this.#modules;
     for (;;) {
       if (this.#reports.size === 0 && tables.every((table) => this.#histories[table].isEmpty))
-        await this.#bell.wait(signal);
+        await this.#wakeup.wait(signal);
       const tick = Math.max(this.#tick + 1, Math.ceil(clock.monotonic() / usagePeriodMs));
       await sleep(clock, Math.max(0, tick * usagePeriodMs - clock.monotonic()), signal);
       await store.turns.run(this.#record(tick), signal);

@@ -48,16 +48,16 @@ function validateCa({ signingCaCert, signingCaKey, externalCas }: CaConfig): voi
   }
   if (externalCas.length > externalCasMax)
     throw rpcError("InvalidArgument", `ExternalCAs: at most ${externalCasMax} can be given`);
-  refuseLong({ SigningCACert: signingCaCert, SigningCAKey: signingCaKey });
+  checkLengths({ SigningCACert: signingCaCert, SigningCAKey: signingCaKey });
   for (const { url, caCert } of externalCas) {
-    refuseLong({ "ExternalCAs: URL": url, "ExternalCAs: CACert": caCert });
+    checkLengths({ "ExternalCAs: URL": url, "ExternalCAs: CACert": caCert });
     if (URL.parse(url)?.protocol !== "https:") {
       throw rpcError("InvalidArgument", "ExternalCAs: URL must have the form https://HOST:PORT/api/v1/cfssl/sign");
     }
   }
 }
 
-function refuseLong(fields: Readonly<Record<string, string>>): void {
+function checkLengths(fields: Readonly<Record<string, string>>): void {
   for (const [name, text] of Object.entries(fields)) {
     if (text.length > caTextLengthMax)
       throw rpcError("InvalidArgument", `${name} is longer than ${caTextLengthMax} characters`);

@@ -9,7 +9,7 @@ const portMax = 65_535;
 export function validateEndpoint(endpoint: EndpointSpec | undefined): void {
   if (endpoint === undefined) return;
   for (const port of endpoint.ports) validatePort(port, endpoint.mode);
-  refuseDuplicates(endpoint.ports);
+  checkDuplicatePorts(endpoint.ports);
 }
 
 /** Docker accepts any number here, and then the task never starts. Here an impossible port is refused at once. */
@@ -38,7 +38,7 @@ function validateHostIp(ip: string, mode: PublishMode): void {
 }
 
 /** One number may be open on several addresses. The routing mesh leads all of them to the same target. */
-function refuseDuplicates(ports: readonly PortConfig[]): void {
+function checkDuplicatePorts(ports: readonly PortConfig[]): void {
   const groups = groupBy(
     ports.filter(({ publishedPort }) => publishedPort !== 0),
     (port) => portKey(port),

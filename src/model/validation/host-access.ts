@@ -40,24 +40,24 @@ function validateRequest({ driver, count, deviceIds, capabilities }: DeviceReque
   }
 }
 
-interface Values {
+interface ValueRule {
   readonly accepts: (value: string) => boolean;
   readonly wanted: string;
 }
 
-const matching = (pattern: RegExp, wanted: string): Values => ({ accepts: (value) => pattern.test(value), wanted });
-const aSwitch = matching(/^(true|false)$/, "true or false");
+const matching = (pattern: RegExp, wanted: string): ValueRule => ({ accepts: (value) => pattern.test(value), wanted });
+const booleanValue = matching(/^(true|false)$/, "true or false");
 
-const securityOptions: ReadonlyMap<string, Values> = new Map([
+const securityOptions: ReadonlyMap<string, ValueRule> = new Map([
   ["apparmor", matching(/./, "unconfined or the name of a profile")],
   [
     "label",
     matching(/^(disable|nested|(user|role|type|level|filetype):.+)$/, "disable, user:…, role:…, type:… or level:…"),
   ],
-  ["no-new-privileges", aSwitch],
+  ["no-new-privileges", booleanValue],
   ["seccomp", { accepts: isSeccompProfile, wanted: "unconfined, builtin or a profile as JSON" }],
   ["systempaths", matching(/^unconfined$/, "unconfined")],
-  ["writable-cgroups", aSwitch],
+  ["writable-cgroups", booleanValue],
 ]);
 
 function validateSecurityOption(option: string): void {
@@ -66,7 +66,7 @@ function validateSecurityOption(option: string): void {
   if (values === undefined) {
     throw invalid("SecurityOpt", `unknown option ${quoted(key)}: use ${[...securityOptions.keys()].join(", ")}`);
   }
-  if (value === undefined ? values === aSwitch : values.accepts(value)) return;
+  if (value === undefined ? values === booleanValue : values.accepts(value)) return;
   throw invalid("SecurityOpt", `${key} must be ${values.wanted}, not ${quoted(value ?? "")}`);
 }
 

@@ -52,9 +52,9 @@ export function validateNetwork({ name, driver, labels, spec, configFrom = "" }:
     );
   }
   if (spec.attachable && spec.ingress) throw rpcError("InvalidArgument", "ingress network cannot be attachable");
-  refuseLongTexts("Labels", labels);
-  refuseLongTexts("Options", spec.driverOptions);
-  refuseLongTexts("IPAM.Options", spec.ipamOptions);
+  checkTextLengths("Labels", labels);
+  checkTextLengths("Options", spec.driverOptions);
+  checkTextLengths("IPAM.Options", spec.ipamOptions);
   if (driver === "overlay") validateOverlay(spec, configFrom);
   else validateNodeLocal(driver, spec, configFrom);
 }
@@ -65,11 +65,11 @@ function validateNodeLocal(driver: string, spec: NetworkSpec, configFrom: string
     throw new SwarmError("PermissionDenied", `only one instance of "${driver}" network is allowed`);
   }
   if (spec.ingress) throw invalid("Driver: the ingress network needs the driver overlay");
-  refuseLongTexts("Driver, IPAM and ConfigFrom", {
+  checkTextLengths("Driver, IPAM and ConfigFrom", {
     "": JSON.stringify([driver, spec.ipamDriver, spec.ipam, configFrom]),
   });
   if (configFrom !== "" && (spec.ipam.length > 0 || Object.keys(spec.driverOptions).length > 0)) {
-    throw invalid(`ConfigFrom: set subnets and driver options in network ${shown(configFrom)} on each node`);
+    throw invalid(`ConfigFrom: set subnets and driver options in network ${truncated(configFrom)} on each node`);
   }
   spec.ipam.forEach(validateAddresses);
 }
@@ -77,12 +77,14 @@ function validateNodeLocal(driver: string, spec: NetworkSpec, configFrom: string
 /** The docker CLI 29 parses these fields. One wrong value would make it fail for the whole list of networks. */
 function validateAddresses({ subnet, ipRange, gateway, auxiliaryAddresses }: IpamConfig): void {
   const isSubnet = (text: string): boolean => Boolean(parseSubnet(text) ?? parseSubnet6(text));
-  if (!isSubnet(subnet)) throw wrong(`invalid subnet ${shown(subnet)}: invalid CIDR block notation`);
+  if (!isSubnet(subnet)) throw invalidConfig(`invalid subnet ${truncated(subnet)}: invalid CIDR block notation`);
   if (ipRange !== "" && !isSubnet(ipRange))
-    throw wrong(`invalid ip-range ${shown(ipRange)}: invalid CIDR block notation`);
-  if (gateway !== "" && !isAddress(gateway)) throw wrong(`invalid gateway ${shown(gateway)}: invalid address`);
+    throw invalidConfig(`invalid ip-range ${truncated(ipRange)}: invalid CIDR block notation`);
+  if (gateway !== "" && !isAddress(gateway))
+    throw invalidConfig(`invalid gateway ${truncated(gateway)}: invalid address`);
   for (const [name, address] of Object.entries(auxiliaryAddresses)) {
-    if (address !== "" && !isAddress(address)) throw wrong(`invalid auxiliary address ${shown(name)}: invalid address`);
+    if (address !== "" && !isAddress(address))
+      throw invalidConfig(`invalid auxiliary address ${truncated(name)}: invalid address`);
   }
 }
 
@@ -95,7 +97,7 @@ function validateOverlay(spec: NetworkSpec, configFrom: string): void {
   if (new Set(spec.ipam.map(isIpv6Config)).size < spec.ipam.length) {
     throw invalid("IPAM.Config: an overlay network has one subnet for each IP version, so use one larger subnet");
   }
-  vxlanIdAsked(spec);
+  requestedVxlanId(spec);
   validateMtu(spec);
   for (const config of spec.ipam) if (!isIpv6Config(config)) validateIpam(config);
 }
@@ -103,46 +105,46 @@ function validateOverlay(spec: NetworkSpec, configFrom: string): void {
 /** `poolPrefix`: the size of an IPv4 subnet from the swarm's pool. */
 export function validateIpv6(spec: NetworkSpec, poolPrefix: number): void {
   const problem = ipv6Problem(spec, poolPrefix);
-  if (problem) throw wrong(`invalid subnet ${shown(ipv6Config(spec)?.subnet ?? "")}: ${problem}`);
+  if (problem) throw invalidConfig(`invalid subnet ${truncated(ipv6Config(spec)?.subnet ?? "")}: ${problem}`);
 }
 
 /** The VXLAN id that the user chose; undefined: any. */
-export function vxlanIdAsked({ driverOptions }: NetworkSpec): number | undefined {
+export function requestedVxlanId({ driverOptions }: NetworkSpec): number | undefined {
   const text = driverOptions[vxlanIdOption];
   if (text === undefined) return undefined;
   const id = /^\d{1,8}$/.test(text) ? Number(text) : 0;
   if (id >= 1 && id <= vxlanIdMax && id !== ingressVxlanId) return id;
   throw invalid(
-    `invalid vxlan id value "${shown(text)}" passed: use one number from 1 to ${vxlanIdMax}, except ${ingressVxlanId}`,
+    `invalid vxlan id value "${truncated(text)}" passed: use one number from 1 to ${vxlanIdMax}, except ${ingressVxlanId}`,
   );
 }
 
 /** The MTU of the path between the nodes, as the user gave it; undefined: the nodes' devices decide. */
-export function mtuAsked({ driverOptions }: NetworkSpec): number | undefined {
+export function requestedMtu({ driverOptions }: NetworkSpec): number | undefined {
   const text = driverOptions[mtuOption];
   if (text === undefined) return undefined;
   return /^\d{1,5}$/.test(text) ? Number(text) : 0;
 }
 
 function validateMtu(spec: NetworkSpec): void {
-  const mtu = mtuAsked(spec);
+  const mtu = requestedMtu(spec);
   const least = spec.ipv6 ? ipv6MtuMin + vxlanBytes() + encryptionBytes(spec) : mtuMin;
   if (mtu === undefined || (mtu >= least && mtu <= mtuMax)) return;
   const text = spec.driverOptions[mtuOption] ?? "";
-  throw invalid(`invalid MTU value "${shown(text)}": use a number from ${least} to ${mtuMax}`);
+  throw invalid(`invalid MTU value "${truncated(text)}": use a number from ${least} to ${mtuMax}`);
 }
 
 function validateIpam({ subnet: text, ipRange, gateway, auxiliaryAddresses }: IpamConfig): void {
   const subnet = parseSubnet(text);
-  if (subnet === undefined) throw wrong(`invalid subnet ${shown(text)}: invalid CIDR block notation`);
-  if (subnetText(subnet) !== text) throw wrong(`invalid subnet ${text}: it should be ${subnetText(subnet)}`);
+  if (subnet === undefined) throw invalidConfig(`invalid subnet ${truncated(text)}: invalid CIDR block notation`);
+  if (subnetText(subnet) !== text) throw invalidConfig(`invalid subnet ${text}: it should be ${subnetText(subnet)}`);
   if (subnet.prefix < prefixMin || subnet.prefix > prefixMax) {
-    throw wrong(
+    throw invalidConfig(
       `invalid subnet ${text}: the prefix of an overlay network must be between /${prefixMin} and /${prefixMax}`,
     );
   }
   const taken = reserved.find((each) => subnetsOverlap(each, subnet));
-  if (taken) throw wrong(`invalid subnet ${text}: ${subnetText(taken)} is reserved`);
+  if (taken) throw invalidConfig(`invalid subnet ${text}: ${subnetText(taken)} is reserved`);
   if (ipRange !== "") validateRange(ipRange, subnet);
   if (gateway !== "") validateHost("gateway", gateway, gateway, subnet);
   for (const [name, address] of Object.entries(auxiliaryAddresses)) {
@@ -152,36 +154,40 @@ function validateIpam({ subnet: text, ipRange, gateway, auxiliaryAddresses }: Ip
 
 function validateRange(text: string, subnet: Subnet): void {
   const range = parseSubnet(text);
-  if (range === undefined) throw wrong(`invalid ip-range ${shown(text)}: invalid CIDR block notation`);
+  if (range === undefined) throw invalidConfig(`invalid ip-range ${truncated(text)}: invalid CIDR block notation`);
   if (range.prefix < subnet.prefix) {
-    throw wrong(`invalid ip-range ${text}: CIDR block is bigger than its parent subnet ${subnetText(subnet)}`);
+    throw invalidConfig(`invalid ip-range ${text}: CIDR block is bigger than its parent subnet ${subnetText(subnet)}`);
   }
-  if (subnetText(range) !== text) throw wrong(`invalid ip-range ${text}: it should be ${subnetText(range)}`);
+  if (subnetText(range) !== text) throw invalidConfig(`invalid ip-range ${text}: it should be ${subnetText(range)}`);
   if (!subnetsOverlap(range, subnet)) {
-    throw wrong(`invalid ip-range ${text}: parent subnet ${subnetText(subnet)} doesn't contain ip-range`);
+    throw invalidConfig(`invalid ip-range ${text}: parent subnet ${subnetText(subnet)} doesn't contain ip-range`);
   }
 }
 
 /** `shownAs`: the name in the error. Docker calls an auxiliary address by its name. */
 function validateHost(what: string, shownAs: string, text: string, subnet: Subnet): void {
   const address = parseIpv4(text);
-  if (address === undefined) throw wrong(`invalid ${what} ${shown(shownAs)}: invalid address`);
+  if (address === undefined) throw invalidConfig(`invalid ${what} ${truncated(shownAs)}: invalid address`);
   if (!isInSubnet(address, subnet)) {
-    throw wrong(`invalid ${what} ${shown(shownAs)}: parent subnet ${subnetText(subnet)} doesn't contain this address`);
+    throw invalidConfig(
+      `invalid ${what} ${truncated(shownAs)}: parent subnet ${subnetText(subnet)} doesn't contain this address`,
+    );
   }
   if (address === subnet.first || address === subnetLast(subnet)) {
-    throw wrong(`invalid ${what} ${shown(shownAs)}: the first and the last address of a subnet are reserved`);
+    throw invalidConfig(
+      `invalid ${what} ${truncated(shownAs)}: the first and the last address of a subnet are reserved`,
+    );
   }
 }
 
-function refuseLongTexts(field: string, texts: Readonly<Record<string, string>>): void {
+function checkTextLengths(field: string, texts: Readonly<Record<string, string>>): void {
   const length = Object.entries(texts).reduce((sum, [key, value]) => sum + key.length + value.length, 0);
   if (length <= textsMax) return;
   throw invalid(`${field}: ${length} characters exceed the limit of ${textsMax}`);
 }
 
 /** The beginning of the user's text: the rest would only fill the screen. */
-function shown(text: string): string {
+function truncated(text: string): string {
   return text.length <= 100 ? text : `${text.slice(0, 99)}…`;
 }
 
@@ -189,6 +195,6 @@ function invalid(message: string): SwarmError {
   return new SwarmError("InvalidArgument", message);
 }
 
-function wrong(message: string): SwarmError {
+function invalidConfig(message: string): SwarmError {
   return invalid(`invalid network config:\n${message}`);
 }

@@ -6,7 +6,7 @@ import type { ContainerSpec, ServiceSpec, Ulimit } from "../../gen/skep/v1/specs
 import { Budget } from "../../gotemplate/index.js";
 import { validateMount } from "../mounts.js";
 import { isSignal } from "../signals.js";
-import { expandContainer, expanderOf, type TemplateFacts } from "../templates.js";
+import { expandContainer, type TemplateFacts, templateExpander } from "../templates.js";
 
 /**
  * The maximum work for all templates of a container together. It takes less than half a second, and a thousand
@@ -17,10 +17,10 @@ const templateStepsMax = 1_000_000;
 export function validateStart({ annotations, task }: ServiceSpec): void {
   if (task?.container === undefined) return;
   const { name = "", labels = {} } = annotations ?? {};
-  const container = expanded(task.container, { ...aTask(name), service: { id: anId, name, labels } });
+  const container = expanded(task.container, { ...sampleTaskFacts(name), service: { id: sampleId, name, labels } });
   const targets = new Set<string>();
   for (const mount of container.mounts) {
-    inWords(() => validateMount(mount));
+    asInvalidArgument(() => validateMount(mount));
     // Two targets with different templates may become the same.
     if (targets.has(mount.target)) throw invalid(`duplicate mount point: ${mount.target}`);
     targets.add(mount.target);
@@ -39,16 +39,16 @@ function expanded(container: ContainerSpec, facts: TemplateFacts): ContainerSpec
   }
 }
 
-/** The work for all texts of one `TemplateTrial`. */
-const trialStepsMax = 10 * templateStepsMax;
+/** The work for all texts of one `TemplateChecker`. */
+const checkerStepsMax = 10 * templateStepsMax;
 
 /** Tries single texts as the manager does, so that a client can tell which text is wrong. */
-export class TemplateTrial {
-  readonly #budget = new Budget(trialStepsMax);
+export class TemplateChecker {
+  readonly #budget = new Budget(checkerStepsMax);
 
   accepts(text: string, name: string, labels: Readonly<Record<string, string>>): boolean {
     try {
-      expanderOf({ ...aTask(name), service: { id: anId, name, labels } }, this.#budget)(text);
+      templateExpander({ ...sampleTaskFacts(name), service: { id: sampleId, name, labels } }, this.#budget)(text);
       return true;
     } catch {
       return false;
@@ -56,12 +56,12 @@ export class TemplateTrial {
   }
 }
 
-const anId = "0123456789abcdefghijklmno";
+const sampleId = "0123456789abcdefghijklmno";
 
-function aTask(service: string): Pick<TemplateFacts, "node" | "task"> {
+function sampleTaskFacts(service: string): Pick<TemplateFacts, "node" | "task"> {
   return {
-    node: { id: anId, hostname: "nodehostname", architecture: "x86_64", os: "linux" },
-    task: { id: anId, name: `${service}.1.${anId}`, slot: "1" },
+    node: { id: sampleId, hostname: "nodehostname", architecture: "x86_64", os: "linux" },
+    task: { id: sampleId, name: `${service}.1.${sampleId}`, slot: "1" },
   };
 }
 
@@ -95,7 +95,7 @@ function validateOomScore(score: number | undefined): void {
   throw invalid(`OomScoreAdj: Invalid value ${score}, range for oom score adj is [-1000, 1000]`);
 }
 
-function inWords(check: () => void): void {
+function asInvalidArgument(check: () => void): void {
   try {
     check();
   } catch (error) {

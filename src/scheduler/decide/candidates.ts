@@ -3,13 +3,13 @@
 // the tree is a single leaf.
 
 import type { Node } from "../../gen/skep/v1/objects.js";
-import { readerOf } from "../../model/index.js";
-import { type Filtered, passesAll } from "./filters.js";
+import { attributeReader } from "../../model/index.js";
+import { type FilteredRequest, passesAll } from "./filters.js";
 import type { NodeInfo } from "./node-info.js";
 import type { NodeSet } from "./node-set.js";
 import type { Comparator } from "./scorers.js";
 
-export interface Group extends Filtered {
+export interface Group extends FilteredRequest {
   /** Service and revision. */
   readonly key: string;
   /** Present: only these nodes are candidates. */
@@ -37,7 +37,7 @@ export class Candidates {
     this.#group = group;
     this.#compare = compare;
     this.#taskCount = taskCount;
-    this.#labels = group.needs.spread.flatMap((descriptor) => readerOf(descriptor) ?? []);
+    this.#labels = group.needs.spread.flatMap((descriptor) => attributeReader(descriptor) ?? []);
     const holders = nodes.holders(group.serviceId);
     for (const info of nodes.all()) this.add(info, holders?.has(info) ? info.countOf(group.serviceId) : 0);
   }

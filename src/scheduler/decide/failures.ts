@@ -10,22 +10,22 @@ const delaysMin = 12;
 
 export class Failures {
   /** The times at which the failures cease to count: by service and revision, then by node. */
-  readonly #ends = new Map<string, Map<NodeInfo, number[]>>();
+  readonly #expiries = new Map<string, Map<NodeInfo, number[]>>();
   #sweepAtMs = 0;
 
   /** `backoffMs`: the delay before the next task starts. */
   add(info: NodeInfo, key: string, atMs: number, backoffMs = 0): void {
     if (atMs >= this.#sweepAtMs) this.#sweep(atMs);
-    let nodes = this.#ends.get(key);
-    if (nodes === undefined) this.#ends.set(key, (nodes = new Map()));
+    let nodes = this.#expiries.get(key);
+    if (nodes === undefined) this.#expiries.set(key, (nodes = new Map()));
     const ends = nodes.get(info) ?? [];
     nodes.set(info, ends);
-    for (let n = failuresFor(backoffMs); n > 0; n--) ends.push(atMs + failureLastsMs(backoffMs));
+    for (let n = failureWeight(backoffMs); n > 0; n--) ends.push(atMs + failureTtlMs(backoffMs));
   }
 
   /** The nodes with so many failures that they count, and their number: fewer is better. */
   penalties(key: string, nowMs: number): ReadonlyMap<NodeInfo, number> {
-    const nodes = this.#ends.get(key);
+    const nodes = this.#expiries.get(key);
     if (nodes === undefined) return none;
     const penalties = new Map<NodeInfo, number>();
     for (const [info, ends] of nodes) {
@@ -38,23 +38,23 @@ export class Failures {
 
   /** Drops the failures of a revision that is no longer used. */
   forget(key: string): void {
-    this.#ends.delete(key);
+    this.#expiries.delete(key);
   }
 
   forgetNode(info: NodeInfo): void {
-    for (const nodes of this.#ends.values()) nodes.delete(info);
+    for (const nodes of this.#expiries.values()) nodes.delete(info);
   }
 
   /** Drops the failures that no longer count, once per window. */
   #sweep(nowMs: number): void {
     this.#sweepAtMs = nowMs + failureWindowMs;
-    for (const [key, nodes] of this.#ends) {
+    for (const [key, nodes] of this.#expiries) {
       for (const [info, ends] of nodes) {
         const recent = ends.filter((end) => end > nowMs);
         if (recent.length > 0) nodes.set(info, recent);
         else nodes.delete(info);
       }
-      if (nodes.size === 0) this.#ends.delete(key);
+      if (nodes.size === 0) this.#expiries.delete(key);
     }
   }
 }
@@ -63,12 +63,12 @@ export class Failures {
  * How many failures the failure of one task counts as. The delay between failures grows, so one node would never
  * collect enough of them within the window. Then a task would go back and forth between two bad nodes forever.
  */
-export function failuresFor(backoffMs: number): number {
+export function failureWeight(backoffMs: number): number {
   return Math.min(failuresMax, Math.max(1, Math.ceil((backoffMs * failuresMax) / failureWindowMs)));
 }
 
 /** How long a failure counts. */
-export function failureLastsMs(backoffMs: number): number {
+export function failureTtlMs(backoffMs: number): number {
   return Math.max(failureWindowMs, delaysMin * backoffMs);
 }
 

@@ -6,12 +6,12 @@ import {
   encryptionMissing,
   isEngineTooOld,
   notAllowed,
-  overlayMissing,
   overlayMtuOf,
-  runsAny,
+  overlayUnsupportedReason,
+  supportsAnyPlatform,
 } from "../../model/index.js";
-import { levelIn } from "../../store/index.js";
-import type { Asked, Needs, Plugin } from "./needs.js";
+import { nodeLevel } from "../../store/index.js";
+import type { Needs, PlacementRequest, Plugin } from "./needs.js";
 import type { NodeInfo } from "./node-info.js";
 
 export type FilterName =
@@ -32,7 +32,7 @@ export interface Filter {
   readonly name: FilterName;
   /** Whether the filter has anything to check for tasks with these needs. */
   isActive(needs: Needs): boolean;
-  passes(info: NodeInfo, asked: Asked): boolean;
+  passes(info: NodeInfo, request: PlacementRequest): boolean;
   /** The text a user reads when this filter refused `count` nodes. */
   explain(count: number): string;
 }
@@ -69,7 +69,7 @@ export const filters: readonly Filter[] = [
   {
     name: "platform",
     isActive: (needs) => needs.platforms.length > 0,
-    passes: (info, { needs }) => runsAny(info.node.description?.platform, needs.platforms),
+    passes: (info, { needs }) => supportsAnyPlatform(info.node.description?.platform, needs.platforms),
     explain: (count) => `unsupported platform on ${nodes(count)}`,
   },
   {
@@ -95,7 +95,7 @@ export const filters: readonly Filter[] = [
   {
     name: "version",
     isActive: (needs) => needs.agent !== undefined,
-    passes: ({ node }, { needs }) => levelIn(node) >= (needs.agent?.level ?? 0),
+    passes: ({ node }, { needs }) => nodeLevel(node) >= (needs.agent?.level ?? 0),
     explain: (count) => `Skep is too old on ${nodes(count)}`,
   },
   {
@@ -108,7 +108,7 @@ export const filters: readonly Filter[] = [
     // Docker's plugin filter looks for the overlay driver instead, which every engine has.
     name: "network",
     isActive: (needs) => needs.overlayMtu > 0,
-    passes: ({ node }, { needs }) => overlayMissing(node) === "" && !isTooNarrow(node, needs),
+    passes: ({ node }, { needs }) => overlayUnsupportedReason(node) === "" && !isMtuTooSmall(node, needs),
     explain: (count) => `no overlay networks on ${nodes(count)}`,
   },
   {
@@ -125,25 +125,25 @@ export function activeFilters(needs: Needs): readonly Filter[] {
 }
 
 /** Needs, with the filters that have something to check for them. */
-export interface Filtered extends Asked {
+export interface FilteredRequest extends PlacementRequest {
   readonly filters: readonly Filter[];
 }
 
-export function passesAll(info: NodeInfo, asked: Filtered): boolean {
-  return asked.filters.every((filter) => filter.passes(info, asked));
+export function passesAll(info: NodeInfo, request: FilteredRequest): boolean {
+  return request.filters.every((filter) => filter.passes(info, request));
 }
 
 /** How many nodes each filter was the first to refuse, the largest number first (R-502). */
-export interface RefusalCount {
+export interface RejectionCount {
   readonly filter: FilterName;
   readonly count: number;
 }
 
-export function countRefusals(infos: Iterable<NodeInfo>, asked: Asked): readonly RefusalCount[] {
-  const active = activeFilters(asked.needs);
+export function countRejections(infos: Iterable<NodeInfo>, request: PlacementRequest): readonly RejectionCount[] {
+  const active = activeFilters(request.needs);
   const refused = active.map(() => 0);
   for (const info of infos) {
-    const at = active.findIndex((filter) => !filter.passes(info, asked));
+    const at = active.findIndex((filter) => !filter.passes(info, request));
     if (at >= 0) refused[at] = (refused[at] ?? 0) + 1;
   }
   return active
@@ -153,12 +153,12 @@ export function countRefusals(infos: Iterable<NodeInfo>, asked: Asked): readonly
 }
 
 /** Why no node takes a task, in Docker's words. */
-export function explain(refused: readonly RefusalCount[]): string {
-  return refused.length === 0 ? "no suitable node" : `no suitable node (${explainBare(refused)})`;
+export function explain(refused: readonly RejectionCount[]): string {
+  return refused.length === 0 ? "no suitable node" : `no suitable node (${explainRejections(refused)})`;
 }
 
 /** The same for a task whose node is given. */
-export function explainBare(refused: readonly RefusalCount[]): string {
+export function explainRejections(refused: readonly RejectionCount[]): string {
   return refused.map(({ filter, count }) => filters.find(({ name }) => name === filter)?.explain(count)).join("; ");
 }
 
@@ -167,7 +167,7 @@ function nodes(count: number): string {
 }
 
 /** Whether the node's MTU is too small for the largest packets of the task's networks: they would be lost. */
-export function isTooNarrow(node: Node, { overlayMtu }: Needs): boolean {
+export function isMtuTooSmall(node: Node, { overlayMtu }: Needs): boolean {
   const mtu = overlayMtuOf(node);
   return mtu > 0 && mtu < overlayMtu;
 }

@@ -12,14 +12,14 @@ import {
   type Allowance,
   allowancesOf,
   type Constraint,
-  type EngineNeed,
-  engineNeedOf,
-  type LevelNeed,
-  levelNeedOf,
-  matcherOf,
-  nodeLocalNeed,
+  constraintsMatcher,
+  type EngineRequirement,
+  engineRequirementOf,
+  type LevelRequirement,
+  levelRequirementOf,
+  nodeLocalRequirement,
   placementConstraints,
-  spreadOf,
+  spreadDescriptors,
 } from "../../model/index.js";
 
 export interface Needs {
@@ -36,9 +36,9 @@ export interface Needs {
   /** The maximum number of tasks of the service that a node may hold; 0: any number. */
   readonly maxReplicas: number;
   /** An option that only newer engines know. */
-  readonly engine: EngineNeed | undefined;
+  readonly engine: EngineRequirement | undefined;
   /** A part of the spec that only newer agents know. */
-  readonly agent: LevelNeed | undefined;
+  readonly agent: LevelRequirement | undefined;
   /** The kinds of host access that a node must allow. */
   readonly allowances: readonly Allowance[];
   /** The largest packet of the overlay networks that the tasks join; 0: they join none. */
@@ -52,7 +52,7 @@ export interface Needs {
 }
 
 /** The needs of a task, and its service: that service's tasks count against `maxReplicas`. */
-export interface Asked {
+export interface PlacementRequest {
   readonly serviceId: string;
   readonly needs: Needs;
 }
@@ -77,16 +77,16 @@ export function needsOf(
     generic: reserved?.generic ?? [],
     plugins: pluginsOf(spec, networkDrivers),
     constraints,
-    matches: matcherOf(constraints),
+    matches: constraintsMatcher(constraints),
     platforms: placement?.platforms ?? [],
     hostPorts: hostPortsOf(spec),
     maxReplicas: placement?.maxReplicas ?? 0,
-    engine: engineNeedOf(spec.task?.container),
-    agent: levelNeedOf(spec) ?? (nodeLocal ? nodeLocalNeed : undefined),
+    engine: engineRequirementOf(spec.task?.container),
+    agent: levelRequirementOf(spec) ?? (nodeLocal ? nodeLocalRequirement : undefined),
     allowances: allowancesOf(spec),
     overlayMtu,
     encryption,
-    spread: spreadOf(spec),
+    spread: spreadDescriptors(spec),
   };
   return { ...needs, classKey: classKeyOf(needs) };
 }

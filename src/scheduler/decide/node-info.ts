@@ -47,7 +47,7 @@ export class NodeInfo {
   }
 
   /** Takes over a new row of the node. */
-  become(node: Node): void {
+  replaceWith(node: Node): void {
     const previous = this.node;
     this.node = node;
     this.isReady = acceptsTasks(node);

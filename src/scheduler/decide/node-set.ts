@@ -10,7 +10,7 @@ export class NodeSet {
   /** The nodes with active tasks of each service. */
   readonly #holders = new Map<string, Set<NodeInfo>>();
   /** The node of each task. */
-  readonly #places = new Map<string, NodeInfo>();
+  readonly #nodeByTask = new Map<string, NodeInfo>();
 
   get size(): number {
     return this.#infos.size;
@@ -32,7 +32,7 @@ export class NodeSet {
   /** A new node, or a new row of a known one. */
   put(node: Node): NodeInfo {
     const known = this.#infos.get(node.id);
-    if (known !== undefined) known.become(node);
+    if (known !== undefined) known.replaceWith(node);
     const info = known ?? new NodeInfo(node);
     if (known === undefined) this.#infos.set(node.id, info);
     return info;
@@ -47,26 +47,26 @@ export class NodeSet {
     this.failures.forgetNode(info);
   }
 
-  placeOf(taskId: string): NodeInfo | undefined {
-    return this.#places.get(taskId);
+  nodeOfTask(taskId: string): NodeInfo | undefined {
+    return this.#nodeByTask.get(taskId);
   }
 
   /** Puts a task on a node, and takes it off the node where it was before. */
   occupy(info: NodeInfo, occupant: Occupant): void {
     this.vacate(occupant.taskId);
     info.add(occupant);
-    this.#places.set(occupant.taskId, info);
+    this.#nodeByTask.set(occupant.taskId, info);
     if (occupant.isActive)
       this.#holders.set(occupant.serviceId, (this.#holders.get(occupant.serviceId) ?? new Set()).add(info));
   }
 
   /** Takes a task off its node, and returns the node. */
   vacate(taskId: string): NodeInfo | undefined {
-    const info = this.#places.get(taskId);
+    const info = this.#nodeByTask.get(taskId);
     if (info === undefined) return undefined;
     const serviceId = info.occupants.get(taskId)?.serviceId ?? "";
     info.remove(taskId);
-    this.#places.delete(taskId);
+    this.#nodeByTask.delete(taskId);
     const holders = this.#holders.get(serviceId);
     if (info.countOf(serviceId) === 0) holders?.delete(info);
     if (holders?.size === 0) this.#holders.delete(serviceId);

@@ -36,7 +36,7 @@ export function place(
       candidates = new Candidates(nodes, group, comparator(context, scorers), ranksEachTask ? 1 : taskIds.length);
     const info = candidates.take();
     if (info === undefined) break;
-    placements.push(putOn(nodes, group, taskId, info));
+    placements.push(reserveOnNode(nodes, group, taskId, info));
     candidates.add(info, 1);
   }
   return placements;
@@ -47,11 +47,16 @@ export function place(
  * replicas per node refuses it: the old task still counts there. Otherwise a start-first update of a full service would
  * wait forever.
  */
-export function placeBeside(set: NodeSet, group: Group, taskId: string, replacedId: string): Placement | undefined {
-  const info = set.placeOf(replacedId);
+export function placeBesideReplaced(
+  set: NodeSet,
+  group: Group,
+  taskId: string,
+  replacedId: string,
+): Placement | undefined {
+  const info = set.nodeOfTask(replacedId);
   if (info === undefined || !mayExceedLimit(info, group, replacedId)) return undefined;
   const others = group.filters.filter((filter) => filter.name !== "max replicas");
-  return passesAll(info, { ...group, filters: others }) ? putOn(set, group, taskId, info) : undefined;
+  return passesAll(info, { ...group, filters: others }) ? reserveOnNode(set, group, taskId, info) : undefined;
 }
 
 /** Whether the node keeps the limit of replicas once the replaced task has left it. */
@@ -63,7 +68,7 @@ export function mayExceedLimit(info: NodeInfo, { serviceId, needs }: Group, repl
 }
 
 /** Counts the task on its node at once. */
-export function putOn(set: NodeSet, { needs, serviceId }: Group, taskId: string, info: NodeInfo): Placement {
+export function reserveOnNode(set: NodeSet, { needs, serviceId }: Group, taskId: string, info: NodeInfo): Placement {
   const generic = needs.generic.length === 0 ? none : claimGeneric(info.freeGeneric, needs.generic).claimed;
   set.occupy(info, { taskId, serviceId, needs, generic, isActive: true });
   return { taskId, info, generic };

@@ -1,7 +1,7 @@
 // The scorers that rank the nodes which passed the filters. The first scorer that tells two nodes apart
 // decides. Docker has the first three.
 
-import type { Asked, Needs } from "./needs.js";
+import type { Needs, PlacementRequest } from "./needs.js";
 import type { NodeInfo } from "./node-info.js";
 import type { NodeSet } from "./node-set.js";
 
@@ -18,7 +18,7 @@ export interface Scorer {
   prepare(context: ScoreContext): (info: NodeInfo) => number;
 }
 
-export interface ScoreContext extends Asked {
+export interface ScoreContext extends PlacementRequest {
   /** Service and revision. */
   readonly key: string;
   readonly nodes: NodeSet;

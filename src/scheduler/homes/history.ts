@@ -6,7 +6,7 @@ import { createdAtMs, isOnNode, isWanted, stateOf } from "../../model/index.js";
 import { slotKey, type View } from "../../store/index.js";
 
 /** The youngest other task of the slot that got a node. A task that its node rejected wrote nothing there. */
-export function lastPlaced(
+export function lastPlacedTask(
   view: View,
   task: Pick<Task, "id" | "serviceId" | "slot">,
   counts = (_other: Task): boolean => true,

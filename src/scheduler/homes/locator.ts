@@ -3,12 +3,12 @@
 
 import { type Log, wallTime } from "../../base/index.js";
 import { type Node, type Task, TaskState } from "../../gen/skep/v1/objects.js";
-import { hasLocalMounts, isAnswering, isBindFolder, isWanted, type LocalData, stateOf } from "../../model/index.js";
+import { hasLocalMounts, isBindFolder, isResponsive, isWanted, type LocalData, stateOf } from "../../model/index.js";
 import { dataUserOf, mayWrite, type RowChange, specOf, type Transaction, type Writer } from "../../store/index.js";
-import { lastPlaced } from "./history.js";
-import { isInDoubt, judge, type Question } from "./judge.js";
-import { type Departure, putRow, recordStart } from "./record.js";
-import type { Finding } from "./stay.js";
+import { lastPlacedTask } from "./history.js";
+import type { Finding } from "./placement.js";
+import { type DataWarning, putRow, recordStart } from "./record.js";
+import { type HomeQuery, needsVerification, resolveHome } from "./resolve.js";
 import { Survey, type SurveyModules } from "./survey.js";
 
 /** The tasks, and the rows, that one step looks at. */
@@ -17,7 +17,7 @@ const stepMax = 100;
 export interface LocatorModules extends SurveyModules {
   readonly writer: Writer;
   readonly log: Log;
-  readonly warn: (departure: Departure) => void;
+  readonly warn: (warning: DataWarning) => void;
 }
 
 export class Locator {
@@ -26,18 +26,18 @@ export class Locator {
   /** Tasks with local mounts that have started. */
   readonly #started = new Set<string>();
   /** The data whose row may have to be written, with the id of the task that needs it, or "". */
-  readonly #open = new Map<string, string>();
-  /** Those of `#open` that have news. */
+  readonly #unresolved = new Map<string, string>();
+  /** Those of `#unresolved` that have news. */
   readonly #due = new Set<string>();
   #mustScan = false;
 
   constructor(modules: LocatorModules) {
     this.#modules = modules;
-    const onNews = (id: string): void => {
-      if (this.#open.has(id)) this.#due.add(id);
-      modules.onNews(id);
+    const onUpdate = (id: string): void => {
+      if (this.#unresolved.has(id)) this.#due.add(id);
+      modules.onUpdate(id);
     };
-    this.#survey = new Survey({ ...modules, onNews });
+    this.#survey = new Survey({ ...modules, onUpdate });
   }
 
   get hasWork(): boolean {
@@ -56,9 +56,9 @@ export class Locator {
   note(change: RowChange): void {
     if (change.table === "volume") {
       if (change.row === undefined || change.row.home !== change.previous?.home) this.#survey.forget(change.id);
-      if (change.row !== undefined && isInDoubt(this.#modules.store, change.row)) this.#reopen(change.id, "");
+      if (change.row !== undefined && needsVerification(this.#modules.store, change.row)) this.#reopen(change.id, "");
     } else if (change.table === "node") {
-      if (standingOf(change.row) !== standingOf(change.previous)) this.#mustScan = true;
+      if (nodeFingerprint(change.row) !== nodeFingerprint(change.previous)) this.#mustScan = true;
     } else if (change.table === "service" && change.row?.revision !== change.previous?.revision) {
       this.#noteService(change.id);
     }
@@ -66,14 +66,14 @@ export class Locator {
 
   /** What the nodes said about a waiting task's data. Undefined: it is too early to tell. */
   find(data: LocalData, task: Task): Finding | undefined {
-    const question = this.#question(data.id, task);
-    const { finding, next } = judge(this.#modules.store, question);
+    const query = this.#buildQuery(data.id, task);
+    const { finding, next } = resolveHome(this.#modules.store, query);
     if (next !== undefined) this.#reopen(data.id, task.id);
     else if (finding.isFinal) this.#survey.conclude(data.id);
     else this.#survey.prolong(data.id);
     // A reason is a write, and most answers take a few milliseconds.
-    if (next !== undefined || (!finding.isFinal && question.answers.waitedMs < reasonAfterMs)) return undefined;
-    const expected = isBindFolder(data.id) ? undefined : question.answers.expectedOn;
+    if (next !== undefined || (!finding.isFinal && query.answers.waitedMs < reasonAfterMs)) return undefined;
+    const expected = isBindFolder(data.id) ? undefined : query.answers.expectedOn;
     return finding.holders.length === 0 && expected !== undefined ? { ...finding, holders: [expected] } : finding;
   }
 
@@ -91,20 +91,20 @@ export class Locator {
   async step(): Promise<void> {
     const { store, writer, clock, warn, log } = this.#modules;
     if (this.#mustScan) this.#scan();
-    const successors = take(this.#started, stepMax).filter((id) => this.#lookAtStarted(id));
-    const questions = take(this.#due, stepMax).flatMap((id) => this.#decided(id) ?? []);
+    const successors = take(this.#started, stepMax).filter((id) => this.#checkStartedTask(id));
+    const queries = take(this.#due, stepMax).flatMap((id) => this.#queryToWrite(id) ?? []);
     this.ask();
-    if (successors.length === 0 && questions.length === 0) return;
-    const homes = questions.map(({ id }) => store.table("volume").get(id)?.home);
-    const departures = await writer.update((tx) => {
+    if (successors.length === 0 && queries.length === 0) return;
+    const homes = queries.map(({ id }) => store.table("volume").get(id)?.home);
+    const warnings = await writer.update((tx) => {
       for (const id of successors) recordStart(tx, id);
-      return questions.flatMap((question) => write(tx, question, clock.now()));
+      return queries.flatMap((query) => writeResolution(tx, query, clock.now()));
     });
-    for (const departure of departures) warn(departure);
-    questions.forEach(({ id }, at) => {
+    for (const warning of warnings) warn(warning);
+    queries.forEach(({ id }, at) => {
       const node = store.table("volume").get(id)?.home;
       if (node !== homes[at]) log.info("volume found", { volume: id, node });
-      this.#modules.onNews(id);
+      this.#modules.onUpdate(id);
     });
   }
 
@@ -116,7 +116,7 @@ export class Locator {
     this.#mustScan = false;
     const { store } = this.#modules;
     for (const row of store.table("volume").all()) {
-      if (!isInDoubt(store, row)) continue;
+      if (!needsVerification(store, row)) continue;
       // The answers may be older than the node that changed.
       if (!row.isUnverified) this.#survey.forget(row.id);
       this.#reopen(row.id, "");
@@ -132,7 +132,7 @@ export class Locator {
   }
 
   /** Opens a question for each volume of the task without a row. True: a home moves after the task. */
-  #lookAtStarted(taskId: string): boolean {
+  #checkStartedTask(taskId: string): boolean {
     const { store } = this.#modules;
     const task = store.table("task").get(taskId);
     if (task === undefined || !mayWrite(store, "volume")) return false;
@@ -146,32 +146,32 @@ export class Locator {
 
   /** A running task is the better witness, so a waiting task does not displace it. */
   #reopen(id: string, taskId: string): void {
-    const known = this.#modules.store.table("task").get(this.#open.get(id) ?? "");
-    if (known === undefined || !isRunning(known)) this.#open.set(id, taskId);
+    const known = this.#modules.store.table("task").get(this.#unresolved.get(id) ?? "");
+    if (known === undefined || !isRunning(known)) this.#unresolved.set(id, taskId);
     this.#due.add(id);
   }
 
   /** The question about this data, if its row must be written now. */
-  #decided(id: string): Question | undefined {
+  #queryToWrite(id: string): HomeQuery | undefined {
     const { store } = this.#modules;
     const row = store.table("volume").get(id);
-    if (row !== undefined && row.home !== "" && !isInDoubt(store, row)) {
-      this.#open.delete(id);
+    if (row !== undefined && row.home !== "" && !needsVerification(store, row)) {
+      this.#unresolved.delete(id);
       return undefined;
     }
-    const question = this.#question(id, store.table("task").get(this.#open.get(id) ?? ""));
-    const { finding, next } = judge(store, question);
+    const query = this.#buildQuery(id, store.table("task").get(this.#unresolved.get(id) ?? ""));
+    const { finding, next } = resolveHome(store, query);
     if (!finding.isFinal) {
       this.#survey.prolong(id);
       return undefined;
     }
-    this.#open.delete(id);
+    this.#unresolved.delete(id);
     this.#survey.conclude(id);
-    if (next === undefined) this.#modules.onNews(id);
-    return next && question;
+    if (next === undefined) this.#modules.onUpdate(id);
+    return next && query;
   }
 
-  #question(id: string, task: Task | undefined): Question {
+  #buildQuery(id: string, task: Task | undefined): HomeQuery {
     const { store, clock } = this.#modules;
     const row = store.table("volume").get(id);
     const isOnlyCopy =
@@ -179,7 +179,7 @@ export class Locator {
     const measure = row === undefined ? isOnlyCopy && !isBindFolder(id) : row.isUnverified || row.home !== "";
     const answers = this.#survey.answersOf(id, measure);
     // A new reader goes where a writer would go. Measuring takes time, so it is done only if there is a choice.
-    const isNew = task !== undefined && !isBindFolder(id) && lastPlaced(store, task) === undefined;
+    const isNew = task !== undefined && !isBindFolder(id) && lastPlacedTask(store, task) === undefined;
     const hasChoice = isNew && [...answers.copies.values()].filter((copy) => copy !== undefined).length > 1;
     return { id, task, answers: hasChoice ? this.#survey.answersOf(id, true) : answers, nowMs: clock.now() };
   }
@@ -187,9 +187,9 @@ export class Locator {
 
 const reasonAfterMs = 900;
 
-function write(tx: Transaction, question: Question, nowMs: number): readonly Departure[] {
-  const task = question.task && tx.table("task").get(question.task.id);
-  const { next } = judge(tx, { ...question, task });
+function writeResolution(tx: Transaction, query: HomeQuery, nowMs: number): readonly DataWarning[] {
+  const task = query.task && tx.table("task").get(query.task.id);
+  const { next } = resolveHome(tx, { ...query, task });
   return next === undefined ? [] : putRow(tx, next, wallTime(nowMs));
 }
 
@@ -198,9 +198,9 @@ function isRunning(task: Task): boolean {
 }
 
 /** The facts of a node on which a doubt depends. */
-function standingOf(node: Node | undefined): string {
+function nodeFingerprint(node: Node | undefined): string {
   if (node === undefined) return "";
-  return `${node.status?.state} ${isAnswering(node)} ${node.description?.level} ${node.description?.hostname}`;
+  return `${node.status?.state} ${isResponsive(node)} ${node.description?.level} ${node.description?.hostname}`;
 }
 
 function take(ids: Set<string>, max: number): readonly string[] {

@@ -21,7 +21,7 @@ import {
 import {
   type DataUser,
   dataUserOf,
-  isBoundBy,
+  isBoundToHome,
   nameKey,
   slotKey,
   specOf,
@@ -29,11 +29,11 @@ import {
   type View,
 } from "../../store/index.js";
 import { successorNode } from "./history.js";
-import { type Basis, type Finding, namedMax } from "./stay.js";
+import { type DecisionInputs, type Finding, listedNodesMax } from "./placement.js";
 import { homesText, nameOfNode } from "./waits.js";
 
 /** A task starts without its data, or may do so. */
-export interface Departure {
+export interface DataWarning {
   readonly volume: string;
   readonly message: string;
 }
@@ -42,26 +42,27 @@ export function recordHomes(
   tx: Transaction,
   task: Task,
   node: Node,
-  basis: Basis,
+  inputs: DecisionInputs,
   now: WallTime,
-): readonly Departure[] {
+): readonly DataWarning[] {
   const user = dataUserOf(tx, task);
   if (isGlobal(user.spec)) return [];
   return user.data.flatMap((data) => {
     const row = tx.table("volume").get(data.id);
     const start = { view: tx, user, data, node, task };
-    const next = row === undefined ? first(start, basis.findings.get(data.id)) : later(start, row, basis);
+    const next =
+      row === undefined ? rowForFirstStart(start, inputs.findings.get(data.id)) : rowForLaterStart(start, row, inputs);
     return next === undefined ? [] : putRow(tx, next, now);
   });
 }
 
-export interface NextRow {
+export interface RowUpdate {
   readonly row: Volume;
   readonly warning?: string | undefined;
 }
 
 /** Writes the row if it differs. */
-export function putRow(tx: Transaction, { row, warning: message }: NextRow, at: WallTime): readonly Departure[] {
+export function putRow(tx: Transaction, { row, warning: message }: RowUpdate, at: WallTime): readonly DataWarning[] {
   const next = message === undefined ? row : { ...row, warning: { message, at } };
   if (!deepEqual(next, tx.table("volume").get(row.id))) tx.put("volume", next);
   return message === undefined ? [] : [{ volume: row.id, message }];
@@ -79,13 +80,13 @@ export function withStale(view: View, row: Volume, more: readonly string[]): Vol
   return { ...row, stale };
 }
 
-export function ownedBy({ serviceName, slot }: DataUser, id: string): Volume {
+export function newVolumeRow({ serviceName, slot }: DataUser, id: string): Volume {
   return Volume.fromPartial({ id, service: serviceName, slot });
 }
 
-export function silentText(view: View, silent: readonly string[]): string {
-  const names = silent.slice(0, namedMax).map((id) => nameOfNode(view, id));
-  return `${listSome(names, namedMax, silent.length)} did not answer`;
+export function unansweredText(view: View, silent: readonly string[]): string {
+  const names = silent.slice(0, listedNodesMax).map((id) => nameOfNode(view, id));
+  return `${listSome(names, listedNodesMax, silent.length)} did not answer`;
 }
 
 /** A task starts on a node. */
@@ -98,28 +99,28 @@ interface Start {
 }
 
 /** A folder gets a home only if the node has said that it lacks the folder, because Skep then creates it. */
-function first({ view, user, data, node }: Start, finding: Finding | undefined): NextRow | undefined {
+function rowForFirstStart({ view, user, data, node }: Start, finding: Finding | undefined): RowUpdate | undefined {
   if (!data.isOnlyCopy || finding === undefined || finding.isShared) return undefined;
   const { holders, silent } = finding;
   const isFolder = isBindFolder(data.id);
   if (isFolder && (holders.includes(node.id) || silent.includes(node.id))) return undefined;
   const unasked = silent.filter((id) => id !== node.id);
-  const row = withStale(view, { ...withHome(view, ownedBy(user, data.id), node), unasked }, holders);
+  const row = withStale(view, { ...withHome(view, newVolumeRow(user, data.id), node), unasked }, holders);
   const begins = `${taskName(user)} was placed on ${nodeName(node)} with a new ${dataName(data.id)}`;
   const [holder] = holders;
   if (isFolder && holder !== undefined)
     return { row, warning: `${begins}, but ${nameOfNode(view, holder)} has that folder` };
-  return { row, warning: unasked.length > 0 ? `${begins}, while ${silentText(view, unasked)}` : undefined };
+  return { row, warning: unasked.length > 0 ? `${begins}, while ${unansweredText(view, unasked)}` : undefined };
 }
 
-function later(start: Start, row: Volume, { obstacle }: Basis): NextRow {
+function rowForLaterStart(start: Start, row: Volume, { obstacle }: DecisionInputs): RowUpdate {
   const { view, user, data, node, task } = start;
-  if (!isBoundBy(view, user, data, row)) return { row: withStale(view, row, [node.id]) };
+  if (!isBoundToHome(view, user, data, row)) return { row: withStale(view, row, [node.id]) };
   if (row.home === node.id || row.home === "") return { row: withHome(view, withOwner(start, row), node) };
   const why = obstacle?.text ?? homesText(view, [row]);
   const warning = `${taskName(user)} was placed on ${nodeName(node)} without its data: ${why}`;
   const isLost = obstacle?.cause === "down" || obstacle?.cause === "drained" || obstacle?.cause === "removed";
-  const succeeds = successorNode(view, row) === undefined && takesHomeAlong(start, row, isLost);
+  const succeeds = successorNode(view, row) === undefined && takesOverHome(start, row, isLost);
   return { row: { ...withStale(view, row, [node.id]), successor: succeeds ? task.id : row.successor }, warning };
 }
 
@@ -133,30 +134,30 @@ export function recordStart(tx: Transaction, taskId: string): void {
     const row = tx.table("volume").get(data.id);
     if (node === undefined || row?.successor !== task.id) continue;
     const start = { view: tx, user, data, node, task };
-    const next = isOutlived(start, row) ? row : withHome(tx, withOwner(start, row), node);
+    const next = isSuperseded(start, row) ? row : withHome(tx, withOwner(start, row), node);
     tx.put("volume", { ...next, successor: "" });
   }
 }
 
 /** The home returned and kept the slot's task, and its replacement started before it heard that it must go. */
-function isOutlived({ view, task }: Start, { home }: Volume): boolean {
+function isSuperseded({ view, task }: Start, { home }: Volume): boolean {
   const slot = view.table("task").by("slot", slotKey(task.serviceId, task.slot, ""));
   return !isWanted(task) && [...slot].some((other) => other.nodeId === home && isWanted(other) && isOnNode(other));
 }
 
 /** A writer becomes the owner once the former owner is gone. A job that fills a volume yields to a service. */
 function withOwner({ view, user, data }: Start, row: Volume): Volume {
-  const owner = ownerOf(view, row);
+  const owner = ownerSpec(view, row);
   const isOwner = row.service === user.serviceName;
   const succeeds = data.isOnlyCopy && !isJob(user.spec) && (owner === undefined || isJob(owner));
   return isOwner || succeeds ? { ...row, service: user.serviceName, slot: user.slot } : row;
 }
 
 /** A second service never takes the home from a service that can stay there, or that must. */
-function takesHomeAlong({ view, user, data }: Start, row: Volume, isLost: boolean): boolean {
+function takesOverHome({ view, user, data }: Start, row: Volume, isLost: boolean): boolean {
   if (!data.isWritten || hasStrictWriter(view, user, row)) return false;
   if (row.service === user.serviceName) return true;
-  const owner = ownerOf(view, row);
+  const owner = ownerSpec(view, row);
   if (owner === undefined) return !isJob(user.spec);
   return isLost && !isJob(user.spec) && dataPolicyOf(owner, view.cluster) === "prefer";
 }
@@ -175,7 +176,7 @@ function hasStrictWriter(view: View, { serviceId }: DataUser, row: Volume): bool
   });
 }
 
-function ownerOf(view: View, row: Volume): DataUser["spec"] | undefined {
+function ownerSpec(view: View, row: Volume): DataUser["spec"] | undefined {
   const [service] = view.table("service").by("name", nameKey(row.service));
   return service && specOf(view, service);
 }

@@ -2,15 +2,15 @@
 
 import type { Clock, Timer } from "../../base/index.js";
 import type { VolumeCopy } from "../../gen/skep/v1/copies.js";
-import { isAnswering, type NodeVolumes } from "../../model/index.js";
+import { isResponsive, type NodeVolumes } from "../../model/index.js";
 import type { View } from "../../store/index.js";
 
 /** Nodes without an answer are asked again this often. */
 export const surveyTickMs = 1_000;
 /** Answers that were enough for a decision serve other tasks for this long. */
-const freshMs = 10_000;
+const cacheTtlMs = 10_000;
 /** No decision waits this long. */
-const inquiryMaxMs = 70_000;
+const lookupMaxMs = 70_000;
 /** The names in one request. */
 const namesMax = 100;
 
@@ -30,15 +30,15 @@ export interface SurveyModules {
   readonly clock: Clock;
   readonly volumes: Pick<NodeVolumes, "list">;
   /** There are new answers about this data, or time has passed. */
-  readonly onNews: (id: string) => void;
+  readonly onUpdate: (id: string) => void;
 }
 
-interface Inquiry {
+interface Lookup {
   readonly id: string;
   readonly measure: boolean;
   readonly copies: Map<string, VolumeCopy | undefined>;
   /** The nodes whose answer is awaited. */
-  readonly asked: Set<string>;
+  readonly awaited: Set<string>;
   readonly sinceMs: number;
   untilMs: number;
   isConcluded: boolean;
@@ -47,8 +47,8 @@ interface Inquiry {
 
 export class Survey {
   readonly #modules: SurveyModules;
-  readonly #inquiries = new Map<string, Inquiry>();
-  readonly #unsent = new Set<Inquiry>();
+  readonly #lookups = new Map<string, Lookup>();
+  readonly #unsent = new Set<Lookup>();
   #timer: Timer | undefined;
 
   constructor(modules: SurveyModules) {
@@ -58,69 +58,69 @@ export class Survey {
   /** The answers so far. New data is noted for the next `send`. `measure`: the last write of each copy is needed. */
   answersOf(id: string, measure: boolean): Answers {
     const nowMs = this.#modules.clock.monotonic();
-    let inquiry = this.#inquiries.get(id);
-    if (inquiry === undefined || (measure && !inquiry.measure)) {
-      const times = { sinceMs: nowMs, untilMs: nowMs + inquiryMaxMs };
-      inquiry = {
+    let lookup = this.#lookups.get(id);
+    if (lookup === undefined || (measure && !lookup.measure)) {
+      const times = { sinceMs: nowMs, untilMs: nowMs + lookupMaxMs };
+      lookup = {
         id,
         measure,
         copies: new Map(),
-        asked: new Set(),
+        awaited: new Set(),
         isConcluded: false,
-        expectedOn: inquiry?.expectedOn,
+        expectedOn: lookup?.expectedOn,
         ...times,
       };
-      this.#inquiries.set(id, inquiry);
-      this.#unsent.add(inquiry);
+      this.#lookups.set(id, lookup);
+      this.#unsent.add(lookup);
     }
     return {
-      copies: inquiry.copies,
-      isMeasured: inquiry.measure,
-      waitedMs: nowMs - inquiry.sinceMs,
-      expectedOn: inquiry.expectedOn,
+      copies: lookup.copies,
+      isMeasured: lookup.measure,
+      waitedMs: nowMs - lookup.sinceMs,
+      expectedOn: lookup.expectedOn,
     };
   }
 
   expect(id: string, nodeId: string): void {
-    const inquiry = this.#inquiries.get(id);
-    if (inquiry === undefined || inquiry.expectedOn !== undefined) return;
-    inquiry.expectedOn = nodeId;
-    this.#modules.onNews(id);
+    const lookup = this.#lookups.get(id);
+    if (lookup === undefined || lookup.expectedOn !== undefined) return;
+    lookup.expectedOn = nodeId;
+    this.#modules.onUpdate(id);
   }
 
   /** A decision has used the answers. */
   conclude(id: string): void {
-    const inquiry = this.#inquiries.get(id);
-    if (inquiry === undefined || inquiry.isConcluded) return;
-    inquiry.isConcluded = true;
-    inquiry.untilMs = this.#modules.clock.monotonic() + freshMs;
+    const lookup = this.#lookups.get(id);
+    if (lookup === undefined || lookup.isConcluded) return;
+    lookup.isConcluded = true;
+    lookup.untilMs = this.#modules.clock.monotonic() + cacheTtlMs;
   }
 
   /** A decision needs more answers, or more time. */
   prolong(id: string): void {
-    const inquiry = this.#inquiries.get(id);
-    if (!inquiry?.isConcluded) return;
-    inquiry.isConcluded = false;
-    inquiry.untilMs = inquiry.sinceMs + inquiryMaxMs;
-    this.#unsent.add(inquiry);
+    const lookup = this.#lookups.get(id);
+    if (!lookup?.isConcluded) return;
+    lookup.isConcluded = false;
+    lookup.untilMs = lookup.sinceMs + lookupMaxMs;
+    this.#unsent.add(lookup);
   }
 
   /** The answers are out of date. */
   forget(id: string): void {
-    this.#inquiries.delete(id);
+    this.#lookups.delete(id);
   }
 
   send(): void {
     if (this.#unsent.size === 0) return;
-    const inquiries = [...this.#unsent];
+    const lookups = [...this.#unsent];
     this.#unsent.clear();
     for (const node of this.#modules.store.table("node").all()) {
-      if (!isAnswering(node)) continue;
-      const open = inquiries.filter(({ copies, asked }) => !copies.has(node.id) && !asked.has(node.id));
+      if (!isResponsive(node)) continue;
+      const open = lookups.filter(({ copies, awaited }) => !copies.has(node.id) && !awaited.has(node.id));
       for (const measure of [false, true]) {
-        const alike = open.filter((inquiry) => inquiry.measure === measure);
+        const alike = open.filter((lookup) => lookup.measure === measure);
         for (let at = 0; at < alike.length; at += namesMax)
-          void this.#ask(node.id, alike.slice(at, at + namesMax), measure);
+          void this.#queryNode(node.id, alike.slice(at, at + namesMax), measure);
       }
     }
     this.#timer ??= this.#modules.clock.after(surveyTickMs, () => this.#tick());
@@ -129,35 +129,35 @@ export class Survey {
   stop(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
-    this.#inquiries.clear();
+    this.#lookups.clear();
     this.#unsent.clear();
   }
 
   /** Each node is asked by itself, so that a silent node delays no other answer. */
-  async #ask(nodeId: string, inquiries: readonly Inquiry[], measure: boolean): Promise<void> {
-    for (const { asked } of inquiries) asked.add(nodeId);
-    const names = inquiries.map(({ id }) => id);
+  async #queryNode(nodeId: string, lookups: readonly Lookup[], measure: boolean): Promise<void> {
+    for (const { awaited } of lookups) awaited.add(nodeId);
+    const names = lookups.map(({ id }) => id);
     const [answer] = await this.#modules.volumes.list({ names, nodeIds: [nodeId], measure });
-    for (const inquiry of inquiries) {
-      inquiry.asked.delete(nodeId);
+    for (const lookup of lookups) {
+      lookup.awaited.delete(nodeId);
       if (answer?.copies)
-        inquiry.copies.set(
+        lookup.copies.set(
           nodeId,
-          answer.copies.find(({ name }) => name === inquiry.id),
+          answer.copies.find(({ name }) => name === lookup.id),
         );
-      if (inquiry.asked.size === 0 && this.#inquiries.get(inquiry.id) === inquiry) this.#modules.onNews(inquiry.id);
+      if (lookup.awaited.size === 0 && this.#lookups.get(lookup.id) === lookup) this.#modules.onUpdate(lookup.id);
     }
   }
 
   #tick(): void {
-    const { clock, onNews } = this.#modules;
+    const { clock, onUpdate } = this.#modules;
     this.#timer = undefined;
-    for (const inquiry of [...this.#inquiries.values()]) {
-      if (clock.monotonic() >= inquiry.untilMs) this.#inquiries.delete(inquiry.id);
-      else if (!inquiry.isConcluded) this.#unsent.add(inquiry);
-      if (!inquiry.isConcluded) onNews(inquiry.id);
+    for (const lookup of [...this.#lookups.values()]) {
+      if (clock.monotonic() >= lookup.untilMs) this.#lookups.delete(lookup.id);
+      else if (!lookup.isConcluded) this.#unsent.add(lookup);
+      if (!lookup.isConcluded) onUpdate(lookup.id);
     }
     this.send();
-    if (this.#inquiries.size > 0) this.#timer ??= clock.after(surveyTickMs, () => this.#tick());
+    if (this.#lookups.size > 0) this.#timer ??= clock.after(surveyTickMs, () => this.#tick());
   }
 }

@@ -5,10 +5,10 @@ import { NodeAvailability } from "../../gen/skep/v1/specs.js";
 import type { Volume } from "../../gen/skep/v1/volume.js";
 import { dataName, nodeName } from "../../model/index.js";
 import type { View } from "../../store/index.js";
+import { runFilters } from "../decide/filter-failure.js";
 import type { Filter } from "../decide/filters.js";
-import type { Asked } from "../decide/needs.js";
+import type { PlacementRequest } from "../decide/needs.js";
 import type { NodeInfo } from "../decide/node-info.js";
-import { checksOf } from "../decide/refusal.js";
 
 export type DataCause =
   /** The home is Down. */
@@ -52,8 +52,8 @@ export interface Obstacle {
 }
 
 /** `failed`: the first filter that the home fails. */
-export function obstacleAt(row: Volume, info: NodeInfo, failed: Filter, asked: Asked): Obstacle {
-  const [cause, clause] = failed.name === "ready" ? unready(info) : unfit(info, failed, asked);
+export function obstacleAt(row: Volume, info: NodeInfo, failed: Filter, request: PlacementRequest): Obstacle {
+  const [cause, clause] = failed.name === "ready" ? notReadyCause(info) : filterCause(info, failed, request);
   return { cause, text: `${dataName(row.id)} is on ${nodeName(info.node)}, ${clause}` };
 }
 
@@ -76,17 +76,17 @@ export function nameOfNode(view: View, id: string): string {
   return node === undefined ? id : nodeName(node);
 }
 
-function unready({ node: { status, spec } }: NodeInfo): readonly [DataCause, string] {
+function notReadyCause({ node: { status, spec } }: NodeInfo): readonly [DataCause, string] {
   if (status?.state === NodeState.DOWN) return ["down", "which is down"];
   if (spec?.availability === NodeAvailability.DRAIN) return ["drained", "which is drained"];
   if (status?.state !== NodeState.READY || status.suspended) return ["unavailable", "which is unavailable"];
   return ["paused", "which is paused"];
 }
 
-function unfit(info: NodeInfo, failed: Filter, asked: Asked): readonly [DataCause, string] {
+function filterCause(info: NodeInfo, failed: Filter, request: PlacementRequest): readonly [DataCause, string] {
   // The free amounts are left out, because each change of the reason is a write.
   if (failed.name === "resource") return ["full", "which has insufficient resources"];
-  const detail = checksOf(asked, info).find(({ filter }) => filter === failed.name)?.refusal?.detail;
+  const detail = runFilters(request, info).find(({ filter }) => filter === failed.name)?.failure?.detail;
   const isFull = failed.name === "host port" || failed.name === "max replicas";
   return [isFull ? "full" : failed.name === "constraint" ? "constraint" : "unfit", `but ${detail}`];
 }

@@ -7,7 +7,7 @@ import type { EmbeddedOptions } from "../../engine/embedded/index.js";
 import { type Node, NodeState, type Task } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability, type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { findNode, findService } from "../../manager/control/index.js";
-import type { Leading, ManagerOptions } from "../../manager/index.js";
+import type { LeaderRuntime, ManagerOptions } from "../../manager/index.js";
 import { revisionOf, type Store, type Transaction } from "../../store/index.js";
 import { SeededRandom } from "../random.js";
 import { VirtualClock } from "../time.js";
@@ -139,7 +139,7 @@ export class SimCluster {
   }
 
   /** The parts that only the leader has; undefined while there is none. */
-  get leading(): Leading | undefined {
+  get leading(): LeaderRuntime | undefined {
     return this.managers.leader?.leading;
   }
 

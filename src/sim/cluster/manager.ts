@@ -5,7 +5,7 @@ import { type AgentMessage, type ManagerMessage, RefusalKind } from "../../gen/s
 import type { JoinMembersRequest, JoinMembersResponse } from "../../gen/skep/v1/members.js";
 import { type ClusterSpec, NodeAvailability, NodeRole } from "../../gen/skep/v1/specs.js";
 import { createCluster } from "../../manager/ca/index.js";
-import type { KnownManager, Leading, Manager, ManagerOptions } from "../../manager/index.js";
+import type { KnownManager, LeaderRuntime, Manager, ManagerOptions } from "../../manager/index.js";
 import { defaultAddressPool, defaultDataPathPort, defaultSubnetSize, initialClusterSpec } from "../../model/index.js";
 import { LogDamagedError } from "../../raft/index.js";
 import { newestLevel, type Store } from "../../store/index.js";
@@ -105,7 +105,7 @@ export class SimManager {
   }
 
   /** The parts that only the leader has. A paused leader answers nobody. */
-  get leading(): Leading | undefined {
+  get leading(): LeaderRuntime | undefined {
     return this.isPaused ? undefined : this.#running?.manager.leading;
   }
 

@@ -3,7 +3,7 @@
 
 import { type Clock, SwarmError } from "../../base/index.js";
 import { NodeRole } from "../../gen/skep/v1/specs.js";
-import type { Leading } from "../../manager/index.js";
+import type { LeaderRuntime } from "../../manager/index.js";
 import type { Store } from "../../store/index.js";
 import type { SeededRandom } from "../random.js";
 import type { LocalManager } from "./connector.js";
@@ -168,7 +168,7 @@ export class SimManagers {
   }
 
   /** A request by a user: any running manager gets it and forwards it. */
-  askAny<T>(request: (leading: Leading) => Promise<T>): Promise<T> {
+  askAny<T>(request: (leading: LeaderRuntime) => Promise<T>): Promise<T> {
     const all = this.all.filter(({ isUp, isPaused }) => isUp && !isPaused);
     const entryManager = all.length > 1 ? this.#modules.random.pick(all) : all[0];
     if (!entryManager) return Promise.reject(unavailable("no manager is up"));
@@ -176,7 +176,7 @@ export class SimManagers {
   }
 
   /** A request by a manager. It asks itself if it knows the leader, otherwise any other that it reaches. */
-  async askFor<T>(from: SimManager, request: (leading: Leading) => Promise<T>): Promise<T> {
+  async askFor<T>(from: SimManager, request: (leading: LeaderRuntime) => Promise<T>): Promise<T> {
     const { network } = this.#modules;
     const reached = this.all.filter(
       ({ name, isUp }) => isUp && network.carries(from.name, name) && network.carries(name, from.name),
@@ -193,7 +193,7 @@ export class SimManagers {
    * Asks the leader through one manager. Rejects with Unavailable when there was no answer; the request may still have
    * taken effect.
    */
-  async ask<T>(through: SimManager, request: (leading: Leading) => Promise<T>): Promise<T> {
+  async ask<T>(through: SimManager, request: (leading: LeaderRuntime) => Promise<T>): Promise<T> {
     const target = through.leading ? through : this.at(through.isPaused ? "" : (through.manager?.leaderAddr() ?? ""));
     if (!through.program || !target) throw unavailable("no manager that leads is known");
     const wires = [through.program];

@@ -39,7 +39,7 @@ export async function maintainMembership({ clock, manager, raftId, ...modules }:
     }
     try {
       const { peers } = await modules.join();
-      manager.peersAre(peers);
+      manager.setPeers(peers);
       await sleep(clock, joinSettleMs);
     } catch (error) {
       if (error instanceof SwarmError && error.kind === "AlreadyExists") modules.replaced();

@@ -3,7 +3,7 @@
 
 import { messageOf } from "../../base/index.js";
 import { NodeState } from "../../gen/skep/v1/objects.js";
-import { hasKilledEngines } from "../../model/index.js";
+import { hasCrashedEngine } from "../../model/index.js";
 import { SeededRandom } from "../random.js";
 import { digestMismatch } from "./checks/network.js";
 import { misroutedPacket } from "./checks/packets.js";
@@ -319,7 +319,7 @@ class Run {
       }
       await cluster.do(isCrashLooping(serviceOptions) ? user.stabilize(name, image) : user.setImage(name, image));
       // After an engine crashed twice soon after a task's start, the task waits until a user asks for it again.
-      if (cluster.tasks(name).some(hasKilledEngines)) await cluster.do(user.force(name));
+      if (cluster.tasks(name).some(hasCrashedEngine)) await cluster.do(user.force(name));
     }
   }
 
@@ -327,7 +327,7 @@ class Run {
   async #forceHeldBack(): Promise<boolean> {
     const { cluster } = this;
     const held = [...cluster.store.table("service").all()].filter(({ name, revision }) =>
-      cluster.tasks(name).some((task) => task.revision === revision && hasKilledEngines(task)),
+      cluster.tasks(name).some((task) => task.revision === revision && hasCrashedEngine(task)),
     );
     for (const { name } of held) await cluster.do(cluster.user.force(name));
     if (held.length > 0) await cluster.advance(leaderReactionMs);

@@ -6,7 +6,7 @@ import { simLabel } from "../../engine/embedded/index.js";
 import type { Node, Service } from "../../gen/skep/v1/objects.js";
 import { NetworkSpec, NodeAvailability, NodeRole, type NodeSpec, type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { type Control, findNode, findService, lostLeadership } from "../../manager/control/index.js";
-import type { Leading } from "../../manager/index.js";
+import type { LeaderRuntime } from "../../manager/index.js";
 import { specOf } from "../../store/index.js";
 import { type SimServiceOptions, serviceSpec } from "./spec.js";
 
@@ -15,7 +15,7 @@ const retryMs = 250;
 
 export interface UserModules {
   /** Asks the leader through any manager; rejects with Unavailable when there was no answer. */
-  readonly ask: <T>(request: (leading: Leading) => Promise<T>) => Promise<T>;
+  readonly ask: <T>(request: (leading: LeaderRuntime) => Promise<T>) => Promise<T>;
   readonly clock: Clock;
 }
 
@@ -209,7 +209,7 @@ export class User {
     return `request-${this.#name}${this.#requests}`;
   }
 
-  async #requestLeader<T>(request: (leader: Leading) => Promise<T>): Promise<T> {
+  async #requestLeader<T>(request: (leader: LeaderRuntime) => Promise<T>): Promise<T> {
     const { ask, clock } = this.#modules;
     const endMs = clock.monotonic() + this.#timeoutMs;
     for (;;) {

@@ -3,7 +3,7 @@
 import { type Clock, exponentialMs, sleep } from "../../base/index.js";
 import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { EndpointMode } from "../../gen/skep/v1/specs.js";
-import { drainingMark, drainMsOf } from "../../model/index.js";
+import { drainingSuffix, drainMsOf } from "../../model/index.js";
 
 /** Time between two counts. It grows, because each count makes the kernel go through all sockets of the host. */
 const pollBackoff = { firstMs: 25, maxMs: 250 };
@@ -34,7 +34,7 @@ export async function drain(task: TaskAssignment, modules: DrainModules, signal:
     const passedMs = clock.monotonic() - beganMs;
     if (open === 0 || passedMs >= limitMs) return open;
     if (!isReported && passedMs >= reportAfterMs) {
-      report(`${open} ${open === 1 ? "connection is" : "connections are"}${drainingMark}`);
+      report(`${open} ${open === 1 ? "connection is" : "connections are"}${drainingSuffix}`);
       isReported = true;
     }
     await sleep(clock, Math.ceil(Math.min(exponentialMs(pollBackoff, polls), limitMs - passedMs)), signal);

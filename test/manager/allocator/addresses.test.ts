@@ -4,8 +4,8 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { type Address, Network, TaskState } from "../../../src/gen/skep/v1/objects.js";
 import { type DeepPartial, EndpointMode, type ServiceSpec } from "../../../src/gen/skep/v1/specs.js";
 import { Allocator } from "../../../src/manager/allocator/index.js";
-import { heldBy } from "../../../src/model/index.js";
-import { networkWithoutNode, type Transaction } from "../../../src/store/index.js";
+import { waitReasonOf } from "../../../src/model/index.js";
+import { networkLackingNodeAddress, type Transaction } from "../../../src/store/index.js";
 import { aNode, aService, aTask, type MemoryStore, memoryStore, putService } from "../../support/memory.js";
 
 let m: MemoryStore;
@@ -18,7 +18,7 @@ function lead(): void {
   run.catch(() => undefined);
 }
 
-async function unlead(): Promise<void> {
+async function stepDown(): Promise<void> {
   stop.abort(new Error("over"));
   await expect(run).rejects.toThrow("over");
 }
@@ -27,7 +27,7 @@ beforeEach(() => {
   m = memoryStore();
   lead();
 });
-afterEach(unlead);
+afterEach(stepDown);
 
 const write = async (fn: (tx: Transaction) => void): Promise<void> => {
   await m.writer.update(fn);
@@ -195,7 +195,10 @@ describe("R-1105 a node", () => {
     await write((tx) => move(tx, "t1", TaskState.ASSIGNED, "n1"));
     const why = (): string | undefined => {
       const task = m.store.table("task").get("t1");
-      return task && heldBy(task, m.store.table("node").get("n1"), undefined, networkWithoutNode(m.store, task)).reason;
+      return (
+        task &&
+        waitReasonOf(task, m.store.table("node").get("n1"), undefined, networkLackingNodeAddress(m.store, task)).reason
+      );
     };
     expect(why()).toBe("network web has no free address for its node (10.0.1.0/29)");
     await write((tx) => move(tx, "t2", TaskState.SHUTDOWN));
@@ -254,7 +257,7 @@ test("a new leader releases the addresses of ended objects, and allocates no add
     putTasks(tx, 1, 3);
   });
   await write((tx) => move(tx, "t2", TaskState.RUNNING, "n1"));
-  await unlead();
+  await stepDown();
   m.changeLeader();
   await write((tx) => {
     tx.delete("task", "t1");

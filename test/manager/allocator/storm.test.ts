@@ -29,7 +29,7 @@ test.each([1, 2, 3, 4, 5, 6])("R-1103 R-1104 R-1105 addresses in a storm (seed %
     stop = new AbortController();
     run = new Allocator({ ...m, writer: m.writer }).run(stop.signal).catch((error: Error) => error.message);
   };
-  const unlead = async (): Promise<void> => {
+  const stepDown = async (): Promise<void> => {
     stop.abort(new Error("over"));
     expect(await run).toBe("over");
   };
@@ -98,7 +98,7 @@ test.each([1, 2, 3, 4, 5, 6])("R-1103 R-1104 R-1105 addresses in a storm (seed %
       }),
     () => clock.advance(pick([1, 5_000, restMs]) ?? 0),
     async () => {
-      await unlead();
+      await stepDown();
       m.changeLeader();
       lead();
       await clock.settle();
@@ -129,5 +129,5 @@ test.each([1, 2, 3, 4, 5, 6])("R-1103 R-1104 R-1105 addresses in a storm (seed %
   expect([rows("a"), store.table("network").get("a")]).toEqual([[], undefined]);
   await clock.advance(restMs);
   expect(store.table("address").size).toBe(0);
-  await unlead();
+  await stepDown();
 });

@@ -18,7 +18,7 @@ import { aCluster, aNode, type MemoryStore, memoryStore } from "../../support/me
 import { pki } from "../../support/pki.js";
 
 const dayMs = 24 * 3_600_000;
-const stranger: Caller = { address: "10.0.0.9" };
+const anonymous: Caller = { address: "10.0.0.9" };
 
 let created: NewCluster;
 let other: NewCluster;
@@ -68,7 +68,7 @@ describe("a joining node", () => {
   ] as const;
 
   test.each(roles)("with the %s token becomes a node of that role", async (kind, role) => {
-    const response = await ca.issue(stranger, joining({ joinToken: tokenOf(kind), hostname: "h2", availability: 1 }));
+    const response = await ca.issue(anonymous, joining({ joinToken: tokenOf(kind), hostname: "h2", availability: 1 }));
     const facts = pki.inspect(response.certificate, created.rootCa.certificate);
     expect(facts).toMatchObject({ nodeId: response.nodeId, clusterId: created.clusterId, role });
     expect(response).toMatchObject({ clusterId: created.clusterId, role, rootCertificate: created.rootCa.certificate });
@@ -85,72 +85,75 @@ describe("a joining node", () => {
 
   test("gets a certificate that lasts as long as the swarm says", async () => {
     await writeCluster({ nodeExpiryMs: 2 * dayMs });
-    const { notAfter } = await ca.issue(stranger, joining());
+    const { notAfter } = await ca.issue(anonymous, joining());
     expect(millis(notAfter)).toBe(memory.clock.now() + 2 * dayMs);
   });
 
-  const refused: readonly { title: string; asks: () => Partial<IssueRequest>; says: string }[] = [
+  const refused: readonly { title: string; asks: () => Partial<IssueRequest>; expectedError: string }[] = [
     {
       title: "without a token",
       asks: () => ({ joinToken: "" }),
-      says: "A valid join token is necessary to join this cluster",
+      expectedError: "A valid join token is necessary to join this cluster",
     },
     {
       title: "with a made-up token",
       asks: () => ({ joinToken: "SWMTKN-1-x-y" }),
-      says: "A valid join token is necessary to join this cluster",
+      expectedError: "A valid join token is necessary to join this cluster",
     },
     {
       title: "with a token of the right root and a wrong secret",
       asks: () => ({ joinToken: `${tokenOf("worker").slice(0, -1)}_` }),
-      says: "A valid join token is necessary to join this cluster",
+      expectedError: "A valid join token is necessary to join this cluster",
     },
     {
       title: "with another swarm's token",
       asks: () => ({ joinToken: other.rootCa.joinTokens?.worker ?? "" }),
-      says: "A valid join token is necessary to join this cluster",
+      expectedError: "A valid join token is necessary to join this cluster",
     },
     {
       title: "with a longer token",
       asks: () => ({ joinToken: `${tokenOf("worker")}0` }),
-      says: "A valid join token is necessary to join this cluster",
+      expectedError: "A valid join token is necessary to join this cluster",
     },
     {
       title: "with a request too long",
       asks: () => ({ csr: "x".repeat(20_000) }),
-      says: "invalid certificate request: larger than 16384 bytes",
+      expectedError: "invalid certificate request: larger than 16384 bytes",
     },
     {
       title: "without a request",
       asks: () => ({ csr: "" }),
-      says: "invalid certificate request: not a PEM certificate request",
+      expectedError: "invalid certificate request: not a PEM certificate request",
     },
     {
       title: "with a hostname too long",
       asks: () => ({ hostname: "h".repeat(300) }),
-      says: "invalid hostname: longer than 255 characters",
+      expectedError: "invalid hostname: longer than 255 characters",
     },
     {
       title: "with a line in its hostname",
       asks: () => ({ hostname: "a\nb" }),
-      says: "invalid hostname: it has control characters",
+      expectedError: "invalid hostname: it has control characters",
     },
     {
       title: "with an availability there is not",
       asks: () => ({ availability: 9 as never }),
-      says: "invalid node availability: 9",
+      expectedError: "invalid node availability: 9",
     },
   ];
 
-  test.each(refused)("$title is refused", async ({ asks, says }) => {
+  test.each(refused)("$title is refused", async ({ asks, expectedError }) => {
     const nodes = memory.store.table("node").size;
-    await expect(ca.issue(stranger, joining(asks()))).rejects.toMatchObject({ kind: "InvalidArgument", message: says });
+    await expect(ca.issue(anonymous, joining(asks()))).rejects.toMatchObject({
+      kind: "InvalidArgument",
+      message: expectedError,
+    });
     expect(memory.store.table("node").size).toBe(nodes);
   });
 
   test("is logged with its address when it is refused, and without the data that it sent", async () => {
     const joinToken = `${tokenOf("worker").slice(0, -1)}_`;
-    await expect(ca.issue(stranger, joining({ joinToken }))).rejects.toThrow();
+    await expect(ca.issue(anonymous, joining({ joinToken }))).rejects.toThrow();
     expect(lines).toEqual([
       {
         message: "certificate refused",
@@ -169,7 +172,7 @@ describe("a joining node", () => {
     const random = { bytes, next: () => 0 };
     const taken = newId({ ...random, bytes: (count) => new Uint8Array(count).fill(1) });
     await memory.writer.update((tx) => tx.put("node", aNode({ id: taken })));
-    const { nodeId } = await newCa(pki, random).issue(stranger, joining());
+    const { nodeId } = await newCa(pki, random).issue(anonymous, joining());
     expect([nodeId === taken, drawn]).toEqual([false, 2]);
     expect(memory.store.table("node").get(taken)?.description?.hostname).toBe(taken);
   });
@@ -181,8 +184,8 @@ describe("rotating tokens", () => {
     await memory.writer.update((tx) => ca.rotateTokens(tx, { worker: true }));
     expect([tokenOf("worker") === worker, tokenOf("manager") === manager]).toEqual([false, true]);
     expect(tokenOf("worker").slice(0, 60)).toBe(worker.slice(0, 60));
-    await expect(ca.issue(stranger, joining({ joinToken: worker }))).rejects.toThrow("A valid join token");
-    await ca.issue(stranger, joining({ joinToken: manager }));
+    await expect(ca.issue(anonymous, joining({ joinToken: worker }))).rejects.toThrow("A valid join token");
+    await ca.issue(anonymous, joining({ joinToken: manager }));
     await ca.issue({ address: "", nodeId: created.nodeId }, joining({ joinToken: "" }));
   });
 
@@ -195,7 +198,7 @@ describe("rotating tokens", () => {
       },
     });
     const nodes = memory.store.table("node").size;
-    await expect(slow.issue(stranger, joining())).rejects.toThrow("A valid join token is necessary");
+    await expect(slow.issue(anonymous, joining())).rejects.toThrow("A valid join token is necessary");
     expect(memory.store.table("node").size).toBe(nodes);
   });
 });
@@ -230,15 +233,18 @@ describe("a renewal", () => {
   });
 
   test("is refused to a node that was just removed", async () => {
-    const joined = await ca.issue(stranger, joining());
+    const joined = await ca.issue(anonymous, joining());
     const caller = { address: "", nodeId: joined.nodeId };
     await remove(joined.nodeId);
-    const says = `Permission denied: node ${joined.nodeId} was removed from swarm`;
-    await expect(ca.issue(caller, joining())).rejects.toMatchObject({ kind: "PermissionDenied", message: says });
+    const expectedError = `Permission denied: node ${joined.nodeId} was removed from swarm`;
+    await expect(ca.issue(caller, joining())).rejects.toMatchObject({
+      kind: "PermissionDenied",
+      message: expectedError,
+    });
   });
 
   test("is refused to a node removed while it is made (CA2)", async () => {
-    const joined = await ca.issue(stranger, joining());
+    const joined = await ca.issue(anonymous, joining());
     const slow = newCa({
       ...pki,
       issue: async (...args) => {
@@ -260,7 +266,7 @@ describe("a renewal", () => {
         return pki.issue(...args);
       },
     });
-    await expect(slow.issue(stranger, joining())).rejects.toMatchObject({
+    await expect(slow.issue(anonymous, joining())).rejects.toMatchObject({
       kind: "Unavailable",
       message: "the swarm changed its leader while the certificate was being issued; try again",
     });
@@ -272,13 +278,13 @@ describe("a node whose certificate expired while it was away", () => {
   let fresh: NewRequest;
 
   beforeEach(async () => {
-    joined = await ca.issue(stranger, joining());
+    joined = await ca.issue(anonymous, joining());
     fresh = await pki.createRequest();
     await memory.clock.advance(200 * dayMs);
   });
 
   test("renews by proving that it has its key", async () => {
-    const response = await ca.issue(stranger, shown());
+    const response = await ca.issue(anonymous, shown());
     expect(response.nodeId).toBe(joined.nodeId);
     expect(millis(response.notAfter)).toBe(memory.clock.now() + 90 * dayMs);
   });
@@ -287,37 +293,37 @@ describe("a node whose certificate expired while it was away", () => {
     title: string;
     asks: () => Promise<Partial<IssueRequest>>;
     kind: string;
-    says: string | RegExp;
+    expectedError: string | RegExp;
   }[] = [
     {
       title: "without a proof",
       asks: async () => ({ expiredProof: Buffer.alloc(0) }),
       kind: "PermissionDenied",
-      says: "Permission denied: the request is not signed by the key of the expired certificate",
+      expectedError: "Permission denied: the request is not signed by the key of the expired certificate",
     },
     {
       title: "with a proof of another key",
       asks: async () => ({ expiredProof: Buffer.from(pki.prove(fresh.key, fresh.csr)) }),
       kind: "PermissionDenied",
-      says: "Permission denied: the request is not signed by the key of the expired certificate",
+      expectedError: "Permission denied: the request is not signed by the key of the expired certificate",
     },
     {
       title: "with a proof for another request",
       asks: async () => ({ csr: (await pki.createRequest()).csr }),
       kind: "PermissionDenied",
-      says: "Permission denied: the request is not signed by the key of the expired certificate",
+      expectedError: "Permission denied: the request is not signed by the key of the expired certificate",
     },
     {
       title: "with another swarm's certificate",
       asks: async () => ({ expiredCertificate: other.credentials.certificate }),
       kind: "InvalidArgument",
-      says: "the certificate was not issued by this swarm's certificate authority",
+      expectedError: "the certificate was not issued by this swarm's certificate authority",
     },
     {
       title: "with garbage for a certificate",
       asks: async () => ({ expiredCertificate: "garbage" }),
       kind: "InvalidArgument",
-      says: "not a PEM certificate",
+      expectedError: "not a PEM certificate",
     },
     {
       title: "with our certificate for another swarm",
@@ -332,7 +338,7 @@ describe("a node whose certificate expired while it was away", () => {
         return { expiredCertificate: (await pki.issue(created.rootCa, request.csr, profile)).certificate };
       },
       kind: "PermissionDenied",
-      says: "Permission denied: the expired certificate belongs to another swarm",
+      expectedError: "Permission denied: the expired certificate belongs to another swarm",
     },
     {
       title: "with a certificate that is not its last",
@@ -341,7 +347,7 @@ describe("a node whose certificate expired while it was away", () => {
         return {};
       },
       kind: "PermissionDenied",
-      says: /^Permission denied: the expired certificate is not the latest certificate of node [0-9a-z]{25}$/,
+      expectedError: /^Permission denied: the expired certificate is not the latest certificate of node [0-9a-z]{25}$/,
     },
     {
       title: "that was removed",
@@ -350,15 +356,15 @@ describe("a node whose certificate expired while it was away", () => {
         return {};
       },
       kind: "PermissionDenied",
-      says: /^Permission denied: node [0-9a-z]{25} was removed from swarm$/,
+      expectedError: /^Permission denied: node [0-9a-z]{25} was removed from swarm$/,
     },
   ];
 
-  test.each(refused)("$title is refused", async ({ asks, kind, says }) => {
-    const failed = await ca.issue(stranger, shown(await asks())).catch((error: unknown) => error);
+  test.each(refused)("$title is refused", async ({ asks, kind, expectedError }) => {
+    const failed = await ca.issue(anonymous, shown(await asks())).catch((error: unknown) => error);
     expect(failed).toMatchObject({ kind });
-    if (typeof says === "string") expect((failed as Error).message).toBe(says);
-    else expect((failed as Error).message).toMatch(says);
+    if (typeof expectedError === "string") expect((failed as Error).message).toBe(expectedError);
+    else expect((failed as Error).message).toMatch(expectedError);
   });
 
   function shown(overrides: Partial<IssueRequest> = {}): IssueRequest {
@@ -374,7 +380,7 @@ describe("a node whose certificate expired while it was away", () => {
 
 describe("removed nodes", () => {
   test("are remembered until their certificate has expired", async () => {
-    const joined = await ca.issue(stranger, joining());
+    const joined = await ca.issue(anonymous, joining());
     const removed = new RemovedNodes(memory.store);
     expect(removed.has(joined.nodeId)).toBe(false);
     await remove(joined.nodeId);

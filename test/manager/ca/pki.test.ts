@@ -111,64 +111,76 @@ describe("a node's certificate", () => {
 });
 
 describe("a request that is not signed", () => {
-  const rows: readonly { title: string; csr: () => Promise<string> | string; says: string | RegExp }[] = [
-    { title: "nothing", csr: () => "", says: "not a PEM certificate request" },
-    { title: "text", csr: () => "please", says: "not a PEM certificate request" },
-    { title: "a certificate", csr: () => root.certificate, says: "not a PEM certificate request" },
-    { title: "a key", csr: () => request.key, says: "not a PEM certificate request" },
-    { title: "too much", csr: () => request.csr + " ".repeat(20_000), says: "larger than 16384 bytes" },
-    { title: "an empty frame", csr: () => framed(""), says: /not a certificate request/ },
-    { title: "garbage in its frame", csr: () => framed("AAAA"), says: /not a certificate request/ },
-    { title: "no base 64", csr: () => framed("%%%%"), says: /not a certificate request/ },
-    { title: "half of one", csr: () => framed(body(request.csr).slice(0, 100)), says: /not a certificate request/ },
+  const rows: readonly { title: string; csr: () => Promise<string> | string; expectedError: string | RegExp }[] = [
+    { title: "nothing", csr: () => "", expectedError: "not a PEM certificate request" },
+    { title: "text", csr: () => "please", expectedError: "not a PEM certificate request" },
+    { title: "a certificate", csr: () => root.certificate, expectedError: "not a PEM certificate request" },
+    { title: "a key", csr: () => request.key, expectedError: "not a PEM certificate request" },
+    { title: "too much", csr: () => request.csr + " ".repeat(20_000), expectedError: "larger than 16384 bytes" },
+    { title: "an empty frame", csr: () => framed(""), expectedError: /not a certificate request/ },
+    { title: "garbage in its frame", csr: () => framed("AAAA"), expectedError: /not a certificate request/ },
+    { title: "no base 64", csr: () => framed("%%%%"), expectedError: /not a certificate request/ },
+    {
+      title: "half of one",
+      csr: () => framed(body(request.csr).slice(0, 100)),
+      expectedError: /not a certificate request/,
+    },
     {
       title: "a certificate in its frame",
       csr: () => framed(body(root.certificate)),
-      says: /not a certificate request/,
+      expectedError: /not a certificate request/,
     },
-    { title: "a signature of another key", csr: () => forged(), says: "it is not signed by its own key" },
-    { title: "a small RSA key", csr: () => csrOf(rsa(1024)), says: "an RSA key needs at least 2048 bits" },
+    { title: "a signature of another key", csr: () => forged(), expectedError: "it is not signed by its own key" },
+    { title: "a small RSA key", csr: () => csrOf(rsa(1024)), expectedError: "an RSA key needs at least 2048 bits" },
     {
       title: "a key of another kind",
       csr: () => csrOf({ name: "Ed25519" }),
-      says: "its key must be RSA, or ECDSA on P-256, P-384 or P-521",
+      expectedError: "its key must be RSA, or ECDSA on P-256, P-384 or P-521",
     },
     {
       title: "an old hash",
       csr: () => csrOf({ ...rsa(2048), hash: "SHA-1" }),
-      says: "it must be signed with SHA-256, SHA-384 or SHA-512",
+      expectedError: "it must be signed with SHA-256, SHA-384 or SHA-512",
     },
   ];
 
-  test.each(rows)("$title", async ({ csr, says }) => {
+  test.each(rows)("$title", async ({ csr, expectedError }) => {
     const failed = await pki.issue(root, await csr(), profileOf(NodeRole.WORKER)).catch((error: unknown) => error);
     expect(failed).toMatchObject({ kind: "InvalidArgument" });
     const text = String((failed as Error).message);
-    if (typeof says === "string") expect(text).toBe(`invalid certificate request: ${says}`);
-    else expect(text).toMatch(says);
+    if (typeof expectedError === "string") expect(text).toBe(`invalid certificate request: ${expectedError}`);
+    else expect(text).toMatch(expectedError);
   });
 });
 
 describe("a foreign certificate", () => {
-  const rows: readonly { title: string; certificate: () => Promise<string> | string; says: string | RegExp }[] = [
-    { title: "nothing", certificate: () => "", says: "not a PEM certificate" },
-    { title: "text", certificate: () => "hello", says: "not a PEM certificate" },
-    { title: "a request", certificate: () => request.csr, says: "not a PEM certificate" },
-    { title: "too much", certificate: () => root.certificate + "x".repeat(70_000), says: "not a PEM certificate" },
+  const rows: readonly {
+    title: string;
+    certificate: () => Promise<string> | string;
+    expectedError: string | RegExp;
+  }[] = [
+    { title: "nothing", certificate: () => "", expectedError: "not a PEM certificate" },
+    { title: "text", certificate: () => "hello", expectedError: "not a PEM certificate" },
+    { title: "a request", certificate: () => request.csr, expectedError: "not a PEM certificate" },
+    {
+      title: "too much",
+      certificate: () => root.certificate + "x".repeat(70_000),
+      expectedError: "not a PEM certificate",
+    },
     {
       title: "garbage in its frame",
       certificate: () => "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n",
-      says: /^not a certificate: /,
+      expectedError: /^not a certificate: /,
     },
     {
       title: "of another authority with the same name",
       certificate: async () => (await pki.issue(other, request.csr, profileOf(NodeRole.WORKER))).certificate,
-      says: "the certificate was not issued by this swarm's certificate authority",
+      expectedError: "the certificate was not issued by this swarm's certificate authority",
     },
     {
       title: "the root itself",
       certificate: () => root.certificate,
-      says: "the certificate belongs to a CA, not to a node",
+      expectedError: "the certificate belongs to a CA, not to a node",
     },
     {
       title: "without a role",
@@ -176,7 +188,7 @@ describe("a foreign certificate", () => {
         const profile = { ...profileOf(NodeRole.WORKER), organizationalUnit: "swarm-admin" as never };
         return (await pki.issue(root, request.csr, profile)).certificate;
       },
-      says: "the certificate does not name a node, a swarm and a role",
+      expectedError: "the certificate does not name a node, a swarm and a role",
     },
     {
       title: "whose name pretends to be a line of the subject",
@@ -188,13 +200,13 @@ describe("a foreign certificate", () => {
         };
         return (await pki.issue(root, request.csr, profile)).certificate;
       },
-      says: "the certificate does not name a node, a swarm and a role",
+      expectedError: "the certificate does not name a node, a swarm and a role",
     },
   ];
 
-  test.each(rows)("$title", async ({ certificate, says }) => {
+  test.each(rows)("$title", async ({ certificate, expectedError }) => {
     const text = await certificate();
-    expect(() => pki.inspect(text, root.certificate)).toThrow(says);
+    expect(() => pki.inspect(text, root.certificate)).toThrow(expectedError);
   });
 
   test("does not match another certificate's key", async () => {

@@ -2,7 +2,7 @@
 
 import { beforeEach, expect, test } from "vitest";
 import { NodeRole } from "../../../src/gen/skep/v1/specs.js";
-import { demotionRefusal, type ManagerStatus } from "../../../src/manager/control/index.js";
+import { demotionError, type ManagerStatus } from "../../../src/manager/control/index.js";
 import { aNode, type MemoryStore, memoryStore } from "../../support/memory.js";
 
 const lost = "can't remove member from the raft: this would result in a loss of quorum";
@@ -47,6 +47,6 @@ test.each(cases)("demoting %s (%j) → %s", async (_name, kinds, expected) => {
   });
   const node = memory.store.table("node").get("m0");
   if (node === undefined) throw new Error("no such node");
-  const refusal = demotionRefusal(node, memory.store, { all: () => managers });
+  const refusal = demotionError(node, memory.store, { all: () => managers });
   expect(refusal?.message).toBe(expected);
 });

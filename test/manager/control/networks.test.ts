@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { Address, TaskState } from "../../../src/gen/skep/v1/objects.js";
 import { type DeepPartial, NetworkSpec } from "../../../src/gen/skep/v1/specs.js";
 import { findNetwork } from "../../../src/manager/control/index.js";
-import { needsIn } from "../../../src/scheduler/networks.js";
+import { needsWithNetworks } from "../../../src/scheduler/networks.js";
 import { aNode, aServiceSpec, aTask } from "../../support/memory.js";
 import { type Controlled, controlled, plain } from "./support.js";
 
@@ -11,18 +11,18 @@ beforeEach(async () => {
   c = await controlled();
 });
 
-interface Wish {
+interface NetworkOptions {
   readonly name?: string;
   readonly driver?: string;
   readonly labels?: Record<string, string>;
   readonly spec?: DeepPartial<NetworkSpec>;
 }
 
-const create = ({ name = "web", driver = "overlay", labels = {}, spec = {} }: Wish = {}): Promise<string> =>
+const create = ({ name = "web", driver = "overlay", labels = {}, spec = {} }: NetworkOptions = {}): Promise<string> =>
   c.control.networks.create(c.request(), { name, driver, labels, spec: NetworkSpec.fromPartial(spec) });
 const remove = (input: string): Promise<void> => c.control.networks.remove(c.request(), input);
-const withSubnet = (subnet: string, more = {}): Wish => ({ spec: { ipam: [{ subnet, ...more }] } });
-const vxlan = (id: string): Wish => ({
+const withSubnet = (subnet: string, more = {}): NetworkOptions => ({ spec: { ipam: [{ subnet, ...more }] } });
+const vxlan = (id: string): NetworkOptions => ({
   spec: { driverOptions: { "com.docker.network.driver.overlay.vxlanid_list": id } },
 });
 const joins = (target: string, name = "api") =>
@@ -32,16 +32,21 @@ describe("R-1101 create", () => {
   test("stores the requested network, once per request", async () => {
     const request = c.request();
     const spec: DeepPartial<NetworkSpec> = { internal: true, ipam: [{ subnet: "10.9.0.0/24" }] };
-    const wish = {
+    const options = {
       name: "web",
       driver: "overlay",
       labels: { a: "b" },
       spec: NetworkSpec.fromPartial(spec),
     };
-    const id = await c.control.networks.create(request, wish);
-    expect(await c.control.networks.create(request, wish)).toBe(id);
-    expect(c.store.table("network").get(id)).toMatchObject({ ...wish, id, predefined: false, allocation: undefined });
-    expect([...c.store.table("network").all()].filter(({ name }) => name === wish.name)).toHaveLength(1);
+    const id = await c.control.networks.create(request, options);
+    expect(await c.control.networks.create(request, options)).toBe(id);
+    expect(c.store.table("network").get(id)).toMatchObject({
+      ...options,
+      id,
+      predefined: false,
+      allocation: undefined,
+    });
+    expect([...c.store.table("network").all()].filter(({ name }) => name === options.name)).toHaveLength(1);
   });
 
   test.each([
@@ -90,9 +95,9 @@ describe("R-1101 create", () => {
       { spec: { driverOptions: { "com.docker.network.driver.mtu": "0" } } },
       'invalid MTU value "0"',
     ],
-  ] satisfies [string, Wish, string][])("refuses %s", async (_title, wish, text) => {
+  ] satisfies [string, NetworkOptions, string][])("refuses %s", async (_title, options, text) => {
     const { version } = c.store;
-    await expect(create(wish)).rejects.toThrow(text);
+    await expect(create(options)).rejects.toThrow(text);
     expect(c.store.version).toBe(version);
   });
 
@@ -222,7 +227,7 @@ test("a node-local network needs its driver and a new agent, and stays while a s
   const description = { engine: { plugins: [{ type: "Network", name: "macvlan" }] } };
   await c.writer.update((tx) => tx.put("node", aNode({ id: "lan-node", node: { description } })));
   const id = await create({ name: "lan", driver: "macvlan" });
-  expect(needsIn(c.store, joins(id), [id])).toMatchObject({
+  expect(needsWithNetworks(c.store, joins(id), [id])).toMatchObject({
     plugins: [{ type: "Network", name: "macvlan" }],
     agent: { level: 2 },
     overlayMtu: 0,

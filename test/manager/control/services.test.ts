@@ -81,7 +81,7 @@ describe("create", () => {
   });
 
   test("fails with Docker's message when leadership is lost", async () => {
-    c.store.unlead();
+    c.store.stepDown();
     await expect(create(image("a"))).rejects.toMatchObject({
       kind: "Unknown",
       message: expect.stringContaining("does not have a leader") as string,
@@ -224,7 +224,7 @@ describe("the test of a healthcheck", () => {
     const id = await create(image("a"));
     await expect(update(id, checked(...words))).rejects.toMatchObject(refusal);
     const asked = { service: "web", version: undefined, spec: checked(...words), options: plain };
-    expect(() => c.control.services.rehearse(asked, () => undefined)).toThrow(text);
+    expect(() => c.control.services.dryRun(asked, () => undefined)).toThrow(text);
   });
 
   test.each([

@@ -27,7 +27,7 @@ export async function controlled(): Promise<Controlled> {
   const ca: CertificateAuthority = {
     settingsFor: async (config) => ({ config }),
     rotateTokens: (_, which) => void rotated.push(which),
-    settleUnlockKey: () => undefined,
+    reconcileUnlockKey: () => undefined,
     unlockKey: () => "",
   };
   const managers = new Map<string, ManagerStatus>([

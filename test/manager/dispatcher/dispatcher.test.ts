@@ -65,7 +65,7 @@ describe("a session", () => {
     expect(node?.status?.addr).toBe("192.0.2.7");
     expect(node?.description?.hostname).toBe("h1");
     expect(agent.kinds()).toEqual(["welcome", "assignments"]);
-    expect(agent.heard[0]?.message?.value).toMatchObject({
+    expect(agent.received[0]?.message?.value).toMatchObject({
       clusterId: "cluster-1",
       state: { node, managers: leader.managers, heartbeatPeriod: { seconds: 1, nanos: 0 } },
     });
@@ -178,7 +178,7 @@ describe("a session", () => {
       if (node) tx.put("node", { ...node, role: 1 });
     });
     await leader.clock.settle();
-    const states = agent.heard.flatMap(({ message }) => (message?.$case === "state" ? [message.value] : []));
+    const states = agent.received.flatMap(({ message }) => (message?.$case === "state" ? [message.value] : []));
     expect(states.map(({ managers, node }) => [managers.length, node?.role])).toEqual([
       [2, 0],
       [2, 1],
@@ -281,11 +281,11 @@ describe("statuses", () => {
     expect(taskState(leader, "t")).toBe("RUNNING");
     expect(leader.store.table("task").get("t")?.status?.appliedAt).toEqual(wallTime(leader.clock.now()));
     expect(taskState(leader, "other")).toBe("ASSIGNED");
-    expect(agent.heard.at(-1)?.message).toEqual({ $case: "statuses", value: { number: 7 } });
+    expect(agent.received.at(-1)?.message).toEqual({ $case: "statuses", value: { number: 7 } });
     agent.report({ number: 8, tasks: [{ taskId: "t", status: aStatus("PREPARING") }] });
     await leader.clock.settle();
     expect(taskState(leader, "t")).toBe("RUNNING");
-    expect(agent.heard.at(-1)?.message).toEqual({ $case: "statuses", value: { number: 8 } });
+    expect(agent.received.at(-1)?.message).toEqual({ $case: "statuses", value: { number: 8 } });
     await leader.stop();
   });
 

@@ -57,10 +57,10 @@ describe("a silent node", () => {
   test("is lost three periods after its last message of any kind", () => {
     const liveness = liveNodes("a");
     beatAll(liveness, 700, "a");
-    liveness.heard("a", 1_200);
+    liveness.recordActivity("a", 1_200);
     expect(liveness.judge(4_199).changed).toEqual([]);
     expect(liveness.judge(4_200).changed).toEqual(["a"]);
-    liveness.heard("a", 4_300);
+    liveness.recordActivity("a", 4_300);
     expect(liveness.isLost("a")).toBe(true);
   });
 
@@ -175,10 +175,11 @@ describe("a new leader", () => {
   ];
   test.each(table)("waits for nodes that may be queued for a handshake: $title", ({ foundMs, lostMs }) => {
     const liveness = new Liveness();
-    const comers = foundMs.map((_, at) => `n${at}`);
+    const arrivals = foundMs.map((_, at) => `n${at}`);
     // With these sessions, most nodes are always connected.
-    for (const id of [...comers, "a"]) liveness.expect(aNode({ id }), now, periodMs);
-    for (const id of ["x", "y", "z", ...comers.map((each) => `${each}'`)]) liveness.open(id, 1_000, 20_000, undefined);
+    for (const id of [...arrivals, "a"]) liveness.expect(aNode({ id }), now, periodMs);
+    for (const id of ["x", "y", "z", ...arrivals.map((each) => `${each}'`)])
+      liveness.open(id, 1_000, 20_000, undefined);
     const lost: Record<string, number> = {};
     for (const nowMs of every(250, 1_000, 20_000)) {
       for (const [at, comesMs] of foundMs.entries()) {

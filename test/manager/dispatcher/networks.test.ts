@@ -50,7 +50,7 @@ const write = async (leader: Leader, fn: (tx: Transaction) => void): Promise<voi
 const putNetwork = (tx: Transaction, id: string): void =>
   tx.put("network", Network.fromPartial({ id, name: id, driver: "overlay", spec: { internal: true } }));
 
-interface Joining {
+interface AttachedSpec {
   readonly mode?: EndpointMode;
   readonly number?: number;
   readonly hostname?: string;
@@ -60,7 +60,7 @@ const putJoining = (
   tx: Transaction,
   id: string,
   networks: readonly string[],
-  { mode = EndpointMode.DNSRR, number = 1, hostname = "" }: Joining = {},
+  { mode = EndpointMode.DNSRR, number = 1, hostname = "" }: AttachedSpec = {},
 ): void => {
   const task: DeepPartial<ServiceSpec["task"]> = {
     container: { hostname },
@@ -75,12 +75,12 @@ const move = (tx: Transaction, id: string, state: TaskState, nodeId?: string): v
 };
 
 /** Keeps networks as an agent does: it applies the changes and computes the digest of its rows. */
-class Held {
+class HeldRows {
   readonly networks = new Map<string, Map<string, Uint8Array>>();
   readonly #agent: FakeAgent;
   #read = 0;
 
-  constructor(agent: FakeAgent, before?: Held) {
+  constructor(agent: FakeAgent, before?: HeldRows) {
     this.#agent = agent;
     for (const [id, rows] of before?.networks ?? []) this.networks.set(id, new Map(rows));
   }
@@ -91,7 +91,7 @@ class Held {
 
   /** Applies the messages since the last call. The digest in each part must match the rows. */
   read(): this {
-    for (const { message } of this.#agent.heard.slice(this.#read)) {
+    for (const { message } of this.#agent.received.slice(this.#read)) {
       this.#read += 1;
       if (message?.$case === "networks") this.#take(message.value);
     }
@@ -143,7 +143,7 @@ describe("R-1110 a node", () => {
   test("receives a network, with the task's address, before the first task that needs it", async () => {
     const leader = await aSwarm("n1", "n2");
     const agents = ["n1", "n2"].map((id) => new FakeAgent(leader, id).keepBeating());
-    const held = agents.map((agent) => new Held(agent));
+    const held = agents.map((agent) => new HeldRows(agent));
     await write(leader, (tx) => {
       putNetwork(tx, "web");
       putJoining(tx, "s", ["web"]);
@@ -158,7 +158,7 @@ describe("R-1110 a node", () => {
     expect(kinds(first).slice(2)).toEqual(["networks", "assignments"]);
     expect(kinds(second)).toHaveLength(2);
     expect(first.assignments.at(-1)?.update[0]?.addresses).toEqual([{ networkId: "web", ip: "10.0.1.2" }]);
-    const [change] = first.heard.flatMap(({ message }) => (message?.$case === "networks" ? [message.value] : []));
+    const [change] = first.received.flatMap(({ message }) => (message?.$case === "networks" ? [message.value] : []));
     expect(change).toMatchObject({
       number: 1,
       parts: [
@@ -194,7 +194,7 @@ describe("R-1110 a node", () => {
       if (task?.status) tx.put("task", { ...task, status: { ...task.status, container } });
     });
     await leader.clock.advance(10);
-    const held = new Held(agent).read();
+    const held = new HeldRows(agent).read();
     expect(held.all().filter((text) => text.startsWith("service"))).toEqual([
       "service api (api-web) 10.0.1.2",
       "service db (db-web)",
@@ -209,7 +209,7 @@ describe("R-1110 a node", () => {
   test("that is lost disappears from the other nodes' endpoints, and an ended task's network stays for 30 s", async () => {
     const leader = await aSwarm("n1", "n2");
     const agents = ["n1", "n2"].map((id) => new FakeAgent(leader, id).keepBeating());
-    const held = new Held(agents[1] as FakeAgent);
+    const held = new HeldRows(agents[1] as FakeAgent);
     await write(leader, (tx) => {
       putNetwork(tx, "web");
       putJoining(tx, "s", ["web"]);
@@ -236,20 +236,20 @@ describe("R-1110 a node", () => {
       tx.put("task", aTask({ id: "t1", serviceId: "s" }));
     });
     await write(leader, (tx) => move(tx, "t1", TaskState.RUNNING, "n1"));
-    const held = new Held(agent).read();
-    const again = async (networks: { id: string; digest: number }[]): Promise<Held> => {
+    const held = new HeldRows(agent).read();
+    const again = async (networks: { id: string; digest: number }[]): Promise<HeldRows> => {
       const next = new FakeAgent(leader, "n1", { networks }).keepBeating();
       await leader.clock.settle();
-      return new Held(next);
+      return new HeldRows(next);
     };
     expect((await again(held.digests())).read().networks.size).toBe(0);
     const wrong = await again([{ id: "web", digest: 7 }]);
     expect(wrong.read().text()).toEqual(held.text());
     const foreign = new FakeAgent(leader, "n1", { networks: [...held.digests(), { id: "old", digest: 1 }] });
     await leader.clock.settle();
-    expect(foreign.heard.flatMap(({ message }) => (message?.$case === "networks" ? message.value.parts : []))).toEqual([
-      expect.objectContaining({ networkId: "old", gone: true }),
-    ]);
+    expect(
+      foreign.received.flatMap(({ message }) => (message?.$case === "networks" ? message.value.parts : [])),
+    ).toEqual([expect.objectContaining({ networkId: "old", gone: true })]);
   });
 
   test("receives thousands of endpoints in messages of a bounded size", async () => {
@@ -270,14 +270,14 @@ describe("R-1110 a node", () => {
     }
     const agent = new FakeAgent(leader, "n1").keepBeating();
     await leader.clock.advance(1_000);
-    const changes = agent.heard.flatMap(({ message }) => (message?.$case === "networks" ? [message.value] : []));
+    const changes = agent.received.flatMap(({ message }) => (message?.$case === "networks" ? [message.value] : []));
     const bytes = changes.map(({ parts }) =>
       parts.flatMap(({ rows }) => rows).reduce((sum, row) => sum + row.length, 0),
     );
     expect(bytes.length).toBeGreaterThan(2);
     expect(changes.filter(({ isContinued }) => !isContinued)).toEqual(changes.slice(-1));
     expect(Math.max(...bytes)).toBeLessThan(64_000);
-    expect(new Held(agent).read().text()).toHaveLength(4_001);
+    expect(new HeldRows(agent).read().text()).toHaveLength(4_001);
     expect(agent.assignments.flatMap(({ update }) => update)).toHaveLength(4_000);
   }, 60_000);
 });
@@ -326,10 +326,10 @@ test.each([1, 2, 3, 4])(
       for (const id of ["a", "b"]) putNetwork(tx, id);
       putJoining(tx, "s", ["a", "b"]);
     });
-    const connect = (nodeId: string, before?: Held): Held => {
+    const connect = (nodeId: string, before?: HeldRows): HeldRows => {
       const agent = new FakeAgent(leader, nodeId, { networks: before?.digests() ?? [] }).keepBeating();
       agents.set(nodeId, agent);
-      return new Held(agent, before);
+      return new HeldRows(agent, before);
     };
     const agents = new Map<string, FakeAgent>();
     const held = new Map(nodeIds.map((id) => [id, connect(id)]));

@@ -109,11 +109,11 @@ export function statusText(status: NodeStatus | undefined): string {
 
 export class FakeAgent {
   readonly nodeId: string;
-  readonly heard: ManagerMessage[] = [];
+  readonly received: ManagerMessage[] = [];
   /** The reason why the session ended, or "" for a plain end. Undefined while it lasts. */
   over: string | undefined;
   readonly #leader: Leader;
-  readonly #says = new Queue<AgentMessage>("agent", 100_000);
+  readonly #outbox = new Queue<AgentMessage>("agent", 100_000);
   readonly #abort = new AbortController();
   #beat = 0;
   #isBeating = false;
@@ -128,7 +128,7 @@ export class FakeAgent {
   }
 
   say(message: NonNullable<AgentMessage["message"]>): void {
-    this.#says.push({ message });
+    this.#outbox.push({ message });
   }
 
   /** Sends a heartbeat every second from now on. */
@@ -153,7 +153,7 @@ export class FakeAgent {
   cut(): void {
     this.#isBeating = false;
     this.#abort.abort(new Error("connection lost"));
-    this.#says.end(new Error("connection lost"));
+    this.#outbox.end(new Error("connection lost"));
   }
 
   /** Reads nothing until the returned function is called. */
@@ -170,26 +170,26 @@ export class FakeAgent {
   }
 
   get assignments(): Assignments[] {
-    return this.heard.flatMap(({ message }) => (message?.$case === "assignments" ? [message.value] : []));
+    return this.received.flatMap(({ message }) => (message?.$case === "assignments" ? [message.value] : []));
   }
 
   get lastRefusal(): string | undefined {
-    const last = this.heard.at(-1)?.message;
+    const last = this.received.at(-1)?.message;
     if (last?.$case !== "refusal") return undefined;
     const kind = Object.entries(RefusalKind).find(([, value]) => value === last.value.kind)?.[0];
     return `${kind}: ${last.value.message}`;
   }
 
   kinds(): string[] {
-    return this.heard.map(({ message }) => message?.$case ?? "nothing");
+    return this.received.map(({ message }) => message?.$case ?? "nothing");
   }
 
   async #run(): Promise<void> {
     const peer = { nodeId: this.nodeId, role: NodeRole.WORKER, address: "10.0.0.1" };
     const { signal } = this.#abort;
     try {
-      for await (const message of this.#leader.dispatcher.session(peer, this.#says, signal)) {
-        this.heard.push(message);
+      for await (const message of this.#leader.dispatcher.session(peer, this.#outbox, signal)) {
+        this.received.push(message);
         await this.#reading;
       }
       this.over = "";
@@ -205,6 +205,6 @@ export function aStatus(state: keyof typeof TaskState, fields: DeepPartial<TaskS
 
 /** Describes a part in one line: updated ids, removed ids, and whether it completes the first set. */
 export function partText({ number, update, remove, firstSetComplete }: Assignments): string {
-  const said = [...update.map(({ id, version }) => `+${id}@${version}`), ...remove.map((id) => `-${id}`)];
-  return [`${number}:`, ...said, ...(firstSetComplete ? ["complete"] : [])].join(" ");
+  const changes = [...update.map(({ id, version }) => `+${id}@${version}`), ...remove.map((id) => `-${id}`)];
+  return [`${number}:`, ...changes, ...(firstSetComplete ? ["complete"] : [])].join(" ");
 }

@@ -48,8 +48,8 @@ test.each(seeds)(
     }
     await Promise.all(written);
     await turns.advance(settledMs);
-    const said = [...expected.keys()].map((id) => [id, leader.statusOf(id)]);
-    expect(said).toEqual([...expected]);
+    const reported = [...expected.keys()].map((id) => [id, leader.statusOf(id)]);
+    expect(reported).toEqual([...expected]);
     expect(leader.failure).toBeUndefined();
     await leader.stop();
   },

@@ -17,7 +17,7 @@ const nodeId = "n";
 class Host {
   readonly engine: EmbeddedEngine;
   /** The leader's messages in all sessions. */
-  readonly heard: ManagerMessage[] = [];
+  readonly received: ManagerMessage[] = [];
   readonly removed: string[] = [];
   leader: Leader;
   /** While true, no new connections are possible. */
@@ -78,23 +78,23 @@ class Host {
   }
 
   get assignments(): string[] {
-    return this.heard.flatMap(({ message }) => (message?.$case === "assignments" ? [partText(message.value)] : []));
+    return this.received.flatMap(({ message }) => (message?.$case === "assignments" ? [partText(message.value)] : []));
   }
 
   async #connect(): Promise<Connection> {
     if (this.isCut) throw new Error("no route to host");
-    const says = new Queue<AgentMessage>("to the manager", 1_000);
+    const outbox = new Queue<AgentMessage>("to the manager", 1_000);
     const over = new AbortController();
     const { signal } = over;
-    signal.addEventListener("abort", () => says.end(signal.reason as Error), { once: true });
+    signal.addEventListener("abort", () => outbox.end(signal.reason as Error), { once: true });
     this.#connections.add(over);
     return {
       send: (message) => {
         if (signal.aborted) return Promise.reject(signal.reason as Error);
-        says.push(message);
+        outbox.push(message);
         return Promise.resolve();
       },
-      messages: this.#messages(says, signal),
+      messages: this.#messages(outbox, signal),
       close: () => {
         this.#connections.delete(over);
         over.abort(new Error("closed"));
@@ -102,10 +102,10 @@ class Host {
     };
   }
 
-  async *#messages(says: Queue<AgentMessage>, signal: AbortSignal): AsyncGenerator<ManagerMessage> {
+  async *#messages(outbox: Queue<AgentMessage>, signal: AbortSignal): AsyncGenerator<ManagerMessage> {
     const peer = { nodeId, role: NodeRole.WORKER, address: "10.0.0.1" };
-    for await (const message of this.leader.dispatcher.session(peer, says, signal)) {
-      this.heard.push(message);
+    for await (const message of this.leader.dispatcher.session(peer, outbox, signal)) {
+      this.received.push(message);
       yield message;
     }
   }

@@ -62,7 +62,7 @@ const create = (slot = "") =>
     serviceId: "s",
     slot,
     command: { ...ExecCommand.fromPartial({ hasInput: true }), argv: ["sh"] },
-    asker: {},
+    caller: {},
   });
 
 function attach(nodeId: string, execId: string) {

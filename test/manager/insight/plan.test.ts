@@ -16,11 +16,11 @@ import { type Controlled, controlled, plain } from "../control/support.js";
 const gib = 2 ** 30;
 type UpdateOptions = Partial<NonNullable<ServiceSpec["update"]>>;
 
-interface Wish extends ServiceOptions {
+interface PlanOptions extends ServiceOptions {
   readonly update?: UpdateOptions;
 }
 
-function specOf({ update, ...options }: Wish): ServiceSpec {
+function specOf({ update, ...options }: PlanOptions): ServiceSpec {
   const spec = aServiceSpec({ name: "web", replicas: 3, ...options });
   return { ...spec, update: { ...defaults, ...update } };
 }
@@ -35,13 +35,13 @@ const defaults: NonNullable<ServiceSpec["update"]> = {
 };
 
 /** Makes three workers and the service. Its tasks run where the scheduler placed them. */
-async function running(wish: Wish, nodes: readonly NodeOptions[] = [{}, {}, {}]): Promise<Controlled> {
+async function running(request: PlanOptions, nodes: readonly NodeOptions[] = [{}, {}, {}]): Promise<Controlled> {
   const c = await controlled();
   await c.writer.update((tx) => {
     for (const node of [...tx.table("node").all()]) tx.delete("node", node.id);
     for (const [at, node] of nodes.entries()) tx.put("node", aNode({ id: `h${at + 1}`, ...node }));
   });
-  await c.control.services.create(c.request(), specOf(wish));
+  await c.control.services.create(c.request(), specOf(request));
   const scope = new Scope(silentLog, (_, error) => expect.fail(String(error)));
   for (const loop of [new Orchestrator({}, c), new Allocator(c), new Scheduler(c)]) {
     scope.start(loop.constructor.name, (signal) => loop.run(signal));
@@ -60,11 +60,11 @@ async function running(wish: Wish, nodes: readonly NodeOptions[] = [{}, {}, {}])
 
 const turn = async (): Promise<void> => undefined;
 
-async function planned(c: Controlled, wish: Wish): Promise<Plan> {
+async function planned(c: Controlled, request: PlanOptions): Promise<Plan> {
   const before = c.store.version;
   const { plan: answer } = await plan(
     c.control,
-    { service: "web", version: undefined, spec: specOf(wish), options: plain },
+    { service: "web", version: undefined, spec: specOf(request), options: plain },
     c.clock.now(),
     turn,
   );
@@ -81,8 +81,13 @@ test("concurrent writes do not disturb a plan", async () => {
       else if (tx.table("service").get("web")) tx.delete("service", "web");
     });
   };
-  const wish = { service: "web", version: undefined, spec: specOf({ replicas: 12, image: "nginx:2" }), options: plain };
-  const { plan: answer } = await plan(c.control, wish, c.clock.now(), takeAway);
+  const request = {
+    service: "web",
+    version: undefined,
+    spec: specOf({ replicas: 12, image: "nginx:2" }),
+    options: plain,
+  };
+  const { plan: answer } = await plan(c.control, request, c.clock.now(), takeAway);
   expect(answer.Tasks.After).toBe(12);
   expect([...c.store.table("task").all()].length).toBeLessThan(12);
 });
@@ -108,8 +113,8 @@ describe("the number of tasks", () => {
     ["a constraint they all satisfy", { constraints: ["node.labels.x!=y"] }, counts],
     ["a label of the service", { spec: { annotations: { name: "web", labels: { a: "b" } } } }, counts],
     ["update settings alone", { update: { parallelism: 2 } }, counts],
-  ] as const)("%s", async (_, wish, expected) => {
-    expect((await planned(await running({}), wish as Wish)).Tasks).toEqual(expected);
+  ] as const)("%s", async (_, request, expected) => {
+    expect((await planned(await running({}), request as PlanOptions)).Tasks).toEqual(expected);
   });
 });
 
@@ -194,9 +199,9 @@ describe("invalid changes", () => {
       { service: "web", spec: specOf({}), options: { ...plain, rollback: true } },
       /does not have a previous spec/,
     ],
-  ])("%s: fails with the same error as the real request", async (_, wish, message) => {
+  ])("%s: fails with the same error as the real request", async (_, request, message) => {
     const c = await running({});
-    const asked = plan(c.control, { version: undefined, options: plain, ...wish }, c.clock.now(), turn);
+    const asked = plan(c.control, { version: undefined, options: plain, ...request }, c.clock.now(), turn);
     await expect(asked).rejects.toThrow(message);
   });
 });
@@ -204,8 +209,13 @@ describe("invalid changes", () => {
 describe("a new service", () => {
   test("is planned without creating anything", async () => {
     const c = await running({});
-    const wish = { service: undefined, version: undefined, spec: specOf({ name: "new", replicas: 2 }), options: plain };
-    const { plan: answer, before } = await plan(c.control, wish, c.clock.now(), turn);
+    const request = {
+      service: undefined,
+      version: undefined,
+      spec: specOf({ name: "new", replicas: 2 }),
+      options: plain,
+    };
+    const { plan: answer, before } = await plan(c.control, request, c.clock.now(), turn);
     expect(before).toBeUndefined();
     expect(answer).toMatchObject({
       Action: "create",

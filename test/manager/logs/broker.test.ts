@@ -11,12 +11,16 @@ describe("a request that does not follow", () => {
     const swarm = new LogSwarm();
     await swarm.service(["a", "b"]);
     const reader = swarm.subscribe({ tail: 10 });
-    expect(swarm.askedOf("a")).toMatchObject({ serviceId: "web", taskId: "", options: { tail: 10, follow: false } });
+    expect(swarm.subscriptionsOf("a")).toMatchObject({
+      serviceId: "web",
+      taskId: "",
+      options: { tail: 10, follow: false },
+    });
     swarm.publish("a").lines(1, 4).end();
     await swarm.m.clock.advance(500);
     swarm.publish("b").lines(2, 3, 5).end();
     await reader.over;
-    expect(reader.said).toEqual(["a 1", "b 2", "b 3", "a 4", "b 5"]);
+    expect(reader.content).toEqual(["a 1", "b 2", "b 3", "a 4", "b 5"]);
     expect(swarm.broker.of("a").subscriptions).toEqual([]);
   });
 
@@ -28,7 +32,7 @@ describe("a request that does not follow", () => {
     expect(swarm.broker.of("b").subscriptions).toEqual([]);
     swarm.publish("a").lines(1).end();
     await reader.over;
-    expect(reader.said).toEqual(["a 1", missing("node b is not available")]);
+    expect(reader.content).toEqual(["a 1", missing("node b is not available")]);
   });
 
   test("ends after 5 s when a node does not answer", async () => {
@@ -37,11 +41,11 @@ describe("a request that does not follow", () => {
     const reader = swarm.subscribe();
     swarm.publish("a").lines(1).end();
     await swarm.m.clock.advance(4_999);
-    expect(reader.said).toEqual(["a 1"]);
+    expect(reader.content).toEqual(["a 1"]);
     expect(reader.isOver).toBe(false);
     await swarm.m.clock.advance(1);
     await reader.over;
-    expect(reader.said).toEqual(["a 1", missing("node b is not available")]);
+    expect(reader.content).toEqual(["a 1", missing("node b is not available")]);
   });
 
   test("gives up on a node that falls silent or disconnects, but not on a node that sends keep-alives", async () => {
@@ -60,8 +64,8 @@ describe("a request that does not follow", () => {
     expect(reader.isOver).toBe(false);
     slow.lines(3).end();
     await reader.over;
-    expect(reader.said.slice(0, 3)).toEqual(["a 1", "b 2", "c 3"]);
-    expect(reader.said[3]).toBe(missing("node b disconnected unexpectedly, node a disconnected unexpectedly"));
+    expect(reader.content.slice(0, 3)).toEqual(["a 1", "b 2", "c 3"]);
+    expect(reader.content[3]).toBe(missing("node b disconnected unexpectedly, node a disconnected unexpectedly"));
   });
 
   test("skips tasks that never ran, and reports a single requested task that has no node", async () => {
@@ -72,10 +76,10 @@ describe("a request that does not follow", () => {
     );
     const ofService = swarm.subscribe();
     await ofService.over;
-    expect(ofService.said).toEqual([]);
+    expect(ofService.content).toEqual([]);
     const ofTask = swarm.subscribe({}, { kind: "task", id: "t-new" });
     await ofTask.over;
-    expect(ofTask.said).toEqual([missing("task t-new has not been scheduled")]);
+    expect(ofTask.content).toEqual([missing("task t-new has not been scheduled")]);
   });
 
   test("reports once that the engine could not read a log", async () => {
@@ -85,7 +89,7 @@ describe("a request that does not follow", () => {
     const why = "configured logging driver does not support reading";
     swarm.publish("a").fails(why).fails(why).end();
     await reader.over;
-    expect(reader.said).toEqual([missing(`task t-a: ${why}`)]);
+    expect(reader.content).toEqual([missing(`task t-a: ${why}`)]);
   });
 });
 
@@ -96,7 +100,7 @@ describe("a request that follows", () => {
     const reader = swarm.subscribe({ follow: true });
     const a = swarm.publish("a").lines(1);
     await swarm.m.clock.advance(500);
-    expect(reader.said).toEqual(["a 1"]);
+    expect(reader.content).toEqual(["a 1"]);
     await swarm.m.writer.update((tx) => {
       tx.put("node", aNode({ id: "b" }));
       tx.put("task", aTask({ serviceId: "web", id: "t-b", nodeId: "b", state: "ASSIGNED" }));
@@ -109,7 +113,7 @@ describe("a request that follows", () => {
     expect(swarm.broker.of("b").subscriptions).toEqual([]);
     a.lines(3);
     await swarm.m.clock.advance(500);
-    expect(reader.said).toEqual(["a 1", "b 2", "a 3"]);
+    expect(reader.content).toEqual(["a 1", "b 2", "a 3"]);
     expect(reader.isOver).toBe(false);
   });
 
@@ -117,7 +121,7 @@ describe("a request that follows", () => {
     const swarm = new LogSwarm();
     await swarm.service(["a", "b"]);
     const reader = swarm.subscribe({ follow: true, tail: 5 });
-    const id = swarm.askedOf("b").id;
+    const id = swarm.subscriptionsOf("b").id;
     swarm.publish("a").lines(1);
     const b = swarm.publish("b").lines(2);
     await swarm.m.clock.advance(1_000);
@@ -125,12 +129,12 @@ describe("a request that follows", () => {
     await swarm.m.clock.advance(1_000);
     await swarm.down("b");
     await swarm.m.clock.advance(10_000);
-    expect(reader.said).toEqual(["a 1", "b 2", missing("node b disconnected unexpectedly")]);
-    expect(swarm.askedOf("b")).toMatchObject({ id, options: { follow: true, since: "1795132802.000000001" } });
-    expect(swarm.askedOf("b").options?.tail).toBeUndefined();
+    expect(reader.content).toEqual(["a 1", "b 2", missing("node b disconnected unexpectedly")]);
+    expect(swarm.subscriptionsOf("b")).toMatchObject({ id, options: { follow: true, since: "1795132802.000000001" } });
+    expect(swarm.subscriptionsOf("b").options?.tail).toBeUndefined();
     swarm.publish("b").lines(3);
     await swarm.m.clock.advance(1_000);
-    expect(reader.said.slice(3)).toEqual(["b 3"]);
+    expect(reader.content.slice(3)).toEqual(["b 3"]);
   });
 
   test("ends when the service or task is removed", async () => {
@@ -145,7 +149,7 @@ describe("a request that follows", () => {
     });
     await swarm.m.clock.advance(1_000);
     await reader.over;
-    expect(reader.said).toEqual(["a 1"]);
+    expect(reader.content).toEqual(["a 1"]);
   });
 
   test("ends with an error when this manager loses leadership", async () => {
@@ -154,10 +158,10 @@ describe("a request that follows", () => {
     const reader = swarm.subscribe({ follow: true });
     const a = swarm.publish("a").lines(1);
     await swarm.m.clock.advance(500);
-    await swarm.unlead();
+    await swarm.stepDown();
     await reader.over;
-    expect(reader.said[0]).toBe("a 1");
-    expect(reader.said[1]).toMatch(/changed or lost its leader/);
+    expect(reader.content[0]).toBe("a 1");
+    expect(reader.content[1]).toMatch(/changed or lost its leader/);
     await a.over;
     expect(() => swarm.subscribe()).toThrow(/changed or lost its leader/);
   });
@@ -194,14 +198,14 @@ describe("bounds", () => {
     await swarm.service(["a", "b"]);
     await swarm.m.writer.update((tx) => tx.put("node", aNode({ id: "c" })));
     const reader = swarm.subscribe({ follow: true });
-    const { id } = swarm.askedOf("a");
-    const liar = swarm.publish("a").linesOf("t-b", 1);
-    const stranger = new Publisher("c", id, swarm.broker);
+    const { id } = swarm.subscriptionsOf("a");
+    const wrongNode = swarm.publish("a").linesOf("t-b", 1);
+    const unknownNode = new Publisher("c", id, swarm.broker);
     const unasked = swarm.publish("b").linesOf("another-task", 2).lines(3);
     await swarm.m.clock.advance(2_000);
-    expect(await liar.over).toMatchObject({ kind: "PermissionDenied" });
-    expect(await stranger.over).toMatchObject({ kind: "PermissionDenied" });
-    expect(reader.said.toSorted()).toEqual(["b 3", missing("node a disconnected unexpectedly")]);
+    expect(await wrongNode.over).toMatchObject({ kind: "PermissionDenied" });
+    expect(await unknownNode.over).toMatchObject({ kind: "PermissionDenied" });
+    expect(reader.content.toSorted()).toEqual(["b 3", missing("node a disconnected unexpectedly")]);
     unasked.end();
   });
 
@@ -211,7 +215,7 @@ describe("bounds", () => {
     const gone = new AbortController();
     const read = { follow: true, since: "", stdout: true, stderr: true };
     const parts = swarm.broker.subscribe({ kind: "service", id: "web" }, read, gone.signal)[Symbol.asyncIterator]();
-    const { id } = swarm.askedOf("a");
+    const { id } = swarm.subscriptionsOf("a");
     let taken = 0;
     const line = { taskId: "t-a", timestamp: "2026", isStderr: false, data: Buffer.alloc(30_000), details: "" };
     const endless = (async function* () {

@@ -34,7 +34,7 @@ export class LogSwarm {
   }
 
   /** Ends the leadership. */
-  async unlead(): Promise<void> {
+  async stepDown(): Promise<void> {
     this.#life.abort(new Error("not leading any more"));
     await this.running;
   }
@@ -46,13 +46,13 @@ export class LogSwarm {
   }
 
   /** The only subscription of the node. Throws if there are none or several. */
-  askedOf(nodeId: string) {
+  subscriptionsOf(nodeId: string) {
     const [only, ...more] = this.broker.of(nodeId).subscriptions;
     if (!only || more.length > 0) throw new Error(`${nodeId} is asked for ${more.length + (only ? 1 : 0)} things`);
     return only;
   }
 
-  publish(nodeId: string, subscriptionId = this.askedOf(nodeId).id): Publisher {
+  publish(nodeId: string, subscriptionId = this.subscriptionsOf(nodeId).id): Publisher {
     return new Publisher(nodeId, subscriptionId, this.broker);
   }
 }
@@ -104,9 +104,9 @@ export class Publisher {
   }
 }
 
-/** Reads everything into `said`. */
+/** Reads everything into `content`. */
 export class Reader {
-  readonly said: string[] = [];
+  readonly content: string[] = [];
   readonly over: Promise<void>;
   readonly #gone: AbortController;
   isOver = false;
@@ -123,10 +123,10 @@ export class Reader {
   async #read(parts: AsyncIterable<LogPart>): Promise<void> {
     try {
       for await (const part of parts) {
-        if (part.kind === "incomplete") this.said.push(part.text);
+        if (part.kind === "incomplete") this.content.push(part.text);
         else
-          for (const { said } of part.lines)
-            this.said.push(said.$case === "line" ? said.line.data.toString() : said.text);
+          for (const { content } of part.lines)
+            this.content.push(content.$case === "line" ? content.line.data.toString() : content.text);
       }
     } finally {
       this.isOver = true;

@@ -16,7 +16,7 @@ test.each([
 ])("among $size tasks, a service with 1 of $replicas replicas $does", ({ replicas, size, written, againMs }) => {
   const queue = new WorkQueue();
   queue.addService("web");
-  const result = memoryStore().store.rehearse((tx) => {
+  const result = memoryStore().store.dryRun((tx) => {
     const web = aService({ id: "web", replicas });
     putService(tx, web);
     tx.put("task", aTask({ serviceId: "web", slot: 1 }));

@@ -36,7 +36,7 @@ async function aStore(options: SlotCachesOptions): Promise<{ m: MemoryStore; cac
   return { m, caches };
 }
 
-const look = (tx: Transaction, id: string) => {
+const readCaches = (tx: Transaction, id: string) => {
   const service = tx.table("service").get(id);
   return (
     service && serviceContextOf(tx, service, { nowMs: 0, newId: () => "new", stopWaitMs: () => 0, isLate: () => false })
@@ -45,7 +45,7 @@ const look = (tx: Transaction, id: string) => {
 
 /** The kept slot cache of a service, and a new one for comparison. */
 function both(caches: SlotCaches, tx: Transaction, id: string): readonly [unknown, unknown] {
-  const context = look(tx, id);
+  const context = readCaches(tx, id);
   if (context === undefined) return [undefined, undefined];
   const kept = caches.of(tx, context).cache;
   const fresh = new SlotCache(tx, context);
@@ -56,14 +56,14 @@ function shown(cache: SlotCache): unknown {
   const { live, dead } = cache.slots();
   const ids = (slots: readonly { slot: number; tasks: readonly { id: string }[] }[]) =>
     slots.map(({ slot, tasks }) => [slot, tasks.map(({ id }) => id).sort()]);
-  const seen = cache.slotProgress().map(({ slot, phase, settling }) => [slot.slot, phase, settling]);
+  const seen = cache.slotProgress().map(({ slot, phase, surplusSteps }) => [slot.slot, phase, surplusSteps]);
   return { size: cache.size, live: ids(live), dead: ids(dead).sort(([a], [b]) => Number(a) - Number(b)), seen };
 }
 
 describe("after any change", () => {
   test.each(seeds)("a slot cache matches the store: seed %i", async (seed) => {
     const random = new SeededRandom(seed);
-    const { m, caches } = await aStore({ keptMin: 0 });
+    const { m, caches } = await aStore({ cacheMinTasks: 0 });
     for (let step = 0; step < 60; step++) {
       const writes: Promise<unknown>[] = [];
       // Writes that are queued together share an entry. Some of them are taken back.
@@ -93,7 +93,7 @@ test("only the changed slots of a large service are read again", async () => {
   const seen = () =>
     countReads(async () => {
       await m.writer.update((tx) => {
-        const context = look(tx, "web");
+        const context = readCaches(tx, "web");
         if (context) expect(caches.of(tx, context).cache.slotProgress().length).toBe(1_000);
       });
     });
@@ -139,7 +139,7 @@ function setState(tx: Transaction, id: string, state: TaskState): void {
 }
 
 test("draining a node updates the cached state of its slots", async () => {
-  const { m, caches } = await aStore({ keptMin: 0 });
+  const { m, caches } = await aStore({ cacheMinTasks: 0 });
   await m.writer.update((tx) => {
     for (const [id, nodeId] of [
       ["a", "n1"],
@@ -149,8 +149,8 @@ test("draining a node updates the cached state of its slots", async () => {
   });
   const settles = () =>
     m.writer.update((tx) => {
-      const context = look(tx, "web");
-      return context && caches.of(tx, context).cache.slotProgress()[0]?.settling;
+      const context = readCaches(tx, "web");
+      return context && caches.of(tx, context).cache.slotProgress()[0]?.surplusSteps;
     });
   const before = await settles();
   await m.writer.update((tx) => {

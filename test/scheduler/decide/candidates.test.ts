@@ -37,7 +37,7 @@ const groups: readonly Group[] = asks.map((options, at) => {
 });
 
 /** Applies the rules R-501 and R-503 to one task at a time, and looks at every node. */
-function chooseDumbly(set: NodeSet, group: Group, nowMs: number): NodeInfo | undefined {
+function chooseByBruteForce(set: NodeSet, group: Group, nowMs: number): NodeInfo | undefined {
   const { needs, serviceId, key } = group;
   const all = [...set.all()];
   const fitting = all.filter((info) => filters.every((each) => !each.isActive(needs) || each.passes(info, group)));
@@ -109,7 +109,7 @@ describe("choosing nodes while the cluster changes", () => {
             const group = groups[each.group];
             if (group === undefined) continue;
             const ids = Array.from({ length: each.count }, (_, n) => `t${nowMs}-${n}`);
-            const expected = dumbly(set, group, ids, nowMs);
+            const expected = bruteForce(set, group, ids, nowMs);
             const placed = place(set, group, ids, nowMs);
             expect(placed.map(({ info }) => info.id)).toEqual(expected);
             running.push(...placed.map(({ taskId }) => taskId));
@@ -130,10 +130,10 @@ describe("choosing nodes while the cluster changes", () => {
   });
 
   /** Returns where the tasks would go, and leaves the set unchanged. */
-  function dumbly(set: NodeSet, { ...group }: Group, ids: readonly string[], nowMs: number): readonly string[] {
+  function bruteForce(set: NodeSet, { ...group }: Group, ids: readonly string[], nowMs: number): readonly string[] {
     const chosen: string[] = [];
     for (const taskId of ids) {
-      const info = chooseDumbly(set, group, nowMs);
+      const info = chooseByBruteForce(set, group, nowMs);
       if (info === undefined) break;
       chosen.push(info.id);
       const { serviceId, needs } = group;

@@ -1,6 +1,6 @@
 // `volume move`: carries a volume to another node, and waits until its tasks run there.
 
-import type { MoveBegun, MoveStatus } from "../../../docker/index.js";
+import type { MoveStarted, MoveStatus } from "../../../docker/index.js";
 import { segment } from "../../client.js";
 import { type Invocation, verb } from "../../command.js";
 import { CliError, needsNewerManagers } from "../../errors.js";
@@ -36,14 +36,14 @@ export const move = verb({
       return;
     }
     if (node === undefined) throw new CliError(`name the node that gets the volume: skep volume move ${name} NODE`);
-    const begun = await client.post<MoveBegun>(path, { query: { node } }).catch(needsNewerManagers("volume move"));
+    const begun = await client.post<MoveStarted>(path, { query: { node } }).catch(needsNewerManagers("volume move"));
     world.stdout.write(`${begun.Volumes.join("\n")}\n`);
     if (begun.ID === "") world.stderr.write(`volume ${name} is on ${begun.Hostname} already\n`);
     else if (!invocation.flags.detach) await follow(path, begun, invocation);
   },
 });
 
-async function follow(path: string, begun: MoveBegun, parts: MoveInvocation): Promise<void> {
+async function follow(path: string, begun: MoveStarted, parts: MoveInvocation): Promise<void> {
   const {
     args,
     flags: { quiet = false },
@@ -64,7 +64,7 @@ async function follow(path: string, begun: MoveBegun, parts: MoveInvocation): Pr
 
 async function untilEnded(
   path: string,
-  begun: MoveBegun,
+  begun: MoveStarted,
   parts: MoveInvocation,
   signal: AbortSignal,
 ): Promise<MoveStatus> {

@@ -11,8 +11,8 @@ import { inspect } from "./inspect.js";
 import { requestedKey } from "./x509.js";
 
 /** Both bounds are Docker's. */
-const answerMs = 5_000;
-const answerBytesMax = 256 * 1024;
+const requestTimeoutMs = 5_000;
+const responseBytesMax = 256 * 1024;
 const reasonLengthMax = 200;
 
 export async function issueExternally(
@@ -29,12 +29,12 @@ export async function issueExternally(
     profile: options["profile"],
     label: options["label"],
   };
-  const late = AbortSignal.timeout(answerMs);
+  const timeout = AbortSignal.timeout(requestTimeoutMs);
   try {
-    const certificate = await certificateIn(await post(call, JSON.stringify(asked), late));
-    return checked(certificate, call.root, key, profile);
+    const certificate = await certificateIn(await post(call, JSON.stringify(asked), timeout));
+    return verifyIssued(certificate, call.root, key, profile);
   } catch (error) {
-    const reason = late.aborted ? `no answer within ${answerMs / 1000} s` : messageOf(error);
+    const reason = timeout.aborted ? `no answer within ${requestTimeoutMs / 1000} s` : messageOf(error);
     throw new SwarmError(
       "Unavailable",
       `external CA ${URL.parse(url)?.host}: ${reason.trim().slice(0, reasonLengthMax)}`,
@@ -52,15 +52,15 @@ function post({ external, roots, client }: ExternalCall, body: string, signal: A
   });
 }
 
-interface Answer {
+interface CfsslResponse {
   readonly result?: { readonly certificate?: unknown } | null;
   readonly errors?: readonly ({ readonly message?: unknown } | null)[] | null;
 }
 
 async function certificateIn(response: IncomingMessage): Promise<string> {
-  const tooLong = () => new Error(`the answer is longer than ${answerBytesMax} bytes`);
-  const text = (await readAll(response, answerBytesMax, tooLong)).toString();
-  const { result, errors } = (tryParseJson(text) ?? {}) as Answer;
+  const tooLong = () => new Error(`the answer is longer than ${responseBytesMax} bytes`);
+  const text = (await readAll(response, responseBytesMax, tooLong)).toString();
+  const { result, errors } = (tryParseJson(text) ?? {}) as CfsslResponse;
   const certificate = typeof result?.certificate === "string" ? canonical(result.certificate) : undefined;
   if (certificate !== undefined) return certificate;
   const message = errors?.[0]?.message;
@@ -69,7 +69,7 @@ async function certificateIn(response: IncomingMessage): Promise<string> {
 }
 
 /** The node wrote the request. A CA that copied names from the request would let a worker act as a manager. */
-function checked(certificate: string, root: string, key: Buffer, profile: CertificateProfile): IssuedCertificate {
+function verifyIssued(certificate: string, root: string, key: Buffer, profile: CertificateProfile): IssuedCertificate {
   const { nodeId, clusterId, role, fingerprint, notAfterMs } = inspect(certificate, root);
   const { publicKey, subjectAltName = "" } = new X509Certificate(certificate);
   if (!publicKey.export({ type: "spki", format: "der" }).equals(key))

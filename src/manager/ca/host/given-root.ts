@@ -18,7 +18,7 @@ export function readRoot(given: SigningRoot, nowMs: number): SigningRoot {
   const certificate = canonical(given.certificate);
   if (certificate === undefined) throw invalid("SigningCACert is not a PEM certificate");
   const root = new X509Certificate(certificate);
-  const refusal = refusalOf(root, nowMs);
+  const refusal = rootProblem(root, nowMs);
   if (refusal !== undefined) throw invalid(refusal);
   if (given.key === "") return { certificate, key: "" };
   const key = readKey(given.key);
@@ -37,7 +37,7 @@ export function canonical(text: string): string | undefined {
   }
 }
 
-function refusalOf(root: X509Certificate, nowMs: number): string | undefined {
+function rootProblem(root: X509Certificate, nowMs: number): string | undefined {
   if (!root.ca) return "the CA certificate may not sign certificates: it needs basicConstraints CA:TRUE";
   if (!isSignedBy(root, root)) return "the CA certificate must be self-signed, and this is an intermediate certificate";
   if (Date.parse(root.validFrom) > nowMs) return `the CA certificate is not valid before ${root.validFrom}`;

@@ -6,7 +6,7 @@ import type { KeyPair } from "../pki.js";
 
 export async function tryHandshake(roots: string, { certificate, key }: KeyPair): Promise<void> {
   const identity = { ca: roots, cert: certificate, key };
-  const [near, far] = duplexPair();
+  const [clientSide, serverSide] = duplexPair();
   try {
     await new Promise<void>((resolve, reject) => {
       const server = tls.createServer({ ...identity, requestCert: true, rejectUnauthorized: false }, (socket) => {
@@ -14,11 +14,11 @@ export async function tryHandshake(roots: string, { certificate, key }: KeyPair)
         if (socket.authorized) resolve();
         else reject(new Error(`${String(socket.authorizationError)} as a client`));
       });
-      server.on("tlsClientError", reject).emit("connection", far);
-      tls.connect({ ...identity, socket: near, servername: "swarm-manager" }).on("error", reject);
+      server.on("tlsClientError", reject).emit("connection", serverSide);
+      tls.connect({ ...identity, socket: clientSide, servername: "swarm-manager" }).on("error", reject);
     });
   } finally {
-    near.destroy();
-    far.destroy();
+    clientSide.destroy();
+    serverSide.destroy();
   }
 }

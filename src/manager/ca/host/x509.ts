@@ -110,7 +110,7 @@ export async function requestedKey(csr: string): Promise<Buffer> {
 /** Returns the request's key, if it is of an accepted kind and its owner signed the request. */
 async function checkedKey(x509: typeof X509, csr: string): Promise<X509.PublicKey> {
   const request = parseRequest(x509, csr);
-  const refusal = refusalOf(request);
+  const refusal = requestProblem(request);
   if (refusal !== undefined) throw invalidRequest(refusal);
   const isSigned = await request.verify().catch(() => false);
   if (!isSigned) throw invalidRequest("it is not signed by its own key");
@@ -128,7 +128,7 @@ function parseRequest(x509: typeof X509, csr: string): X509.Pkcs10CertificateReq
 }
 
 /** Why a request is refused. Its key must be RSA with enough bits or ECDSA on a known curve, as in Docker. */
-function refusalOf(request: X509.Pkcs10CertificateRequest): string | undefined {
+function requestProblem(request: X509.Pkcs10CertificateRequest): string | undefined {
   const key = request.publicKey.algorithm as { name: string; namedCurve?: string; modulusLength?: number };
   const hash = (request.signatureAlgorithm as { hash?: { name: string } }).hash?.name ?? "none";
   if (key.name.startsWith("RSA")) {

@@ -8,7 +8,7 @@ import type { Writes } from "../write.js";
 
 const loginsMax = 100;
 
-export type AskedLogin = Pick<Login, "id" | "username" | "secret" | "helper" | "refreshMs">;
+export type LoginRequest = Pick<Login, "id" | "username" | "secret" | "helper" | "refreshMs">;
 
 export interface LoginsModules {
   readonly writes: Writes;
@@ -24,7 +24,10 @@ export class Logins {
   }
 
   /** The newest credentials: from the login's helper if it has a helper. */
-  async credentialsOf({ id, helper, username, secret }: AskedLogin, signal: AbortSignal): Promise<RegistryCredentials> {
+  async credentialsOf(
+    { id, helper, username, secret }: LoginRequest,
+    signal: AbortSignal,
+  ): Promise<RegistryCredentials> {
     if (helper === "") return { username, secret };
     const credentials = await this.#modules.askCredentialHelper?.(helper, loginServer(id), signal);
     if (credentials) return credentials;
@@ -32,7 +35,7 @@ export class Logins {
   }
 
   /** Replaces a login with the same id. */
-  async put(requestId: string, login: AskedLogin): Promise<void> {
+  async put(requestId: string, login: LoginRequest): Promise<void> {
     await this.#modules.writes.once(requestId, (tx) => {
       requireWritable(tx, "login", "registry login");
       const before = tx.table("login").get(login.id);

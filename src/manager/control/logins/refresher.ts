@@ -7,7 +7,7 @@ import { type ControlLoop, type LoopModules, runControlLoop } from "../../../sto
 import type { Logins } from "./logins.js";
 
 const retryMs = 30_000;
-const helpersAtOnce = 4;
+const concurrentHelpersMax = 4;
 
 interface LoginRefresherModules extends LoopModules {
   readonly logins: Logins;
@@ -15,11 +15,11 @@ interface LoginRefresherModules extends LoopModules {
 
 export class LoginRefresher implements ControlLoop {
   readonly tables = ["login"] as const;
-  readonly bell = new Wake();
+  readonly wakeup = new Wake();
   readonly #modules: LoginRefresherModules;
   readonly #failing: Gauge;
   /** A new leader knows no times, so it asks every helper at once. */
-  readonly #askedAtMs = new Map<string, number>();
+  readonly #refreshedAtMs = new Map<string, number>();
 
   constructor(modules: LoginRefresherModules) {
     this.#modules = modules;
@@ -36,13 +36,13 @@ export class LoginRefresher implements ControlLoop {
   }
 
   onChanges(): void {
-    this.bell.notify();
+    this.wakeup.notify();
   }
 
   async work(signal: AbortSignal): Promise<void> {
     const { store, clock } = this.#modules;
     const table = store.table("login");
-    for (const id of this.#askedAtMs.keys()) if (!table.get(id)) this.#askedAtMs.delete(id);
+    for (const id of this.#refreshedAtMs.keys()) if (!table.get(id)) this.#refreshedAtMs.delete(id);
     const logins = [...table.all()]
       .filter(({ helper }) => helper !== "")
       .sort((a, b) => this.#dueMs(a) - this.#dueMs(b));
@@ -50,15 +50,17 @@ export class LoginRefresher implements ControlLoop {
     const [next] = logins;
     if (next === undefined) return;
     const nowMs = clock.monotonic();
-    const due = logins.filter((login) => this.#dueMs(login) <= nowMs).slice(0, helpersAtOnce);
+    const due = logins.filter((login) => this.#dueMs(login) <= nowMs).slice(0, concurrentHelpersMax);
     if (due.length > 0) await Promise.all(due.map((login) => this.#refresh(login, signal)));
-    else await this.bell.waitAtMost(clock, this.#dueMs(next) - nowMs, signal);
-    this.bell.notify();
+    else await this.wakeup.waitAtMost(clock, this.#dueMs(next) - nowMs, signal);
+    this.wakeup.notify();
   }
 
   #dueMs({ id, refreshMs, failure }: Login): number {
-    const askedAtMs = this.#askedAtMs.get(id);
-    return askedAtMs === undefined ? 0 : askedAtMs + (failure === "" ? refreshMs : Math.min(refreshMs, retryMs));
+    const refreshedAtMs = this.#refreshedAtMs.get(id);
+    return refreshedAtMs === undefined
+      ? 0
+      : refreshedAtMs + (failure === "" ? refreshMs : Math.min(refreshMs, retryMs));
   }
 
   async #refresh(login: Login, signal: AbortSignal): Promise<void> {
@@ -69,7 +71,7 @@ export class LoginRefresher implements ControlLoop {
     );
     signal.throwIfAborted();
     if (!deepEqual(refreshed, login)) await this.#store(login, refreshed);
-    this.#askedAtMs.set(login.id, clock.monotonic());
+    this.#refreshedAtMs.set(login.id, clock.monotonic());
   }
 
   async #store({ id, meta, failure }: Login, refreshed: Login): Promise<void> {

@@ -5,14 +5,14 @@ import { type ContainerSpec, ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import { isJob, type PayloadKind, referencesOf } from "../../../model/index.js";
 import { specOf, type Transaction, type View } from "../../../store/index.js";
 import { putSpec } from "../update.js";
-import { usersOf } from "./users.js";
+import { servicesUsing } from "./users.js";
 import { findCurrent, versionsOf } from "./versions.js";
 
 /** Bounds of one transaction. They leave room for the services' rows in an entry of the log. */
-const movedMax = 200;
-const movedBytesMax = 600_000;
+const servicesMax = 200;
+const specBytesMax = 600_000;
 
-export interface Move {
+export interface VersionRollout {
   readonly kind: PayloadKind;
   readonly name: string;
   /** Names of services that stay as they are. */
@@ -22,25 +22,30 @@ export interface Move {
 }
 
 /** The services that still name an old version. */
-export function usersBehind(view: View, { kind, name, except }: Move): readonly Service[] {
-  return usersOf(view, kind, versionsOf(view, kind, name).slice(1)).filter((service) => !except.has(service.name));
+export function outdatedServices(view: View, { kind, name, except }: VersionRollout): readonly Service[] {
+  return servicesUsing(view, kind, versionsOf(view, kind, name).slice(1)).filter(
+    (service) => !except.has(service.name),
+  );
 }
 
 /** Moves as many services as fit beside `takenBytes`. A job does not run again: its next tasks get the new version. */
-export function moveUsers(tx: Transaction, move: Move, takenBytes = 0): void {
-  const { id } = findCurrent(tx, move.kind, move.name);
+export function updateServices(tx: Transaction, rollout: VersionRollout, takenBytes = 0): void {
+  const { id } = findCurrent(tx, rollout.kind, rollout.name);
   let bytes = takenBytes;
-  for (const service of usersBehind(tx, move).slice(0, movedMax)) {
+  for (const service of outdatedServices(tx, rollout).slice(0, servicesMax)) {
     const before = specOf(tx, service);
     const size = ServiceSpec.encode(before).len;
-    if (bytes > 0 && bytes + size > movedBytesMax) return;
+    if (bytes > 0 && bytes + size > specBytesMax) return;
     bytes += size;
-    const task = before.task?.container && { ...before.task, container: withVersion(before.task.container, move, id) };
-    putSpec(tx, service, before, { ...before, task }, isJob(before) ? undefined : move.status);
+    const task = before.task?.container && {
+      ...before.task,
+      container: withVersion(before.task.container, rollout, id),
+    };
+    putSpec(tx, service, before, { ...before, task }, isJob(before) ? undefined : rollout.status);
   }
 }
 
-function withVersion(container: ContainerSpec, { kind, name }: Move, id: string): ContainerSpec {
+function withVersion(container: ContainerSpec, { kind, name }: VersionRollout, id: string): ContainerSpec {
   const references = referencesOf(container, kind).map((each) => (each.name === name ? { ...each, id } : each));
   if (kind === "secret") return { ...container, secrets: references };
   const { privileges, configs } = container;

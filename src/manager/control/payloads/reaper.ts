@@ -27,7 +27,7 @@ interface VersionReaperModules {
 
 export class VersionReaper implements ControlLoop {
   readonly tables = payloadKinds;
-  readonly bell = new Wake();
+  readonly wakeup = new Wake();
   readonly #modules: VersionReaperModules;
   /** Names that may have more versions than are kept. */
   readonly #names = { secret: new Set<string>(), config: new Set<string>() };
@@ -53,13 +53,13 @@ export class VersionReaper implements ControlLoop {
     for (const kind of payloadKinds) await this.#reap(kind);
     if (payloadKinds.every((kind) => this.#names[kind].size === 0)) return;
     await sleep(this.#modules.clock, recheckMs, signal);
-    this.bell.notify();
+    this.wakeup.notify();
   }
 
   #note(kind: PayloadKind, row: Payload): void {
     if (row.number <= versionsKept) return;
     this.#names[kind].add(payloadName(row));
-    this.bell.notify();
+    this.wakeup.notify();
   }
 
   async #reap(kind: PayloadKind): Promise<void> {

@@ -7,12 +7,12 @@ import { deepEqual, type PayloadKind, payloadName, validatePayload } from "../..
 import type { Store, Transaction } from "../../../store/index.js";
 import { rollbackStarted } from "../update.js";
 import type { Writes } from "../write.js";
-import { type Move, moveUsers, usersBehind } from "./move.js";
+import { outdatedServices, updateServices, type VersionRollout } from "./move.js";
 import { hasData, putVersion } from "./payloads.js";
-import { usersOf } from "./users.js";
+import { servicesUsing } from "./users.js";
 import { findCurrent, versionsOf } from "./versions.js";
 
-export interface RotationWish {
+export interface RotationRequest {
   readonly data: Buffer;
   /** Undefined keeps the labels. */
   readonly labels: Readonly<Record<string, string>> | undefined;
@@ -22,7 +22,7 @@ export interface RotationWish {
   readonly except: ReadonlySet<string>;
 }
 
-export interface Rotated {
+export interface RotationResult {
   readonly current: Payload;
   /** False: the current version had this content already. */
   readonly isChanged: boolean;
@@ -45,31 +45,31 @@ export class Rotations {
   }
 
   /** Equal content makes no new version. Services with an older version are still updated. */
-  async rotate(requestId: string, kind: PayloadKind, input: string, wish: RotationWish): Promise<Rotated> {
+  async rotate(requestId: string, kind: PayloadKind, input: string, request: RotationRequest): Promise<RotationResult> {
     const id = newId(this.#modules.random);
-    const move = this.#moveOf(kind, input, wish.except);
-    return this.#change(requestId, move, (tx) => putContent(tx, move, id, wish));
+    const rollout = this.#rolloutFor(kind, input, request.except);
+    return this.#change(requestId, rollout, (tx) => putContent(tx, rollout, id, request));
   }
 
   /** The answer of `rotate`, with the version that is current now. Nothing is written. */
-  rehearse(kind: PayloadKind, input: string, wish: RotationWish): Rotated {
+  dryRun(kind: PayloadKind, input: string, request: RotationRequest): RotationResult {
     const { store, random } = this.#modules;
-    const move = this.#moveOf(kind, input, wish.except);
+    const rollout = this.#rolloutFor(kind, input, request.except);
     const current = findCurrent(store, kind, input);
-    return store.rehearse((tx) => {
-      const isChanged = putContent(tx, move, newId(random), wish);
-      return { current, isChanged, services: usersBehind(tx, move) };
+    return store.dryRun((tx) => {
+      const isChanged = putContent(tx, rollout, newId(random), request);
+      return { current, isChanged, services: outdatedServices(tx, rollout) };
     });
   }
 
   /** Goes back to the previous version. Services follow by their rollback settings. */
-  async rollBack(requestId: string, kind: PayloadKind, input: string): Promise<Rotated> {
+  async rollBack(requestId: string, kind: PayloadKind, input: string): Promise<RotationResult> {
     const status = rollbackStarted(wallTime(this.#modules.clock.now()));
-    const move = { ...this.#moveOf(kind, input, new Set()), status };
-    return this.#change(requestId, move, (tx) => {
-      const [current, previous] = versionsOf(tx, kind, move.name);
+    const rollout = { ...this.#rolloutFor(kind, input, new Set()), status };
+    return this.#change(requestId, rollout, (tx) => {
+      const [current, previous] = versionsOf(tx, kind, rollout.name);
       if (current === undefined || previous === undefined) {
-        throw rpcError("FailedPrecondition", `${kind} ${move.name} does not have a previous version`);
+        throw rpcError("FailedPrecondition", `${kind} ${rollout.name} does not have a previous version`);
       }
       const spec = PayloadSpec.fromPartial({ ...previous.spec, annotations: current.spec?.annotations });
       tx.put(kind, { ...previous, spec, number: current.number + 1 });
@@ -77,32 +77,36 @@ export class Rotations {
     });
   }
 
-  #moveOf(kind: PayloadKind, input: string, except: ReadonlySet<string>): Move {
+  #rolloutFor(kind: PayloadKind, input: string, except: ReadonlySet<string>): VersionRollout {
     return { kind, name: payloadName(findCurrent(this.#modules.store, kind, input)), except };
   }
 
   /** Services that do not fit into the first transaction follow in more transactions, also in a repeated request. */
-  async #change(requestId: string, move: Move, makeCurrent: (tx: Transaction) => boolean): Promise<Rotated> {
+  async #change(
+    requestId: string,
+    rollout: VersionRollout,
+    makeCurrent: (tx: Transaction) => boolean,
+  ): Promise<RotationResult> {
     const { store, writes } = this.#modules;
-    const { kind, name } = move;
-    const behind = usersBehind(store, move);
+    const { kind, name } = rollout;
+    const outdated = outdatedServices(store, rollout);
     const changedTo = await writes.once(requestId, (tx) => {
       const isChanged = makeCurrent(tx);
       const current = findCurrent(tx, kind, name);
-      moveUsers(tx, move, current.spec?.data.length);
+      updateServices(tx, rollout, current.spec?.data.length);
       return isChanged ? current.id : "";
     });
-    while (usersBehind(store, move).length > 0) await writes.step((tx) => moveUsers(tx, move));
+    while (outdatedServices(store, rollout).length > 0) await writes.step((tx) => updateServices(tx, rollout));
     const current = findCurrent(store, kind, name);
     const isChanged = changedTo !== "";
-    return { current, isChanged, services: isChanged ? usersOf(store, kind, [current]) : behind };
+    return { current, isChanged, services: isChanged ? servicesUsing(store, kind, [current]) : outdated };
   }
 }
 
 /** Returns whether the content is new. */
-function putContent(tx: Transaction, { kind, name }: Move, id: string, wish: RotationWish): boolean {
+function putContent(tx: Transaction, { kind, name }: VersionRollout, id: string, request: RotationRequest): boolean {
   const current = findCurrent(tx, kind, name);
-  const { data, labels = current.spec?.annotations?.labels ?? {}, templating = current.spec?.templating } = wish;
+  const { data, labels = current.spec?.annotations?.labels ?? {}, templating = current.spec?.templating } = request;
   const spec = { annotations: { name, labels }, data, templating: templating?.name ? templating : undefined };
   validatePayload(kind, spec);
   const isChanged = !hasData(current, data) || !deepEqual(current.spec?.templating, spec.templating);

@@ -15,7 +15,7 @@ import {
 import { specOf, type View } from "../../../store/index.js";
 
 /** The services whose present spec names one of these versions, sorted by name. */
-export function usersOf(view: View, kind: PayloadKind, versions: readonly Payload[]): readonly Service[] {
+export function servicesUsing(view: View, kind: PayloadKind, versions: readonly Payload[]): readonly Service[] {
   const ids = new Set(versions.map(({ id }) => id));
   return [...view.table("service").all()]
     .filter((service) => referencesOf(specOf(view, service).task?.container, kind).some(({ id }) => ids.has(id)))
@@ -23,27 +23,27 @@ export function usersOf(view: View, kind: PayloadKind, versions: readonly Payloa
 }
 
 /** Each reference must match a stored version by id and by name. */
-export function refuseUnknownPayloads(view: View, spec: ServiceSpec): void {
+export function checkPayloadsExist(view: View, spec: ServiceSpec): void {
   for (const kind of payloadKinds) {
-    const names = unknownIn(view, kind, spec).map(({ name }) => name);
+    const names = unknownReferences(view, kind, spec).map(({ name }) => name);
     if (names.length === 0) continue;
     throw rpcError("InvalidArgument", `${kind}${names.length > 1 ? "s" : ""} not found: ${names.join(", ")}`);
   }
 }
 
 /** Refuses a rollback to a spec whose tasks could not start. */
-export function refuseRemovedPayloads(view: View, spec: ServiceSpec | undefined): void {
+export function checkRollbackPayloads(view: View, spec: ServiceSpec | undefined): void {
   for (const kind of payloadKinds) {
-    const [gone] = unknownIn(view, kind, spec);
-    if (gone === undefined) continue;
+    const [removed] = unknownReferences(view, kind, spec);
+    if (removed === undefined) continue;
     throw rpcError(
       "FailedPrecondition",
-      `that spec uses a version of ${kind} ${gone.name} that was removed: update the service instead`,
+      `that spec uses a version of ${kind} ${removed.name} that was removed: update the service instead`,
     );
   }
 }
 
-function unknownIn(view: View, kind: PayloadKind, spec: ServiceSpec | undefined): readonly PayloadReference[] {
+function unknownReferences(view: View, kind: PayloadKind, spec: ServiceSpec | undefined): readonly PayloadReference[] {
   return referencesOf(spec?.task?.container, kind).filter(({ id, name }) => {
     const row = view.table(kind).get(id);
     return row === undefined || payloadName(row) !== name;

@@ -11,7 +11,7 @@ import { volumeUsers } from "./users.js";
 const rowsPerWrite = 500;
 
 /** A copy that its node no longer has. */
-export interface GoneCopy {
+export interface RemovedCopy {
   readonly name: string;
   readonly nodeId: string;
 }
@@ -33,7 +33,7 @@ export class VolumeRecords {
   /** Lets the next task start empty. The old home's copy stays, as a stale copy. */
   async forget(requestId: string, name: string, options: ForgetOptions): Promise<void> {
     await this.#writes.once(requestId, (tx) => {
-      const row = forgettable(tx, name, options);
+      const row = requireForgettable(tx, name, options);
       if (row.home === "") return name;
       const stale = [...new Set([...row.stale, row.home])].filter((id) => tx.table("node").get(id) !== undefined);
       tx.put("volume", { ...withoutHome(row), stale });
@@ -60,7 +60,7 @@ export class VolumeRecords {
   }
 
   /** A row goes with its last copy. It stays while a stale copy remains, so that no task takes that for the data. */
-  async dropCopies(copies: readonly GoneCopy[]): Promise<void> {
+  async dropCopies(copies: readonly RemovedCopy[]): Promise<void> {
     for (let at = 0; at < copies.length; at += rowsPerWrite) {
       await this.#writes.step((tx) => {
         const users = volumeUsers(tx);
@@ -71,7 +71,7 @@ export class VolumeRecords {
 }
 
 /** The volume's row, unless its data may not be forgotten now. */
-export function forgettable(view: View, name: string, { force, home }: ForgetOptions): Volume {
+export function requireForgettable(view: View, name: string, { force, home }: ForgetOptions): Volume {
   const row = view.table("volume").get(name);
   if (row === undefined) throw new SwarmError("NotFound", `volume ${name} has no home, so there is nothing to forget`);
   if (row.home === "") return row;
@@ -90,7 +90,7 @@ function withoutHome(row: Volume): Volume {
   return { ...row, ...settled, home: "", hostname: "" };
 }
 
-function dropCopy(tx: Transaction, { name, nodeId }: GoneCopy, isNamed: boolean): void {
+function dropCopy(tx: Transaction, { name, nodeId }: RemovedCopy, isNamed: boolean): void {
   const row = tx.table("volume").get(name);
   if (row === undefined) return;
   // A service that came meanwhile may have made the volume again.

@@ -30,7 +30,7 @@ export class AttachmentReports {
     const isNewest = (): boolean => this.#newest.get(nodeId) === report;
     try {
       for (let hasMore = true; hasMore; ) {
-        hasMore = await this.#writer.update((tx) => isNewest() && storeSome(tx, nodeId, entries));
+        hasMore = await this.#writer.update((tx) => isNewest() && storeBatch(tx, nodeId, entries));
       }
     } finally {
       if (isNewest()) this.#newest.delete(nodeId);
@@ -51,7 +51,7 @@ function isWellFormed([key, { network, ip, ip6, containerId, names }]: Entry): b
 }
 
 /** Returns whether rows are left to write. */
-function storeSome(tx: Transaction, nodeId: string, entries: readonly Entry[]): boolean {
+function storeBatch(tx: Transaction, nodeId: string, entries: readonly Entry[]): boolean {
   if (!mayWrite(tx, "attachment") || tx.table("node").get(nodeId) === undefined) return false;
   const table = tx.table("attachment");
   const wanted = new Map(entries.map(([key, spec]) => [attachmentId(nodeId, key), spec]));

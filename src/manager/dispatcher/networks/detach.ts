@@ -3,7 +3,7 @@
 
 import type { Clock, Counter, Log, Metrics, Timer } from "../../../base/index.js";
 import { NodeState, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
-import { isWanted, nodeName, overlayMissing, stateOf } from "../../../model/index.js";
+import { isWanted, nodeName, overlayUnsupportedReason, stateOf } from "../../../model/index.js";
 import type { RowChange, View } from "../../../store/index.js";
 import type { NetworkFeeds } from "./feeds.js";
 
@@ -28,7 +28,7 @@ export interface DetachModules {
 interface Round {
   readonly tasks: readonly Task[];
   /** The nodes that have not answered yet. */
-  readonly silent: Set<string>;
+  readonly unacknowledged: Set<string>;
   readonly timer: Timer;
 }
 
@@ -78,14 +78,15 @@ export class Detach {
 
   /** The node has a new session, which knows no earlier question. */
   connected(nodeId: string): void {
-    for (const [number, { silent }] of this.#rounds) if (silent.has(nodeId)) this.#modules.ask(nodeId, number);
+    for (const [number, { unacknowledged }] of this.#rounds)
+      if (unacknowledged.has(nodeId)) this.#modules.ask(nodeId, number);
   }
 
   /** An answer also counts for all earlier rounds. */
   answered(nodeId: string, upTo: number): void {
     for (const [number, round] of this.#rounds) {
       if (number > upTo) return;
-      if (round.silent.delete(nodeId) && round.silent.size === 0) this.#end(number, round);
+      if (round.unacknowledged.delete(nodeId) && round.unacknowledged.size === 0) this.#end(number, round);
     }
   }
 
@@ -107,30 +108,34 @@ export class Detach {
     for (const { id } of tasks) this.#tasks.set(id, "held");
     this.#lastRound += 1;
     const number = this.#lastRound;
-    const timer = this.#modules.clock.after(detachMs, () => this.#giveUp(number, round));
-    const round: Round = { tasks, silent: this.#nodesAround(tasks), timer };
+    const timer = this.#modules.clock.after(detachMs, () => this.#onTimeout(number, round));
+    const round: Round = { tasks, unacknowledged: this.#nodesInNetworksOf(tasks), timer };
     this.#rounds.set(number, round);
-    for (const nodeId of round.silent) this.#modules.ask(nodeId, number);
-    if (round.silent.size === 0) this.#end(number, round);
+    for (const nodeId of round.unacknowledged) this.#modules.ask(nodeId, number);
+    if (round.unacknowledged.size === 0) this.#end(number, round);
   }
 
   /** A node without a session counts until it is DOWN. Its kernel still balances, as during a change of the leader. */
-  #nodesAround(tasks: readonly Task[]): Set<string> {
+  #nodesInNetworksOf(tasks: readonly Task[]): Set<string> {
     const { feeds, store } = this.#modules;
     const nodeIds = new Set<string>();
     for (const networkId of new Set(tasks.flatMap(({ networkIds }) => networkIds))) {
       for (const nodeId of feeds.of(networkId)?.members ?? []) {
         const node = store.table("node").get(nodeId);
-        if (node && node.status?.state !== NodeState.DOWN && overlayMissing(node) === "") nodeIds.add(nodeId);
+        if (node && node.status?.state !== NodeState.DOWN && overlayUnsupportedReason(node) === "") nodeIds.add(nodeId);
       }
     }
     return nodeIds;
   }
 
-  #giveUp(number: number, round: Round): void {
+  #onTimeout(number: number, round: Round): void {
     const { log, store } = this.#modules;
-    const named = [...round.silent].slice(0, namedMax).flatMap((id) => store.table("node").get(id) ?? []);
-    const fields = { tasks: round.tasks.length, silent: round.silent.size, nodes: named.map(nodeName).join(", ") };
+    const named = [...round.unacknowledged].slice(0, namedMax).flatMap((id) => store.table("node").get(id) ?? []);
+    const fields = {
+      tasks: round.tasks.length,
+      silent: round.unacknowledged.size,
+      nodes: named.map(nodeName).join(", "),
+    };
     log.info("stopping tasks before all nodes removed them from their load balancers", fields);
     this.#timeouts.add();
     this.#end(number, round);

@@ -35,12 +35,12 @@ export class NetworkFeed {
   readonly members = new Set<string>();
   #changes: Change[] = [];
   /** The number of changes that were dropped from the log. */
-  #forgotten = 0;
+  #trimmedCount = 0;
   #digest = 0;
 
   /** Grows with each change. */
   get version(): number {
-    return this.#forgotten + this.#changes.length;
+    return this.#trimmedCount + this.#changes.length;
   }
 
   get digest(): number {
@@ -65,7 +65,7 @@ export class NetworkFeed {
     else this.#rows.delete(key);
     this.#digest = networkDigest(this.#digest, hash, known?.hash);
     this.#changes.push({ key, before: known?.hash ?? 0 });
-    if (this.#changes.length > 2 * changesMax) this.#forget();
+    if (this.#changes.length > 2 * changesMax) this.#trimLog();
     return true;
   }
 
@@ -74,7 +74,7 @@ export class NetworkFeed {
    * shorter.
    */
   since(version: number): readonly RowDifference[] | undefined {
-    const from = version - this.#forgotten;
+    const from = version - this.#trimmedCount;
     if (from < 0 || this.#changes.length - from > changesMax) return undefined;
     const seen = new Map<string, RowDifference>();
     for (let at = from; at < this.#changes.length; at += 1) {
@@ -84,8 +84,8 @@ export class NetworkFeed {
     return [...seen.values()].filter(({ before, row }) => before !== (row?.hash ?? 0));
   }
 
-  #forget(): void {
-    this.#forgotten += this.#changes.length - changesMax;
+  #trimLog(): void {
+    this.#trimmedCount += this.#changes.length - changesMax;
     this.#changes = this.#changes.slice(-changesMax);
   }
 }

@@ -22,8 +22,8 @@ export class NetworkFeeds {
     if (known || !this.networkOf(networkId)) return known;
     const feed = new NetworkFeed();
     this.#feeds.set(networkId, feed);
-    for (const address of this.#view.table("address").by("network", networkId)) this.#see(feed, address);
-    for (const [serviceId, networkIds] of this.#joinedNow()) {
+    for (const address of this.#view.table("address").by("network", networkId)) this.#putAddress(feed, address);
+    for (const [serviceId, networkIds] of this.#networksByService()) {
       if (networkIds.includes(networkId)) feed.set(serviceId, serviceRow(this.#view, serviceId, networkId));
     }
     return feed;
@@ -47,21 +47,22 @@ export class NetworkFeeds {
   /** Notes what was committed. Returns the networks that each node must be told of. */
   note(changes: readonly RowChange[]): ReadonlyMap<string, ReadonlySet<string>> {
     const touched = new Map<string, Set<string>>();
-    const tell = (nodeId: string, networkId: string): void => {
+    const markChanged = (nodeId: string, networkId: string): void => {
       const networks = touched.get(nodeId) ?? new Set<string>();
       touched.set(nodeId, networks.add(networkId));
     };
     const changed = new Set<string>();
     for (const change of changes) {
-      if (change.table === "address") this.#noteAddress(change.id, change.row ?? change.previous, changed, tell);
-      else if (isOtherOwner(change)) this.#noteOwner(change.id, changed);
-      else if (change.table === "node" && isElsewhere(change.row, change.previous)) this.#noteNode(change.id, changed);
-      else if (change.table === "service" && isOtherService(change.row, change.previous))
+      if (change.table === "address") this.#noteAddress(change.id, change.row ?? change.previous, changed, markChanged);
+      else if (ownerChanged(change)) this.#noteOwner(change.id, changed);
+      else if (change.table === "node" && nodeEndpointChanged(change.row, change.previous))
+        this.#noteNode(change.id, changed);
+      else if (change.table === "service" && serviceChanged(change.row, change.previous))
         this.#noteService(change.id, changed);
       else if (change.table === "network" && change.row === undefined) this.#feeds.delete(change.id);
     }
     for (const networkId of changed) {
-      for (const nodeId of this.#feeds.get(networkId)?.members ?? []) tell(nodeId, networkId);
+      for (const nodeId of this.#feeds.get(networkId)?.members ?? []) markChanged(nodeId, networkId);
     }
     return touched;
   }
@@ -76,22 +77,22 @@ export class NetworkFeeds {
     id: string,
     address: Address | undefined,
     changed: Set<string>,
-    tell: (nodeId: string, networkId: string) => void,
+    markChanged: (nodeId: string, networkId: string) => void,
   ): void {
     if (address === undefined) return;
     const { networkId, owner } = address;
     // A node that joins or leaves a network must be told, even if no other node is.
-    if (owner?.$case === "nodeId") tell(owner.value, networkId);
+    if (owner?.$case === "nodeId") markChanged(owner.value, networkId);
     const feed = this.#feeds.get(networkId);
     const row = this.#view.table("address").get(id);
     if (feed === undefined) return;
-    if (row ? this.#see(feed, row) : this.#forget(feed, address)) changed.add(networkId);
+    if (row ? this.#putAddress(feed, row) : this.#removeAddress(feed, address)) changed.add(networkId);
   }
 
   #noteOwner(ownerId: string, changed: Set<string>): void {
     for (const address of this.#view.table("address").by("owner", ownerId)) {
       const feed = this.#feeds.get(address.networkId);
-      if (feed && this.#see(feed, address)) changed.add(address.networkId);
+      if (feed && this.#putAddress(feed, address)) changed.add(address.networkId);
     }
   }
 
@@ -118,7 +119,7 @@ export class NetworkFeeds {
     }
   }
 
-  #joinedNow(): ReadonlyMap<string, readonly string[]> {
+  #networksByService(): ReadonlyMap<string, readonly string[]> {
     if (this.#joined) return this.#joined;
     const joined = new Map<string, readonly string[]>();
     for (const { id } of this.#view.table("service").all()) {
@@ -134,14 +135,14 @@ export class NetworkFeeds {
     return service ? (specOf(this.#view, service).task?.networks.map(({ target }) => target) ?? []) : [];
   }
 
-  #see(feed: NetworkFeed, address: Address): boolean {
+  #putAddress(feed: NetworkFeed, address: Address): boolean {
     const { owner, networkId } = address;
     if (owner?.$case === "serviceId") return feed.set(owner.value, serviceRow(this.#view, owner.value, networkId));
     if (owner?.$case === "nodeId") feed.members.add(owner.value);
     return feed.set(ipOf(address), endpointRow(this.#view, address), owner?.value);
   }
 
-  #forget(feed: NetworkFeed, address: Address): boolean {
+  #removeAddress(feed: NetworkFeed, address: Address): boolean {
     const { owner, networkId } = address;
     if (owner?.$case === "serviceId") return feed.set(owner.value, serviceRow(this.#view, owner.value, networkId));
     if (owner?.$case === "nodeId") feed.members.delete(owner.value);
@@ -149,12 +150,12 @@ export class NetworkFeeds {
   }
 }
 
-function isOtherOwner(change: RowChange): boolean {
-  return change.table === "attachment" || (change.table === "task" && isOther(change.row, change.previous));
+function ownerChanged(change: RowChange): boolean {
+  return change.table === "attachment" || (change.table === "task" && endpointChanged(change.row, change.previous));
 }
 
 /** Whether other nodes see a difference between the two rows. Nine changes in ten make none. */
-function isOther(task: Task | undefined, previous: Task | undefined): boolean {
+function endpointChanged(task: Task | undefined, previous: Task | undefined): boolean {
   if ((task ?? previous)?.networkIds.length === 0) return false;
   if (task === undefined || previous === undefined) return true;
   if (isPlaced(task) !== isPlaced(previous) || isServing(task) !== isServing(previous)) return true;
@@ -162,11 +163,11 @@ function isOther(task: Task | undefined, previous: Task | undefined): boolean {
   return task.status?.container?.containerId !== previous.status?.container?.containerId;
 }
 
-function isOtherService(service: Service | undefined, previous: Service | undefined): boolean {
+function serviceChanged(service: Service | undefined, previous: Service | undefined): boolean {
   return service?.revision !== previous?.revision || !deepEqual(service?.endpoint, previous?.endpoint);
 }
 
-function isElsewhere(node: Node | undefined, previous: Node | undefined): boolean {
+function nodeEndpointChanged(node: Node | undefined, previous: Node | undefined): boolean {
   const [now, before] = [node?.description, previous?.description];
   if (node?.status?.state !== previous?.status?.state) return true;
   if (now?.overlay?.wireguardKey !== before?.overlay?.wireguardKey) return true;

@@ -11,10 +11,14 @@ import { expandContainer, shownSlot, taskName } from "../../../model/index.js";
 const shortIdLength = 12;
 
 /** The container's own name comes first. */
-export function namesOf(task: Task, { annotations, task: made }: ServiceSpec, node: Node): readonly string[] {
+export function containerNames(
+  task: Task,
+  { annotations, task: taskSpec }: ServiceSpec,
+  node: Node,
+): readonly string[] {
   const name = taskName(annotations?.name ?? "", task);
   const shortId = task.status?.container?.containerId.slice(0, shortIdLength) ?? "";
-  const hostname = made?.container ? hostnameOf(made.container, { task, annotations, name, node }) : "";
+  const hostname = taskSpec?.container ? hostnameOf(taskSpec.container, { task, annotations, name, node }) : "";
   return [...new Set([name, shortId, hostname])].filter((each) => each !== "");
 }
 

@@ -15,10 +15,10 @@ const rowFrameBytes = 4;
  * The maximum number of unanswered questions that are remembered. An answer to a later question makes up for a
  * forgotten one.
  */
-const questionsMax = 100;
+const pendingAcksMax = 100;
 
 /** The rows of a network that an agent has, or will have once it has read all messages sent. */
-interface Told {
+interface SentState {
   /**
    * The feed the agent was told from, and up to which version. Undefined: the agent brought the rows with it, and only
    * their digest shows whether they are right.
@@ -30,7 +30,7 @@ interface Told {
 export class NetworkSet {
   readonly #nodeId: string;
   readonly #feeds: NetworkFeeds;
-  readonly #told: Map<string, Told>;
+  readonly #sent: Map<string, SentState>;
   readonly #touched: Set<string>;
   /** Finished parts that wait for the stream: one network may need several messages. */
   #parts: NetworkPart[] = [];
@@ -40,13 +40,13 @@ export class NetworkSet {
   /** The round for which the last of the finished parts asks. */
   #roundOfParts: number | undefined;
   /** The messages that asked for an answer, oldest first. */
-  #questions: readonly { readonly number: number; readonly round: number }[] = [];
+  #pendingAcks: readonly { readonly number: number; readonly round: number }[] = [];
 
   constructor(nodeId: string, held: readonly HeldNetwork[], feeds: NetworkFeeds) {
     this.#nodeId = nodeId;
     this.#feeds = feeds;
-    this.#told = new Map(held.map(({ id, digest }) => [id, { from: undefined, digest }]));
-    this.#touched = new Set([...this.#told.keys(), ...feeds.ofNode(nodeId)]);
+    this.#sent = new Map(held.map(({ id, digest }) => [id, { from: undefined, digest }]));
+    this.#touched = new Set([...this.#sent.keys(), ...feeds.ofNode(nodeId)]);
   }
 
   /** Notes that the network may have changed. Returns false if that was noted already. */
@@ -58,7 +58,7 @@ export class NetworkSet {
 
   /** Events were lost, so every network is compared again. */
   touchAll(): void {
-    for (const id of [...this.#told.keys(), ...this.#feeds.ofNode(this.#nodeId)]) this.#touched.add(id);
+    for (const id of [...this.#sent.keys(), ...this.#feeds.ofNode(this.#nodeId)]) this.#touched.add(id);
   }
 
   /** The agent will be asked to answer once its kernel has all rows that the feeds have now. */
@@ -68,8 +68,8 @@ export class NetworkSet {
 
   /** The agent answered the message with this number. Returns the latest round that this settles. */
   answered(number: number): number | undefined {
-    const settled = this.#questions.filter((question) => question.number <= number);
-    this.#questions = this.#questions.slice(settled.length);
+    const settled = this.#pendingAcks.filter((ack) => ack.number <= number);
+    this.#pendingAcks = this.#pendingAcks.slice(settled.length);
     return settled.at(-1)?.round;
   }
 
@@ -79,13 +79,13 @@ export class NetworkSet {
 
   /** Whether the agent knows this address, and that it belongs to this task. */
   knows(networkId: string, ip: string, taskId: string): boolean {
-    if (!this.#told.has(networkId) || this.#touched.has(networkId)) return false;
+    if (!this.#sent.has(networkId) || this.#touched.has(networkId)) return false;
     return this.#parts.length === 0 && this.#feeds.of(networkId)?.get(ip)?.ownerId === taskId;
   }
 
   /** The next part of the difference; undefined when the agent knows everything. */
   next(): NetworkChange | undefined {
-    if (this.#parts.length === 0) this.#look();
+    if (this.#parts.length === 0) this.#diffTouched();
     if (this.#parts.length === 0 && this.#roundOfParts === undefined) return undefined;
     let [count, bytes] = [0, 0];
     for (const part of this.#parts) {
@@ -98,39 +98,39 @@ export class NetworkSet {
     const number = this.#number;
     if (this.#parts.length > 0) return { number, parts, wantsAnswer: false, isContinued: true };
     const round = this.#roundOfParts;
-    if (round !== undefined) this.#questions = [...this.#questions, { number, round }].slice(-questionsMax);
+    if (round !== undefined) this.#pendingAcks = [...this.#pendingAcks, { number, round }].slice(-pendingAcksMax);
     return { number, parts, wantsAnswer: round !== undefined };
   }
 
   /** Networks that are gone come first: another network may have their subnet or VXLAN id now. */
-  #look(): void {
+  #diffTouched(): void {
     const networkIds = [...this.#touched];
     this.#touched.clear();
     this.#roundOfParts = this.#roundToAsk;
     this.#roundToAsk = undefined;
     const isMember = (id: string): boolean => this.#feeds.of(id)?.members.has(this.#nodeId) ?? false;
     for (const id of networkIds) {
-      if (!isMember(id) && this.#told.delete(id)) this.#parts.push({ ...nothing(id, 0), gone: true });
+      if (!isMember(id) && this.#sent.delete(id)) this.#parts.push({ ...emptyPart(id, 0), gone: true });
     }
-    for (const id of networkIds) if (isMember(id)) this.#parts.push(...this.#lookAt(id));
+    for (const id of networkIds) if (isMember(id)) this.#parts.push(...this.#diffNetwork(id));
   }
 
-  #lookAt(networkId: string): readonly NetworkPart[] {
+  #diffNetwork(networkId: string): readonly NetworkPart[] {
     const feed = this.#feeds.of(networkId);
     const network = this.#feeds.networkOf(networkId);
     if (feed === undefined || network === undefined) return [];
-    const told = this.#told.get(networkId);
-    this.#told.set(networkId, { from: { feed, version: feed.version }, digest: feed.digest });
-    if (told?.digest === feed.digest) return [];
-    const changed = told?.from?.feed === feed ? feed.since(told.from.version) : undefined;
-    if (told && changed) return partsOf(networkId, told.digest, changed);
+    const sent = this.#sent.get(networkId);
+    this.#sent.set(networkId, { from: { feed, version: feed.version }, digest: feed.digest });
+    if (sent?.digest === feed.digest) return [];
+    const changed = sent?.from?.feed === feed ? feed.since(sent.from.version) : undefined;
+    if (sent && changed) return partsOf(networkId, sent.digest, changed);
     const rows = [...feed.rows()].map(([key, row]) => ({ key, row, before: 0 }));
-    const [first = nothing(networkId, 0), ...others] = partsOf(networkId, 0, rows);
+    const [first = emptyPart(networkId, 0), ...others] = partsOf(networkId, 0, rows);
     return [{ ...first, head: networkHead(network, this.#feeds.udpPort), whole: true }, ...others];
   }
 }
 
-function nothing(networkId: string, digest: number): NetworkPart {
+function emptyPart(networkId: string, digest: number): NetworkPart {
   return { networkId, head: undefined, rows: [], removed: [], whole: false, gone: false, digest };
 }
 
@@ -140,7 +140,7 @@ function partsOf(networkId: string, before: number, changes: readonly RowDiffere
   let [digest, bytes] = [before, 0];
   let [rows, removed]: [Buffer[], string[]] = [[], []];
   const cut = (): void => {
-    if (rows.length + removed.length > 0) parts.push({ ...nothing(networkId, digest), rows, removed });
+    if (rows.length + removed.length > 0) parts.push({ ...emptyPart(networkId, digest), rows, removed });
     [rows, removed, bytes] = [[], [], 0];
   };
   for (const { key, row, before: known } of changes) {

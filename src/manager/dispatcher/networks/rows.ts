@@ -25,7 +25,7 @@ import {
   stateOf,
 } from "../../../model/index.js";
 import { specOf, taskSpecOf, type View } from "../../../store/index.js";
-import { namesOf } from "./names.js";
+import { containerNames } from "./names.js";
 
 /** Undefined: the service does not exist, or is not in this network. */
 export function serviceRow(view: View, serviceId: string, networkId: string): NetworkRow | undefined {
@@ -86,21 +86,21 @@ function endpointOf(view: View, address: Address): NetworkEndpoint | undefined {
   return {
     ip: ipOf(address),
     host,
-    ...keyOf(view, address, node),
+    ...wireguardKeyOf(view, address, node),
     ...returnPathOf(view, address, node, task),
-    state: endedAt ? EndpointState.ENDED : stateOn(node, task),
+    state: endedAt ? EndpointState.ENDED : endpointState(node, task),
     taskId: owner.$case === "taskId" ? owner.value : "",
     // The row of an ended address must not depend on its task, whose row may be deleted at any time.
     serviceId: endedAt ? "" : (task?.serviceId ?? ""),
     names:
       task === undefined || endedAt || isIngress(view, address.networkId)
         ? []
-        : namesOf(task, taskSpecOf(view, task), node),
+        : containerNames(task, taskSpecOf(view, task), node),
   };
 }
 
 /** The nodes of an encrypted network find each other's keys in the rows of their balancers. */
-function keyOf(view: View, { owner, networkId }: Address, node: Node): Pick<NetworkEndpoint, "wireguardKey"> {
+function wireguardKeyOf(view: View, { owner, networkId }: Address, node: Node): Pick<NetworkEndpoint, "wireguardKey"> {
   if (owner?.$case !== "nodeId" || !isEncrypted(view.table("network").get(networkId)?.spec)) return {};
   return { wireguardKey: node.description?.overlay?.wireguardKey };
 }
@@ -128,7 +128,7 @@ function attachedEndpoint(view: View, address: Address, attachmentId: string): N
   return {
     ip: ipOf(address),
     host,
-    state: endedAt ? EndpointState.ENDED : stateOn(node, undefined),
+    state: endedAt ? EndpointState.ENDED : endpointState(node, undefined),
     taskId: spec?.containerId || attachmentId,
     serviceId: "",
     names: spec?.running ? spec.names : [],
@@ -149,7 +149,7 @@ export function ipOf({ id, networkId }: Address): string {
   return id.slice(networkId.length + 1);
 }
 
-function stateOn(node: Node, task: Task | undefined): EndpointState {
+function endpointState(node: Node, task: Task | undefined): EndpointState {
   if (node.status?.state === NodeState.DOWN) return EndpointState.LOST;
   return task === undefined || isServing(task) ? EndpointState.SERVING : EndpointState.IDLE;
 }

@@ -32,7 +32,7 @@ export interface EnforcerModules {
 
 export class Enforcer implements ControlLoop {
   readonly tables = ["node"] as const;
-  readonly bell = new Wake();
+  readonly wakeup = new Wake();
   readonly #modules: EnforcerModules;
   readonly #nodes = new Set<string>();
 
@@ -56,7 +56,7 @@ export class Enforcer implements ControlLoop {
     for (const change of changes) {
       if (change.table === "node" && change.row && isDifferent(change.row, change.previous)) this.#nodes.add(change.id);
     }
-    if (this.#nodes.size > 0) this.bell.notify();
+    if (this.#nodes.size > 0) this.wakeup.notify();
   }
 
   /** Takes some nodes per transaction: one node has far fewer tasks than a transaction may change. */
@@ -64,7 +64,7 @@ export class Enforcer implements ControlLoop {
     const { store, writer, clock } = this.#modules;
     while (this.#nodes.size > 0) {
       const ids = take(this.#nodes, nodesMax);
-      const left = await writer.update((tx) => enforceSome(tx, ids, wallTime(clock.now())));
+      const left = await writer.update((tx) => enforceBatch(tx, ids, wallTime(clock.now())));
       for (const id of left) this.#nodes.add(id);
       // A transaction without writes did not yield to other work, so the loop does it here.
       if (this.#nodes.size > 0) await store.turns.next(signal);
@@ -73,11 +73,11 @@ export class Enforcer implements ControlLoop {
 }
 
 /** Returns the nodes that are left for the next transaction. */
-function enforceSome(tx: Transaction, nodeIds: readonly string[], now: WallTime): readonly string[] {
-  let seen = 0;
+function enforceBatch(tx: Transaction, nodeIds: readonly string[], now: WallTime): readonly string[] {
+  let rowsRead = 0;
   for (const [at, id] of nodeIds.entries()) {
-    if (seen >= rowsMax) return nodeIds.slice(at);
-    seen += enforce(tx, id, now);
+    if (rowsRead >= rowsMax) return nodeIds.slice(at);
+    rowsRead += enforce(tx, id, now);
   }
   return [];
 }
@@ -89,16 +89,16 @@ function enforce(tx: Transaction, nodeId: string, now: WallTime): number {
   const placed = [...tx.table("task").by("node", nodeId)].flatMap((task) => {
     if (task.serviceId === "") return [];
     const isInOverlay = [...tx.table("address").by("owner", task.id)].length > 0;
-    const [made, current] = [taskSpecOf(tx, task), askedNow(tx, task)];
-    const waitsForMove = volumesToMove(tx, current ?? made, task)[0]?.home === nodeId;
-    return [{ task, made, current, isInOverlay, waitsForMove }];
+    const [taskSpec, current] = [taskSpecOf(tx, task), currentSpecFor(tx, task)];
+    const waitsForMove = volumesToMove(tx, current ?? taskSpec, task)[0]?.home === nodeId;
+    return [{ task, taskSpec, current, isInOverlay, waitsForMove }];
   });
   for (const each of rejections(node, placed).slice(0, rejectionsMax)) tx.setStatus(each.task.id, rejected(each, now));
   return 1 + placed.length;
 }
 
 /** The service's current spec. Undefined if an update under way will still replace the task. */
-function askedNow(tx: Transaction, task: Task): ServiceSpec | undefined {
+function currentSpecFor(tx: Transaction, task: Task): ServiceSpec | undefined {
   const service = tx.table("service").get(task.serviceId);
   if (service === undefined || (task.revision !== service.revision && hasUpdate(service))) return undefined;
   return specOf(tx, service);

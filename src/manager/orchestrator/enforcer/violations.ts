@@ -14,9 +14,9 @@ import {
 } from "../../../model/index.js";
 
 /** A task on the node, with the spec it was made from and its service's current spec. */
-export interface Placed {
+export interface PlacedTask {
   readonly task: Task;
-  readonly made: ServiceSpec;
+  readonly taskSpec: ServiceSpec;
   /**
    * Absent when the service is gone, or an update has not reached the task yet. Then the spec it was made from counts.
    */
@@ -35,19 +35,19 @@ export interface Rejection {
  * The tasks that must leave. A lost allowance or network ends tasks on every node. Constraints and reservations count
  * only on active nodes: the orchestrator empties a drained node, and a paused node keeps its tasks.
  */
-export function rejections(node: Node, placed: readonly Placed[]): readonly Rejection[] {
+export function rejections(node: Node, placed: readonly PlacedTask[]): readonly Rejection[] {
   const forbidden = placed
-    .map((each) => ({ task: each.task, reason: lossOf(node, each) }))
-    .filter((each) => isJudged(each.task) && each.reason !== "");
+    .map((each) => ({ task: each.task, reason: lostCapability(node, each) }))
+    .filter((each) => isEnforceable(each.task) && each.reason !== "");
   if ((node.spec?.availability ?? NodeAvailability.ACTIVE) !== NodeAvailability.ACTIVE) return forbidden;
-  const allowed = placed.filter((each) => lossOf(node, each) === "");
+  const allowed = placed.filter((each) => lostCapability(node, each) === "");
   const reason = "assigned node no longer meets constraints";
   return [...forbidden, ...violations(node, allowed).map((task) => ({ task, reason }))];
 }
 
 /** Names the allowance or ability that the task needs and its node has lost; empty: there is none. */
-function lossOf(node: Node, { made, isInOverlay }: Placed): string {
-  const lacking = notAllowed(node, allowancesOf(made));
+function lostCapability(node: Node, { taskSpec, isInOverlay }: PlacedTask): string {
+  const lacking = notAllowed(node, allowancesOf(taskSpec));
   if (lacking.length > 0) return `assigned node no longer allows ${lacking.join(", ")}`;
   // The task would count as running, but no other node could reach it.
   const missing = isInOverlay && node.description?.overlay?.missing;
@@ -55,19 +55,19 @@ function lossOf(node: Node, { made, isInOverlay }: Placed): string {
 }
 
 /** The tasks that break constraints or reservations. If resources do not suffice, the newest tasks go. */
-export function violations(node: Node, placed: readonly Placed[]): readonly Task[] {
-  const judged = placed
-    .filter(({ task }) => isJudged(task))
+export function violations(node: Node, placed: readonly PlacedTask[]): readonly Task[] {
+  const enforceable = placed
+    .filter(({ task }) => isEnforceable(task))
     .sort((a, b) => (a.task.id < b.task.id ? -1 : 1))
     .sort(byCreation);
   const offered = node.description?.resources;
   let cpusLeft = offered?.nanoCpus ?? 0;
   let memoryLeft = offered?.memoryBytes ?? 0;
   let genericLeft = offered?.generic ?? [];
-  return judged
-    .filter(({ task, made, current, waitsForMove }) => {
-      if (!waitsForMove && !satisfiesAll(node, placementConstraints(current ?? made))) return true;
-      const reserved = made.task?.resources?.reservations;
+  return enforceable
+    .filter(({ task, taskSpec, current, waitsForMove }) => {
+      if (!waitsForMove && !satisfiesAll(node, placementConstraints(current ?? taskSpec))) return true;
+      const reserved = taskSpec.task?.resources?.reservations;
       const cpus = reserved?.nanoCpus ?? 0;
       const memory = reserved?.memoryBytes ?? 0;
       const fits = cpus <= cpusLeft && memory <= memoryLeft && stillHasGeneric(genericLeft, task.assignedGeneric);
@@ -81,7 +81,7 @@ export function violations(node: Node, placed: readonly Placed[]): readonly Task
 }
 
 /** Whether the task has a node, is wanted and has not ended. */
-function isJudged(task: Task): boolean {
+function isEnforceable(task: Task): boolean {
   const state = stateOf(task);
   return (
     state >= TaskState.ASSIGNED &&
@@ -91,7 +91,7 @@ function isJudged(task: Task): boolean {
   );
 }
 
-function byCreation(a: Placed, b: Placed): number {
+function byCreation(a: PlacedTask, b: PlacedTask): number {
   const left = a.task.meta?.createdAt;
   const right = b.task.meta?.createdAt;
   return (left?.seconds ?? 0) - (right?.seconds ?? 0) || (left?.nanos ?? 0) - (right?.nanos ?? 0);

@@ -4,25 +4,25 @@
 import type { Node, Task } from "../../../gen/skep/v1/objects.js";
 import { TaskState } from "../../../gen/skep/v1/objects.js";
 import { isGlobal, isJob, isOnNode, isWanted, stateOf } from "../../../model/index.js";
-import { removal, type Step, stopping } from "../action.js";
+import { removeStep, type Step, stopStep } from "../action.js";
 import { type Slot, type Slots, slotsOf } from "../replicated/slots.js";
-import { taskFor } from "../restart/supervise.js";
+import { newSlotTask } from "../restart/supervise.js";
 import { hasUpdate, isTaskDirty, type ServiceContext } from "../service-context.js";
 import type { SlotRef } from "../slot-ref.js";
 import { replaceSlot } from "../update/slot.js";
-import { placeOn } from "./place.js";
+import { nodeEligibility } from "./place.js";
 
 /** Checks all nodes: after the service changed, and when a leader begins. It makes no task while `mayGrow` is false. */
-export function coverNodes(context: ServiceContext, slots: Slots, mayGrow = true): readonly Step[] {
+export function reconcileAllNodes(context: ServiceContext, slots: Slots, mayGrow = true): readonly Step[] {
   const steps: Step[] = [];
   const live = new Set(slots.live.map(({ nodeId }) => nodeId));
   const dead = new Map(slots.dead.map(({ nodeId, tasks }) => [nodeId, tasks]));
   for (const node of context.nodes()) {
-    if (mayGrow && !live.has(node.id) && placeOn(context, node) === "wanted")
+    if (mayGrow && !live.has(node.id) && nodeEligibility(context, node) === "wanted")
       steps.push(create(context, node.id, dead.get(node.id) ?? []));
   }
-  for (const slot of slots.live) steps.push(...leave(context, slot.nodeId, slot.tasks, isWanted));
-  for (const { nodeId, tasks } of slots.dead) steps.push(...leave(context, nodeId, tasks, isWanted));
+  for (const slot of slots.live) steps.push(...evictTasks(context, slot.nodeId, slot.tasks, isWanted));
+  for (const { nodeId, tasks } of slots.dead) steps.push(...evictTasks(context, nodeId, tasks, isWanted));
   return steps.filter((step) => step.length > 0);
 }
 
@@ -30,19 +30,19 @@ export function coverNodes(context: ServiceContext, slots: Slots, mayGrow = true
  * Checks one node, after it or a task on it changed. Running tasks that no longer fit are left to the constraint
  * enforcer, whose rejection gives users the reason. Only tasks without a container are told to stop here.
  */
-export function coverNode(context: ServiceContext, ref: SlotRef, tasks: readonly Task[]): readonly Step[] {
-  const steps = leave(context, ref.nodeId, tasks, (task) => isWanted(task) && !isOnNode(task));
+export function reconcileNode(context: ServiceContext, ref: SlotRef, tasks: readonly Task[]): readonly Step[] {
+  const steps = evictTasks(context, ref.nodeId, tasks, (task) => isWanted(task) && !isOnNode(task));
   const [slot] = slotsOf(context, tasks).live;
-  if (placeOn(context, context.node(ref.nodeId)) === "wanted") {
+  if (nodeEligibility(context, context.node(ref.nodeId)) === "wanted") {
     if (slot === undefined) steps.push(create(context, ref.nodeId, tasks));
-    else if (isLeftBehind(context, slot)) steps.push(replaceSlot(context, slot));
+    else if (missedUpdate(context, slot)) steps.push(replaceSlot(context, slot));
   }
   return steps.filter((step) => step.length > 0);
 }
 
 /** Whether an update may change a slot: one on a paused node waits until the node is active. */
 export function mayUpdate(context: ServiceContext, { nodeId }: Slot): boolean {
-  return !isGlobal(context.spec) || placeOn(context, context.node(nodeId)) === "wanted";
+  return !isGlobal(context.spec) || nodeEligibility(context, context.node(nodeId)) === "wanted";
 }
 
 /**
@@ -51,29 +51,29 @@ export function mayUpdate(context: ServiceContext, { nodeId }: Slot): boolean {
  */
 export function awaitsUpdate(context: ServiceContext, ref: SlotRef, tasks: readonly Task[]): boolean {
   if (context.service.updateStatus !== undefined || isJob(context.spec)) return false;
-  if (placeOn(context, context.node(ref.nodeId)) !== "wanted") return false;
+  if (nodeEligibility(context, context.node(ref.nodeId)) !== "wanted") return false;
   return slotsOf(context, tasks).live.some(({ replica }) => replica.every((task) => isTaskDirty(context, task)));
 }
 
-/** Stops the tasks that `isAsked` selects if the node may hold none. If the node is gone, its history goes, too. */
-function leave(
+/** Stops the tasks that `isSelected` selects if the node may hold none. If the node is gone, its history goes, too. */
+function evictTasks(
   context: ServiceContext,
   nodeId: string,
   tasks: readonly Task[],
-  isAsked: (task: Task) => boolean,
+  isSelected: (task: Task) => boolean,
 ): Step[] {
   const node: Node | undefined = context.node(nodeId);
-  if (node === undefined) return tasks.map(removal);
-  if (placeOn(context, node) !== "none") return [];
-  return tasks.filter((task) => isAsked(task) && stateOf(task) !== TaskState.COMPLETE).map(stopping);
+  if (node === undefined) return tasks.map(removeStep);
+  if (nodeEligibility(context, node) !== "none") return [];
+  return tasks.filter((task) => isSelected(task) && stateOf(task) !== TaskState.COMPLETE).map(stopStep);
 }
 
 function create(context: ServiceContext, nodeId: string, others: readonly Task[]): Step {
-  return [{ kind: "create", task: taskFor(context, { slot: 0, nodeId }, others) }];
+  return [{ kind: "create", task: newSlotTask(context, { slot: 0, nodeId }, others) }];
 }
 
 /** Whether an update ended while this node was paused. The node's task is then updated at once, as in Docker. */
-function isLeftBehind(context: ServiceContext, slot: Slot): boolean {
+function missedUpdate(context: ServiceContext, slot: Slot): boolean {
   if (context.service.updateStatus === undefined || hasUpdate(context.service)) return false;
   return slot.replica.every((task) => isTaskDirty(context, task));
 }

@@ -6,13 +6,13 @@ import { isGlobal, isJob } from "../../../model/index.js";
 import { isDraining, isLost, type ServiceContext } from "../service-context.js";
 
 /** `wanted`: the node should have a task. `kept`: it keeps its task, and gets no new one. `none`: it may have none. */
-export type Place = "wanted" | "kept" | "none";
+export type NodeEligibility = "wanted" | "kept" | "none";
 
 /**
  * Nodes that are gone, drained or unsuitable hold none. A paused or DOWN node keeps its task. So does a node that has
  * never reported: its join may have failed half-way. A job starts on READY nodes only.
  */
-export function placeOn(context: ServiceContext, node: Node | undefined): Place {
+export function nodeEligibility(context: ServiceContext, node: Node | undefined): NodeEligibility {
   if (node === undefined || isDraining(node)) return "none";
   if (node.spec?.availability === NodeAvailability.PAUSE) return "kept";
   if (!context.fits(node)) return "none";
@@ -23,6 +23,6 @@ export function placeOn(context: ServiceContext, node: Node | undefined): Place 
 }
 
 /** Whether a task that ended there may be followed by another. For a global service, only where one is wanted. */
-export function mayFollowOn(context: ServiceContext, nodeId: string): boolean {
-  return !isGlobal(context.spec) || placeOn(context, context.node(nodeId)) === "wanted";
+export function mayReplaceOn(context: ServiceContext, nodeId: string): boolean {
+  return !isGlobal(context.spec) || nodeEligibility(context, context.node(nodeId)) === "wanted";
 }

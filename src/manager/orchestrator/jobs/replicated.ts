@@ -4,10 +4,10 @@
 
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { endedByItself, isWanted, stateOf } from "../../../model/index.js";
-import { removal, type Step } from "../action.js";
-import { taskFor } from "../restart/supervise.js";
-import { isOfOlderRun, isStopping, type ServiceContext } from "../service-context.js";
-import { numbered } from "../slot-ref.js";
+import { removeStep, type Step } from "../action.js";
+import { newSlotTask } from "../restart/supervise.js";
+import { isFromEarlierIteration, isStopping, type ServiceContext } from "../service-context.js";
+import { numberedSlot } from "../slot-ref.js";
 
 export interface JobLimits {
   /** The maximum number of tasks at a time. */
@@ -22,58 +22,59 @@ export function* runJob(
   limits: JobLimits,
   mayGrow = true,
 ): Iterable<Step> {
-  const tally = tallyOf(context, tasks);
-  const open = Math.max(0, limits.totalCompletions - tally.over);
-  const surplus = tally.live.size - Math.min(limits.maxConcurrent, open);
-  const missing = Math.min(limits.maxConcurrent - tally.busy, open - tally.live.size);
-  if (surplus > 0) yield* remove(tasks, keptFirst(tally.live).slice(-surplus));
-  if (missing > 0 && mayGrow) yield* create(context, tasks, tally.phases, missing);
-  yield* forget(context, tasks, limits.totalCompletions);
+  const counts = countJobSlots(context, tasks);
+  const open = Math.max(0, limits.totalCompletions - counts.finished);
+  const surplus = counts.live.size - Math.min(limits.maxConcurrent, open);
+  const missing = Math.min(limits.maxConcurrent - counts.busy, open - counts.live.size);
+  if (surplus > 0) yield* remove(tasks, byKeepPriority(counts.live).slice(-surplus));
+  if (missing > 0 && mayGrow) yield* create(context, tasks, counts.phases, missing);
+  yield* removeOlderRuns(context, tasks, limits.totalCompletions);
 }
 
 /** The state of a slot: a task works; it completed or failed for good; or a task still stops. */
 interface Phase {
   isLive: boolean;
-  isOver: boolean;
-  stops: boolean;
+  isFinished: boolean;
+  hasStoppingTask: boolean;
 }
 
-interface Tally {
+interface JobCounts {
   readonly phases: ReadonlyMap<number, Phase>;
   /** The slots with a working task, and whether that task runs. */
   readonly live: ReadonlyMap<number, boolean>;
   /** The number of slots that completed or failed for good. */
-  readonly over: number;
+  readonly finished: number;
   /** The number of slots with a task that works or still stops. Both count as running. */
   readonly busy: number;
 }
 
-function tallyOf(context: ServiceContext, tasks: readonly Task[]): Tally {
+function countJobSlots(context: ServiceContext, tasks: readonly Task[]): JobCounts {
   const phases = new Map<number, Phase>();
   const live = new Map<number, boolean>();
   for (const task of tasks) {
     let phase = phases.get(task.slot);
-    if (phase === undefined) phases.set(task.slot, (phase = { isLive: false, isOver: false, stops: false }));
+    if (phase === undefined)
+      phases.set(task.slot, (phase = { isLive: false, isFinished: false, hasStoppingTask: false }));
     const state = stateOf(task);
-    if (isStopping(context, task)) phase.stops = true;
-    if (isOfOlderRun(context, task) || task.desiredState >= TaskState.REMOVE) continue;
+    if (isStopping(context, task)) phase.hasStoppingTask = true;
+    if (isFromEarlierIteration(context, task) || task.desiredState >= TaskState.REMOVE) continue;
     if (isWanted(task) && state !== TaskState.COMPLETE) {
       phase.isLive = true;
       live.set(task.slot, state === TaskState.RUNNING || live.get(task.slot) === true);
       // A task that ended without being told to has failed for good here. The restart supervisor ran before, and would
       // have replaced it.
-    } else if (endedByItself(state)) phase.isOver = true;
+    } else if (endedByItself(state)) phase.isFinished = true;
   }
-  let [over, busy] = [0, 0];
-  for (const { isLive, isOver, stops } of phases.values()) {
-    if (isOver && !isLive) over += 1;
-    if (isLive || stops) busy += 1;
+  let [finished, busy] = [0, 0];
+  for (const { isLive, isFinished, hasStoppingTask } of phases.values()) {
+    if (isFinished && !isLive) finished += 1;
+    if (isLive || hasStoppingTask) busy += 1;
   }
-  return { phases, live, over, busy };
+  return { phases, live, finished, busy };
 }
 
 /** The order in which slots are kept: running ones first, then low numbers. */
-function keptFirst(live: ReadonlyMap<number, boolean>): readonly number[] {
+function byKeepPriority(live: ReadonlyMap<number, boolean>): readonly number[] {
   return [...live].sort(([a, aRuns], [b, bRuns]) => Number(bRuns) - Number(aRuns) || a - b).map(([slot]) => slot);
 }
 
@@ -82,7 +83,7 @@ function remove(tasks: readonly Task[], slots: readonly number[]): readonly Step
   const gone = new Set(slots);
   return tasks
     .filter(({ slot }) => gone.has(slot))
-    .map(removal)
+    .map(removeStep)
     .filter((step) => step.length > 0);
 }
 
@@ -95,17 +96,17 @@ function* create(
 ): Iterable<Step> {
   for (let number = 1, made = 0; made < missing; number++) {
     const phase = phases.get(number);
-    if (phase?.isLive || phase?.isOver) continue;
-    const others = phase?.stops ? tasks.filter(({ slot }) => slot === number) : [];
+    if (phase?.isLive || phase?.isFinished) continue;
+    const others = phase?.hasStoppingTask ? tasks.filter(({ slot }) => slot === number) : [];
     made += 1;
-    yield [{ kind: "create", task: taskFor(context, numbered(number), others) }];
+    yield [{ kind: "create", task: newSlotTask(context, numberedSlot(number), others) }];
   }
 }
 
 /** Deletes the tasks of earlier executions in slots that this one does not use. */
-function forget(context: ServiceContext, tasks: readonly Task[], totalCompletions: number): readonly Step[] {
+function removeOlderRuns(context: ServiceContext, tasks: readonly Task[], totalCompletions: number): readonly Step[] {
   return tasks
-    .filter((task) => task.slot > totalCompletions && isOfOlderRun(context, task))
-    .map(removal)
+    .filter((task) => task.slot > totalCompletions && isFromEarlierIteration(context, task))
+    .map(removeStep)
     .filter((step) => step.length > 0);
 }

@@ -4,11 +4,11 @@ import type { Cluster, Task } from "../../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import {
   defaultHistoryLimit,
+  effectiveRestartPolicy,
   endedByItself,
   isTerminal,
   isWanted,
   neverRuns,
-  restartOf,
   stateOf,
 } from "../../../model/index.js";
 import { byAge, isYounger } from "../service-context.js";
@@ -22,7 +22,7 @@ const slotTasksMax = 1_000;
  * default.
  */
 export function historyLimit(cluster: Cluster | undefined, spec: ServiceSpec, isFull = false): number {
-  const { maxAttempts } = restartOf(spec.task?.restart);
+  const { maxAttempts } = effectiveRestartPolicy(spec.task?.restart);
   const asked =
     maxAttempts > 0
       ? maxAttempts + 1
@@ -31,9 +31,9 @@ export function historyLimit(cluster: Cluster | undefined, spec: ServiceSpec, is
 }
 
 /** The oldest tasks beyond `limit` that have ended or never ran. The slot's outcome is never among them. */
-export function surplus(tasks: readonly Task[], limit: number): readonly Task[] {
+export function excessHistory(tasks: readonly Task[], limit: number): readonly Task[] {
   if (limit < 0 || tasks.length <= limit) return [];
-  const kept = outcomeOf(tasks);
+  const kept = finalTaskOf(tasks);
   const over = tasks.filter((task) => isHistory(task) && task !== kept);
   return over.sort(byAge).slice(0, tasks.length - limit);
 }
@@ -46,7 +46,7 @@ export function isHistory(task: Task): boolean {
 /**
  * The task that shows that a slot without live tasks is done: a job's completion, or a replica that finished for good.
  */
-function outcomeOf(tasks: readonly Task[]): Task | undefined {
+function finalTaskOf(tasks: readonly Task[]): Task | undefined {
   if (tasks.some((task) => isWanted(task) && !isTerminal(stateOf(task)))) return undefined;
   return tasks
     .filter((task) => endedByItself(stateOf(task)))

@@ -15,8 +15,8 @@ import {
   type Writer,
 } from "../../../store/index.js";
 import { take, takeEntries } from "../take.js";
-import { historyLimit, isHistory, surplus } from "./history.js";
-import { unneeded } from "./revisions.js";
+import { excessHistory, historyLimit, isHistory } from "./history.js";
+import { unusedRevisions } from "./revisions.js";
 
 /** The maximum number of deletions in one transaction. */
 const deletionsMax = 1_000;
@@ -35,7 +35,7 @@ export interface ReaperModules {
 
 export class Reaper implements ControlLoop {
   readonly tables = ["task", "service"] as const;
-  readonly bell = new Wake();
+  readonly wakeup = new Wake();
   readonly #modules: ReaperModules;
   /** Tasks to delete. Each is checked again before its deletion. */
   readonly #tasks = new Set<string>();
@@ -44,7 +44,7 @@ export class Reaper implements ControlLoop {
   /** Services that may have a revision which is no longer needed. */
   readonly #services = new Set<string>();
   /** Runs until the revisions are checked. */
-  #revisionsDue: Timer | undefined;
+  #revisionsTimer: Timer | undefined;
 
   constructor(modules: ReaperModules) {
     this.#modules = modules;
@@ -55,7 +55,7 @@ export class Reaper implements ControlLoop {
     try {
       await runControlLoop(this.#modules.store, this.#modules.clock, this, signal);
     } finally {
-      this.#revisionsDue?.cancel();
+      this.#revisionsTimer?.cancel();
     }
   }
 
@@ -76,10 +76,11 @@ export class Reaper implements ControlLoop {
       if (change.table === "service") this.#services.add(change.id);
       if (change.table !== "task") continue;
       if (change.row === undefined) this.#services.add(change.previous?.serviceId ?? "");
-      else if (change.previous === undefined || endsNow(change.row, change.previous)) this.#noteTask(change.row);
+      else if (change.previous === undefined || lifecycleChanged(change.row, change.previous))
+        this.#noteTask(change.row);
     }
-    if (this.#tasks.size + this.#slots.size > 0) this.bell.notify();
-    if (this.#services.size > 0) this.#lookAtRevisionsLater();
+    if (this.#tasks.size + this.#slots.size > 0) this.wakeup.notify();
+    if (this.#services.size > 0) this.#scheduleRevisionCheck();
   }
 
   async work(signal: AbortSignal): Promise<void> {
@@ -89,7 +90,7 @@ export class Reaper implements ControlLoop {
       const slots = takeEntries(this.#slots, deletionsMax);
       const services = this.#areRevisionsDue ? take(this.#services, deletionsMax) : [];
       const left = await this.#modules.writer.update((tx) => {
-        const reap = new Reap(tx);
+        const reap = new ReapBatch(tx);
         for (const id of tasks) reap.task(id);
         for (const [key, serviceId] of slots) reap.history(key, serviceId);
         for (const id of services) reap.revisions(id);
@@ -98,18 +99,18 @@ export class Reaper implements ControlLoop {
       for (const [key, serviceId] of left.slotsLeft) this.#slots.set(key, serviceId);
       for (const id of left.tasksLeft) this.#tasks.add(id);
       for (const id of left.servicesLeft) this.#services.add(id);
-      if (turn.isOver(left.seen)) turn = await this.#modules.store.turns.next(signal);
+      if (turn.isOver(left.rowsRead)) turn = await this.#modules.store.turns.next(signal);
     }
   }
 
   get #areRevisionsDue(): boolean {
-    return this.#services.size > 0 && this.#revisionsDue === undefined;
+    return this.#services.size > 0 && this.#revisionsTimer === undefined;
   }
 
-  #lookAtRevisionsLater(): void {
-    this.#revisionsDue ??= this.#modules.clock.after(revisionsAfterMs, () => {
-      this.#revisionsDue = undefined;
-      this.bell.notify();
+  #scheduleRevisionCheck(): void {
+    this.#revisionsTimer ??= this.#modules.clock.after(revisionsAfterMs, () => {
+      this.#revisionsTimer = undefined;
+      this.wakeup.notify();
     });
   }
 
@@ -120,13 +121,13 @@ export class Reaper implements ControlLoop {
 }
 
 /** The deletions of one transaction, within its budget. */
-class Reap {
+class ReapBatch {
   readonly tasksLeft: string[] = [];
   readonly slotsLeft: [string, string][] = [];
   readonly servicesLeft: string[] = [];
   readonly #tx: Transaction;
   /** Rows read so far. */
-  seen = 0;
+  rowsRead = 0;
   #deleted = 0;
 
   constructor(tx: Transaction) {
@@ -135,7 +136,7 @@ class Reap {
 
   task(id: string): void {
     if (this.#isFull) return void this.tasksLeft.push(id);
-    this.seen += 1;
+    this.rowsRead += 1;
     const task = this.#tx.table("task").get(id);
     if (task !== undefined && isDeletable(task)) this.#delete("task", id);
   }
@@ -147,20 +148,20 @@ class Reap {
     const isFull = this.#tx.table("task").size >= tasksMax;
     const limit = historyLimit(this.#tx.cluster, specOf(this.#tx, service), isFull);
     const tasks = [...this.#tx.table("task").by("slot", key)];
-    this.seen += 1 + tasks.length;
-    for (const task of surplus(tasks, limit)) this.#delete("task", task.id);
+    this.rowsRead += 1 + tasks.length;
+    for (const task of excessHistory(tasks, limit)) this.#delete("task", task.id);
   }
 
   revisions(serviceId: string): void {
     if (this.#isFull) return void this.servicesLeft.push(serviceId);
     const revisions = [...this.#tx.table("revision").by("service", serviceId)];
-    this.seen += 1 + revisions.length;
+    this.rowsRead += 1 + revisions.length;
     const isUsed = (revision: Revision): boolean => {
       for (const _ of this.#tx.table("task").by("revision", revisionId(serviceId, revision.number))) return true;
       return false;
     };
     const service = this.#tx.table("service").get(serviceId);
-    for (const revision of unneeded(revisions, service, isUsed)) this.#delete("revision", revision.id);
+    for (const revision of unusedRevisions(revisions, service, isUsed)) this.#delete("revision", revision.id);
   }
 
   #delete(table: "task" | "revision", id: string): void {
@@ -169,7 +170,7 @@ class Reap {
   }
 
   get #isFull(): boolean {
-    return this.#deleted >= deletionsMax || this.seen >= rowsMax;
+    return this.#deleted >= deletionsMax || this.rowsRead >= rowsMax;
   }
 }
 
@@ -179,7 +180,7 @@ function isDeletable(task: Task): boolean {
   return task.desiredState >= TaskState.REMOVE && !isOnNode(task);
 }
 
-function endsNow(row: Task, previous: Task): boolean {
+function lifecycleChanged(row: Task, previous: Task): boolean {
   return (
     isTerminal(stateOf(row)) !== isTerminal(stateOf(previous)) ||
     isWanted(row) !== isWanted(previous) ||

@@ -6,7 +6,7 @@ import type { Revision, Service } from "../../../gen/skep/v1/objects.js";
 export const revisionsKept = 10;
 
 /** Revisions that are not among the newest, not the service's own, and not used by a task. */
-export function unneeded(
+export function unusedRevisions(
   revisions: readonly Revision[],
   service: Service | undefined,
   isUsed: (revision: Revision) => boolean,

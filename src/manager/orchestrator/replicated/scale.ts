@@ -1,13 +1,13 @@
 // Scales a service to its number of replicas, with Docker's rules for which slots come and go (R-201 to R-205).
 
 import { TaskState } from "../../../gen/skep/v1/objects.js";
-import { hasSlotData, spreadOf, spreadPath, stateOf } from "../../../model/index.js";
-import { removal, type Step } from "../action.js";
-import { taskFor } from "../restart/supervise.js";
+import { hasSlotData, spreadDescriptors, spreadPath, stateOf } from "../../../model/index.js";
+import { removeStep, type Step } from "../action.js";
+import { newSlotTask } from "../restart/supervise.js";
 import type { ServiceContext } from "../service-context.js";
-import { numbered } from "../slot-ref.js";
+import { numberedSlot } from "../slot-ref.js";
 import type { Slot, Slots } from "./slots.js";
-import { surplus } from "./spread.js";
+import { surplusBySpread } from "./spread.js";
 
 /**
  * The steps to `replicas` slots; dead slots are deleted. A new task is made only when its step is taken, because one
@@ -16,12 +16,12 @@ import { surplus } from "./spread.js";
 export function scale(context: ServiceContext, slots: Slots, replicas: number, mayGrow = true): Iterable<Step> {
   const missing = replicas - slots.live.length;
   if (missing > 0) return mayGrow ? scaleUp(context, slots, missing) : [];
-  const leaving = missing < 0 ? tooMany(context, slots.live, replicas) : [];
-  return [...clear(slots, new Set()), ...leaving.flatMap(removeSlot)];
+  const leaving = missing < 0 ? slotsToRemove(context, slots.live, replicas) : [];
+  return [...removeDeadSlots(slots, new Set()), ...leaving.flatMap(removeSlot)];
 }
 
 /** The slots to remove. Slots with data of their own go from the top, so that a new deployment finds the same data. */
-function tooMany(context: ServiceContext, live: readonly Slot[], replicas: number): readonly Slot[] {
+function slotsToRemove(context: ServiceContext, live: readonly Slot[], replicas: number): readonly Slot[] {
   if (replicas > 0 && hasSlotData(context.spec)) return live.slice(replicas);
   const atHome = replicas > 0 ? context.keptSlot() : undefined;
   const others = live.filter(({ slot }) => slot !== atHome);
@@ -32,21 +32,21 @@ function tooMany(context: ServiceContext, live: readonly Slot[], replicas: numbe
  * The slots beyond `replicas`. They are the slots of lowest priority, or the slots whose removal keeps the rest evenly spread.
  */
 function leastNeeded(context: ServiceContext, live: readonly Slot[], replicas: number): readonly Slot[] {
-  const kept = keptFirst(live);
-  const spread = spreadOf(context.spec);
+  const kept = byKeepPriority(live);
+  const spread = spreadDescriptors(context.spec);
   if (spread.length === 0) return kept.slice(replicas);
   const placeOf = (nodeId: string): readonly string[] | undefined => {
     const node = context.node(nodeId);
     return node && spreadPath(node, spread);
   };
-  return surplus(kept, kept.length - replicas, placeOf);
+  return surplusBySpread(kept, kept.length - replicas, placeOf);
 }
 
 /**
  * Slots in the order in which they are kept. Slots with one task on a node come first, then the first copy on each
  * node, running ones, and low numbers. The order is deterministic.
  */
-export function keptFirst(slots: readonly Slot[]): readonly Slot[] {
+export function byKeepPriority(slots: readonly Slot[]): readonly Slot[] {
   const preferred = [...slots].sort((a, b) => Number(isRunning(b)) - Number(isRunning(a)) || a.slot - b.slot);
   const copies = new Map<string, number>();
   const copyOf = new Map(preferred.map((slot) => [slot, nextCopy(slot, copies)]));
@@ -61,9 +61,9 @@ function* scaleUp(context: ServiceContext, slots: Slots, missing: number): Itera
   for (const number of freeNumbers(slots.live)) {
     if (reused.size >= missing) break;
     reused.add(number);
-    yield [{ kind: "create", task: taskFor(context, numbered(number), dead.get(number) ?? []) }];
+    yield [{ kind: "create", task: newSlotTask(context, numberedSlot(number), dead.get(number) ?? []) }];
   }
-  yield* clear(slots, reused);
+  yield* removeDeadSlots(slots, reused);
 }
 
 /** All numbers from 1 on that no slot has, without end. `live` is sorted by number. */
@@ -76,14 +76,14 @@ function* freeNumbers(live: readonly Slot[]): Iterable<number> {
   for (; ; number++) yield number;
 }
 
-function clear(slots: Slots, kept: ReadonlySet<number>): readonly Step[] {
+function removeDeadSlots(slots: Slots, kept: ReadonlySet<number>): readonly Step[] {
   const cleared = slots.dead.filter(({ slot }) => !kept.has(slot));
-  return cleared.flatMap(({ tasks }) => tasks.map(removal)).filter((step) => step.length > 0);
+  return cleared.flatMap(({ tasks }) => tasks.map(removeStep)).filter((step) => step.length > 0);
 }
 
 /** Removes the slot with its history. */
 function removeSlot(slot: Slot): readonly Step[] {
-  return slot.tasks.map(removal).filter((step) => step.length > 0);
+  return slot.tasks.map(removeStep).filter((step) => step.length > 0);
 }
 
 function isRunning(slot: Slot): boolean {

@@ -7,10 +7,10 @@ import {
   isStranded,
   isWanted,
   mayRestart,
-  restartFor,
+  serviceRestartPolicy,
   stateOf,
 } from "../../../model/index.js";
-import { isOfOlderRun, isRollingBack, isYounger, type ServiceContext } from "../service-context.js";
+import { isFromEarlierIteration, isRollingBack, isYounger, type ServiceContext } from "../service-context.js";
 import { type SlotId, type SlotRef, slotOf } from "../slot-ref.js";
 
 /** A slot that counts as a replica. In a global service it is the slot of a node. */
@@ -40,7 +40,7 @@ export function slotsOf(context: ServiceContext, tasks: Iterable<Task>): Slots {
     if (slot) live.push(slot);
     else dead.push({ slot: ref.slot, nodeId: ref.nodeId, tasks: members });
   }
-  return { live: live.sort(byPlace), dead };
+  return { live: live.sort(bySlotId), dead };
 }
 
 /** The slot with these tasks; undefined if it is dead. */
@@ -65,13 +65,15 @@ export function bySlot(tasks: Iterable<Task>): Iterable<{ readonly ref: SlotRef;
   return slots.values();
 }
 
-export function byPlace(a: SlotId, b: SlotId): number {
+export function bySlotId(a: SlotId, b: SlotId): number {
   return a.slot - b.slot || (a.nodeId < b.nodeId ? -1 : 1);
 }
 
 function replicaOf(context: ServiceContext, members: readonly Task[]): readonly Task[] {
   // Scaling and updates see only the replacement of a stranded task. In a global service there is no replacement.
-  const tasks = members.filter((task) => !isOfOlderRun(context, task) && !(task.slot > 0 && isStranded(task)));
+  const tasks = members.filter(
+    (task) => !isFromEarlierIteration(context, task) && !(task.slot > 0 && isStranded(task)),
+  );
   const wanted = tasks.filter(isWanted);
   // Caches keep the result, and a filtered array reserves room for 17 tasks.
   if (wanted.length === members.length) return members;
@@ -81,12 +83,16 @@ function replicaOf(context: ServiceContext, members: readonly Task[]): readonly 
   const youngest = tasks
     .filter((task) => task.desiredState < TaskState.REMOVE)
     .reduce<Task | undefined>(younger, undefined);
-  return youngest !== undefined && finishedForGood(context, youngest) ? [youngest] : [];
+  return youngest !== undefined && isPermanentlyFinished(context, youngest) ? [youngest] : [];
 }
 
 /** Whether the task ended by itself and its policy allows no restart: it is a finished replica. */
-function finishedForGood(context: ServiceContext, task: Task): boolean {
-  return endedByItself(stateOf(task)) && !endedInOutage(task) && !mayRestart(restartFor(context.madeOf(task)), task);
+function isPermanentlyFinished(context: ServiceContext, task: Task): boolean {
+  return (
+    endedByItself(stateOf(task)) &&
+    !endedInOutage(task) &&
+    !mayRestart(serviceRestartPolicy(context.specOfTask(task)), task)
+  );
 }
 
 /**

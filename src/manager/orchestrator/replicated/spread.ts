@@ -8,20 +8,20 @@ import type { Slot } from "./slots.js";
  * The `count` slots to remove. `kept`: all slots, those to keep first. `placeOf`: a node's values for the labels,
  * outermost first; undefined if the node is gone. Slots that are not on exactly one node go first.
  */
-export function surplus(
+export function surplusBySpread(
   kept: readonly Slot[],
   count: number,
   placeOf: (nodeId: string) => readonly string[] | undefined,
 ): readonly Slot[] {
   const root = new Branch();
-  const nowhere: Slot[] = [];
+  const unplaced: Slot[] = [];
   kept.forEach((slot, at) => {
     const [task, ...others] = slot.replica;
     const place = task === undefined || others.length > 0 ? undefined : placeOf(task.nodeId);
-    if (place === undefined) nowhere.push(slot);
+    if (place === undefined) unplaced.push(slot);
     else root.add(slot, at, place);
   });
-  const removed = nowhere.reverse().slice(0, count);
+  const removed = unplaced.reverse().slice(0, count);
   while (removed.length < count) {
     const slot = root.take();
     if (slot === undefined) break;

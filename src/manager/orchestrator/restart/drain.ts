@@ -4,13 +4,13 @@
 import { millis } from "../../../base/index.js";
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { UpdateOrder } from "../../../gen/skep/v1/specs.js";
-import { createdAtMs, isWanted, replicasOf, stateOf, updateOf } from "../../../model/index.js";
+import { createdAtMs, effectiveUpdateConfig, isWanted, replicasOf, stateOf } from "../../../model/index.js";
 import { isLost, isYounger, remainingMs, type ServiceContext } from "../service-context.js";
 
 /** How long a drain waits for replacements to run, if the node sets no other time. */
 const drainTimeoutDefaultMs = 10 * 60_000;
 
-export type Drain =
+export type DrainDecision =
   /** The task stops, and another one follows if there is none yet. `reason`: a text for users. */
   | { readonly kind: "move"; readonly reason?: string }
   /** Another task starts beside it. */
@@ -19,8 +19,9 @@ export type Drain =
   | { readonly kind: "wait"; readonly requeueAfterMs: number };
 
 /** `slot`: all tasks of the task's slot. The task's node is being drained. */
-export function drainOf(context: ServiceContext, task: Task, slot: readonly Task[]): Drain {
-  if (!isReplacedFirst(context, task) || slot.some((other) => standsIn(context, task, other))) return { kind: "move" };
+export function decideDrain(context: ServiceContext, task: Task, slot: readonly Task[]): DrainDecision {
+  if (!isReplacedFirst(context, task) || slot.some((other) => isRunningReplacement(context, task, other)))
+    return { kind: "move" };
   const node = context.node(task.nodeId);
   const younger = slot.filter((other) => other.id !== task.id && isYounger(other, task));
   const sinceMs = millis(node?.drainingSince);
@@ -32,7 +33,7 @@ export function drainOf(context: ServiceContext, task: Task, slot: readonly Task
   const requeueAfterMs = remainingMs(fromMs + timeoutMs, context.nowMs, timeoutMs);
   if (requeueAfterMs > 0) return { kind: "wait", requeueAfterMs };
   const name = node?.description?.hostname || task.nodeId;
-  return { kind: "move", reason: `node ${name} is drained, and no replacement ran within ${shown(timeoutMs)}` };
+  return { kind: "move", reason: `node ${name} is drained, and no replacement ran within ${durationText(timeoutMs)}` };
 }
 
 /**
@@ -40,7 +41,7 @@ export function drainOf(context: ServiceContext, task: Task, slot: readonly Task
  * for rollbacks does not count here.
  */
 function isReplacedFirst(context: ServiceContext, task: Task): boolean {
-  const { order } = updateOf(context.spec, false);
+  const { order } = effectiveUpdateConfig(context.spec, false);
   const runs = stateOf(task) === TaskState.RUNNING && task.desiredState === TaskState.RUNNING;
   return runs && order === UpdateOrder.START_FIRST && replicasOf(context.spec) !== undefined;
 }
@@ -49,12 +50,12 @@ function isReplacedFirst(context: ServiceContext, task: Task): boolean {
  * Whether the other task already runs in the same slot, as the replacement or as one that an update has yet to replace.
  * A third task would be too many.
  */
-function standsIn(context: ServiceContext, task: Task, other: Task): boolean {
+function isRunningReplacement(context: ServiceContext, task: Task, other: Task): boolean {
   const runs = isWanted(other) && stateOf(other) === TaskState.RUNNING;
   return other.id !== task.id && runs && !isLost(context.node(other.nodeId));
 }
 
 /** `10m`, `90s`. */
-function shown(ms: number): string {
+function durationText(ms: number): string {
   return ms % 60_000 === 0 && ms > 0 ? `${ms / 60_000}m` : `${Math.round(ms / 1000)}s`;
 }

@@ -5,13 +5,13 @@
 import { millis } from "../../../base/index.js";
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { UpdateOrder } from "../../../gen/skep/v1/specs.js";
-import { isAnswering, isGlobal, isJob, isOnNode, isStranded, isWanted, stateOf } from "../../../model/index.js";
-import { removal, type Step, stopping } from "../action.js";
-import { placeOn } from "../global/place.js";
-import { isLost, isOfOlderRun, isTaskDirty, isYounger, type ServiceContext } from "../service-context.js";
-import { mayStay, orderIn } from "./overlap.js";
+import { isGlobal, isJob, isOnNode, isResponsive, isStranded, isWanted, stateOf } from "../../../model/index.js";
+import { removeStep, type Step, stopStep } from "../action.js";
+import { nodeEligibility } from "../global/place.js";
+import { isFromEarlierIteration, isLost, isTaskDirty, isYounger, type ServiceContext } from "../service-context.js";
+import { mayStay, updateOrderFor } from "./overlap.js";
 
-export type Outage =
+export type OutageDecision =
   /** The task stops, and another one follows if there is none yet. */
   | "move"
   /** The task stops, and the slot needs no other. */
@@ -21,7 +21,7 @@ export type Outage =
   | "wait";
 
 /** For a wanted task that is cut off and has not ended. `slot`: all tasks of its slot. */
-export function outageOf(context: ServiceContext, task: Task, slot: readonly Task[]): Outage {
+export function decideOutage(context: ServiceContext, task: Task, slot: readonly Task[]): OutageDecision {
   const others = slot.filter((other) => other.id !== task.id && isWanted(other));
   if (others.some((other) => hasStarted(context, other))) return isStranded(task) ? "stop" : "move";
   if (!mayBeKept(context, task)) return "move";
@@ -33,20 +33,22 @@ export function outageOf(context: ServiceContext, task: Task, slot: readonly Tas
 
 /** The step for a slot whose stranded task has its node back; empty in any other slot. */
 export function endOutage(context: ServiceContext, slot: readonly Task[]): Step {
-  const task = slot.find((each) => isBack(context, each));
+  const task = slot.find((each) => hasNodeReturned(context, each));
   if (task?.outage === undefined) return [];
   const end: Step = [{ kind: "outage", taskId: task.id, outage: { ...task.outage, endedAt: context.now } }];
-  const others = slot.filter((other) => other.id !== task.id && isWanted(other) && !isOfOlderRun(context, other));
+  const others = slot.filter(
+    (other) => other.id !== task.id && isWanted(other) && !isFromEarlierIteration(context, other),
+  );
   const isComplete = stateOf(task) === TaskState.COMPLETE;
   const isReplaced = others.some((other) => hasStarted(context, other) || hasLostHome(context, task));
-  if (!isComplete && isReplaced) return [...end, ...stopping(task)];
+  if (!isComplete && isReplaced) return [...end, ...stopStep(task)];
   const isDue = isReplacedAnyway(context, task, slot);
   // A stopped replacement would be the slot's youngest task, and would hide how the kept task ends. So it is removed.
-  return [...end, ...others.filter((other) => !isDue || isTaskDirty(context, other)).flatMap(removal)];
+  return [...end, ...others.filter((other) => !isDue || isTaskDirty(context, other)).flatMap(removeStep)];
 }
 
 /** Whether nobody knows what the task does now. */
-export function isCutOff(context: ServiceContext, task: Task): boolean {
+export function isUnreachable(context: ServiceContext, task: Task): boolean {
   return task.nodeId !== "" && (isStranded(task) || isLost(context.node(task.nodeId)));
 }
 
@@ -62,8 +64,9 @@ export function holdsUnplaced(context: ServiceContext, slot: readonly Task[]): b
 function mayBeKept(context: ServiceContext, task: Task): boolean {
   if (!isWanted(task) || !isOnNode(task) || task.desiredState === TaskState.READY) return false;
   const node = context.node(task.nodeId);
-  if (!context.storesOutages || node === undefined || node.status?.hasLeft || !isCutOff(context, task)) return false;
-  return !isGlobal(context.spec) || placeOn(context, node) !== "none";
+  if (!context.storesOutages || node === undefined || node.status?.hasLeft || !isUnreachable(context, task))
+    return false;
+  return !isGlobal(context.spec) || nodeEligibility(context, node) !== "none";
 }
 
 /** A slot keeps one stranded task: the one that got further, then the older. */
@@ -73,8 +76,8 @@ function isFurther(a: Task, b: Task): boolean {
 
 /** A short task of a job may be seen only when it has completed. */
 function hasStarted(context: ServiceContext, task: Task): boolean {
-  if (isOfOlderRun(context, task)) return false;
-  return isCompletion(context, task) || (stateOf(task) === TaskState.RUNNING && !isCutOff(context, task));
+  if (isFromEarlierIteration(context, task)) return false;
+  return isCompletion(context, task) || (stateOf(task) === TaskState.RUNNING && !isUnreachable(context, task));
 }
 
 /**
@@ -88,9 +91,10 @@ function hasLostHome(context: ServiceContext, task: Task): boolean {
     .some(({ stale, meta }) => stale.includes(task.nodeId) && millis(meta?.updatedAt) >= startedMs);
 }
 
-function isBack(context: ServiceContext, task: Task): boolean {
-  if (task.outage === undefined || task.outage.endedAt !== undefined || isOfOlderRun(context, task)) return false;
-  return isCompletion(context, task) || (isStranded(task) && isAnswering(context.node(task.nodeId)));
+function hasNodeReturned(context: ServiceContext, task: Task): boolean {
+  if (task.outage === undefined || task.outage.endedAt !== undefined || isFromEarlierIteration(context, task))
+    return false;
+  return isCompletion(context, task) || (isStranded(task) && isResponsive(context.node(task.nodeId)));
 }
 
 function isCompletion(context: ServiceContext, task: Task): boolean {
@@ -99,6 +103,6 @@ function isCompletion(context: ServiceContext, task: Task): boolean {
 
 /** Whether a start-first update or drain would start the same replacement again. */
 function isReplacedAnyway(context: ServiceContext, task: Task, slot: readonly Task[]): boolean {
-  if (isJob(context.spec) || orderIn(context, slot) !== UpdateOrder.START_FIRST) return false;
+  if (isJob(context.spec) || updateOrderFor(context, slot) !== UpdateOrder.START_FIRST) return false;
   return isTaskDirty(context, task) || !mayStay(context, task);
 }

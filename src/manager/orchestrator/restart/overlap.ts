@@ -4,25 +4,26 @@
 
 import type { Task } from "../../../gen/skep/v1/objects.js";
 import { UpdateOrder } from "../../../gen/skep/v1/specs.js";
-import { isJob, isStranded, isTerminal, isWanted, stateOf, updateOf } from "../../../model/index.js";
-import { type Step, stopping } from "../action.js";
+import { effectiveUpdateConfig, isJob, isStranded, isTerminal, isWanted, stateOf } from "../../../model/index.js";
+import { type Step, stopStep } from "../action.js";
 import { isDraining, isLost, isRollingBack, isTaskDirty, isYounger, type ServiceContext } from "../service-context.js";
-import { awaitsAddresses, keptFor } from "../update/addresses.js";
+import { awaitsAddresses, oldTaskKeptFor } from "../update/addresses.js";
 
 /** The step that leaves one task in a stop-first slot. Empty under start-first, or if there is no second task. */
 export function endOverlap(context: ServiceContext, slot: readonly Task[]): Step {
-  if (isJob(context.spec) || orderIn(context, slot) === UpdateOrder.START_FIRST) return [];
+  if (isJob(context.spec) || updateOrderFor(context, slot) === UpdateOrder.START_FIRST) return [];
   const alive = slot.filter((task) => isAlive(context, task));
   if (alive.length < 2 || alive.some((task) => awaitsAddresses(context, task, alive))) return [];
   const kept =
-    alive.find((task) => keptFor(context, task, alive)) ?? alive.reduce((best, task) => further(context, best, task));
-  return alive.filter((task) => task !== kept).flatMap(stopping);
+    alive.find((task) => oldTaskKeptFor(context, task, alive)) ??
+    alive.reduce((best, task) => preferredTask(context, best, task));
+  return alive.filter((task) => task !== kept).flatMap(stopStep);
 }
 
 /** The order set for rollbacks counts only for a rollback. A drain uses the order of updates. */
-export function orderIn(context: ServiceContext, slot: readonly Task[]): UpdateOrder {
+export function updateOrderFor(context: ServiceContext, slot: readonly Task[]): UpdateOrder {
   const isDrained = slot.some((task) => isWanted(task) && !mayStay(context, task));
-  return updateOf(context.spec, isRollingBack(context.service) && !isDrained).order;
+  return effectiveUpdateConfig(context.spec, isRollingBack(context.service) && !isDrained).order;
 }
 
 /** False on a drained node, unless the task's data is there and has yet to move. */
@@ -38,12 +39,12 @@ function isAlive(context: ServiceContext, task: Task): boolean {
 }
 
 /** The task that stays: the one that got further, then the one of the current spec, then the younger. */
-function further(context: ServiceContext, a: Task, b: Task): Task {
+function preferredTask(context: ServiceContext, a: Task, b: Task): Task {
   const byState = stateOf(a) - stateOf(b);
-  const byRight = Number(isRight(context, a)) - Number(isRight(context, b));
-  return (byState || byRight || (isYounger(a, b) ? 1 : -1)) > 0 ? a : b;
+  const byCurrency = Number(isCurrentAndMayStay(context, a)) - Number(isCurrentAndMayStay(context, b));
+  return (byState || byCurrency || (isYounger(a, b) ? 1 : -1)) > 0 ? a : b;
 }
 
-function isRight(context: ServiceContext, task: Task): boolean {
+function isCurrentAndMayStay(context: ServiceContext, task: Task): boolean {
   return !isTaskDirty(context, task) && mayStay(context, task);
 }

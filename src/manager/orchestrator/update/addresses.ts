@@ -6,7 +6,7 @@ import { isStranded, isWanted, stateOf } from "../../../model/index.js";
 import { isTaskDirty, type ServiceContext } from "../service-context.js";
 
 /** The old task that still runs because of this held task of an update; undefined if there is none. */
-export function keptFor(context: ServiceContext, task: Task, slot: readonly Task[]): Task | undefined {
+export function oldTaskKeptFor(context: ServiceContext, task: Task, slot: readonly Task[]): Task | undefined {
   if (task.desiredState !== TaskState.READY || stateOf(task) > TaskState.ASSIGNED) return undefined;
   const old = slot.find(({ id }) => id === task.restart?.replaces);
   if (old === undefined || !isWanted(old) || isStranded(old) || stateOf(old) !== TaskState.RUNNING) return undefined;
@@ -15,5 +15,5 @@ export function keptFor(context: ServiceContext, task: Task, slot: readonly Task
 
 /** Whether the task waits for its addresses while the task that it replaces still runs. */
 export function awaitsAddresses(context: ServiceContext, task: Task, slot: readonly Task[]): boolean {
-  return stateOf(task) === TaskState.NEW && keptFor(context, task, slot) !== undefined;
+  return stateOf(task) === TaskState.NEW && oldTaskKeptFor(context, task, slot) !== undefined;
 }

@@ -5,7 +5,7 @@ import { millis } from "../../../base/index.js";
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { createdAtMs, isWanted, stateOf } from "../../../model/index.js";
 import type { Step } from "../action.js";
-import { isOfUpdate, isUpdating, type ServiceContext } from "../service-context.js";
+import { isCreatedByUpdate, isUpdating, type ServiceContext } from "../service-context.js";
 
 /**
  * After this long without progress a task of an update has failed. A slot without a running task stops holding up the
@@ -18,7 +18,7 @@ export const progressDeadlineMs = 10 * 60_000;
  * not make it late, unless it is held only because it has no node (`isUnplaced`).
  */
 export function overdueInMs(context: ServiceContext, task: Task, isUnplaced = false): number | undefined {
-  if (!isUpdating(context.service) || !isOfUpdate(context, task) || isOverdue(task)) return undefined;
+  if (!isUpdating(context.service) || !isCreatedByUpdate(context, task) || isOverdue(task)) return undefined;
   const isHeld = task.desiredState < TaskState.RUNNING && !isUnplaced;
   if (!isWanted(task) || isHeld || stateOf(task) >= TaskState.RUNNING) return undefined;
   const deadlineMs = deadlineOf(context, task);
@@ -45,17 +45,17 @@ export function isOverdue(task: Task): boolean {
 export function overdueText(context: ServiceContext, task: Task): string {
   const reason = task.wait?.reason || task.status?.err || task.status?.message || "no word from its node";
   const minutes = Math.round(deadlineOf(context, task) / 60_000);
-  return `task ${placeText(context, task)} made no progress for ${minutes}m: ${reason}`;
+  return `task ${slotName(context, task)} made no progress for ${minutes}m: ${reason}`;
 }
 
 /** A running container is STARTING until it is healthy. So its start period is added to the deadline. */
 function deadlineOf(context: ServiceContext, task: Task): number {
   if (stateOf(task) < TaskState.STARTING) return progressDeadlineMs;
-  return progressDeadlineMs + millis(context.madeOf(task).task?.container?.healthcheck?.startPeriod);
+  return progressDeadlineMs + millis(context.specOfTask(task).task?.container?.healthcheck?.startPeriod);
 }
 
 /** `web.3`, or `web.host2` in a global service. */
-function placeText(context: ServiceContext, task: Task): string {
+function slotName(context: ServiceContext, task: Task): string {
   const { name } = context.service;
   if (task.slot > 0) return `${name}.${task.slot}`;
   return `${name}.${context.node(task.nodeId)?.description?.hostname || task.nodeId}`;

@@ -3,34 +3,34 @@
 import { invariant, millis } from "../../../base/index.js";
 import { type Task, UpdateState, type UpdateStatus } from "../../../gen/skep/v1/objects.js";
 import { UpdateFailureAction } from "../../../gen/skep/v1/specs.js";
-import { isTerminal, stateOf, statusAtMs, updateOf } from "../../../model/index.js";
+import { effectiveUpdateConfig, isTerminal, stateOf, statusAtMs } from "../../../model/index.js";
 import type { Step } from "../action.js";
-import { isOfUpdate, isRollingBack, type ServiceContext } from "../service-context.js";
+import { isCreatedByUpdate, isRollingBack, type ServiceContext } from "../service-context.js";
 import { isOverdue, overdueText } from "./deadline.js";
 import { failedMove } from "./moves.js";
 import type { SlotProgress } from "./progress.js";
 
 /** The step that pauses or rolls back an update with too many failed tasks, or a failed move; empty while it goes well. */
-export function failureOf(context: ServiceContext, slots: readonly SlotProgress[]): Step | undefined {
+export function failureStep(context: ServiceContext, slots: readonly SlotProgress[]): Step | undefined {
   const status = context.service.updateStatus;
   const rollingBack = isRollingBack(context.service);
-  const { failureAction, maxFailureRatio } = updateOf(context.spec, rollingBack);
+  const { failureAction, maxFailureRatio } = effectiveUpdateConfig(context.spec, rollingBack);
   if (status === undefined) return undefined;
   const tooMany = status.failed / Math.max(1, status.total) > maxFailureRatio;
   const move = failedMove(context, slots);
   if (move === undefined && (failureAction === UpdateFailureAction.CONTINUE || !tooMany)) return undefined;
-  const why = move === undefined ? cause(context, slots) : `: ${move}`;
-  const goesBack = failureAction === UpdateFailureAction.ROLLBACK;
+  const why = move === undefined ? failureCauseText(context, slots) : `: ${move}`;
+  const rollsBack = failureAction === UpdateFailureAction.ROLLBACK;
   if (rollingBack) {
     // Docker's texts: "rollback paused" appears only if a failed rollback was told to roll back.
-    return pause(context, UpdateState.ROLLBACK_PAUSED, `${goesBack ? "rollback" : "update"} paused${why}`);
+    return pause(context, UpdateState.ROLLBACK_PAUSED, `${rollsBack ? "rollback" : "update"} paused${why}`);
   }
-  if (goesBack && context.service.previousRevision !== undefined) return rollBack(context, `update rolled back${why}`);
+  if (rollsBack && context.service.previousRevision !== undefined) return rollBack(context, `update rolled back${why}`);
   return pause(context, UpdateState.PAUSED, `update paused${why}`);
 }
 
 /** The text after "update paused": Docker's for a task that ended, Skep's own for one without progress. */
-function cause(context: ServiceContext, slots: readonly SlotProgress[]): string {
+function failureCauseText(context: ServiceContext, slots: readonly SlotProgress[]): string {
   const task = lastFailed(context, slots);
   if (task !== undefined && !isTerminal(stateOf(task))) return `: ${overdueText(context, task)}`;
   return ` due to failure or early termination of task ${task?.id ?? ""}`;
@@ -58,7 +58,7 @@ function rollBack(context: ServiceContext, message: string): Step {
 function lastFailed(context: ServiceContext, slots: readonly SlotProgress[]): Task | undefined {
   return slots
     .flatMap(({ slot }) => slot.tasks)
-    .filter((task) => isOfUpdate(context, task) && (isTerminal(stateOf(task)) || isOverdue(task)))
+    .filter((task) => isCreatedByUpdate(context, task) && (isTerminal(stateOf(task)) || isOverdue(task)))
     .sort((a, b) => failedAtMs(a) - failedAtMs(b) || (a.id < b.id ? -1 : 1))
     .at(-1);
 }

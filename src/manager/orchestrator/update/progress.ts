@@ -2,11 +2,11 @@
 
 import { millis } from "../../../base/index.js";
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
-import { isStranded, isWanted, stateOf, statusAtMs, updateOf } from "../../../model/index.js";
-import { type Step, stopping } from "../action.js";
+import { effectiveUpdateConfig, isStranded, isWanted, stateOf, statusAtMs } from "../../../model/index.js";
+import { type Step, stopStep } from "../action.js";
 import type { Slot } from "../replicated/slots.js";
 import { mayStay } from "../restart/overlap.js";
-import { isOfUpdate, isRollingBack, isTaskDirty, remainingMs, type ServiceContext } from "../service-context.js";
+import { isCreatedByUpdate, isRollingBack, isTaskDirty, remainingMs, type ServiceContext } from "../service-context.js";
 import { awaitsAddresses } from "./addresses.js";
 import { isOverdue, progressDeadlineMs } from "./deadline.js";
 
@@ -22,13 +22,13 @@ export interface UpdateProgress {
   /** Changed slots in which nothing runs although it should. They delay only the slots of `todoUp` (R-413). */
   readonly down: number;
   /** Slots not changed yet, with those under way. */
-  readonly undone: number;
+  readonly remaining: number;
   /** Steps that stop surplus tasks of a slot, now that the right one runs. */
-  readonly settling: readonly Step[];
+  readonly surplusSteps: readonly Step[];
   /** Milliseconds until the first busy slot is free by time alone; 0 if there is none. */
-  readonly restsForMs: number;
+  readonly nextFreeInMs: number;
   /** Milliseconds for which new tasks are still monitored; 0 if that is over. */
-  readonly watchedForMs: number;
+  readonly monitorLeftMs: number;
 }
 
 /**
@@ -39,7 +39,7 @@ export interface SlotProgress {
   readonly slot: Slot;
   readonly phase: Phase;
   /** Steps that stop surplus tasks. */
-  readonly settling: readonly Step[];
+  readonly surplusSteps: readonly Step[];
 }
 
 type Phase =
@@ -54,56 +54,56 @@ type Phase =
   | { readonly kind: "done"; readonly atMs: number | undefined; readonly downSinceMs: number | undefined };
 
 export function slotProgressOf(context: ServiceContext, slot: Slot): SlotProgress {
-  return { slot, phase: phaseOf(context, slot), settling: settle(context, slot.replica) };
+  return { slot, phase: phaseOf(context, slot), surplusSteps: stopSurplusTasks(context, slot.replica) };
 }
 
 /** `slots`: all slots, in order. */
-export function progressOf(context: ServiceContext, slots: readonly SlotProgress[]): UpdateProgress {
-  const { delayMs, monitorMs } = updateOf(context.spec, isRollingBack(context.service));
+export function updateProgressOf(context: ServiceContext, slots: readonly SlotProgress[]): UpdateProgress {
+  const { delayMs, monitorMs } = effectiveUpdateConfig(context.spec, isRollingBack(context.service));
   const todoDown: Slot[] = [];
   const todoUp: Slot[] = [];
-  const settling: Step[] = [];
-  let [busy, down, undone, restsForMs, watchedForMs] = [0, 0, 0, 0, 0];
-  const rests = (ms: number): void => {
-    if (ms > 0) restsForMs = restsForMs > 0 ? Math.min(restsForMs, ms) : ms;
+  const surplusSteps: Step[] = [];
+  let [busy, down, remaining, nextFreeInMs, monitorLeftMs] = [0, 0, 0, 0, 0];
+  const noteDelay = (ms: number): void => {
+    if (ms > 0) nextFreeInMs = nextFreeInMs > 0 ? Math.min(nextFreeInMs, ms) : ms;
   };
-  for (const { slot, phase, settling: steps } of slots) {
-    if (steps.length > 0) settling.push(...steps);
+  for (const { slot, phase, surplusSteps: steps } of slots) {
+    if (steps.length > 0) surplusSteps.push(...steps);
     if (phase.kind !== "done") {
-      undone += 1;
+      remaining += 1;
       if (phase.kind === "busy") busy += 1;
       else (phase.isDown ? todoDown : todoUp).push(slot);
       continue;
     }
     const { atMs, downSinceMs } = phase;
-    const restMs = atMs === undefined ? 0 : remainingMs(atMs + delayMs, context.nowMs, delayMs);
+    const delayLeftMs = atMs === undefined ? 0 : remainingMs(atMs + delayMs, context.nowMs, delayMs);
     const downMs = downSinceMs === undefined ? 0 : downForMs(context, downSinceMs);
-    if (restMs > 0) busy += 1;
+    if (delayLeftMs > 0) busy += 1;
     else if (downMs > 0) down += 1;
-    rests(restMs);
-    rests(downMs);
+    noteDelay(delayLeftMs);
+    noteDelay(downMs);
     if (atMs !== undefined)
-      watchedForMs = Math.max(watchedForMs, remainingMs(atMs + monitorMs, context.nowMs, monitorMs));
+      monitorLeftMs = Math.max(monitorLeftMs, remainingMs(atMs + monitorMs, context.nowMs, monitorMs));
   }
-  return { todoDown, todoUp, busy, down, undone, settling, restsForMs, watchedForMs };
+  return { todoDown, todoUp, busy, down, remaining, surplusSteps, nextFreeInMs, monitorLeftMs };
 }
 
 /**
  * Stops surplus tasks of a slot with several wanted ones: once a task of the current spec runs where it may stay, the
  * others go. Until then start-first keeps the old task, in updates and drains.
  */
-export function settle(context: ServiceContext, tasks: readonly Task[]): readonly Step[] {
+export function stopSurplusTasks(context: ServiceContext, tasks: readonly Task[]): readonly Step[] {
   const wanted = tasks.filter((task) => isWanted(task) && !isStranded(task));
   if (wanted.length < 2) return [];
   const running = wanted.find(
     (task) => stateOf(task) === TaskState.RUNNING && !isTaskDirty(context, task) && mayStay(context, task),
   );
-  return running === undefined ? [] : [wanted.filter((task) => task !== running).flatMap(stopping)];
+  return running === undefined ? [] : [wanted.filter((task) => task !== running).flatMap(stopStep)];
 }
 
 function phaseOf(context: ServiceContext, slot: Slot): Phase {
   if (slot.replica.every((task) => isTaskDirty(context, task))) return { kind: "todo", isDown: isDown(slot) };
-  const attempts = slot.tasks.filter((task) => isOfUpdate(context, task));
+  const attempts = slot.tasks.filter((task) => isCreatedByUpdate(context, task));
   if (attempts.some((task) => isWanted(task) && stateOf(task) < TaskState.RUNNING && !isOverdue(task))) {
     return { kind: "busy" };
   }

@@ -3,24 +3,24 @@
 
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { UpdateOrder } from "../../../gen/skep/v1/specs.js";
-import { isWanted, stateOf, updateOf } from "../../../model/index.js";
-import { after, type Step, stopping } from "../action.js";
+import { effectiveUpdateConfig, isWanted, stateOf } from "../../../model/index.js";
+import { type Step, stopStep, tasksAfter } from "../action.js";
 import type { Slot } from "../replicated/slots.js";
 import { freshRecord } from "../restart/policy.js";
-import { taskFor } from "../restart/supervise.js";
+import { newSlotTask } from "../restart/supervise.js";
 import { isRollingBack, isYounger, type ServiceContext } from "../service-context.js";
 
 /** The step that puts a task of the current spec into a slot without one. */
 export function replaceSlot(context: ServiceContext, slot: Slot): Step {
-  const { order } = updateOf(context.spec, isRollingBack(context.service));
-  const old = keptMeanwhile(slot.replica);
+  const { order } = effectiveUpdateConfig(context.spec, isRollingBack(context.service));
+  const old = taskKeptDuringUpdate(slot.replica);
   const isStartFirst = order === UpdateOrder.START_FIRST;
   const runs = old !== undefined && stateOf(old) === TaskState.RUNNING;
   const awaitsAddresses = !isStartFirst && runs && context.mayLackAddresses();
   const kept = isStartFirst || awaitsAddresses ? old : undefined;
-  const stops = slot.replica.filter((task) => task !== kept).flatMap(stopping);
+  const stops = slot.replica.filter((task) => task !== kept).flatMap(stopStep);
   const record = freshRecord((kept ?? slot.replica.at(-1))?.id ?? "");
-  const task = taskFor(context, slot, after(slot.tasks, stops), record);
+  const task = newSlotTask(context, slot, tasksAfter(slot.tasks, stops), record);
   return [...stops, { kind: "create", task: awaitsAddresses ? { ...task, desiredState: TaskState.READY } : task }];
 }
 
@@ -28,7 +28,7 @@ export function replaceSlot(context: ServiceContext, slot: Slot): Step {
  * The one old task that stays until the new one runs: the running one, otherwise the youngest. If an earlier update
  * left a second one, it stops now. So a start-first slot never runs three tasks.
  */
-function keptMeanwhile(replica: readonly Task[]): Task | undefined {
+function taskKeptDuringUpdate(replica: readonly Task[]): Task | undefined {
   const youngestFirst = replica.filter(isWanted).sort((a, b) => (isYounger(a, b) ? -1 : 1));
   return youngestFirst.find((task) => stateOf(task) === TaskState.RUNNING) ?? youngestFirst[0];
 }

@@ -3,37 +3,37 @@
 
 import { UpdateState, type UpdateStatus } from "../../../gen/skep/v1/objects.js";
 import { UpdateFailureAction } from "../../../gen/skep/v1/specs.js";
-import { updateOf } from "../../../model/index.js";
+import { effectiveUpdateConfig } from "../../../model/index.js";
 import type { Step } from "../action.js";
 import type { Slot } from "../replicated/slots.js";
 import { isRollingBack, isUpdating, type ServiceContext } from "../service-context.js";
-import { failureOf } from "./failure.js";
+import { failureStep } from "./failure.js";
 import { waitsForMove } from "./moves.js";
-import { progressOf, type SlotProgress, type UpdateProgress } from "./progress.js";
+import { type SlotProgress, type UpdateProgress, updateProgressOf } from "./progress.js";
 import { replaceSlot } from "./slot.js";
 
-export interface Updated {
+export interface UpdateResult {
   /** Each slot's step is made only when it is taken: one reconcile takes a few hundred, however many slots are due. */
   readonly steps: Iterable<Step>;
   /** When to reconcile again, in milliseconds from now, if nothing happens before. */
   readonly requeueAfterMs: number | undefined;
 }
 
-const nothing: Updated = { steps: [], requeueAfterMs: undefined };
+const nothing: UpdateResult = { steps: [], requeueAfterMs: undefined };
 
 /** Decides about the slots of a service, in order. */
-export function update(context: ServiceContext, slots: readonly SlotProgress[]): Updated {
-  const progress = progressOf(context, slots);
-  const settled = progress.settling;
+export function update(context: ServiceContext, slots: readonly SlotProgress[]): UpdateResult {
+  const progress = updateProgressOf(context, slots);
+  const settled = progress.surplusSteps;
   if (isPaused(context)) return { ...nothing, steps: settled };
   if (!isUpdating(context.service)) {
-    return todo(progress) === 0
+    return pendingSlotCount(progress) === 0
       ? { ...nothing, steps: settled }
       : { ...nothing, steps: [...settled, start(context, progress)] };
   }
-  const failure = failureOf(context, slots);
+  const failure = failureStep(context, slots);
   if (failure) return { ...nothing, steps: [...settled, failure] };
-  return go(context, progress);
+  return advance(context, progress);
 }
 
 /** Whether an update or a rollback was paused. It continues only with another `service update` (R-410). */
@@ -42,7 +42,7 @@ function isPaused({ service }: ServiceContext): boolean {
   return state === UpdateState.PAUSED || state === UpdateState.ROLLBACK_PAUSED;
 }
 
-function todo({ todoDown, todoUp }: UpdateProgress): number {
+function pendingSlotCount({ todoDown, todoUp }: UpdateProgress): number {
   return todoDown.length + todoUp.length;
 }
 
@@ -52,7 +52,7 @@ function start(context: ServiceContext, progress: UpdateProgress): Step {
     startedAt: context.now,
     completedAt: undefined,
     message: "update in progress",
-    total: todo(progress),
+    total: pendingSlotCount(progress),
     done: 0,
     failed: 0,
   };
@@ -63,14 +63,14 @@ function start(context: ServiceContext, progress: UpdateProgress): Step {
  * Starts as many slots as `parallelism` allows and counts the progress. The update ends when all slots are changed and
  * were monitored.
  */
-function go(context: ServiceContext, progress: UpdateProgress): Updated {
-  const ends = progress.undone === 0 && progress.busy === 0 && progress.watchedForMs === 0;
+function advance(context: ServiceContext, progress: UpdateProgress): UpdateResult {
+  const ends = progress.remaining === 0 && progress.busy === 0 && progress.monitorLeftMs === 0;
   function* steps(): Iterable<Step> {
-    yield* progress.settling;
-    for (const slot of next(context, progress)) yield replaceSlot(context, slot);
-    yield* ends ? [complete(context)] : count(context, progress);
+    yield* progress.surplusSteps;
+    for (const slot of nextSlots(context, progress)) yield replaceSlot(context, slot);
+    yield* ends ? [complete(context)] : progressSteps(context, progress);
   }
-  return { steps: steps(), requeueAfterMs: earliest(progress.restsForMs, progress.watchedForMs) };
+  return { steps: steps(), requeueAfterMs: earliest(progress.nextFreeInMs, progress.monitorLeftMs) };
 }
 
 /**
@@ -78,14 +78,14 @@ function go(context: ServiceContext, progress: UpdateProgress): Updated {
  * R-413). If failures can end the update, one down slot per failure is ignored. Only `max_failure_ratio` limits these
  * slots.
  */
-function next(context: ServiceContext, progress: UpdateProgress): readonly Slot[] {
+function nextSlots(context: ServiceContext, progress: UpdateProgress): readonly Slot[] {
   const { busy, down: allDown } = progress;
   const todoDown = progress.todoDown.filter((slot) => !waitsForMove(context, slot));
   const todoUp = progress.todoUp.filter((slot) => !waitsForMove(context, slot));
-  const { parallelism, failureAction } = updateOf(context.spec, isRollingBack(context.service));
+  const { parallelism, failureAction } = effectiveUpdateConfig(context.spec, isRollingBack(context.service));
   if (parallelism === 0) return [...todoDown, ...todoUp];
-  const judged = failureAction === UpdateFailureAction.CONTINUE ? 0 : currentStatus(context).failed;
-  const down = Math.max(0, allDown - judged);
+  const countedFailures = failureAction === UpdateFailureAction.CONTINUE ? 0 : currentStatus(context).failed;
+  const down = Math.max(0, allDown - countedFailures);
   const free = Math.max(0, parallelism - busy);
   const nextDown = todoDown.slice(0, free);
   return [...nextDown, ...todoUp.slice(0, Math.max(0, free - nextDown.length - down))];
@@ -113,10 +113,10 @@ function complete(context: ServiceContext): Step {
  * The progress counts, if they changed. A rollback begins without them, since control and the failure action do not
  * count slots.
  */
-function count(context: ServiceContext, progress: UpdateProgress): readonly Step[] {
+function progressSteps(context: ServiceContext, progress: UpdateProgress): readonly Step[] {
   const status = currentStatus(context);
-  const total = status.total > 0 ? status.total : progress.undone;
-  const done = Math.max(0, total - progress.undone);
+  const total = status.total > 0 ? status.total : progress.remaining;
+  const done = Math.max(0, total - progress.remaining);
   if (total === status.total && done === status.done) return [];
   return [[{ kind: "updateStatus", serviceId: context.service.id, status: { ...status, total, done } }]];
 }

@@ -6,13 +6,13 @@ import { NodeAvailability } from "../../../gen/skep/v1/specs.js";
 import { NetworkFeeds } from "../../../manager/dispatcher/index.js";
 import { networkDigest, networkRowHash } from "../../../model/index.js";
 import {
-  capacityOf,
-  hasAddresses,
+  addressCapacity,
   networkIdsOf,
   type RowChange,
   slotKey,
   switchingVolumeOf,
   taskSpecOf,
+  usesAtLeastAddresses,
   type View,
 } from "../../../store/index.js";
 import type { SimContainer } from "../containers.js";
@@ -114,7 +114,7 @@ export function stopsWithoutAddress(changes: readonly RowChange[], view: View): 
     if (next?.status?.state !== TaskState.NEW || more.length > 0) return [];
     const full = networkIdsOf(view, taskSpecOf(view, next)).find((id) => {
       const network = view.table("network").get(id);
-      return network?.allocation && hasAddresses(view, id, capacityOf(network));
+      return network?.allocation && usesAtLeastAddresses(view, id, addressCapacity(network));
     });
     return full === undefined ? [] : [`task ${old.id} was stopped for task ${next.id}, and network ${full} is full`];
   });

@@ -3,7 +3,7 @@
 
 import { millis } from "../../../base/index.js";
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
-import { drainMsAsked } from "../../../model/index.js";
+import { requestedDrainMs } from "../../../model/index.js";
 import { revisionId, type View } from "../../../store/index.js";
 import type { SimContainer } from "../containers.js";
 import type { SimHost } from "../host.js";
@@ -49,5 +49,5 @@ function graceMs(task: Task | undefined, view: View): number {
   if (!task) return graceDefaultMs;
   const spec = view.table("revision").get(revisionId(task.serviceId, task.revision))?.spec;
   const grace = spec?.task?.container?.stopGracePeriod;
-  return (grace ? millis(grace) : graceDefaultMs) + (drainMsAsked(spec?.task?.container) ?? 0);
+  return (grace ? millis(grace) : graceDefaultMs) + (requestedDrainMs(spec?.task?.container) ?? 0);
 }

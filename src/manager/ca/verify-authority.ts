@@ -5,18 +5,18 @@ import { NodeRole } from "../../gen/skep/v1/specs.js";
 import { nodeExpiryMinMs, nodeProfile } from "./profile.js";
 import { type Authority, Signer, type SignerModules } from "./signer.js";
 
-export interface TrialModules extends SignerModules {
+export interface VerifyModules extends SignerModules {
   readonly clock: Clock;
 }
 
 /** No swarm has this id, so the certificate of a trial opens nothing. */
-const trialId = "skep-trial";
+const probeId = "skep-trial";
 
 /** Tries the key, and all external CAs side by side. One working external CA is enough. */
-export async function tryAuthority(
+export async function verifyAuthority(
   authority: Authority,
   which: "current" | "next",
-  modules: TrialModules,
+  modules: VerifyModules,
 ): Promise<void> {
   const { key, externals } = authority;
   if (key !== "") {
@@ -35,10 +35,10 @@ export async function tryAuthority(
   });
 }
 
-async function signAndConnect(authority: Authority, modules: TrialModules): Promise<void> {
+async function signAndConnect(authority: Authority, modules: VerifyModules): Promise<void> {
   const { pki, clock } = modules;
   const { csr, key } = await pki.createRequest();
-  const manager = { nodeId: trialId, clusterId: trialId, role: NodeRole.MANAGER };
+  const manager = { nodeId: probeId, clusterId: probeId, role: NodeRole.MANAGER };
   const profile = nodeProfile({ ...manager, nowMs: clock.now(), expiryMs: nodeExpiryMinMs });
   const { certificate } = await new Signer(modules).sign(authority, csr, profile);
   await pki.tryHandshake(authority.roots, { certificate, key }).catch((error: unknown) => {

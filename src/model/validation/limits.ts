@@ -12,15 +12,15 @@ export const tasksMax = 1_000_000;
 export const attemptsMax = 1_000;
 export const portsMax = 20_000;
 /** The maximum number of constraints, preferences, mounts and so on. Each of them is checked for every node or task. */
-const partsMax = 1_000;
+const listItemsMax = 1_000;
 
-interface Amount {
+interface Limit {
   readonly field: string;
   readonly max: number;
   readonly of: (spec: ServiceSpec) => number | undefined;
 }
 
-const amounts: readonly Amount[] = [
+const limits: readonly Limit[] = [
   {
     field: "Mode.Replicated.Replicas",
     max: replicasMax,
@@ -37,7 +37,7 @@ const amounts: readonly Amount[] = [
     of: ({ mode }) => (mode?.$case === "replicatedJob" ? mode.value.totalCompletions : undefined),
   },
   { field: "EndpointSpec.Ports", max: portsMax, of: ({ endpoint }) => endpoint?.ports.length },
-  ...parts({
+  ...listLimits({
     "TaskTemplate.Placement.Constraints": ({ task }) => task?.placement?.constraints,
     "TaskTemplate.Placement.Preferences": ({ task }) => task?.placement?.preferences,
     "TaskTemplate.Placement.Platforms": ({ task }) => task?.placement?.platforms,
@@ -56,14 +56,14 @@ const amounts: readonly Amount[] = [
  * Refuses the first amount that is too large. An amount that is no larger than in `current` passes. So a service from
  * an earlier release can still be changed, and made smaller.
  */
-export function refuseExcess(spec: ServiceSpec, current?: ServiceSpec): void {
-  for (const { field, max, of } of amounts) {
+export function checkServiceLimits(spec: ServiceSpec, current?: ServiceSpec): void {
+  for (const { field, max, of } of limits) {
     const asked = of(spec) ?? 0;
     if (asked <= max || asked <= ((current && of(current)) ?? 0)) continue;
     throw rpcError("InvalidArgument", `${field}: ${asked} exceeds the limit of ${max}`);
   }
 }
 
-function parts(lists: Readonly<Record<string, (spec: ServiceSpec) => readonly unknown[] | undefined>>): Amount[] {
-  return Object.entries(lists).map(([field, of]) => ({ field, max: partsMax, of: (spec) => of(spec)?.length }));
+function listLimits(lists: Readonly<Record<string, (spec: ServiceSpec) => readonly unknown[] | undefined>>): Limit[] {
+  return Object.entries(lists).map(([field, of]) => ({ field, max: listItemsMax, of: (spec) => of(spec)?.length }));
 }

@@ -5,19 +5,21 @@ import { millis, wallTime } from "../base/index.js";
 import { type Network, type Node, NodeState, type Task, TaskState } from "../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
 import { defaultStopGracePeriod } from "./defaults.js";
-import { drainMsAsked } from "./drain.js";
+import { requestedDrainMs } from "./drain.js";
 import { createdAtMs, isOnNode, isWanted, stateOf } from "./task.js";
 
 /** The extra time that a replacement waits, after the drain time and the stop grace period of the old task. */
 const stopWaitMaxMs = 60_000;
 
 /** The total wait for a task made from this spec. Docker waits a minute, however long the grace period is. */
-export function stopWaitOf(made: ServiceSpec | undefined): number {
-  const container = made?.task?.container;
-  return stopWaitMaxMs + (drainMsAsked(container) ?? 0) + millis(container?.stopGracePeriod ?? defaultStopGracePeriod);
+export function stopTimeoutMs(taskSpec: ServiceSpec | undefined): number {
+  const container = taskSpec?.task?.container;
+  return (
+    stopWaitMaxMs + (requestedDrainMs(container) ?? 0) + millis(container?.stopGracePeriod ?? defaultStopGracePeriod)
+  );
 }
 
-export interface Held {
+export interface WaitReason {
   readonly stage: "node" | "restart" | "predecessor";
   readonly reason: string;
   /** Wall time at which the task may start in any case; undefined if it is unknown. */
@@ -27,20 +29,25 @@ export interface Held {
 /** The replaced task, with its spec and its node, as far as they are known. */
 export interface Predecessor {
   readonly task: Task;
-  readonly made?: ServiceSpec | undefined;
+  readonly taskSpec?: ServiceSpec | undefined;
   readonly node: Node | undefined;
 }
 
 /**
  * For a wanted task between ASSIGNED and RUNNING. `full`: the network in which its node has no address, but needs one.
  */
-export function heldBy(task: Task, node: Node | undefined, predecessor: Predecessor | undefined, full?: Network): Held {
+export function waitReasonOf(
+  task: Task,
+  node: Node | undefined,
+  predecessor: Predecessor | undefined,
+  full?: Network,
+): WaitReason {
   const reason =
     nodeReason(task, node) ??
     (full && `network ${full.name} has no free address for its node (${full.allocation?.subnet ?? "no subnet"})`);
   if (reason !== undefined) return { stage: "node", reason, untilMs: undefined };
   const isHeld = stateOf(task) === TaskState.READY && task.desiredState < TaskState.RUNNING;
-  return (isHeld ? heldAtReady(task, predecessor) : undefined) ?? working(task);
+  return (isHeld ? waitAtReady(task, predecessor) : undefined) ?? waitForNode(task);
 }
 
 /** Why the task's node cannot start it; undefined when it can. */
@@ -56,18 +63,18 @@ function nodeReason(task: Task, node: Node | undefined): string | undefined {
  * For a task that waits until the one it replaces has stopped, with or without a node of its own. Undefined: it does
  * not wait for that.
  */
-export function heldByPredecessor(task: Task, predecessor: Predecessor | undefined): Held | undefined {
+export function predecessorWait(task: Task, predecessor: Predecessor | undefined): WaitReason | undefined {
   if (task.desiredState !== TaskState.READY || predecessor === undefined || !isStopping(predecessor)) return undefined;
   const at = predecessor.node === undefined ? "" : ` on ${nodeName(predecessor.node)}`;
   return {
     stage: "predecessor",
     reason: `the task it replaces, ${predecessor.task.id}${at}, is stopping`,
-    untilMs: Math.max(createdAtMs(task) + stopWaitOf(predecessor.made), millis(task.restart?.notBefore)),
+    untilMs: Math.max(createdAtMs(task) + stopTimeoutMs(predecessor.taskSpec), millis(task.restart?.notBefore)),
   };
 }
 
-function heldAtReady(task: Task, predecessor: Predecessor | undefined): Held {
-  const held = heldByPredecessor(task, predecessor);
+function waitAtReady(task: Task, predecessor: Predecessor | undefined): WaitReason {
+  const held = predecessorWait(task, predecessor);
   if (held !== undefined) return held;
   const notBefore = task.restart?.notBefore;
   if (notBefore === undefined) return { stage: "restart", reason: "it is held until it may start", untilMs: undefined };
@@ -79,10 +86,10 @@ function heldAtReady(task: Task, predecessor: Predecessor | undefined): Held {
 }
 
 /** The task's node is working on it. */
-function working(task: Task): Held {
-  const said = task.status?.message ?? "";
-  const isUntold = stateOf(task) === TaskState.ASSIGNED || said === "";
-  return { stage: "node", reason: isUntold ? "no word of it from its node yet" : said, untilMs: undefined };
+function waitForNode(task: Task): WaitReason {
+  const message = task.status?.message ?? "";
+  const isUnreported = stateOf(task) === TaskState.ASSIGNED || message === "";
+  return { stage: "node", reason: isUnreported ? "no word of it from its node yet" : message, untilMs: undefined };
 }
 
 function isStopping({ task, node }: Predecessor): boolean {

@@ -3,7 +3,7 @@
 import { beforeEach, expect, test } from "vitest";
 import { Cluster } from "../../../src/gen/skep/v1/objects.js";
 import { NodeRole } from "../../../src/gen/skep/v1/specs.js";
-import { createCluster, issueAlone, type NewCluster } from "../../../src/manager/ca/index.js";
+import { createCluster, issueWithoutLeader, type NewCluster } from "../../../src/manager/ca/index.js";
 import { withRemovedNode } from "../../../src/model/index.js";
 import { SeededRandom, VirtualClock } from "../../../src/sim/index.js";
 import { aCluster, aNode, type MemoryStore, memoryStore } from "../../support/memory.js";
@@ -24,7 +24,7 @@ beforeEach(async () => {
 
 async function issued(certificate = created.credentials.certificate, nodeId = created.nodeId, store = memory.store) {
   const { csr } = await pki.createRequest();
-  const { certificate: made } = await issueAlone(nodeId, certificate, csr, { store, clock, pki });
+  const { certificate: made } = await issueWithoutLeader(nodeId, certificate, csr, { store, clock, pki });
   return pki.inspect(made, created.rootCa.certificate);
 }
 

@@ -3,25 +3,30 @@
 import type { Node, Task } from "../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
 import { hasLocalMounts, isOnNode, isWanted } from "../model/index.js";
-import { dataUserIn, dataUserOf, revisionId, taskSpecOf, type View } from "../store/index.js";
+import { dataUserForSpec, dataUserOf, revisionId, taskSpecOf, type View } from "../store/index.js";
 import { ClusterState } from "./cluster.js";
-import { activeFilters, countRefusals, explain, type RefusalCount } from "./decide/filters.js";
-import type { Asked, Needs } from "./decide/needs.js";
+import { activeFilters, countRejections, explain, type RejectionCount } from "./decide/filters.js";
+import type { Needs, PlacementRequest } from "./decide/needs.js";
 import { NodeInfo } from "./decide/node-info.js";
 import type { NodeSet } from "./decide/node-set.js";
-import { type Group, place, putOn } from "./decide/place.js";
-import { nothingFound, stayOf } from "./homes/stay.js";
+import { type Group, place, reserveOnNode } from "./decide/place.js";
+import { decideDataPlacement, nothingFound } from "./homes/placement.js";
 import type { DataWait, Obstacle } from "./homes/waits.js";
-import { needsIn } from "./networks.js";
+import { needsWithNetworks } from "./networks.js";
 
 /** The needs of a spec's tasks, whether the service exists yet or not. */
-export function askedBy(view: View, serviceId: string, spec: ServiceSpec, networkIds: readonly string[]): Asked {
-  return { serviceId, needs: needsIn(view, spec, networkIds) };
+export function placementRequest(
+  view: View,
+  serviceId: string,
+  spec: ServiceSpec,
+  networkIds: readonly string[],
+): PlacementRequest {
+  return { serviceId, needs: needsWithNetworks(view, spec, networkIds) };
 }
 
 /** The needs of an existing task. */
-export function askedByTask(view: View, task: Task): Asked {
-  return askedBy(view, task.serviceId, taskSpecOf(view, task), task.networkIds);
+export function placementRequestOfTask(view: View, task: Task): PlacementRequest {
+  return placementRequest(view, task.serviceId, taskSpecOf(view, task), task.networkIds);
 }
 
 /**
@@ -34,7 +39,7 @@ export function nodeInfoOf(view: View, node: Node, known: Map<string, Needs> = n
     const { id: taskId, serviceId, assignedGeneric: generic } = task;
     if (!isOnNode(task)) continue;
     const key = revisionId(serviceId, task.revision);
-    const needs = known.get(key) ?? askedByTask(view, task).needs;
+    const needs = known.get(key) ?? placementRequestOfTask(view, task).needs;
     known.set(key, needs);
     info.add({ taskId, serviceId, needs, generic, isActive: isWanted(task) });
   }
@@ -43,7 +48,7 @@ export function nodeInfoOf(view: View, node: Node, known: Map<string, Needs> = n
 
 /** All nodes with their tasks and recent failures. It reads every node and task, so do not call it for each event. */
 export function nodeSetOf(view: View, nowMs: number): NodeSet {
-  const steps = nodeSetBySteps(view, nowMs);
+  const steps = buildNodeSetInSteps(view, nowMs);
   for (;;) {
     const { done, value } = steps.next();
     if (done) return value;
@@ -51,7 +56,7 @@ export function nodeSetOf(view: View, nowMs: number): NodeSet {
 }
 
 /** The same in steps of a few rows. Changes that come meanwhile may be in the result or not. */
-export function* nodeSetBySteps(view: View, nowMs: number): Generator<void, NodeSet> {
+export function* buildNodeSetInSteps(view: View, nowMs: number): Generator<void, NodeSet> {
   const cluster = new ClusterState(view);
   let seen = 0;
   for (const _ of cluster.rebuild(nowMs)) if (++seen % stepRows === 0) yield;
@@ -61,10 +66,17 @@ export function* nodeSetBySteps(view: View, nowMs: number): Generator<void, Node
 /** Why a PENDING task waits for its data; undefined: its data does not hold it back. */
 export function dataWaitOf(view: View, task: Task, nodes: NodeSet, nowMs: number): DataWait | undefined {
   if (!hasLocalMounts(taskSpecOf(view, task))) return undefined;
-  const asked = askedByTask(view, task);
-  const group = { ...asked, key: revisionId(task.serviceId, task.revision), filters: activeFilters(asked.needs) };
-  const stay = stayOf(dataUserOf(view, task), { view, nodes, group, task, findings: nothingFound, nowMs });
-  return stay.kind === "wait" ? stay.wait : undefined;
+  const request = placementRequestOfTask(view, task);
+  const group = { ...request, key: revisionId(task.serviceId, task.revision), filters: activeFilters(request.needs) };
+  const decision = decideDataPlacement(dataUserOf(view, task), {
+    view,
+    nodes,
+    group,
+    task,
+    findings: nothingFound,
+    nowMs,
+  });
+  return decision.kind === "wait" ? decision.wait : undefined;
 }
 
 /** Rows read in one step. */
@@ -92,7 +104,7 @@ export type PlannedPlacement =
       readonly taskId: string;
       readonly nodeId: undefined;
       readonly reason: string;
-      readonly refused: readonly RefusalCount[];
+      readonly refused: readonly RejectionCount[];
       /** Present: the task waits for its data. */
       readonly data?: DataWait;
     };
@@ -109,11 +121,11 @@ export function planPlacement(
 ): readonly PlannedPlacement[] {
   const nodes = options.nodes ?? nodeSetOf(view, options.nowMs);
   for (const taskId of options.leaving ?? []) nodes.vacate(taskId);
-  return alike(tasks).flatMap((run) => placeRun(view, run, nodes, options.nowMs));
+  return groupAdjacent(tasks).flatMap((run) => placeRun(view, run, nodes, options.nowMs));
 }
 
 /** Groups neighbours with the same needs, so that the nodes are checked once for all of them. */
-function alike(tasks: readonly PlannedTask[]): readonly (readonly PlannedTask[])[] {
+function groupAdjacent(tasks: readonly PlannedTask[]): readonly (readonly PlannedTask[])[] {
   const runs: PlannedTask[][] = [];
   for (const task of tasks) {
     const run = runs.at(-1);
@@ -128,27 +140,27 @@ function alike(tasks: readonly PlannedTask[]): readonly (readonly PlannedTask[])
 function placeRun(view: View, run: readonly PlannedTask[], nodes: NodeSet, nowMs: number): readonly PlannedPlacement[] {
   const [first] = run;
   if (first === undefined) return [];
-  const asked = askedBy(view, first.serviceId, first.spec, first.networkIds);
+  const request = placementRequest(view, first.serviceId, first.spec, first.networkIds);
   const key = revisionId(first.serviceId, first.revision);
-  const group = { ...asked, key, filters: activeFilters(asked.needs) };
-  if (!hasLocalMounts(first.spec)) return placeFreely(run, group, nodes, nowMs);
+  const group = { ...request, key, filters: activeFilters(request.needs) };
+  if (!hasLocalMounts(first.spec)) return placeIgnoringData(run, group, nodes, nowMs);
   return run.flatMap((task): readonly PlannedPlacement[] => {
     const { taskId, serviceId, slot, spec } = task;
-    if (slot === undefined) return placeFreely([task], group, nodes, nowMs);
-    const user = dataUserIn(view, { serviceId, slot }, spec);
-    const stay = stayOf(user, { view, nodes, group, findings: nothingFound, nowMs });
-    if (stay.kind === "wait")
-      return [{ taskId, nodeId: undefined, reason: stay.wait.reason, refused: [], data: stay.wait }];
+    if (slot === undefined) return placeIgnoringData([task], group, nodes, nowMs);
+    const user = dataUserForSpec(view, { serviceId, slot }, spec);
+    const decision = decideDataPlacement(user, { view, nodes, group, findings: nothingFound, nowMs });
+    if (decision.kind === "wait")
+      return [{ taskId, nodeId: undefined, reason: decision.wait.reason, refused: [], data: decision.wait }];
     const placed =
-      stay.kind === "node"
-        ? [{ taskId, nodeId: putOn(nodes, group, taskId, stay.info).info.id }]
-        : placeFreely([task], group, nodes, nowMs);
-    const leaves = stay.basis.obstacle;
+      decision.kind === "node"
+        ? [{ taskId, nodeId: reserveOnNode(nodes, group, taskId, decision.info).info.id }]
+        : placeIgnoringData([task], group, nodes, nowMs);
+    const leaves = decision.inputs.obstacle;
     return placed.map((each) => (each.nodeId !== undefined && leaves ? { ...each, leaves } : each));
   });
 }
 
-function placeFreely(
+function placeIgnoringData(
   run: readonly PlannedTask[],
   group: Group,
   nodes: NodeSet,
@@ -157,7 +169,7 @@ function placeFreely(
   const ids = run.map(({ taskId }) => taskId);
   const placed = place(nodes, group, ids, nowMs).map(({ taskId, info }) => ({ taskId, nodeId: info.id }));
   if (placed.length === run.length) return placed;
-  const refused = countRefusals(nodes.all(), group);
+  const refused = countRejections(nodes.all(), group);
   const reason = explain(refused);
   return [...placed, ...ids.slice(placed.length).map((taskId) => ({ taskId, nodeId: undefined, reason, refused }))];
 }

@@ -3,9 +3,9 @@
 import type { Task } from "../gen/skep/v1/objects.js";
 
 /** The error of a task when the engine died twice after its start. Managers recognise such a task by this text. */
-export const engineDiedTwice =
+export const engineCrashedTwiceError =
   "the engine died twice shortly after this task was started: it is held back; 'service update --force' tries again";
 
-export function hasKilledEngines(task: Task): boolean {
-  return task.status?.err === engineDiedTwice;
+export function hasCrashedEngine(task: Task): boolean {
+  return task.status?.err === engineCrashedTwiceError;
 }

@@ -16,41 +16,41 @@ import {
   UpdateOrder,
 } from "../gen/skep/v1/specs.js";
 
-export type Words<Word extends string, Value extends number> = Readonly<Record<Word, Value>>;
+export type EnumNames<Word extends string, Value extends number> = Readonly<Record<Word, Value>>;
 
-export const roleWords = { worker: NodeRole.WORKER, manager: NodeRole.MANAGER } as const;
+export const roleNames = { worker: NodeRole.WORKER, manager: NodeRole.MANAGER } as const;
 
-export const availabilityWords = {
+export const availabilityNames = {
   active: NodeAvailability.ACTIVE,
   pause: NodeAvailability.PAUSE,
   drain: NodeAvailability.DRAIN,
 } as const;
 
-export const nodeStateWords = {
+export const nodeStateNames = {
   unknown: NodeState.UNKNOWN,
   down: NodeState.DOWN,
   ready: NodeState.READY,
   disconnected: NodeState.DISCONNECTED,
 } as const;
 
-export const conditionWords = {
+export const conditionNames = {
   none: RestartCondition.NONE,
   "on-failure": RestartCondition.ON_FAILURE,
   any: RestartCondition.ANY,
 } as const;
 
-export const failureActionWords = {
+export const failureActionNames = {
   pause: UpdateFailureAction.PAUSE,
   continue: UpdateFailureAction.CONTINUE,
   rollback: UpdateFailureAction.ROLLBACK,
 } as const;
 
-export const orderWords = {
+export const orderNames = {
   "stop-first": UpdateOrder.STOP_FIRST,
   "start-first": UpdateOrder.START_FIRST,
 } as const;
 
-export const updateStateWords = {
+export const updateStateNames = {
   updating: UpdateState.UPDATING,
   paused: UpdateState.PAUSED,
   completed: UpdateState.COMPLETED,
@@ -59,13 +59,13 @@ export const updateStateWords = {
   rollback_completed: UpdateState.ROLLBACK_COMPLETED,
 } as const;
 
-export const endpointModeWords = { vip: EndpointMode.VIP, dnsrr: EndpointMode.DNSRR } as const;
+export const endpointModeNames = { vip: EndpointMode.VIP, dnsrr: EndpointMode.DNSRR } as const;
 
-export const protocolWords = { tcp: PortProtocol.TCP, udp: PortProtocol.UDP, sctp: PortProtocol.SCTP } as const;
+export const protocolNames = { tcp: PortProtocol.TCP, udp: PortProtocol.UDP, sctp: PortProtocol.SCTP } as const;
 
-export const publishModeWords = { ingress: PublishMode.INGRESS, host: PublishMode.HOST } as const;
+export const publishModeNames = { ingress: PublishMode.INGRESS, host: PublishMode.HOST } as const;
 
-export const mountTypeWords = {
+export const mountTypeNames = {
   bind: MountType.BIND,
   volume: MountType.VOLUME,
   tmpfs: MountType.TMPFS,
@@ -74,27 +74,27 @@ export const mountTypeWords = {
   image: MountType.IMAGE,
 } as const;
 
-export const seccompWords = {
+export const seccompNames = {
   default: SeccompMode.DEFAULT,
   unconfined: SeccompMode.UNCONFINED,
   custom: SeccompMode.CUSTOM,
 } as const;
 
-export const apparmorWords = { default: ApparmorMode.DEFAULT, disabled: ApparmorMode.DISABLED } as const;
+export const apparmorNames = { default: ApparmorMode.DEFAULT, disabled: ApparmorMode.DISABLED } as const;
 
-/** The value of a word; `refusal` makes Docker's error for an unknown word. */
-export function valueOf<Value extends number>(
+/** The value of a word; `errorMessage` makes Docker's error for an unknown word. */
+export function parseEnum<Value extends number>(
   words: Readonly<Record<string, Value>>,
   word: string,
-  refusal: string,
+  errorMessage: string,
 ): Value {
   const value = Object.hasOwn(words, word) ? words[word] : undefined;
-  if (value === undefined) throw new SwarmError("InvalidArgument", refusal);
+  if (value === undefined) throw new SwarmError("InvalidArgument", errorMessage);
   return value;
 }
 
 /** The word of a value. */
-export function wordOf<Word extends string>(words: Readonly<Record<Word, number>>, value: number): Word {
+export function enumName<Word extends string>(words: Readonly<Record<Word, number>>, value: number): Word {
   for (const word of Object.keys(words) as Word[]) if (words[word] === value) return word;
   return Object.keys(words)[0] as Word;
 }

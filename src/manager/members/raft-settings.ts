@@ -4,7 +4,7 @@ import type { SnapshotPolicy } from "../../raft/index.js";
 import type { View } from "../../store/index.js";
 
 /** Docker's ElectionTick and HeartbeatTick, as a user set them. They take effect at a manager's next start. */
-export function ticksOf({
+export function raftTickSettings({
   cluster,
 }: View): { readonly electionTicks: number; readonly heartbeatTicks: number } | undefined {
   const raft = cluster?.spec?.raft;
@@ -12,7 +12,7 @@ export function ticksOf({
 }
 
 /** The snapshot settings of `swarm update`, the same on every manager. They take effect at the next snapshot. */
-export function snapshotsOf({ cluster }: View): SnapshotPolicy | undefined {
+export function snapshotSettings({ cluster }: View): SnapshotPolicy | undefined {
   const raft = cluster?.spec?.raft;
   if (raft === undefined) return undefined;
   const { snapshotInterval: entries = 0, keepOldSnapshots: kept = 0, logEntriesForSlowFollowers: trailing = 0 } = raft;

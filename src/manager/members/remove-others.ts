@@ -3,9 +3,9 @@
 
 import { anyManager, type Writer } from "../../store/index.js";
 import type { KnownManager } from "./directory.js";
-import { writeOff } from "./role-manager.js";
+import { retireRaftIds } from "./role-manager.js";
 
-export async function forgetOthers(self: KnownManager, writer: Writer): Promise<void> {
+export async function removeOtherMembers(self: KnownManager, writer: Writer): Promise<void> {
   await writer.update((tx) => {
     const raftIds: number[] = [];
     for (const node of [...tx.table("node").by("manager", anyManager)]) {
@@ -14,6 +14,6 @@ export async function forgetOthers(self: KnownManager, writer: Writer): Promise<
       raftIds.push(manager.raftId);
       tx.put("node", { ...node, manager: undefined });
     }
-    if (raftIds.length > 0) writeOff(tx, raftIds);
+    if (raftIds.length > 0) retireRaftIds(tx, raftIds);
   });
 }

@@ -3,11 +3,11 @@
 
 import type { Task } from "../../gen/skep/v1/objects.js";
 import { MovePhase, type Volume } from "../../gen/skep/v1/volume.js";
-import { dataName, heldByPredecessor, isAnswering, isBindFolder, isGlobal, type LocalData } from "../../model/index.js";
+import { dataName, isBindFolder, isGlobal, isResponsive, type LocalData, predecessorWait } from "../../model/index.js";
 import {
   type DataUser,
   dataUserOf,
-  isBoundBy,
+  isBoundToHome,
   mayWrite,
   predecessorOf,
   taskSpecOf,
@@ -19,15 +19,15 @@ import { isOnlyPaused, type NodeInfo } from "../decide/node-info.js";
 import type { NodeSet } from "../decide/node-set.js";
 import { type Group, mayExceedLimit } from "../decide/place.js";
 import { comparator } from "../decide/scorers.js";
-import { lastPlaced, successorNode } from "./history.js";
+import { lastPlacedTask, successorNode } from "./history.js";
 import { type DataWait, dataWait, homesText, nameOfNode, type Obstacle, obstacleAt, removedHome } from "./waits.js";
 
-export function stayOf(user: DataUser, scene: Scene): Stay {
-  const decision = new Decision(user, scene);
-  return { ...decision.choose(), watched: decision.watched, basis: decision.basis };
+export function decideDataPlacement(user: DataUser, context: PlacementContext): DataPlacement {
+  const decision = new Decision(user, context);
+  return { ...decision.choose(), watched: decision.watched, inputs: decision.inputs };
 }
 
-export interface Scene {
+export interface PlacementContext {
   readonly view: View;
   readonly nodes: NodeSet;
   readonly group: Group;
@@ -59,17 +59,17 @@ type Choice =
   | { readonly kind: "anywhere" }
   | { readonly kind: "wait"; readonly wait: DataWait };
 
-export type Stay = Choice & {
+export type DataPlacement = Choice & {
   /** The nodes, volumes and services whose change can change the decision. */
   readonly watched: readonly string[];
-  readonly basis: Basis;
+  readonly inputs: DecisionInputs;
 };
 
 /** Stands for all nodes in `watched`. */
 export const anyNode = "*";
 
 /** The facts that the write of a placement needs. */
-export interface Basis {
+export interface DecisionInputs {
   /** The rows that the decision read, as text. */
   signature: string;
   readonly findings: Map<string, Finding>;
@@ -82,7 +82,7 @@ export interface Basis {
 }
 
 /** Whether the homes are still those that the decision read. */
-export function stillHolds(view: View, task: Task, { signature }: Basis): boolean {
+export function isDecisionCurrent(view: View, task: Task, { signature }: DecisionInputs): boolean {
   return signatureOf(view, dataUserOf(view, task)) === signature;
 }
 
@@ -96,7 +96,7 @@ function signatureOf(view: View, user: DataUser): string {
           row.successor,
           isSwitching(row),
           row.isUnverified,
-          isBoundBy(view, user, data, row),
+          isBoundToHome(view, user, data, row),
         ]
       : data.isOnlyCopy;
   });
@@ -113,22 +113,26 @@ const waiting = (...wait: Parameters<typeof dataWait>): Choice => ({ kind: "wait
 
 class Decision {
   readonly watched: string[];
-  readonly basis: Basis;
+  readonly inputs: DecisionInputs;
   readonly #user: DataUser;
-  readonly #scene: Scene;
+  readonly #context: PlacementContext;
   /** The slot's last task on a node. */
   readonly #last: Task | undefined;
 
-  constructor(user: DataUser, scene: Scene) {
+  constructor(user: DataUser, context: PlacementContext) {
     this.#user = user;
-    this.#scene = scene;
-    this.#last = lastPlaced(scene.view, { id: scene.task?.id ?? "", serviceId: user.serviceId, slot: user.slot });
+    this.#context = context;
+    this.#last = lastPlacedTask(context.view, {
+      id: context.task?.id ?? "",
+      serviceId: user.serviceId,
+      slot: user.slot,
+    });
     this.watched = [user.serviceId, ...user.data.map(({ id }) => id)];
-    this.basis = { signature: signatureOf(scene.view, user), findings: new Map() };
+    this.inputs = { signature: signatureOf(context.view, user), findings: new Map() };
   }
 
   choose(): Choice {
-    const { view } = this.#scene;
+    const { view } = this.#context;
     const named = this.#user.data.map((data) => ({ data, row: view.table("volume").get(data.id) }));
     const moving = named.find(({ row }) => row !== undefined && this.#isHeldByMove(row))?.row;
     if (moving?.move)
@@ -137,61 +141,65 @@ class Decision {
     // All are looked up before the task waits for the first, so that the nodes get one question.
     const [unknown] = named.flatMap(({ data, row }) => this.#lookUp(data, row) ?? []);
     if (unknown !== undefined) return unknown;
-    const rows = named.flatMap(({ data, row }) => (row && isBoundBy(view, this.#user, data, row) ? [row] : []));
+    const rows = named.flatMap(({ data, row }) => (row && isBoundToHome(view, this.#user, data, row) ? [row] : []));
     const homed = rows.filter(({ home }) => home !== "");
     const forgotten = rows.filter(({ home }) => home === "");
-    return this.#atHome(homed, forgotten) ?? this.#withoutStale(forgotten) ?? this.#preferred() ?? anywhere;
+    return (
+      this.#chooseHome(homed, forgotten) ??
+      this.#chooseWithoutStaleCopy(forgotten) ??
+      this.#choosePreferred() ??
+      anywhere
+    );
   }
 
   #isHeldByMove(row: Volume): boolean {
-    const given = this.#scene.task?.nodeId ?? "";
+    const given = this.#context.task?.nodeId ?? "";
     return isSwitching(row) && (given === "" || given === row.home || given === row.move?.to);
   }
 
   /** Notes what the nodes said about data without a sure home. The result is a wait, or undefined. */
   #lookUp(data: LocalData, row: Volume | undefined): Choice | undefined {
-    const { view, findings } = this.#scene;
-    const isWorthAsking = data.isOnlyCopy || (data.isOwn && !isBindFolder(data.id));
-    const isUnsure =
-      row === undefined ? isWorthAsking && mayWrite(view, "volume") : row.isUnverified || row.home === "";
+    const { view, findings } = this.#context;
+    const needsLookup = data.isOnlyCopy || (data.isOwn && !isBindFolder(data.id));
+    const isUnsure = row === undefined ? needsLookup && mayWrite(view, "volume") : row.isUnverified || row.home === "";
     if (!isUnsure) return undefined;
     const finding = findings(data);
     if (finding?.isFinal === false) {
-      const names = finding.silent.slice(0, namedMax).map((id) => nameOfNode(view, id));
+      const names = finding.silent.slice(0, listedNodesMax).map((id) => nameOfNode(view, id));
       const text = `${dataName(data.id)} may be on a node that has not answered: ${names.join(", ")}`;
       return waiting("unanswered", data.id, text);
     }
     if (finding === undefined || row?.isUnverified)
       return waiting("asking", data.id, `the nodes are being asked for ${dataName(data.id)}`);
-    this.basis.findings.set(data.id, finding);
+    this.inputs.findings.set(data.id, finding);
     return undefined;
   }
 
   /** Undefined: the task has no home, or may leave it. */
-  #atHome(homed: readonly Volume[], forgotten: readonly Volume[]): Choice | undefined {
+  #chooseHome(homed: readonly Volume[], forgotten: readonly Volume[]): Choice | undefined {
     const [first] = homed;
     if (first === undefined) return undefined;
     this.watched.push(...homed.map(({ home }) => home));
     const mayLeave = this.#user.policy === "prefer";
     if (homed.some(({ home }) => home !== first.home)) {
-      const text = homesText(this.#scene.view, homed);
+      const text = homesText(this.#context.view, homed);
       if (!mayLeave) return waiting("split", first.id, `${text}: move them to one node`);
-      this.basis.obstacle = { cause: "split", text };
+      this.inputs.obstacle = { cause: "split", text };
     }
     const last = this.#last?.nodeId;
     for (const row of homed.toSorted((a, b) => Number(b.home === last) - Number(a.home === last))) {
       const found = this.#tryHome(row, forgotten);
       if (!("cause" in found)) return { kind: "node", info: found };
-      if (!mayLeave || this.#passesSoon(found, row.home)) return waiting(found.cause, row.id, found.text);
-      this.basis.obstacle ??= found;
+      if (!mayLeave || this.#isTransient(found, row.home)) return waiting(found.cause, row.id, found.text);
+      this.inputs.obstacle ??= found;
     }
     // The users of a volume stay together.
-    const next = this.#scene.nodes.get(successorNode(this.#scene.view, first) ?? "");
+    const next = this.#context.nodes.get(successorNode(this.#context.view, first) ?? "");
     return next !== undefined && this.#failedFilter(next) === undefined ? { kind: "node", info: next } : undefined;
   }
 
   #tryHome(row: Volume, forgotten: readonly Volume[]): NodeInfo | Obstacle {
-    const { nodes, group, view } = this.#scene;
+    const { nodes, group, view } = this.#context;
     const info = nodes.get(row.home);
     if (info === undefined) return removedHome(row);
     const stale = forgotten.find((other) => other.stale.includes(row.home));
@@ -199,34 +207,34 @@ class Decision {
       return { cause: "stale", text: `${homesText(view, [row])}, which has a stale copy of ${dataName(stale.id)}` };
     // A pause keeps the tasks that a node has. A slot that cannot go elsewhere would otherwise end at its next restart.
     const isResident = this.#last?.nodeId === info.id && isOnlyPaused(info.node);
-    if (isResident) this.basis.pausedHome = info.id;
+    if (isResident) this.inputs.pausedHome = info.id;
     const isKept = this.#staysUntilMoved(row, info);
-    if (isKept) this.basis.keptHome = info.id;
+    if (isKept) this.inputs.keptHome = info.id;
     const failed = this.#failedFilter(info, isKept ? ["ready", "constraint"] : isResident ? ["ready"] : []);
     return failed === undefined ? info : obstacleAt(row, info, failed, group);
   }
 
   /** A slot that ran at home restarts there until its data has moved. After a failed move every slot runs there. */
   #staysUntilMoved(row: Volume, { id, node }: NodeInfo): boolean {
-    const { view, task } = this.#scene;
-    if (task === undefined || !isAnswering(node) || (this.#last?.nodeId !== id && !row.failure?.to)) return false;
+    const { view, task } = this.#context;
+    if (task === undefined || !isResponsive(node) || (this.#last?.nodeId !== id && !row.failure?.to)) return false;
     return volumesToMove(view, this.#user.spec, task).length > 0;
   }
 
   /** Whether the node is about to answer again, or to get back what the replaced task holds. */
-  #passesSoon({ cause }: Pick<Obstacle, "cause">, nodeId: string): boolean {
+  #isTransient({ cause }: Pick<Obstacle, "cause">, nodeId: string): boolean {
     return cause === "unavailable" || (cause === "full" && this.#isStoppingOn(nodeId));
   }
 
   #isStoppingOn(nodeId: string): boolean {
-    const { view, task } = this.#scene;
+    const { view, task } = this.#context;
     const predecessor = task && predecessorOf(view, task);
-    return task !== undefined && predecessor?.task.nodeId === nodeId && !!heldByPredecessor(task, predecessor);
+    return task !== undefined && predecessor?.task.nodeId === nodeId && !!predecessorWait(task, predecessor);
   }
 
   /** Forgotten data starts empty, so its task gets the best node without a stale copy. */
-  #withoutStale(forgotten: readonly Volume[]): Choice | undefined {
-    const { nodes, group, nowMs } = this.#scene;
+  #chooseWithoutStaleCopy(forgotten: readonly Volume[]): Choice | undefined {
+    const { nodes, group, nowMs } = this.#context;
     const staleOn = (info: NodeInfo): Volume | undefined => forgotten.find(({ stale }) => stale.includes(info.id));
     if (forgotten.every(({ stale }) => stale.length === 0)) return undefined;
     this.watched.push(anyNode);
@@ -239,9 +247,9 @@ class Decision {
   }
 
   /** The slot's last node, or a node that has the data. A node on which such tasks keep failing is not preferred. */
-  #preferred(): Choice | undefined {
-    const { nodes, group, nowMs } = this.#scene;
-    const holders = [...this.basis.findings.values()].filter(({ isShared }) => !isShared).map((each) => each.holders);
+  #choosePreferred(): Choice | undefined {
+    const { nodes, group, nowMs } = this.#context;
+    const holders = [...this.inputs.findings.values()].filter(({ isShared }) => !isShared).map((each) => each.holders);
     const lastId = this.#isRebalanced() ? undefined : this.#last?.nodeId;
     const last = lastId === undefined ? undefined : nodes.get(lastId);
     const penalties = nodes.failures.penalties(group.key, nowMs);
@@ -264,11 +272,11 @@ class Decision {
   #isRebalanced(): boolean {
     if (this.#last === undefined || this.#user.spec.task?.container?.mounts.some(({ readOnly }) => !readOnly))
       return false;
-    return taskSpecOf(this.#scene.view, this.#last).task?.forceUpdate !== this.#user.spec.task?.forceUpdate;
+    return taskSpecOf(this.#context.view, this.#last).task?.forceUpdate !== this.#user.spec.task?.forceUpdate;
   }
 
   #failedFilter(info: NodeInfo, waived: readonly FilterName[] = []): Filter | undefined {
-    const { group, task } = this.#scene;
+    const { group, task } = this.#context;
     return group.filters.find((filter) => {
       if (filter.passes(info, group) || waived.includes(filter.name)) return false;
       return filter.name !== "max replicas" || !mayExceedLimit(info, group, task?.restart?.replaces ?? "");
@@ -277,4 +285,4 @@ class Decision {
 }
 
 /** A reason names at most this many nodes. */
-export const namedMax = 5;
+export const listedNodesMax = 5;

@@ -13,7 +13,7 @@ import { responseFor } from "./response.js";
 import { certificateExpiry } from "./rotate.js";
 import { authorityOf, Signer } from "./signer.js";
 
-export interface AloneModules {
+export interface LeaderlessModules {
   /** This manager's own store. */
   readonly store: View;
   readonly clock: Clock;
@@ -21,20 +21,22 @@ export interface AloneModules {
 }
 
 /** A new certificate for this manager itself (CA5). Writes nothing: the first leader records the renewal. */
-export async function issueAlone(
+export async function issueWithoutLeader(
   nodeId: string,
   certificate: string,
   csr: string,
-  { store, clock, pki }: AloneModules,
+  { store, clock, pki }: LeaderlessModules,
 ): Promise<IssueResponse> {
   const { cluster } = store;
   const root = cluster?.rootCa;
-  if (cluster === undefined || root === undefined) throw refusal("its log has no swarm yet");
-  const shown = pki.inspect(certificate, trustedRoots(root));
-  if (shown.clusterId !== cluster.id || shown.nodeId !== nodeId) throw refusal("its certificate is another node's");
-  if (cluster.removedNodes.some((removed) => removed.nodeId === nodeId)) throw refusal("it was removed from swarm");
+  if (cluster === undefined || root === undefined) throw renewalError("its log has no swarm yet");
+  const presented = pki.inspect(certificate, trustedRoots(root));
+  if (presented.clusterId !== cluster.id || presented.nodeId !== nodeId)
+    throw renewalError("its certificate is another node's");
+  if (cluster.removedNodes.some((removed) => removed.nodeId === nodeId))
+    throw renewalError("it was removed from swarm");
   if (store.table("node").get(nodeId)?.role !== NodeRole.MANAGER)
-    throw refusal("its own log does not list it as a manager");
+    throw renewalError("its own log does not list it as a manager");
   const expiryMs = millis(certificateExpiry(cluster));
   const given = { nodeId, clusterId: cluster.id, role: NodeRole.MANAGER };
   const issued = await new Signer({ pki }).sign(
@@ -45,6 +47,6 @@ export async function issueAlone(
   return responseFor({ ...given, issued, root });
 }
 
-function refusal(why: string): SwarmError {
+function renewalError(why: string): SwarmError {
   return new SwarmError("PermissionDenied", `this manager cannot renew its certificate by itself: ${why}`);
 }

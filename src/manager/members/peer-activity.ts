@@ -8,13 +8,13 @@ interface Instant {
   readonly wallMs: number;
 }
 
-export class Heard {
+export class PeerActivity {
   readonly #clock: Clock;
   readonly #startMs: number;
   readonly #startWallMs: number;
   readonly #last = new Map<number, Instant>();
   /** Connections that broke, each until its member is heard again. */
-  readonly #broken = new Map<number, Instant>();
+  readonly #disconnected = new Map<number, Instant>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -24,21 +24,21 @@ export class Heard {
 
   note(raftId: number): void {
     this.#last.set(raftId, { monotonicMs: this.#clock.monotonic(), wallMs: this.#clock.now() });
-    if (this.#broken.size > 0) this.#broken.delete(raftId);
+    if (this.#disconnected.size > 0) this.#disconnected.delete(raftId);
   }
 
   /** The connection to or from the member broke: it may be gone. It counts as alive again after its next message. */
-  broke(raftId: number): void {
-    if (this.#broken.has(raftId)) return;
-    this.#broken.set(raftId, { monotonicMs: this.#clock.monotonic(), wallMs: this.#clock.now() });
+  markDisconnected(raftId: number): void {
+    if (this.#disconnected.has(raftId)) return;
+    this.#disconnected.set(raftId, { monotonicMs: this.#clock.monotonic(), wallMs: this.#clock.now() });
   }
 
-  isBroken(raftId: number): boolean {
-    return this.#broken.has(raftId);
+  isDisconnected(raftId: number): boolean {
+    return this.#disconnected.has(raftId);
   }
 
   /** Whether the member said something within the last `ms`. */
-  isWithin(raftId: number, ms: number): boolean {
+  wasActiveWithin(raftId: number, ms: number): boolean {
     const last = this.#last.get(raftId);
     return last !== undefined && this.#clock.monotonic() - last.monotonicMs <= ms;
   }
@@ -48,16 +48,16 @@ export class Heard {
    * manager's start.
    */
   lastWallMs(raftId: number): number {
-    return (this.#broken.get(raftId) ?? this.#last.get(raftId))?.wallMs ?? this.#startWallMs;
+    return (this.#disconnected.get(raftId) ?? this.#last.get(raftId))?.wallMs ?? this.#startWallMs;
   }
 
   /** Whether this manager started less than `ms` ago: members it has not heard yet may still speak. */
-  isYoung(ms: number): boolean {
+  startedWithin(ms: number): boolean {
     return this.#clock.monotonic() - this.#startMs <= ms;
   }
 
   forget(raftId: number): void {
     this.#last.delete(raftId);
-    this.#broken.delete(raftId);
+    this.#disconnected.delete(raftId);
   }
 }

@@ -5,19 +5,19 @@ import { type Node, NodeState } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability } from "../../gen/skep/v1/specs.js";
 import {
   amountOf,
-  architectureOf,
+  attributeReader,
   encryptionMissing,
+  normalizeArchitecture,
   notAllowed,
-  overlayMissing,
   overlayMtuOf,
-  readerOf,
+  overlayUnsupportedReason,
   satisfies,
 } from "../../model/index.js";
 import { type FilterName, filters, hasPlugin } from "./filters.js";
-import type { Asked, Needs } from "./needs.js";
+import type { Needs, PlacementRequest } from "./needs.js";
 import type { NodeInfo } from "./node-info.js";
 
-export interface Refusal {
+export interface FilterFailure {
   readonly filter: FilterName;
   /** A clause without a full stop: `node.labels.disk is "hdd", wanted "ssd"`. */
   readonly detail: string;
@@ -26,37 +26,39 @@ export interface Refusal {
 }
 
 /** The first filter that the node fails for such a task; undefined: the task may be placed there. */
-export function refusalOf(asked: Asked, info: NodeInfo): Refusal | undefined {
-  const failed = filters.find((filter) => filter.isActive(asked.needs) && !filter.passes(info, asked));
-  return failed && { filter: failed.name, ...details[failed.name](info, asked) };
+export function firstFilterFailure(request: PlacementRequest, info: NodeInfo): FilterFailure | undefined {
+  const failed = filters.find((filter) => filter.isActive(request.needs) && !filter.passes(info, request));
+  return failed && { filter: failed.name, ...details[failed.name](info, request) };
 }
 
 /** The result of one filter for the node. Filters without anything to check are left out. */
-export interface Check {
+export interface FilterResult {
   readonly filter: FilterName;
   /** Undefined: the node passes. */
-  readonly refusal: Refusal | undefined;
+  readonly failure: FilterFailure | undefined;
 }
 
-export function checksOf(asked: Asked, info: NodeInfo): readonly Check[] {
+export function runFilters(request: PlacementRequest, info: NodeInfo): readonly FilterResult[] {
   return filters
-    .filter((filter) => filter.isActive(asked.needs))
+    .filter((filter) => filter.isActive(request.needs))
     .map((filter) => ({
       filter: filter.name,
-      refusal: filter.passes(info, asked) ? undefined : { filter: filter.name, ...details[filter.name](info, asked) },
+      failure: filter.passes(info, request)
+        ? undefined
+        : { filter: filter.name, ...details[filter.name](info, request) },
     }));
 }
 
-type Detail = Omit<Refusal, "filter">;
+type Detail = Omit<FilterFailure, "filter">;
 
-const details: Readonly<Record<FilterName, (info: NodeInfo, asked: Asked) => Detail>> = {
-  ready: (info) => ({ detail: unready(info.node) }),
+const details: Readonly<Record<FilterName, (info: NodeInfo, request: PlacementRequest) => Detail>> = {
+  ready: (info) => ({ detail: notReadyReason(info.node) }),
   resource: (info, { needs }) => ({ detail: shortages(info, needs).join(", ") }),
   plugin: (info, { needs }) => {
     const missing = needs.plugins.filter((plugin) => !hasPlugin(info.node, plugin));
     return { detail: missing.map(({ type, name }) => `it has no ${type.toLowerCase()} plugin "${name}"`).join(", ") };
   },
-  constraint: (info, { needs }) => ({ detail: unmet(info.node, needs).join(", ") }),
+  constraint: (info, { needs }) => ({ detail: unmetConstraints(info.node, needs).join(", ") }),
   platform: (info, { needs }) => {
     const offered = info.node.description?.platform;
     const wanted = needs.platforms.map((each) => platformText(each.os, each.architecture));
@@ -64,7 +66,7 @@ const details: Readonly<Record<FilterName, (info: NodeInfo, asked: Asked) => Det
       detail: `it runs ${platformText(offered?.os, offered?.architecture)}, but the image needs ${wanted.join(" or ")}`,
     };
   },
-  "host port": heldPort,
+  "host port": portConflict,
   "max replicas": (info, { serviceId, needs }) => ({
     detail: `it has ${plural(info.countOf(serviceId), "task")} of the service, at most ${needs.maxReplicas} may be on a node`,
   }),
@@ -78,15 +80,16 @@ const details: Readonly<Record<FilterName, (info: NodeInfo, asked: Asked) => Det
   encryption: ({ node }) => ({ detail: encryptionMissing(node) }),
   network: ({ node }, { needs }) => ({
     detail:
-      overlayMissing(node).replace(/\.$/, "") ||
+      overlayUnsupportedReason(node).replace(/\.$/, "") ||
       `it carries packets of ${overlayMtuOf(node)} bytes between nodes, the network has ${needs.overlayMtu}`,
   }),
 };
 
-function unready({ status, spec }: Node): string {
+function notReadyReason({ status, spec }: Node): string {
   const availability = spec?.availability ?? NodeAvailability.ACTIVE;
-  if (status?.state !== NodeState.READY) return `it is ${nameOf(NodeState, status?.state ?? NodeState.UNKNOWN)}`;
-  if (availability !== NodeAvailability.ACTIVE) return `its availability is ${nameOf(NodeAvailability, availability)}`;
+  if (status?.state !== NodeState.READY) return `it is ${enumName(NodeState, status?.state ?? NodeState.UNKNOWN)}`;
+  if (availability !== NodeAvailability.ACTIVE)
+    return `its availability is ${enumName(NodeAvailability, availability)}`;
   return status.message === "" ? "its daemon or its engine is unavailable" : status.message;
 }
 
@@ -107,18 +110,18 @@ function shortages(info: NodeInfo, needs: Needs): readonly string[] {
   return short;
 }
 
-function unmet(node: Node, { constraints }: Needs): readonly string[] {
+function unmetConstraints(node: Node, { constraints }: Needs): readonly string[] {
   return constraints
     .filter((constraint) => !satisfies(node, constraint))
     .map(({ key, equal, value }) => {
-      const actual = readerOf(key)?.(node);
+      const actual = attributeReader(key)?.(node);
       if (actual === undefined) return `${key} is not a known attribute`;
       const is = actual === "" ? `${key} is not set` : `${key} is "${actual}"`;
       return equal ? `${is}, wanted "${value}"` : `${is}, wanted anything but "${value}"`;
     });
 }
 
-function heldPort(info: NodeInfo, { needs }: Asked): Detail {
+function portConflict(info: NodeInfo, { needs }: PlacementRequest): Detail {
   const port = needs.hostPorts.find((each) => info.hostPorts.has(each)) ?? "";
   const holder = [...info.occupants.values()].find((each) => each.needs.hostPorts.includes(port));
   const [protocol, number] = port.split("/");
@@ -128,10 +131,10 @@ function heldPort(info: NodeInfo, { needs }: Asked): Detail {
 }
 
 function platformText(os = "", architecture = ""): string {
-  return `${os === "" ? "any" : os}/${architecture === "" ? "any" : architectureOf(architecture)}`;
+  return `${os === "" ? "any" : os}/${architecture === "" ? "any" : normalizeArchitecture(architecture)}`;
 }
 
-function nameOf(names: Readonly<Record<string, number | string>>, value: number): string {
+function enumName(names: Readonly<Record<string, number | string>>, value: number): string {
   return (Object.keys(names).find((name) => names[name] === value) ?? String(value)).toLowerCase();
 }
 

@@ -6,8 +6,8 @@ import { isGlobal, tasksMax } from "../../model/index.js";
 import type { View } from "../../store/index.js";
 
 /** Refuses a service that grows beyond what the managers can hold. One that is no larger than `current` passes. */
-export function refuseFullSwarm(view: View, asked: ServiceSpec, current?: ServiceSpec): void {
-  const more = tasksAsked(view, asked) - (current ? tasksAsked(view, current) : 0);
+export function checkTaskCapacity(view: View, asked: ServiceSpec, current?: ServiceSpec): void {
+  const more = requestedTaskCount(view, asked) - (current ? requestedTaskCount(view, current) : 0);
   const { size } = view.table("task");
   if (more <= 0 || size + more <= tasksMax) return;
   throw rpcError(
@@ -16,7 +16,7 @@ export function refuseFullSwarm(view: View, asked: ServiceSpec, current?: Servic
   );
 }
 
-function tasksAsked(view: View, spec: ServiceSpec): number {
+function requestedTaskCount(view: View, spec: ServiceSpec): number {
   if (isGlobal(spec)) return view.table("node").size;
   if (spec.mode?.$case === "replicatedJob") return spec.mode.value.totalCompletions;
   return spec.mode?.$case === "replicated" ? spec.mode.value.replicas : 0;

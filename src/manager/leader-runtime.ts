@@ -12,9 +12,9 @@ import { LogBroker } from "./logs/index.js";
 import {
   type Consensus,
   type Directory,
-  type Heard,
   type KnownManager,
   Members,
+  type PeerActivity,
   RoleManager,
 } from "./members/index.js";
 import { Mover } from "./mover/index.js";
@@ -23,12 +23,12 @@ import { ServiceMetrics } from "./service-metrics.js";
 import { Archives, Copier, TransferJobs } from "./transfer/index.js";
 import { UsageCollector } from "./usage/index.js";
 
-export interface LeadingOptions {
+export interface LeaderRuntimeOptions {
   /** Called once, with the first part that ended before all parts were told to stop. */
   readonly onFailure: (component: string, error: Error) => void;
 }
 
-export interface LeadingModules extends LoopModules {
+export interface LeaderRuntimeModules extends LoopModules {
   readonly random: Random;
   readonly pki: Pki;
   readonly askCredentialHelper?: AskCredentialHelper;
@@ -36,13 +36,13 @@ export interface LeadingModules extends LoopModules {
   readonly consensus: Consensus;
   readonly readIndex: () => Promise<unknown>;
   readonly directory: Directory;
-  readonly heard: Heard;
+  readonly peerActivity: PeerActivity;
   readonly managerStatuses: ManagerStatuses;
   /** The writer that a part uses. The simulation sees here which part writes what. */
   readonly writerOf?: (part: string, writer: Writer) => Writer;
 }
 
-export class Leading {
+export class LeaderRuntime {
   readonly control: Control;
   readonly dispatcher: Dispatcher;
   readonly ca: Ca;
@@ -57,13 +57,13 @@ export class Leading {
   readonly #scope: Scope;
   readonly #parts: Readonly<Record<string, { run(signal: AbortSignal): Promise<void> }>>;
 
-  constructor(options: LeadingOptions, modules: LeadingModules) {
+  constructor(options: LeaderRuntimeOptions, modules: LeaderRuntimeModules) {
     const { managerStatuses, writerOf = (_part, writer) => writer } = modules;
-    const modulesOf = (part: string): LeadingModules => ({ ...modules, writer: writerOf(part, modules.writer) });
+    const modulesOf = (part: string): LeaderRuntimeModules => ({ ...modules, writer: writerOf(part, modules.writer) });
     this.#scope = new Scope(modules.log, options.onFailure);
     this.ca = new Ca(modulesOf("ca"));
     this.logs = new LogBroker(modules);
-    const toldToAgents = { managers: () => managerPeers(managerStatuses), logs: this.logs };
+    const agentSources = { managers: () => managerPeers(managerStatuses), logs: this.logs };
     this.execs = new ExecBroker({ ...modules, offer: (nodeId, id) => this.dispatcher.offerExec(nodeId, id) });
     this.usage = new UsageCollector(modules);
     const usageReported = this.usage.report.bind(this.usage);
@@ -73,7 +73,7 @@ export class Leading {
     });
     this.copier = new Copier({ ...modules, jobs: this.transfers });
     const transferReported = this.transfers.reported.bind(this.transfers);
-    this.dispatcher = new Dispatcher({ ...modulesOf("dispatcher"), ...toldToAgents, usageReported, transferReported });
+    this.dispatcher = new Dispatcher({ ...modulesOf("dispatcher"), ...agentSources, usageReported, transferReported });
     this.control = new Control({ signal: this.#scope.signal }, { ...modulesOf("control"), ca: this.ca });
     this.members = new Members({ ...modulesOf("members"), signal: this.#scope.signal });
     this.mover = new Mover({ ...modulesOf("mover"), copier: this.copier });

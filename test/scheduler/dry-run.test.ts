@@ -4,7 +4,13 @@ import { describe, expect, test } from "vitest";
 import { Network, type OverlayAbility } from "../../src/gen/skep/v1/objects.js";
 import { type DeepPartial, NodeAvailability } from "../../src/gen/skep/v1/specs.js";
 import { needsOf } from "../../src/scheduler/decide/needs.js";
-import { askedBy, nodeInfoOf, nodeSetOf, planPlacement, refusalOf } from "../../src/scheduler/index.js";
+import {
+  firstFilterFailure,
+  nodeInfoOf,
+  nodeSetOf,
+  placementRequest,
+  planPlacement,
+} from "../../src/scheduler/index.js";
 import {
   aNode,
   aService,
@@ -77,7 +83,9 @@ describe("why a node refuses a task, with figures", () => {
       const { store, writer } = await withTask({}, { node: { description: { hostname: "h1", overlay } } });
       await writer.update((tx) => tx.put("network", network));
       const row = store.table("node").get("n1");
-      return row && refusalOf(askedBy(store, "s", aServiceSpec(), ["web"]), nodeInfoOf(store, row))?.detail;
+      return (
+        row && firstFilterFailure(placementRequest(store, "s", aServiceSpec(), ["web"]), nodeInfoOf(store, row))?.detail
+      );
     };
     expect(await why({ missing: "nft is not installed.", mtu: 1_500 })).toBe("nft is not installed");
     expect(await why(undefined)).toBe("its Skep is too old for overlay networks");
@@ -89,7 +97,10 @@ describe("why a node refuses a task, with figures", () => {
     const { store } = await withTask(runs, node);
     const row = store.table("node").get("n1");
     if (row === undefined) throw new Error("no node");
-    const refusal = refusalOf({ serviceId: "old", needs: needsOf(aServiceSpec(asks)) }, nodeInfoOf(store, row));
+    const refusal = firstFilterFailure(
+      { serviceId: "old", needs: needsOf(aServiceSpec(asks)) },
+      nodeInfoOf(store, row),
+    );
     expect(refusal && `${refusal.filter}: ${refusal.detail}`).toBe(why);
   });
 

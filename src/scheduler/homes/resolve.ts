@@ -1,0 +1,252 @@
+// Concludes from the nodes' answers where data is: its first home, its home after a restore or a rejoin, and its stale
+// copies. Pure.
+
+import { millis } from "../../base/index.js";
+import type { VolumeCopy } from "../../gen/skep/v1/copies.js";
+import { type Node, NodeState, type Task, TaskState } from "../../gen/skep/v1/objects.js";
+import type { Volume } from "../../gen/skep/v1/volume.js";
+import {
+  dataName,
+  isBindFolder,
+  isLocalVolume,
+  isOnNode,
+  isResponsive,
+  isWanted,
+  nodeName,
+  stateOf,
+} from "../../model/index.js";
+import { boundVolumesOf, dataUserOf, nodeLevel, type View } from "../../store/index.js";
+import { lastPlacedTask } from "./history.js";
+import type { Finding } from "./placement.js";
+import { newVolumeRow, type RowUpdate, unansweredText, withHome, withStale } from "./record.js";
+import { type Answers, surveyTickMs } from "./survey.js";
+import { homeName, nameOfNode } from "./waits.js";
+
+/** The first task of a volume waits this long for nodes that may have a copy. A node measures for up to 10 s. */
+const firstLookupTimeoutMs = 15_000;
+/** After a restore the nodes must find the manager first. */
+const restoreLookupTimeoutMs = 60_000;
+/** Nobody waits for a node that has been Down for this long. */
+const longDownMs = 300_000;
+/** A node may rejoin this long before the leader marks its former self Down. */
+const rejoinSlackMs = 60_000;
+/** An agent of a lower level cannot list its copies. */
+const listLevel = 3;
+
+export interface HomeQuery {
+  readonly id: string;
+  /** The task that needs the answer. Absent: the row itself is in doubt. */
+  readonly task: Task | undefined;
+  readonly answers: Answers;
+  readonly nowMs: number;
+}
+
+export interface HomeResolution {
+  readonly finding: Finding;
+  /** Present: the row must be written first. */
+  readonly next?: RowUpdate | undefined;
+}
+
+export function resolveHome(view: View, query: HomeQuery): HomeResolution {
+  const row = view.table("volume").get(query.id);
+  const evidence = evidenceOf(view, query);
+  if (row === undefined) return resolveNewVolume(view, query, evidence);
+  if (row.isUnverified) return resolveAfterRestore(view, row, evidence);
+  if (row.home === "") return resolveForgotten(view, row, evidence);
+  const next = homeAfterRejoin(view, row, evidence) ?? homeAfterLateAnswer(view, row, evidence);
+  const awaited = [...row.unasked, row.home, ...rejoinedNodes(view, row).map(({ id }) => id)];
+  const isOpen = evidence.silent.some((node) => awaited.includes(node.id) && canListCopies(node));
+  if (isOpen && evidence.waitedMs < firstLookupTimeoutMs) return resolution(evidence, false);
+  return resolution(evidence, true, next);
+}
+
+/** Whether the nodes can now tell something new about the row. */
+export function needsVerification(view: View, row: Volume): boolean {
+  if (row.isUnverified) return true;
+  const returned = row.unasked.flatMap((id) => view.table("node").get(id) ?? []).some(canListCopies);
+  return row.move === undefined && (returned || rejoinedNodes(view, row).length > 0);
+}
+
+interface NodeCopy {
+  readonly node: Node;
+  readonly copy: VolumeCopy;
+}
+
+interface Evidence extends Answers {
+  /** The copies, the last written first. */
+  readonly nodeCopies: readonly NodeCopy[];
+  readonly silent: readonly Node[];
+  readonly nowMs: number;
+}
+
+function evidenceOf(view: View, { answers, nowMs }: HomeQuery): Evidence {
+  const nodeCopies: NodeCopy[] = [];
+  const silent: Node[] = [];
+  for (const node of view.table("node").all()) {
+    const copy = answers.copies.get(node.id);
+    if (copy !== undefined) nodeCopies.push({ node, copy });
+    // A row without an engine is left of a join that never ended.
+    else if (!answers.copies.has(node.id) && node.description?.engine !== undefined) silent.push(node);
+  }
+  nodeCopies.sort(
+    (a, b) => writtenAtMs(b.copy) - writtenAtMs(a.copy) || Number(isInUse(b.copy)) - Number(isInUse(a.copy)),
+  );
+  return { ...answers, nodeCopies, silent, nowMs };
+}
+
+function resolution({ nodeCopies, silent }: Evidence, isFinal: boolean, next?: RowUpdate): HomeResolution {
+  const isShared = nodeCopies.some(({ copy }) => !isLocalVolume(copy.driver, copy.options));
+  return { finding: { isShared, holders: nodeIdsOf(nodeCopies), silent: silent.map(({ id }) => id), isFinal }, next };
+}
+
+function resolveNewVolume(view: View, { id, task }: HomeQuery, evidence: Evidence): HomeResolution {
+  const found = resolution(evidence, true);
+  if (task === undefined || found.finding.isShared) return found;
+  const user = dataUserOf(view, task);
+  const isOnlyCopy = user.data.some((data) => data.id === id && data.isOnlyCopy);
+  const { nodeCopies, silent, waitedMs } = evidence;
+  const isBriefWaitOver = waitedMs >= surveyTickMs || !silent.some(canListCopies);
+  if (!isOnlyCopy && evidence.isMeasured) return resolveForReader(evidence);
+  if (!isOnlyCopy || (isBindFolder(id) && nodeCopies.length > 0)) return resolution(evidence, isBriefWaitOver);
+  const own = isBindFolder(id) ? undefined : nodeThatUsed(view, task, id);
+  const ownCopy = nodeCopies.find(({ node }) => node === own)?.copy;
+  const isRunning = stateOf(task) === TaskState.RUNNING;
+  const homeAt = (node: Node): HomeResolution => {
+    const unasked = silent.filter((other) => other !== node).map((other) => other.id);
+    const row = withStale(view, { ...withHome(view, newVolumeRow(user, id), node), unasked }, nodeIdsOf(nodeCopies));
+    const isGuess = node !== own && unasked.length > 0;
+    const warning = `${dataName(id)} has its home on ${nodeName(node)}, although ${unansweredText(view, unasked)}`;
+    return resolution(evidence, true, { row, warning: isGuess ? warning : undefined });
+  };
+  const isOwnCopyInUse = own !== undefined && isRunning && ownCopy !== undefined && isInUse(ownCopy);
+  if (isOwnCopyInUse) return isBriefWaitOver ? homeAt(own) : resolution(evidence, false);
+  const mayAnswer = (node: Node): boolean =>
+    user.policy === "prefer" ? canListCopies(node) : mayReturn(node, evidence);
+  if (waitedMs < firstLookupTimeoutMs && silent.some(mayAnswer)) return resolution(evidence, false);
+  if (own !== undefined && silent.includes(own)) return homeAt(own);
+  const home = lastWritten(nodeCopies, own?.id) ?? (isRunning && ownCopy ? own : undefined);
+  return home === undefined || isBindFolder(id) ? found : homeAt(home);
+}
+
+/** A reader prefers the copies that were written last, and gives them no home. */
+function resolveForReader(evidence: Evidence): HomeResolution {
+  const { nodeCopies, silent, waitedMs } = evidence;
+  const latest = nodeCopies.filter(({ copy }) => writtenAtMs(copy) === writtenAtMs(nodeCopies[0]?.copy ?? copy));
+  return resolution(
+    { ...evidence, nodeCopies: latest },
+    waitedMs >= firstLookupTimeoutMs || !silent.some(canListCopies),
+  );
+}
+
+/** The node on which the task runs, or on which its slot last had a container with this volume. */
+function nodeThatUsed(view: View, task: Task, id: string): Node | undefined {
+  const used =
+    task.nodeId === "" ? lastPlacedTask(view, task, (other) => !!other.status?.container?.containerId) : task;
+  if (used === undefined || !dataUserOf(view, used).data.some((data) => data.id === id)) return undefined;
+  return view.table("node").get(used.nodeId);
+}
+
+/** The data may have moved since the backup. A home that does not answer stays the home. */
+function resolveAfterRestore(view: View, row: Volume, evidence: Evidence): HomeResolution {
+  const { nodeCopies, silent, waitedMs } = evidence;
+  if (waitedMs < restoreLookupTimeoutMs && silent.some((node) => mayReturn(node, evidence)))
+    return resolution(evidence, false);
+  const unasked = silent.map(({ id }) => id);
+  const candidates = row.home === "" ? nodeCopies.filter(({ node }) => !row.stale.includes(node.id)) : nodeCopies;
+  const home = unasked.includes(row.home) ? undefined : lastWritten(candidates, row.home);
+  const verified = { ...(home === undefined ? row : withHome(view, row, home)), isUnverified: false, unasked };
+  const warning = `after the restore ${dataName(row.id)} has its home on ${homeName(view, verified)}, although ${unansweredText(view, unasked)}`;
+  const isGuess = verified.home !== "" && unasked.some((id) => id !== verified.home);
+  return resolution(evidence, true, {
+    row: withCopies(view, verified, evidence),
+    warning: isGuess ? warning : undefined,
+  });
+}
+
+/** Every copy of forgotten data is stale, also on a node that has rejoined since. */
+function resolveForgotten(view: View, row: Volume, evidence: Evidence): HomeResolution {
+  if (evidence.waitedMs < firstLookupTimeoutMs && evidence.silent.some(canListCopies))
+    return resolution(evidence, false);
+  const next = { ...withCopies(view, row, evidence), unasked: [] };
+  const isSame = row.unasked.length === 0 && next.stale.toSorted().join() === row.stale.toSorted().join();
+  return resolution(evidence, true, isSame ? undefined : { row: next });
+}
+
+/** A node that leaves and joins again gets a new id, and keeps its hostname and its volumes. */
+function homeAfterRejoin(view: View, row: Volume, { nodeCopies }: Evidence): RowUpdate | undefined {
+  const rejoiners = rejoinedNodes(view, row);
+  const home = lastWritten(nodeCopies.filter(({ node }) => rejoiners.includes(node)));
+  if (home === undefined || row.move !== undefined) return undefined;
+  const moved = withHome(view, row, home);
+  return { row: { ...moved, stale: moved.stale.filter((id) => id !== row.home) } };
+}
+
+/** Nodes with the hostname of a lost home, that joined after it was lost. */
+export function rejoinedNodes(view: View, row: Volume): readonly Node[] {
+  const former = view.table("node").get(row.home);
+  if (row.home === "" || (former !== undefined && former.status?.state !== NodeState.DOWN)) return [];
+  const afterMs = Math.max(millis(row.meta?.createdAt), former ? millis(former.status?.since) - rejoinSlackMs : 0);
+  return [...view.table("node").by("hostname", former?.description?.hostname ?? row.hostname)].filter(
+    (node) => canListCopies(node) && !row.stale.includes(node.id) && millis(node.meta?.createdAt) >= afterMs,
+  );
+}
+
+/** A copy that turns up later wins only if it was written last and no task is on the home. */
+function homeAfterLateAnswer(view: View, row: Volume, evidence: Evidence): RowUpdate | undefined {
+  const { copies, nodeCopies } = evidence;
+  const unasked = row.unasked.filter((id) => !copies.has(id) && view.table("node").get(id) !== undefined);
+  if (unasked.length === row.unasked.length || row.move !== undefined) return undefined;
+  const late = nodeCopies.filter(({ node }) => row.unasked.includes(node.id));
+  const next = withStale(view, { ...row, unasked }, nodeIdsOf(late));
+  const otherHolder = lastWritten(late.filter(({ node }) => node.id !== row.home && !row.stale.includes(node.id)));
+  const contenders = nodeCopies.filter(({ node }) => node.id === row.home || late.some((each) => each.node === node));
+  const best = copies.has(row.home) ? lastWritten(contenders, row.home) : undefined;
+  if (best !== undefined && best.id !== row.home && !isUsedAtHome(view, row))
+    return { row: withHome(view, next, best) };
+  const other = best !== undefined && best.id !== row.home ? best : otherHolder;
+  if (other === undefined || row.warning === undefined) return { row: next };
+  const text = `${nodeName(other)} has returned with another copy of ${dataName(row.id)}`;
+  return { row: next, warning: `${text}, but tasks use the copy on ${nameOfNode(view, row.home)}` };
+}
+
+function isUsedAtHome(view: View, row: Volume): boolean {
+  const isUser = (task: Task): boolean => boundVolumesOf(view, task).some(({ id }) => id === row.id);
+  return [...view.table("task").by("node", row.home)].some((task) => isWanted(task) && isOnNode(task) && isUser(task));
+}
+
+/** The row with exactly the stale copies that the answers show, and those of silent nodes. */
+function withCopies(view: View, row: Volume, { copies, nodeCopies }: Evidence): Volume {
+  return withStale(view, { ...row, stale: row.stale.filter((id) => !copies.has(id)) }, nodeIdsOf(nodeCopies));
+}
+
+/** An empty copy never wins. The favourite wins a tie, and if its last write is unknown or may be later. */
+function lastWritten(nodeCopies: readonly NodeCopy[], favouriteId?: string): Node | undefined {
+  const filled = nodeCopies.filter(({ copy: { usage } }) => usage === undefined || usage.files > 0 || usage.isPartial);
+  const [best] = filled;
+  const favourite = filled.find(({ node }) => node.id === favouriteId);
+  if (best === undefined || favourite === undefined) return best?.node;
+  const { usage } = favourite.copy;
+  const isUnknown = usage === undefined || (usage.isPartial && isInUse(favourite.copy));
+  return isUnknown || writtenAtMs(favourite.copy) >= writtenAtMs(best.copy) ? favourite.node : best.node;
+}
+
+function writtenAtMs({ usage }: VolumeCopy): number {
+  return millis(usage?.lastWrite);
+}
+
+function isInUse({ containers }: VolumeCopy): boolean {
+  return containers.some(({ isRunning }) => isRunning);
+}
+
+function canListCopies(node: Node): boolean {
+  return isResponsive(node) && nodeLevel(node) >= listLevel;
+}
+
+function mayReturn(node: Node, { nowMs }: Evidence): boolean {
+  const isLongDown = node.status?.state === NodeState.DOWN && nowMs - millis(node.status.since) > longDownMs;
+  return nodeLevel(node) >= listLevel && !isLongDown;
+}
+
+function nodeIdsOf(nodeCopies: readonly NodeCopy[]): readonly string[] {
+  return nodeCopies.map(({ node }) => node.id);
+}
