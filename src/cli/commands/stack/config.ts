@@ -23,22 +23,17 @@ export const config = verb({
     const onlyChecks = flags.quiet === true;
     if (onlyChecks && flags["skip-interpolation"] === true)
       throw new CliError("--quiet checks the values of variables, so it cannot be used with --skip-interpolation");
-    await withProject(
-      name,
-      flags,
-      world,
-      async (project, { printProject, convertStack, checkStack, ComposeError }) => {
-        if (!onlyChecks) world.stdout.write(printProject(project, format));
-        if (flags["skip-interpolation"] === true) return;
-        if (onlyChecks && project.name !== undefined) checkStackName(project.name);
-        try {
-          checkStack(await convertStack(project, project.name ?? "STACK"));
-        } catch (error) {
-          // A file that is only a part of a stack can be printed.
-          if (onlyChecks || !(error instanceof ComposeError)) throw error;
-          world.stderr.write(`WARNING: cannot be deployed as it is: ${error.message}\n`);
-        }
-      },
-    );
+    await withProject(name, flags, world, async (project, { printProject, convertStack, checkStack, ComposeError }) => {
+      if (!onlyChecks) world.stdout.write(printProject(project, format));
+      if (flags["skip-interpolation"] === true) return;
+      if (onlyChecks && project.name !== undefined) checkStackName(project.name);
+      try {
+        checkStack(await convertStack(project, project.name ?? "STACK"));
+      } catch (error) {
+        // A file that is only a part of a stack can be printed.
+        if (onlyChecks || !(error instanceof ComposeError)) throw error;
+        world.stderr.write(`WARNING: cannot be deployed as it is: ${error.message}\n`);
+      }
+    });
   },
 });

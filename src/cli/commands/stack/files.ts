@@ -27,19 +27,14 @@ export interface ReadStack extends Compose.Stack {
 }
 
 export function readStack(given: string | undefined, flags: FileValues, world: World): Promise<ReadStack> {
-  return withProject(
-    given,
-    flags,
-    world,
-    async (project, { convertStack, analyzeTakeover }) => {
-      const { name } = project;
-      if (name === undefined)
-        throw new CliError('the stack needs a name: give it as an argument, or as "name" in the file');
-      checkStackName(name);
-      const stack = await convertStack(project, name);
-      return { ...stack, takeover: (present) => analyzeTakeover(project, stack, present) };
-    },
-  );
+  return withProject(given, flags, world, async (project, { convertStack, analyzeTakeover }) => {
+    const { name } = project;
+    if (name === undefined)
+      throw new CliError('the stack needs a name: give it as an argument, or as "name" in the file');
+    checkStackName(name);
+    const stack = await convertStack(project, name);
+    return { ...stack, takeover: (present) => analyzeTakeover(project, stack, present) };
+  });
 }
 
 export function checkStackName(name: string): void {
