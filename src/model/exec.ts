@@ -12,7 +12,7 @@ export interface ExecRequest {
   readonly slot: string;
   readonly serviceId: string;
   readonly command: Omit<ExecCommand, "containerId">;
-  /** Who asked, for the log. */
+  /** The caller's identity, for the log. */
   readonly caller: Readonly<Record<string, string>>;
 }
 

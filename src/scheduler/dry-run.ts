@@ -31,7 +31,7 @@ export function placementRequestOfTask(view: View, task: Task): PlacementRequest
 
 /**
  * One node with the tasks on it now; reads only that node's tasks. `known`: needs by revision, which a caller keeps
- * while it looks at several nodes.
+ * while it checks several nodes.
  */
 export function nodeInfoOf(view: View, node: Node, known: Map<string, Needs> = new Map()): NodeInfo {
   const info = new NodeInfo(node);

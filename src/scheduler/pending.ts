@@ -8,7 +8,7 @@ export interface PendingGroup extends Group {
   readonly tasks: Set<string>;
   /** The task that each one replaces, if any. */
   replaces: Map<string, string> | undefined;
-  /** The tasks that were told why they wait, and the reason. */
+  /** The tasks whose wait reason was written, and the reason. */
   reported: { readonly taskIds: Set<string>; readonly reason: string } | undefined;
   /** Whether a try could find a node: a task came, or a node got better. */
   isQueued: boolean;

@@ -15,7 +15,7 @@ export function addressCapacity({ spec, allocation }: Network): number {
   return subnetSize(range) - reserved.filter((address) => address !== undefined && isInSubnet(address, range)).length;
 }
 
-/** Whether at least `count` addresses of the network are in use or rest. */
+/** Whether at least `count` addresses of the network are in use or in quarantine. */
 export function usesAtLeastAddresses(view: View, networkId: string, count: number): boolean {
   const addresses = view.table("address");
   if (addresses.size < count) return false;

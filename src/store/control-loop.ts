@@ -6,7 +6,7 @@ import type { TableName } from "./schema.js";
 import { type Store, type Writer } from "./store.js";
 import type { Reader, RowChange } from "./watch.js";
 
-/** How long a loop waits after a failed write before it looks at all rows again. */
+/** How long a loop waits after a failed write before it reads all rows again. */
 const retryMs = 100;
 
 /** The modules that the leader gives to each of its parts. */
@@ -63,7 +63,7 @@ export async function runControlLoop(
   }
 }
 
-/** Reads all rows again each time somebody asks for it. A rebuild that is under way begins again. */
+/** Reads all rows again on each request. A rebuild that is under way begins again. */
 class Rebuild {
   readonly #store: Store;
   readonly #loop: ControlLoop;

@@ -19,7 +19,7 @@ export interface Transaction extends View {
    */
   setStatus(taskId: string, status: TaskStatus): void;
   /**
-   * The tasks that the transactions of this entry have written so far, this one included. Nobody was told of them yet.
+   * The tasks that the transactions of this entry have written so far, this one included. No watcher has seen them yet.
    * Each task is here as it was written, a deleted one as it was before, and tasks of a transaction that was taken back
    * stay. Absent where a test puts a transaction of its own in between.
    */

@@ -144,13 +144,13 @@ describe("a backup is refused", () => {
   const rows: readonly [title: string, change: (bytes: Buffer) => Buffer, expectedError: RegExp][] = [
     ["when something follows it", (bytes) => Buffer.concat([bytes, bytes]), /there is data after its end/],
     [
-      "when it is something else",
+      "when it is not a backup",
       () => Buffer.from("PK\u0003\u0004 a zip file\n"),
       /^this is not a backup: create a backup with 'skep system backup'/,
     ],
     ["when it has no line end at all", () => Buffer.alloc(1 << 20), /^this is not a backup/],
     [
-      "when it is of a newer Skep, which is named",
+      "when a newer Skep wrote it, and names that version",
       (bytes) => Buffer.concat([Buffer.from("skep-backup 2 3.1.4\n"), bytes.subarray(20)]),
       /^the backup has format 2, this Skep reads up to 1: Skep 3.1.4 or newer is needed$/,
     ],

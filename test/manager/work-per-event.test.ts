@@ -67,7 +67,7 @@ interface Event {
 
 const events: readonly Event[] = [
   {
-    name: "a task says something new of itself",
+    name: "a task reports a new status",
     mostReads: slotReads,
     happen: (tx, n) => setStatus(tx, `task-${n}-1`, TaskState.RUNNING, `said ${n}`),
   },
@@ -101,7 +101,7 @@ const events: readonly Event[] = [
     },
   },
   {
-    name: "a node says what it has",
+    name: "a node reports its resources",
     mostReads: hundredReads,
     happen: (tx, n) => {
       const node = tx.table("node").get(`node-${n}`);

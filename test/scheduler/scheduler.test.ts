@@ -312,7 +312,7 @@ describe("R-515 a full rescan runs in slices", () => {
 describe("SC1 what is true when the placement is written decides", () => {
   const spec = aServiceSpec();
   const rows = [
-    { title: "all as it was", node: aNode({ id: "n1" }), task: {}, expected: true },
+    { title: "nothing changed", node: aNode({ id: "n1" }), task: {}, expected: true },
     { title: "the node went down", node: aNode({ id: "n1", state: "DOWN" }), task: {}, expected: false },
     {
       title: "the node was drained",
@@ -320,10 +320,15 @@ describe("SC1 what is true when the placement is written decides", () => {
       task: {},
       expected: false,
     },
-    { title: "the node's engine is away", node: aNode({ id: "n1", suspended: true }), task: {}, expected: false },
+    {
+      title: "the node's engine is unavailable",
+      node: aNode({ id: "n1", suspended: true }),
+      task: {},
+      expected: false,
+    },
     { title: "the node is gone", node: aNode({ id: "n2" }), task: {}, expected: false },
     {
-      title: "the node lost the label asked for",
+      title: "the node lost the required label",
       node: aNode({ id: "n1" }),
       task: {},
       constraints: ["node.labels.a==b"],

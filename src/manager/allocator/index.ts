@@ -5,9 +5,9 @@
  * What must stay true:
  * AL1 a task leaves NEW only through the allocator, with everything it needs or with nothing; `task.wait` says why it
  *     waits.
- * AL2 an address is a row of its own, so it is given once; no other row says who has it.
+ * AL2 an address is a row of its own, so it is given once; no other row names its owner.
  * AL3 an address ends when its owner has ended as the owner's node sees it, so a partition gives it to nobody else.
- *     Then it rests for 30 s.
+ *     Then it is quarantined for 30 s.
  * AL4 the last addresses of a network are kept for the nodes that get its tasks.
  * AL5 an ingress port belongs to one service. Nodes take part in the ingress network only while such a port exists.
  * AL6 in a full network a replacement gets the address of its slot. A task that finds no node gives its addresses to

@@ -151,7 +151,7 @@ function endTask({ tx, ipam, lastNodeByOwner }: ReconcileContext, id: string): r
   return [];
 }
 
-/** An address that has rested goes to the task that waits in its slot, or becomes free. */
+/** After its quarantine an address goes to the task that waits in its slot, or becomes free. */
 function expire(context: ReconcileContext, id: string): readonly string[] {
   const { tx, ipam, slotAddresses } = context;
   const row = tx.table("address").get(id);

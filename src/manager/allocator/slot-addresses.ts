@@ -1,5 +1,5 @@
 // Keeps the address of an ended task for the task that waits in its slot (R-1113). A new leader learns these facts
-// again from the waiting tasks, while the addresses rest once more.
+// again from the waiting tasks, while the addresses are quarantined again.
 
 import { type Network, type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import { isWanted, stateOf } from "../../model/index.js";
@@ -9,7 +9,7 @@ import { otherTasksInSlot } from "./unplaced.js";
 export class SlotAddresses {
   /** The slot that asked for an address, by the address's id. */
   readonly #slots = new Map<string, string>();
-  /** The ids of the addresses that have rested and are kept, by slot. */
+  /** The ids of the addresses that are past their quarantine and are kept, by slot. */
   readonly #kept = new Map<string, Set<string>>();
 
   /** A task waits: it asks for the addresses of the earlier tasks of its slot. */
@@ -20,7 +20,7 @@ export class SlotAddresses {
     }
   }
 
-  /** An address has rested. Returns the task for which it is kept; undefined: anybody may have it. */
+  /** An address's quarantine is over. Returns the task for which it is kept; undefined: anybody may have it. */
   keep(view: View, { id, networkId }: { readonly id: string; readonly networkId: string }): Task | undefined {
     const slot = this.#slots.get(id);
     if (slot === undefined) return undefined;

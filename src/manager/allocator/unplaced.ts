@@ -1,5 +1,5 @@
 // Decides which unplaced task gives its addresses back in a full network (R-1113). No node knows these addresses, so
-// they need no rest. A task takes only from a lower rank, or from a group that keeps another task. So tasks that find
+// they skip quarantine. A task takes only from a lower rank, or from a group that keeps another task. So tasks with
 // no node never take from each other in a circle.
 
 import { type Task, TaskState, WaitStage } from "../../gen/skep/v1/objects.js";

@@ -1,4 +1,4 @@
-// Decides who gets a certificate, and for which role, from the facts the caller has shown. Pure.
+// Decides whether a caller gets a certificate, and for which role, from its credential. Pure.
 
 import { SwarmError } from "../../base/index.js";
 import type { Cluster, JoinTokens, Node } from "../../gen/skep/v1/objects.js";

@@ -1,4 +1,4 @@
-// The dispatcher on the leader. It tells sessions what changed in the store, judges which nodes are alive, and stores
+// The dispatcher on the leader. It sends changes of the store to sessions, tracks which nodes are alive, and stores
 // the agents' reports.
 
 import { childController, type Gauge, type Random, sleep, Wake, wallTime } from "../../base/index.js";
@@ -20,9 +20,9 @@ import { StatusReports } from "./status-reports.js";
 import { assignmentVersion, isAssigned } from "./task-assignment.js";
 import { VolumeRequests } from "./volume-requests.js";
 
-/** The longest wait between two judgements, and so the precision with which a stall of this process is noticed. */
+/** The longest wait between two liveness checks, and so the precision with which a process stall is noticed. */
 const livenessTickMs = 250;
-/** If a pulse is this late, the process was stalled and the agents' messages are still unread. */
+/** If a tick is this late, the process was stalled and the agents' messages are still unread. */
 const stallMs = 100;
 /** How often the dispatcher looks for nodes that have been down for a day. */
 const orphanPeriodMs = 60_000;
@@ -247,13 +247,13 @@ export class Dispatcher {
     else log.warn("tasks marked as orphaned", { node: nodeId, count, reason: "its node is down for 24 h" });
   }
 
-  /** Looks at the clock from time to time: nodes and engines may have been silent for too long. */
+  /** Checks liveness periodically: nodes and engines may have been silent for too long. */
   async #runLivenessTicks(signal: AbortSignal): Promise<never> {
     const { clock } = this.#modules;
     let waitMs = 0;
     let nowMs = clock.monotonic();
     for (;;) {
-      // A stall may also begin during a judgement, so the time counts from the start of the last one.
+      // A stall may also begin during a check, so the time counts from the start of the last one.
       const beforeMs = nowMs;
       await sleep(clock, waitMs, signal);
       nowMs = clock.monotonic();
@@ -272,7 +272,7 @@ export class Dispatcher {
     this.#liveness.awaitReconnects(nowMs, passedMs, heartbeatPeriodMs(this.#modules.store));
   }
 
-  /** Returns how long to wait before the next judgement. */
+  /** Returns how long to wait before the next check. */
   #checkLiveness(nowMs: number): number {
     const { changed, nextMs } = this.#liveness.judge(nowMs);
     for (const nodeId of changed) {

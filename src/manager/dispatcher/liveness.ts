@@ -1,4 +1,4 @@
-// Judges from heartbeats which nodes are alive. Synchronous; the caller passes in monotonic times.
+// Decides from heartbeats which nodes are alive. Synchronous; the caller passes in monotonic times.
 
 import type { EngineHealth } from "../../gen/skep/v1/dispatcher.js";
 import { type Node, NodeState } from "../../gen/skep/v1/objects.js";
@@ -108,7 +108,7 @@ export class Liveness {
   }
 
   /**
-   * Marks nodes as lost whose time is over. Returns the nodes whose status may have changed, and when to judge again.
+   * Marks nodes as lost whose time is over. Returns the nodes whose status may have changed, and when to check again.
    */
   judge(nowMs: number): { readonly changed: readonly string[]; readonly nextMs: number } {
     if (this.#isMassFailure(nowMs)) this.#extendGrace(nowMs);

@@ -7,7 +7,7 @@ import { asStored, type View, type Writer } from "../../store/index.js";
 import type { Liveness } from "./liveness.js";
 import { type NodeVerdict, withVerdict } from "./presence.js";
 
-/** News from an agent about its node; absent: none. */
+/** An agent's report about its node; absent: none. */
 export interface NodeReport {
   readonly description?: NodeDescription | undefined;
   /** The host at which other nodes reach it. */

@@ -26,7 +26,7 @@ export function nodeRefusal(nodeId: string, view: View): Refusal | undefined {
   return refusal(RefusalKind.NODE_UNKNOWN, `node ${nodeId} is not a node of this swarm`);
 }
 
-/** Tells an agent whether the nodes that share its engine look after their containers, or were removed. */
+/** Tells an agent whether the nodes that share its engine still manage their containers, or were removed. */
 export function nodeStatesFor(
   { nodeIds }: NodeQuestion,
   view: View,

@@ -1,4 +1,4 @@
-// Decides when a session may send. With little to say, it sends at once. Under load, sessions take turns. Changes
+// Decides when a session may send. With little to send, it sends at once. Under load, sessions take turns. Changes
 // gather into fewer and larger messages, and one turn of the event loop serves only a few sessions. A thousand agents
 // with one task each cost the leader ten times as much as a hundred agents with ten each.
 
@@ -55,7 +55,7 @@ export class SendLimiter {
     this.#refilledMs = clock.monotonic();
   }
 
-  /** Calls `onSendAllowed` now or later, and only once, however often the speaker asks meanwhile. */
+  /** Calls `onSendAllowed` now or later, and only once, however often the sender asks meanwhile. */
   ask(sender: Sender): void {
     if (this.#sendQueue.has(sender)) return;
     this.#sendQueue.add(sender);
@@ -70,7 +70,7 @@ export class SendLimiter {
     this.#scheduleTurn();
   }
 
-  /** The speaker has nothing to send any more. */
+  /** The sender has nothing to send any more. */
   leave(sender: Sender): void {
     this.#sendQueue.delete(sender);
     this.#ackQueue.delete(sender);

@@ -89,7 +89,7 @@ export class Session implements Sender {
 
   /**
    * A heartbeat came. Returns the time, in milliseconds, within which the next one is expected. While the agent is
-   * still being told a shorter period, the longer one counts.
+   * still to receive a shorter period, the longer one counts.
    */
   beat(number: number): number {
     const sentPeriodMs = millis(this.#sentState?.heartbeatPeriod);
@@ -213,7 +213,7 @@ export class Session implements Sender {
     this.#finish({ kind: "failed", error: asError(error) });
   }
 
-  /** The agent has nothing more to say. */
+  /** The agent has closed its stream. */
   finish(): void {
     this.#finish({ kind: "over" });
   }

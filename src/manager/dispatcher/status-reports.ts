@@ -13,7 +13,7 @@ const bytesMax = 512 * 1024;
 const reportStatusesMax = 2_000;
 const reportBytesMax = 256 * 1024;
 
-/** The session that is told once its report is stored. */
+/** The session that gets an acknowledgement once its report is stored. */
 export interface ReportSender {
   readonly nodeId: string;
   acknowledge(reportNumber: number): void;

@@ -42,7 +42,7 @@ export class Directory {
     return row?.description?.hostname;
   }
 
-  /** This manager, and everybody who is or will be a member according to the node rows. */
+  /** This manager, and every node that is or will be a member according to the node rows. */
   all(): readonly KnownManager[] {
     const known: KnownManager[] = [];
     for (const { id, manager } of this.#store.table("node").by("manager", anyManager)) {

@@ -1,6 +1,6 @@
 /**
- * The managers themselves: who takes part in the consensus, how well, and the loop that makes this follow the users'
- * wishes.
+ * The Raft members: which managers are members, whether they are reachable, and the loop that reconciles their desired
+ * roles.
  *
  * Must stay true: members of the consensus change one at a time, and only here. The raft id of a former member is never
  * used again. Start at role-manager.ts (the loop), then role-step.ts (its decisions). members.ts answers managers that

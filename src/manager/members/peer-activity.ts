@@ -1,4 +1,4 @@
-// Records when each other member of the consensus was last heard. A follower has no other way to tell who is alive. For
+// Records the last message from each other Raft member. A follower has no other way to tell which ones are alive. For
 // a leader it is steadier than the library's mark, which is cleared once per election timeout.
 
 import type { Clock } from "../../base/index.js";
@@ -13,7 +13,7 @@ export class PeerActivity {
   readonly #startMs: number;
   readonly #startWallMs: number;
   readonly #last = new Map<number, Instant>();
-  /** Connections that broke, each until its member is heard again. */
+  /** Connections that broke, each until the next message from its member. */
   readonly #disconnected = new Map<number, Instant>();
 
   constructor(clock: Clock) {
@@ -37,21 +37,21 @@ export class PeerActivity {
     return this.#disconnected.has(raftId);
   }
 
-  /** Whether the member said something within the last `ms`. */
+  /** Whether the member sent a message within the last `ms`. */
   wasActiveWithin(raftId: number, ms: number): boolean {
     const last = this.#last.get(raftId);
     return last !== undefined && this.#clock.monotonic() - last.monotonicMs <= ms;
   }
 
   /**
-   * Wall time of the broken connection, otherwise of the last message. For a member that was never heard, it is this
+   * Wall time of the broken connection, otherwise of the last message. For a member that never sent one, it is this
    * manager's start.
    */
   lastWallMs(raftId: number): number {
     return (this.#disconnected.get(raftId) ?? this.#last.get(raftId))?.wallMs ?? this.#startWallMs;
   }
 
-  /** Whether this manager started less than `ms` ago: members it has not heard yet may still speak. */
+  /** Whether this manager started less than `ms` ago: members may not have sent their first message yet. */
   startedWithin(ms: number): boolean {
     return this.#clock.monotonic() - this.#startMs <= ms;
   }

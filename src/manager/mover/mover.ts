@@ -31,12 +31,12 @@ import { cancelMove, homedVolume, requestMove } from "./requests.js";
 import { beginMove, dropMove, failMove } from "./rows.js";
 import { plannedMove } from "./target.js";
 
-/** Time between two looks at volumes that wait for their turn, for a node or for the next try. */
+/** Time between two checks of volumes that wait for their turn, for a node or for the next try. */
 const recheckMs = 1_000;
 /** Time between two searches for a node while no node and no service changes. */
 const noTargetRetryMs = 10_000;
 const stepsPerService = 16;
-/** How long the failure of a move that a user asked for stays in sight. */
+/** How long the failure of a move that a user asked for stays visible. */
 const failureShownMs = 10 * 60_000;
 
 interface MoverModules extends MoveModules {
@@ -53,12 +53,12 @@ export class Mover implements ControlLoop, VolumeMoves {
   readonly #ended: Counter;
   /** The services that name a local volume. */
   readonly #withVolumes = new Set<string>();
-  /** The services to look at. A service stays here while one of its volumes must leave. */
+  /** The services to check. A service stays here while one of its volumes must leave. */
   readonly #due = new Set<string>();
   /** The volumes with a move or a failure. */
   readonly #withMoveOrFailure = new Set<string>();
   readonly #moves = new Map<string, Move>();
-  /** When no node could take a volume. The search reads all tasks, so it is not repeated at each look. */
+  /** When no node could take a volume. The search reads all tasks, so it is not repeated at each check. */
   readonly #noTargetAtMs = new Map<string, number>();
   #isScanDue = false;
   #nextScanMs = Number.NEGATIVE_INFINITY;
@@ -153,7 +153,7 @@ export class Mover implements ControlLoop, VolumeMoves {
     return (this.#isScanDue && this.#withVolumes.size > 0) || this.#due.size > 0 || this.#withMoveOrFailure.size > 0;
   }
 
-  /** Looks at every service with a volume, at most once in `recheckMs`. */
+  /** Queues every service with a volume, at most once in `recheckMs`. */
   #scan(): void {
     this.#isScanDue = false;
     this.#nextScanMs = this.#modules.clock.monotonic() + recheckMs;

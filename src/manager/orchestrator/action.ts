@@ -44,7 +44,7 @@ export function removeStep(task: Task): Step {
   return [{ kind: "desire", taskId: task.id, desired: TaskState.REMOVE }];
 }
 
-/** Tells a task to stop and keeps it as history; empty if it was told already. */
+/** Tells a task to stop and keeps it as history; empty if it is stopping already. */
 export function stopStep(task: Task): Step {
   if (!isWanted(task)) return [];
   return [{ kind: "desire", taskId: task.id, desired: TaskState.SHUTDOWN }];

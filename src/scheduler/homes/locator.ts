@@ -1,5 +1,5 @@
-// Keeps the rows of the table `volume` in line with the nodes. It asks them about data without a row and about rows in
-// doubt, writes the result, and moves a home after a task that has started elsewhere.
+// Keeps the rows of the table `volume` in line with the nodes. It asks them about data without a row and about
+// unverified rows, writes the result, and moves a home after a task that has started elsewhere.
 
 import { type Log, wallTime } from "../../base/index.js";
 import { type Node, type Task, TaskState } from "../../gen/skep/v1/objects.js";
@@ -11,7 +11,7 @@ import { type DataWarning, putRow, recordStart } from "./record.js";
 import { type HomeQuery, needsVerification, resolveHome } from "./resolve.js";
 import { Survey, type SurveyModules } from "./survey.js";
 
-/** The tasks, and the rows, that one step looks at. */
+/** The tasks, and the rows, that one step checks. */
 const stepMax = 100;
 
 export interface LocatorModules extends SurveyModules {
@@ -27,7 +27,7 @@ export class Locator {
   readonly #started = new Set<string>();
   /** The data whose row may have to be written, with the id of the task that needs it, or "". */
   readonly #unresolved = new Map<string, string>();
-  /** Those of `#unresolved` that have news. */
+  /** Those of `#unresolved` that have new answers. */
   readonly #due = new Set<string>();
   #mustScan = false;
 
@@ -44,7 +44,7 @@ export class Locator {
     return this.#mustScan || this.#started.size > 0 || this.#due.size > 0;
   }
 
-  /** Looks at all rows again. */
+  /** Checks all rows again. */
   scan(): void {
     this.#mustScan = true;
   }
@@ -144,7 +144,7 @@ export class Locator {
     return data.some(({ id }) => store.table("volume").get(id)?.successor === taskId);
   }
 
-  /** A running task is the better witness, so a waiting task does not displace it. */
+  /** A running task is better evidence, so a waiting task does not displace it. */
   #reopen(id: string, taskId: string): void {
     const known = this.#modules.store.table("task").get(this.#unresolved.get(id) ?? "");
     if (known === undefined || !isRunning(known)) this.#unresolved.set(id, taskId);
@@ -197,7 +197,7 @@ function isRunning(task: Task): boolean {
   return stateOf(task) === TaskState.RUNNING && isWanted(task);
 }
 
-/** The facts of a node on which a doubt depends. */
+/** The facts of a node that decide whether a row needs verification. */
 function nodeFingerprint(node: Node | undefined): string {
   if (node === undefined) return "";
   return `${node.status?.state} ${isResponsive(node)} ${node.description?.level} ${node.description?.hostname}`;

@@ -139,7 +139,7 @@ export function recordStart(tx: Transaction, taskId: string): void {
   }
 }
 
-/** The home returned and kept the slot's task, and its replacement started before it heard that it must go. */
+/** The home returned and kept the slot's task, and its replacement started before it got the order to stop. */
 function isSuperseded({ view, task }: Start, { home }: Volume): boolean {
   const slot = view.table("task").by("slot", slotKey(task.serviceId, task.slot, ""));
   return !isWanted(task) && [...slot].some((other) => other.nodeId === home && isWanted(other) && isOnNode(other));

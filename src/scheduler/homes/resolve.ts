@@ -35,7 +35,7 @@ const listLevel = 3;
 
 export interface HomeQuery {
   readonly id: string;
-  /** The task that needs the answer. Absent: the row itself is in doubt. */
+  /** The task that needs the answer. Absent: the row itself needs verification. */
   readonly task: Task | undefined;
   readonly answers: Answers;
   readonly nowMs: number;

@@ -52,7 +52,7 @@ describe("R-1102 the subnet", () => {
       { networks: [network("b", { subnet: "10.0.1.0/24" }), network("c", { subnet: "10.0.3.0/24" })] },
       "10.0.2.0/24",
     ],
-    ["lies behind a larger one", { networks: [network("b", { subnet: "10.0.0.0/20" })] }, "10.0.16.0/24"],
+    ["follows a larger subnet", { networks: [network("b", { subnet: "10.0.0.0/20" })] }, "10.0.16.0/24"],
     ["is not one that another asked for", { networks: [network("b", { asked: "10.0.1.0/25" })] }, "10.0.2.0/24"],
     [
       "overlaps no route of a node",

@@ -116,7 +116,7 @@ describe("a joining node", () => {
       expectedError: "A valid join token is necessary to join this cluster",
     },
     {
-      title: "with a request too long",
+      title: "with a request that is too long",
       asks: () => ({ csr: "x".repeat(20_000) }),
       expectedError: "invalid certificate request: larger than 16384 bytes",
     },
@@ -126,17 +126,17 @@ describe("a joining node", () => {
       expectedError: "invalid certificate request: not a PEM certificate request",
     },
     {
-      title: "with a hostname too long",
+      title: "with a hostname that is too long",
       asks: () => ({ hostname: "h".repeat(300) }),
       expectedError: "invalid hostname: longer than 255 characters",
     },
     {
-      title: "with a line in its hostname",
+      title: "with a line break in its hostname",
       asks: () => ({ hostname: "a\nb" }),
       expectedError: "invalid hostname: it has control characters",
     },
     {
-      title: "with an availability there is not",
+      title: "with an unknown availability",
       asks: () => ({ availability: 9 as never }),
       expectedError: "invalid node availability: 9",
     },

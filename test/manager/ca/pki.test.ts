@@ -91,7 +91,7 @@ describe("a node's certificate", () => {
   test.each([
     ["the default", 0, 90 * 24 * hourMs],
     ["less than an hour", 1_000, hourMs],
-    ["what was asked", 2 * hourMs + 999, 2 * hourMs],
+    ["the requested validity", 2 * hourMs + 999, 2 * hourMs],
   ])("lasts %s", async (_title, expiryMs, lastsMs) => {
     expect((await pki.issue(root, request.csr, profileOf(NodeRole.WORKER, expiryMs))).notAfterMs).toBe(nowMs + lastsMs);
   });
@@ -117,16 +117,16 @@ describe("a request that is not signed", () => {
     { title: "a certificate", csr: () => root.certificate, expectedError: "not a PEM certificate request" },
     { title: "a key", csr: () => request.key, expectedError: "not a PEM certificate request" },
     { title: "too much", csr: () => request.csr + " ".repeat(20_000), expectedError: "larger than 16384 bytes" },
-    { title: "an empty frame", csr: () => framed(""), expectedError: /not a certificate request/ },
-    { title: "garbage in its frame", csr: () => framed("AAAA"), expectedError: /not a certificate request/ },
-    { title: "no base 64", csr: () => framed("%%%%"), expectedError: /not a certificate request/ },
+    { title: "an empty PEM block", csr: () => framed(""), expectedError: /not a certificate request/ },
+    { title: "garbage in its PEM block", csr: () => framed("AAAA"), expectedError: /not a certificate request/ },
+    { title: "invalid base64", csr: () => framed("%%%%"), expectedError: /not a certificate request/ },
     {
-      title: "half of one",
+      title: "a truncated request",
       csr: () => framed(body(request.csr).slice(0, 100)),
       expectedError: /not a certificate request/,
     },
     {
-      title: "a certificate in its frame",
+      title: "a certificate in its PEM block",
       csr: () => framed(body(root.certificate)),
       expectedError: /not a certificate request/,
     },
@@ -138,7 +138,7 @@ describe("a request that is not signed", () => {
       expectedError: "its key must be RSA, or ECDSA on P-256, P-384 or P-521",
     },
     {
-      title: "an old hash",
+      title: "a weak hash algorithm",
       csr: () => csrOf({ ...rsa(2048), hash: "SHA-1" }),
       expectedError: "it must be signed with SHA-256, SHA-384 or SHA-512",
     },
@@ -168,7 +168,7 @@ describe("a foreign certificate", () => {
       expectedError: "not a PEM certificate",
     },
     {
-      title: "garbage in its frame",
+      title: "garbage in its PEM block",
       certificate: () => "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n",
       expectedError: /^not a certificate: /,
     },

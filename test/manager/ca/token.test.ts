@@ -39,11 +39,11 @@ describe("a join token", () => {
     ["a secret too short", `SWMTKN-1-${digest}-${secret.slice(1)}`],
     ["a secret too long", `SWMTKN-1-${digest}-${secret}2`],
     ["capitals in the digest", `SWMTKN-1-${"A".repeat(50)}-${secret}`],
-    ["a sign in the secret", `SWMTKN-1-${digest}-${"+".repeat(25)}`],
+    ["a symbol in the secret", `SWMTKN-1-${digest}-${"+".repeat(25)}`],
     ["space before", ` ${token}`],
-    ["a line end behind", `${token}\n`],
-    ["a part more", `${token}-3`],
-    ["other digits of Unicode", `SWMTKN-1-${"١".repeat(50)}-${secret}`],
+    ["a trailing line break", `${token}\n`],
+    ["an extra part", `${token}-3`],
+    ["non-ASCII digits", `SWMTKN-1-${"١".repeat(50)}-${secret}`],
     ["a megabyte", "SWMTKN-1-".repeat(120_000)],
   ];
 

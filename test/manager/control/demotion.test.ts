@@ -28,7 +28,7 @@ const cases: readonly (readonly [string, readonly Kind[], string | undefined])[]
   ["one of five, two are down", ["up", "up", "up", "down", "down"], lost],
   ["the voter, the other only catches up", ["up", "learner"], last],
   ["the one that catches up", ["learner", "up"], undefined],
-  ["the voter, the other is promoted and not there yet", ["up", "promised"], last],
+  ["the voter, the other is promoted and has not joined yet", ["up", "promised"], last],
   ["the promoted one", ["promised", "up"], undefined],
   ["one of two, the other is demoted already", ["up", "going"], last],
 ];

@@ -51,12 +51,20 @@ describe("R-1101 create", () => {
 
   test.each([
     ["no name", { name: "" }, "name must be provided"],
-    ["a name that is none", { name: "a b" }, "name must be valid as a DNS name component"],
+    ["an invalid name", { name: "a b" }, "name must be valid as a DNS name component"],
     ["a long name", { name: "a".repeat(64) }, "name must be 63 characters or fewer"],
-    ["one of Docker's own", { name: "host" }, "network with name host already exists"],
-    ["the name of the mesh's", { name: "ingress" }, "network with name ingress already exists"],
-    ["the label of Docker's own", { labels: { "com.docker.swarm.predefined": "" } }, "cannot be applied by users"],
-    ["labels without end", { labels: { a: "b".repeat(70_000) } }, "Labels: 70001 characters exceed the limit of 65536"],
+    ["the name of a predefined network", { name: "host" }, "network with name host already exists"],
+    ["the name of the ingress network", { name: "ingress" }, "network with name ingress already exists"],
+    [
+      "the label of predefined networks",
+      { labels: { "com.docker.swarm.predefined": "" } },
+      "cannot be applied by users",
+    ],
+    [
+      "labels that are too long",
+      { labels: { a: "b".repeat(70_000) } },
+      "Labels: 70001 characters exceed the limit of 65536",
+    ],
     ["a mistyped driver", { driver: "macvan" }, 'plugin "macvan" not found'],
     ["a second host network", { driver: "host" }, 'only one instance of "host" network'],
     ["a node-local ingress network", { driver: "bridge", spec: { ingress: true } }, "needs the driver overlay"],
@@ -74,27 +82,27 @@ describe("R-1101 create", () => {
     ["an IPv6 subnet", withSubnet("fd00::/64"), "IPv6 has not been enabled for this network"],
     ["host bits", withSubnet("10.1.0.5/24"), "invalid subnet 10.1.0.5/24: it should be 10.1.0.0/24"],
     ["a tiny subnet", withSubnet("10.1.0.0/30"), "the prefix of an overlay network must be between /8 and /29"],
-    ["the hosts' own", withSubnet("169.254.202.0/24"), "169.254.0.0/16 is reserved"],
+    ["a reserved subnet", withSubnet("169.254.202.0/24"), "169.254.0.0/16 is reserved"],
     [
       "a wide range",
       withSubnet("10.1.0.0/24", { ipRange: "10.1.0.0/16" }),
       "CIDR block is bigger than its parent subnet",
     ],
-    ["a range elsewhere", withSubnet("10.1.0.0/24", { ipRange: "10.2.0.0/25" }), "doesn't contain ip-range"],
-    ["a gateway elsewhere", withSubnet("10.1.0.0/24", { gateway: "10.2.0.1" }), "doesn't contain this address"],
-    ["a gateway for all", withSubnet("10.1.0.0/24", { gateway: "10.1.0.255" }), "are reserved"],
+    ["a range outside the subnet", withSubnet("10.1.0.0/24", { ipRange: "10.2.0.0/25" }), "doesn't contain ip-range"],
+    [
+      "a gateway outside the subnet",
+      withSubnet("10.1.0.0/24", { gateway: "10.2.0.1" }),
+      "doesn't contain this address",
+    ],
+    ["the broadcast address as gateway", withSubnet("10.1.0.0/24", { gateway: "10.1.0.255" }), "are reserved"],
     [
       "a wrong reserved address",
       withSubnet("10.1.0.0/24", { auxiliaryAddresses: { a: "x" } }),
       "invalid auxiliary address a: invalid address",
     ],
-    ["a VXLAN id that is none", vxlan("4097,4098"), 'invalid vxlan id value "4097,4098" passed'],
-    ["the mesh's VXLAN id", vxlan("4096"), 'invalid vxlan id value "4096" passed'],
-    [
-      "an MTU that is none",
-      { spec: { driverOptions: { "com.docker.network.driver.mtu": "0" } } },
-      'invalid MTU value "0"',
-    ],
+    ["an invalid VXLAN id", vxlan("4097,4098"), 'invalid vxlan id value "4097,4098" passed'],
+    ["the ingress network's VXLAN id", vxlan("4096"), 'invalid vxlan id value "4096" passed'],
+    ["an invalid MTU", { spec: { driverOptions: { "com.docker.network.driver.mtu": "0" } } }, 'invalid MTU value "0"'],
   ] satisfies [string, NetworkOptions, string][])("refuses %s", async (_title, options, text) => {
     const { version } = c.store;
     await expect(create(options)).rejects.toThrow(text);

@@ -101,7 +101,7 @@ describe("many nodes fail at once", () => {
     lost: Record<string, number>;
   }[] = [
     { name: "three of four at once", last: { a: 100, b: 400, c: 900 }, lost: { a: 15_250, b: 15_500, c: 16_000 } },
-    { name: "two of four are half", last: { a: 100, b: 400 }, lost: { a: 3_250, b: 3_500 } },
+    { name: "two of four are no majority", last: { a: 100, b: 400 }, lost: { a: 3_250, b: 3_500 } },
     {
       name: "three of four, one after the other",
       last: { a: 0, b: 4_000, c: 8_000 },
@@ -164,14 +164,14 @@ describe("a new leader", () => {
   });
 
   const table: readonly { title: string; foundMs: readonly number[]; lostMs: number }[] = [
-    { title: "one that came early buys no time", foundMs: [1_500], lostMs: 6_000 },
-    { title: "one that came late buys the others 3 s", foundMs: [5_500], lostMs: 8_500 },
+    { title: "an early arrival does not extend the grace period", foundMs: [1_500], lostMs: 6_000 },
+    { title: "a late arrival gives the others 3 s more", foundMs: [5_500], lostMs: 8_500 },
     {
-      title: "one after the other, until the 15 s of mass death",
+      title: "successive arrivals extend the grace period up to 15 s",
       foundMs: every(2_000, 3_000, 15_000),
       lostMs: 16_000,
     },
-    { title: "one that comes when they are lost does not help them", foundMs: [6_250], lostMs: 6_000 },
+    { title: "an arrival after the others are lost changes nothing", foundMs: [6_250], lostMs: 6_000 },
   ];
   test.each(table)("waits for nodes that may be queued for a handshake: $title", ({ foundMs, lostMs }) => {
     const liveness = new Liveness();

@@ -31,28 +31,28 @@ function drain(set: TaskSet, view: Parameters<TaskSet["next"]>[0]): string[] {
 
 describe("the first set", () => {
   const table: readonly { name: string; tasks: TaskOptions[]; held: [string, number][]; parts: string[] }[] = [
-    { name: "is empty, and says so", tasks: [], held: [], parts: ["1: complete"] },
+    { name: "is empty and marked complete", tasks: [], held: [], parts: ["1: complete"] },
     {
-      name: "is all there is for an agent that holds nothing",
+      name: "has all tasks for an agent that holds none",
       tasks: [{ id: "a" }, { id: "b" }],
       held: [],
       parts: ["1: +a@512 +b@512 complete"],
     },
     {
-      name: "is nothing for an agent that holds it",
+      name: "is empty for an agent that is up to date",
       tasks: [{ id: "a" }],
       held: [["a", running]],
       parts: ["1: complete"],
     },
     {
-      name: "has what is newer",
+      name: "has the tasks with a newer version",
       tasks: [{ id: "a", desired: "SHUTDOWN" }],
       held: [["a", running]],
       parts: ["1: +a@640 complete"],
     },
-    { name: "removes what is not there", tasks: [], held: [["a", running]], parts: ["1: -a complete"] },
+    { name: "removes deleted tasks", tasks: [], held: [["a", running]], parts: ["1: -a complete"] },
     {
-      name: "removes what is on another node",
+      name: "removes tasks of another node",
       tasks: [{ id: "a", nodeId: "m" }],
       held: [["a", running]],
       parts: ["1: -a complete"],
@@ -64,7 +64,7 @@ describe("the first set", () => {
       parts: ["1: complete"],
     },
     {
-      name: "has tasks that are over, until they are deleted",
+      name: "has ended tasks until they are deleted",
       tasks: [{ id: "a", state: "FAILED", desired: "SHUTDOWN" }],
       held: [],
       parts: ["1: +a@640 complete"],

@@ -106,9 +106,9 @@ describe("a task that finds no node", () => {
     ],
     ["too little memory", { memoryBytes: 9 * gib }, {}, "'skep service update --reserve-memory 8192m web'"],
     ["too few CPUs", { nanoCpus: 5e9 }, {}, "'skep service update --reserve-cpu 4 web'"],
-    ["nothing to give", { memoryBytes: gib }, { memoryBytes: 0 }, "add a node with more resources"],
+    ["no free memory", { memoryBytes: gib }, { memoryBytes: 0 }, "add a node with more resources"],
     [
-      "a label too many",
+      "an excluded label",
       { constraints: ["node.labels.a!=b"] },
       { labels: { a: "b" } },
       "'skep node update --label-rm a h1'",
@@ -162,9 +162,9 @@ describe("a task that has a node", () => {
       {},
       { Stage: "node", State: "preparing", Node: "h1", Reason: "pulling nginx: 40 of 120 MB" },
     ],
-    ["was not taken yet", { state: "ASSIGNED" }, {}, { Stage: "node", Reason: "no word of it from its node yet" }],
+    ["was not accepted yet", { state: "ASSIGNED" }, {}, { Stage: "node", Reason: "no word of it from its node yet" }],
     [
-      "is on a node that is not there",
+      "is on an unavailable node",
       { state: "STARTING" },
       { node: { status: { state: 1, message: "heartbeat failure" } } },
       { Stage: "node", Reason: "its node h1 is not ready: heartbeat failure" },
@@ -322,8 +322,8 @@ describe("a task that keeps failing", () => {
   });
 
   test.each([
-    ["runs well since", { state: "RUNNING", atMs: nowMs - 6 * 60_000 }, 0],
-    ["runs for a moment", { state: "RUNNING", atMs: nowMs - 5_000 }, 1],
+    ["has run for six minutes", { state: "RUNNING", atMs: nowMs - 6 * 60_000 }, 0],
+    ["has just started", { state: "RUNNING", atMs: nowMs - 5_000 }, 1],
   ] as const)("a task that %s", async (_, next, failures) => {
     const answer = await explained(
       {},

@@ -97,9 +97,9 @@ describe("the number of tasks", () => {
   test.each([
     ["nothing changes", {}, counts],
     ["another image", { image: "nginx:2" }, { ...counts, Replaced: 3, Kept: 0 }],
-    ["more of them", { replicas: 5 }, { ...counts, After: 5, Added: 2 }],
+    ["more replicas", { replicas: 5 }, { ...counts, After: 5, Added: 2 }],
     ["far more than are placed on trial", { replicas: 50_000 }, { ...counts, After: 50_000, Added: 49_997 }],
-    ["fewer of them", { replicas: 1 }, { ...counts, After: 1, Removed: 2, Kept: 1 }],
+    ["fewer replicas", { replicas: 1 }, { ...counts, After: 1, Removed: 2, Kept: 1 }],
     [
       "more, and another image",
       { replicas: 4, image: "nginx:2" },
@@ -186,7 +186,7 @@ describe("invalid changes", () => {
       { service: undefined, spec: specOf({}) },
       "name conflicts with an existing object: service web already exists",
     ],
-    ["update of one that is not there", { service: "nope", spec: specOf({}) }, "service nope not found"],
+    ["an update of a missing service", { service: "nope", spec: specOf({}) }, "service nope not found"],
     ["another name", { service: "web", spec: specOf({ name: "other" }) }, "renaming services is not supported"],
     [
       "a bad constraint",

@@ -44,11 +44,11 @@ describe("R-308 the wait for a task to stop", () => {
 
   test.each([
     { title: "it ended", change: taskChange(ended), leftMs: most },
-    { title: "it is gone", change: taskChange(undefined), leftMs: most },
-    { title: "it says something", change: taskChange(stopping), leftMs: 20_000 },
-    { title: "its host was given up", change: nodeChange("DOWN"), leftMs: most },
-    { title: "its host was removed", change: nodeChange(undefined), leftMs: most },
-    { title: "its host says something", change: nodeChange("READY"), leftMs: 20_000 },
+    { title: "the task is deleted", change: taskChange(undefined), leftMs: most },
+    { title: "the task reports a status", change: taskChange(stopping), leftMs: 20_000 },
+    { title: "its node is marked down", change: nodeChange("DOWN"), leftMs: most },
+    { title: "its node is removed", change: nodeChange(undefined), leftMs: most },
+    { title: "its node reports a status", change: nodeChange("READY"), leftMs: 20_000 },
   ])("is dropped or continues: $title", async ({ change, leftMs }) => {
     expect(await leftAfter(change)).toBe(leftMs);
   });

@@ -47,7 +47,7 @@ export class Detach {
     this.#timeouts = modules.metrics.counter("skep_dispatcher_detach_timeouts_total", help);
   }
 
-  /** Whether the task's node must not hear yet that the task should stop. */
+  /** Whether the task's node must not get the order to stop it yet. */
   holds(task: Task): boolean {
     return this.#isLeaving(task) && this.#tasks.get(task.id) !== "released";
   }

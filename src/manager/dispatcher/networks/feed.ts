@@ -21,7 +21,7 @@ interface Change {
 }
 
 /**
- * The change of one row since a node was last told. `row`: the current one; `before`: the hash of the row the node has.
+ * The change of one row since a node's last update. `row`: the current one; `before`: the hash of the row the node has.
  */
 export interface RowDifference {
   readonly key: string;

@@ -44,7 +44,7 @@ export class NetworkFeeds {
     return [...this.#view.table("address").by("owner", nodeId)].map(({ networkId }) => networkId);
   }
 
-  /** Notes what was committed. Returns the networks that each node must be told of. */
+  /** Notes what was committed. Returns the networks that must be sent to each node. */
   note(changes: readonly RowChange[]): ReadonlyMap<string, ReadonlySet<string>> {
     const touched = new Map<string, Set<string>>();
     const markChanged = (nodeId: string, networkId: string): void => {
@@ -81,7 +81,7 @@ export class NetworkFeeds {
   ): void {
     if (address === undefined) return;
     const { networkId, owner } = address;
-    // A node that joins or leaves a network must be told, even if no other node is.
+    // A node that joins or leaves a network gets an update, even if no other node does.
     if (owner?.$case === "nodeId") markChanged(owner.value, networkId);
     const feed = this.#feeds.get(networkId);
     const row = this.#view.table("address").get(id);
