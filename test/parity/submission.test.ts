@@ -5,14 +5,14 @@ import { describe, expect, test } from "vitest";
 import { decodeService, parseJson, Reader } from "../../src/docker/index.js";
 import { validateService } from "../../src/model/index.js";
 
-interface Wish {
+interface SpecOverrides {
   readonly container?: object;
   readonly task?: object;
   readonly spec?: object;
 }
 
 /** Sends a service as a client would. Returns the error text, or undefined if the service is accepted. */
-function refusal({ container, task, spec }: Wish): string | undefined {
+function refusal({ container, task, spec }: SpecOverrides): string | undefined {
   const body = {
     Name: "web",
     Labels: { tier: "front", "com.example/x": "1" },
@@ -27,12 +27,14 @@ function refusal({ container, task, spec }: Wish): string | undefined {
   }
 }
 
-const mount = (fields: object): Wish => ({ container: { Mounts: [{ Type: "bind", Target: "/b", ...fields }] } });
-const ports = (...list: readonly object[]): Wish => ({ spec: { EndpointSpec: { Ports: list } } });
+const mount = (fields: object): SpecOverrides => ({
+  container: { Mounts: [{ Type: "bind", Target: "/b", ...fields }] },
+});
+const ports = (...list: readonly object[]): SpecOverrides => ({ spec: { EndpointSpec: { Ports: list } } });
 const ms = 1_000_000;
 
 describe("specs that Docker refuses are refused", () => {
-  test.each<[check: string, wish: Wish, text: string]>([
+  test.each<[check: string, overrides: SpecOverrides, text: string]>([
     ["validateAnnotations", { spec: { Name: "a b" } }, "name must be valid as a DNS name component"],
     [
       "validateResources",
@@ -136,15 +138,15 @@ describe("specs that Docker refuses are refused", () => {
       { container: { Privileges: { CredentialSpec: {} } } },
       'invalid CredentialSpec: must either provide "file", "registry", or "config" for credential spec',
     ],
-  ])("%s: %j", (_, wish, text) => {
-    expect(refusal(wish)).toBe(text);
+  ])("%s: %j", (_, overrides, text) => {
+    expect(refusal(overrides)).toBe(text);
   });
 });
 
 const unknown = "can't evaluate field";
 
 describe("templates are tried on a made-up node (validateContainerSpec)", () => {
-  test.each<[wish: Wish, text: string]>([
+  test.each<[overrides: SpecOverrides, text: string]>([
     [
       { container: { Hostname: "{{.Extension}}" } },
       `expanding hostname failed: template: expansion:1:2: executing "expansion" at <.Extension>: ${unknown} Extension in type *template.Context`,
@@ -169,8 +171,8 @@ describe("templates are tried on a made-up node (validateContainerSpec)", () => 
       mount({ Type: "volume", Source: "v", VolumeOptions: { DriverConfig: { Options: { o: "{{.X}}" } } } }),
       'expanding volume driver config: expanding map entry "o"',
     ],
-  ])("%j: %s", (wish, text) => {
-    expect(refusal(wish)).toContain(text);
+  ])("%j: %s", (overrides, text) => {
+    expect(refusal(overrides)).toContain(text);
   });
 
   test("the value of a variable, which may be secret, is in no error", () => {
@@ -197,7 +199,7 @@ describe("templates are tried on a made-up node (validateContainerSpec)", () => 
 });
 
 describe("specs that Docker stores but can never start are refused at once", () => {
-  test.each<[wish: Wish, text: string]>([
+  test.each<[overrides: SpecOverrides, text: string]>([
     [mount({ Source: "data" }), "invalid bind mount source, must be an absolute path: data"],
     [mount({ Source: "/a", Target: "b" }), "invalid mount target, must be an absolute path: b"],
     [mount({ Type: "volume", Source: "/a" }), "invalid volume mount source, must not be an absolute path: /a"],
@@ -208,9 +210,9 @@ describe("specs that Docker stores but can never start are refused at once", () 
     [{ container: { StopSignal: "SIGTREM" } }, "invalid signal: SIGTREM"],
     [{ container: { Ulimits: [{ Name: "nofile", Soft: 5, Hard: 3 }] } }, "less than or equal to hard limit: 5 > 3"],
     [{ container: { OomScoreAdj: 2000 } }, "range for oom score adj is [-1000, 1000]"],
-  ])("%j: %s", (wish, text) => {
-    expect(refusal(wish)).toContain(`ContainerSpec: `);
-    expect(refusal(wish)).toContain(text);
+  ])("%j: %s", (overrides, text) => {
+    expect(refusal(overrides)).toContain(`ContainerSpec: `);
+    expect(refusal(overrides)).toContain(text);
   });
 
   test("specs that can start are accepted", () => {

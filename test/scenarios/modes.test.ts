@@ -35,16 +35,16 @@ async function cluster(nodes: number): Promise<Orchestration> {
   return o;
 }
 
-interface Wish extends ServiceOptions {
+interface ModeOptions extends ServiceOptions {
   readonly mode: ServiceSpec["mode"];
 }
 
-async function create({ mode, spec, ...options }: Wish): Promise<void> {
+async function create({ mode, spec, ...options }: ModeOptions): Promise<void> {
   await o.writer.update((tx) => putService(tx, aService({ id: "web", ...options, spec: { ...spec, mode } as never })));
   await o.clock.advance(100);
 }
 
-async function update({ mode, spec, ...options }: Wish): Promise<void> {
+async function update({ mode, spec, ...options }: ModeOptions): Promise<void> {
   const next = aServiceSpec({ name: "web", ...options, spec: { ...spec, mode } as never });
   await o.writer.update((tx) => putRevision(tx, "web", next));
   await o.clock.advance(10);

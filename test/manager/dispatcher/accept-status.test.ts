@@ -20,7 +20,7 @@ describe("a task status from an agent", () => {
     { task: { state: "RUNNING", nodeId: "m" }, reported: "FAILED", answer: "foreign" },
     { task: undefined, reported: "RUNNING", answer: "unknown" },
   ];
-  test.each(table)("$task.state, $task.nodeId → $said is $answer", ({ task, reported, answer }) => {
+  test.each(table)("$task.state, $task.nodeId → $reported is $answer", ({ task, reported, answer }) => {
     const row = task && aTask({ nodeId: "n", ...task });
     const found = acceptStatus(row, "n", aStatus(reported), now);
     expect(found.kind === "accepted" ? found.kind : found.why).toBe(answer);

@@ -20,7 +20,7 @@ const pendingAcksMax = 100;
 /** The rows of a network that an agent has, or will have once it has read all messages sent. */
 interface SentState {
   /**
-   * The feed that was sent to the agent, and up to which version. Undefined: the agent brought the rows with it, and only
+   * The feed sent to the agent, and up to which version. Undefined: the agent brought the rows with it, and only
    * their digest shows whether they are right.
    */
   readonly from: { readonly feed: NetworkFeed; readonly version: number } | undefined;
