@@ -1,7 +1,7 @@
 // How full an overlay network is.
 
 import type { Network } from "../gen/skep/v1/objects.js";
-import { ipv4Config, isInSubnet, parseIpv4, parseSubnet, subnetLast, subnetSize } from "../model/index.js";
+import { ipv4Config, isInSubnet, parseStoredIpv4, parseSubnet, subnetLast, subnetSize } from "../model/index.js";
 import type { View } from "./view.js";
 
 /** The number of addresses that the allocator may give. It is 0 until the network has a subnet. */
@@ -10,7 +10,7 @@ export function addressCapacity({ spec, allocation }: Network): number {
   if (subnet === undefined) return 0;
   const asked = ipv4Config(spec);
   const range = parseSubnet(asked?.ipRange ?? "") ?? subnet;
-  const named = [allocation?.gateway ?? "", ...Object.values(asked?.auxiliaryAddresses ?? {})].map(parseIpv4);
+  const named = [allocation?.gateway ?? "", ...Object.values(asked?.auxiliaryAddresses ?? {})].map(parseStoredIpv4);
   const reserved = [...new Set([subnet.first, subnetLast(subnet), ...named])];
   return subnetSize(range) - reserved.filter((address) => address !== undefined && isInSubnet(address, range)).length;
 }
