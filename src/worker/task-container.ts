@@ -41,6 +41,11 @@ export class TaskContainer {
     return this.#observed;
   }
 
+  /** Whether the container has never run, so that it holds no data. */
+  get isFresh(): boolean {
+    return !("kind" in this.#observed) && this.#observed.state.kind === "created";
+  }
+
   /** The known state may be out of date. */
   invalidate(): void {
     this.#generation += 1;

@@ -394,11 +394,8 @@ export class TaskRun {
     const { gate, clock, log } = this.#modules;
     const blocker = gate.blockerFor(this);
     if (!deepEqual(blocker, this.#blocker)) {
-      if (blocker)
-        log.info("task is waiting for another writer of its volume to stop", {
-          task: this.#name,
-          reason: blocker.err || blocker.message,
-        });
+      const fields = { task: this.#name, reason: blocker?.err || blocker?.message };
+      if (blocker) log.info("task is waiting for another writer of its volume to stop", fields);
       if (!this.#isRemoved) this.#modules.report(this.id, { ...this.#status, ...blocker });
     }
     this.#blocker = blocker;
@@ -410,13 +407,15 @@ export class TaskRun {
   }
 
   async #start(signal: AbortSignal): Promise<void> {
+    const mayRecreate = this.#container.isFresh && this.#payloads?.canMount !== false;
     await this.#startContainer().catch(async (error: unknown) => {
       // A prune on the engine's socket may have deleted the container, or the bridge that it names.
-      if (!isKind(error, "NotFound") || this.#assignment.addresses.length === 0) throw error;
+      if (!mayRecreate || !isKind(error, "NotFound") || this.#assignment.addresses.length === 0) throw error;
       await this.#container.remove(signal);
       await this.#prepare();
       await this.#startContainer();
     });
+    this.#payloads?.afterStart();
     this.#setInterrupted(false);
     this.#startedMs = this.#modules.clock.monotonic();
     await this.#publishPorts(signal);

@@ -71,3 +71,15 @@ test("after a quick reboot the same task gets its secret again", async () => {
   expect(cluster.tasks("web")).toHaveLength(1);
   expect(cluster.host("w1").payloads.files.size).toBe(0);
 });
+
+test("a task gets its secret although a prune deletes its bridge just before the start", async () => {
+  const cluster = await SimCluster.start({ hosts: 1 });
+  await cluster.do(cluster.user.create({ name: "web", replicas: 1, secret: "a", ports: [80] }));
+  const { engine } = cluster.host("w1");
+  await cluster.eventually("the container exists", () => engine.containers.length > 0, 60_000);
+  const [first] = engine.containers;
+  for (const { id } of engine.localNetworks) await cluster.do(engine.removeNetwork(id, new AbortController().signal));
+  await until(cluster, "a");
+  expect(engine.containers.map(({ name }) => name)).toEqual([first?.name]);
+  expect(engine.containers[0]?.id).not.toBe(first?.id);
+});

@@ -14,6 +14,7 @@ export interface SimContainer {
   readonly image: string;
   readonly taskId: string;
   readonly serviceName: string;
+  readonly hasStarted: boolean;
   readonly isRunning: boolean;
   readonly isUnhealthy: boolean;
   /** The container's addresses in overlay networks, each with the network's VXLAN id. */
@@ -72,6 +73,7 @@ function containersOn(host: SimHost): readonly SimContainer[] {
         taskId,
         image: machine.config.Image,
         serviceName: labels["com.docker.swarm.service.name"] ?? "",
+        hasStarted: machine.phase.kind !== "created",
         isRunning: machine.phase.kind === "running",
         isUnhealthy,
         places,

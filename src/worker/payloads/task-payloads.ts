@@ -50,7 +50,15 @@ export class TaskPayloads {
   /** Resolves when the files exist. After a reboot that needs a leader. */
   async beforeStart(signal: AbortSignal): Promise<void> {
     if (!this.#hasFiles) await this.#write(await this.#content(signal));
+  }
+
+  afterStart(): void {
     this.#payloads = undefined;
+  }
+
+  /** Whether `mountedIn` works without a leader. */
+  get canMount(): boolean {
+    return this.#payloads !== undefined;
   }
 
   /** The task has ended. Never rejects. */

@@ -1,19 +1,21 @@
-// Checks that no task ever has two containers, on any hosts and in any state, over the whole run.
+// Checks that no task has two containers, on any hosts and in any state, over the whole run. Only a container that
+// never started may be replaced, after its removal.
 
 import type { SimContainer } from "../containers.js";
 
-export class ContainersCheck {
-  readonly #containerOf = new Map<string, string>();
+type Seen = Pick<SimContainer, "containerId" | "taskId" | "hasStarted">;
 
-  check(containers: readonly Pick<SimContainer, "containerId" | "taskId">[]): readonly string[] {
+export class ContainersCheck {
+  readonly #containerOf = new Map<string, Seen>();
+
+  check(containers: readonly Seen[]): readonly string[] {
     const wrong: string[] = [];
-    for (const { taskId, containerId } of containers) {
-      const known = this.#containerOf.get(taskId);
-      if (known === undefined) this.#containerOf.set(taskId, containerId);
-      else if (known !== containerId) {
-        wrong.push(`task ${taskId} has a second container`);
-        this.#containerOf.set(taskId, containerId);
-      }
+    for (const container of containers) {
+      const known = this.#containerOf.get(container.taskId) ?? container;
+      this.#containerOf.set(container.taskId, container);
+      if (known.containerId === container.containerId) continue;
+      if (known.hasStarted || containers.some(({ containerId }) => containerId === known.containerId))
+        wrong.push(`task ${container.taskId} has a second container`);
     }
     return wrong;
   }
