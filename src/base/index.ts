@@ -36,3 +36,4 @@ export * from "./text.js";
 export * from "./throttled-log.js";
 export * from "./time-merge.js";
 export * from "./wake.js";
+export type * from "./world.js";

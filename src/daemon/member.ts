@@ -2,17 +2,7 @@
 // depends on the certificate's role, which follows the role that the leader reports.
 
 import type { SwarmNodeState } from "../api/index.js";
-import {
-  type Clock,
-  deferred,
-  type Log,
-  type Metrics,
-  messageOf,
-  type Random,
-  Scope,
-  SwarmError,
-  settledWithin,
-} from "../base/index.js";
+import { deferred, messageOf, Scope, SwarmError, settledWithin, type World } from "../base/index.js";
 import type { Engine } from "../engine/index.js";
 import type { SessionState } from "../gen/skep/v1/dispatcher.js";
 import { NodeRole } from "../gen/skep/v1/specs.js";
@@ -55,7 +45,7 @@ export interface MemberOptions {
   readonly version: string;
 }
 
-export interface MemberModules {
+export interface MemberModules extends World {
   readonly record: MembershipRecord;
   readonly identity: NodeIdentity;
   readonly connector: Connector;
@@ -68,10 +58,6 @@ export interface MemberModules {
   readonly volumeFiles?: VolumeFiles | undefined;
   readonly apiSocket?: () => ApiSocket | undefined;
   readonly workerState: LocalState & { close(): Promise<void> };
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Log;
-  readonly metrics: Metrics;
 }
 
 export class Member {

@@ -14,7 +14,7 @@ import { LeaderChangeNotifier } from "./connection/leader-changes.js";
 import { adopt, type IdentityModules, joinSwarm, loadIdentity, type NodeIdentity } from "./identity/index.js";
 import { KeyRing, sealerFor } from "./keys/index.js";
 import { type Bootstrap, ManagerSupervisor, newRaftId } from "./managing/index.js";
-import { isManager, Member } from "./member.js";
+import { isManager, Member, type MemberModules, type MemberOptions } from "./member.js";
 import { sha256 } from "./storage/digest.js";
 import { MembershipRecord, withAdvertiseAddr } from "./storage/membership-record.js";
 import { folders, type State, type SwarmMembership } from "./storage/state.js";
@@ -24,10 +24,7 @@ const initTimeoutMs = 20_000;
 /** A silent engine delays the creation of a swarm by this time at most. */
 const initReadyMs = 5_000;
 
-export interface MemberStarterOptions {
-  readonly name: string;
-  readonly version: string;
-  readonly bootId: string;
+export interface MemberStarterOptions extends MemberOptions {
   /** The address at which other nodes reach this one, if it has changed. */
   readonly advertiseAddr?: { readonly host: string; readonly port: number } | undefined;
   /** Called when the daemon cannot continue. */
@@ -297,9 +294,4 @@ interface StoredMemberState {
   readonly keyRing: KeyRing;
 }
 
-interface Parts {
-  readonly record: MembershipRecord;
-  readonly identity: NodeIdentity;
-  readonly connector: Connector;
-  readonly supervisor: ManagerSupervisor;
-}
+type Parts = Pick<MemberModules, "record" | "identity" | "connector" | "supervisor">;

@@ -1,17 +1,13 @@
 // The control of a manager that does not lead. It reads the state applied here, and refuses every write.
 
-import type { Clock, Log, Metrics, Random } from "../base/index.js";
+import type { World } from "../base/index.js";
 import { NotLeader, type Store, type Writer } from "../store/index.js";
 import { Ca, type Pki } from "./ca/index.js";
 import { Control, type ManagerStatuses } from "./control/index.js";
 
-export interface LocalControlModules {
+export interface LocalControlModules extends World {
   readonly store: Store;
   readonly managerStatuses: ManagerStatuses;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Log;
-  readonly metrics: Metrics;
   readonly pki: Pki;
   /** Aborts when this manager stops. */
   readonly signal: AbortSignal;

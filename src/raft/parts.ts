@@ -1,6 +1,6 @@
 // Puts a member's parts together: everything around the core except the loop itself.
 
-import type { Clock, Disk, Gauge, Histogram, Log, Metrics, Random } from "../base/index.js";
+import type { Disk, Gauge, Histogram, World } from "../base/index.js";
 import { LeadershipCheck } from "./leadership-check.js";
 import { LeadershipTracker } from "./leadership-tracker.js";
 import type { Storage } from "./load.js";
@@ -16,13 +16,9 @@ import { Ticker } from "./ticker.js";
 import { noTransport, type Transport } from "./transport.js";
 import type { StateMachine } from "./types.js";
 
-export interface RaftModules {
+export interface RaftModules extends World {
   readonly disk: Disk;
   readonly sealer: Sealer;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Log;
-  readonly metrics: Metrics;
   readonly stateMachine: StateMachine;
   /** The connection to other members; absent: there are none. */
   readonly transport?: Transport;

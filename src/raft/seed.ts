@@ -1,10 +1,8 @@
 // Makes a member from a state instead of a log. It writes the folder of a cluster with this member as the only voter,
 // whose first snapshot holds the state. A restored backup begins this way.
 
-import type { Disk, Log } from "../base/index.js";
-import { RaftLog } from "./log/log.js";
+import { type LogModules, RaftLog } from "./log/log.js";
 import { raftDefaults } from "./options.js";
-import type { Sealer } from "./sealer.js";
 import { Snapshots } from "./snapshot/snapshots.js";
 
 /** The snapshot replaces the first entry of a new log, which makes this member the only voter. */
@@ -19,16 +17,10 @@ export interface SeedOptions {
   readonly folder: string;
 }
 
-export interface SeedModules {
-  readonly disk: Disk;
-  readonly sealer: Sealer;
-  readonly log: Log;
-}
-
 /** Everything is on disk when this resolves. A RaftMember with the same id then starts from it. */
 export async function seedMember(
   { id, folder }: SeedOptions,
-  { disk, sealer, log }: SeedModules,
+  { disk, sealer, log }: LogModules,
   chunks: Iterable<Uint8Array>,
 ): Promise<void> {
   await disk.makeFolder(folder);

@@ -3,17 +3,20 @@
 import { type Clock, childController, type Log, type Metrics, SwarmError, sleep, Wake } from "../base/index.js";
 import { UnknownOutcome } from "./log.js";
 import type { TableName } from "./schema.js";
-import { type Store, type Writer } from "./store.js";
+import type { Store, Writer } from "./store.js";
 import type { Reader, RowChange } from "./watch.js";
 
 /** How long a loop waits after a failed write before it reads all rows again. */
 const retryMs = 100;
 
-/** The modules that the leader gives to each of its parts. */
-export interface LoopModules {
+export interface WriterModules {
   readonly store: Store;
   readonly writer: Writer;
   readonly clock: Clock;
+}
+
+/** The modules that the leader gives to each of its parts. */
+export interface LoopModules extends WriterModules {
   readonly log: Log;
   readonly metrics: Metrics;
 }

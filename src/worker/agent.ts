@@ -1,6 +1,6 @@
 // The agent: keeps a session with the leader for as long as the daemon runs, and opens a new one whenever it breaks.
 
-import { type Clock, type Log, messageOf, ProblemLog, type Random, sleep, untilAborted, Wake } from "../base/index.js";
+import { messageOf, ProblemLog, sleep, untilAborted, Wake, type World } from "../base/index.js";
 import type { CopiesAnswer, CopiesRequest } from "../gen/skep/v1/copies.js";
 import {
   type AgentOpen,
@@ -30,10 +30,7 @@ export const agentFormat = 1;
 /** The leader ends the session once it has stored a goodbye. The agent waits no longer than this. */
 const goodbyeTimeoutMs = 500;
 
-export interface AgentModules {
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Log;
+export interface AgentModules extends Omit<World, "metrics"> {
   readonly reporter: Reporter;
   readonly contact?: LeaderContact;
   /**

@@ -1,8 +1,9 @@
 // Follows what happens to this node's containers. The engine's events are only hints; lists of containers are
 // authoritative. It lists them after every connection to the engine, and periodically, because events get lost.
 
-import { backoffMs, type Clock, type Log, messageOf, ProblemLog, type Random, sleep, Wake } from "../base/index.js";
-import type { ContainerEvent, ContainerSummary, Engine } from "../engine/index.js";
+import { backoffMs, messageOf, ProblemLog, type Random, sleep, Wake } from "../base/index.js";
+import type { ContainerEvent, ContainerSummary } from "../engine/index.js";
+import type { EngineModules } from "./engine-modules.js";
 
 /** Time between two lists of all containers. */
 const resyncMs = 30_000;
@@ -10,11 +11,8 @@ const resyncMs = 30_000;
 const settleMs = 1_000;
 const reconnectBackoff = { firstMs: 100, maxMs: 5_000 };
 
-export interface ContainerWatchModules {
-  readonly engine: Engine;
-  readonly clock: Clock;
+export interface ContainerWatchModules extends EngineModules {
   readonly random: Random;
-  readonly log: Log;
   /** The labels of the containers in a list. Absent: the labels of this node. */
   readonly listedLabels?: Readonly<Record<string, string>>;
   readonly onEvent: (event: ContainerEvent) => void;

@@ -3,6 +3,7 @@
 import { type Clock, deferred, type Log, messageOf, Wake, wallTime } from "../base/index.js";
 import { type Engine, type EngineInfo, engineBounds } from "../engine/index.js";
 import type { EngineHealth } from "../gen/skep/v1/dispatcher.js";
+import type { EngineModules } from "./engine-modules.js";
 
 /** Time between two checks while the engine answers. A check comes just before the client's own ping, and replaces it. */
 const checkMs = engineBounds.livenessPeriodMs - 250;
@@ -13,10 +14,7 @@ const recheckMs = 500;
 
 const inSwarmError = "this engine is itself a member of a Docker swarm; to leave it, run: docker swarm leave --force";
 
-export interface EngineWatchModules {
-  readonly engine: Engine;
-  readonly clock: Clock;
-  readonly log: Log;
+export interface EngineWatchModules extends EngineModules {
   /** The engine became unresponsive, recovered, or changed its description. */
   readonly onChange: (watch: EngineWatch) => void;
 }

@@ -17,6 +17,7 @@ import {
 import type { Engine, PullProgress } from "../engine/index.js";
 import type { TaskAssignment } from "../gen/skep/v1/dispatcher.js";
 import type { AbortFanOut } from "./abort-fan-out.js";
+import type { EngineModules } from "./engine-modules.js";
 import { Semaphore } from "./semaphore.js";
 
 /** How long a registry may take to answer at all while the image is here. */
@@ -55,12 +56,6 @@ export interface ImageUser {
   readonly signal: AbortSignal;
 }
 
-export interface ImagesModules {
-  readonly engine: Engine;
-  readonly clock: Clock;
-  readonly log: Log;
-}
-
 export class Images {
   readonly #engine: Engine;
   readonly #clock: Clock;
@@ -72,7 +67,7 @@ export class Images {
   /** A pull may outlive the tasks that need it for a short time, but not the daemon. */
   readonly #abortFanOut: AbortFanOut;
 
-  constructor(abortFanOut: AbortFanOut, modules: ImagesModules) {
+  constructor(abortFanOut: AbortFanOut, modules: EngineModules) {
     this.#abortFanOut = abortFanOut;
     this.#engine = modules.engine;
     this.#clock = modules.clock;

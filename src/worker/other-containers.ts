@@ -2,11 +2,12 @@
 // is removed (W4). A container of another node is removed only if the leader says that its node was removed (R-1022).
 // That node is usually this host before its data folder was deleted, but several daemons may share an engine.
 
-import { type Clock, isKind, type Log, messageOf } from "../base/index.js";
-import type { ContainerSummary, Engine } from "../engine/index.js";
+import { isKind, messageOf } from "../base/index.js";
+import type { ContainerSummary } from "../engine/index.js";
 import type { NodeStandings } from "../gen/skep/v1/dispatcher.js";
 import type { AbortFanOut } from "./abort-fan-out.js";
 import { hasTaskName, nodeFromLabels, taskLabel } from "./container/names.js";
+import type { EngineModules } from "./engine-modules.js";
 import type { Semaphore } from "./semaphore.js";
 import { type Writer, type WriterState, writerOfContainer } from "./write-conflicts.js";
 
@@ -15,10 +16,7 @@ const refreshIntervalMs = 2_000;
 /** Bounds the size of a question to the leader. */
 const queriedNodesMax = 100;
 
-export interface OtherContainersModules {
-  readonly engine: Engine;
-  readonly clock: Clock;
-  readonly log: Log;
+export interface OtherContainersModules extends EngineModules {
   readonly stops: Semaphore;
   readonly abortFanOut: AbortFanOut;
   readonly hasTask: (taskId: string) => boolean;

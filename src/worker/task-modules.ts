@@ -1,10 +1,10 @@
-import type { Clock, Log, Random } from "../base/index.js";
-import type { Engine } from "../engine/index.js";
+import type { Random } from "../base/index.js";
 import type { TaskAssignment } from "../gen/skep/v1/dispatcher.js";
 import type { TaskStatus } from "../gen/skep/v1/objects.js";
 import type { ApiSocket } from "./container/api-socket.js";
 import type { NodeFacts } from "./container/facts.js";
 import type { CountConnections } from "./drain/drain.js";
+import type { EngineModules } from "./engine-modules.js";
 import type { Images } from "./images.js";
 import type { LeaderContact } from "./leader-contact.js";
 import type { Joining } from "./network/index.js";
@@ -12,8 +12,7 @@ import type { Semaphore } from "./semaphore.js";
 import type { WriteGate } from "./write-gate.js";
 
 /** The modules that all tasks of a node share. */
-export interface TaskModules {
-  readonly engine: Engine;
+export interface TaskModules extends EngineModules {
   readonly images: Images;
   /** How a task joins its overlay networks. Resolves once all its networks are ready. */
   readonly joining: (task: TaskAssignment, signal: AbortSignal) => Promise<Joining>;
@@ -34,9 +33,7 @@ export interface TaskModules {
   readonly starts: Semaphore;
   /** Stops and removals: they never wait for starts. */
   readonly stops: Semaphore;
-  readonly clock: Clock;
   readonly random: Random;
-  readonly log: Log;
   readonly nodeId: string;
   /** The facts about this node from its engine. Without them no container can be created. */
   readonly node: () => NodeFacts;

@@ -1,15 +1,6 @@
 // The tasks of this node. It combines the leader's assignments, the local state and the engine's containers.
 
-import {
-  type Clock,
-  deferred,
-  type Gauge,
-  type Log,
-  type Metrics,
-  type Random,
-  SwarmError,
-  sleep,
-} from "../base/index.js";
+import { deferred, type Gauge, SwarmError, sleep, type World } from "../base/index.js";
 import type { ContainerEvent, ContainerSummary, Engine, EngineInfo } from "../engine/index.js";
 import type { Assignments, HeldAssignment, TaskAssignment } from "../gen/skep/v1/dispatcher.js";
 import { TaskState, TaskStatus } from "../gen/skep/v1/objects.js";
@@ -54,7 +45,7 @@ export interface TasksOptions {
   readonly startsMax?: number;
 }
 
-export interface TasksModules {
+export interface TasksModules extends World {
   readonly engine: Engine;
   readonly joining: TaskModules["joining"];
   readonly publishPorts?: TaskModules["publishPorts"];
@@ -68,10 +59,6 @@ export interface TasksModules {
   readonly payloadFolder?: PayloadFolder | undefined;
   readonly apiSocket?: TaskModules["apiSocket"];
   readonly reporter: Reporter;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Log;
-  readonly metrics: Metrics;
 }
 
 export class Tasks {

@@ -1,9 +1,9 @@
 // Removes volumes of this node when the leader asks for it.
 
-import { type Clock, type Log, messageOf, SwarmError, sleep } from "../base/index.js";
-import type { Engine } from "../engine/index.js";
+import { messageOf, SwarmError, sleep } from "../base/index.js";
 import type { VolumePrune, VolumesPruned } from "../gen/skep/v1/dispatcher.js";
 import { toCopyUser } from "./copies.js";
+import type { EngineModules } from "./engine-modules.js";
 
 /** The container of a task that has just ended holds its volumes until it is removed. */
 const inUseWaitMs = 10_000;
@@ -11,16 +11,10 @@ const retryMs = 250;
 /** Bounds the size of an answer. */
 const prunedVolumesMax = 1_000;
 
-interface Modules {
-  readonly engine: Engine;
-  readonly clock: Clock;
-  readonly log: Log;
-}
-
 /** Never rejects: a failure is part of the answer. */
 export async function pruneVolumes(
   request: VolumePrune,
-  modules: Modules,
+  modules: EngineModules,
   signal: AbortSignal,
 ): Promise<VolumesPruned> {
   const { clock, log } = modules;
@@ -41,7 +35,7 @@ export async function pruneVolumes(
 /** Returns the names of the volumes that the request means, and that exist. */
 async function resolveVolumes(
   request: VolumePrune,
-  { engine }: Modules,
+  { engine }: EngineModules,
   signal: AbortSignal,
 ): Promise<readonly string[]> {
   const { label, value, names } = request;
@@ -56,7 +50,12 @@ async function resolveVolumes(
   return volumes.map(({ name }) => name);
 }
 
-async function removeWhenFree(name: string, untilMs: number, modules: Modules, signal: AbortSignal): Promise<void> {
+async function removeWhenFree(
+  name: string,
+  untilMs: number,
+  modules: EngineModules,
+  signal: AbortSignal,
+): Promise<void> {
   for (;;) {
     try {
       return await modules.engine.removeVolume(name, signal);

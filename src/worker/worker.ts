@@ -1,6 +1,6 @@
 // Puts the worker of one node together: agent, tasks, engine watch and reporter.
 
-import type { Clock, Log, Metrics, Random } from "../base/index.js";
+import type { World } from "../base/index.js";
 import type { Engine } from "../engine/index.js";
 import { GoodbyeReason, type SessionState } from "../gen/skep/v1/dispatcher.js";
 import type { NodeDescription } from "../gen/skep/v1/objects.js";
@@ -44,7 +44,7 @@ export interface WorkerOptions extends Omit<TasksOptions, "name"> {
   readonly startsMax?: number;
 }
 
-export interface WorkerModules {
+export interface WorkerModules extends World {
   readonly engine: Engine;
   /** Absent: the node takes no part in overlay networks. */
   readonly kernel?: Kernel;
@@ -63,10 +63,6 @@ export interface WorkerModules {
   /** Absent: the engine is on another host, so its volumes cannot be copied. */
   readonly volumeFiles?: VolumeFiles | undefined;
   readonly apiSocket?: ApiSocket | undefined;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Log;
-  readonly metrics: Metrics;
   /**
    * Opens a stream to the manager that most likely leads; rejects with a clear error. Ends when the signal is aborted.
    */

@@ -3,8 +3,7 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { decodePemWith, messageOf, type PemKind, SwarmError } from "../../base/index.js";
-
-type TlsFiles = Readonly<Record<"ca" | "cert" | "key", string>>;
+import type { TlsFiles } from "../flags.js";
 
 /** Takes the paths and returns the contents. */
 export function readTlsFiles({ ca, cert, key }: TlsFiles): TlsFiles {

@@ -1,17 +1,14 @@
 // Makes credentials from three PEM texts, if they belong together (ID3).
 
-import { type Clock, type Disk, type Log, messageOf, type Random, SwarmError } from "../../base/index.js";
+import { type Disk, messageOf, SwarmError, type World } from "../../base/index.js";
 import type { CertificateFacts, Pki } from "../../manager/ca/index.js";
 import type { Credentials } from "../../rpc/index.js";
 import type { KeyAtRest, Pems } from "./files.js";
 
-export interface IdentityModules {
+export interface IdentityModules extends Omit<World, "metrics"> {
   /** The data folder. */
   readonly disk: Disk;
   readonly pki: Pki;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Log;
   /** How the key is stored on disk; absent: unencrypted. */
   readonly keyAtRest?: KeyAtRest;
 }

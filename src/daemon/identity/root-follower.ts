@@ -1,7 +1,7 @@
 // The node's part in a root rotation. It stores the roots that the leader names, and gets a certificate from a new
 // root.
 
-import { type Clock, type Log, messageOf, ProblemLog, type Random, Wake } from "../../base/index.js";
+import { messageOf, ProblemLog, Wake, type World } from "../../base/index.js";
 import type { SessionState } from "../../gen/skep/v1/dispatcher.js";
 import { NodeRole } from "../../gen/skep/v1/specs.js";
 import type { NodeIdentity } from "./identity.js";
@@ -9,11 +9,8 @@ import type { NodeIdentity } from "./identity.js";
 /** The least time between two tries to store the roots, or to renew. */
 const retryMs = 5_000;
 
-export interface RootFollowerModules {
+export interface RootFollowerModules extends Omit<World, "metrics"> {
   readonly identity: NodeIdentity;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Log;
 }
 
 export class RootFollower {

@@ -4,6 +4,7 @@ import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { Level } from "level";
 import { SwarmError } from "../../base/index.js";
+import type { KnownManager } from "../../manager/members/index.js";
 
 /** This node's membership in a swarm; absent when it is in none. */
 export interface SwarmMembership {
@@ -17,7 +18,7 @@ export interface SwarmMembership {
   /** Whether it must continue as the only manager, and has not led since. */
   readonly isForcing?: boolean;
   /** The other members of the consensus, from the answer to its join. They count until its log names the members. */
-  readonly peers?: readonly ConsensusPeer[];
+  readonly peers?: readonly KnownManager[];
   /** The host:port on which the node listens. */
   readonly listenAddr: string;
   /** The host:port at which other nodes reach it. */
@@ -25,14 +26,6 @@ export interface SwarmMembership {
   readonly dataPathAddr: string;
   /** The managers known at the last session, the most recent first; empty on the first manager. */
   readonly managers: readonly string[];
-}
-
-/** A member of the consensus, and its address. */
-export interface ConsensusPeer {
-  readonly raftId: number;
-  readonly nodeId: string;
-  /** host:port */
-  readonly addr: string;
 }
 
 /** The folder of one daemon, locked as long as it is open. */

@@ -2,7 +2,7 @@
 // gives networks their subnets, and services and nodes their addresses. It takes back the addresses of owners that are
 // gone.
 
-import { type Clock, type Timer, Wake, wallTime } from "../../base/index.js";
+import { type Timer, Wake, wallTime } from "../../base/index.js";
 import {
   type Address,
   type Attachment,
@@ -19,11 +19,10 @@ import {
   isMeshUsed,
   type RowChange,
   runControlLoop,
-  type Store,
   specOf,
   type Transaction,
   type View,
-  type Writer,
+  type WriterModules,
 } from "../../store/index.js";
 import { Ipam } from "./ipam.js";
 import { AddressPools } from "./pools.js";
@@ -42,12 +41,6 @@ const changesMax = 500;
  */
 const addressQuarantineMs = 30_000;
 
-export interface AllocatorModules {
-  readonly store: Store;
-  readonly writer: Writer;
-  readonly clock: Clock;
-}
-
 interface BatchResult {
   readonly given: readonly Address[];
   readonly waits: readonly { readonly networkId: string; readonly item: Waiter }[];
@@ -57,7 +50,7 @@ interface BatchResult {
 export class Allocator implements ControlLoop {
   readonly tables = ["task", "network", "service", "node", "address", "attachment"] as const;
   readonly wakeup = new Wake();
-  readonly #modules: AllocatorModules;
+  readonly #modules: WriterModules;
   readonly #queue = new WorkQueue();
   readonly #waiting = new WaitList();
   /** Networks whose waiting rows may try again, once all changes at hand are noted. */
@@ -78,7 +71,7 @@ export class Allocator implements ControlLoop {
   readonly #quarantine = new Map<string, number>();
   #timer: Timer | undefined;
 
-  constructor(modules: AllocatorModules) {
+  constructor(modules: WriterModules) {
     this.#modules = modules;
     this.#pools = new AddressPools(modules.store);
   }

@@ -16,4 +16,4 @@
  * Start at allocator.ts. reconcile.ts says what each row needs, subnets.ts, ports.ts and grant.ts decide (pure), pool.ts
  * finds free addresses. slot-addresses.ts and unplaced.ts share out the addresses of a full network.
  */
-export { Allocator, type AllocatorModules } from "./allocator.js";
+export { Allocator } from "./allocator.js";

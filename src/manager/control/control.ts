@@ -1,7 +1,7 @@
 // The control of one term of leadership: one part for each noun, and the modules they share.
 
-import { type Clock, newId, type Random } from "../../base/index.js";
-import type { Batch, Store, View, Writer } from "../../store/index.js";
+import { newId, type Random } from "../../base/index.js";
+import type { Batch, Store, View, WriterModules } from "../../store/index.js";
 import { type CertificateAuthority, ClusterControl } from "./cluster.js";
 import { History } from "./history.js";
 import { Logins, type LoginsModules } from "./logins/logins.js";
@@ -19,10 +19,7 @@ export interface ControlOptions {
   readonly signal: AbortSignal;
 }
 
-export interface ControlModules extends Pick<LoginsModules, "askCredentialHelper"> {
-  readonly store: Store;
-  readonly writer: Writer;
-  readonly clock: Clock;
+export interface ControlModules extends Pick<LoginsModules, "askCredentialHelper">, WriterModules {
   readonly random: Random;
   readonly ca: CertificateAuthority;
   readonly managerStatuses: ManagerStatuses;

@@ -1,17 +1,6 @@
 // The log subscriptions on this leader: what each node is asked for, and where its lines go.
 
-import {
-  type Clock,
-  type Gauge,
-  type Log,
-  type Metrics,
-  messageOf,
-  newId,
-  type Random,
-  SwarmError,
-  sleep,
-  Wake,
-} from "../../base/index.js";
+import { type Gauge, messageOf, newId, SwarmError, sleep, Wake, type World } from "../../base/index.js";
 import type { LogBatch, LogReadOptions, LogSubscriptions } from "../../gen/skep/v1/logs.js";
 import type { Task } from "../../gen/skep/v1/objects.js";
 import type { LogPart, LogSelector } from "../../model/index.js";
@@ -27,12 +16,8 @@ const openTimeoutMs = 5_000;
 /** Time between two checks of which nodes have the tasks that are followed. */
 const retargetIntervalMs = 100;
 
-export interface LogBrokerModules {
+export interface LogBrokerModules extends World {
   readonly store: Store;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Log;
-  readonly metrics: Metrics;
 }
 
 const nothing: LogSubscriptions = { subscriptions: [] };

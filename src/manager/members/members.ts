@@ -1,7 +1,7 @@
 // Answers managers that ask the leader to let them join or leave the consensus. It only changes the rows;
 // role-manager.ts then changes the members.
 
-import { type Clock, SwarmError, sleep } from "../../base/index.js";
+import { SwarmError, sleep } from "../../base/index.js";
 import type { JoinMembersRequest, JoinMembersResponse } from "../../gen/skep/v1/members.js";
 import type { Node } from "../../gen/skep/v1/objects.js";
 import { NodeRole, NodeSpec } from "../../gen/skep/v1/specs.js";
@@ -9,11 +9,10 @@ import {
   anyManager,
   levelTooLowError,
   NotLeader,
-  type Store,
   type Transaction,
   UnknownOutcome,
   type View,
-  type Writer,
+  type WriterModules,
 } from "../../store/index.js";
 import { demotionError, type ManagerStatuses } from "../control/index.js";
 import { type Consensus, membersOf } from "./consensus.js";
@@ -28,13 +27,10 @@ const leavePollMs = 25;
 /** Raft ids are random in 1 … 2^52. */
 const raftIdMax = 2 ** 52;
 
-export interface MembersModules {
-  readonly store: Store;
-  readonly writer: Writer;
+export interface MembersModules extends WriterModules {
   readonly consensus: Consensus;
   readonly directory: Directory;
   readonly managerStatuses: ManagerStatuses;
-  readonly clock: Clock;
   /** Aborts when this leadership ends. */
   readonly signal: AbortSignal;
 }

@@ -1,16 +1,13 @@
 // Keeps the tasks of a volume stopped for a while, for a backup or a restore. A hold is a move to the volume's own home.
 
-import { type Clock, newId, type Random, SwarmError, wallTime } from "../../base/index.js";
+import { newId, type Random, SwarmError, wallTime } from "../../base/index.js";
 import { MovePhase } from "../../gen/skep/v1/volume.js";
-import type { Store, Writer } from "../../store/index.js";
+import type { WriterModules } from "../../store/index.js";
 import { homedVolume } from "./requests.js";
 import { beginMove } from "./rows.js";
 import { waitForTasksStopped } from "./stopped.js";
 
-interface HoldsModules {
-  readonly store: Store;
-  readonly writer: Writer;
-  readonly clock: Clock;
+interface HoldsModules extends WriterModules {
   readonly random: Random;
 }
 

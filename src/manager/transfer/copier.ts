@@ -1,6 +1,6 @@
 // Copies a volume to a staging copy on another node, pass by pass, and at last gives that copy the volume's name.
 
-import { type Clock, isKind, type Log, messageOf, newId, type Random, SwarmError } from "../../base/index.js";
+import { isKind, messageOf, newId, SwarmError, type World } from "../../base/index.js";
 import { type SendRun, type TransferResult, TransferStep, type TreeSize } from "../../gen/skep/v1/transfer.js";
 import type { CopyOrder, CopyProgress, VolumeCopier } from "../../model/index.js";
 import type { Order, TransferJobs } from "./jobs.js";
@@ -11,11 +11,8 @@ const triesMax = 3;
 /** The space that must stay free on the target. */
 const reserveBytes = 32 * 1024 * 1024;
 
-export interface CopierModules {
+export interface CopierModules extends Omit<World, "metrics"> {
   readonly jobs: TransferJobs;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Log;
   /** Rejects unless a quorum confirms that this manager still leads. */
   readonly readIndex: () => Promise<unknown>;
 }

@@ -1,6 +1,6 @@
 // This member's links to the other members of the consensus. They implement the network that src/raft needs.
 
-import { type Clock, type Counter, type Log, type Metrics, ThrottledLog, type Timer } from "../../base/index.js";
+import { type Counter, ThrottledLog, type Timer, type World } from "../../base/index.js";
 import type { Message } from "../../gen/skep/raft/v1/messages.js";
 import type { Credentials } from "../connection/credentials.js";
 import { RaftLink } from "./link.js";
@@ -19,7 +19,7 @@ export interface RaftLinksOptions {
   readonly raftId: number;
 }
 
-export interface RaftLinksModules {
+export interface RaftLinksModules extends Omit<World, "random"> {
   /** The host:port of a member, read at every dial; undefined while it is unknown. */
   addressOf(raftId: number): string | undefined;
   /**
@@ -29,9 +29,6 @@ export interface RaftLinksModules {
   peers(): readonly number[];
   /** The current credentials, read for each new connection. */
   readonly credentials: () => Credentials;
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly metrics: Metrics;
   /** A message to this member was dropped. Never called from within `send`. */
   unreachable(raftId: number): void;
   /**

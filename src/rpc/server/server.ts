@@ -8,7 +8,7 @@ import {
   type ServerOptions,
   setLogVerbosity,
 } from "@grpc/grpc-js";
-import { atMost, type Clock, type Log, type Metrics, SwarmError, type Timer } from "../../base/index.js";
+import { atMost, SwarmError, type Timer, type World } from "../../base/index.js";
 import type { CredentialSource } from "../connection/credentials.js";
 import type { Access } from "./access.js";
 import { type AuthorizationModules, authorization } from "./authorization.js";
@@ -34,11 +34,8 @@ const http2 = "h2";
 
 export type RpcServerOptions = TlsListenerOptions;
 
-export interface RpcServerModules {
+export interface RpcServerModules extends Omit<World, "random"> {
   readonly identity: CredentialSource;
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly metrics: Metrics;
   readonly bindings: readonly Binding[];
   /** Whether the node was removed from the swarm, as far as this manager knows. */
   isRemoved(nodeId: string): boolean;

@@ -1,18 +1,11 @@
 // One log subscription: finds its containers, reads them, and puts their lines in the order of time.
 
-import {
-  type Clock,
-  type Log,
-  MergedStream,
-  messageOf,
-  type Random,
-  SwarmError,
-  secondsAfter,
-} from "../../base/index.js";
-import type { ContainerSummary, Engine, LogOptions } from "../../engine/index.js";
+import { MergedStream, messageOf, type Random, SwarmError, secondsAfter } from "../../base/index.js";
+import type { ContainerSummary, LogOptions } from "../../engine/index.js";
 import type { LogBatch, LogReadOptions, LogSubscription } from "../../gen/skep/v1/logs.js";
 import { taskLabel } from "../container/names.js";
 import { ContainerWatch } from "../container-watch.js";
+import type { EngineModules } from "../engine-modules.js";
 import { itemBytes, type LogItem, toBatches } from "./batches.js";
 
 /**
@@ -32,11 +25,8 @@ export interface Readers {
   count: number;
 }
 
-export interface LogReaderModules {
-  readonly engine: Engine;
-  readonly clock: Clock;
+export interface LogReaderModules extends EngineModules {
   readonly random: Random;
-  readonly log: Log;
   /** The labels of this node's containers. */
   readonly labels: Readonly<Record<string, string>>;
   readonly readers: Readers;

@@ -1,9 +1,9 @@
 // Keeps the log subscriptions that are read equal to those that the leader wants: starts new ones, and ends the others.
 
-import { type Clock, childController, type Log, messageOf, ProblemLog, type Random, sleep } from "../../base/index.js";
-import type { Engine } from "../../engine/index.js";
+import { childController, messageOf, ProblemLog, type Random, sleep } from "../../base/index.js";
 import type { LogBatch, LogSubscription } from "../../gen/skep/v1/logs.js";
 import { ownLabels } from "../container/names.js";
+import type { EngineModules } from "../engine-modules.js";
 import { LogReader, type Readers } from "./reader.js";
 
 /** The maximum number of subscriptions read at once. A leader asks for no more, either. */
@@ -19,11 +19,8 @@ export interface LogReadersOptions {
   readonly clusterId: string;
 }
 
-export interface LogReadersModules {
-  readonly engine: Engine;
-  readonly clock: Clock;
+export interface LogReadersModules extends EngineModules {
   readonly random: Random;
-  readonly log: Log;
 }
 
 interface ActiveReader {

@@ -1,15 +1,7 @@
 // Makes the kernel's tables match the wanted tables. It remembers the kernel's entries, so a change does not
 // have to read them.
 
-import {
-  type Clock,
-  type Counter,
-  type Gauge,
-  type Log,
-  type Metrics,
-  messageOf,
-  type Timer,
-} from "../../base/index.js";
+import { type Counter, type Gauge, messageOf, type Timer, type World } from "../../base/index.js";
 import { changesBetween } from "./difference.js";
 import type { Kernel, Tables } from "./kernel.js";
 
@@ -20,10 +12,7 @@ const faultMs = 7_000;
 /** It is also a fault if each read for this long finds something to repair. Three sweeps take longer. */
 const repeatedMs = 35_000;
 
-interface KernelTablesModules {
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly metrics: Metrics;
+interface KernelTablesModules extends Omit<World, "random"> {
   /** Called when `fault` has changed. */
   readonly faultChanged: () => void;
 }

@@ -1,21 +1,19 @@
 // Swarm networks with a driver of the engine, such as macvlan. The engine has such a network while a task needs it.
 
-import { type Clock, type Log, messageOf, sleep, Wake } from "../../base/index.js";
-import type { CreateNetwork, Engine, EngineNetwork } from "../../engine/index.js";
+import { messageOf, sleep, Wake } from "../../base/index.js";
+import type { CreateNetwork, EngineNetwork } from "../../engine/index.js";
 import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { type Network, TaskState } from "../../gen/skep/v1/objects.js";
 import { NetworkSpec } from "../../gen/skep/v1/specs.js";
 import { nodeLocalLabel } from "../../model/index.js";
+import type { EngineModules } from "../engine-modules.js";
 import { Semaphore } from "../semaphore.js";
 
 /** Time between two searches for unused networks. */
 const pruneMs = 5_000;
 
-export interface NodeLocalModules {
-  readonly engine: Engine;
+export interface NodeLocalModules extends EngineModules {
   readonly tasks: () => readonly TaskAssignment[];
-  readonly clock: Clock;
-  readonly log: Log;
 }
 
 export class NodeLocalNetworks {

@@ -1,16 +1,6 @@
 // Makes the engine's bridges and the kernel's tables match the rows, round after round. `#round` has the steps.
 
-import {
-  backoffMs,
-  type Clock,
-  type Log,
-  type Metrics,
-  messageOf,
-  ProblemLog,
-  type Random,
-  sleep,
-  Wake,
-} from "../../base/index.js";
+import { backoffMs, messageOf, ProblemLog, sleep, Wake, type World } from "../../base/index.js";
 import type { Engine } from "../../engine/index.js";
 import { Bridges } from "./bridges.js";
 import { withBridgesInUse, withGateways } from "./gateway/wanted.js";
@@ -37,7 +27,7 @@ const engineMs = 100;
 /** After this many tries a bridge stays when the node leaves, because a container of somebody else uses it. */
 const removalTries = 10;
 
-export interface ReconcilerModules {
+export interface ReconcilerModules extends World {
   readonly engine: Engine;
   /** Absent: this node's engine is simulated. */
   readonly kernel: Kernel | undefined;
@@ -50,10 +40,6 @@ export interface ReconcilerModules {
   readonly publishers: () => readonly Publisher[] | undefined;
   /** Called whenever the engine's bridges were compared with the rows, or could not be. */
   readonly bridgesSeen: () => void;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Log;
-  readonly metrics: Metrics;
 }
 
 export class Reconciler {

@@ -1,8 +1,8 @@
 // Runs the steps of transfers that the leader orders. A step lives only while the leader repeats its order.
 
-import { type Clock, childController, type Log, messageOf, SwarmError, sleep, type Timer } from "../../base/index.js";
-import type { Engine } from "../../engine/index.js";
+import { childController, messageOf, SwarmError, sleep, type Timer } from "../../base/index.js";
 import { type TransferOrder, type TransferReport, TransferStep } from "../../gen/skep/v1/transfer.js";
+import type { EngineModules } from "../engine-modules.js";
 import type { OpenPipe, TransferKey, VolumeFiles } from "./files.js";
 import { TransferSteps } from "./steps.js";
 
@@ -11,12 +11,9 @@ const leaseMs = 30_000;
 /** The remains of a move without a step between two sweeps are removed. */
 const sweepMs = 60 * 60_000;
 
-export interface TransferJobsModules {
-  readonly engine: Engine;
+export interface TransferJobsModules extends EngineModules {
   /** Absent: the engine is on another host. */
   readonly volumeFiles?: VolumeFiles | undefined;
-  readonly clock: Clock;
-  readonly log: Log;
 }
 
 /** The session in which an order came. */

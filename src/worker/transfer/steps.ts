@@ -1,18 +1,16 @@
 // Carries out one step of a transfer: finds the volumes in the engine, refuses what would harm them, and leaves the
 // files to `VolumeFiles`.
 
-import { type Clock, type Log, SwarmError } from "../../base/index.js";
-import type { Engine, EngineVolume } from "../../engine/index.js";
+import { SwarmError } from "../../base/index.js";
+import type { EngineVolume } from "../../engine/index.js";
 import { TransferStep } from "../../gen/skep/v1/transfer.js";
 import { copyName, parseCopyName } from "../../model/index.js";
 import { toCopyUser } from "../copies.js";
+import type { EngineModules } from "../engine-modules.js";
 import type { Step, StepResult, TransferKey, VolumeFiles } from "./files.js";
 
-export interface TransferStepsModules {
-  readonly engine: Engine;
+export interface TransferStepsModules extends EngineModules {
   readonly files: VolumeFiles;
-  readonly clock: Clock;
-  readonly log: Log;
   /** Whether a step of this move runs. */
   readonly isBusy: (moveId: string) => boolean;
 }

@@ -1,7 +1,7 @@
 // Reads the counters of this node's running containers in rounds, and reports their usage. A node without running
 // tasks asks its engine nothing and reports nothing.
 
-import { type Clock, type Counter, type Log, type Metrics, messageOf, sleep } from "../../base/index.js";
+import { type Counter, messageOf, sleep, type World } from "../../base/index.js";
 import type { ContainerStats, Engine } from "../../engine/index.js";
 import type { TaskAssignment, UsageReport } from "../../gen/skep/v1/dispatcher.js";
 import { usagePeriodMs, usageTasksMax } from "../../model/index.js";
@@ -25,11 +25,8 @@ export interface Sample extends RunningTask {
   readonly stats: ContainerStats | undefined;
 }
 
-export interface UsageSamplerModules {
+export interface UsageSamplerModules extends Omit<World, "random"> {
   readonly engine: Pick<Engine, "stats">;
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly metrics: Metrics;
   readonly running: () => readonly RunningTask[];
   readonly report: (report: UsageReport) => void;
 }

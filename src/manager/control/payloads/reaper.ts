@@ -1,15 +1,14 @@
 // Deletes old versions of secrets and configs that nothing uses. The previous version stays for a rollback.
 
-import { type Clock, sleep, Wake } from "../../../base/index.js";
+import { sleep, Wake } from "../../../base/index.js";
 import type { Payload } from "../../../gen/skep/v1/objects.js";
 import { type PayloadKind, payloadKinds, payloadName } from "../../../model/index.js";
 import {
   type ControlLoop,
   type RowChange,
   runControlLoop,
-  type Store,
   type View,
-  type Writer,
+  type WriterModules,
 } from "../../../store/index.js";
 import { unusedAmong } from "./users.js";
 import { versionsOf } from "./versions.js";
@@ -19,20 +18,14 @@ const versionsKept = 2;
 const recheckMs = 5_000;
 const deletedMax = 500;
 
-interface VersionReaperModules {
-  readonly store: Store;
-  readonly writer: Writer;
-  readonly clock: Clock;
-}
-
 export class VersionReaper implements ControlLoop {
   readonly tables = payloadKinds;
   readonly wakeup = new Wake();
-  readonly #modules: VersionReaperModules;
+  readonly #modules: WriterModules;
   /** Names that may have more versions than are kept. */
   readonly #names = { secret: new Set<string>(), config: new Set<string>() };
 
-  constructor(modules: VersionReaperModules) {
+  constructor(modules: WriterModules) {
     this.#modules = modules;
   }
 

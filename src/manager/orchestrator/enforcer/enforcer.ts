@@ -1,20 +1,19 @@
 // The loop that rejects tasks whose node no longer meets their constraints or reservations, or no longer offers
 // their host access or overlay networks.
 
-import { type Clock, Wake, type WallTime, wallTime } from "../../../base/index.js";
+import { Wake, type WallTime, wallTime } from "../../../base/index.js";
 import { type Node, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
-import { type ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import { managerStatus } from "../../../model/index.js";
 import {
   type ControlLoop,
   type RowChange,
   runControlLoop,
-  type Store,
   specOf,
   type Transaction,
   taskSpecOf,
   volumesToMove,
-  type Writer,
+  type WriterModules,
 } from "../../../store/index.js";
 import { hasUpdate } from "../service-context.js";
 import { take } from "../take.js";
@@ -24,19 +23,13 @@ import { type Rejection, rejections } from "./violations.js";
 const nodesMax = 100;
 const rowsMax = 500;
 
-export interface EnforcerModules {
-  readonly store: Store;
-  readonly writer: Writer;
-  readonly clock: Clock;
-}
-
 export class Enforcer implements ControlLoop {
   readonly tables = ["node"] as const;
   readonly wakeup = new Wake();
-  readonly #modules: EnforcerModules;
+  readonly #modules: WriterModules;
   readonly #nodes = new Set<string>();
 
-  constructor(modules: EnforcerModules) {
+  constructor(modules: WriterModules) {
     this.#modules = modules;
   }
 

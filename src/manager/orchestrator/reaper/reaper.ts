@@ -1,6 +1,6 @@
 // The loop that deletes: removed tasks that have stopped, history beyond the limit, and revisions that are not needed.
 
-import { type Clock, type Timer, Wake } from "../../../base/index.js";
+import { type Timer, Wake } from "../../../base/index.js";
 import { type Revision, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { isOnNode, isTerminal, isWanted, stateOf, tasksMax } from "../../../model/index.js";
 import {
@@ -8,11 +8,10 @@ import {
   type RowChange,
   revisionId,
   runControlLoop,
-  type Store,
   slotKey,
   specOf,
   type Transaction,
-  type Writer,
+  type WriterModules,
 } from "../../../store/index.js";
 import { take, takeEntries } from "../take.js";
 import { excessHistory, historyLimit, isHistory } from "./history.js";
@@ -27,16 +26,10 @@ const rowsMax = 1_000;
  */
 const revisionsAfterMs = 1_000;
 
-export interface ReaperModules {
-  readonly store: Store;
-  readonly writer: Writer;
-  readonly clock: Clock;
-}
-
 export class Reaper implements ControlLoop {
   readonly tables = ["task", "service"] as const;
   readonly wakeup = new Wake();
-  readonly #modules: ReaperModules;
+  readonly #modules: WriterModules;
   /** Tasks to delete. Each is checked again before its deletion. */
   readonly #tasks = new Set<string>();
   /** Slots whose history may be too long: key of the slot index → its service. */
@@ -46,7 +39,7 @@ export class Reaper implements ControlLoop {
   /** Runs until the revisions are checked. */
   #revisionsTimer: Timer | undefined;
 
-  constructor(modules: ReaperModules) {
+  constructor(modules: WriterModules) {
     this.#modules = modules;
   }
 

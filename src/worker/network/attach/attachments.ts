@@ -1,17 +1,8 @@
 // Gets addresses for the plain containers of this node. The node always reports its whole list: the engine's attached
 // containers, and the requests under way. So an address that nothing uses ends by itself, also after a crash.
 
-import {
-  type Clock,
-  type ErrorKind,
-  httpStatusOf,
-  type Log,
-  newId,
-  type Random,
-  SwarmError,
-  sleep,
-} from "../../../base/index.js";
-import { type AttachedContainer, attachmentOption, type Engine } from "../../../engine/index.js";
+import { type ErrorKind, httpStatusOf, newId, type Random, SwarmError, sleep } from "../../../base/index.js";
+import { type AttachedContainer, attachmentOption } from "../../../engine/index.js";
 import type { AttachmentRefusals, AttachmentReport, TaskAddress } from "../../../gen/skep/v1/dispatcher.js";
 import { AttachmentSpec } from "../../../gen/skep/v1/objects.js";
 import {
@@ -23,6 +14,7 @@ import {
   type NetworkAttacher,
   type Reservation,
 } from "../../../model/index.js";
+import type { EngineModules } from "../../engine-modules.js";
 import { macOf } from "../address.js";
 import { dnsOf } from "../dns/settings.js";
 import type { Networks } from "../networks.js";
@@ -38,16 +30,13 @@ const addressMs = 20_000;
 const knownMs = 2_000;
 const pollMs = 10;
 
-export interface AttachmentsModules {
-  readonly engine: Engine;
+export interface AttachmentsModules extends EngineModules {
   readonly networks: Pick<
     Networks,
     "setPublishers" | "published" | "rows" | "bridges" | "joining" | "dnsForPlain" | "namesCurrent"
   >;
   readonly containers?: ContainerHost;
-  readonly clock: Clock;
   readonly random: Random;
-  readonly log: Log;
   readonly reportChanged: () => void;
 }
 

@@ -1,7 +1,8 @@
 // Follows the plain containers of this engine that are attached to overlay networks, and the tasks with host ports there.
 
-import { type Clock, type Log, messageOf, type Random, sleep, ThrottledLog, Wake } from "../../../base/index.js";
-import type { AttachedContainer, Engine } from "../../../engine/index.js";
+import { messageOf, type Random, sleep, ThrottledLog, Wake } from "../../../base/index.js";
+import type { AttachedContainer } from "../../../engine/index.js";
+import type { EngineModules } from "../../engine-modules.js";
 import { type DefaultGateway, publisherOf } from "../host-ports/publishers.js";
 import type { Publisher } from "../host-ports/wanted.js";
 import { watchNetworks } from "../watchers.js";
@@ -10,11 +11,8 @@ import { watchNetworks } from "../watchers.js";
 const sweepMs = 30_000;
 const retryMs = 1_000;
 
-export interface AttachedContainersModules {
-  readonly engine: Engine;
-  readonly clock: Clock;
+export interface AttachedContainersModules extends EngineModules {
   readonly random: Random;
-  readonly log: Log;
   readonly hasNetworks: () => boolean;
   readonly adapt: (container: AttachedContainer) => Promise<void>;
   readonly reconnect: (container: AttachedContainer, signal: AbortSignal) => Promise<void>;

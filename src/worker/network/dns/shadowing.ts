@@ -2,10 +2,10 @@
 // containers with the same name. In such a network, each container gets Skep's search domain. A new task gets a
 // mounted resolv.conf, because a program such as nginx asks as soon as it starts. Other containers get their file edited.
 
-import { type Clock, childController, type Log, messageOf, sleep, ThrottledLog, Wake } from "../../../base/index.js";
-import type { Engine } from "../../../engine/index.js";
+import { childController, messageOf, sleep, ThrottledLog, Wake } from "../../../base/index.js";
 import type { TaskAssignment } from "../../../gen/skep/v1/dispatcher.js";
 import { payloadUses, targetPath } from "../../../model/index.js";
+import type { EngineModules } from "../../engine-modules.js";
 import type { ContainerHost } from "../attach/adapt.js";
 import type { NetworkRows } from "../rows.js";
 import { type DnsOffer, resolvConfOf, resolvConfTarget, withSearchDomain } from "./settings.js";
@@ -17,14 +17,11 @@ const gatherMs = 20;
 /** Writes a task's file and returns its path. It removes the files of tasks that are no longer `assigned`. */
 export type WriteResolvConf = (taskId: string, text: string, assigned: () => ReadonlySet<string>) => Promise<string>;
 
-export interface ShadowingModules {
-  readonly engine: Engine;
+export interface ShadowingModules extends EngineModules {
   readonly containers?: ContainerHost | undefined;
   readonly networks: () => readonly NetworkRows[];
   /** This host's data-path address. */
   readonly local: () => string;
-  readonly clock: Clock;
-  readonly log: Log;
 }
 
 export class Shadowing {
