@@ -1,7 +1,7 @@
 // Checks whether the engine answers: periodically, and at once after a call without an answer.
 
-import { type Clock, deferred, type Log, messageOf, Wake, wallTime } from "../base/index.js";
-import { type Engine, type EngineInfo, engineBounds } from "../engine/index.js";
+import { deferred, messageOf, Wake, wallTime } from "../base/index.js";
+import { type EngineInfo, engineBounds } from "../engine/index.js";
 import type { EngineHealth } from "../gen/skep/v1/dispatcher.js";
 import type { EngineModules } from "./engine-modules.js";
 
@@ -20,10 +20,7 @@ export interface EngineWatchModules extends EngineModules {
 }
 
 export class EngineWatch {
-  readonly #engine: Engine;
-  readonly #clock: Clock;
-  readonly #log: Log;
-  readonly #onChange: (watch: EngineWatch) => void;
+  readonly #modules: EngineWatchModules;
   readonly #checkRequested = new Wake();
   #pingsLeft = 0;
   #info: EngineInfo | undefined;
@@ -33,10 +30,7 @@ export class EngineWatch {
   readonly firstCheck = this.#firstCheck.promise;
 
   constructor(modules: EngineWatchModules) {
-    this.#engine = modules.engine;
-    this.#clock = modules.clock;
-    this.#log = modules.log;
-    this.#onChange = (watch) => modules.onChange(watch);
+    this.#modules = modules;
   }
 
   /** The engine's last description of itself; undefined while it has never answered. */
@@ -51,7 +45,7 @@ export class EngineWatch {
   /** The engine's health in the form that the leader gets. */
   get health(): EngineHealth {
     if (!this.#outage) return { silentFor: undefined, error: "" };
-    const silentMs = this.#clock.monotonic() - this.#outage.sinceMs;
+    const silentMs = this.#modules.clock.monotonic() - this.#outage.sinceMs;
     return { silentFor: wallTime(silentMs), error: this.#outage.error };
   }
 
@@ -65,20 +59,20 @@ export class EngineWatch {
     for (;;) {
       await this.#check(signal);
       this.#firstCheck.resolve();
-      await this.#checkRequested.waitAtMost(this.#clock, this.#outage ? recheckMs : checkMs, signal);
+      await this.#checkRequested.waitAtMost(this.#modules.clock, this.#outage ? recheckMs : checkMs, signal);
       // Many calls without an answer lead to one check at a time.
     }
   }
 
   async #check(signal: AbortSignal): Promise<void> {
-    const startedMs = this.#clock.monotonic();
+    const startedMs = this.#modules.clock.monotonic();
     try {
       if (!this.#outage && this.#pingsLeft > 0) {
         this.#pingsLeft -= 1;
-        return await this.#engine.ping(signal);
+        return await this.#modules.engine.ping(signal);
       }
       this.#pingsLeft = pingsMax;
-      const info = withKnownAmounts(await this.#engine.info(signal), this.#info);
+      const info = withKnownAmounts(await this.#modules.engine.info(signal), this.#info);
       if (info.inSwarm) this.#markUnresponsive(startedMs, inSwarmError);
       else this.#markResponsive(info);
     } catch (error) {
@@ -91,8 +85,8 @@ export class EngineWatch {
   #markUnresponsive(sinceMs: number, error: string): void {
     if (this.#outage) return;
     this.#outage = { sinceMs, error };
-    this.#log.warn("engine does not answer", { error });
-    this.#onChange(this);
+    this.#modules.log.warn("engine does not answer", { error });
+    this.#modules.onChange(this);
   }
 
   /** unresponsive → responsive. */
@@ -101,8 +95,8 @@ export class EngineWatch {
     const isNew = JSON.stringify(info) !== JSON.stringify(this.#info);
     this.#outage = undefined;
     this.#info = info;
-    if (wasSilent) this.#log.info("engine answers again", { version: info.version });
-    if (wasSilent || isNew) this.#onChange(this);
+    if (wasSilent) this.#modules.log.info("engine answers again", { version: info.version });
+    if (wasSilent || isNew) this.#modules.onChange(this);
   }
 }
 

@@ -3,18 +3,8 @@
 // registry while the image is here.
 // A task does not usually ask whether a tag is here, because the create tells. Engine 28 needs 15 ms for that question.
 
-import {
-  asError,
-  type Clock,
-  deferred,
-  isKind,
-  type Log,
-  messageOf,
-  orAborted,
-  SwarmError,
-  type Timer,
-} from "../base/index.js";
-import type { Engine, PullProgress } from "../engine/index.js";
+import { asError, deferred, isKind, messageOf, orAborted, SwarmError, type Timer } from "../base/index.js";
+import type { PullProgress } from "../engine/index.js";
 import type { TaskAssignment } from "../gen/skep/v1/dispatcher.js";
 import type { AbortFanOut } from "./abort-fan-out.js";
 import type { EngineModules } from "./engine-modules.js";
@@ -57,9 +47,7 @@ export interface ImageUser {
 }
 
 export class Images {
-  readonly #engine: Engine;
-  readonly #clock: Clock;
-  readonly #log: Log;
+  readonly #modules: EngineModules;
   readonly #pulls = new Map<string, Pull>();
   readonly #lookups = new Map<string, Promise<boolean>>();
   readonly #cooldownUntilMs = new Map<string, number>();
@@ -69,9 +57,7 @@ export class Images {
 
   constructor(abortFanOut: AbortFanOut, modules: EngineModules) {
     this.#abortFanOut = abortFanOut;
-    this.#engine = modules.engine;
-    this.#clock = modules.clock;
-    this.#log = modules.log;
+    this.#modules = modules;
   }
 
   /**
@@ -81,7 +67,7 @@ export class Images {
   async use(user: ImageUser, create: () => Promise<void>): Promise<void> {
     const image = user.task.spec?.container?.image ?? "";
     if (isImageId(image)) return create();
-    const isUnresponsive = (this.#cooldownUntilMs.get(registryHost(image)) ?? 0) > this.#clock.monotonic();
+    const isUnresponsive = (this.#cooldownUntilMs.get(registryHost(image)) ?? 0) > this.#modules.clock.monotonic();
     if (isUnresponsive || image.includes("@sha256:")) {
       await this.#pullIfMissing(image, user);
       return create();
@@ -120,7 +106,7 @@ export class Images {
   #hasImage(image: string): Promise<boolean> {
     let lookup = this.#lookups.get(image);
     if (lookup === undefined) {
-      lookup = this.#abortFanOut.withSignal((signal) => this.#engine.hasImage(image, signal));
+      lookup = this.#abortFanOut.withSignal((signal) => this.#modules.engine.hasImage(image, signal));
       this.#lookups.set(image, lookup);
       const forget = (): boolean => this.#lookups.delete(image);
       lookup.then(forget, forget);
@@ -144,7 +130,7 @@ export class Images {
 
   /** Ends an unneeded pull after a while, so that it does not hold up others. */
   #scheduleAbort(pull: Pull, image: string): void {
-    pull.idleTimer = this.#clock.after(idlePullMs, () => {
+    pull.idleTimer = this.#modules.clock.after(idlePullMs, () => {
       pull.stop.abort(new SwarmError("Aborted", `no task is waiting for ${image}`));
     });
   }
@@ -153,10 +139,10 @@ export class Images {
   async #waitUnlessUnresponsive(pull: Pull, image: string, signal: AbortSignal): Promise<Error | undefined> {
     if (await this.#canSkipPull(pull, image, signal)) {
       const registry = registryHost(image);
-      const nowMs = this.#clock.monotonic();
+      const nowMs = this.#modules.clock.monotonic();
       for (const [each, untilMs] of this.#cooldownUntilMs) if (untilMs <= nowMs) this.#cooldownUntilMs.delete(each);
       this.#cooldownUntilMs.set(registry, nowMs + registryCooldownMs);
-      this.#log.warn("registry not responding: using the local image", { registry });
+      this.#modules.log.warn("registry not responding: using the local image", { registry });
       return undefined;
     }
     return orAborted(pull.ended, signal);
@@ -165,11 +151,11 @@ export class Images {
   /** True when the registry is silent and the image is here. */
   async #canSkipPull(pull: Pull, image: string, signal: AbortSignal): Promise<boolean> {
     const isSilentFor = (ms: number): Promise<boolean> => orAborted(this.#timesOut(pull, ms), signal);
-    if (!(await isSilentFor(pull.startedMs + registryTimeoutMs - this.#clock.monotonic()))) return false;
-    const askedMs = this.#clock.monotonic();
+    if (!(await isSilentFor(pull.startedMs + registryTimeoutMs - this.#modules.clock.monotonic()))) return false;
+    const askedMs = this.#modules.clock.monotonic();
     if (!(await orAborted(this.#hasImage(image), signal))) return false;
     // A slow answer shows that the engine was stalled. The registry gets that time again.
-    return isSilentFor(this.#clock.monotonic() - askedMs);
+    return isSilentFor(this.#modules.clock.monotonic() - askedMs);
   }
 
   /** True when the registry sent nothing and the pull did not end within `leftMs`. */
@@ -180,7 +166,7 @@ export class Images {
         pull.watchers.delete(onResponse);
         resolve(false);
       };
-      const timer = this.#clock.after(Math.max(0, leftMs), () => {
+      const timer = this.#modules.clock.after(Math.max(0, leftMs), () => {
         pull.watchers.delete(onResponse);
         resolve(true);
       });
@@ -205,11 +191,11 @@ export class Images {
 
   #isFresh(pull: Pull, withinMs: number): boolean {
     if (pull.stop.signal.aborted) return false;
-    return pull.endedMs === undefined || this.#clock.monotonic() - pull.endedMs < withinMs;
+    return pull.endedMs === undefined || this.#modules.clock.monotonic() - pull.endedMs < withinMs;
   }
 
   #startPull(image: string, auth: string, order: number): Pull {
-    const startedMs = this.#clock.monotonic();
+    const startedMs = this.#modules.clock.monotonic();
     const { promise: ended, resolve: end } = deferred<Error | undefined>();
     const pull: Pull = {
       startedMs,
@@ -222,7 +208,7 @@ export class Images {
       endedMs: undefined,
     };
     const settle = (error: Error | undefined): void => {
-      pull.endedMs = this.#clock.monotonic();
+      pull.endedMs = this.#modules.clock.monotonic();
       pull.idleTimer?.cancel();
       end(error);
     };
@@ -231,8 +217,8 @@ export class Images {
       .then(
         () => settle(undefined),
         (error: unknown) => {
-          if (pull.stop.signal.aborted) this.#log.info("pull aborted", { image, why: messageOf(error) });
-          else this.#log.warn("pull failed", { image, error: messageOf(error) });
+          if (pull.stop.signal.aborted) this.#modules.log.info("pull aborted", { image, why: messageOf(error) });
+          else this.#modules.log.warn("pull failed", { image, error: messageOf(error) });
           // No task reuses this pull, because a silent engine may not have asked the registry.
           if (isKind(error, "Unavailable")) pull.stop.abort(error);
           settle(asError(error));
@@ -243,7 +229,7 @@ export class Images {
 
   #run(pull: Pull, image: string, auth: string, order: number, signal: AbortSignal): Promise<void> {
     const onProgress = (progress: PullProgress): void => notifyProgress(pull, progress);
-    return this.#semaphore.run(order, () => this.#engine.pull(image, auth, onProgress, signal), signal);
+    return this.#semaphore.run(order, () => this.#modules.engine.pull(image, auth, onProgress, signal), signal);
   }
 
   #evictOldest(): void {

@@ -46,18 +46,18 @@ export class Control {
 
   constructor(options: ControlOptions, modules: ControlModules) {
     const { store, random, managerStatuses } = modules;
-    const writes = new Writes(modules);
+    const parts = { ...modules, writes: new Writes(modules) };
     this.signal = options.signal;
     this.managerStatuses = managerStatuses;
-    this.services = new Services({ store, writes, random, clock: modules.clock });
-    this.history = new History({ store, writes, clock: modules.clock });
-    this.logins = new Logins({ ...modules, writes });
-    this.nodes = new Nodes({ store, writes, managerStatuses, clock: modules.clock });
-    this.networks = new Networks({ writes, random, clock: modules.clock });
-    this.payloads = new Payloads({ writes, random });
-    this.rotations = new Rotations({ store, writes, random, clock: modules.clock });
-    this.volumeRecords = new VolumeRecords({ writes });
-    this.cluster = new ClusterControl({ store, writes, ca: modules.ca });
+    this.services = new Services(parts);
+    this.history = new History(parts);
+    this.logins = new Logins(parts);
+    this.nodes = new Nodes(parts, managerStatuses);
+    this.networks = new Networks(parts);
+    this.payloads = new Payloads(parts);
+    this.rotations = new Rotations(parts);
+    this.volumeRecords = new VolumeRecords(parts);
+    this.cluster = new ClusterControl(parts);
     this.#store = store;
     this.#random = random;
     this.#readIndex = modules.readIndex;

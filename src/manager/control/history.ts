@@ -1,8 +1,8 @@
 // The specs of a service that are still kept: what each one changed, and the way back to any of them.
 
-import { type Clock, rpcError, SwarmError, type WallTime, wallTime } from "../../base/index.js";
+import { rpcError, SwarmError, type WallTime, wallTime } from "../../base/index.js";
 import type { Revision, Service } from "../../gen/skep/v1/objects.js";
-import type { Store, Transaction, View } from "../../store/index.js";
+import type { Transaction, View } from "../../store/index.js";
 import { findService } from "./find.js";
 import { checkPorts } from "./ingress.js";
 import { checkNetworksExist } from "./networks.js";
@@ -10,7 +10,7 @@ import { checkRollbackPayloads } from "./payloads/users.js";
 import { specChanges } from "./spec-changes.js";
 import { rollbackStarted } from "./update.js";
 import { checkVersion } from "./version.js";
-import type { Writes } from "./write.js";
+import type { PartModules } from "./write.js";
 
 export interface HistoryEntry {
   readonly revision: Revision;
@@ -36,24 +36,20 @@ export function historyOf(view: View, service: Service): readonly HistoryEntry[]
 }
 
 export class History {
-  readonly #store: Store;
-  readonly #writes: Writes;
-  readonly #clock: Clock;
+  readonly #modules: PartModules;
 
-  constructor(modules: { readonly store: Store; readonly writes: Writes; readonly clock: Clock }) {
-    this.#store = modules.store;
-    this.#writes = modules.writes;
-    this.#clock = modules.clock;
+  constructor(modules: PartModules) {
+    this.#modules = modules;
   }
 
   /** Rolls a service back to the kept revision `to`. `version`: the one the caller saw; undefined accepts any. */
   async rollBackTo(requestId: string, input: string, to: number, version: number | undefined): Promise<void> {
-    const { id } = findService(this.#store, input);
-    await this.#writes.once(requestId, (tx) => {
+    const { id } = findService(this.#modules.store, input);
+    await this.#modules.writes.once(requestId, (tx) => {
       const service = tx.table("service").get(id);
       if (service === undefined) throw new SwarmError("NotFound", `service ${id} not found`);
       if (version !== undefined) checkVersion(service, version);
-      rollBackTo(tx, service, to, wallTime(this.#clock.now()));
+      rollBackTo(tx, service, to, wallTime(this.#modules.clock.now()));
       return "";
     });
   }

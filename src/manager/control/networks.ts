@@ -1,6 +1,6 @@
 // Creates and removes the swarm's networks, and finds the networks that a service names.
 
-import { type Clock, newId, type Random, rpcError, SwarmError, wallTime } from "../../base/index.js";
+import { newId, rpcError, SwarmError, wallTime } from "../../base/index.js";
 import { Network, NodeState, type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import type { NetworkAttachmentConfig, NetworkSpec, ServiceSpec } from "../../gen/skep/v1/specs.js";
 import {
@@ -25,7 +25,7 @@ import {
 import { nameKey, requireWritable, specOf, type Transaction, type View } from "../../store/index.js";
 import { findNetwork } from "./find.js";
 import { checkIngressUnused, checkNoIngress } from "./ingress.js";
-import type { Writes } from "./write.js";
+import type { PartModules } from "./write.js";
 
 /** The maximum number of networks. Each one is a bridge and two devices on every node that takes part. */
 const networksMax = 10_000;
@@ -33,30 +33,26 @@ const networksMax = 10_000;
 const predefinedNames: ReadonlySet<string> = new Set(["bridge", "host", "none", "default"]);
 
 export class Networks {
-  readonly #writes: Writes;
-  readonly #random: Random;
-  readonly #clock: Clock;
+  readonly #modules: PartModules;
 
-  constructor(modules: { readonly writes: Writes; readonly random: Random; readonly clock: Clock }) {
-    this.#writes = modules.writes;
-    this.#random = modules.random;
-    this.#clock = modules.clock;
+  constructor(modules: PartModules) {
+    this.#modules = modules;
   }
 
   /** Returns the new network's id. The allocator then gives it a subnet and everything else it needs. */
   async create(requestId: string, asked: NetworkRequest): Promise<string> {
     const request = { ...asked, spec: withoutEmptyIpam(asked.spec) };
     validateNetwork(request);
-    const id = newId(this.#random);
-    return this.#writes.once(requestId, (tx) => createNetwork(tx, id, request));
+    const id = newId(this.#modules.random);
+    return this.#modules.writes.once(requestId, (tx) => createNetwork(tx, id, request));
   }
 
   /** From now on nobody sees or joins the network. Its row is deleted once its last container is gone. */
   async remove(requestId: string, input: string): Promise<void> {
-    await this.#writes.once(requestId, (tx) => {
+    await this.#modules.writes.once(requestId, (tx) => {
       const network = findNetwork(tx, input);
       checkRemovable(tx, network);
-      tx.put("network", { ...network, removedAt: wallTime(this.#clock.now()) });
+      tx.put("network", { ...network, removedAt: wallTime(this.#modules.clock.now()) });
       return "";
     });
   }

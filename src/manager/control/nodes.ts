@@ -1,36 +1,27 @@
 // Changes nodes, and removes them for good.
 
-import { type Clock, rpcError, SwarmError, wallTime } from "../../base/index.js";
+import { rpcError, SwarmError, wallTime } from "../../base/index.js";
 import { type Node, NodeState } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability, NodeRole, type NodeSpec } from "../../gen/skep/v1/specs.js";
 import { isOnNode, orphanedStatus, withRemovedNode } from "../../model/index.js";
-import { levelTooLowError, nodeLevel, type Store, type Transaction } from "../../store/index.js";
+import { levelTooLowError, nodeLevel, type Transaction } from "../../store/index.js";
 import { demotionError } from "./demotion.js";
 import { findNode } from "./find.js";
 import type { ManagerStatuses } from "./manager-statuses.js";
 import { requireStorableNode } from "./storable.js";
 import { checkVersion } from "./version.js";
-import type { Writes } from "./write.js";
+import type { PartModules } from "./write.js";
 
 /** The maximum number of tasks orphaned in one transaction: far fewer than an entry holds. */
 const orphansMax = 500;
 
 export class Nodes {
-  readonly #store: Store;
-  readonly #writes: Writes;
+  readonly #modules: PartModules;
   readonly #managerStatuses: ManagerStatuses;
-  readonly #clock: Clock;
 
-  constructor(modules: {
-    readonly store: Store;
-    readonly writes: Writes;
-    readonly managerStatuses: ManagerStatuses;
-    readonly clock: Clock;
-  }) {
-    this.#store = modules.store;
-    this.#writes = modules.writes;
-    this.#managerStatuses = modules.managerStatuses;
-    this.#clock = modules.clock;
+  constructor(modules: PartModules, managerStatuses: ManagerStatuses) {
+    this.#modules = modules;
+    this.#managerStatuses = managerStatuses;
   }
 
   /**
@@ -38,8 +29,8 @@ export class Nodes {
    * the caller saw.
    */
   async update(requestId: string, input: string, version: number, spec: NodeSpec): Promise<void> {
-    const { id } = findNode(this.#store, input);
-    await this.#writes.once(requestId, (tx) => {
+    const { id } = findNode(this.#modules.store, input);
+    await this.#modules.writes.once(requestId, (tx) => {
       const node = tx.table("node").get(id);
       if (node === undefined) throw new SwarmError("NotFound", `node ${id} not found`);
       this.#checkRoleChange(tx, node, spec.desiredRole);
@@ -52,7 +43,7 @@ export class Nodes {
 
   /** The rows as `update` would leave them. It fails with the same errors. Nothing is written. */
   dryRun(input: string, spec: NodeSpec): { readonly draft: Transaction; readonly node: Node } {
-    return this.#store.dryRun((draft) => {
+    return this.#modules.store.dryRun((draft) => {
       const before = findNode(draft, input);
       this.#checkRoleChange(draft, before, spec.desiredRole);
       requireStorableNode(draft, spec);
@@ -69,12 +60,12 @@ export class Nodes {
    */
   async remove(requestId: string, input: string, force: boolean): Promise<void> {
     // After a finished removal a repeated request would find no such node (C3).
-    if (this.#store.table("request").get(requestId) !== undefined) return;
-    const { id } = findNode(this.#store, input);
-    while (await this.#writes.step((tx) => this.#orphanBatch(tx, id, force))) {
+    if (this.#modules.store.table("request").get(requestId) !== undefined) return;
+    const { id } = findNode(this.#modules.store, input);
+    while (await this.#modules.writes.step((tx) => this.#orphanBatch(tx, id, force))) {
       // Each pass orphans up to `orphansMax` tasks of this node. It ends: while the node is down it gets no new ones.
     }
-    await this.#writes.once(requestId, (tx) => {
+    await this.#modules.writes.once(requestId, (tx) => {
       const node = findNode(tx, id);
       this.#checkRemovable(node, force);
       this.#orphan(tx, runningTasks(tx, id));
@@ -92,7 +83,7 @@ export class Nodes {
     const { drainingSince: before, ...rest } = node;
     const changed = { ...rest, spec, specVersion };
     if (spec.availability !== NodeAvailability.DRAIN) return changed;
-    return { ...changed, drainingSince: before ?? wallTime(this.#clock.now()) };
+    return { ...changed, drainingSince: before ?? wallTime(this.#modules.clock.now()) };
   }
 
   #checkRoleChange(tx: Transaction, node: Node, role: NodeRole): void {
@@ -126,13 +117,13 @@ export class Nodes {
   }
 
   #orphan(tx: Transaction, taskIds: readonly string[]): void {
-    const now = wallTime(this.#clock.now());
+    const now = wallTime(this.#modules.clock.now());
     const message = "Task belonged to a node that has been deleted";
     for (const id of taskIds) tx.setStatus(id, orphanedStatus(tx.table("task").get(id), now, message));
   }
 
   #rememberRemoved(tx: Transaction, node: Node): void {
-    if (tx.cluster) tx.put("cluster", withRemovedNode(tx.cluster, node, this.#clock.now()));
+    if (tx.cluster) tx.put("cluster", withRemovedNode(tx.cluster, node, this.#modules.clock.now()));
   }
 }
 

@@ -1,10 +1,10 @@
 // Services: create, update, remove.
 
-import { type Clock, newId, type Random, rpcError, type WallTime, wallTime } from "../../base/index.js";
+import { newId, rpcError, type WallTime, wallTime } from "../../base/index.js";
 import { Service } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { checkServiceLimits, generatedName, isJob, validateHealthTest, validateService } from "../../model/index.js";
-import { nameKey, type Store, type Transaction, type View } from "../../store/index.js";
+import { nameKey, type Transaction, type View } from "../../store/index.js";
 import { checkTaskCapacity } from "./capacity.js";
 import { findService } from "./find.js";
 import { checkPorts } from "./ingress.js";
@@ -12,7 +12,7 @@ import { withNetworkIds } from "./networks.js";
 import { checkPayloadsExist } from "./payloads/users.js";
 import { putRevision } from "./revisions.js";
 import { type UpdateOptions, updateService } from "./update.js";
-import type { Writes } from "./write.js";
+import type { PartModules } from "./write.js";
 
 /** How often a free name is looked for; after that the name gets a number. */
 const generatedNameTries = 10;
@@ -28,21 +28,10 @@ export interface ServiceRequest {
 }
 
 export class Services {
-  readonly #store: Store;
-  readonly #writes: Writes;
-  readonly #random: Random;
-  readonly #clock: Clock;
+  readonly #modules: PartModules;
 
-  constructor(modules: {
-    readonly store: Store;
-    readonly writes: Writes;
-    readonly random: Random;
-    readonly clock: Clock;
-  }) {
-    this.#clock = modules.clock;
-    this.#store = modules.store;
-    this.#writes = modules.writes;
-    this.#random = modules.random;
+  constructor(modules: PartModules) {
+    this.#modules = modules;
   }
 
   /** Returns the new service's id. A service without a name gets one. */
@@ -50,8 +39,8 @@ export class Services {
     const named = this.#named(asked);
     validateService(named);
     validateHealthTest(named);
-    const id = newId(this.#random);
-    return this.#writes.once(requestId, (tx) => createService(tx, id, named, this.#now()));
+    const id = newId(this.#modules.random);
+    return this.#modules.writes.once(requestId, (tx) => createService(tx, id, named, this.#now()));
   }
 
   /** `version`: the one the caller saw (C2). */
@@ -62,11 +51,11 @@ export class Services {
     asked: ServiceSpec,
     options: UpdateOptions,
   ): Promise<void> {
-    const { id } = findService(this.#store, input);
+    const { id } = findService(this.#modules.store, input);
     const named = this.#named(asked);
     // A rollback does not use the request's spec, so a wrong one must not prevent it.
     if (!options.rollback) validateService(named);
-    await this.#writes.once(requestId, (tx) => {
+    await this.#modules.writes.once(requestId, (tx) => {
       updateService(tx, id, version, named, options);
       return "";
     });
@@ -78,11 +67,11 @@ export class Services {
    */
   dryRun<T>(request: ServiceRequest, inspect: (draft: Transaction, id: string) => T): T {
     const named = this.#named(request.spec);
-    const known = request.service === undefined ? undefined : findService(this.#store, request.service);
+    const known = request.service === undefined ? undefined : findService(this.#modules.store, request.service);
     if (!request.options.rollback) validateService(named);
     if (known === undefined) validateHealthTest(named);
-    return this.#store.dryRun((tx) => {
-      const id = known?.id ?? newId(this.#random);
+    return this.#modules.store.dryRun((tx) => {
+      const id = known?.id ?? newId(this.#modules.random);
       if (known === undefined) createService(tx, id, named, this.#now());
       else updateService(tx, id, request.version ?? known.meta?.version ?? 0, named, request.options);
       return inspect(tx, id);
@@ -91,14 +80,14 @@ export class Services {
 
   /** The service's row is deleted at once. The orchestrator then ends its tasks and deletes its revisions. */
   async remove(requestId: string, input: string): Promise<void> {
-    await this.#writes.once(requestId, (tx) => {
+    await this.#modules.writes.once(requestId, (tx) => {
       tx.delete("service", findService(tx, input).id);
       return "";
     });
   }
 
   #now(): WallTime {
-    return wallTime(this.#clock.now());
+    return wallTime(this.#modules.clock.now());
   }
 
   #named(spec: ServiceSpec): ServiceSpec {
@@ -108,10 +97,10 @@ export class Services {
 
   #freeName(): string {
     for (let attempt = 0; attempt < generatedNameTries; attempt++) {
-      const name = generatedName(this.#random);
-      if (!isTaken(this.#store, name)) return name;
+      const name = generatedName(this.#modules.random);
+      if (!isTaken(this.#modules.store, name)) return name;
     }
-    return `${generatedName(this.#random)}${Math.floor(this.#random.next() * 1e6)}`;
+    return `${generatedName(this.#modules.random)}${Math.floor(this.#modules.random.next() * 1e6)}`;
   }
 }
 

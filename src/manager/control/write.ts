@@ -1,7 +1,14 @@
 // Writes for users: once per request id, within Docker's 20 seconds, and with Docker's texts for failures.
 
-import { asError, type Clock, orTimeout, rpcError, SwarmError } from "../../base/index.js";
-import { ChangeTooLarge, NotLeader, type Transaction, UnknownOutcome, type Writer } from "../../store/index.js";
+import { asError, type Clock, orTimeout, type Random, rpcError, SwarmError } from "../../base/index.js";
+import {
+  ChangeTooLarge,
+  NotLeader,
+  type Store,
+  type Transaction,
+  UnknownOutcome,
+  type Writer,
+} from "../../store/index.js";
 
 /** Docker's swarmRequestTimeout. */
 const requestTimeoutMs = 20_000;
@@ -96,4 +103,12 @@ function errnoCode(error: unknown): string | undefined {
     if (typeof code === "string") return code;
   }
   return undefined;
+}
+
+/** What `Control` gives to each of its parts. */
+export interface PartModules {
+  readonly store: Store;
+  readonly writes: Writes;
+  readonly clock: Clock;
+  readonly random: Random;
 }

@@ -1,12 +1,12 @@
 // Secrets or configs: create, update, remove, prune.
 
-import { newId, type Random, rpcError } from "../../../base/index.js";
+import { newId, rpcError } from "../../../base/index.js";
 import type { Payload } from "../../../gen/skep/v1/objects.js";
 import { PayloadSpec } from "../../../gen/skep/v1/specs.js";
 import { type PayloadKind, payloadKinds, payloadName, validatePayload } from "../../../model/index.js";
 import { requireWritable, type Transaction } from "../../../store/index.js";
 import { outOfSequence } from "../version.js";
-import type { Writes } from "../write.js";
+import type { PartModules } from "../write.js";
 import { servicesUsing, unusedAmong } from "./users.js";
 import { findPayload, versionsOf } from "./versions.js";
 
@@ -14,20 +14,18 @@ import { findPayload, versionsOf } from "./versions.js";
 const payloadsBytesMax = 256 * 1024 * 1024;
 
 export class Payloads {
-  readonly #writes: Writes;
-  readonly #random: Random;
+  readonly #modules: PartModules;
 
-  constructor(modules: { readonly writes: Writes; readonly random: Random }) {
-    this.#writes = modules.writes;
-    this.#random = modules.random;
+  constructor(modules: PartModules) {
+    this.#modules = modules;
   }
 
   /** Returns the new id. */
   async create(requestId: string, kind: PayloadKind, spec: PayloadSpec): Promise<string> {
     validatePayload(kind, spec);
-    const row = { id: newId(this.#random), meta: undefined, spec, number: 1 };
+    const row = { id: newId(this.#modules.random), meta: undefined, spec, number: 1 };
     const name = payloadName(row);
-    return this.#writes.once(requestId, (tx) => {
+    return this.#modules.writes.once(requestId, (tx) => {
       requireWritable(tx, kind, `a ${kind}`);
       if (versionsOf(tx, kind, name).length > 0) throw rpcError("AlreadyExists", `${kind} ${name} already exists`);
       putVersion(tx, kind, row);
@@ -43,7 +41,7 @@ export class Payloads {
     version: number,
     asked: PayloadSpec,
   ): Promise<void> {
-    await this.#writes.once(requestId, (tx) => {
+    await this.#modules.writes.once(requestId, (tx) => {
       const row = findPayload(tx, kind, input);
       if (asked.annotations?.name !== payloadName(row) || (asked.data.length > 0 && !hasData(row, asked.data))) {
         const hint =
@@ -58,7 +56,7 @@ export class Payloads {
 
   /** Removes all versions. The id of an old version removes only that version. Running tasks keep their files. */
   async remove(requestId: string, kind: PayloadKind, input: string): Promise<void> {
-    await this.#writes.once(requestId, (tx) => {
+    await this.#modules.writes.once(requestId, (tx) => {
       const row = findPayload(tx, kind, input);
       const versions = versionsOf(tx, kind, payloadName(row));
       const removed = versions[0]?.id === row.id ? versions : [row];
@@ -74,7 +72,7 @@ export class Payloads {
 
   /** Removes the old versions that are kept only for a rollback. Returns their ids. */
   async prune(requestId: string, kind: PayloadKind, input: string): Promise<readonly string[]> {
-    const removed = await this.#writes.once(requestId, (tx) => {
+    const removed = await this.#modules.writes.once(requestId, (tx) => {
       const old = versionsOf(tx, kind, payloadName(findPayload(tx, kind, input))).slice(1);
       const ids = unusedAmong(tx, kind, old, { keepsRollback: false }).map(({ id }) => id);
       for (const id of ids) tx.delete(kind, id);

@@ -1,12 +1,12 @@
 // Makes another version of a secret or config the current version, and updates the services that use it.
 
-import { type Clock, newId, type Random, rpcError, wallTime } from "../../../base/index.js";
+import { newId, rpcError, wallTime } from "../../../base/index.js";
 import type { Payload, Service } from "../../../gen/skep/v1/objects.js";
 import { PayloadSpec, type TemplateDriver } from "../../../gen/skep/v1/specs.js";
 import { deepEqual, type PayloadKind, payloadName, validatePayload } from "../../../model/index.js";
-import type { Store, Transaction } from "../../../store/index.js";
+import type { Transaction } from "../../../store/index.js";
 import { rollbackStarted } from "../update.js";
-import type { Writes } from "../write.js";
+import type { PartModules } from "../write.js";
 import { outdatedServices, updateServices, type VersionRollout } from "./move.js";
 import { hasData, putVersion } from "./payloads.js";
 import { servicesUsing } from "./users.js";
@@ -30,17 +30,10 @@ export interface RotationResult {
   readonly services: readonly Service[];
 }
 
-interface RotationsModules {
-  readonly store: Store;
-  readonly writes: Writes;
-  readonly random: Random;
-  readonly clock: Clock;
-}
-
 export class Rotations {
-  readonly #modules: RotationsModules;
+  readonly #modules: PartModules;
 
-  constructor(modules: RotationsModules) {
+  constructor(modules: PartModules) {
     this.#modules = modules;
   }
 
