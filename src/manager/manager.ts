@@ -13,10 +13,10 @@ import type { Message } from "../gen/skep/raft/v1/messages.js";
 import type { Membership } from "../gen/skep/raft/v1/raft.js";
 import type { Quorum } from "../model/index.js";
 import { RaftMember, type RaftModules, type RaftOptions, type RaftStatus, type StateMachine } from "../raft/index.js";
-import { NotLeader, Store, UnknownOutcome, type Writer } from "../store/index.js";
+import { isLeadershipLost, Store, type Writer } from "../store/index.js";
 import { bootstrapSwarm, type NewSwarm } from "./bootstrap.js";
 import type { KeyPair, Pki } from "./ca/index.js";
-import { type Control, type ManagerStatuses } from "./control/index.js";
+import type { Control, ManagerStatuses } from "./control/index.js";
 import { exposeData } from "./insight/index.js";
 import { LeaderRuntime } from "./leader-runtime.js";
 import { localControl } from "./local-control.js";
@@ -408,9 +408,4 @@ function stateMachineOf(store: Store): StateMachine {
     snapshot: () => store.snapshot(),
     restore: (chunks) => store.restore(chunks),
   };
-}
-
-/** Whether the error means that leadership is lost, or may be. */
-function isLeadershipLost(error: unknown): boolean {
-  return error instanceof NotLeader || error instanceof UnknownOutcome;
 }

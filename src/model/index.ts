@@ -52,6 +52,7 @@ export type { Quorum, QuorumManager } from "./quorum.js";
 export { withRemovedNode } from "./removed.js";
 export * from "./resources.js";
 export { backoffMaxMs, mayRestart, ranPastBackoffReset, restartRecordAfterExit } from "./restarts.js";
+export * from "./roles.js";
 export { certificatesIn, trustedRoots } from "./roots.js";
 export type { SessionPeer } from "./session-peer.js";
 export { specWarnings } from "./spec-warnings.js";

@@ -26,8 +26,8 @@ export {
   requireWritable,
 } from "./format.js";
 export { boundVolumesOf, type DataUser, dataUserForSpec, dataUserOf, isBoundToHome, slotWithHome } from "./homes.js";
-export { networkLackingNodeAddress, predecessorOf, revisionOf, specOf, taskSpecOf } from "./joins.js";
-export { NotLeader, type ReplicatedLog, UnknownOutcome } from "./log.js";
+export { networkLackingNodeAddress, nodeNameById, predecessorOf, revisionOf, specOf, taskSpecOf } from "./joins.js";
+export { isLeadershipLost, NotLeader, type ReplicatedLog, UnknownOutcome } from "./log.js";
 export { ingressOf, isMeshUsed, networkIdsOf, portHolders } from "./mesh.js";
 export { homedVolumesOf, switchingVolumeOf, volumesToMove } from "./moves.js";
 export {
@@ -37,6 +37,7 @@ export {
   type Rows,
   revisionId,
   slotKey,
+  slotKeyOf,
   type TableName,
   tableNames,
 } from "./schema.js";

@@ -3,7 +3,7 @@
 import { invariant } from "../base/index.js";
 import { type Network, type Node, type Revision, type Service, type Task, TaskState } from "../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
-import { isOnNode, isWanted } from "../model/index.js";
+import { isOnNode, isWanted, nodeName } from "../model/index.js";
 import { revisionId, slotKey } from "./schema.js";
 import type { View } from "./view.js";
 
@@ -57,4 +57,10 @@ export function revisionOf(view: View, serviceId: string, number: number): Revis
   const revision = view.table("revision").get(revisionId(serviceId, number));
   invariant(revision?.spec !== undefined, "a revision that is pointed to exists", { serviceId, number });
   return revision as Revision & { readonly spec: ServiceSpec };
+}
+
+/** The name of a node, or its id if it was removed. */
+export function nodeNameById(view: View, id: string): string {
+  const node = view.table("node").get(id);
+  return node === undefined ? id : nodeName(node);
 }

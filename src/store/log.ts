@@ -27,3 +27,8 @@ export interface ReplicatedLog {
    */
   propose(data: Uint8Array, term: number): Promise<void>;
 }
+
+/** Whether the error means that leadership is lost, or may be. */
+export function isLeadershipLost(error: unknown): boolean {
+  return error instanceof NotLeader || error instanceof UnknownOutcome;
+}

@@ -15,9 +15,8 @@ import type {
   Task,
 } from "../gen/skep/v1/objects.js";
 
-import { NodeRole } from "../gen/skep/v1/specs.js";
 import type { Volume } from "../gen/skep/v1/volume.js";
-import { payloadName } from "../model/index.js";
+import { isOrBecomesManager, payloadName } from "../model/index.js";
 
 /** Row type per table. */
 export interface Rows {
@@ -128,10 +127,6 @@ export const anyManager = "manager";
  */
 export const inMesh = "mesh";
 
-function isOrBecomesManager({ spec, role, manager }: Node): boolean {
-  return spec?.desiredRole === NodeRole.MANAGER || role === NodeRole.MANAGER || manager !== undefined;
-}
-
 /** Key of the `name` index of services. It ignores case, since two names that differ only in case clash. */
 export function nameKey(name: string): string {
   return name.toLowerCase();
@@ -140,6 +135,11 @@ export function nameKey(name: string): string {
 /** Key of the `slot` index of tasks: the slot of a replicated service, the node of a global one. */
 export function slotKey(serviceId: string, slot: number, nodeId: string): string {
   return slot > 0 ? `${serviceId}/${slot}` : `${serviceId}/${nodeId}`;
+}
+
+/** The slot's key in the `slot` index of tasks. */
+export function slotKeyOf({ serviceId, slot, nodeId }: Pick<Task, "serviceId" | "slot" | "nodeId">): string {
+  return slotKey(serviceId, slot, nodeId);
 }
 
 /** Id of a revision row. */

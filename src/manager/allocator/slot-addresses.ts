@@ -3,7 +3,7 @@
 
 import { type Network, type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import { isWanted, stateOf } from "../../model/index.js";
-import { networkIdsOf, slotKey, taskSpecOf, type View } from "../../store/index.js";
+import { networkIdsOf, slotKeyOf, taskSpecOf, type View } from "../../store/index.js";
 import { otherTasksInSlot } from "./unplaced.js";
 
 export class SlotAddresses {
@@ -16,7 +16,7 @@ export class SlotAddresses {
   claim(view: View, task: Task): void {
     // The row of the replaced task may be gone.
     for (const id of [task.restart?.replaces ?? "", ...otherTasksInSlot(view, task).map((other) => other.id)]) {
-      for (const address of view.table("address").by("owner", id)) this.#slots.set(address.id, slotOf(task));
+      for (const address of view.table("address").by("owner", id)) this.#slots.set(address.id, slotKeyOf(task));
     }
   }
 
@@ -36,7 +36,7 @@ export class SlotAddresses {
 
   /** The address that is kept for the task in this network. */
   keptFor(view: View, task: Task, network: Network): string | undefined {
-    for (const id of this.#kept.get(slotOf(task)) ?? []) {
+    for (const id of this.#kept.get(slotKeyOf(task)) ?? []) {
       const row = view.table("address").get(id);
       if (row?.endedAt && row.networkId === network.id) return id.slice(network.id.length + 1);
     }
@@ -55,8 +55,4 @@ export class SlotAddresses {
     this.#slots.clear();
     this.#kept.clear();
   }
-}
-
-function slotOf({ serviceId, slot, nodeId }: Task): string {
-  return slotKey(serviceId, slot, nodeId);
 }

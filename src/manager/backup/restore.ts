@@ -6,6 +6,7 @@ import { BackupHeader } from "../../gen/skep/v1/backup.js";
 import type { Cluster, Node, NodeCertificate } from "../../gen/skep/v1/objects.js";
 import { NodeRole } from "../../gen/skep/v1/specs.js";
 import { SnapshotChunk } from "../../gen/skep/v1/store.js";
+import { isOrBecomesManager } from "../../model/index.js";
 import type { Sealer } from "../../raft/index.js";
 import { Store, type Transaction } from "../../store/index.js";
 import { retireRaftIds } from "../members/index.js";
@@ -93,7 +94,7 @@ function makeOnlyManager(tx: Transaction, header: BackupHeader, { raftId, addr, 
   for (const node of nodes) {
     if (node.id === header.nodeId)
       tx.put("node", { ...asRole(node, NodeRole.MANAGER, tx), certificate, manager: { raftId, addr } });
-    else if (isManager(node)) tx.put("node", { ...asRole(node, NodeRole.WORKER, tx), manager: undefined });
+    else if (isOrBecomesManager(node)) tx.put("node", { ...asRole(node, NodeRole.WORKER, tx), manager: undefined });
   }
 }
 
@@ -107,10 +108,6 @@ function asRole(node: Node, role: NodeRole, tx: Transaction): Node {
   invariant(node.spec, "a node has a spec", { nodeId: node.id });
   if (node.spec.desiredRole === role) return { ...node, role };
   return { ...node, role, spec: { ...node.spec, desiredRole: role }, specVersion: tx.version + 1 };
-}
-
-function isManager({ role, spec, manager }: Node): boolean {
-  return role === NodeRole.MANAGER || spec?.desiredRole === NodeRole.MANAGER || manager !== undefined;
 }
 
 async function readHeader(frames: AsyncIterator<Frame>): Promise<Uint8Array> {

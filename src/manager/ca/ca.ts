@@ -17,7 +17,7 @@ import type { IssueRequest, IssueResponse } from "../../gen/skep/v1/ca.js";
 import { Node, NodeState, type RootCa } from "../../gen/skep/v1/objects.js";
 import { type CaConfig, NodeAvailability, type NodeRole } from "../../gen/skep/v1/specs.js";
 import { trustedRoots } from "../../model/index.js";
-import { type LoopModules, NotLeader, type Transaction, UnknownOutcome, type View } from "../../store/index.js";
+import { isLeadershipLost, type LoopModules, type Transaction, type View } from "../../store/index.js";
 import { type CertificateGrant, type Credential, grantFor } from "./grant.js";
 import type { IssuedCertificate, SigningRoot } from "./pki.js";
 import { nodeProfile } from "./profile.js";
@@ -232,10 +232,6 @@ function newNode(id: string, role: NodeRole, { hostname, availability }: JoinInf
     status: { state: NodeState.UNKNOWN },
     role,
   });
-}
-
-function isLeadershipLost(error: unknown): boolean {
-  return error instanceof NotLeader || error instanceof UnknownOutcome;
 }
 
 /** The caller may ask again safely. At worst a node row is left over, for which nobody has a certificate. */

@@ -2,7 +2,7 @@
 
 import { rpcError, type SwarmError } from "../../base/index.js";
 import type { Node } from "../../gen/skep/v1/objects.js";
-import { NodeRole } from "../../gen/skep/v1/specs.js";
+import { isDesiredManager } from "../../model/index.js";
 import { anyManager, type View } from "../../store/index.js";
 import type { ManagerStatus, ManagerStatuses } from "./manager-statuses.js";
 
@@ -19,10 +19,6 @@ export function demotionError(node: Node, view: View, managerStatuses: ManagerSt
   const voters = [...managers].filter(([id, { isLearner }]) => id !== node.id && !isLearner);
   if (isQuorate(voters.map(([, status]) => status))) return undefined;
   return rpcError("FailedPrecondition", "can't remove member from the raft: this would result in a loss of quorum");
-}
-
-function isDesiredManager(node: Node | undefined): boolean {
-  return node?.spec?.desiredRole === NodeRole.MANAGER;
 }
 
 /** Whether more than half of the voters answer. */

@@ -3,7 +3,7 @@
 import type { PlannedTasks } from "../../docker/index.js";
 import { type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import { isDirty, isJob, isTerminal, isWanted, replicasOf, stateOf } from "../../model/index.js";
-import { slotKey, specOf, taskSpecOf, type View } from "../../store/index.js";
+import { slotKeyOf, specOf, taskSpecOf, type View } from "../../store/index.js";
 
 export interface TaskDiff {
   readonly counts: PlannedTasks;
@@ -96,8 +96,4 @@ function countsOf(
     Replaced,
     Kept: live.length - Removed - Replaced,
   };
-}
-
-function slotKeyOf(task: Task): string {
-  return slotKey(task.serviceId, task.slot, task.nodeId);
 }

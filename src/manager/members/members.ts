@@ -5,12 +5,13 @@ import { SwarmError, sleep } from "../../base/index.js";
 import type { JoinMembersRequest, JoinMembersResponse } from "../../gen/skep/v1/members.js";
 import type { Node } from "../../gen/skep/v1/objects.js";
 import { NodeRole, NodeSpec } from "../../gen/skep/v1/specs.js";
+import { isDesiredManager } from "../../model/index.js";
 import {
   anyManager,
+  isLeadershipLost,
   levelTooLowError,
   NotLeader,
   type Transaction,
-  UnknownOutcome,
   type View,
   type WriterModules,
 } from "../../store/index.js";
@@ -144,16 +145,12 @@ function admitMember(tx: Transaction, node: Node, manager: NonNullable<Node["man
   tx.put("node", { ...node, manager });
 }
 
-function isDesiredManager({ spec }: Node): boolean {
-  return spec?.desiredRole === NodeRole.MANAGER;
-}
-
 /** The caller may ask again safely, and the error says so. */
 async function retryableOnLeaderChange<T>(work: Promise<T>): Promise<T> {
   try {
     return await work;
   } catch (error) {
-    if (!(error instanceof NotLeader) && !(error instanceof UnknownOutcome)) throw error;
+    if (!isLeadershipLost(error)) throw error;
     throw new SwarmError("Unavailable", "the swarm changed its leader during the request; try again", { cause: error });
   }
 }

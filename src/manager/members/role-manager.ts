@@ -5,6 +5,7 @@ import { newId, type Random, sleep, type Timer, Wake } from "../../base/index.js
 import { type ConfChange, ConfChangeKind } from "../../gen/skep/raft/v1/raft.js";
 import type { Cluster, Node } from "../../gen/skep/v1/objects.js";
 import { NodeRole } from "../../gen/skep/v1/specs.js";
+import { isOrBecomesManager } from "../../model/index.js";
 import {
   anyManager,
   type LoopModules,
@@ -175,10 +176,6 @@ const changeNames = {
   [ConfChangeKind.ADD_VOTER]: "votes",
   [ConfChangeKind.REMOVE]: "removed",
 } as const;
-
-function isOrBecomesManager({ spec, role, manager }: Node): boolean {
-  return spec?.desiredRole === NodeRole.MANAGER || role === NodeRole.MANAGER || manager !== undefined;
-}
 
 /** worker → manager, if a user still wants it. */
 function promote(tx: Transaction, nodeId: string): void {

@@ -10,6 +10,7 @@
 import { type ConfChange, ConfChangeKind } from "../../gen/skep/raft/v1/raft.js";
 import type { Node } from "../../gen/skep/v1/objects.js";
 import { NodeRole } from "../../gen/skep/v1/specs.js";
+import { isDesiredManager } from "../../model/index.js";
 import { nodeLevel } from "../../store/index.js";
 import type { KnownManager } from "./directory.js";
 
@@ -165,10 +166,6 @@ function removal(raftId: number, { removedRaftIds }: RoleContext): RoleStep {
 
 function change(kind: ConfChangeKind, member: number): RoleStep {
   return { kind: "change", change: { kind, member } };
-}
-
-function isDesiredManager({ spec }: Pick<Node, "spec">): boolean {
-  return spec?.desiredRole === NodeRole.MANAGER;
 }
 
 function isWantedMember(raftId: number, { nodes, removedRaftIds }: RoleContext): boolean {

@@ -3,8 +3,8 @@
 import { childController, isKind, messageOf, SwarmError, sleep, wallTime } from "../../base/index.js";
 import { NodeState } from "../../gen/skep/v1/objects.js";
 import { MovePhase, type VolumeMove } from "../../gen/skep/v1/volume.js";
-import { type CopyProgress, nodeName, type VolumeCopier } from "../../model/index.js";
-import { type LoopModules, type Transaction, type View } from "../../store/index.js";
+import type { CopyProgress, VolumeCopier } from "../../model/index.js";
+import { type LoopModules, nodeNameById, type Transaction, type View } from "../../store/index.js";
 import { moveGroupOf, mustLeave } from "./group.js";
 import { beginSwitch, dropMove, failMove, finishMove, volumesOfMove } from "./rows.js";
 import { waitForTasksStopped } from "./stopped.js";
@@ -169,11 +169,6 @@ export class Move {
   #order(volume: string): { moveId: string; volume: string; from: string; to: string } {
     return { moveId: this.#move.id, volume, from: this.from, to: this.#move.to };
   }
-}
-
-function nodeNameById(view: View, nodeId: string): string {
-  const node = view.table("node").get(nodeId);
-  return node ? nodeName(node) : nodeId;
 }
 
 function aborted(message: string): SwarmError {

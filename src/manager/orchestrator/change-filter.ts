@@ -14,9 +14,9 @@ import {
   isWanted,
   stateOf,
 } from "../../model/index.js";
-import { type RowChange, specOf, taskSpecOf, type View } from "../../store/index.js";
+import { type RowChange, slotKeyOf, specOf, taskSpecOf, type View } from "../../store/index.js";
 import { hasUpdate } from "./service-context.js";
-import { slotOf, slotRefKey } from "./slot-ref.js";
+import { slotOf } from "./slot-ref.js";
 import type { WorkQueue } from "./work-queue.js";
 
 export class ChangeFilter {
@@ -55,7 +55,8 @@ export class ChangeFilter {
   /** A step of a move concerns the tasks on the volume's home, and the updates that wait for it. */
   #volume(queue: WorkQueue, row: Volume | undefined, previous: Volume | undefined): void {
     if (!previous?.home) return;
-    if (row?.home === previous.home && same(row.move, previous.move) && same(row.failure, previous.failure)) return;
+    if (row?.home === previous.home && deepEqual(row.move, previous.move) && deepEqual(row.failure, previous.failure))
+      return;
     for (const task of this.#view.table("task").by("node", previous.home)) {
       if (!isWanted(task) || !hasLocalMounts(taskSpecOf(this.#view, task))) continue;
       queue.addSlot(slotOf(task));
@@ -140,7 +141,7 @@ function isProgressOnly(row: Service, previous: Service): boolean {
     millis(now.startedAt) === millis(before.startedAt) &&
     row.revision === previous.revision &&
     row.specVersion === previous.specVersion &&
-    same(row.jobStatus, previous.jobStatus)
+    deepEqual(row.jobStatus, previous.jobStatus)
   );
 }
 
@@ -187,7 +188,7 @@ function mattersToSlot(view: View, row: Task, previous: Task | undefined): boole
 
 /** Whether the slot has another wanted task. */
 function hasOtherWantedTask(view: View, task: Task): boolean {
-  for (const other of view.table("task").by("slot", slotRefKey(slotOf(task)))) {
+  for (const other of view.table("task").by("slot", slotKeyOf(slotOf(task)))) {
     if (other.id !== task.id && isWanted(other)) return true;
   }
   return false;
@@ -218,11 +219,7 @@ function concernsGlobal(row: Node | undefined, previous: Node | undefined): bool
     row.status?.state !== previous.status?.state ||
     row.status?.addr !== previous.status?.addr ||
     row.role !== previous.role ||
-    !same(row.spec, previous.spec) ||
-    !same(row.description, previous.description)
+    !deepEqual(row.spec, previous.spec) ||
+    !deepEqual(row.description, previous.description)
   );
-}
-
-function same(a: unknown, b: unknown): boolean {
-  return a === b || deepEqual(a, b);
 }

@@ -2,7 +2,7 @@
 
 import type { Task } from "../../gen/skep/v1/objects.js";
 import { isGlobal, isJob, replicasMax, tasksMax } from "../../model/index.js";
-import type { Transaction } from "../../store/index.js";
+import { slotKeyOf, type Transaction } from "../../store/index.js";
 import { applyStep, removeStep, type Step } from "./action.js";
 import { awaitsUpdate, reconcileAllNodes, reconcileNode } from "./global/nodes.js";
 import { runJob } from "./jobs/replicated.js";
@@ -11,7 +11,7 @@ import { supervise } from "./restart/supervise.js";
 import { type ReconcileInputs, type ServiceContext, serviceContextOf } from "./service-context.js";
 import type { SlotCache, SlotScan } from "./slot-cache.js";
 import type { SlotCaches } from "./slot-caches.js";
-import { type SlotRef, slotRefKey } from "./slot-ref.js";
+import type { SlotRef } from "./slot-ref.js";
 import { stopSurplusTasks } from "./update/progress.js";
 import { update } from "./update/update.js";
 import { WorkQueue } from "./work-queue.js";
@@ -212,12 +212,12 @@ class Reconciliation implements ReconcileResult {
 
   #supervise(context: ServiceContext, ref: SlotRef, tasks: readonly Task[]): boolean {
     const { steps, requeueAfterMs } = supervise(context, tasks);
-    this.slotRequeues.set(slotRefKey(ref), { ref, afterMs: requeueAfterMs });
+    this.slotRequeues.set(slotKeyOf(ref), { ref, afterMs: requeueAfterMs });
     return this.#apply(steps);
   }
 
   #tasksOf(ref: SlotRef): readonly Task[] {
-    const tasks = [...this.#tx.table("task").by("slot", slotRefKey(ref))];
+    const tasks = [...this.#tx.table("task").by("slot", slotKeyOf(ref))];
     this.#rowsRead += tasks.length + 1;
     return tasks;
   }

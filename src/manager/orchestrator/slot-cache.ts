@@ -4,11 +4,11 @@
 import { millis } from "../../base/index.js";
 import type { Task } from "../../gen/skep/v1/objects.js";
 import { isJob } from "../../model/index.js";
-import type { View } from "../../store/index.js";
+import { slotKeyOf, type View } from "../../store/index.js";
 import { mayUpdate } from "./global/nodes.js";
 import { bySlot, bySlotId, type DeadSlot, type Slot, type Slots, slotOfTasks } from "./replicated/slots.js";
 import { iterationOf, type ServiceContext } from "./service-context.js";
-import { type SlotRef, slotRefKey } from "./slot-ref.js";
+import type { SlotRef } from "./slot-ref.js";
 import { type SlotProgress, slotProgressOf } from "./update/progress.js";
 
 interface Entry {
@@ -55,7 +55,7 @@ export class SlotCache {
 
   /** A task of the slot, or its node, changed. */
   invalidate(ref: SlotRef): void {
-    this.#stale.set(slotRefKey(ref), ref);
+    this.#stale.set(slotKeyOf(ref), ref);
   }
 
   /** Reads the changed slots again; returns the number of rows read. */
@@ -126,7 +126,7 @@ export class SlotCache {
   }
 
   #set(ref: SlotRef, tasks: readonly Task[]): void {
-    const key = slotRefKey(ref);
+    const key = slotKeyOf(ref);
     const known = this.#entries.get(key);
     this.size += tasks.length - (known?.tasks.length ?? 0);
     if (known === undefined || tasks.length === 0) this.#sorted = undefined;

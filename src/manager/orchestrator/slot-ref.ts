@@ -1,7 +1,6 @@
 // Identifies a slot: the place of one container in a service, by a number or, in global services, by a node.
 
 import type { Task } from "../../gen/skep/v1/objects.js";
-import { slotKey } from "../../store/index.js";
 
 /** A slot within a service: a number from 1 on and no node, or number 0 and a node (global services, global jobs). */
 export interface SlotId {
@@ -22,9 +21,4 @@ export function slotOf({ serviceId, slot, nodeId }: Task): SlotRef {
 /** A numbered slot. */
 export function numberedSlot(slot: number): SlotId {
   return { slot, nodeId: "" };
-}
-
-/** The slot's key in the `slot` index of tasks. */
-export function slotRefKey(ref: SlotRef): string {
-  return slotKey(ref.serviceId, ref.slot, ref.nodeId);
 }

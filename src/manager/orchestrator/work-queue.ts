@@ -1,8 +1,8 @@
 // The services and slots that wait to be reconciled. Each is queued once, however many changes concern it.
 
-import type { View } from "../../store/index.js";
+import { slotKeyOf, type View } from "../../store/index.js";
 import type { SlotScan } from "./slot-cache.js";
-import { type SlotRef, slotRefKey } from "./slot-ref.js";
+import type { SlotRef } from "./slot-ref.js";
 import { take, takeEntries } from "./take.js";
 
 export class WorkQueue {
@@ -39,7 +39,7 @@ export class WorkQueue {
   }
 
   addSlot(ref: SlotRef): void {
-    this.#slot(slotRefKey(ref), ref);
+    this.#slot(slotKeyOf(ref), ref);
   }
 
   /** Adds the service if it was deleted. */

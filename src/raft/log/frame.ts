@@ -83,6 +83,6 @@ function checksum(bytes: Uint8Array, offset: number, length: number): number {
   return crc32c(bytes.subarray(offset + sequenceAt, offset + frameHeaderBytes + length), crc32c(lengthOnly));
 }
 
-function createView(bytes: Uint8Array): DataView {
+export function createView(bytes: Uint8Array): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }

@@ -2,6 +2,7 @@
 // end their number.
 
 import { SnapshotMeta } from "../../gen/skep/raft/v1/raft.js";
+import { createView } from "../log/frame.js";
 
 export type SnapshotPart =
   | { readonly kind: "meta"; readonly meta: SnapshotMeta }
@@ -23,7 +24,7 @@ export function decodePart(bytes: Uint8Array): SnapshotPart {
   const content = bytes.subarray(1);
   if (bytes[0] === kinds.meta) return { kind: "meta", meta: SnapshotMeta.decode(content) };
   if (bytes[0] === kinds.chunk) return { kind: "chunk", chunk: content };
-  if (bytes[0] === kinds.end && content.length === 4) return { kind: "end", chunks: countView(content).getUint32(0) };
+  if (bytes[0] === kinds.end && content.length === 4) return { kind: "end", chunks: createView(content).getUint32(0) };
   throw new Error(`a part of the snapshot has the unknown kind ${bytes[0]}`);
 }
 
@@ -35,14 +36,10 @@ function encodeContent(part: SnapshotPart): Uint8Array {
       return part.chunk;
     case "end": {
       const content = new Uint8Array(4);
-      countView(content).setUint32(0, part.chunks);
+      createView(content).setUint32(0, part.chunks);
       return content;
     }
     default:
       return part satisfies never;
   }
-}
-
-function countView(bytes: Uint8Array): DataView {
-  return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }

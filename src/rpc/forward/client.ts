@@ -11,7 +11,7 @@ import { NotTheLeader } from "../connection/status.js";
 import { readAll, write } from "../connection/stream.js";
 import { bufferedAnswerBytesMax, type ForwardAnswer, type ForwardRequest } from "./message.js";
 import { RequestMultiplexer } from "./multiplexer.js";
-import { headerRecord, requestMessages } from "./pieces.js";
+import { concatChunks, headerRecord, requestMessages } from "./pieces.js";
 
 export interface LeaderLinkModules {
   /** The current credentials. After a change, later calls use a new connection. */
@@ -210,10 +210,6 @@ async function* streamRemainder(
   } finally {
     end(new SwarmError("Unavailable", "the caller stopped reading the answer"));
   }
-}
-
-function concatChunks(chunks: readonly Uint8Array[]): Uint8Array {
-  return chunks.length === 1 && chunks[0] ? chunks[0] : Buffer.concat(chunks);
 }
 
 /** A refusal of the leader is an answer. So any error of the call itself means that there was no answer. */

@@ -86,7 +86,7 @@ export function requestFrom(first: ForwardedRequest | undefined, chunks: readonl
   return { id, method, path, query, headers: headerRecord(headers), body };
 }
 
-function concatChunks(chunks: readonly Uint8Array[]): Uint8Array {
+export function concatChunks(chunks: readonly Uint8Array[]): Uint8Array {
   return chunks.length === 1 && chunks[0] ? chunks[0] : Buffer.concat(chunks);
 }
 

@@ -9,6 +9,7 @@ import {
   dataUserOf,
   isBoundToHome,
   mayWrite,
+  nodeNameById,
   predecessorOf,
   taskSpecOf,
   type View,
@@ -20,7 +21,7 @@ import type { NodeSet } from "../decide/node-set.js";
 import { type Group, mayExceedLimit } from "../decide/place.js";
 import { comparator } from "../decide/scorers.js";
 import { lastPlacedTask, successorNode } from "./history.js";
-import { type DataWait, dataWait, homesText, nameOfNode, type Obstacle, obstacleAt, removedHome } from "./waits.js";
+import { type DataWait, dataWait, homesText, type Obstacle, obstacleAt, removedHome } from "./waits.js";
 
 export function decideDataPlacement(user: DataUser, context: PlacementContext): DataPlacement {
   const decision = new Decision(user, context);
@@ -136,7 +137,7 @@ class Decision {
     const named = this.#user.data.map((data) => ({ data, row: view.table("volume").get(data.id) }));
     const moving = named.find(({ row }) => row !== undefined && this.#isHeldByMove(row))?.row;
     if (moving?.move)
-      return waiting("moving", moving.id, `${dataName(moving.id)} is moving to ${nameOfNode(view, moving.move.to)}`);
+      return waiting("moving", moving.id, `${dataName(moving.id)} is moving to ${nodeNameById(view, moving.move.to)}`);
     if (isGlobal(this.#user.spec)) return anywhere;
     // All are looked up before the task waits for the first, so that the nodes get one question.
     const [unknown] = named.flatMap(({ data, row }) => this.#lookUp(data, row) ?? []);
@@ -165,7 +166,7 @@ class Decision {
     if (!isUnsure) return undefined;
     const finding = findings(data);
     if (finding?.isFinal === false) {
-      const names = finding.silent.slice(0, listedNodesMax).map((id) => nameOfNode(view, id));
+      const names = finding.silent.slice(0, listedNodesMax).map((id) => nodeNameById(view, id));
       const text = `${dataName(data.id)} may be on a node that has not answered: ${names.join(", ")}`;
       return waiting("unanswered", data.id, text);
     }

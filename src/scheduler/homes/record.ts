@@ -23,6 +23,7 @@ import {
   dataUserOf,
   isBoundToHome,
   nameKey,
+  nodeNameById,
   slotKey,
   specOf,
   type Transaction,
@@ -30,7 +31,7 @@ import {
 } from "../../store/index.js";
 import { successorNode } from "./history.js";
 import { type DecisionInputs, type Finding, listedNodesMax } from "./placement.js";
-import { homesText, nameOfNode } from "./waits.js";
+import { homesText } from "./waits.js";
 
 /** A task starts without its data, or may do so. */
 export interface DataWarning {
@@ -85,7 +86,7 @@ export function newVolumeRow({ serviceName, slot }: DataUser, id: string): Volum
 }
 
 export function unansweredText(view: View, silent: readonly string[]): string {
-  const names = silent.slice(0, listedNodesMax).map((id) => nameOfNode(view, id));
+  const names = silent.slice(0, listedNodesMax).map((id) => nodeNameById(view, id));
   return `${listSome(names, listedNodesMax, silent.length)} did not answer`;
 }
 
@@ -109,7 +110,7 @@ function rowForFirstStart({ view, user, data, node }: Start, finding: Finding | 
   const begins = `${taskName(user)} was placed on ${nodeName(node)} with a new ${dataName(data.id)}`;
   const [holder] = holders;
   if (isFolder && holder !== undefined)
-    return { row, warning: `${begins}, but ${nameOfNode(view, holder)} has that folder` };
+    return { row, warning: `${begins}, but ${nodeNameById(view, holder)} has that folder` };
   return { row, warning: unasked.length > 0 ? `${begins}, while ${unansweredText(view, unasked)}` : undefined };
 }
 

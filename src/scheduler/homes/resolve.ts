@@ -15,12 +15,12 @@ import {
   nodeName,
   stateOf,
 } from "../../model/index.js";
-import { boundVolumesOf, dataUserOf, nodeLevel, type View } from "../../store/index.js";
+import { boundVolumesOf, dataUserOf, nodeLevel, nodeNameById, type View } from "../../store/index.js";
 import { lastPlacedTask } from "./history.js";
 import type { Finding } from "./placement.js";
 import { newVolumeRow, type RowUpdate, unansweredText, withHome, withStale } from "./record.js";
 import { type Answers, surveyTickMs } from "./survey.js";
-import { homeName, nameOfNode } from "./waits.js";
+import { homeName } from "./waits.js";
 
 /** The first task of a volume waits this long for nodes that may have a copy. A node measures for up to 10 s. */
 const firstLookupTimeoutMs = 15_000;
@@ -206,7 +206,7 @@ function homeAfterLateAnswer(view: View, row: Volume, evidence: Evidence): RowUp
   const other = best !== undefined && best.id !== row.home ? best : otherHolder;
   if (other === undefined || row.warning === undefined) return { row: next };
   const text = `${nodeName(other)} has returned with another copy of ${dataName(row.id)}`;
-  return { row: next, warning: `${text}, but tasks use the copy on ${nameOfNode(view, row.home)}` };
+  return { row: next, warning: `${text}, but tasks use the copy on ${nodeNameById(view, row.home)}` };
 }
 
 function isUsedAtHome(view: View, row: Volume): boolean {

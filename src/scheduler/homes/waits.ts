@@ -71,11 +71,6 @@ export function homeName(view: View, { home, hostname }: Volume): string {
   return node === undefined ? hostname || home : nodeName(node);
 }
 
-export function nameOfNode(view: View, id: string): string {
-  const node = view.table("node").get(id);
-  return node === undefined ? id : nodeName(node);
-}
-
 function notReadyCause({ node: { status, spec } }: NodeInfo): readonly [DataCause, string] {
   if (status?.state === NodeState.DOWN) return ["down", "which is down"];
   if (spec?.availability === NodeAvailability.DRAIN) return ["drained", "which is drained"];

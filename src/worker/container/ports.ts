@@ -41,7 +41,7 @@ export function portStatus(published: readonly PublishedPort[]): readonly PortCo
   }));
 }
 
-const protocolNames = {
+export const protocolNames = {
   [PortProtocol.TCP]: "tcp",
   [PortProtocol.UDP]: "udp",
   [PortProtocol.SCTP]: "sctp",

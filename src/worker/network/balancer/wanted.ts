@@ -5,14 +5,12 @@
 // task, and relays to the task's address in its own network.
 
 import { EndpointState, type MeshPort, type NetworkEndpoint } from "../../../gen/skep/v1/dispatcher.js";
-import { PortProtocol } from "../../../gen/skep/v1/specs.js";
 import { byDefaultRoute } from "../../../model/index.js";
+import { protocolNames } from "../../container/ports.js";
 import { type ClientSets, senderElement } from "../client-address/rules.js";
 import { type KeptClients, keptClients } from "../client-address/wanted.js";
 import type { KnownNetwork } from "../rows.js";
 import { addressFrontend, type Balancer, type BalancerInterface, interfaceName } from "./tables.js";
-
-const protocolNames = { [PortProtocol.TCP]: "tcp", [PortProtocol.UDP]: "udp", [PortProtocol.SCTP]: "sctp" } as const;
 
 type Frontend = readonly [frontend: string, backends: readonly string[]];
 
