@@ -5,7 +5,7 @@ import { setMaxListeners } from "node:events";
 import { readFileSync } from "node:fs";
 import type { Server } from "node:http";
 import { credentialHelpers, openDisk, openLog, openMetrics, systemClock, systemRandom } from "../base/host/index.js";
-import { type Log, messageOf } from "../base/index.js";
+import { deferred, type Log, messageOf } from "../base/index.js";
 import { DockerEngine, type EmbeddedEngine, type EngineAddress, parseEngineAddress } from "../engine/index.js";
 import { createPki } from "../manager/ca/host/index.js";
 import { HostVolumeFiles, openHostNetwork, RealFiles, remoteFiles } from "../worker/host/index.js";
@@ -173,10 +173,7 @@ class Daemon {
         },
       );
       const node = new LocalNode({ state, starter, version, clock, log });
-      let open = (): void => {};
-      const ready = new Promise<void>((resolve) => {
-        open = resolve;
-      });
+      const { promise: ready, resolve: open } = deferred();
       const api: Api = await serveApi(options, { address, engine, node, version, clock, log, metrics, ready });
       opened.unshift(() => api.close());
       // Only the metrics address shows the lag, and measuring it wakes the process.
@@ -268,10 +265,7 @@ function healthChecks(node: LocalNode, lag: LoopLag, fatal: { readonly error: Er
 }
 
 function newFatal() {
-  let resolve: (error: Error) => void = () => {};
-  const happened = new Promise<Error>((settle) => {
-    resolve = settle;
-  });
+  const { promise: happened, resolve } = deferred<Error>();
   const fatal: { error: Error | undefined; happened: Promise<Error>; report(error: Error): void } = {
     error: undefined,
     happened,

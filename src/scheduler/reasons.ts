@@ -1,7 +1,7 @@
 // Finds out why groups wait: when a try first fails, and from time to time while nodes change. Counting the refusals
 // reads every node. So it is done once for all groups with the same needs, and takes a bounded share of the time.
 
-import type { Clock, Timer } from "../base/index.js";
+import { type Clock, getOrInsert, type Timer } from "../base/index.js";
 import type { ClusterState } from "./cluster.js";
 import { countRejections, explain } from "./decide/filters.js";
 import type { PendingGroup } from "./pending.js";
@@ -95,10 +95,6 @@ export class Reasons {
   #reasonFor(group: PendingGroup): string {
     const { classKey, maxReplicas } = group.needs;
     const key = maxReplicas > 0 ? `${classKey} ${maxReplicas} ${group.serviceId}` : classKey;
-    const known = this.#cache.get(key);
-    if (known !== undefined) return known;
-    const reason = explain(countRejections(this.#cluster.nodes.all(), group));
-    this.#cache.set(key, reason);
-    return reason;
+    return getOrInsert(this.#cache, key, () => explain(countRejections(this.#cluster.nodes.all(), group)));
   }
 }

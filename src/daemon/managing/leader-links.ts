@@ -1,7 +1,7 @@
 // Connections for forwarding requests, made to every other manager before it leads. So none has to be made after a
 // failover.
 
-import type { Clock, Timer } from "../../base/index.js";
+import { type Clock, getOrInsert, type Timer } from "../../base/index.js";
 import type { LeaderLink } from "../../rpc/index.js";
 
 /** How often broken connections are made again, and those to former managers are closed. */
@@ -28,11 +28,7 @@ export class LeaderLinks {
 
   /** The link to the manager at `addr`. */
   to(addr: string): Link {
-    const known = this.#links.get(addr);
-    if (known) return known;
-    const link = this.#modules.newLink();
-    this.#links.set(addr, link);
-    return link;
+    return getOrInsert(this.#links, addr, () => this.#modules.newLink());
   }
 
   /** Ends after the calls under way. */

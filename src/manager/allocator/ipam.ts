@@ -1,6 +1,6 @@
 // IP address management within one transaction. The rows at that moment decide which owner gets the next address.
 
-import { invariant, type WallTime } from "../../base/index.js";
+import { getOrInsert, invariant, type WallTime } from "../../base/index.js";
 import { Address, type Network, type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import { ipv4Text, overlayUnsupportedReason, stateOf } from "../../model/index.js";
 import type { Transaction } from "../../store/index.js";
@@ -168,12 +168,10 @@ export class Ipam {
   }
 
   #cursorOf(network: Network): PoolCursor {
-    const known = this.#cursors.get(network.id);
-    if (known) return known;
-    const pool = this.#pools.of(network);
-    const cursor = { last: pool.last, free: pool.free, reserve: undefined, holders: undefined };
-    this.#cursors.set(network.id, cursor);
-    return cursor;
+    return getOrInsert(this.#cursors, network.id, () => {
+      const { last, free } = this.#pools.of(network);
+      return { last, free, reserve: undefined, holders: undefined };
+    });
   }
 
   /** Reads every address of the network. It is called only when few are left. */

@@ -2,6 +2,7 @@
 // they skip quarantine. A task takes only from a lower rank, or from a group that keeps another task. So tasks with
 // no node never take from each other in a circle.
 
+import { getOrInsert } from "../../base/index.js";
 import { type Task, TaskState, WaitStage } from "../../gen/skep/v1/objects.js";
 import { isOnNode, isStranded, stateOf } from "../../model/index.js";
 import { slotKey, type View } from "../../store/index.js";
@@ -50,9 +51,7 @@ export class PendingHolders {
 
   add(task: Task): void {
     const group = allocationGroupOf(this.#view, task);
-    const holders = this.#groups.get(group.key) ?? { ...group, taskIds: [] };
-    holders.taskIds.push(task.id);
-    this.#groups.set(group.key, holders);
+    getOrInsert(this.#groups, group.key, () => ({ ...group, taskIds: [] })).taskIds.push(task.id);
   }
 
   /** The task that gives way to a task of this group. Without a group: to a node, a service or a plain container. */

@@ -1,5 +1,6 @@
 // The rows that the allocator still has to check, by id, each once. Rows that others depend on come first.
 
+import { getOrInsert } from "../../base/index.js";
 import type { Group } from "./unplaced.js";
 
 /**
@@ -67,9 +68,7 @@ export class WaitList {
   readonly #byNetwork = new Map<string, Map<string, Waiter>>();
 
   add(networkId: string, item: Waiter): void {
-    const items = this.#byNetwork.get(networkId) ?? new Map<string, Waiter>();
-    items.set(item.id, item);
-    this.#byNetwork.set(networkId, items);
+    getOrInsert(this.#byNetwork, networkId, () => new Map()).set(item.id, item);
   }
 
   has(networkId: string): boolean {

@@ -1,6 +1,6 @@
 // Turns a user's CAConfig into the root and the settings to store. It follows Docker's rules for `swarm ca`.
 
-import { invariant, rpcError } from "../../base/index.js";
+import { invariant, listSome, rpcError } from "../../base/index.js";
 import type { RootCa } from "../../gen/skep/v1/objects.js";
 import { CaConfig, type ExternalCa } from "../../gen/skep/v1/specs.js";
 import { certificatesIn, deepEqual, trustedRoots } from "../../model/index.js";
@@ -92,14 +92,10 @@ function authorityIn({ rootCa, config }: CaSettings, which: "current" | "next"):
 function checkNodeLevels(view: View): void {
   const old = [...view.table("node").all()].filter((node) => nodeLevel(node) > 0 && nodeLevel(node) < rotationLevel);
   if (old.length === 0) return;
-  const names = old
-    .map(({ id, description }) => description?.hostname || id)
-    .sort()
-    .slice(0, namedNodesMax);
-  const more = old.length > names.length ? ` and ${old.length - names.length} more` : "";
+  const names = old.map(({ id, description }) => description?.hostname || id).sort();
   throw rpcError(
     "FailedPrecondition",
-    `rotating the root certificate needs a newer Skep on every node: upgrade ${names.join(", ")}${more} first`,
+    `rotating the root certificate needs a newer Skep on every node: upgrade ${listSome(names, namedNodesMax)} first`,
   );
 }
 

@@ -1,6 +1,6 @@
 // Counts the tasks of the whole swarm, and the reasons why some do not run yet, for `skep system status`.
 
-import { millis } from "../../base/index.js";
+import { getOrInsert, millis } from "../../base/index.js";
 import type { TasksSummary } from "../../docker/index.js";
 import { type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import { isStranded, isWanted, stateOf } from "../../model/index.js";
@@ -27,9 +27,8 @@ export function summarizeTasks(tasks: Iterable<Task>): TasksSummary {
     pending += 1;
     if (isFailing(task)) count(failing, millis(task.meta?.createdAt));
     const stage = stageOf(task, state);
-    const counter = waiting.get(stage) ?? { count: 0, oldestMs: Number.POSITIVE_INFINITY };
+    const counter = getOrInsert(waiting, stage, () => ({ count: 0, oldestMs: Number.POSITIVE_INFINITY }));
     count(counter, sinceMs(task));
-    waiting.set(stage, counter);
   }
   return {
     Running: running,

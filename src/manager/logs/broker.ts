@@ -1,6 +1,6 @@
 // The log subscriptions on this leader: what each node is asked for, and where its lines go.
 
-import { type Gauge, messageOf, newId, SwarmError, sleep, Wake, type World } from "../../base/index.js";
+import { type Gauge, getOrInsert, messageOf, newId, SwarmError, sleep, Wake, type World } from "../../base/index.js";
 import type { LogBatch, LogReadOptions, LogSubscriptions } from "../../gen/skep/v1/logs.js";
 import type { Task } from "../../gen/skep/v1/objects.js";
 import type { LogPart, LogSelector } from "../../model/index.js";
@@ -68,12 +68,9 @@ export class LogBroker {
   /** All current requests to a node. The object stays the same until one of them changes. */
   of(nodeId: string): LogSubscriptions {
     if (this.#subscriptions.size === 0) return nothing;
-    const known = this.#requestsByNode.get(nodeId);
-    if (known) return known;
-    const subscriptions = [...this.#subscriptions.values()].flatMap((each) => each.requestTo(nodeId) ?? []);
-    const wanted = { subscriptions };
-    this.#requestsByNode.set(nodeId, wanted);
-    return wanted;
+    return getOrInsert(this.#requestsByNode, nodeId, () => ({
+      subscriptions: [...this.#subscriptions.values()].flatMap((each) => each.requestTo(nodeId) ?? []),
+    }));
   }
 
   onChange(listener: (nodeId: string) => void): void {

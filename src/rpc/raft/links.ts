@@ -1,6 +1,6 @@
 // This member's links to the other members of the consensus. They implement the network that src/raft needs.
 
-import { type Counter, ThrottledLog, type Timer, type World } from "../../base/index.js";
+import { type Counter, getOrInsert, ThrottledLog, type Timer, type World } from "../../base/index.js";
 import type { Message } from "../../gen/skep/raft/v1/messages.js";
 import type { Credentials } from "../connection/credentials.js";
 import { RaftLink } from "./link.js";
@@ -112,11 +112,7 @@ export class RaftLinks {
   }
 
   #linkTo(raftId: number): RaftLink {
-    const known = this.#links.get(raftId);
-    if (known !== undefined) return known;
-    const link = this.#newLink(raftId);
-    this.#links.set(raftId, link);
-    return link;
+    return getOrInsert(this.#links, raftId, () => this.#newLink(raftId));
   }
 
   #newLink(raftId: number): RaftLink {

@@ -1,13 +1,13 @@
 // A queue in which addresses take turns, so that many peers at one address do not hold up the others.
 
+import { getOrInsert } from "../../base/index.js";
+
 export class AddressFairQueue<G extends { readonly address: string }> {
   /** By address, the next one first. The peers of one address stay in the order in which they came. */
   readonly #byAddress = new Map<string, Set<G>>();
 
   add(connection: G): void {
-    const queue = this.#byAddress.get(connection.address);
-    if (queue === undefined) this.#byAddress.set(connection.address, new Set([connection]));
-    else queue.add(connection);
+    getOrInsert(this.#byAddress, connection.address, () => new Set()).add(connection);
   }
 
   /** Afterwards the peer's address is last in the queue. */
