@@ -4,11 +4,8 @@ import { rpcError, SwarmError, type WallTime, wallTime } from "../../base/index.
 import type { Revision, Service } from "../../gen/skep/v1/objects.js";
 import type { Transaction, View } from "../../store/index.js";
 import { findService } from "./find.js";
-import { checkPorts } from "./ingress.js";
-import { checkNetworksExist } from "./networks.js";
-import { checkRollbackPayloads } from "./payloads/users.js";
 import { specChanges } from "./spec-changes.js";
-import { rollbackStarted } from "./update.js";
+import { returnToRevision } from "./update.js";
 import { checkVersion } from "./version.js";
 import type { PartModules } from "./write.js";
 
@@ -67,16 +64,7 @@ function rollBackTo(tx: Transaction, service: Service, to: number, now: WallTime
       `service ${service.name} is a job: it cannot be rolled back, so run it again instead`,
     );
   }
-  checkRollbackPayloads(tx, target.spec);
-  checkNetworksExist(tx, target.spec);
-  checkPorts(tx, service.id, target.spec);
-  tx.put("service", {
-    ...service,
-    specVersion: tx.version + 1,
-    revision: to,
-    previousRevision: service.revision,
-    updateStatus: rollbackStarted(now),
-  });
+  returnToRevision(tx, service, to, now);
 }
 
 function revisionNotFound(view: View, service: Service, to: number): SwarmError {

@@ -4,7 +4,7 @@ import { rpcError, SwarmError, type WallTime, wallTime } from "../../base/index.
 import { type Service, UpdateState, type UpdateStatus } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { checkServiceLimits, deepEqual, isJob, validateHealthTest } from "../../model/index.js";
-import { specOf, type Transaction } from "../../store/index.js";
+import { revisionOf, specOf, type Transaction } from "../../store/index.js";
 import { checkTaskCapacity } from "./capacity.js";
 import { checkPorts } from "./ingress.js";
 import { checkNetworksExist, withNetworkIds } from "./networks.js";
@@ -83,14 +83,18 @@ function rollBack(tx: Transaction, service: Service, now: WallTime): void {
   if (previousRevision === undefined) {
     throw rpcError("FailedPrecondition", `service ${service.id} does not have a previous spec`);
   }
-  const previous = previousSpecOf(tx, service);
-  checkRollbackPayloads(tx, previousSpecOf(tx, service));
-  checkNetworksExist(tx, previous);
-  if (previous) checkPorts(tx, service.id, previous);
+  returnToRevision(tx, service, previousRevision, now);
+}
+
+export function returnToRevision(tx: Transaction, service: Service, revision: number, now: WallTime): void {
+  const { spec } = revisionOf(tx, service.id, revision);
+  checkRollbackPayloads(tx, spec);
+  checkNetworksExist(tx, spec);
+  checkPorts(tx, service.id, spec);
   tx.put("service", {
     ...service,
     specVersion: tx.version + 1,
-    revision: previousRevision,
+    revision,
     previousRevision: service.revision,
     updateStatus: rollbackStarted(now),
   });
