@@ -34,7 +34,7 @@ export function placementConstraints({ task }: ServiceSpec): readonly Constraint
 
 /** Whether a node satisfies every constraint. */
 export function satisfiesAll(node: Node, constraints: readonly Constraint[]): boolean {
-  return constraints.every((constraint) => satisfies(node, constraint));
+  return constraintsMatcher(constraints)(node);
 }
 
 /** Whether a node satisfies one constraint. An unknown key never matches. */

@@ -1,7 +1,7 @@
 // The control of one term of leadership: one part for each noun, and the modules they share.
 
 import { newId, type Random } from "../../base/index.js";
-import type { Batch, Store, View, WriterModules } from "../../store/index.js";
+import type { Batch, View, WriterModules } from "../../store/index.js";
 import { type CertificateAuthority, ClusterControl } from "./cluster.js";
 import { History } from "./history.js";
 import { Logins, type LoginsModules } from "./logins/logins.js";
@@ -40,12 +40,10 @@ export class Control {
   readonly managerStatuses: ManagerStatuses;
   /** Aborts when this leadership ends, and everything made for this control ends with it. */
   readonly signal: AbortSignal;
-  readonly #store: Store;
-  readonly #random: Random;
-  readonly #readIndex: ControlModules["readIndex"];
+  readonly #modules: ControlModules;
 
   constructor(options: ControlOptions, modules: ControlModules) {
-    const { store, random, managerStatuses } = modules;
+    const { managerStatuses } = modules;
     const parts = { ...modules, writes: new Writes(modules) };
     this.signal = options.signal;
     this.managerStatuses = managerStatuses;
@@ -58,19 +56,17 @@ export class Control {
     this.rotations = new Rotations(parts);
     this.volumeRecords = new VolumeRecords(parts);
     this.cluster = new ClusterControl(parts);
-    this.#store = store;
-    this.#random = random;
-    this.#readIndex = modules.readIndex;
+    this.#modules = modules;
   }
 
   /** The applied state. Synchronous: read everything for one answer without an await in between. */
   get view(): View {
-    return this.#store;
+    return this.#modules.store;
   }
 
   /** Everything committed from now on in the tables that users see. */
   watch(signal: AbortSignal): AsyncIterable<Batch> {
-    return this.#store.watch(
+    return this.#modules.store.watch(
       { tables: ["service", "node", "network", "secret", "config", "volume"] },
       AbortSignal.any([signal, this.signal]),
     );
@@ -79,13 +75,13 @@ export class Control {
   /** Runs a user's request that changes the swarm. It is never refused because this leader has old rows. */
   change<T>(request: () => Promise<T> | T): Promise<T> {
     return confirmLeaderOnError(request, async () => {
-      const [round] = await Promise.allSettled([this.#readIndex?.()]);
+      const [round] = await Promise.allSettled([this.#modules.readIndex?.()]);
       return round.status === "fulfilled" && !this.signal.aborted;
     });
   }
 
   /** An id for a request that came without one. */
   requestId(): string {
-    return newId(this.#random);
+    return newId(this.#modules.random);
   }
 }

@@ -42,19 +42,17 @@ export function specChanges(before: ServiceSpec, after: ServiceSpec): readonly s
 
 /** Fields that are listed as parts of their own. */
 const namedFields: ReadonlySet<string> = new Set([
-  ...[
-    "image",
-    "command",
-    "args",
-    "env",
-    "mounts",
-    "secrets",
-    "configs",
-    "healthcheck",
-    "labels",
-    "registryAuth",
-    "hostAccess",
-  ],
+  "image",
+  "command",
+  "args",
+  "env",
+  "mounts",
+  "secrets",
+  "configs",
+  "healthcheck",
+  "labels",
+  "registryAuth",
+  "hostAccess",
 ]);
 
 function otherContainerFields({ task }: ServiceSpec): unknown {

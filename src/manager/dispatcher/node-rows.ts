@@ -1,9 +1,9 @@
 // Writes node.status and node.description. The transaction that writes them decides what they say.
 
-import { type Clock, type Log, wallTime } from "../../base/index.js";
+import { wallTime } from "../../base/index.js";
 import { type Node, type NodeDescription, NodeState, type NodeStatus } from "../../gen/skep/v1/objects.js";
 import { deepEqual } from "../../model/index.js";
-import { asStored, type View, type Writer } from "../../store/index.js";
+import { asStored, type LoopModules, type View } from "../../store/index.js";
 import type { Liveness } from "./liveness.js";
 import { type NodeVerdict, withVerdict } from "./presence.js";
 
@@ -14,24 +14,17 @@ export interface NodeReport {
   readonly addr?: string;
 }
 
+interface NodeRowsModules extends Pick<LoopModules, "clock" | "writer" | "log"> {
+  readonly liveness: Liveness;
+}
+
 export class NodeRows {
-  readonly #clock: Clock;
-  readonly #writer: Writer;
-  readonly #log: Log;
-  readonly #liveness: Liveness;
+  readonly #modules: NodeRowsModules;
   /** Descriptions with fields that not every manager can read yet. */
   readonly #deferred = new Map<string, NodeDescription>();
 
-  constructor(modules: {
-    readonly clock: Clock;
-    readonly writer: Writer;
-    readonly log: Log;
-    readonly liveness: Liveness;
-  }) {
-    this.#clock = modules.clock;
-    this.#writer = modules.writer;
-    this.#log = modules.log;
-    this.#liveness = modules.liveness;
+  constructor(modules: NodeRowsModules) {
+    this.#modules = modules;
   }
 
   /** Nodes whose description could not be written in full. They are written again when the swarm's level has risen. */
@@ -49,7 +42,7 @@ export class NodeRows {
 
   /** Resolves once the row is up to date; it writes only if needed. True if the row exists. */
   async write(nodeId: string, report: NodeReport = {}): Promise<boolean> {
-    const { found, before, after } = await this.#writer.update((tx) => {
+    const { found, before, after } = await this.#modules.writer.update((tx) => {
       const node = tx.table("node").get(nodeId);
       const reported = report.description ?? this.#deferred.get(nodeId);
       this.#deferred.delete(nodeId);
@@ -67,11 +60,11 @@ export class NodeRows {
   }
 
   #verdict(nodeId: string): NodeVerdict | undefined {
-    return this.#liveness.verdict(nodeId, this.#clock.monotonic());
+    return this.#modules.liveness.verdict(nodeId, this.#modules.clock.monotonic());
   }
 
   #status(node: Node, verdict: NodeVerdict | undefined, { addr }: NodeReport): NodeStatus | undefined {
-    const now = wallTime(this.#clock.now());
+    const now = wallTime(this.#modules.clock.now());
     const status = verdict ? withVerdict(node.status, verdict, now) : node.status;
     return status && addr !== undefined && addr !== status.addr ? { ...status, addr } : status;
   }
@@ -79,9 +72,9 @@ export class NodeRows {
   #logTransition(nodeId: string, before: NodeStatus | undefined, { state, message, suspended }: NodeStatus): void {
     if (before?.state === state && before.message === message && before.suspended === suspended) return;
     const reason = message === "" ? {} : { reason: message };
-    if (state === NodeState.DOWN) this.#log.warn("node down", { node: nodeId, ...reason });
-    else if (suspended) this.#log.warn("node suspended", { node: nodeId, ...reason });
-    else this.#log.info("node ready", { node: nodeId, ...reason });
+    if (state === NodeState.DOWN) this.#modules.log.warn("node down", { node: nodeId, ...reason });
+    else if (suspended) this.#modules.log.warn("node suspended", { node: nodeId, ...reason });
+    else this.#modules.log.info("node ready", { node: nodeId, ...reason });
   }
 }
 

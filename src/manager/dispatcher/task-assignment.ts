@@ -72,10 +72,5 @@ export function taskAddresses(view: View, task: Task): readonly TaskAddress[] {
 }
 
 function networkNames(view: View, task: Task): string[] {
-  const names: string[] = [];
-  for (const id of task.networkIds) {
-    const network = view.table("network").get(id);
-    if (network) names.push(network.name);
-  }
-  return names;
+  return task.networkIds.flatMap((id) => view.table("network").get(id)?.name ?? []);
 }

@@ -51,7 +51,7 @@ export class TaskSet {
     this.#isReady = isReady;
     this.#isStopDelayed = isStopDelayed;
     this.#agentVersions = new Map(held.map(({ id, version }) => [id, version]));
-    this.#touchAll(view);
+    this.touchAll(view);
     this.#initialSetLeft = this.#touched.size;
   }
 
@@ -72,7 +72,8 @@ export class TaskSet {
 
   /** Events were lost, so every task is compared again. */
   touchAll(view: View): void {
-    this.#touchAll(view);
+    for (const taskId of this.#agentVersions.keys()) this.#touched.add(taskId);
+    for (const task of view.table("task").by("node", this.#nodeId)) this.#touched.add(task.id);
   }
 
   get hasMore(): boolean {
@@ -127,11 +128,6 @@ export class TaskSet {
     if (heldVersion !== undefined && this.#isStopDelayed(task)) return { kind: "same" };
     if (heldVersion === undefined && isWanted(task) && !this.#isReady(task)) return { kind: "keep" };
     return { kind: "update", assignment: taskAssignment(view, task) };
-  }
-
-  #touchAll(view: View): void {
-    for (const taskId of this.#agentVersions.keys()) this.#touched.add(taskId);
-    for (const task of view.table("task").by("node", this.#nodeId)) this.#touched.add(task.id);
   }
 }
 

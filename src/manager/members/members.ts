@@ -94,11 +94,8 @@ export class Members {
     const { store, consensus } = this.#modules;
     const node = store.table("node").get(nodeId);
     if (node === undefined) return true;
-    return node.manager === undefined ? node.role === NodeRole.WORKER : !this.#isMember(node.manager.raftId, consensus);
-  }
-
-  #isMember(raftId: number, { membership }: Consensus): boolean {
-    return membersOf(membership).includes(raftId);
+    const members = membersOf(consensus.membership);
+    return node.manager === undefined ? node.role === NodeRole.WORKER : !members.includes(node.manager.raftId);
   }
 }
 

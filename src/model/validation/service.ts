@@ -6,6 +6,7 @@ import { validateClientAddress } from "../client-address.js";
 import { validateDrain } from "../drain.js";
 import { isNegative } from "../duration.js";
 import { validateName } from "../names.js";
+import { isJob } from "../policy.js";
 import { validateContainer } from "./container.js";
 import { validateEndpoint } from "./endpoint.js";
 import { validateStart } from "./start.js";
@@ -39,8 +40,7 @@ function validateUpdate(config: UpdateConfig | undefined): void {
 }
 
 function validateMode(spec: ServiceSpec): void {
-  const isJob = spec.mode?.$case === "replicatedJob" || spec.mode?.$case === "globalJob";
-  if (isJob && spec.update !== undefined) throw invalid("Jobs may not have an update config");
+  if (isJob(spec) && spec.update !== undefined) throw invalid("Jobs may not have an update config");
   if (spec.mode === undefined) throw invalid("Unrecognized service mode");
 }
 

@@ -47,10 +47,8 @@ export function shortBody(body: ForwardBody, bytesMax: number): Uint8Array | und
 
 /** The messages of a request. A short one has a single message. */
 export function* requestMessages(request: ForwardRequest): Generator<ForwardedRequest, void, void> {
-  const { id, method, path, query, body } = request;
-  const headers = headerList(request.headers);
-  const first = { requestId: id, method, path, query, headers };
-  yield { ...first, body: asBuffer(body.subarray(0, chunkBytesMax)) };
+  const { body } = request;
+  yield wholeRequest({ ...request, body: body.subarray(0, chunkBytesMax) });
   for (let at = chunkBytesMax; at < body.length; at += chunkBytesMax) {
     yield { ...continuationFields, body: asBuffer(body.subarray(at, at + chunkBytesMax)) };
   }

@@ -3,7 +3,7 @@
 import { SwarmError } from "../../base/index.js";
 import type { CreateContainer, EndpointConfig, HostConfig } from "../../engine/index.js";
 import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
-import { type ContainerSpec, type HealthConfig, type LogDriver } from "../../gen/skep/v1/specs.js";
+import type { ContainerSpec, HealthConfig } from "../../gen/skep/v1/specs.js";
 import { crashesEngine, expandContainer } from "../../model/index.js";
 import { dnsOf, resolvConfTarget } from "../network/dns/settings.js";
 import { type Joining, macOf, notJoining, type Place } from "../network/index.js";
@@ -127,7 +127,7 @@ function hostConfig(task: TaskAssignment, spec: ContainerSpec, { places, ...offe
     ...(spec.shmSize && { ShmSize: spec.shmSize }),
     ...resourceLimits(task.spec?.resources),
     ...(spec.isolation !== "" && spec.isolation !== "default" && { Isolation: spec.isolation }),
-    ...(task.logDriver && { LogConfig: logConfig(task.logDriver) }),
+    ...(task.logDriver && { LogConfig: { Type: task.logDriver.name, Config: task.logDriver.options } }),
   };
 }
 
@@ -135,10 +135,6 @@ function hostConfig(task: TaskAssignment, spec: ContainerSpec, { places, ...offe
 function extraHosts(entry: string): readonly string[] {
   const [ip = "", ...names] = entry.trim().split(/\s+/);
   return names.map((name) => `${name}:${ip}`);
-}
-
-function logConfig(driver: LogDriver): NonNullable<HostConfig["LogConfig"]> {
-  return { Type: driver.name, Config: driver.options };
 }
 
 /** The field, unless it is empty: an empty list would override the image's or the engine's value. */

@@ -36,13 +36,9 @@ const typeNames = {
   [MountType.CLUSTER]: "volume",
 } as const;
 
-function mountTypeName(mount: Mount): EngineMount["Type"] {
-  return typeNames[mount.type];
-}
-
 function engineMount(mount: Mount): EngineMount {
   return {
-    Type: mountTypeName(mount),
+    Type: typeNames[mount.type],
     ...(mount.source !== "" && { Source: mount.source }),
     Target: mount.target,
     ...(mount.readOnly && { ReadOnly: true }),
