@@ -1,7 +1,7 @@
 // The overlay networks of this node, as the rest of the worker sees them. It connects the rows, the reconciler and the
 // name server.
 
-import { SwarmError, sleep } from "../../base/index.js";
+import { deferred, SwarmError, sleep } from "../../base/index.js";
 import type { HeldNetwork, NetworkChange, TaskAddress, TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import type { OverlayAbility } from "../../gen/skep/v1/objects.js";
 import { deepEqual, ipv6Of } from "../../model/index.js";
@@ -53,18 +53,14 @@ export class Networks {
   readonly #reconciler: Reconciler;
   readonly #names: Names;
   #ability: OverlayAbility = unable("that was not tried yet");
-  #resolveProbed: () => void = () => {};
+  readonly #probed = deferred();
   /** Resolves once `ability` is known: soon after `run` began. */
-  readonly probed = new Promise<void>((resolve) => {
-    this.#resolveProbed = resolve;
-  });
+  readonly probed = this.#probed.promise;
 
   #publishers: readonly Publisher[] | undefined;
-  #resolveListed: () => void = () => {};
+  readonly #listed = deferred();
   /** Resolves once `ability` also names the legacy bridges, or the engine has failed to list them. */
-  readonly listed = new Promise<void>((resolve) => {
-    this.#resolveListed = resolve;
-  });
+  readonly listed = this.#listed.promise;
 
   constructor(modules: NetworksModules) {
     this.#modules = modules;
@@ -199,7 +195,7 @@ export class Networks {
   /** Keeps the networks up until the signal is aborted. Aborting removes nothing, so traffic goes on. */
   async run(signal: AbortSignal): Promise<void> {
     await this.#probe();
-    if (this.#ability.missing !== "") this.#resolveListed();
+    if (this.#ability.missing !== "") this.#listed.resolve();
     await this.#waitForRepair(signal);
     if (this.#ability.missing !== "") return;
     const served = this.#reconciler.uplinkReady.then(() => this.#names.run(signal));
@@ -254,7 +250,7 @@ export class Networks {
     const { missing: reason, dataPathAddr } = this.#ability;
     if (reason === "") log.debug("this node can take part in overlay networks", { dataPathAddr });
     else if (kernel) log.warn("this node cannot take part in overlay networks", { reason });
-    this.#resolveProbed();
+    this.#probed.resolve();
   }
 
   #noteLegacyBridges(): void {
@@ -264,7 +260,7 @@ export class Networks {
       this.#ability = { ...this.#ability, legacyBridges };
       this.#modules.abilityChanged?.();
     }
-    this.#resolveListed();
+    this.#listed.resolve();
   }
 
   #placeOf({ networkId, ip }: TaskAddress): Place {

@@ -2,7 +2,7 @@
 // balancer sends packets to other balancers, whose kernels answer without their daemons. So the probe needs no leader,
 // and a daemon that restarts or is frozen raises no alarm.
 
-import { type Clock, type Log, messageOf, sleep } from "../../base/index.js";
+import { type Clock, getOrInsert, type Log, messageOf, sleep } from "../../base/index.js";
 import type { NetworkHead } from "../../gen/skep/v1/dispatcher.js";
 import { isEncrypted } from "../../model/index.js";
 import type { NetworkRows } from "./rows.js";
@@ -144,9 +144,8 @@ function pathsOf(networks: readonly NetworkRows[], local: string): ReadonlyMap<s
     const udpPort = udpPortOf(head);
     for (const { ip, host } of index.balancers) {
       if (host === local) continue;
-      const path = paths.get(`${host}:${udpPort}`) ?? { host, udpPort, targets: [] };
+      const path = getOrInsert(paths, `${host}:${udpPort}`, () => ({ host, udpPort, targets: [] }));
       path.targets.push({ ip, mtu: head.mtu, vni: head.vni });
-      paths.set(`${host}:${udpPort}`, path);
     }
   }
   return paths;

@@ -1,6 +1,6 @@
 // Makes the engine's bridges and the kernel's tables match the rows, round after round. `#round` has the steps.
 
-import { backoffMs, messageOf, ProblemLog, sleep, Wake, type World } from "../../base/index.js";
+import { backoffMs, deferred, messageOf, ProblemLog, sleep, Wake, type World } from "../../base/index.js";
 import type { Engine } from "../../engine/index.js";
 import { Bridges } from "./bridges.js";
 import { withBridgesInUse, withGateways } from "./gateway/wanted.js";
@@ -55,11 +55,9 @@ export class Reconciler {
   /** Whether a leader has sent all networks. Only then are unknown bridges and entries removed. */
   #isConfirmed = false;
   #lastRound: Promise<unknown> = Promise.resolve();
-  #resolveUplinkReady: () => void = () => {};
+  readonly #uplinkReady = deferred();
   /** Resolves once the balancer and its uplink exist. */
-  readonly uplinkReady = new Promise<void>((resolve) => {
-    this.#resolveUplinkReady = resolve;
-  });
+  readonly uplinkReady = this.#uplinkReady.promise;
 
   constructor(modules: ReconcilerModules) {
     this.#modules = modules;
@@ -256,10 +254,10 @@ export class Reconciler {
   async #program(kernel: Kernel): Promise<void> {
     const { generation } = this.progress;
     await this.#tables.reconcile(kernel, (have) => {
-      if (have.hasUplink) this.#resolveUplinkReady();
+      if (have.hasUplink) this.#uplinkReady.resolve();
       return this.#wanted(have);
     });
-    if (this.#tables.hasUplink) this.#resolveUplinkReady();
+    if (this.#tables.hasUplink) this.#uplinkReady.resolve();
     this.progress.record("programmed", generation);
   }
 

@@ -1,5 +1,6 @@
 // Turns the rows of networks into updates for the name server. It remembers what one connection has sent.
 
+import { parseIpv6 } from "../../../base/index.js";
 import {
   EndpointState,
   type NetworkEndpoint,
@@ -76,16 +77,10 @@ function endpointOf(
   const ip6 = ipv6Of(head, ip);
   return {
     ip,
-    ip6: ip6 && digitsOf(ip6),
+    ip6: ip6 && parseIpv6(ip6)?.toString(16).padStart(32, "0"),
     owner: taskId,
     serviceId,
     names,
     state: isGone ? "gone" : isServing ? "serving" : "idle",
   };
-}
-
-function digitsOf(ip6: string): string {
-  const digits = (groups: string): string => groups.replace(/([^:]+):?/g, (_, group: string) => group.padStart(4, "0"));
-  const [first = "", last = ""] = ip6.split("::").map(digits);
-  return first + last.padStart(32 - first.length, "0");
 }
