@@ -1,5 +1,6 @@
 // All watches of a store. Each gets a commit at once, but its reader wakes only after the writer has its answer.
 
+import { onAbort } from "../base/index.js";
 import { type RowChange, Watch, type WatchOptions } from "./watch.js";
 
 export class Watches {
@@ -16,16 +17,11 @@ export class Watches {
   /** Until `signal` is aborted. */
   open(options: WatchOptions, signal: AbortSignal): Watch {
     const watch = new Watch(options);
-    if (signal.aborted) {
-      watch.end(signal.reason);
-      return watch;
-    }
     this.#watches.add(watch);
-    const end = (): void => {
+    onAbort(signal, (reason) => {
       this.#watches.delete(watch);
-      watch.end(signal.reason);
-    };
-    signal.addEventListener("abort", end, { once: true });
+      watch.end(reason);
+    });
     return watch;
   }
 

@@ -1,5 +1,6 @@
 // Says which address the tasks see, for a service that asks to keep the address of its clients.
 
+import { listSome } from "../../base/index.js";
 import { type Network, type Node, NodeState, type Task } from "../../gen/skep/v1/objects.js";
 import { PublishMode, type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { byDefaultRoute, hasLegacyBridge, isWanted, keepsClientAddress, nodeName } from "../../model/index.js";
@@ -43,5 +44,5 @@ function legacyNodes(view: View, nodeIds: readonly string[], network: Network): 
   const isLegacy = (node: Node): boolean => node.status?.state !== NodeState.DOWN && hasLegacyBridge(node, network.id);
   const nodes = [...new Set(nodeIds)].flatMap((id) => view.table("node").get(id) ?? []);
   const names = nodes.filter(isLegacy).map(nodeName).sort(compareNatural);
-  return names.slice(0, namesMax).join(", ") + (names.length > namesMax ? ` and ${names.length - namesMax} more` : "");
+  return listSome(names, namesMax);
 }

@@ -1,7 +1,7 @@
 // Checks the spec of a swarm network, with Docker's texts. Whether it fits beside other networks is checked in the
 // store.
 
-import { isAddress, parseIpv4, rpcError, SwarmError } from "../../base/index.js";
+import { isAddress, parseIpv4, rpcError, SwarmError, truncate } from "../../base/index.js";
 import type { IpamConfig, NetworkSpec } from "../../gen/skep/v1/specs.js";
 import { validateName } from "../names.js";
 import { isInSubnet, parseSubnet, type Subnet, subnetLast, subnetsOverlap, subnetText } from "../subnet.js";
@@ -188,7 +188,7 @@ function checkTextLengths(field: string, texts: Readonly<Record<string, string>>
 
 /** The beginning of the user's text: the rest would only fill the screen. */
 function truncated(text: string): string {
-  return text.length <= 100 ? text : `${text.slice(0, 99)}…`;
+  return truncate(text, 100);
 }
 
 function invalid(message: string): SwarmError {

@@ -1,5 +1,6 @@
 // Counts recent failures of tasks: a node with many failures of one service and revision is chosen last (R-504).
 
+import { getOrInsert } from "../../base/index.js";
 import type { NodeInfo } from "./node-info.js";
 
 /** This many failures of a service's revision make a node the last choice. Each counts for `failureWindowMs`. */
@@ -16,10 +17,8 @@ export class Failures {
   /** `backoffMs`: the delay before the next task starts. */
   add(info: NodeInfo, key: string, atMs: number, backoffMs = 0): void {
     if (atMs >= this.#sweepAtMs) this.#sweep(atMs);
-    let nodes = this.#expiries.get(key);
-    if (nodes === undefined) this.#expiries.set(key, (nodes = new Map()));
-    const ends = nodes.get(info) ?? [];
-    nodes.set(info, ends);
+    const nodes = getOrInsert(this.#expiries, key, () => new Map());
+    const ends = getOrInsert(nodes, info, () => []);
     for (let n = failureWeight(backoffMs); n > 0; n--) ends.push(atMs + failureTtlMs(backoffMs));
   }
 

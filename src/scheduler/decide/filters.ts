@@ -1,5 +1,6 @@
 // The filters that a node must pass, in Docker's order and with its texts (R-501, R-502).
 
+import { plural } from "../../base/index.js";
 import type { Node } from "../../gen/skep/v1/objects.js";
 import {
   coversGeneric,
@@ -42,8 +43,7 @@ export const filters: readonly Filter[] = [
     name: "ready",
     isActive: () => true,
     passes: (info) => info.isReady,
-    explain: (count) =>
-      (count === 1 ? "1 node not available" : `${count} nodes not available`).concat(" for new tasks"),
+    explain: (count) => `${plural(count, "node")} not available for new tasks`,
   },
   {
     name: "resource",
@@ -52,31 +52,31 @@ export const filters: readonly Filter[] = [
       info.freeCpus >= needs.cpus &&
       info.freeMemory >= needs.memory &&
       (needs.generic.length === 0 || coversGeneric(info.freeGeneric, needs.generic)),
-    explain: (count) => `insufficient resources on ${nodes(count)}`,
+    explain: (count) => `insufficient resources on ${plural(count, "node")}`,
   },
   {
     name: "plugin",
     isActive: (needs) => needs.plugins.length > 0,
     passes: (info, { needs }) => needs.plugins.every((plugin) => hasPlugin(info.node, plugin)),
-    explain: (count) => `missing plugin on ${nodes(count)}`,
+    explain: (count) => `missing plugin on ${plural(count, "node")}`,
   },
   {
     name: "constraint",
     isActive: (needs) => needs.constraints.length > 0,
     passes: (info, { needs }) => needs.matches(info.node),
-    explain: (count) => `scheduling constraints not satisfied on ${nodes(count)}`,
+    explain: (count) => `scheduling constraints not satisfied on ${plural(count, "node")}`,
   },
   {
     name: "platform",
     isActive: (needs) => needs.platforms.length > 0,
     passes: (info, { needs }) => supportsAnyPlatform(info.node.description?.platform, needs.platforms),
-    explain: (count) => `unsupported platform on ${nodes(count)}`,
+    explain: (count) => `unsupported platform on ${plural(count, "node")}`,
   },
   {
     name: "host port",
     isActive: (needs) => needs.hostPorts.length > 0,
     passes: (info, { needs }) => !needs.hostPorts.some((port) => info.hostPorts.has(port)),
-    explain: (count) => `host-mode port already in use on ${nodes(count)}`,
+    explain: (count) => `host-mode port already in use on ${plural(count, "node")}`,
   },
   {
     name: "max replicas",
@@ -90,32 +90,32 @@ export const filters: readonly Filter[] = [
     isActive: (needs) => needs.engine !== undefined,
     passes: ({ node }, { needs }) =>
       needs.engine === undefined || !isEngineTooOld(node.description?.engine?.version ?? "", needs.engine),
-    explain: (count) => `unsupported mount option on ${nodes(count)}`,
+    explain: (count) => `unsupported mount option on ${plural(count, "node")}`,
   },
   {
     name: "version",
     isActive: (needs) => needs.agent !== undefined,
     passes: ({ node }, { needs }) => nodeLevel(node) >= (needs.agent?.level ?? 0),
-    explain: (count) => `Skep is too old on ${nodes(count)}`,
+    explain: (count) => `Skep is too old on ${plural(count, "node")}`,
   },
   {
     name: "allowance",
     isActive: (needs) => needs.allowances.length > 0,
     passes: ({ node }, { needs }) => notAllowed(node, needs.allowances).length === 0,
-    explain: (count) => `host access not allowed on ${nodes(count)}`,
+    explain: (count) => `host access not allowed on ${plural(count, "node")}`,
   },
   {
     // Docker's plugin filter looks for the overlay driver instead, which every engine has.
     name: "network",
     isActive: (needs) => needs.overlayMtu > 0,
     passes: ({ node }, { needs }) => overlayUnsupportedReason(node) === "" && !isMtuTooSmall(node, needs),
-    explain: (count) => `no overlay networks on ${nodes(count)}`,
+    explain: (count) => `no overlay networks on ${plural(count, "node")}`,
   },
   {
     name: "encryption",
     isActive: (needs) => needs.encryption,
     passes: ({ node }) => encryptionMissing(node) === "",
-    explain: (count) => `no encrypted networks on ${nodes(count)}`,
+    explain: (count) => `no encrypted networks on ${plural(count, "node")}`,
   },
 ];
 
@@ -160,10 +160,6 @@ export function explain(refused: readonly RejectionCount[]): string {
 /** The same for a task whose node is given. */
 export function explainRejections(refused: readonly RejectionCount[]): string {
   return refused.map(({ filter, count }) => filters.find(({ name }) => name === filter)?.explain(count)).join("; ");
-}
-
-function nodes(count: number): string {
-  return count === 1 ? "1 node" : `${count} nodes`;
 }
 
 /** Whether the node's MTU is too small for the largest packets of the task's networks: they would be lost. */
