@@ -2,6 +2,7 @@
 
 import type { Node } from "../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
+import { attributeReader } from "./constraints.js";
 
 /** The label descriptors, outermost first. Other preferences are ignored, as in Docker. */
 export function spreadDescriptors(spec: ServiceSpec): readonly string[] {
@@ -13,12 +14,5 @@ const labelPattern = /^(node|engine)\.labels\../i;
 
 /** A node's value for each descriptor. A missing label is "", which is a value like any other. */
 export function spreadPath(node: Node, spread: readonly string[]): readonly string[] {
-  return spread.map((descriptor) => labelOf(node, descriptor));
-}
-
-/** The value of a `node.labels.x` or `engine.labels.x` descriptor. The case of the prefix does not matter. */
-function labelOf(node: Node, descriptor: string): string {
-  const [area = "", , ...key] = descriptor.split(".");
-  const labels = area.toLowerCase() === "node" ? node.spec?.annotations?.labels : node.description?.engine?.labels;
-  return labels?.[key.join(".")] ?? "";
+  return spread.map((descriptor) => attributeReader(descriptor)?.(node) ?? "");
 }

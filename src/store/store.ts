@@ -30,7 +30,7 @@ import { readSnapshot, writeSnapshot } from "./snapshot.js";
 import type { ReadTable, Table } from "./table.js";
 import { Turns, type TurnsOptions } from "./turns.js";
 import type { View } from "./view.js";
-import { type Reader, type RowChange, rowChange, type WatchOptions } from "./watch.js";
+import type { Reader, RowChange, WatchOptions } from "./watch.js";
 import { Watches } from "./watches.js";
 
 /**
@@ -339,7 +339,7 @@ export class Store implements View {
     const previous = target.get(id);
     if (row) target.set(this.#freezeIfEnabled(row));
     else target.delete(id);
-    return rowChange(table, id, row, previous);
+    return { table, id, row, previous } as RowChange;
   }
 
   #resolve(change: Change): { table: TableName; id: string; row: AnyRow | undefined } {

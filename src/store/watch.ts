@@ -1,7 +1,7 @@
 // Tells readers what was committed. Each has a bounded queue; a reader that is too slow is told to read all rows again.
 
 import { Wake } from "../base/index.js";
-import type { AnyRow, Rows, TableName } from "./schema.js";
+import type { Rows, TableName } from "./schema.js";
 
 /** What happened to one row. `row` is absent after a deletion, `previous` before a creation. */
 export type RowChange = {
@@ -106,14 +106,4 @@ export class Watch implements Reader {
     this.#resync = false;
     return batch;
   }
-}
-
-/** One row's change, typed by its table. */
-export function rowChange(
-  table: TableName,
-  id: string,
-  row: AnyRow | undefined,
-  previous: AnyRow | undefined,
-): RowChange {
-  return { table, id, row, previous } as RowChange;
 }
