@@ -24,7 +24,7 @@ export { drainingSuffix, drainMsOf, requestedDrainMs } from "./drain.js";
 export * from "./duration.js";
 export { engineCrashedTwiceError, hasCrashedEngine } from "./engine-crashes.js";
 export { type EngineRequirement, engineRequirementOf, isEngineTooOld } from "./engine-needs.js";
-export { type DirtyInput, deepEqual, isDirty } from "./equal.js";
+export { deepEqual, isDirty } from "./equal.js";
 export {
   type ExecHandle,
   type ExecOutput,

@@ -35,7 +35,6 @@ export {
   type CommittedEntry,
   type Leadership,
   NotLeaderError,
-  type RaftNode,
   type RaftStatus,
   type StateMachine,
   UnknownOutcomeError,

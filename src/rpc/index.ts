@@ -27,29 +27,21 @@ export type { CredentialSource, Credentials } from "./connection/credentials.js"
 export { dialError } from "./connection/dial-error.js";
 export { NodeRemoved, NotTheLeader } from "./connection/status.js";
 export { forwardBinding } from "./forward/binding.js";
-export type { ForwardCalls, ForwardHandler } from "./forward/calls.js";
-export { LeaderLink, type LeaderLinkModules } from "./forward/client.js";
-export type { ForwardAnswer, ForwardBody, ForwardRequest, NotLeadingAnswer } from "./forward/message.js";
+export type { ForwardHandler } from "./forward/calls.js";
+export { LeaderLink } from "./forward/client.js";
+export type { ForwardAnswer, ForwardRequest } from "./forward/message.js";
 export { type RaftCalls, raftBinding } from "./raft/binding.js";
-export { RaftLinks, type RaftLinksModules, type RaftLinksOptions } from "./raft/links.js";
-export type { LinkProbe } from "./raft/probe.js";
+export { RaftLinks } from "./raft/links.js";
 export { type Access, authorizationError, managersOnly, members, type Peer, type PeerNode } from "./server/access.js";
 export { type Binding, defineBinding } from "./server/binding.js";
-export { RpcServer, type RpcServerModules, type RpcServerOptions } from "./server/server.js";
+export { RpcServer } from "./server/server.js";
 export { caBinding } from "./services/ca-binding.js";
 export { fetchRoot, issueCertificate } from "./services/ca-client.js";
 export { dispatcherBinding } from "./services/dispatcher-binding.js";
 export { openSession, type SessionStream } from "./services/dispatcher-client.js";
 export { type ExecCalls, execBinding } from "./services/exec-binding.js";
 export { logsBinding } from "./services/logs-binding.js";
-export type {
-  CaCalls,
-  DispatcherCalls,
-  LeaderCalls,
-  LogsCalls,
-  ManagerCalls,
-  MembersCalls,
-} from "./services/manager-calls.js";
+export type { DispatcherCalls, LeaderCalls, LogsCalls, ManagerCalls, MembersCalls } from "./services/manager-calls.js";
 export { membersBinding } from "./services/members-binding.js";
 export { joinMembers, leaveMembers } from "./services/members-client.js";
 export { type PipeCalls, pipeBinding } from "./services/pipe.js";

@@ -14,8 +14,8 @@
  * and where it would go; it writes nothing. homes/ keeps tasks with their data; start at placement.ts.
  */
 
-export { type FilterFailure, type FilterResult, firstFilterFailure, runFilters } from "./decide/filter-failure.js";
-export { explain as explainRefusals, type FilterName, type RejectionCount } from "./decide/filters.js";
+export { type FilterResult, firstFilterFailure, runFilters } from "./decide/filter-failure.js";
+export { explain as explainRefusals, type FilterName } from "./decide/filters.js";
 export type { Needs, PlacementRequest } from "./decide/needs.js";
 export type { NodeInfo } from "./decide/node-info.js";
 export type { NodeSet } from "./decide/node-set.js";
@@ -30,5 +30,5 @@ export {
   placementRequestOfTask,
   planPlacement,
 } from "./dry-run.js";
-export type { DataCause, DataWait } from "./homes/waits.js";
-export { Scheduler, type SchedulerModules } from "./scheduler.js";
+export type { DataWait } from "./homes/waits.js";
+export { Scheduler } from "./scheduler.js";

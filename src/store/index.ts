@@ -41,8 +41,6 @@ export {
   type TableName,
   tableNames,
 } from "./schema.js";
-export { Store, type StoreModules, type StoreOptions, type Writer } from "./store.js";
-export type { ReadTable } from "./table.js";
-export type { Turn, Turns } from "./turns.js";
+export { Store, type Writer } from "./store.js";
 export type { View } from "./view.js";
-export type { Batch, Reader, RowChange, WatchOptions } from "./watch.js";
+export type { Batch, Reader, RowChange } from "./watch.js";

@@ -20,7 +20,6 @@
 
 export type { ApiSocket } from "./container/api-socket.js";
 export type { HostFiles } from "./copies.js";
-export type { DaemonFacts } from "./description.js";
 export type {
   Balancer,
   BalancerChange,
@@ -37,14 +36,13 @@ export type {
   NetworkTable,
   SendProbes,
   Tables,
-  VxlanPort,
 } from "./network/index.js";
 export { bridgeName } from "./network/index.js";
 export type { Leftover } from "./other-containers.js";
 export { MemoryFolder, type PayloadFolder } from "./payloads/folder.js";
 export { type Connection, SessionRefused } from "./session.js";
-export { type LocalChange, type LocalContent, type LocalState, type LocalTask, MemoryState } from "./state.js";
+export { type LocalContent, type LocalState, MemoryState } from "./state.js";
 export type { TaskSummary } from "./task-summary.js";
 export type { VolumeFiles } from "./transfer/files.js";
 export { memoryVolumeFiles } from "./transfer/memory.js";
-export { Worker, type WorkerModules, type WorkerOptions } from "./worker.js";
+export { Worker } from "./worker.js";

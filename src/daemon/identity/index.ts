@@ -12,6 +12,6 @@
 export type { IdentityModules } from "./credentials.js";
 export type { KeyAtRest } from "./files.js";
 export { adopt, loadIdentity, NodeIdentity } from "./identity.js";
-export { type Joined, type JoinOptions, joinSwarm } from "./join.js";
+export { type Joined, joinSwarm } from "./join.js";
 export type { Issuers } from "./renew.js";
 export { RootFollower } from "./root-follower.js";

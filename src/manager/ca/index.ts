@@ -17,15 +17,14 @@
  * the cryptography (`host/` has the real one). rotation.ts has the steps to a new root.
  */
 
-export { Ca, type Caller, type CaModules } from "./ca.js";
-export { type CreateClusterModules, createCluster, type NewCluster } from "./create.js";
+export { Ca, type Caller } from "./ca.js";
+export { createCluster, type NewCluster } from "./create.js";
 export { issueWithoutLeader, type LeaderlessModules } from "./leaderless.js";
 
 export type { CertificateFacts, IssuedCertificate, KeyPair, NewRequest, Pki, SigningRoot } from "./pki.js";
 export { type CertificateProfile, nodeProfile } from "./profile.js";
 export { recreateCluster } from "./recreate.js";
 export { RemovedNodes } from "./removed.js";
-export { type TokenKinds } from "./rotate.js";
 export { RootRotator } from "./rotator.js";
 export { joinToken, type ParsedToken, parseJoinToken, tokenSecretBytes } from "./token.js";
 export { parseUnlockKey, unlockKeyOf, unlockKeyText } from "./unlock.js";

@@ -13,10 +13,10 @@
  *
  * Start at control.ts; services.ts and update.ts hold most of the rules.
  */
-export type { Batch, RowChange, View } from "../../store/index.js";
+export type { RowChange, View } from "../../store/index.js";
 export { networkLackingNodeAddress, predecessorOf, revisionId, specOf } from "../../store/index.js";
-export { type CertificateAuthority, type TokenRotation } from "./cluster.js";
-export { Control, type ControlModules, type ControlOptions } from "./control.js";
+export { type CertificateAuthority } from "./cluster.js";
+export { Control } from "./control.js";
 export { demotionError } from "./demotion.js";
 export { findNetwork, findNode, findService, findTask } from "./find.js";
 export { type HistoryEntry, historyOf } from "./history.js";

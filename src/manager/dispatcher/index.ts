@@ -21,6 +21,5 @@
  * difference, accept-status.ts decides what is stored. networks/ tells nodes of networks; sessions.ts and session.ts
  * hold the streams.
  */
-export { Dispatcher, type DispatcherModules } from "./dispatcher.js";
-export type { LogRequests } from "./log-requests.js";
+export { Dispatcher } from "./dispatcher.js";
 export { NetworkFeeds } from "./networks/feeds.js";

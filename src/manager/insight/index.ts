@@ -15,5 +15,5 @@ export { convergenceOf } from "./convergence.js";
 export { exposeData, summarizeData } from "./data.js";
 export { explain } from "./explain.js";
 export { createInsight } from "./insight.js";
-export { plan, type Turn } from "./plan.js";
+export { plan } from "./plan.js";
 export { summarizeTasks } from "./summary.js";

@@ -13,4 +13,4 @@
  * Start at broker.ts. subscription.ts is one request, targets.ts says which nodes it asks (pure), and
  * base/time-merge.ts puts the lines in order (pure).
  */
-export { LogBroker, type LogBrokerModules } from "./broker.js";
+export { LogBroker } from "./broker.js";

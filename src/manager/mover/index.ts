@@ -12,4 +12,4 @@
  * holds their replacements back, by the rules in store/moves.ts.
  */
 export { Mover } from "./mover.js";
-export { type PlannedMove, plannedMove } from "./target.js";
+export { plannedMove } from "./target.js";

@@ -19,6 +19,6 @@
 export { dryRun } from "./dry-run.js";
 export { Enforcer } from "./enforcer/enforcer.js";
 export { rejections } from "./enforcer/violations.js";
-export { Orchestrator, type OrchestratorModules } from "./orchestrator.js";
+export { Orchestrator } from "./orchestrator.js";
 export { Reaper } from "./reaper/reaper.js";
 export { isRollingBack } from "./service-context.js";

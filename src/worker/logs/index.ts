@@ -8,4 +8,4 @@
  *
  * Start at readers.ts (which subscriptions to read). reader.ts reads one subscription, batches.ts packs its lines.
  */
-export { LogReaders, type LogReadersModules, type LogReadersOptions, type Publish } from "./readers.js";
+export { LogReaders } from "./readers.js";
