@@ -46,7 +46,7 @@ export interface Convergence extends Verdict {
   readonly Running: number;
   /** Whether a container has been started, even if it is not healthy. */
   readonly Started: boolean;
-  /** The time since the last progress. Restarts of a failing task are no progress. */
+  /** The time since the last progress. A restart is progress only once its task has run for 5 s. */
   readonly IdleMs: number;
   /** Only while all tasks run: what is left of the service's monitor time. */
   readonly MonitorLeftMs?: number;
@@ -117,27 +117,30 @@ export function judgeConvergence(service: ServiceFacts, nowMs: number): Converge
   const done = isJob ? slots.filter(hasCompleted).length : running;
   const isComplete = (isJob ? done >= total : done === total) && !(isGlobal && total === 0);
   const isUpdating = update?.State === "updating" || update?.State === "rollback_started";
-  const outcome = isComplete || isUpdating ? undefined : outcomeOf(spec, tasks, isJob);
+  const isPaused = update?.State?.endsWith("paused");
+  const expected = Math.max(1, total, (isPaused && update?.Total) || 0);
+  const hasEnded = !isComplete && !isUpdating && tasks.every(({ state }) => isTerminal(state));
+  const outcome = hasEnded && !restartsForever(spec) ? outcomeOf(spec, slots, expected) : undefined;
   const quietMs = age(latest(isComplete ? slots : tasks));
   // A pull, a start and a running job are progress, because the engine or the user's program bounds them.
-  const active = slots.filter(({ state }) => ["preparing", "starting", isJob && "running"].includes(state));
-  const idleMs = active.some(isFirstTry) ? 0 : age(latest(tasks.filter(isFirstTry)));
+  const isActive = ({ state }: TaskFacts): boolean => ["preparing", "starting", isJob && "running"].includes(state);
+  const advanced = tasks.filter((task) => !task.isRetry || (isRunning(task) && age(task.sinceMs) >= stableMs));
+  const idleMs = slots.some((task) => !task.isRetry && isActive(task)) ? 0 : age(latest(advanced));
 
   const verdict = (): Verdict => {
     // An update counts a task that exits with 0 as a failure, even if the service is meant to run once.
-    if (update?.State?.endsWith("paused") && outcome !== "completed")
-      return { State: "failed", Reason: "update-paused" };
+    if (isPaused && outcome !== "completed") return { State: "failed", Reason: "update-paused" };
     if (isComplete) {
       const isStable = isJob || total === 0 || (quietMs >= stableMs && !isUpdating);
       return { State: isStable ? "converged" : "verifying" };
     }
     if (outcome !== undefined && quietMs >= settledMs)
       return { State: outcome === "failed" ? "failed" : "converged", Reason: "tasks-ended" };
-    const isStalled = active.length === 0 && idleMs >= stallLimitMs + configuredDelaysMs(spec);
+    const isStalled = !(isJob && running > 0) && idleMs >= stallLimitMs + configuredDelaysMs(spec);
     return { State: isStalled ? "stalled" : "progressing", Reason: convergenceReason(slots, isUpdating) };
   };
   const monitorMs = (spec.UpdateConfig?.Monitor ?? 0) / 1e6 || stableMs;
-  const error = lastError(spec, tasks, isJob);
+  const error = lastError(spec, tasks);
   const hasStarted = ({ state, sinceMs }: TaskFacts): boolean =>
     ["running", "complete", "failed"].includes(state) || (state === "starting" && age(sinceMs) >= settledMs);
   return {
@@ -182,7 +185,8 @@ const isWanted = ({ desired }: TaskFacts): boolean => desired === "complete" || 
 const isRunning = (task: TaskFacts): boolean => task.state === "running" && isWanted(task);
 const hasCompleted = ({ state }: TaskFacts): boolean => state === "complete";
 const hasFailed = ({ state }: TaskFacts): boolean => state === "failed" || state === "rejected";
-const isFirstTry = ({ isRetry }: TaskFacts): boolean => !isRetry;
+const repeats = ({ Mode, TaskTemplate }: ServiceSpec): boolean =>
+  !(Mode.ReplicatedJob ?? Mode.GlobalJob) && (TaskTemplate.RestartPolicy?.Condition ?? "any") === "any";
 
 /** Deleted tasks do not count. Nobody knows the state of a task that had not ended when its node went down. */
 function isCounted({ slot, state, desired, isNodeDown }: TaskFacts): boolean {
@@ -210,12 +214,10 @@ function restartsForever({ TaskTemplate }: ServiceSpec): boolean {
   return Condition === "any" && !MaxAttempts;
 }
 
-/** Undefined while a task lives, or the restart policy may bring a task back. */
-function outcomeOf(spec: ServiceSpec, tasks: readonly TaskFacts[], isJob: boolean): Convergence["Outcome"] {
-  if (restartsForever(spec) || !tasks.every(({ state }) => isTerminal(state))) return undefined;
-  const last = [...new Map(tasks.map((task) => [task.slot, task])).values()];
-  if (last.some(hasFailed)) return "failed";
-  return !isJob && last.some(hasCompleted) ? "completed" : undefined;
+/** For a service whose tasks have all ended. Under the condition `any`, a task that exits with 0 has failed, too. */
+function outcomeOf(spec: ServiceSpec, slots: readonly TaskFacts[], total: number): Convergence["Outcome"] {
+  if (slots.some((task) => hasFailed(task) || (hasCompleted(task) && repeats(spec)))) return "failed";
+  return slots.filter(hasCompleted).length >= total ? "completed" : undefined;
 }
 
 function convergenceReason(slots: readonly TaskFacts[], isUpdating: boolean): ConvergenceReason {
@@ -228,9 +230,8 @@ function convergenceReason(slots: readonly TaskFacts[], isUpdating: boolean): Co
   return live.some((task) => !isRunning(task) || task.desired === "complete") ? "starting" : "tasks-missing";
 }
 
-function lastError({ TaskTemplate }: ServiceSpec, tasks: readonly TaskFacts[], isJob: boolean): string | undefined {
-  const repeats = !isJob && (TaskTemplate.RestartPolicy?.Condition ?? "any") === "any";
-  const last = tasks.findLast((task) => task.error || (repeats && hasCompleted(task)));
+function lastError(spec: ServiceSpec, tasks: readonly TaskFacts[]): string | undefined {
+  const last = tasks.findLast((task) => task.error || (repeats(spec) && hasCompleted(task)));
   return last && (last.error || 'exits with 0 and starts again: to run it once, set restart: "no"');
 }
 

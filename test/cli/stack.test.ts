@@ -32,6 +32,8 @@ describe.each([false, true])("waiting, with an older leader: %s", (isOlderLeader
     ["--mode global a", 0, "verify: Service ID converged"],
     ["--mode replicated-job --replicas 2 a true", 0, "job complete"],
     ["--restart-condition none a true", 0, "verify: Service ID completed"],
+    ["--mode global --restart-condition none a true", 0, "verify: Service ID completed"],
+    ["--restart-max-attempts 1 a true", 1, "starts no more tasks: exits with 0"],
     ["--restart-condition none a false", 1, "starts no more tasks: task: non-zero exit (1)"],
     ["a false", 1, "has made no progress for 5 minutes"],
     ["a true", 1, "has made no progress for 5 minutes"],
@@ -41,6 +43,19 @@ describe.each([false, true])("waiting, with an older leader: %s", (isOlderLeader
     const { exit, out, err } = await skep(`service create --no-resolve-image --name web ${flags}`);
     expect(`${out}${err}`).toContain(text.replace("ID", out.split("\n")[0] ?? ""));
     expect(exit).toBe(code);
+  });
+
+  test.each(["--replicas 3", "--mode global"])("an update of %s fails if one task exits with 0", async (mode) => {
+    const { skep } = await start({ isOlderLeader });
+    await skep(`service create --no-resolve-image --name web ${mode} --restart-condition on-failure a`);
+    const updated = await skep("service update --update-delay 10s --args true web");
+    expect(updated).toMatchObject(failure("service update paused"));
+  });
+
+  test("a task that keeps exiting ends the wait with a history limit of 1", async () => {
+    const { skep } = await start({ isOlderLeader });
+    expect(await skep("swarm update --task-history-limit 1")).toMatchObject(success);
+    expect(await skep("service create --no-resolve-image a true")).toMatchObject(failure("no progress"));
   });
 
   test("a deploy follows the conditions, and fails at a rollback", async () => {
@@ -54,6 +69,24 @@ describe.each([false, true])("waiting, with an older leader: %s", (isOlderLeader
     expect(containersOf("web")).toHaveLength(2);
     expect(await deploy(file.replace("serve,", "'false',"))).toMatchObject(failure("was rolled back"));
   });
+});
+
+test.each([1, 5])("with a history limit of %i, only a lasting crash loop stalls an old service", async (limit) => {
+  const { cluster, skep } = await start();
+  await skep(`swarm update --task-history-limit ${limit}`);
+  await skep("service create --no-resolve-image --name web --replicas 2 --restart-delay 1s a");
+  await cluster.advance(400_000);
+  const [healthy] = cluster.running("web");
+  const states: string[] = [];
+  for (let seconds = 0; seconds < 900; seconds += 3) {
+    const victim = cluster.running("web").find(({ containerId }) => containerId !== healthy?.containerId);
+    if (victim) cluster.host(victim.host).engine.killProcess(victim.containerId);
+    await cluster.advance(3000);
+    states.push((await skep("service explain --format {{.Verdict.State}} web")).out.trim());
+  }
+  expect(states.slice(0, 80)).not.toContain("stalled");
+  expect(states.slice(110)).not.toContain("progressing");
+  expect(states).toContain("stalled");
 });
 
 test("explain shows the verdict that ends a wait", async () => {

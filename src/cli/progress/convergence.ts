@@ -65,9 +65,20 @@ export class ConvergencePoller {
     const nowMs = this.#world.monotonic();
     return [services].flat().map(({ ID: id, Spec: spec, UpdateStatus: update, Version, JobStatus, ServiceStatus }) => {
       const change = `${id} ${update?.StartedAt ?? Version.Index}`;
+      const preceding = new Map<TaskFacts["slot"], Task>();
       const own = tasks
         .filter((task) => task.ServiceID === id && task.JobIteration?.Index === JobStatus?.JobIteration.Index)
-        .map((task) => this.#taskFacts(task, spec.Mode, nodes.get(task.NodeID ?? ""), nowMs));
+        .sort((a, b) => parseTimeMs(a.CreatedAt) - parseTimeMs(b.CreatedAt))
+        .map((task) => {
+          const slot = (spec.Mode.Global ?? spec.Mode.GlobalJob) ? (task.NodeID ?? "") : (task.Slot ?? 0);
+          const before = preceding.get(slot)?.Status.State;
+          preceding.set(slot, task);
+          // With a short history, the preceding task may be deleted before a poll sees its end.
+          const isRetry = before
+            ? ["failed", "rejected", "complete"].includes(before)
+            : getOrInsert(this.#firstTasks, `${change} ${slot}`, task.ID) !== task.ID;
+          return { ...this.#taskFacts(task, nodes.get(task.NodeID ?? ""), nowMs), slot, isRetry };
+        });
       const nodeCount = (ServiceStatus?.DesiredTasks ?? 0) + (ServiceStatus?.CompletedTasks ?? 0);
       const changedAtMs = getOrInsert(this.#seenAtMs, change, nowMs);
       return judgeConvergence({ id, spec, update, changedAtMs, nodeCount, tasks: own }, nowMs);
@@ -75,18 +86,15 @@ export class ConvergencePoller {
   }
 
   /** The times come from this machine's clock, because the swarm's clocks may differ from it. */
-  #taskFacts(task: Task, mode: Service["Spec"]["Mode"], node: Node | undefined, nowMs: number): TaskFacts {
+  #taskFacts(task: Task, node: Node | undefined, nowMs: number): Omit<TaskFacts, "slot" | "isRetry"> {
     const { ID, Status } = task;
-    const slot = (mode.Global ?? mode.GlobalJob) ? (task.NodeID ?? "") : (task.Slot ?? 0);
     return {
-      slot,
       node: node?.Description.Hostname,
       isNodeDown: node?.Status.State === "down",
       state: Status.State,
       desired: task.DesiredState,
       createdAtMs: parseTimeMs(task.CreatedAt),
       sinceMs: getOrInsert(this.#seenAtMs, `${ID} ${Status.State}`, nowMs),
-      isRetry: getOrInsert(this.#firstTasks, `${task.ServiceID} ${slot}`, ID) !== ID,
       error: Status.Err,
       waitMessage: task.Wait?.Reason,
       waitCause: undefined,

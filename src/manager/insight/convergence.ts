@@ -13,7 +13,9 @@ import {
 } from "../../docker/index.js";
 import { NodeState, type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import {
+  backoffMaxMs,
   createdAtMs,
+  effectiveRestartPolicy,
   isJob,
   isWanted,
   ranPastBackoffReset,
@@ -31,12 +33,19 @@ import { waitCauseOf } from "./waits.js";
 export function convergenceOf(view: View, service: Service, nowMs: number): Convergence {
   const spec = specOf(view, service);
   const iteration = isJob(spec) ? (service.jobStatus?.iteration ?? 0) : undefined;
-  const tasks = [...view.table("task").by("service", service.id)]
+  const own = [...view.table("task").by("service", service.id)]
     .filter((task) => (iteration === undefined || task.jobIteration === iteration) && isUpToDate(view, task))
-    .map((task) => taskFacts(view, task, nowMs));
+    .sort((a, b) => createdAtMs(b) - createdAtMs(a));
+  const tasks = own.map((task) => taskFacts(view, task, nowMs)).reverse();
   const { UpdateStatus: update }: Partial<ServiceJson> = encodeService(service)[1];
   const { desired, completed } = countTasks(view, service);
-  const changedAtMs = millis(service.updateStatus?.startedAt ?? service.meta?.updatedAt);
+  let changedAtMs = millis(service.updateStatus?.startedAt ?? service.meta?.updatedAt);
+  // The reaper may have deleted the first try of a crash loop. While the backoff doubles, it dates the loop's start.
+  const delayMs = Math.max(1, effectiveRestartPolicy(spec.task?.restart).delayMs);
+  for (const oldest of new Map(own.map((task) => [task.slot || task.nodeId, task])).values()) {
+    const ms = oldest.restart?.backoffMs ?? 0;
+    if (ms > delayMs && ms < backoffMaxMs) changedAtMs = Math.max(changedAtMs, createdAtMs(oldest) - ms / 2);
+  }
   return judgeConvergence(
     { id: service.id, spec: encodeServiceSpec(spec), update, changedAtMs, nodeCount: desired + completed, tasks },
     nowMs,

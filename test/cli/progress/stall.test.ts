@@ -105,6 +105,14 @@ describe("a command waits for", () => {
     expect(world.err()).toBe("");
   });
 
+  it("a rollback of sixteen minutes, whose slots keep their shut-down tasks", async () => {
+    const old = [1, 2, 3].map((slot) => aTask(slot, "shutdown", { ID: `old${slot}`, DesiredState: "shutdown" }));
+    const tasks = (elapsedMs: number) => [...old, ...third(elapsedMs < 16 * minute ? "preparing" : "running")];
+    const world = play({ tasks: (elapsedMs) => tasks(elapsedMs).slice(0, 4 + elapsedMs / (4 * minute)) });
+    expect(await runCli(["service", "rollback", "web"], world)).toBe(0);
+    expect(world.err()).toBe("");
+  });
+
   it("a job of twelve minutes", async () => {
     const { Spec, ...rest } = aService();
     const service = { ...rest, Spec: { ...Spec, Mode: { ReplicatedJob: { TotalCompletions: 1, MaxConcurrent: 1 } } } };

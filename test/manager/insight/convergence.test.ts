@@ -35,12 +35,20 @@ describe("a replicated service", () => {
     ["has found no node for long", [task(3, "pending", { waitCause: "unschedulable" })], "stalled unschedulable"],
     ["failed just now", [task(3, "failed", { ...ended, sinceMs: now - 1000 }), retry], "progressing restarting"],
     ["keeps failing", [task(3, "failed", ended), retry], "stalled restarting"],
+    ["keeps failing its healthcheck", [{ ...retry, state: "starting" }], "stalled restarting"],
     ["is on a node that is down", [task(3, "running", { isNodeDown: true })], "stalled tasks-missing"],
     ["is orphaned", [task(3, "orphaned")], "stalled tasks-missing"],
     ["is being stopped", [task(3, "running", { ...ended, ...recent })], "progressing tasks-missing"],
     ["is being replaced", [task(3, "preparing"), task(3, "running", { ...ended, ...recent })], "progressing starting"],
   ])("whose third task %s", (_, third, verdict) => {
     expect(verdictOf([...two, ...third])).toBe(verdict);
+  });
+
+  test.each([
+    [1000, "stalled restarting"],
+    [6000, "progressing restarting"],
+  ])("whose second task came back %i ms ago is %s", (ms, verdict) => {
+    expect(verdictOf([task(2, "running", { isRetry: true, sinceMs: now - ms }), retry])).toBe(verdict);
   });
 
   test("is not stalled while its update rests", () => {
