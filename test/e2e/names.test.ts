@@ -181,6 +181,20 @@ onRealHosts("names", () => {
       expect(worker.daemon.log(200)).not.toContain("are not served");
     });
 
+    test("the old name server keeps answering until the program of a new release starts", async () => {
+      const [pid, db] = [await nameServerPid(worker), await first(app, "db")];
+      const program = join(worker.folder, "next/dist/names.cjs");
+      await worker.killDaemon();
+      writeFileSync(program, "process.exit(1);\n");
+      await worker.startDaemon();
+      await soon(async () => expect(worker.daemon.log(50)).toContain("did not start its successor"));
+      const answer = await worker.docker(["exec", app, "glibc", "db"], { to: "engine" });
+      expect([await nameServerPid(worker), linesOf(answer.stdout)]).toEqual([pid, [db]]);
+      cpSync("dist/names.cjs", program);
+      await soon(async () => expect(worker.daemon.log(50)).toContain("are served again"));
+      expect(await nameServerPid(worker)).not.toBe(pid);
+    });
+
     test("a killed name server comes back, and a new balancer gets a new socket", async () => {
       const pid = await nameServerPid(worker);
       const db = await first(app, "db");

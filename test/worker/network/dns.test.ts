@@ -159,7 +159,16 @@ describe("a name that several services have", () => {
   test("leaves out a service without tasks, unless it is the own stack's", async () => {
     const { ask } = serverOf([shared(IDLE)]);
     expect(await ask("10.0.1.24", "db")).toMatchObject({ data: ["10.0.1.2"], seconds: 1 });
-    expect(await ask("10.0.1.22", "db")).toMatchObject({ data: ["10.0.1.3"], seconds: 600 });
+    expect(await ask("10.0.1.22", "db")).toMatchObject({ data: ["10.0.1.3"], seconds: 1 });
+  });
+
+  test("is cached briefly while the service of another network has no task", async () => {
+    const { ask } = serverOf([
+      network("one", [service("first", "10.0.1.2", ["db"]), task("10.0.1.9", "tool")]),
+      network("two", [service("second", "10.0.2.2", ["db"]), task("10.0.2.9", "tool"), task("10.0.2.5", "second")]),
+    ]);
+    expect(await ask("10.0.1.9", "db")).toMatchObject({ data: ["10.0.2.2"], seconds: 1 });
+    for (const name of ["second", "db.two"]) expect((await ask("10.0.1.9", name)).seconds).toBe(600);
   });
 
   test.each([

@@ -57,15 +57,15 @@ function addressesOf({ zones, stack }: Client, name: string): Found | undefined 
     const short = withoutSuffix(name, zone.name.toLowerCase());
     return short === undefined ? undefined : matchesIn(zone, short);
   };
-  const matches =
-    bestOf(
-      zones.map((zone) => matchesIn(zone, name)),
-      stack,
-    ) ?? bestOf(zones.map(inNamedZone), stack);
+  const byName = zones.map((zone) => matchesIn(zone, name));
+  const byNetwork = zones.map(inNamedZone);
+  const matches = bestOf(byName, stack) ?? bestOf(byNetwork, stack);
   if (!matches) return undefined;
   const serving = matches.filter(({ isServing }) => isServing);
   const addresses = (serving.length > 0 ? serving : matches).flatMap((match) => match.addresses);
-  return { kind: "addresses", addresses, isSteady: matches.length === 1 && matches[0]?.isVirtual === true };
+  // Another match can win as soon as it has a task.
+  const all = [...byName, ...byNetwork].flatMap((each) => (each ? [...each.services, ...each.containers] : []));
+  return { kind: "addresses", addresses, isSteady: all.length === 1 && all[0]?.isVirtual === true };
 }
 
 interface Matches {

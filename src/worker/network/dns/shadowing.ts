@@ -1,6 +1,7 @@
 // The engine answers a container's host name itself, with the containers of this node. That shadows a service or other
 // containers with the same name. In such a network, each container gets Skep's search domain. A new task gets a
 // mounted resolv.conf, because a program such as nginx asks as soon as it starts. Other containers get their file edited.
+// A container that also has a local network is exempt, because the engine's names of that network must stay first.
 
 import { childController, messageOf, sleep, ThrottledLog, Wake } from "../../../base/index.js";
 import type { TaskAssignment } from "../../../gen/skep/v1/dispatcher.js";
@@ -22,6 +23,7 @@ export interface ShadowingModules extends EngineModules {
   readonly networks: () => readonly NetworkRows[];
   /** This host's data-path address. */
   readonly local: () => string;
+  readonly dnsClients?: { readonly tasks: () => readonly TaskAssignment[] } | undefined;
 }
 
 export class Shadowing {
@@ -40,7 +42,8 @@ export class Shadowing {
   }
 
   /** The resolv.conf to mount into a new task. Undefined: it needs none, or its spec mounts a file there. */
-  resolvConfFor({ addresses, spec }: TaskAssignment, offer: DnsOffer): string | undefined {
+  resolvConfFor({ addresses, spec, nodeLocalNetworks }: TaskAssignment, offer: DnsOffer): string | undefined {
+    if (nodeLocalNetworks.length > 0) return undefined;
     const joined = this.#modules.networks().filter(({ id }) => addresses.some(({ networkId }) => networkId === id));
     if (!joined.some((network) => this.#isShadowed(network))) return undefined;
     const targets = [
@@ -93,7 +96,6 @@ export class Shadowing {
     const [container] = (await engine.attached?.(idOrName, signal)) ?? [];
     if (!container?.isRunning || container.resolvConf === undefined) return;
     const { id, name, resolvConf, networkCount, endpoints } = container;
-    // In a plain container's own networks of the engine, the engine's names must stay first.
     if (!affected.has(name) && !(affected.has(id) && networkCount === endpoints.length)) return;
     await containers?.edit(resolvConf, withSearchDomain).catch((error: unknown) => {
       const fields = { container: name, error: messageOf(error) };
@@ -103,9 +105,10 @@ export class Shadowing {
 
   /** The names of tasks, and the ids of plain containers. */
   #affected(): ReadonlySet<string> {
-    const { networks, local } = this.#modules;
+    const { networks, local, dnsClients } = this.#modules;
+    const exempt = new Set(dnsClients?.tasks().flatMap((task) => (task.nodeLocalNetworks.length > 0 ? [task.id] : [])));
     const endpoints = networks().flatMap((network) =>
-      this.#isShadowed(network) ? [...network.index.on(local())] : [],
+      this.#isShadowed(network) ? [...network.index.on(local())].filter(({ taskId }) => !exempt.has(taskId)) : [],
     );
     const containers = endpoints.map(({ serviceId, taskId, names }) => (serviceId === "" ? taskId : (names[0] ?? "")));
     // An id with a slash is an attachment that has no container yet.

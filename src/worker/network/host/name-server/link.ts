@@ -40,7 +40,7 @@ export async function connectToNameServer(onEnd: () => void, signal: AbortSignal
   const link = new Link((found && (await dial())) ?? (await start(command, signal)), onEnd, signal);
   if ((await link.ask<Hello>({ kind: "hello" })).release === release) return link;
   link.close();
-  await killProcess();
+  // The old process keeps answering with its last names, and the caller tries again.
   throw new Error("the name server of another release did not start its successor");
 }
 

@@ -21,6 +21,8 @@ import { NameSockets, namespaceId } from "./sockets.js";
 const checkMs = 250;
 /** The longest wait for running queries after a successor has taken over. */
 const drainMs = 5_000;
+/** The longest wait for a successor's first message. It must be shorter than the daemon's wait in link.ts. */
+const successorMs = 20_000;
 
 const after: Clock["after"] = (delayMs, act) => {
   const timer = setTimeout(act, delayMs);
@@ -115,7 +117,7 @@ class NameProcess {
     return { queries, error: this.#sockets.error };
   }
 
-  /** If the successor fails, this process serves on until the daemon starts a new process. */
+  /** If the successor fails, this process serves on, and the daemon tries again. */
   async #startSuccessor([program = "", ...words]: readonly string[]): Promise<object> {
     const successor = spawn(program, words, { cwd: "/", detached: true, stdio: ["ignore", "ignore", "ignore", "ipc"] });
     this.#hasSuccessor = true;
@@ -124,15 +126,17 @@ class NameProcess {
     successor.on("message", (message) => {
       if (message !== "ready") return;
       void this.#sockets.passTo(successor).then(() => {
-        if (successor.connected) successor.disconnect();
-        return this.#drain();
+        // The channel closes after the successor has confirmed the last socket.
+        if (successor.connected) successor.once("disconnect", () => void this.#drain()).disconnect();
       });
     });
-    await Promise.race([ended, once(successor, "message")]);
+    const timer = after(successorMs, () => successor.kill("SIGKILL"));
+    await Promise.race([ended, once(successor, "message")]).finally(() => timer.cancel());
     return {};
   }
 
   async #drain(): Promise<void> {
+    this.#sockets.stopAccepting();
     const endMs = performance.now() + drainMs;
     do await sleep(10);
     while ((!this.#server.isIdle || this.#sockets.hasConnections) && performance.now() < endMs);

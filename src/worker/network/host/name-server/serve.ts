@@ -28,6 +28,13 @@ export function serveUdp(udp: UdpSocket, server: Answerer): void {
   });
 }
 
+/** The socket can still send. Node has no public call for this, so the socket's private handle does it. */
+export function stopReading(udp: UdpSocket): void {
+  for (const key of Object.getOwnPropertySymbols(udp)) {
+    (Reflect.get(udp, key) as { handle?: { recvStop?: () => void } } | undefined)?.handle?.recvStop?.();
+  }
+}
+
 /** Returns the open connections. */
 export function serveTcp(tcp: Server, server: Answerer): ReadonlyMap<Socket, string> {
   const clients = new Map<Socket, string>();

@@ -8,7 +8,7 @@ import { statSync } from "node:fs";
 import { createServer, Server, type Socket } from "node:net";
 import type { NameServer } from "../../dns/server.js";
 import { balancerAddress, balancerNamespace, namePort, uplinkAddress } from "../../uplink.js";
-import { serveTcp, serveUdp } from "./serve.js";
+import { serveTcp, serveUdp, stopReading } from "./serve.js";
 
 const namespacePath = `/run/netns/${balancerNamespace}`;
 const openMs = 20_000;
@@ -56,10 +56,18 @@ export class NameSockets {
     this.#open.set(handle, { place });
   }
 
-  /** Passes all sockets to a successor. Both processes serve until this process ends. */
+  /** Passes all sockets to a successor. Both processes then serve, until `stopAccepting`. */
   async passTo(successor: ChildProcess): Promise<void> {
     await this.#opening;
     for (const [handle, { place }] of this.#open) await new Promise((sent) => successor.send(place, handle, sent));
+  }
+
+  /** Leaves new queries and connections to the successor. Running queries still get their answers. */
+  stopAccepting(): void {
+    for (const handle of this.#open.keys()) {
+      if (handle instanceof UdpSocket) stopReading(handle);
+      else handle.close();
+    }
   }
 
   /** Opens the missing sockets, and closes the others. A socket would keep a former namespace alive. Never rejects. */

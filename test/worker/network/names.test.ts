@@ -1,0 +1,81 @@
+// What the daemon tells the name server and the containers, and how the name server leaves its sockets.
+
+import { createSocket } from "node:dgram";
+import { once } from "node:events";
+import { type AddressInfo, createServer } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { TaskAssignment } from "../../../src/gen/skep/v1/dispatcher.js";
+import { SeededRandom, VirtualClock } from "../../../src/sim/index.js";
+import type { NameUpdate } from "../../../src/worker/network/dns/protocol.js";
+import { NameSockets } from "../../../src/worker/network/host/name-server/sockets.js";
+import { Names } from "../../../src/worker/network/names.js";
+import { endpoint, network, service } from "./dns-support.js";
+import { own } from "./support.js";
+
+const taskOf = (id: string, nodeLocalNetworks: object[] = [], more = {}) => ({
+  ...TaskAssignment.decode(new Uint8Array()),
+  id,
+  addresses: [{ networkId: "net" }],
+  nodeLocalNetworks,
+  ...more,
+});
+
+/** Runs `Names` for one second, in a network where the host name `web` shadows the service. */
+async function run({ tasks = [] as ReturnType<typeof taskOf>[], plain = [] as object[], version = "20.10.24" }) {
+  const rows = tasks.map(({ id }, at) => endpoint(`10.0.1.${at + 5}`, id, { names: [id, "web"] }));
+  const networks = [network("net", [service("web", "10.0.1.2"), ...rows])];
+  const [clock, updates, edited] = [new VirtualClock(), [] as NameUpdate[], [] as string[]];
+  const send = async (update: NameUpdate) => ({ queries: { answered: updates.push(update) } });
+  const names = new Names({
+    clock,
+    random: new SeededRandom(1),
+    networks: () => networks,
+    local: () => own,
+    log: { debug() {}, info() {}, warn() {} },
+    metrics: { counter: () => ({ add() {} }) },
+    warnings: { set() {} },
+    bridges: { isListed: true, isLegacy: () => false },
+    dnsClients: { tasks: () => tasks, plain: () => plain, engineVersion: () => version },
+    containers: { edit: async (path: string) => edited.push(path) },
+    engine: {
+      events: () => ({ [Symbol.asyncIterator]: () => ({ next: () => new Promise(() => {}) }) }),
+      attached: async (name: string) => [{ name, isRunning: true, resolvConf: name }],
+    },
+    host: {
+      connect: async () => ({ send, close() {} }),
+      settings: async () => ({ upstreams: ["10.0.0.2"], fallback: ["10.0.0.2"], search: [], options: [] }),
+      writeResolvConf: async (_: string, text: string) => text,
+    },
+  } as never);
+  const running = new AbortController();
+  names.run(running.signal).catch(() => undefined);
+  const offers = Promise.all(tasks.map((task) => names.offer("10.0.1.1", false, task as never)));
+  await clock.advance(1_000);
+  running.abort();
+  return { update: updates.at(-1), edited, mounted: (await offers).map(({ resolvConf }) => resolvConf) };
+}
+
+test("a task with a local network keeps the engine's resolv.conf", async () => {
+  const { edited, mounted } = await run({ tasks: [taskOf("t1"), taskOf("t2", [{}])] });
+  expect([edited, mounted]).toEqual([["t1"], [expect.stringContaining("ndots:1"), undefined]]);
+});
+
+test("a name server with a successor takes no new query, and answers the running query", async () => {
+  const [udp, client] = [createSocket("udp4").bind(0, "127.0.0.1"), createSocket("udp4")];
+  const tcp = createServer().listen(0, "127.0.0.1");
+  onTestFinished(() => void [udp, client, tcp].map((each) => each.close()));
+  await Promise.all([once(udp, "listening"), once(tcp, "listening")]);
+  const waiting: ((answer: Uint8Array) => void)[] = [];
+  const sockets = new NameSockets({ answer: () => new Promise((resolve) => waiting.push(resolve)) } as never);
+  for (const handle of [udp, tcp]) sockets.add("host", handle);
+  const ask = () => new Promise((sent) => client.send("query", (udp.address() as AddressInfo).port, "127.0.0.1", sent));
+  await ask();
+  await vi.waitFor(() => expect(waiting).toHaveLength(1), 20_000);
+  sockets.stopAccepting();
+  await ask();
+  await sleep(20);
+  waiting[0]?.(Buffer.from("answer"));
+  const [answer] = await once(client, "message");
+  expect([String(answer), waiting.length, tcp.listening]).toEqual(["answer", 1, false]);
+});
