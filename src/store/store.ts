@@ -134,11 +134,6 @@ export class Store implements View {
     return this.#tables[name];
   }
 
-  /** Reads the applied state, synchronously. Across an await a caller may keep only rows, which never change. */
-  view<T>(fn: (view: View) => T): T {
-    return fn(this);
-  }
-
   /**
    * Runs `fn` on a draft of the applied state and throws the draft away. It shows what a write would do, or how it
    * would be refused. Nothing is written, and this member need not lead.

@@ -77,10 +77,10 @@ describe("update", () => {
     const { store, log } = aStore();
     const done = store.lead(1).update((tx) => tx.put("node", node("a")));
     await settle();
-    expect(store.view((view) => view.table("node").size)).toBe(0);
+    expect(store.table("node").size).toBe(0);
     await log.drain();
     await done;
-    expect(store.view((view) => view.table("node").get("a")?.meta?.version)).toBe(store.version);
+    expect(store.table("node").get("a")?.meta?.version).toBe(store.version);
   });
 
   it("runs the updates queued during an entry in order, as separate transactions of one entry", async () => {
