@@ -8,7 +8,7 @@ import { constants } from "node:crypto";
 import { once } from "node:events";
 import net from "node:net";
 import tls from "node:tls";
-import { type Clock, type Log, peerWarningMs, SwarmError, ThrottledLog } from "../../base/index.js";
+import { type Clock, joinAddress, type Log, peerWarningMs, SwarmError, ThrottledLog } from "../../base/index.js";
 import { NodeRole } from "../../gen/skep/v1/specs.js";
 import type { CredentialSource, Credentials } from "../connection/credentials.js";
 import type { Peer, PeerNode } from "./access.js";
@@ -276,9 +276,8 @@ function secureContext({ root, certificate, key }: Credentials): tls.SecureConte
 }
 
 function listenError(error: NodeJS.ErrnoException, host: string, port: number): Error {
-  const at = host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
   const why = listenFailures[error.code ?? ""] ?? error.message;
-  return new SwarmError("FailedPrecondition", `cannot listen on ${at}: ${why}`, { cause: error });
+  return new SwarmError("FailedPrecondition", `cannot listen on ${joinAddress(host, port)}: ${why}`, { cause: error });
 }
 
 const listenFailures: Readonly<Record<string, string>> = {

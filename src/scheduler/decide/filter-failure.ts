@@ -13,7 +13,7 @@ import {
   overlayUnsupportedReason,
   satisfies,
 } from "../../model/index.js";
-import { type FilterName, filters, hasPlugin } from "./filters.js";
+import { activeFilters, type FilterName, filters, hasPlugin } from "./filters.js";
 import type { Needs, PlacementRequest } from "./needs.js";
 import type { NodeInfo } from "./node-info.js";
 
@@ -39,14 +39,10 @@ export interface FilterResult {
 }
 
 export function runFilters(request: PlacementRequest, info: NodeInfo): readonly FilterResult[] {
-  return filters
-    .filter((filter) => filter.isActive(request.needs))
-    .map((filter) => ({
-      filter: filter.name,
-      failure: filter.passes(info, request)
-        ? undefined
-        : { filter: filter.name, ...details[filter.name](info, request) },
-    }));
+  return activeFilters(request.needs).map((filter) => ({
+    filter: filter.name,
+    failure: filter.passes(info, request) ? undefined : { filter: filter.name, ...details[filter.name](info, request) },
+  }));
 }
 
 type Detail = Omit<FilterFailure, "filter">;
