@@ -9,15 +9,7 @@ export { type Allowance, allowances, allowancesOf, notAllowed } from "./allowanc
 export * from "./attachments.js";
 export * from "./client-address.js";
 export * from "./cluster-defaults.js";
-export {
-  attributeReader,
-  type Constraint,
-  constraintsMatcher,
-  parseConstraints,
-  placementConstraints,
-  satisfies,
-  satisfiesAll,
-} from "./constraints.js";
+export * from "./constraints.js";
 export * from "./data.js";
 export * from "./defaults.js";
 export { drainingSuffix, drainMsOf, requestedDrainMs } from "./drain.js";
@@ -25,14 +17,7 @@ export * from "./duration.js";
 export { engineCrashedTwiceError, hasCrashedEngine } from "./engine-crashes.js";
 export { type EngineRequirement, engineRequirementOf, isEngineTooOld } from "./engine-needs.js";
 export { deepEqual, isDirty } from "./equal.js";
-export {
-  type ExecHandle,
-  type ExecOutput,
-  type ExecRequest,
-  type Execs,
-  execPieceBytesMax,
-  execPiecesMax,
-} from "./exec.js";
+export * from "./exec.js";
 export type * from "./forwarded.js";
 export { crashesEngine, validateHealthTest } from "./health.js";
 export { heartbeatMsOf } from "./heartbeat.js";
@@ -63,17 +48,7 @@ export type { LogPart, LogSelector, SwarmLine } from "./swarm-logs.js";
 export * from "./task.js";
 export * from "./task-names.js";
 export { expandContainer, expandSource, type TemplateFacts } from "./templates.js";
-export {
-  addressesWithin,
-  encryptionBytes,
-  encryptionMissing,
-  isEncrypted,
-  networkUnsupportedReason,
-  nodeLocalLabel,
-  overlayMtuOf,
-  overlayUnsupportedReason,
-  vxlanBytes,
-} from "./underlay.js";
+export * from "./underlay.js";
 export { usagePeriodMs, usageTasksMax } from "./usage.js";
 export { clusterName, validateCluster } from "./validation/cluster.js";
 export { splitSecurityOption } from "./validation/host-access.js";
@@ -95,11 +70,4 @@ export type { CopyOrder, CopyProgress, VolumeCopier } from "./volume-copier.js";
 export * from "./volume-copies.js";
 export type { VolumeMoves } from "./volume-moves.js";
 export type * from "./volumes.js";
-export {
-  nodeName,
-  type Predecessor,
-  predecessorWait,
-  stopTimeoutMs,
-  type WaitReason,
-  waitReasonOf,
-} from "./wait-reason.js";
+export * from "./wait-reason.js";

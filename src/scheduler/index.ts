@@ -19,16 +19,6 @@ export { explain as explainRefusals, type FilterName } from "./decide/filters.js
 export type { Needs, PlacementRequest } from "./decide/needs.js";
 export type { NodeInfo } from "./decide/node-info.js";
 export type { NodeSet } from "./decide/node-set.js";
-export {
-  buildNodeSetInSteps,
-  dataWaitOf,
-  nodeInfoOf,
-  nodeSetOf,
-  type PlannedPlacement,
-  type PlannedTask,
-  placementRequest,
-  placementRequestOfTask,
-  planPlacement,
-} from "./dry-run.js";
+export * from "./dry-run.js";
 export type { DataWait } from "./homes/waits.js";
 export { Scheduler } from "./scheduler.js";
