@@ -1,6 +1,7 @@
 // The restart and update settings of a service, with Docker's defaults filled in.
 
-import { millis } from "../base/index.js";
+import { millis, type WallTime } from "../base/index.js";
+import type { UpdateState, UpdateStatus } from "../gen/skep/v1/objects.js";
 import {
   RestartCondition,
   type RestartPolicy,
@@ -76,4 +77,9 @@ export function isJob({ mode }: ServiceSpec): boolean {
 /** Whether the service has one task on each node, so that the node is the slot. */
 export function isGlobal({ mode }: ServiceSpec): boolean {
   return mode?.$case === "global" || mode?.$case === "globalJob";
+}
+
+/** The status of an update or rollback that begins now. */
+export function newUpdateStatus(state: UpdateState, startedAt: WallTime, message: string): UpdateStatus {
+  return { state, startedAt, completedAt: undefined, message, total: 0, done: 0, failed: 0 };
 }

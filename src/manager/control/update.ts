@@ -3,7 +3,7 @@
 import { rpcError, SwarmError, type WallTime, wallTime } from "../../base/index.js";
 import { type Service, UpdateState, type UpdateStatus } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { checkServiceLimits, deepEqual, isJob, validateHealthTest } from "../../model/index.js";
+import { checkServiceLimits, deepEqual, isJob, newUpdateStatus, validateHealthTest } from "../../model/index.js";
 import { revisionOf, specOf, type Transaction } from "../../store/index.js";
 import { checkTaskCapacity } from "./capacity.js";
 import { checkPorts } from "./ingress.js";
@@ -102,15 +102,7 @@ export function returnToRevision(tx: Transaction, service: Service, revision: nu
 
 /** The status of a rollback that a user asked for. */
 export function rollbackStarted(now: WallTime): UpdateStatus {
-  return {
-    state: UpdateState.ROLLBACK_STARTED,
-    startedAt: now,
-    completedAt: undefined,
-    message: "manually requested rollback",
-    total: 0,
-    done: 0,
-    failed: 0,
-  };
+  return newUpdateStatus(UpdateState.ROLLBACK_STARTED, now, "manually requested rollback");
 }
 
 /** An update without credentials keeps the stored ones: clients never see them, so they cannot send them again. */

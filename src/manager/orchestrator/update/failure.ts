@@ -1,9 +1,9 @@
 // Decides when an update has failed, and what follows: continue, pause or rollback.
 
 import { invariant, millis } from "../../../base/index.js";
-import { type Task, UpdateState, type UpdateStatus } from "../../../gen/skep/v1/objects.js";
+import { type Task, UpdateState } from "../../../gen/skep/v1/objects.js";
 import { UpdateFailureAction } from "../../../gen/skep/v1/specs.js";
-import { effectiveUpdateConfig, isTerminal, stateOf, statusAtMs } from "../../../model/index.js";
+import { effectiveUpdateConfig, isTerminal, newUpdateStatus, stateOf, statusAtMs } from "../../../model/index.js";
 import type { Step } from "../action.js";
 import { isCreatedByUpdate, isRollingBack, type ServiceContext } from "../service-context.js";
 import { isOverdue, overdueText } from "./deadline.js";
@@ -43,15 +43,7 @@ function pause(context: ServiceContext, state: UpdateState, message: string): St
 }
 
 function rollBack(context: ServiceContext, message: string): Step {
-  const status: UpdateStatus = {
-    state: UpdateState.ROLLBACK_STARTED,
-    startedAt: context.now,
-    completedAt: undefined,
-    message,
-    total: 0,
-    done: 0,
-    failed: 0,
-  };
+  const status = newUpdateStatus(UpdateState.ROLLBACK_STARTED, context.now, message);
   return [{ kind: "rollback", serviceId: context.service.id, status }];
 }
 

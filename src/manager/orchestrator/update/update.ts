@@ -3,7 +3,7 @@
 
 import { UpdateState, type UpdateStatus } from "../../../gen/skep/v1/objects.js";
 import { UpdateFailureAction } from "../../../gen/skep/v1/specs.js";
-import { effectiveUpdateConfig } from "../../../model/index.js";
+import { effectiveUpdateConfig, newUpdateStatus } from "../../../model/index.js";
 import type { Step } from "../action.js";
 import type { Slot } from "../replicated/slots.js";
 import { isRollingBack, isUpdating, type ServiceContext } from "../service-context.js";
@@ -47,15 +47,8 @@ function pendingSlotCount({ todoDown, todoUp }: UpdateProgress): number {
 }
 
 function start(context: ServiceContext, progress: UpdateProgress): Step {
-  const status: UpdateStatus = {
-    state: UpdateState.UPDATING,
-    startedAt: context.now,
-    completedAt: undefined,
-    message: "update in progress",
-    total: pendingSlotCount(progress),
-    done: 0,
-    failed: 0,
-  };
+  const started = newUpdateStatus(UpdateState.UPDATING, context.now, "update in progress");
+  const status = { ...started, total: pendingSlotCount(progress) };
   return [{ kind: "updateStatus", serviceId: context.service.id, status }];
 }
 
@@ -122,17 +115,7 @@ function progressSteps(context: ServiceContext, progress: UpdateProgress): reado
 }
 
 function currentStatus({ service, now }: ServiceContext): UpdateStatus {
-  return (
-    service.updateStatus ?? {
-      state: UpdateState.UPDATING,
-      startedAt: now,
-      completedAt: undefined,
-      message: "",
-      total: 0,
-      done: 0,
-      failed: 0,
-    }
-  );
+  return service.updateStatus ?? newUpdateStatus(UpdateState.UPDATING, now, "");
 }
 
 function earliest(...waits: readonly number[]): number | undefined {
