@@ -2,10 +2,10 @@
 
 import { groupBy, millis } from "../../base/index.js";
 import type { Explanation, JobExplanation } from "../../docker/index.js";
-import type { Service, Task } from "../../gen/skep/v1/objects.js";
+import type { Service } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { isJob, isWanted, placementConstraints, replicasMax, replicasOf } from "../../model/index.js";
-import { slotKey, specOf, type View } from "../../store/index.js";
+import { slotKeyOf, specOf, type View } from "../../store/index.js";
 import { countTasks, findService, isTaskRunning } from "../control/index.js";
 import { explainClientAddress } from "./client-address.js";
 import { convergenceOf } from "./convergence.js";
@@ -29,7 +29,7 @@ export function explain(view: View, input: string, nowMs: number): Explanation {
   const dataHints = data?.Volumes.flatMap(({ Problems }) => Problems.flatMap(({ WouldHelp }) => WouldHelp)) ?? [];
   const clientAddress = explainClientAddress(view, spec, tasks);
   const update = explainUpdate(service, spec, blocked);
-  const { failures, leftOut: failuresLeftOut } = failuresOf(view, service, slotsOf(tasks), nowMs);
+  const { failures, leftOut: failuresLeftOut } = failuresOf(view, service, groupBy(tasks, slotKeyOf).values(), nowMs);
   const { State, Reason } = convergenceOf(view, service, nowMs);
   const NetworkWarnings = explainNetworkWarnings(view, spec);
   return {
@@ -71,11 +71,6 @@ function globalHints(view: View, { name }: Service, spec: ServiceSpec): readonly
   if (spec.mode?.$case !== "global" && spec.mode?.$case !== "globalJob") return [];
   const subject = { serviceName: name, constraints: spec.task?.placement?.constraints ?? [] };
   return typoHints(view, placementConstraints(spec), subject).texts;
-}
-
-function slotsOf(tasks: readonly Task[]): Iterable<readonly Task[]> {
-  const slots = groupBy(tasks, (task) => slotKey(task.serviceId, task.slot, task.nodeId));
-  return slots.values();
 }
 
 function jobOf(service: Service, spec: ServiceSpec, completed: number): JobExplanation {

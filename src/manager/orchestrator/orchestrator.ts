@@ -7,7 +7,6 @@ import { type ControlLoop, type LoopModules, type RowChange, runControlLoop } fr
 import { ChangeFilter } from "./change-filter.js";
 import { type ReconcileResult, reconcile } from "./reconcile.js";
 import { SlotCaches, type SlotCachesOptions } from "./slot-caches.js";
-import type { SlotRef } from "./slot-ref.js";
 import { StopWaits } from "./stop-wait.js";
 import { WorkQueue } from "./work-queue.js";
 
@@ -91,9 +90,9 @@ export class Orchestrator implements ControlLoop {
 
   #requeue(result: ReconcileResult): void {
     for (const [key, { ref, afterMs }] of result.slotRequeues)
-      this.#setTimer(`slot ${key}`, afterMs, () => this.#slotIsDue(ref));
+      this.#setTimer(`slot ${key}`, afterMs, () => this.#queue.addSlot(ref));
     for (const [id, afterMs] of result.serviceRequeues)
-      this.#setTimer(`service ${id}`, afterMs, () => this.#serviceIsDue(id));
+      this.#setTimer(`service ${id}`, afterMs, () => this.#queue.addRecount(id));
   }
 
   /** Replaces the timer of `key`. */
@@ -107,14 +106,6 @@ export class Orchestrator implements ControlLoop {
       this.wakeup.notify();
     };
     this.#timers.set(key, this.#modules.clock.after(Math.min(afterMs, timerMaxMs), fire));
-  }
-
-  #slotIsDue(ref: SlotRef): void {
-    this.#queue.addSlot(ref);
-  }
-
-  #serviceIsDue(id: string): void {
-    this.#queue.addRecount(id);
   }
 }
 

@@ -4,7 +4,7 @@
 import { SwarmError } from "../../base/index.js";
 import type { EngineVolume } from "../../engine/index.js";
 import { TransferStep } from "../../gen/skep/v1/transfer.js";
-import { copyName, parseCopyName } from "../../model/index.js";
+import { copyName, deepEqual, parseCopyName } from "../../model/index.js";
 import { toCopyUser } from "../copies.js";
 import type { EngineModules } from "../engine-modules.js";
 import type { Step, StepResult, TransferKey, VolumeFiles } from "./files.js";
@@ -124,7 +124,7 @@ export class TransferSteps {
     const aside = old && !(await files.isEmpty(old)) ? await this.#createAside(old, signal) : undefined;
     let isAside = false;
     // An engine cannot change labels, and cannot remove a volume that a stopped container names.
-    if (old && !order.isRestore && !areSame(old.labels, labels)) {
+    if (old && !order.isRestore && !deepEqual(old.labels, labels)) {
       if (old.containers.length === 0) {
         if (aside) await files.setAside(old, aside);
         isAside = true;
@@ -215,8 +215,4 @@ function refuseRunning({ name, containers }: EngineVolume): void {
 /** With userns-remap, the engine keeps its data in a folder that is named after the ids of the mapped root. */
 function idMappingOf({ mountpoint }: EngineVolume): string {
   return /\/(\d+\.\d+)\/volumes\/[^/]+\/_data$/.exec(mountpoint)?.[1] ?? "";
-}
-
-function areSame(a: Labels, b: Labels): boolean {
-  return Object.keys(a).length === Object.keys(b).length && Object.entries(a).every(([key, value]) => b[key] === value);
 }
