@@ -13,7 +13,7 @@
  */
 
 export { addressCapacity, usesAtLeastAddresses } from "./addresses.js";
-export { type ControlLoop, type LoopModules, runControlLoop } from "./control-loop.js";
+export { type ControlLoop, type LoopModules, runControlLoop, type WriterModules } from "./control-loop.js";
 export type { Transaction } from "./draft.js";
 export { ChangeTooLarge } from "./entry.js";
 export {
@@ -26,8 +26,8 @@ export {
   requireWritable,
 } from "./format.js";
 export { boundVolumesOf, type DataUser, dataUserForSpec, dataUserOf, isBoundToHome, slotWithHome } from "./homes.js";
-export { networkLackingNodeAddress, predecessorOf, revisionOf, specOf, taskSpecOf } from "./joins.js";
-export { NotLeader, type ReplicatedLog, UnknownOutcome } from "./log.js";
+export { networkLackingNodeAddress, nodeNameById, predecessorOf, revisionOf, specOf, taskSpecOf } from "./joins.js";
+export { isLeadershipLost, NotLeader, type ReplicatedLog, UnknownOutcome } from "./log.js";
 export { ingressOf, isMeshUsed, networkIdsOf, portHolders } from "./mesh.js";
 export { homedVolumesOf, switchingVolumeOf, volumesToMove } from "./moves.js";
 export {
@@ -37,11 +37,10 @@ export {
   type Rows,
   revisionId,
   slotKey,
+  slotKeyOf,
   type TableName,
   tableNames,
 } from "./schema.js";
-export { Store, type StoreModules, type StoreOptions, type Writer } from "./store.js";
-export type { ReadTable } from "./table.js";
-export type { Turn, Turns } from "./turns.js";
+export { Store, type Writer } from "./store.js";
 export type { View } from "./view.js";
-export type { Batch, Reader, RowChange, WatchOptions } from "./watch.js";
+export type { Batch, Reader, RowChange } from "./watch.js";

@@ -1,7 +1,7 @@
 // The control of one term of leadership: one part for each noun, and the modules they share.
 
-import { type Clock, newId, type Random } from "../../base/index.js";
-import type { Batch, Store, View, Writer } from "../../store/index.js";
+import { newId, type Random } from "../../base/index.js";
+import type { Batch, View, WriterModules } from "../../store/index.js";
 import { type CertificateAuthority, ClusterControl } from "./cluster.js";
 import { History } from "./history.js";
 import { Logins, type LoginsModules } from "./logins/logins.js";
@@ -19,10 +19,7 @@ export interface ControlOptions {
   readonly signal: AbortSignal;
 }
 
-export interface ControlModules extends Pick<LoginsModules, "askCredentialHelper"> {
-  readonly store: Store;
-  readonly writer: Writer;
-  readonly clock: Clock;
+export interface ControlModules extends Pick<LoginsModules, "askCredentialHelper">, WriterModules {
   readonly random: Random;
   readonly ca: CertificateAuthority;
   readonly managerStatuses: ManagerStatuses;
@@ -43,37 +40,33 @@ export class Control {
   readonly managerStatuses: ManagerStatuses;
   /** Aborts when this leadership ends, and everything made for this control ends with it. */
   readonly signal: AbortSignal;
-  readonly #store: Store;
-  readonly #random: Random;
-  readonly #readIndex: ControlModules["readIndex"];
+  readonly #modules: ControlModules;
 
   constructor(options: ControlOptions, modules: ControlModules) {
-    const { store, random, managerStatuses } = modules;
-    const writes = new Writes(modules);
+    const { managerStatuses } = modules;
+    const parts = { ...modules, writes: new Writes(modules) };
     this.signal = options.signal;
     this.managerStatuses = managerStatuses;
-    this.services = new Services({ store, writes, random, clock: modules.clock });
-    this.history = new History({ store, writes, clock: modules.clock });
-    this.logins = new Logins({ ...modules, writes });
-    this.nodes = new Nodes({ store, writes, managerStatuses, clock: modules.clock });
-    this.networks = new Networks({ writes, random, clock: modules.clock });
-    this.payloads = new Payloads({ writes, random });
-    this.rotations = new Rotations({ store, writes, random, clock: modules.clock });
-    this.volumeRecords = new VolumeRecords({ writes });
-    this.cluster = new ClusterControl({ store, writes, ca: modules.ca });
-    this.#store = store;
-    this.#random = random;
-    this.#readIndex = modules.readIndex;
+    this.services = new Services(parts);
+    this.history = new History(parts);
+    this.logins = new Logins(parts);
+    this.nodes = new Nodes(parts, managerStatuses);
+    this.networks = new Networks(parts);
+    this.payloads = new Payloads(parts);
+    this.rotations = new Rotations(parts);
+    this.volumeRecords = new VolumeRecords(parts);
+    this.cluster = new ClusterControl(parts);
+    this.#modules = modules;
   }
 
   /** The applied state. Synchronous: read everything for one answer without an await in between. */
   get view(): View {
-    return this.#store;
+    return this.#modules.store;
   }
 
   /** Everything committed from now on in the tables that users see. */
   watch(signal: AbortSignal): AsyncIterable<Batch> {
-    return this.#store.watch(
+    return this.#modules.store.watch(
       { tables: ["service", "node", "network", "secret", "config", "volume"] },
       AbortSignal.any([signal, this.signal]),
     );
@@ -82,13 +75,13 @@ export class Control {
   /** Runs a user's request that changes the swarm. It is never refused because this leader has old rows. */
   change<T>(request: () => Promise<T> | T): Promise<T> {
     return confirmLeaderOnError(request, async () => {
-      const [round] = await Promise.allSettled([this.#readIndex?.()]);
+      const [round] = await Promise.allSettled([this.#modules.readIndex?.()]);
       return round.status === "fulfilled" && !this.signal.aborted;
     });
   }
 
   /** An id for a request that came without one. */
   requestId(): string {
-    return newId(this.#random);
+    return newId(this.#modules.random);
   }
 }

@@ -3,8 +3,8 @@
 import { rpcError, SwarmError, type WallTime, wallTime } from "../../base/index.js";
 import { type Service, UpdateState, type UpdateStatus } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { checkServiceLimits, deepEqual, isJob, validateHealthTest } from "../../model/index.js";
-import { specOf, type Transaction } from "../../store/index.js";
+import { checkServiceLimits, deepEqual, isJob, newUpdateStatus, validateHealthTest } from "../../model/index.js";
+import { revisionOf, specOf, type Transaction } from "../../store/index.js";
 import { checkTaskCapacity } from "./capacity.js";
 import { checkPorts } from "./ingress.js";
 import { checkNetworksExist, withNetworkIds } from "./networks.js";
@@ -83,14 +83,18 @@ function rollBack(tx: Transaction, service: Service, now: WallTime): void {
   if (previousRevision === undefined) {
     throw rpcError("FailedPrecondition", `service ${service.id} does not have a previous spec`);
   }
-  const previous = previousSpecOf(tx, service);
-  checkRollbackPayloads(tx, previousSpecOf(tx, service));
-  checkNetworksExist(tx, previous);
-  if (previous) checkPorts(tx, service.id, previous);
+  returnToRevision(tx, service, previousRevision, now);
+}
+
+export function returnToRevision(tx: Transaction, service: Service, revision: number, now: WallTime): void {
+  const { spec } = revisionOf(tx, service.id, revision);
+  checkRollbackPayloads(tx, spec);
+  checkNetworksExist(tx, spec);
+  checkPorts(tx, service.id, spec);
   tx.put("service", {
     ...service,
     specVersion: tx.version + 1,
-    revision: previousRevision,
+    revision,
     previousRevision: service.revision,
     updateStatus: rollbackStarted(now),
   });
@@ -98,15 +102,7 @@ function rollBack(tx: Transaction, service: Service, now: WallTime): void {
 
 /** The status of a rollback that a user asked for. */
 export function rollbackStarted(now: WallTime): UpdateStatus {
-  return {
-    state: UpdateState.ROLLBACK_STARTED,
-    startedAt: now,
-    completedAt: undefined,
-    message: "manually requested rollback",
-    total: 0,
-    done: 0,
-    failed: 0,
-  };
+  return newUpdateStatus(UpdateState.ROLLBACK_STARTED, now, "manually requested rollback");
 }
 
 /** An update without credentials keeps the stored ones: clients never see them, so they cannot send them again. */

@@ -1,19 +1,19 @@
 // Answers managers that ask the leader to let them join or leave the consensus. It only changes the rows;
 // role-manager.ts then changes the members.
 
-import { type Clock, SwarmError, sleep } from "../../base/index.js";
+import { SwarmError, sleep } from "../../base/index.js";
 import type { JoinMembersRequest, JoinMembersResponse } from "../../gen/skep/v1/members.js";
 import type { Node } from "../../gen/skep/v1/objects.js";
 import { NodeRole, NodeSpec } from "../../gen/skep/v1/specs.js";
+import { isDesiredManager } from "../../model/index.js";
 import {
   anyManager,
+  isLeadershipLost,
   levelTooLowError,
   NotLeader,
-  type Store,
   type Transaction,
-  UnknownOutcome,
   type View,
-  type Writer,
+  type WriterModules,
 } from "../../store/index.js";
 import { demotionError, type ManagerStatuses } from "../control/index.js";
 import { type Consensus, membersOf } from "./consensus.js";
@@ -28,13 +28,10 @@ const leavePollMs = 25;
 /** Raft ids are random in 1 … 2^52. */
 const raftIdMax = 2 ** 52;
 
-export interface MembersModules {
-  readonly store: Store;
-  readonly writer: Writer;
+export interface MembersModules extends WriterModules {
   readonly consensus: Consensus;
   readonly directory: Directory;
   readonly managerStatuses: ManagerStatuses;
-  readonly clock: Clock;
   /** Aborts when this leadership ends. */
   readonly signal: AbortSignal;
 }
@@ -97,11 +94,8 @@ export class Members {
     const { store, consensus } = this.#modules;
     const node = store.table("node").get(nodeId);
     if (node === undefined) return true;
-    return node.manager === undefined ? node.role === NodeRole.WORKER : !this.#isMember(node.manager.raftId, consensus);
-  }
-
-  #isMember(raftId: number, { membership }: Consensus): boolean {
-    return membersOf(membership).includes(raftId);
+    const members = membersOf(consensus.membership);
+    return node.manager === undefined ? node.role === NodeRole.WORKER : !members.includes(node.manager.raftId);
   }
 }
 
@@ -148,16 +142,12 @@ function admitMember(tx: Transaction, node: Node, manager: NonNullable<Node["man
   tx.put("node", { ...node, manager });
 }
 
-function isDesiredManager({ spec }: Node): boolean {
-  return spec?.desiredRole === NodeRole.MANAGER;
-}
-
 /** The caller may ask again safely, and the error says so. */
 async function retryableOnLeaderChange<T>(work: Promise<T>): Promise<T> {
   try {
     return await work;
   } catch (error) {
-    if (!(error instanceof NotLeader) && !(error instanceof UnknownOutcome)) throw error;
+    if (!isLeadershipLost(error)) throw error;
     throw new SwarmError("Unavailable", "the swarm changed its leader during the request; try again", { cause: error });
   }
 }
