@@ -41,15 +41,22 @@ function build(commit: string, into: string): void {
   try {
     const archive = execFileSync("git", ["archive", "--format=tar", commit], { maxBuffer: 1 << 30 });
     execFileSync("tar", ["-x", "-C", making], { input: archive });
-    const isSameLock = readFileSync(join(making, "package-lock.json")).equals(readFileSync("package-lock.json"));
-    if (isSameLock) symlinkSync(resolve("node_modules"), join(making, "node_modules"));
-    else execFileSync("npm", ["ci", "--no-audit", "--no-fund"], { cwd: making, stdio: "pipe" });
+    if (hasPackagesOf(making)) symlinkSync(resolve("node_modules"), join(making, "node_modules"));
+    else execFileSync("npm", ["ci", "--ignore-scripts", "--no-audit", "--no-fund"], { cwd: making, stdio: "pipe" });
     execFileSync(process.execPath, ["scripts/build.mjs"], { cwd: making, stdio: "pipe" });
     // Another test file may have built it meanwhile.
     if (!existsSync(into)) renameSync(making, into);
   } finally {
     rmSync(making, { recursive: true, force: true });
   }
+}
+
+/** Whether the checkout has each package of the release in the same version, so that the release needs no install. */
+function hasPackagesOf(release: string): boolean {
+  const packagesOf = (root: string): Record<string, { readonly version?: string }> =>
+    JSON.parse(readFileSync(join(root, "package-lock.json"), "utf8")).packages;
+  const ours = packagesOf(".");
+  return Object.entries(packagesOf(release)).every(([path, { version }]) => !path || ours[path]?.version === version);
 }
 
 function git(args: readonly string[]): {
