@@ -33,6 +33,12 @@ onRealHosts("a host with overlay networks", () => {
       await sh(host, `ip addr add fd30::${host.number}/64 dev eth0 nodad; sysctl -w net.ipv4.conf.all.rp_filter=1`);
       await sh(host, `ip route add default via ${router.address}; ip route add default via fd30::3`);
     }
+    // The host has names for the numbers of Skep's routing table, groups and protocols.
+    await sh(
+      h1,
+      `mkdir /run/iproute2; cd /run/iproute2; echo 1 isp1 > rt_tables; printf '202 left\\n203 right\\n' > group
+      echo 202 mine > rt_protos; mount --bind /run/iproute2 /etc/iproute2`,
+    );
     await startSwarm(new Hosts(hosts.run, [h1, h2]));
     await setHeartbeat(h1, "4s");
     const overlay = "network create -d overlay --ipv6 --subnet";
@@ -122,13 +128,29 @@ onRealHosts("a host with overlay networks", () => {
     expect(await lookUp(h1, closed.id, "tasks.closed")).toEqual([closed.ip]);
   });
 
+  test("a reply that may cross only one router reaches a task", async () => {
+    const limit = (hops: number) => `sysctl -w net.ipv4.ip_default_ttl=${hops} net.ipv6.conf.eth0.hop_limit=${hops}`;
+    await serve(router, "router");
+    await sh(router, limit(2));
+    const answers = [...(await ask(other, `tcp://${router.address}:80`)), await ask6(other, "fd30::3")];
+    await sh(router, limit(64));
+    expect(answers).toEqual(["router", "router"]);
+  });
+
+  test("a task reaches no published port by the balancer's address", async () => {
+    expect(await leaks(other, "tcp://169.254.202.2:8080")).toEqual([]);
+  });
+
   test("a task reaches no container of the engine's other bridges, whatever their names are", async () => {
-    await docker(h1, "network create -o com.docker.network.bridge.name=mine0 mine");
+    await docker(h1, "network create -o com.docker.network.bridge.name=mine0 --ipv6 --subnet fd32::/64 mine");
     const own = await placeOf(h1, await docker(h1, "run -d --network mine busybox sleep 3000"));
     await serve(own, "own");
     const targets = [own, plain].map(({ ip }) => `tcp://${ip}:80`);
     expect(await ask(h1, ...targets)).toEqual(["own", "plain"]);
     await soon(async () => expect(await leaks(other, ...targets)).toEqual([]));
+    const own6 = await addressOf(h1, own.id, "mine", "GlobalIPv6Address");
+    await soon(async () => expect(await ask6(h1, own6)).toBe("own"));
+    await soon(async () => expect(await ask6(other, own6, { waitMs: 2_000 })).toBe(""));
   });
 
   test("the isolation of the ingress network leaves other traffic with its addresses alone", async () => {
@@ -167,10 +189,24 @@ onRealHosts("a host with overlay networks", () => {
     await h1.startEngine();
     await soon(async () => {
       await hasNothingOfOverlays();
-      expect(await sh(h1, `ip link show ${await bridgeOf("front")}`)).toMatch(/NOARP.* group 202 /);
+      expect(await sh(h1, `ip -N link show ${await bridgeOf("front")}`)).toMatch(/NOARP.* group 202 /);
       expect(await leaks(other, `tcp://${web.ip}:80`)).toEqual(["real"]);
       expect(await ask6(other, "fd30::1")).toBe("h1");
     });
+  });
+
+  test("a node warns about containers whose bridge was deleted, until they are replaced", async () => {
+    const report = async () => (await h1.skep(["node", "inspect", "--pretty", "h1"])).stdout;
+    // A lost rule starts a sweep at once.
+    const sweep = "nft flush chain ip skep c_guard";
+    expect(await report()).not.toContain("cut off");
+    await sh(h1, `ip link del ${await bridgeOf("side")}; ${sweep}`);
+    await soon(async () => expect(await report()).toContain("containers are cut off because their bridge was deleted"));
+    await docker(h1, `rm -f ${other.id}`);
+    await sh(h1, sweep);
+    await soon(async () => expect(await report()).not.toContain("cut off"));
+    const next = await placeOf(h1, await taskOn(h1, "other"));
+    await soon(async () => expect(await ask(next, `tcp://${h1.address}:80`)).toEqual(["h1"]));
   });
 
   test("nothing stays when the node leaves", async () => {

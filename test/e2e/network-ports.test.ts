@@ -204,6 +204,22 @@ onRealHosts("published ports", () => {
       );
   });
 
+  test("a link of the host keeps its addresses among the aliases, and no client reaches an alias", async () => {
+    const twin = await addressOf(h1, web.id, "front");
+    const aliasOf = async () =>
+      (await sh(h1, "nft list map inet skep_ports aliases")).split(`${twin} : `)[1]?.match(/[\d.]+/)?.[0] ?? "";
+    const first = await aliasOf();
+    await sh(outside, `ip addr add ${first} peer 169.254.223.1 dev eth0`);
+    await sh(h1, `ip addr add 169.254.223.1 peer ${first} dev eth0; nft flush chain inet skep_ports c_guard`);
+    await soon(async () => expect([first, ""]).not.toContain(await aliasOf()));
+    await soon(async () => expect(names(await ask(h1, `tcp://${first}:80`))).toEqual(["real"]));
+    await soon(allAnswer);
+    const alias = await aliasOf();
+    await sh(outside, `ip route add ${alias} via ${h1.address}`);
+    const answers = await Promise.all([outside, web].map((from) => ask(from, `tcp://${alias}:80`)));
+    expect(names(answers.flat())).not.toContain("web");
+  });
+
   test("a firewall reload and lost routes are repaired", async () => {
     await sh(h1, `ip route flush proto 202; ${inBalancer} ip rule del pref 20; nft delete table inet skep_ports`);
     await soon(() => sh(h1, "nft list table inet skep_ports"));

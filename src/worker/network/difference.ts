@@ -27,7 +27,7 @@ export function changesBetween(have: Tables, want: Tables): readonly Change[] {
     ...[...want.networks].flatMap(([vni, table]) => networkChanges(vni, have.networks.get(vni), table)),
     ...(have.hasUplink ? [] : balancerChanges(have.balancer, noBalancer)),
     ...balancerChanges(kept, want.balancer),
-    ...gatewayChanges(have.gateways, want.gateways, have.hasUplink),
+    ...gatewayChanges(have, want, have.hasUplink),
     ...hostPortChanges(have.hostPorts, want.hostPorts, have.hasUplink),
   ];
 }

@@ -32,6 +32,8 @@ export function firewallChains(udpPort: number): readonly BaseChain[] {
           (kind) => `udp dport ${udpPort} meta iifkind "${kind}" fib saddr . iif oif missing drop`,
         ),
         `ip daddr ${uplinkSubnet} iifname != { "lo", "${uplinkName}" } drop`,
+        // A task could otherwise reach a port that is published on only one address.
+        `iifname "${uplinkName}" ip daddr ${balancerAddress} drop`,
       ],
     },
     {

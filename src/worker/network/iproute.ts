@@ -1,4 +1,5 @@
 // The JSON that `ip -j` and `bridge -j` print. Never add `-d`: see vxlan-settings.ts.
+// Groups, tables and protocols need `-N`, because a host can give names to their numbers.
 
 import { parseOutput } from "./json.js";
 
@@ -8,7 +9,15 @@ export interface Device {
   readonly flags: readonly string[];
   readonly master?: string;
   readonly group?: string;
-  readonly addr_info?: readonly { readonly family?: string; readonly local?: string; readonly prefixlen?: number }[];
+  /** Present when the other end of a veth pair is in another namespace. */
+  readonly link_netnsid?: number;
+  readonly addr_info?: readonly {
+    readonly family?: string;
+    readonly local?: string;
+    /** The peer of a point-to-point link. */
+    readonly address?: string;
+    readonly prefixlen?: number;
+  }[];
 }
 
 export interface Forwarding {

@@ -34,6 +34,7 @@ export class KernelTables {
   /** The latest reads in a row that led to repairs. */
   #repairing: { readonly sinceMs: number; readonly kinds: string } | undefined;
   #interfaces: Tables["balancer"]["interfaces"] = new Map();
+  #detached: readonly string[] = [];
   #readAtMs = Number.NEGATIVE_INFINITY;
   #failed: { readonly vnis: ReadonlySet<number>; readonly reason: string } | undefined;
 
@@ -59,6 +60,11 @@ export class KernelTables {
     if (this.#isFaulty) return this.#error ?? "a command that reads or changes the kernel does not end";
     if (!this.#repairing || this.#readAtMs - this.#repairing.sinceMs < repeatedMs) return undefined;
     return `the network settings of the kernel need repairs again and again: ${this.#repairing.kinds}`;
+  }
+
+  /** The containers' devices that had no bridge at the latest read. */
+  get detached(): readonly string[] {
+    return this.#detached;
   }
 
   /** Whether the latest round could not read or change the kernel. */
@@ -152,6 +158,7 @@ export class KernelTables {
     this.#isCurrent = true;
     this.#readAtMs = this.#modules.clock.monotonic();
     const [have, flows] = await Promise.all([kernel.read(), kernel.countFlows?.()]);
+    this.#detached = have.detached ?? [];
     this.#flows.set(flows?.count ?? 0);
     this.#flowsMax.set(flows?.max ?? 0);
     // The device of a bridge is made before its network has tables.

@@ -2,6 +2,7 @@
 // real kernel, and sim/cluster has a simulated kernel.
 
 import type { OverlayAbility } from "../../gen/skep/v1/objects.js";
+import type { Subnet } from "../../model/index.js";
 import type { Balancer, BalancerChange } from "./balancer/tables.js";
 import type { Batch } from "./batch.js";
 import type { GatewayChange, GatewayTables } from "./gateway/tables.js";
@@ -25,6 +26,10 @@ export interface Tables {
   readonly isolation: IngressIsolation | undefined;
   /** Absent: no container has a published port behind the balancer. */
   readonly hostPorts?: HostPorts | undefined;
+  /** The host's own subnets, in which no alias may lie. They are only read. Absent: none. */
+  readonly reserved?: readonly Subnet[];
+  /** The engine's veth devices whose bridge was deleted. They are only read. Absent: none. */
+  readonly detached?: readonly string[];
   /** Absent: no network is encrypted. */
   readonly tunnel?: Tunnel | undefined;
   /** The groups in which a kernel parameter has a wrong value. Absent: none. */

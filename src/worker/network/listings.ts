@@ -6,7 +6,7 @@ import { type Batch, listInBalancer, listTable } from "./batch.js";
 import { grouped, isSameSet } from "./collections.js";
 import { acceptRules, firewallChains, iptables, isolationChains, jumps } from "./firewall.js";
 import { gatewaysOf } from "./gateway/listings.js";
-import { hostPortListCommands, hostPortsIn } from "./host-ports/rules.js";
+import { hostPortListCommands, hostPortsIn, reservedIn } from "./host-ports/rules.js";
 import {
   type Device,
   type Forwarding,
@@ -31,16 +31,16 @@ import { balancerAddress, balancerUplink, uplinkAddress, uplinkName } from "./up
 import { listAliases, parseVxlanSettings, type VxlanSettings } from "./vxlan-settings.js";
 
 export const listCommands = {
-  links: { command: ["ip", "-j", "addr", "show"] },
+  links: { command: ["ip", "-N", "-j", "addr", "show"] },
   vxlan: listAliases,
   forwarding: { command: ["bridge", "-j", "fdb", "show"] },
   neighbours: { command: ["ip", "-j", "neigh", "show", "nud", "permanent"] },
   firewall: listTable("ip skep"),
   isolation: listTable("bridge skep"),
   filter: iptables("-S"),
-  balancerDevices: listInBalancer("ip", "-j", "addr", "show"),
-  balancerRoutes: listInBalancer("ip", "-j", "-4", "route", "show", "table", "all"),
-  balancerRouting: listInBalancer("ip", "-j", "-4", "rule", "show"),
+  balancerDevices: listInBalancer("ip", "-N", "-j", "addr", "show"),
+  balancerRoutes: listInBalancer("ip", "-N", "-j", "-4", "route", "show", "table", "all"),
+  balancerRouting: listInBalancer("ip", "-N", "-j", "-4", "rule", "show"),
   balancerRules: listInBalancer("nft", "-j", "list", "ruleset"),
   ...hostPortListCommands,
 } as const satisfies Readonly<Record<string, Batch>>;
@@ -62,6 +62,8 @@ export function tablesOf(listings: Listings): Tables {
   const routes = parseList<Route>(listings.balancerRoutes);
   const routing = parseList<RoutingRule>(listings.balancerRouting);
   const hostPorts = hostPortsIn(listings);
+  const reserved = reservedIn(links);
+  const detached = links.filter(isDetached).map(({ ifname }) => ifname);
   return {
     networks: new Map(networks),
     firewall: firewallOf(listings),
@@ -73,7 +75,14 @@ export function tablesOf(listings: Listings): Tables {
     gateways: gatewaysOf(links, routes, routing),
     isolation: isolationOf(listings.isolation),
     ...(hostPorts && { hostPorts }),
+    ...(reserved.length > 0 && { reserved }),
+    ...(detached.length > 0 && { detached }),
   };
+}
+
+/** The engine attaches a veth device to its bridge before it moves the other end into the container. */
+function isDetached({ ifname, master, link_netnsid }: Device): boolean {
+  return /^veth[0-9a-f]{7}$/.test(ifname) && master === undefined && link_netnsid !== undefined;
 }
 
 function hasAddress(devices: readonly Device[], name: string, address: string): boolean {

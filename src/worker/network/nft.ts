@@ -3,7 +3,7 @@
 import { parseOutput } from "./json.js";
 
 /** Marks the rules that never change. When their text changes, the mark must change, too. */
-export const ruleMark = "skep 4";
+export const ruleMark = "skep 5";
 
 /** A chain that the kernel calls. */
 export interface BaseChain {

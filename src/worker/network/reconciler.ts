@@ -177,7 +177,11 @@ export class Reconciler {
       const error = this.bridges.errorOf(id);
       return error === undefined ? [] : `cannot create the bridge of network ${head.name}: ${error}`;
     });
-    const { fault } = this.#tables;
+    const { fault, detached } = this.#tables;
+    if (detached.length > 0 && networks.size > 0) {
+      const remedy = "drain this node and restart its plain containers";
+      ofBridges.push(`containers are cut off because their bridge was deleted: ${remedy} (${detached.join(", ")})`);
+    }
     warnings.set("kernel", fault === undefined ? ofBridges : [fault, ...ofBridges]);
     warnings.set("bridge", this.#changeOver.warnings);
   }

@@ -50,7 +50,22 @@ test("an nft chain drops everything by its policy or by a rule without a match",
     ...[chain("final", "accept"), rule("final", { counter: {} }, { reject: {} })],
     ...[chain("client", "accept"), rule("client", { match: {} }, { drop: null })],
   ];
-  expect(closedNftChains(JSON.stringify({ nftables }))).toEqual(["inet policy c", "inet final c"]);
+  expect(closedNftChains(JSON.stringify({ nftables }), "skep0")).toEqual(["inet policy c", "inet final c"]);
+});
+
+test.each([
+  ["forward", "skep0", { accept: null }, []],
+  ["zones", "skep0", { jump: { target: "trusted" } }, []],
+  ["forward", "skep0", { drop: null }, ["inet filter forward"]],
+  ["forward", "skn*", { accept: null }, ["inet filter forward"]],
+  ["input", "skep0", { accept: null }, ["inet filter forward"]],
+])("an nft rule in %s for %s with %j leaves these chains closed to skep0: %j", (chain, right, verdict, closed) => {
+  const table = { family: "inet", table: "filter" };
+  const nftables = [
+    ...["input", "forward"].map((hook) => ({ chain: { ...table, name: hook, hook, policy: "drop" } })),
+    { rule: { ...table, chain, expr: [{ match: { op: "==", left: { meta: { key: "oifname" } }, right } }, verdict] } },
+  ];
+  expect(closedNftChains(JSON.stringify({ nftables }), "skep0")).toEqual(closed);
 });
 
 describe("traffic counts as lost", () => {

@@ -11,6 +11,9 @@ import { backendKeysOf } from "./frontends.js";
 import { balancerChains, balancerTable } from "./rules.js";
 import { type Balancer, type BalancerInterface, type BalancerRules, interfaceName } from "./tables.js";
 
+/** The number of `proto static`. */
+const staticProtocol = "4";
+
 export interface BalancerLists {
   /** The host's devices, and their bridge entries by device. */
   readonly links: readonly Device[];
@@ -40,7 +43,9 @@ function interfaceOf(
   const device = devices.find(({ ifname }) => ifname === name);
   const addresses = device?.addr_info?.filter(({ family }) => family === "inet") ?? [];
   const own = addresses.find(({ prefixlen }) => prefixlen !== 32);
-  const routed = routes.filter(({ dev, protocol }) => dev === name && protocol === "static").map(({ dst }) => dst);
+  const routed = routes
+    .filter(({ dev, protocol }) => dev === name && protocol === staticProtocol)
+    .map(({ dst }) => dst);
   const bridged = (forwarding.get(port.ifname) ?? [])
     .filter(({ state }) => state === "static")
     .flatMap(({ mac }) => ipOf(mac) ?? []);

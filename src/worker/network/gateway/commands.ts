@@ -30,7 +30,7 @@ export function gatewayPlans(changes: readonly Change[]): { readonly before: Pla
     before: setBridges(changes.filter((change) => change.kind === "set bridge")),
     after: [
       ...(has("set routing") ? setRouting : []),
-      ...(has("set ipv6") ? setIpv6 : []),
+      ...changes.flatMap((change) => (change.kind === "set ipv6" ? setIpv6(change.engineBridges) : [])),
       ...(has("remove ipv6") ? removeIpv6 : []),
       ...lines(
         "ip",

@@ -2,10 +2,20 @@
 // that address again. The host's end of the uplink has only a link-local address.
 
 import { type Batch, inBalancer, lines, nft, optional, type Plan } from "../batch.js";
-import { areRulesOf, type BaseChain, noTableText, parseListed, rulesIn, tableText } from "../nft.js";
+import { isSameSet } from "../collections.js";
+import {
+  areRulesOf,
+  type BaseChain,
+  elementsIn,
+  elementsText,
+  noTableText,
+  parseListed,
+  rulesIn,
+  tableText,
+} from "../nft.js";
 import { writeSysctls } from "../sysctls.js";
 import { balancerUplink, uplinkName } from "../uplink.js";
-import { bridgeChains, outboundRule, untrackedRule } from "./rules.js";
+import { bridgeChains, engineBridgesRule, lastHopRule, outboundRule, untrackedRule } from "./rules.js";
 import { uplinkMark } from "./tables.js";
 
 export const uplinkAddress6 = "fe80::202:1";
@@ -16,13 +26,17 @@ export const hostSource6 = "fd73:6b65:7000::1";
 const hostTable = "ip6 skep";
 const hostChains: readonly BaseChain[] = [
   { name: "c_untracked", hook: "filter hook prerouting priority -310", rules: [untrackedRule] },
-  ...bridgeChains(),
+  ...bridgeChains(engineBridgesRule),
   { name: "c_outbound", hook: "nat hook postrouting priority 98", rules: [`ip6 saddr ${balancerAddress6} masquerade`] },
 ];
 
 const gatewayTable = "ip6 gateway";
 const gatewayChains: readonly BaseChain[] = [
-  { name: "c_way", hook: "filter hook prerouting priority -90", rules: [`iifname "n*" meta mark set ${uplinkMark}`] },
+  {
+    name: "c_way",
+    hook: "filter hook prerouting priority -90",
+    rules: [lastHopRule("ip6 hoplimit"), `iifname "n*" meta mark set ${uplinkMark}`],
+  },
   { name: "c_post", hook: "nat hook postrouting priority 100", rules: [`oifname "${balancerUplink}" masquerade`] },
   {
     name: "c_forward",
@@ -45,26 +59,33 @@ const defaultRoute = `default via ${uplinkAddress6} dev ${balancerUplink}`;
 const markRule = `pref 10 fwmark ${uplinkMark} lookup ${uplinkMark}`;
 
 /** The engine turns on the host's forwarding when it creates a network with IPv6. */
-export const setIpv6: Plan = [
-  writeSysctls(0, `ipv6/conf/${uplinkName}/disable_ipv6`),
-  ...lines("ip", [`addr replace ${uplinkAddress6}/64 dev ${uplinkName} nodad`, `route replace ${hostRoute}`]),
-  nft(tableText(hostTable, [], hostChains)),
-  {
-    command: ["ip6tables-restore", "-w", "5", "--noflush"],
-    input: `*filter\n:${chain} - [0:0]\n${accepts.join("\n")}\nCOMMIT\n`,
-  },
-  { ...ip6tables(`-A ${jump}`), unless: ip6tables(`-C ${jump}`) },
-  ...[
-    nft(tableText(gatewayTable, [], gatewayChains)),
-    writeSysctls(1, forwarding),
-    optional(ip6(`rule add ${markRule}`)),
-    ...lines("ip", [
-      `addr replace ${balancerAddress6}/128 dev ${balancerUplink} nodad`,
-      `route replace ${defaultRoute}`,
-      `route replace ${defaultRoute} table ${uplinkMark}`,
-    ]),
-  ].map(inBalancer),
-];
+export function setIpv6(engineBridges: Iterable<string> = []): Plan {
+  const bridges = elementsText(
+    "add",
+    `${hostTable} engine_bridges`,
+    [...engineBridges].map((name) => `"${name}"`),
+  );
+  return [
+    writeSysctls(0, `ipv6/conf/${uplinkName}/disable_ipv6`),
+    ...lines("ip", [`addr replace ${uplinkAddress6}/64 dev ${uplinkName} nodad`, `route replace ${hostRoute}`]),
+    nft(tableText(hostTable, ["set engine_bridges { type ifname; }"], hostChains) + bridges),
+    {
+      command: ["ip6tables-restore", "-w", "5", "--noflush"],
+      input: `*filter\n:${chain} - [0:0]\n${accepts.join("\n")}\nCOMMIT\n`,
+    },
+    { ...ip6tables(`-A ${jump}`), unless: ip6tables(`-C ${jump}`) },
+    ...[
+      nft(tableText(gatewayTable, [], gatewayChains)),
+      writeSysctls(1, forwarding),
+      optional(ip6(`rule add ${markRule}`)),
+      ...lines("ip", [
+        `addr replace ${balancerAddress6}/128 dev ${balancerUplink} nodad`,
+        `route replace ${defaultRoute}`,
+        `route replace ${defaultRoute} table ${uplinkMark}`,
+      ]),
+    ].map(inBalancer),
+  ];
+}
 
 /** The balancer's part may stay, because it leads nowhere without the host's part. */
 export const removeIpv6: Plan = [
@@ -84,11 +105,17 @@ export const ipv6ListCommands = {
   markRule: optional(inBalancer(ip6(`rule show ${markRule}`))),
 } as const satisfies Readonly<Record<string, Batch>>;
 
-export function isIpv6Intact(listings: Readonly<Record<keyof typeof ipv6ListCommands, string>>): boolean {
+/** `engineBridges`: those in the rules for IPv4. */
+export function isIpv6Intact(
+  listings: Readonly<Record<keyof typeof ipv6ListCommands, string>>,
+  engineBridges: ReadonlySet<string> = new Set(),
+): boolean {
+  const host = parseListed(listings.hostRules);
   const filter = listings.filter.split("\n");
   const routes = listings.routes.split("\n");
   return (
-    areRulesOf(hostChains, rulesIn(parseListed(listings.hostRules))) &&
+    areRulesOf(hostChains, rulesIn(host)) &&
+    isSameSet(new Set(elementsIn<string>(host, "engine_bridges")), engineBridges) &&
     areRulesOf(gatewayChains, rulesIn(parseListed(listings.gatewayRules))) &&
     [...accepts, `-A ${jump}`].every((line) => filter.includes(line)) &&
     routes.filter((line) => line.startsWith(defaultRoute)).length === 2 &&

@@ -20,9 +20,16 @@ export function bridgeChains(...forwardRules: readonly string[]): readonly BaseC
   ];
 }
 
+/** Tasks reach the containers of the engine's other bridges only through published ports. */
+export const engineBridgesRule = `iifname "${uplinkName}" oifname @engine_bridges ct state new ct status ! dnat drop`;
+
+/** The host and the balancer must count as one hop, because some servers allow their replies only one. */
+export function lastHopRule(field: "ip ttl" | "ip6 hoplimit"): string {
+  return `iifname "${balancerUplink}" ${field} 1 ${field} set 2`;
+}
+
 export const hostGatewayChains: readonly BaseChain[] = [
-  // Tasks reach the containers of the engine's other bridges only through published ports.
-  ...bridgeChains(`iifname "${uplinkName}" oifname @engine_bridges ct state new ct status ! dnat drop`),
+  ...bridgeChains(engineBridgesRule),
   {
     // A task that calls a published port of its host returns to the balancer, which must answer through the host.
     name: "c_outbound",
@@ -58,6 +65,7 @@ export const routingChains: readonly BaseChain[] = [
     rules: [
       // Frontends use the mark to choose a backend.
       "meta mark set 0",
+      lastHopRule("ip ttl"),
       "ct direction reply meta mark set ct mark accept",
       `iifname "n*" ct mark 0 ct status ! dnat fib daddr . iif type != local meta mark set ${uplinkMark}`,
       ...clientRules.way,

@@ -1,7 +1,7 @@
 // The balancer is the gateway of each overlay network. A bridge has no address, so the host has no route into an overlay
 // network, and keeps its way to real hosts with the same addresses. Outbound traffic leaves through the uplink.
 
-import { without } from "../collections.js";
+import { isSameSet, without } from "../collections.js";
 
 /** The device group of Skep's bridges on the host. */
 export const bridgeGroup = 202;
@@ -32,11 +32,18 @@ export type GatewayChange =
   | { readonly kind: "set bridge"; readonly vni: number; readonly mtu: number }
   | { readonly kind: "remove bridge"; readonly vni: number }
   | { readonly kind: "set routing" }
-  | { readonly kind: "set ipv6" }
+  | { readonly kind: "set ipv6"; readonly engineBridges: ReadonlySet<string> | undefined }
   | { readonly kind: "remove ipv6" };
 
+interface WithGateways {
+  readonly gateways: GatewayTables;
+  readonly firewall: { readonly engineBridges?: ReadonlySet<string> | undefined } | undefined;
+}
+
 /** `hasUplink`: whether the present balancer stays. A new balancer has no routes. */
-export function gatewayChanges(have: GatewayTables, want: GatewayTables, hasUplink: boolean): readonly GatewayChange[] {
+export function gatewayChanges(from: WithGateways, to: WithGateways, hasUplink: boolean): readonly GatewayChange[] {
+  const [have, want, engineBridges] = [from.gateways, to.gateways, to.firewall?.engineBridges];
+  const hasBridges = isSameSet(from.firewall?.engineBridges ?? new Set(), engineBridges ?? new Set());
   const changes: GatewayChange[] = without(have.bridges.keys(), want.bridges).map((vni) => ({
     kind: "remove bridge",
     vni,
@@ -48,6 +55,6 @@ export function gatewayChanges(have: GatewayTables, want: GatewayTables, hasUpli
   if (want.hasRouting && !(hasUplink && have.hasRouting)) changes.push({ kind: "set routing" });
   if (want.ipv6 === "absent") {
     if (have.ipv6 !== "absent") changes.push({ kind: "remove ipv6" });
-  } else if (!hasUplink || have.ipv6 !== want.ipv6) changes.push({ kind: "set ipv6" });
+  } else if (!hasUplink || !hasBridges || have.ipv6 !== want.ipv6) changes.push({ kind: "set ipv6", engineBridges });
   return changes;
 }

@@ -66,6 +66,11 @@ export function lostTraffic(before: Counts, now: Counts, lost: readonly Traffic[
   );
 }
 
+/** The device that a rule for this traffic names. */
+export function deviceOf(kind: Traffic): string {
+  return kind === "overlay" ? "skn*" : uplinkName;
+}
+
 /** `chains`: the names of the chains that may be the cause. */
 export function lossWarning(kind: Traffic, chains: readonly string[]): string {
   const { name, remedy } = traffic[kind];

@@ -7,7 +7,7 @@ import { iptables, jumps } from "../firewall.js";
 import type { Warnings } from "../warnings.js";
 import { closedIptablesChain, closedNftChains, movedJump } from "./chains.js";
 import { joinZone } from "./firewalld.js";
-import { type Counts, countsIn, listCounters, lossWarning, lostTraffic, type Traffic } from "./losses.js";
+import { type Counts, countsIn, deviceOf, listCounters, lossWarning, lostTraffic, type Traffic } from "./losses.js";
 
 /** Time between two checks. */
 const checkMs = 5_000;
@@ -69,13 +69,14 @@ export class FirewallMonitor {
     this.#counts = counts;
     if (this.#adaptations > 0 || isNew) await this.#adapt();
     // Without a closed chain, the user's rules drop single clients on purpose.
-    const chains = lost.length > 0 ? await this.#closedChains() : [];
+    const chainsOf = lost.length > 0 ? await this.#closedChains() : () => [];
+    const closed = lost.filter((kind) => chainsOf(kind).length > 0);
     // A new loss waits for the next check, because the adaptation may have ended it.
-    const shown = chains.length > 0 ? lost.filter((kind) => this.#lost.includes(kind)) : [];
-    this.#lost = chains.length > 0 ? lost : [];
+    const shown = closed.filter((kind) => this.#lost.includes(kind));
+    this.#lost = closed;
     warnings.set(
       "firewall",
-      shown.map((kind) => lossWarning(kind, chains)),
+      shown.map((kind) => lossWarning(kind, chainsOf(kind))),
     );
   }
 
@@ -91,20 +92,23 @@ export class FirewallMonitor {
     for (const batch of joinZone) if ((await call(batch)) !== undefined) break;
   }
 
-  async #closedChains(): Promise<readonly string[]> {
+  async #closedChains(): Promise<(kind: Traffic) => readonly string[]> {
     const { call } = this.#modules;
     const closedIn = async (program: string, unless?: Batch): Promise<readonly string[]> => {
       const listing = await call({ command: [program, "-w", "5", "-S"], mayFail: true, ...(unless && { unless }) });
       const chain = closedIptablesChain(listing ?? "");
       return chain === undefined ? [] : [`the ${program} chain ${chain}`];
     };
-    const inNft = closedNftChains((await call({ command: ["nft", "-j", "-t", "list", "ruleset"] })) ?? "");
-    return [
-      ...inNft
-        .filter((chain) => this.#isLegacy || chain !== "ip filter FORWARD")
-        .map((name) => `the nft chain ${name}`),
+    const ruleset = (await call({ command: ["nft", "-j", "-t", "list", "ruleset"] })) ?? "";
+    const inIptables = [
       ...(await closedIn("iptables")),
       ...(this.#isLegacy ? [] : await closedIn("iptables-legacy", hasNoLegacyTable)),
+    ];
+    return (kind) => [
+      ...closedNftChains(ruleset, deviceOf(kind))
+        .filter((chain) => this.#isLegacy || chain !== "ip filter FORWARD")
+        .map((name) => `the nft chain ${name}`),
+      ...inIptables,
     ];
   }
 }

@@ -1,9 +1,10 @@
 // Writes the host's rules and routes for host ports, and reads them back.
 
-import { isInSubnet, parseIpv4, parseSubnet } from "../../../model/index.js";
+import { isInSubnet, parseIpv4, parseSubnet, type Subnet } from "../../../model/index.js";
 import { type Batch, lines, listTable, nft, optional, type Plan } from "../batch.js";
 import { without } from "../collections.js";
 import { balancerAddress6, hostSource6 } from "../gateway/ipv6.js";
+import type { Device } from "../iproute.js";
 import {
   areRulesOf,
   type BaseChain,
@@ -40,7 +41,11 @@ const publish = [`${key} . ip daddr map @bound`, `${key} map @ports`].map(
 const toBalancer = `oifname "${uplinkName}"`;
 
 const chains: readonly BaseChain[] = [
-  { name: "c_guard", hook: "filter hook prerouting priority -300", rules: [`ip daddr ${aliasSubnet} drop`] },
+  {
+    name: "c_guard",
+    hook: "filter hook prerouting priority -300",
+    rules: [`ip daddr ${aliasSubnet} fib daddr ${toBalancer} drop`],
+  },
   {
     name: "c_pre",
     hook: "nat hook prerouting priority -102",
@@ -122,6 +127,21 @@ function routeText(ip: string): string {
 export function isAlias(ip: string): boolean {
   const subnet = parseSubnet(aliasSubnet);
   return subnet !== undefined && isInSubnet(parseIpv4(ip) ?? 0, subnet);
+}
+
+/** The host's own addresses and links among the aliases. A link such as 169.254.0.0/16 would leave no alias. */
+export function reservedIn(links: readonly Device[]): readonly Subnet[] {
+  const around = (ip: string, prefix: number): readonly Subnet[] => {
+    const at = parseIpv4(ip) ?? 0;
+    const first = at - (at % 2 ** (32 - prefix));
+    return isAlias(ip) && prefix > (parseSubnet(aliasSubnet)?.prefix ?? 0) ? [{ first, prefix }] : [];
+  };
+  return links
+    .flatMap(({ addr_info = [] }) => addr_info)
+    .flatMap(({ local = "", address = local, prefixlen = 32 }) => [
+      ...around(local, 32),
+      ...around(address, prefixlen),
+    ]);
 }
 
 export const hostPortListCommands = {

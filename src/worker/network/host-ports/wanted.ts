@@ -2,7 +2,7 @@
 
 import type { PortBinding } from "../../../engine/index.js";
 import type { NetworkHead } from "../../../gen/skep/v1/dispatcher.js";
-import { ipv4Text, ipv6Of, isInSubnet, parseIpv4, parseSubnet, subnetSize } from "../../../model/index.js";
+import { ipv4Text, ipv6Of, isInSubnet, parseIpv4, parseSubnet, type Subnet, subnetSize } from "../../../model/index.js";
 import { addressFrontend, type Frontends, parseFrontend, uplinkVni } from "../balancer/tables.js";
 import type { Tables } from "../kernel.js";
 import { aliasSubnet, type HostPorts } from "./tables.js";
@@ -23,16 +23,18 @@ const aliasPool = parseSubnet(aliasSubnet) ?? { first: 0, prefix: 32 };
  * kernel's entries stay.
  */
 export function withHostPorts(
-  want: Tables,
+  tables: Tables,
   have: Tables,
   heads: readonly NetworkHead[],
   publishers: readonly Publisher[] | undefined,
 ): Tables {
+  // The next round may take these tables for the kernel's.
+  const want = have.reserved ? { ...tables, reserved: have.reserved } : tables;
   const { rules } = want.balancer;
   if (!rules) return want;
   const before = aliasesIn(have.balancer.rules?.frontends ?? new Map());
   const reachable = publishers && inNetworks(publishers, heads);
-  const aliases = reachable ? aliasesFor(reachable, before) : before;
+  const aliases = reachable ? aliasesFor(reachable, before, have.reserved) : before;
   const hostPorts = reachable ? hostPortsOf(reachable, aliases, want.firewall?.ports ?? new Set()) : have.hostPorts;
   if (!hostPorts && before.size === 0) return want;
   const frontends = new Map(rules.frontends);
@@ -68,12 +70,20 @@ function aliasesIn(frontends: Frontends): ReadonlyMap<string, string> {
 }
 
 /** An address keeps its alias, because the rules of the host and of the balancer do not change at the same instant. */
-function aliasesFor(reachable: readonly Reachable[], before: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
+function aliasesFor(
+  reachable: readonly Reachable[],
+  before: ReadonlyMap<string, string>,
+  reserved: readonly Subnet[] = [],
+): ReadonlyMap<string, string> {
   const size = subnetSize(aliasPool);
-  const taken = new Set(before.values());
+  const ofHost = new Set(
+    reserved.flatMap((subnet) => Array.from({ length: subnetSize(subnet) }, (_, at) => ipv4Text(subnet.first + at))),
+  );
+  const taken = new Set([...before.values(), ...ofHost]);
   const aliases = new Map<string, string>();
   for (const { ip } of reachable) {
     let alias = aliases.get(ip) ?? before.get(ip);
+    if (alias !== undefined && ofHost.has(alias)) alias = undefined;
     for (let at = parseIpv4(ip) ?? 0; alias === undefined && taken.size < size; at += 1) {
       const candidate = ipv4Text(aliasPool.first + (at % size));
       if (!taken.has(candidate)) alias = candidate;

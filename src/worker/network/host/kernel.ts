@@ -54,7 +54,9 @@ export class HostKernel implements Kernel {
         ...(tables.hasUplink ? (["host", "balancer"] as const) : []),
         ...(tunnel ? (["tunnel"] as const) : []),
       ];
-      const hasIpv6 = tables.gateways.ipv6 !== "absent" && isIpv6Intact(await outputs(ipv6ListCommands));
+      const hasIpv6 =
+        tables.gateways.ipv6 !== "absent" &&
+        isIpv6Intact(await outputs(ipv6ListCommands), tables.firewall?.engineBridges);
       const gateways = { ...tables.gateways, ...(hasIpv6 && { ipv6: "intact" as const }) };
       return { ...tables, gateways, tunnel, wrongSysctls: await wrongSysctls(groups) };
     });
