@@ -10,6 +10,7 @@ export interface AttachedContainer {
   readonly name: string;
   readonly hostname: string;
   readonly isRunning: boolean;
+  readonly labels?: Readonly<Record<string, unknown>>;
   /** The name servers with which the container was created. */
   readonly nameservers: readonly string[];
   /** The path of the container's resolv.conf on the host; undefined: the user mounted another file there. */

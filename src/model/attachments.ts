@@ -45,6 +45,9 @@ export interface AddressRequest {
   readonly ip6: string;
 }
 
+/** The label of a plain container that says who chose its further name servers: "user" or "host". */
+export const dnsSourceLabel = "skep.dns-source";
+
 export interface Reservation {
   readonly networkId: string;
   readonly ip: string;

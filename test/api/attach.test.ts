@@ -40,9 +40,18 @@ test("the overlay network gets its address, and other networks and fields stay",
   };
   expect(JSON.parse(rewritten(body))).toEqual({
     Image: "a",
+    Labels: { "skep.dns-source": "user" },
     HostConfig: { NetworkMode: "app", Dns: ["10.0.1.1", "10.1.1.1"], DnsSearch: [], DnsOptions: [] },
     NetworkingConfig: { EndpointsConfig: { app, local: null } },
   });
+});
+
+test.each([
+  [[], { a: "b" }, { a: "b", "skep.dns-source": "host" }],
+  [["10.1.1.1"], { "skep.dns-source": "host" }, { "skep.dns-source": "user" }],
+  [["10.0.1.1", "10.1.1.1"], { "skep.dns-source": "host" }, { "skep.dns-source": "host" }],
+])("a label says who chose the name servers %j", (Dns, Labels, expected) => {
+  expect(JSON.parse(rewritten(read({ Labels, HostConfig: { NetworkMode: "n1", Dns } }))).Labels).toEqual(expected);
 });
 
 test("large numbers keep their digits, and any JSON keeps its text", () => {

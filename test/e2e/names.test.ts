@@ -109,6 +109,7 @@ onRealHosts("names", () => {
       expect([expected[0], expected[5]?.length]).toEqual([[`192.0.2.${server}`], 100]);
       expect(await runIn("shared")).toEqual(expected);
       expect(await resolved(worker, app, "glibc", ...names)).toEqual(expected);
+      expect(await resolved(worker, "plain", "glibc", ...names)).toEqual(expected);
     });
 
     test("a service's own server counts on a host with a loopback server, also with ndots:0", async () => {

@@ -2,7 +2,7 @@
 
 import { isAddress, SwarmError } from "../../base/index.js";
 import { JsonObject, objectAt, Reader, withFields } from "../../docker/index.js";
-import { type AddressRequest, type Reservation } from "../../model/index.js";
+import { type AddressRequest, dnsSourceLabel, type Reservation } from "../../model/index.js";
 import { printable } from "../decode/body.js";
 
 /** The maximum number of characters of all aliases in one network. */
@@ -61,22 +61,30 @@ export function containerWithAddresses(
   }
   const main = addresses.get(networkMode(body));
   if (main) refuseOtherMac(body, main);
-  const host = withDns(objectAt(body, "HostConfig"), [...addresses.values()]);
-  return withFields(body, {
+  const withServers = withDns(body, [...addresses.values()]);
+  return withFields(withServers, {
     MacAddress: hasOneMac ? main?.mac : undefined,
-    HostConfig: withFields(host, { NetworkMode: main?.bridge }),
+    HostConfig: withFields(objectAt(withServers, "HostConfig"), { NetworkMode: main?.bridge }),
     NetworkingConfig: new JsonObject([["EndpointsConfig", new JsonObject([...endpoints])]]),
   });
 }
 
-function withDns(host: JsonObject, [address]: readonly ReservedAddress[]): JsonObject {
+function withDns(body: JsonObject, [address]: readonly ReservedAddress[]): JsonObject {
+  const host = objectAt(body, "HostConfig");
   const fields = new Reader(host, "HostConfig");
   const dns = address?.dns({
     nameservers: fields.texts("Dns"),
     search: fields.texts("DnsSearch"),
     options: fields.texts("DnsOptions"),
   });
-  return withFields(host, { Dns: dns?.nameservers, DnsSearch: dns?.search, DnsOptions: dns?.options });
+  const [first] = fields.texts("Dns");
+  // A copy of an inspected container has Skep's server already, and keeps its label.
+  const isKept = first === dns?.nameservers[0];
+  const label = { [dnsSourceLabel]: first === undefined ? "host" : "user" };
+  return withFields(body, {
+    Labels: isKept ? undefined : withFields(objectAt(body, "Labels"), label),
+    HostConfig: withFields(host, { Dns: dns?.nameservers, DnsSearch: dns?.search, DnsOptions: dns?.options }),
+  });
 }
 
 function networkMode(body: JsonObject): string {

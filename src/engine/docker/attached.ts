@@ -25,6 +25,7 @@ export function parseAttachedContainer(value: unknown): AttachedContainer {
     name: text(json["Name"]).replace(/^\//, ""),
     hostname: text(object(json["Config"])["Hostname"]),
     isRunning,
+    labels: object(object(json["Config"])["Labels"]),
     nameservers: items(object(json["HostConfig"])["Dns"]).map(text),
     resolvConf: resolvConf.endsWith(`/${id}/resolv.conf`) ? resolvConf : undefined,
     namespace: text(object(json["NetworkSettings"])["SandboxKey"]),

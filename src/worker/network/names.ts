@@ -13,7 +13,7 @@ import {
 } from "../../base/index.js";
 import type { AttachedContainer } from "../../engine/index.js";
 import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
-import { deepEqual } from "../../model/index.js";
+import { deepEqual, dnsSourceLabel } from "../../model/index.js";
 import type { CountConnections } from "../drain/drain.js";
 import type { ContainerHost } from "./attach/adapt.js";
 import type { Bridges } from "./bridges.js";
@@ -80,6 +80,8 @@ const gatherMs = 5;
 const currentMs = 10_000;
 /** From this major version on, every NXDOMAIN is final for the engine's resolver. */
 const finalNxDomainFrom = 24;
+/** From this major version on, the engine's resolver forwards to IPv6 servers. */
+const forwardsIpv6From = 26;
 
 export class Names {
   readonly #modules: NamesModules;
@@ -138,7 +140,11 @@ export class Names {
     // A node with a legacy bridge can be downgraded, and the old name server asks no outside server.
     const isLegacy = networks().some(({ id, head }) => head.gateway === gateway && bridges.isLegacy(id));
     const others = needsFallback || isLegacy || upstreams.length === 0 ? fallback : [];
-    const offer = { nameservers: [gateway, ...others], inherited };
+    const offer = {
+      nameservers: [gateway, ...others],
+      inherited,
+      forwardsIpv6: this.#engineMajor() >= forwardsIpv6From,
+    };
     const text = task && this.#shadowing.resolvConfFor(task, offer);
     if (!task || text === undefined) return offer;
     const assigned = () => new Set(dnsClients?.tasks().map(({ id }) => id));
@@ -203,19 +209,29 @@ export class Names {
     const tasks: Record<string, OutsideNames> = {};
     for (const { id, spec, nodeLocalNetworks } of dnsClients?.tasks() ?? []) {
       if (spec?.container?.dns?.nameservers.length) tasks[id] = "always";
+      else if (nodeLocalNetworks.some(({ nodeLocal }) => !nodeLocal?.spec?.internal)) tasks[id] = "never";
       else if (nodeLocalNetworks.length > 0) tasks[id] = "if internal";
     }
     const gateways = new Set(networks().map(({ head }) => head.gateway));
     // A container from `network connect` has no gateway in the engine's list. See attach/adapt.ts.
-    const hasOwnServers = ({ nameservers: [first = "", ...others] }: AttachedContainer): boolean =>
-      !gateways.has(first) || (others.length > 0 && !deepEqual(others, fallback));
+    const hasOwnServers = ({ nameservers: [first = "", ...others], labels }: AttachedContainer): boolean => {
+      if (!gateways.has(first)) return true;
+      // A container of an earlier release has no label, so only its servers can tell.
+      const source = labels?.[dnsSourceLabel];
+      return others.length > 0 && (source === undefined ? !deepEqual(others, fallback) : source === "user");
+    };
     const plain = dnsClients?.plain()?.filter(hasOwnServers);
-    const doubtsNxDomain = Number.parseInt(dnsClients?.engineVersion() ?? "", 10) < finalNxDomainFrom;
+    const doubtsNxDomain = this.#engineMajor() < finalNxDomainFrom;
     return {
       tasks,
       containers: plain && Object.fromEntries(plain.map(({ id }) => [id, "always"])),
       upstreams: { servers: upstreams, doubtsNxDomain },
     };
+  }
+
+  /** NaN: the version is not known. */
+  #engineMajor(): number {
+    return Number.parseInt(this.#modules.dnsClients?.engineVersion() ?? "", 10);
   }
 
   async #read(host: NameHost): Promise<HostDns> {

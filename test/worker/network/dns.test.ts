@@ -106,6 +106,7 @@ describe("R-1112 a name", () => {
     ["with its own servers", "10.0.1.12", { tasks: { t2: "always" } }, refused],
     ["with its own servers in an internal network", "10.0.2.21", { tasks: { c1: "always" } }, refused],
     ["with an internal and a local network", "10.0.2.21", { tasks: { c1: "if internal" } }, refused],
+    ["with an internal and an open local network", "10.0.2.21", { tasks: { c1: "never" } }, outside],
     ["with an open and a local network", "10.0.1.12", { tasks: { t2: "if internal" } }, outside],
     ["that is plain and has its own servers", "10.0.1.16", { containers: { p1: "always" } }, refused],
     ["whose engine names the loopback", "10.0.1.12", { upstreams: { servers: [], doubtsNxDomain: false } }, refused],

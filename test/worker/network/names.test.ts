@@ -5,9 +5,11 @@ import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { parseAttachedContainer } from "../../../src/engine/docker/attached.js";
 import { TaskAssignment } from "../../../src/gen/skep/v1/dispatcher.js";
 import { SeededRandom, VirtualClock } from "../../../src/sim/index.js";
 import type { NameUpdate } from "../../../src/worker/network/dns/protocol.js";
+import { lineOf } from "../../../src/worker/network/host/name-server/control.js";
 import { NameSockets } from "../../../src/worker/network/host/name-server/sockets.js";
 import { Names } from "../../../src/worker/network/names.js";
 import { endpoint, network, service } from "./dns-support.js";
@@ -59,6 +61,39 @@ async function run({ tasks = [] as ReturnType<typeof taskOf>[], plain = [] as ob
 test("a task with a local network keeps the engine's resolv.conf", async () => {
   const { edited, mounted } = await run({ tasks: [taskOf("t1"), taskOf("t2", [{}])] });
   expect([edited, mounted]).toEqual([["t1"], [expect.stringContaining("ndots:1"), undefined]]);
+});
+
+test("Skep forwards for a task whose local network is not internal", async () => {
+  const local = (internal: boolean) => ({ nodeLocal: { spec: { internal } } });
+  const { update } = await run({ tasks: [taskOf("t1", [local(true), local(false)]), taskOf("t2", [local(true)])] });
+  expect(update?.tasks).toEqual({ t1: "never", t2: "if internal" });
+});
+
+test("a plain container's label says whether its servers are the user's, whatever servers the host has now", async () => {
+  const container = (Id: string, server: string, source?: string) =>
+    parseAttachedContainer({
+      Id,
+      Config: { Labels: { "skep.dns-source": source } },
+      HostConfig: { Dns: ["10.0.1.1", server] },
+    });
+  const labeled = [container("host", "10.0.0.9", "host"), container("user", "10.0.0.2", "user")];
+  const { update } = await run({ plain: [...labeled, container("same", "10.0.0.2"), container("other", "10.0.0.9")] });
+  expect(update?.containers).toEqual({ user: "always", other: "always" });
+});
+
+test.each([
+  ["25.0.5", ["127.0.0.11", "fd00::1"]],
+  ["26.0.0", ["127.0.0.11"]],
+])("on engine %s, the mounted resolv.conf of a task with an IPv6 server lists %j", async (version, servers) => {
+  const spec = { container: { mounts: [], secrets: [], configs: [], dns: { nameservers: ["fd00::1"] } } };
+  const { mounted } = await run({ tasks: [taskOf("t1", [], { spec })], version });
+  expect(mounted[0]?.match(/(?<=nameserver ).*/g)).toEqual(servers);
+});
+
+test("a message on the control socket has no line separator before its end", () => {
+  const message = { alias: "a\u2028b\\\u2029c\r\n" };
+  expect(lineOf(message)).toMatch(/^.*\n$/);
+  expect(JSON.parse(lineOf(message))).toEqual(message);
 });
 
 test("a name server with a successor takes no new query, and answers the running query", async () => {

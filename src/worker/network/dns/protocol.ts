@@ -15,9 +15,10 @@ export interface NameUpdate {
 
 /**
  * When the name server leaves outside names to a container's other servers. `always`: the user chose these servers.
- * `if internal`: the container has a network of the engine, which may be its only way out.
+ * `if internal`: the container has a network of the engine, which may be its only way out. `never`: that
+ * network is not internal, so the name server forwards even if all overlay networks are internal.
  */
-export type OutsideNames = "always" | "if internal";
+export type OutsideNames = "always" | "if internal" | "never";
 
 export interface Upstreams {
   /** The servers of the engine or the host, in order. Empty: only containers can reach them. */

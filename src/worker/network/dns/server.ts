@@ -83,7 +83,7 @@ export class NameServer {
   /** After REFUSED, the engine asks the container's next server. Undefined: the host's servers get the query. */
   #codeForOutside({ endpoint: { owner, serviceId }, zones }: Client): ResponseCode | undefined {
     const left = serviceId === "" ? (this.#containers[owner] ?? "if internal") : this.#tasks[owner];
-    if (zones.every(({ isInternal }) => isInternal)) return left ? "refused" : "nxDomain";
+    if (left !== "never" && zones.every(({ isInternal }) => isInternal)) return left ? "refused" : "nxDomain";
     return left === "always" || this.#upstreams.servers.length === 0 ? "refused" : undefined;
   }
 

@@ -11,6 +11,8 @@ export interface DnsOffer {
   readonly nameservers: readonly string[];
   /** The settings that a container inherits from its engine or its host. */
   readonly inherited?: Omit<DnsSettings, "nameservers"> | undefined;
+  /** Whether the engine's resolver forwards to IPv6 servers. */
+  readonly forwardsIpv6?: boolean | undefined;
   /** A file of the host that replaces the engine's resolv.conf. See shadowing.ts. */
   readonly resolvConf?: string | undefined;
 }
@@ -46,11 +48,15 @@ export function withSearchDomain(text: string): string {
 }
 
 /** The file that the engine would write, with the search domain. Undefined: the engine's file has the domain already. */
-export function resolvConfOf(asked: DnsSettings | undefined, { inherited }: DnsOffer): string | undefined {
+export function resolvConfOf(
+  asked: DnsSettings | undefined,
+  { inherited, forwardsIpv6 }: DnsOffer,
+): string | undefined {
   const options = firstGiven(asked?.options, inherited?.options);
   if (options.some(isNdots)) return undefined;
-  // Engine 20.10 forwards nothing to an IPv6 server.
-  const servers = [engineResolver, ...(asked?.nameservers ?? []).filter((server) => server.includes(":"))];
+  // musl asks all listed servers at once, so they also get the names of services.
+  const direct = forwardsIpv6 ? [] : (asked?.nameservers ?? []).filter((server) => server.includes(":"));
+  const servers = [engineResolver, ...direct];
   const lines = [
     ...servers.map((server) => ["nameserver", server]),
     ["search", ...searchWith(firstGiven(asked?.search, inherited?.search))],

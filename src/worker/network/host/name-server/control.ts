@@ -18,6 +18,11 @@ export type Request =
   /** The reply is a `NameReport`. */
   | { readonly kind: "update"; readonly update: NameUpdate };
 
+/** Newer versions of `readline` also end a line at U+2028 and U+2029, and `JSON.stringify` does not escape them. */
+export function lineOf(message: object): string {
+  return `${JSON.stringify(message).replaceAll("\u2028", "\\u2028").replaceAll("\u2029", "\\u2029")}\n`;
+}
+
 export interface Hello {
   /** The digest of the process's program, and the version of Node. */
   readonly release: string;

@@ -12,7 +12,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { NameReport, NameUpdate } from "../../dns/protocol.js";
 import type { NameLink } from "../../names.js";
 import { firstLine } from "../programs.js";
-import { controlPath, type Hello, pidPath, processTitle, type Request } from "./control.js";
+import { controlPath, type Hello, lineOf, pidPath, processTitle, type Request } from "./control.js";
 
 /** The longest wait for a reply or for a new process. Only seconds in which the daemon runs are counted. */
 const patienceSeconds = 25;
@@ -75,7 +75,7 @@ class Link implements NameLink {
     const timer = setInterval(() => {
       if ((seconds += 1) === patienceSeconds) void killProcess().then(() => this.close());
     }, 1_000);
-    this.#socket.write(`${JSON.stringify(request)}\n`);
+    this.#socket.write(lineOf(request));
     const line = await this.#lines.next().catch(() => undefined);
     clearInterval(timer);
     if (line?.value !== undefined) return JSON.parse(line.value) as Reply;

@@ -14,7 +14,7 @@ import type { Clock } from "../../../../base/index.js";
 import type { NameReport, NameUpdate } from "../../dns/protocol.js";
 import { NameServer } from "../../dns/server.js";
 import { isClaimedByOldRelease } from "../claim.js";
-import { controlFolder, controlPath, type Hello, pidPath, processTitle, type Request } from "./control.js";
+import { controlFolder, controlPath, type Hello, lineOf, pidPath, processTitle, type Request } from "./control.js";
 import { exchange } from "./exchange.js";
 import { NameSockets, namespaceId } from "./sockets.js";
 
@@ -82,7 +82,7 @@ class NameProcess {
     lines.on("line", (line) => {
       // A daemon that is killed can leave half a line.
       this.#handle(line).then(
-        (reply) => socket.write(`${JSON.stringify(reply)}\n`),
+        (reply) => socket.write(lineOf(reply)),
         () => socket.destroy(),
       );
     });
