@@ -9,13 +9,16 @@ export interface Arity {
   readonly max?: number;
 }
 
-/** The input of a running verb. */
-export interface Invocation<F extends FlagTable> {
-  readonly flags: FlagValues<F>;
-  readonly args: readonly string[];
+export interface CommandContext {
   readonly world: World;
   /** The daemon is known to be Skep, unless the verb works with any engine. */
   readonly client: Client;
+}
+
+/** The input of a running verb. */
+export interface Invocation<F extends FlagTable> extends CommandContext {
+  readonly flags: FlagValues<F>;
+  readonly args: readonly string[];
   /** `skep service create` */
   readonly path: string;
   readonly help: HelpText;

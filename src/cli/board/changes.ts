@@ -3,13 +3,13 @@
 import type { DrainPlan, Node, Plan } from "../../docker/index.js";
 import { type Client, segment } from "../client.js";
 import { plain } from "../colour.js";
+import type { CommandContext } from "../command.js";
 import { nodePlanLines } from "../commands/node/plan.js";
 import { planText } from "../commands/service/plan-text.js";
 import { parseReplicas, scaledMode } from "../commands/service/scale.js";
 import type { UpdateValues } from "../commands/service/update-flags.js";
 import { sendUpdate, updateRequest } from "../commands/service/update-request.js";
 import { CliError } from "../errors.js";
-import type { World } from "../world.js";
 
 export const changeKinds = ["scale", "image", "restart", "rollback", "drain", "activate"] as const;
 
@@ -27,18 +27,13 @@ export interface PreparedChange {
   apply(): Promise<readonly string[]>;
 }
 
-interface Modules {
-  readonly client: Client;
-  readonly world: World;
-}
-
 /** Changes nothing. Rejects with a CliError if the change would be refused. */
-export function prepareChange(change: Change, modules: Modules): Promise<PreparedChange> {
+export function prepareChange(change: Change, modules: CommandContext): Promise<PreparedChange> {
   const isOfNode = change.kind === "drain" || change.kind === "activate";
   return isOfNode ? prepareNode(change, modules.client) : prepareService(change, modules);
 }
 
-async function prepareService(change: Change, { client, world }: Modules): Promise<PreparedChange> {
+async function prepareService(change: Change, { client, world }: CommandContext): Promise<PreparedChange> {
   const { kind, id, value = "" } = change;
   // Warnings belong to the plan, because the board may own the terminal.
   let warnings = "";

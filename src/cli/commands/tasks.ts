@@ -3,11 +3,11 @@
 import { escapeControls } from "../../base/index.js";
 import { isDraining, type Node, type Service, type Task } from "../../docker/index.js";
 import { type Client, segment, unlessNotFound } from "../client.js";
+import type { CommandContext } from "../command.js";
 import { text, toggle } from "../flags/basic.js";
 import { filter } from "../flags/filter.js";
 import { type Listing, renderListing } from "../format.js";
 import { capitalize, compareNatural, ellipsis, humanDuration, parseTimeMs, shortId } from "../words.js";
-import type { World } from "../world.js";
 import { familiarImage } from "./image.js";
 import { portText } from "./ports.js";
 
@@ -43,7 +43,7 @@ export function taskTableOptions(flags: {
 export async function printTasks(
   tasks: readonly Task[],
   options: TaskTableOptions,
-  { client, world }: { readonly client: Client; readonly world: World },
+  { client, world }: CommandContext,
 ): Promise<void> {
   const names = await resolveNames(tasks, options, client);
   const rows = tasks

@@ -9,6 +9,7 @@ import {
   type TaskFacts,
 } from "../../docker/index.js";
 import { type Client, filtersParam } from "../client.js";
+import type { CommandContext } from "../command.js";
 import { isNotFound } from "../errors.js";
 import { parseTimeMs } from "../words.js";
 import type { World } from "../world.js";
@@ -24,7 +25,7 @@ export class ConvergencePoller {
   readonly #seenAtMs = new Map<string, number>();
   readonly #firstTasks = new Map<string, string>();
 
-  constructor(selection: Selection, { client, world }: { readonly client: Client; readonly world: World }) {
+  constructor(selection: Selection, { client, world }: CommandContext) {
     this.#selection = selection;
     this.#client = client;
     this.#world = world;

@@ -1,18 +1,15 @@
 // Tells the user on stderr why a service makes no progress. The text comes from `service explain`.
 import type { Explanation } from "../../docker/index.js";
-import type { Client } from "../client.js";
 import { paintFor } from "../colour.js";
+import type { CommandContext } from "../command.js";
 import { explanationText } from "../commands/service/explain-text.js";
 import { CliError } from "../errors.js";
-import type { World } from "../world.js";
 import type { ProgressView } from "./render.js";
 
 /** After this long without progress the command explains why. */
 const explainAfterMs = 5000;
 
-interface ExplainerContext {
-  readonly client: Client;
-  readonly world: World;
+interface ExplainerContext extends CommandContext {
   readonly view: ProgressView;
 }
 

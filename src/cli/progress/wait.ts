@@ -1,7 +1,7 @@
 // Waits after a change of a service, and prints the leader's verdicts in Docker's words until the service has converged
 // or failed. After Ctrl-C the change continues by itself.
 import { type Convergence, stallLimitMs } from "../../docker/index.js";
-import type { Client } from "../client.js";
+import type { CommandContext } from "../command.js";
 import { CliError, ConnectionError, DaemonError } from "../errors.js";
 import { untilInterrupted } from "../interrupt.js";
 import { humanDuration } from "../words.js";
@@ -25,7 +25,7 @@ const outageMaxMs = 30_000;
 /** Returns the exit code. @throws CliError when the service has failed or is stalled, or the daemon stays away */
 export async function waitOnService(
   { id, name, quiet }: WaitOptions,
-  { client, world }: { readonly client: Client; readonly world: World },
+  { client, world }: CommandContext,
 ): Promise<number> {
   const view = new ProgressView(quiet ? { ...world.stdout, write: () => undefined } : world.stdout);
   const explainer = new Explainer(id, { client, world, view });

@@ -5,8 +5,7 @@ import type { UsageHistory } from "../../docker/index.js";
 import type { Board } from "../board/board.js";
 import { prepareChange } from "../board/changes.js";
 import { followLog, type LogEntry } from "../board/log.js";
-import type { Client } from "../client.js";
-import type { World } from "../world.js";
+import type { CommandContext } from "../command.js";
 import type { Loaded, Subject } from "./state.js";
 
 const historyEveryMs = 5_000;
@@ -15,16 +14,11 @@ const logRetryMs = 2_000;
 const logLinesMax = 2_000;
 const logLineLengthMax = 16_384;
 
-export interface Modules {
-  readonly client: Client;
-  readonly world: World;
-}
-
 /** Gives each newer state of the data. */
 export async function* load(
   subject: Subject,
   board: Board,
-  modules: Modules,
+  modules: CommandContext,
   signal: AbortSignal,
 ): AsyncGenerator<Loaded, void> {
   switch (subject.kind) {
@@ -51,7 +45,7 @@ export async function* load(
 /** The page shows no history while the leader gives none. */
 async function* pollHistory(
   path: string,
-  { client, world }: Modules,
+  { client, world }: CommandContext,
   signal: AbortSignal,
 ): AsyncGenerator<Loaded, never> {
   for (;;) {
@@ -64,7 +58,7 @@ async function* pollHistory(
 async function* keepLog(
   { id, taskId }: Extract<Subject, { kind: "log" }>,
   tail: number,
-  { client, world }: Modules,
+  { client, world }: CommandContext,
   signal: AbortSignal,
 ): AsyncGenerator<Loaded, never> {
   for (;;) {

@@ -3,8 +3,8 @@
 
 import { BoardFeed } from "../board/feed.js";
 import { paintFor, plain } from "../colour.js";
+import type { CommandContext } from "../command.js";
 import type { World } from "../world.js";
-import type { Modules } from "./load.js";
 import { paint, type TerminalCapabilities } from "./paint.js";
 import { pageLines } from "./screen.js";
 import { Session } from "./session.js";
@@ -12,7 +12,7 @@ import { firstState } from "./state.js";
 
 const printedEventsMax = 10;
 
-export async function runTop(modules: Modules): Promise<void> {
+export async function runTop(modules: CommandContext): Promise<void> {
   const { world } = modules;
   const end = new AbortController();
   const quit = (): void => end.abort();

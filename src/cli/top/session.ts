@@ -3,11 +3,12 @@
 import { PassThrough } from "node:stream";
 import { messageOf, Wake } from "../../base/index.js";
 import type { BoardFeed } from "../board/feed.js";
+import type { CommandContext } from "../command.js";
 import type { Effect } from "./actions.js";
 import { Display } from "./display.js";
 import { keyboard } from "./keyboard.js";
 import { press } from "./keys.js";
-import { load, type Modules } from "./load.js";
+import { load } from "./load.js";
 import { paint, type TerminalCapabilities } from "./paint.js";
 import { renderScreen } from "./screen.js";
 import { runShell } from "./shell.js";
@@ -17,7 +18,7 @@ import { type Size, span } from "./text.js";
 /** The shortest time between two frames. */
 const frameMs = 33;
 
-export interface SessionModules extends Modules {
+export interface SessionModules extends CommandContext {
   readonly feed: BoardFeed;
   readonly quit: () => void;
 }

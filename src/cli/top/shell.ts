@@ -1,16 +1,20 @@
 // Runs a shell in a task through `service exec`, on the board's terminal.
 
 import { addAbortSignal, type Readable } from "node:stream";
+import type { CommandContext } from "../command.js";
 import { exec } from "../commands/service/exec.js";
 import { CliError } from "../errors.js";
 import type { World } from "../world.js";
-import type { Modules } from "./load.js";
 
 /** The exit codes of a command that could not start. */
 const notStarted: readonly unknown[] = [126, 127];
 
 /** `target` is the full name of a task. The terminal is raw already, and stays raw. */
-export async function runShell(target: string, input: Readable, { client, world: outer }: Modules): Promise<void> {
+export async function runShell(
+  target: string,
+  input: Readable,
+  { client, world: outer }: CommandContext,
+): Promise<void> {
   const world: World = {
     ...outer,
     stdin: { ...outer.stdin, bytes: (signal) => (signal ? addAbortSignal(signal, input) : input) },

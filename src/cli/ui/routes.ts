@@ -6,10 +6,9 @@ import { messageOf } from "../../base/index.js";
 import { differences, type ServiceHistory, type UsageHistory } from "../../docker/index.js";
 import { type Change, changeKinds, type PreparedChange, prepareChange } from "../board/changes.js";
 import type { BoardFeed } from "../board/feed.js";
-import type { Client } from "../client.js";
+import type { CommandContext } from "../command.js";
 import { changedValues } from "../commands/service/change-lines.js";
 import { CliError, DaemonError } from "../errors.js";
-import type { World } from "../world.js";
 import { firstMessage, nextMessage, taskUsageOf } from "./board-messages.js";
 import type { Files } from "./files.js";
 import { openEvents, readJson, sendJson, sendText } from "./http.js";
@@ -24,9 +23,7 @@ interface Options {
   readonly files: Files;
 }
 
-interface Modules {
-  readonly client: Client;
-  readonly world: World;
+interface Modules extends CommandContext {
   readonly feed: BoardFeed;
 }
 

@@ -5,9 +5,8 @@ import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { messageOf } from "../../base/index.js";
 import { BoardFeed } from "../board/feed.js";
-import type { Client } from "../client.js";
+import type { CommandContext } from "../command.js";
 import { CliError } from "../errors.js";
-import type { World } from "../world.js";
 import { readFiles } from "./files.js";
 import { AccessGuard } from "./gate.js";
 import { sendText, setSecurityHeaders } from "./http.js";
@@ -17,7 +16,7 @@ const connectionsMax = 128;
 
 export async function runUi(
   { port, allowsChanges }: { readonly port: number; readonly allowsChanges: boolean },
-  { client, world }: { readonly client: Client; readonly world: World },
+  { client, world }: CommandContext,
 ): Promise<void> {
   const stop = new AbortController();
   const server = createServer();

@@ -1,7 +1,6 @@
 // Makes the request of `service create` from its flags. With --plan it is only tried.
 import type { ServiceSpec } from "../../../docker/index.js";
-import type { Client } from "../../client.js";
-import type { World } from "../../world.js";
+import type { CommandContext } from "../../command.js";
 import { type CreateValues, createSpec } from "./create-spec.js";
 import { environment } from "./env.js";
 import { changedHostAccess } from "./host-access.js";
@@ -18,7 +17,7 @@ export interface CreateRequest {
 export async function createRequest(
   flags: CreateValues,
   [image = "", ...args]: readonly string[],
-  { client, world }: { readonly client: Client; readonly world: World },
+  { client, world }: CommandContext,
 ): Promise<CreateRequest> {
   // Errors in the flags alone are reported before the daemon is asked anything.
   const draft = { env: [], networks: [], secrets: [], configs: [] };

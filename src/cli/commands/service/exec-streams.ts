@@ -1,6 +1,6 @@
 // Connects this process with a command in a container: output, input, and the size of the terminal.
 import { messageOf } from "../../../base/index.js";
-import type { Client } from "../../client.js";
+import type { CommandContext } from "../../command.js";
 import { CliError, isNotFound } from "../../errors.js";
 import type { World } from "../../world.js";
 import { rawFrames } from "./log-frames.js";
@@ -15,13 +15,8 @@ export interface CreatedExec {
   readonly hasTty: boolean;
 }
 
-interface ExecContext {
-  readonly client: Client;
-  readonly world: World;
-}
-
 /** Starts the command, and resolves with its exit code. */
-export async function runExec({ path, hasInput, hasTty }: CreatedExec, parts: ExecContext): Promise<number> {
+export async function runExec({ path, hasInput, hasTty }: CreatedExec, parts: CommandContext): Promise<number> {
   const { client, world } = parts;
   const over = new AbortController();
   const { signal } = over;
@@ -57,7 +52,7 @@ async function showOutput(body: AsyncIterable<Uint8Array>, { stdout, stderr }: W
 }
 
 /** The daemon takes only as much as the command reads. The rest is offered again. */
-async function sendInput(path: string, { client, world }: ExecContext, signal: AbortSignal): Promise<void> {
+async function sendInput(path: string, { client, world }: CommandContext, signal: AbortSignal): Promise<void> {
   let offset = 0;
   for await (const chunk of world.stdin.bytes(signal)) {
     for (const first = offset; offset < first + chunk.length; ) {
@@ -75,7 +70,7 @@ async function* singleChunk(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
 }
 
 /** One request runs at a time, so that the last size wins. A wrong size is no reason to end the command. */
-function sendSizes(path: string, { client, world: { terminal } }: ExecContext, signal: AbortSignal): void {
+function sendSizes(path: string, { client, world: { terminal } }: CommandContext, signal: AbortSignal): void {
   let sending: Promise<unknown> = Promise.resolve();
   const send = (): Promise<unknown> => {
     const { rows: h, columns: w } = terminal.size();

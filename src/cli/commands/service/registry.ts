@@ -1,8 +1,8 @@
 // Asks the registry for an image's digest, which replaces the tag in the spec.
 import type { DistributionInspect, ServiceSpec } from "../../../docker/index.js";
 import { type Client, segment } from "../../client.js";
+import type { CommandContext } from "../../command.js";
 import { CliError } from "../../errors.js";
-import type { World } from "../../world.js";
 import { hasDigest, taggedImage } from "../image.js";
 
 export interface RegistryOptions {
@@ -18,7 +18,7 @@ export interface RegistryOptions {
 export async function withResolvedImage(
   spec: ServiceSpec,
   { resolves, auth }: RegistryOptions,
-  { client, world }: { readonly client: Client; readonly world: World },
+  { client, world }: CommandContext,
 ): Promise<ServiceSpec> {
   const given = spec.TaskTemplate.ContainerSpec?.Image ?? "";
   const image = taggedImage(given) ?? given;

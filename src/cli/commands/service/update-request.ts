@@ -7,8 +7,8 @@ import type {
   ServiceUpdateResponse,
 } from "../../../docker/index.js";
 import { type Client, segment } from "../../client.js";
+import type { CommandContext } from "../../command.js";
 import { CliError } from "../../errors.js";
-import type { World } from "../../world.js";
 import { parseEnvironment } from "./env.js";
 import { changedHostAccess } from "./host-access.js";
 import { attachments, configReferences, networkId, secretReferences, sortedByTarget } from "./references.js";
@@ -28,7 +28,7 @@ export interface UpdateRequest {
 export async function updateRequest(
   given: UpdateValues,
   name: string,
-  { client, world }: { readonly client: Client; readonly world: World },
+  { client, world }: CommandContext,
 ): Promise<UpdateRequest> {
   const service = await client.get<Service>(`/services/${segment(name)}`, { query: { insertDefaults: false } });
   if (given.rollback === true) refuseOtherFlags(given);

@@ -2,13 +2,14 @@
 import type { StackService, Takeover } from "../../../compose/index.js";
 import type { Convergence, Plan, Service, ServiceSpec } from "../../../docker/index.js";
 import type { Client } from "../../client.js";
+import type { CommandContext } from "../../command.js";
 import { CliError } from "../../errors.js";
 import { oneOf, toggle } from "../../flags/basic.js";
 import type { FlagValues } from "../../flags/flag.js";
 import { ConvergencePoller } from "../../progress/convergence.js";
 import type { ReadStack } from "./files.js";
 import { Images } from "./images.js";
-import { byName, listStackObjects, objectName, type StackContext } from "./members.js";
+import { byName, listStackObjects, objectName } from "./members.js";
 import { withErrorOrigin } from "./origin.js";
 import { type ResourceChanges, resourceChanges } from "./resources.js";
 import {
@@ -76,7 +77,7 @@ interface StackSnapshot {
 export async function stackChanges(
   stack: ReadStack,
   flags: FlagValues<typeof changeFlags>,
-  parts: StackContext,
+  parts: CommandContext,
 ): Promise<StackChanges> {
   const { "resolve-image": resolve = "always" } = flags;
   if (!resolveImageModes.includes(resolve))

@@ -2,6 +2,7 @@
 import { escapeControls } from "../../../base/index.js";
 import type { Dependency } from "../../../compose/index.js";
 import { type Convergence, stallLimitMs } from "../../../docker/index.js";
+import type { CommandContext } from "../../command.js";
 import { CliError } from "../../errors.js";
 import { ConvergencePoller } from "../../progress/convergence.js";
 import { Explainer } from "../../progress/explainer.js";
@@ -9,7 +10,6 @@ import { ProgressView } from "../../progress/render.js";
 import { pollMs, retryDuringOutage } from "../../progress/wait.js";
 import { humanDuration } from "../../words.js";
 import type { ServiceChange } from "./changes.js";
-import type { StackContext } from "./members.js";
 import { sendService } from "./send.js";
 
 export interface DeploymentOptions {
@@ -35,12 +35,12 @@ const redrawnLinesMax = 20;
 
 export class Deployment {
   readonly #options: DeploymentOptions;
-  readonly #context: StackContext;
+  readonly #context: CommandContext;
   readonly #members: ReadonlyMap<string, Member>;
   readonly #view: ProgressView;
   readonly #stop = new AbortController();
 
-  constructor(options: DeploymentOptions, parts: StackContext) {
+  constructor(options: DeploymentOptions, parts: CommandContext) {
     this.#options = options;
     this.#context = parts;
     this.#members = new Map(options.changes.map((change) => [change.name, { change }]));

@@ -1,10 +1,10 @@
 // Pins the images of a stack to their digests. The registry is asked once for each image.
 import type { ServiceSpec } from "../../../docker/index.js";
+import type { CommandContext } from "../../command.js";
 import { withSlowNotice } from "../../slow-notice.js";
 import { hasDigest, taggedImage } from "../image.js";
 import { withResolvedImage } from "../service/registry.js";
 import { registryAuth } from "../service/registry-login.js";
-import type { StackContext } from "./members.js";
 import { imageOf, withContainer, withTemplate } from "./specs.js";
 
 export interface ImageOptions {
@@ -15,11 +15,11 @@ export interface ImageOptions {
 
 export class Images {
   readonly #options: ImageOptions;
-  readonly #context: StackContext;
+  readonly #context: CommandContext;
   readonly #resolved = new Map<string, Promise<ServiceSpec>>();
   readonly #logins = new Map<string, Promise<string>>();
 
-  constructor(options: ImageOptions, parts: StackContext) {
+  constructor(options: ImageOptions, parts: CommandContext) {
     this.#options = options;
     this.#context = parts;
   }

@@ -4,12 +4,6 @@ import { type Client, filtersParam } from "../../client.js";
 import { CliError } from "../../errors.js";
 import type { FilterSet } from "../../flags/filter.js";
 import { compareNatural } from "../../words.js";
-import type { World } from "../../world.js";
-
-export interface StackContext {
-  readonly client: Client;
-  readonly world: World;
-}
 
 interface StackObjects {
   readonly services: Service;

@@ -8,8 +8,9 @@ import {
   stackLabel,
 } from "../../../docker/index.js";
 import { type Client, type Query, segment, unlessNotFound } from "../../client.js";
+import type { CommandContext } from "../../command.js";
 import { CliError } from "../../errors.js";
-import { objectName, type StackContext } from "./members.js";
+import { objectName } from "./members.js";
 import { withErrorOrigin } from "./origin.js";
 import { payloadKey } from "./specs.js";
 
@@ -28,7 +29,7 @@ export interface PayloadChange extends StackPayload {
   readonly others: readonly string[];
 }
 
-export async function resourceChanges(stack: Stack, parts: StackContext): Promise<ResourceChanges> {
+export async function resourceChanges(stack: Stack, parts: CommandContext): Promise<ResourceChanges> {
   const networks = await parts.client.get<readonly Network[]>("/networks");
   const newNetworks = missingNetworks(stack, networks, parts);
   const ids = new Map<string, string>();
@@ -45,7 +46,7 @@ export async function resourceChanges(stack: Stack, parts: StackContext): Promis
 function missingNetworks(
   { networks }: Stack,
   all: readonly Network[],
-  { world }: StackContext,
+  { world }: CommandContext,
 ): readonly StackNetwork[] {
   const known = new Map(all.filter(({ Scope }) => Scope === "swarm").map((network) => [network.Name, network]));
   const kept: { readonly name: string; readonly origin: string; readonly differing: string }[] = [];
@@ -135,7 +136,7 @@ function rotate(payload: StackPayload, stack: Stack, client: Client, query: Quer
 export async function applyResources(
   changes: ResourceChanges,
   stack: Stack,
-  { client, world }: StackContext,
+  { client, world }: CommandContext,
 ): Promise<ReadonlyMap<string, string>> {
   const ids = new Map(changes.ids);
   const created: { readonly title: string; readonly path: string }[] = [];

@@ -2,13 +2,13 @@
 import { plural } from "../../../base/index.js";
 import type { Node, NodeVolumesReport, Task } from "../../../docker/index.js";
 import { segment } from "../../client.js";
-import { someArguments, verb } from "../../command.js";
+import { type CommandContext, someArguments, verb } from "../../command.js";
 import { CliError, forEach, isNotFound } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
 import { pollMs, retryDuringOutage } from "../../progress/wait.js";
 import { withSlowNotice } from "../../slow-notice.js";
 import { compareNatural } from "../../words.js";
-import { byName, listStackObjects, objectName, type StackContext } from "./members.js";
+import { byName, listStackObjects, objectName } from "./members.js";
 
 /** The wait fails if no task stops for this long, plus the longest grace period. */
 const stopWaitMs = 2 * 60_000;
@@ -37,7 +37,7 @@ export const rm = verb({
 });
 
 /** Returns the number of removed objects. */
-async function removeStack(stack: string, detaches: boolean, parts: StackContext): Promise<number> {
+async function removeStack(stack: string, detaches: boolean, parts: CommandContext): Promise<number> {
   const { client, world } = parts;
   const services = await objectPaths(stack, ["service"], parts);
   const others = await objectPaths(stack, ["secret", "config"], parts);
@@ -53,7 +53,7 @@ async function removeStack(stack: string, detaches: boolean, parts: StackContext
 }
 
 /** Returns the number of removed volumes. */
-async function removeVolumes(stack: string, { client, world }: StackContext): Promise<number> {
+async function removeVolumes(stack: string, { client, world }: CommandContext): Promise<number> {
   const request = client.post<NodeVolumesReport[]>(`/skep/v1/stacks/${segment(stack)}/volumes/prune`);
   const nodes = await withSlowNotice(`the nodes to remove the volumes of ${stack}`, request, world);
   nodes.sort((a, b) => compareNatural(a.Hostname, b.Hostname));
@@ -72,7 +72,7 @@ async function removeVolumes(stack: string, { client, world }: StackContext): Pr
 async function objectPaths(
   stack: string,
   kinds: readonly ("service" | "secret" | "config")[],
-  { client }: StackContext,
+  { client }: CommandContext,
 ): Promise<Map<string, string>> {
   const paths = new Map<string, string>();
   for (const kind of kinds) {
@@ -82,7 +82,7 @@ async function objectPaths(
   return paths;
 }
 
-function removeAll(paths: ReadonlyMap<string, string>, { client, world }: StackContext): Promise<void> {
+function removeAll(paths: ReadonlyMap<string, string>, { client, world }: CommandContext): Promise<void> {
   return forEach([...paths.keys()], async (title) => {
     world.stdout.write(`Removing ${title}\n`);
     await client.delete(paths.get(title) ?? "").catch((error: Error) => {
@@ -91,7 +91,7 @@ function removeAll(paths: ReadonlyMap<string, string>, { client, world }: StackC
   });
 }
 
-async function untilStopped(stack: string, { client, world }: StackContext): Promise<void> {
+async function untilStopped(stack: string, { client, world }: CommandContext): Promise<void> {
   let [fewest, movedAtMs] = [Number.POSITIVE_INFINITY, 0];
   const poll = () => Promise.all([listStackObjects(stack, "tasks", client), client.get<readonly Node[]>("/nodes")]);
   for (;;) {

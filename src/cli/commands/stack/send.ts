@@ -1,14 +1,14 @@
 // Sends one service of a stack to the daemon.
 import type { Service, ServiceCreateResponse, ServiceUpdateResponse } from "../../../docker/index.js";
 import type { Client } from "../../client.js";
+import type { CommandContext } from "../../command.js";
 import { hasCode } from "../../errors.js";
 import type { ServiceChange } from "./changes.js";
-import type { StackContext } from "./members.js";
 import { withErrorOrigin } from "./origin.js";
 import { wholeSpecPrefix, withClientLabel } from "./specs.js";
 
 /** Returns the id of the service. */
-export async function sendService(change: ServiceChange, { client, world }: StackContext): Promise<string> {
+export async function sendService(change: ServiceChange, { client, world }: CommandContext): Promise<string> {
   const { action, name, present, spec, auth } = change;
   const request = { body: withClientLabel(spec), headers: auth === undefined ? {} : { "X-Registry-Auth": auth } };
   const warn = ({ Warnings }: Partial<ServiceUpdateResponse>): void =>

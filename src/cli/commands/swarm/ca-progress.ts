@@ -2,11 +2,10 @@
 
 import { listSome } from "../../../base/index.js";
 import type { Node, Swarm } from "../../../docker/index.js";
-import type { Client } from "../../client.js";
+import type { CommandContext } from "../../command.js";
 import { CliError } from "../../errors.js";
 import { untilInterrupted } from "../../interrupt.js";
 import { isTemporary } from "../../progress/wait.js";
-import type { World } from "../../world.js";
 
 const pollMs = 500;
 export const rotationMaxMs = 10 * 60_000;
@@ -15,19 +14,14 @@ const namedNodesMax = 5;
 const backgroundNotice =
   "Operation continuing in background.\nUse `skep node ls --format '{{.Hostname}} {{.TLSStatus}}'` to check progress.";
 
-interface RotationContext {
-  readonly client: Client;
-  readonly world: World;
-}
-
 /** The swarm with its new root; undefined after Ctrl-C. */
-export async function waitForRotation(isQuiet: boolean, parts: RotationContext): Promise<Swarm | undefined> {
+export async function waitForRotation(isQuiet: boolean, parts: CommandContext): Promise<Swarm | undefined> {
   const swarm = await untilInterrupted(parts.world, (signal) => watch(isQuiet, parts, signal));
   if (swarm === undefined) parts.world.stderr.write(`${backgroundNotice}\n`);
   return swarm;
 }
 
-async function watch(isQuiet: boolean, { client, world }: RotationContext, signal: AbortSignal): Promise<Swarm> {
+async function watch(isQuiet: boolean, { client, world }: CommandContext, signal: AbortSignal): Promise<Swarm> {
   const untilMs = world.monotonic() + rotationMaxMs;
   let shown = "";
   while (world.monotonic() <= untilMs) {

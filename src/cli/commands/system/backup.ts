@@ -1,15 +1,13 @@
 // `skep system backup` and `skep system restore`: writes a swarm's state to a file, and makes a swarm from one.
 
 import { resolve } from "node:path";
-import type { Client } from "../../client.js";
-import { oneArgument, verb } from "../../command.js";
+import { type CommandContext, oneArgument, verb } from "../../command.js";
 import { CliError, hasCode } from "../../errors.js";
 import { text } from "../../flags/basic.js";
 import { showBytes } from "../../flags/quantities.js";
 import { listenAddress } from "../../flags/swarm.js";
 import { withSlowNotice } from "../../slow-notice.js";
 import { fileErrorText } from "../../text-file.js";
-import type { World } from "../../world.js";
 import { readKey } from "../swarm/unlock.js";
 import { readKeyFile, readOrMakeKeyFile } from "./key-file.js";
 
@@ -90,10 +88,8 @@ export const restore = verb({
   },
 });
 
-interface Upload {
+interface Upload extends CommandContext {
   readonly file: string;
-  readonly client: Client;
-  readonly world: World;
   readonly query: Readonly<Record<string, string | undefined>>;
   readonly headers: Readonly<Record<string, string>>;
 }
