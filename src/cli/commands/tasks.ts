@@ -6,6 +6,7 @@ import { type Client, segment, unlessNotFound } from "../client.js";
 import type { CommandContext } from "../command.js";
 import { text, toggle } from "../flags/basic.js";
 import { filter } from "../flags/filter.js";
+import type { FlagValues } from "../flags/flag.js";
 import { type Listing, renderListing } from "../format.js";
 import { capitalize, compareNatural, ellipsis, humanDuration, parseTimeMs, shortId } from "../words.js";
 import { familiarImage } from "./image.js";
@@ -19,41 +20,22 @@ export const taskFlags = {
   quiet: toggle("Only display task IDs", { short: "q" }),
 };
 
-export interface TaskTableOptions {
-  readonly format: string | undefined;
-  readonly quiet: boolean;
-  readonly truncates: boolean;
-  readonly resolves: boolean;
-}
-
-export function taskTableOptions(flags: {
-  readonly format?: string;
-  readonly quiet?: boolean;
-  readonly "no-resolve"?: boolean;
-  readonly "no-trunc"?: boolean;
-}): TaskTableOptions {
-  return {
-    format: flags.format,
-    quiet: flags.quiet ?? false,
-    truncates: flags["no-trunc"] !== true && flags.quiet !== true,
-    resolves: flags["no-resolve"] !== true,
-  };
-}
-
 export async function printTasks(
   tasks: readonly Task[],
-  options: TaskTableOptions,
+  flags: FlagValues<typeof taskFlags>,
   { client, world }: CommandContext,
 ): Promise<void> {
-  const names = await resolveNames(tasks, options, client);
+  const { format, quiet = false } = flags;
+  const truncates = flags["no-trunc"] !== true && !quiet;
+  const names = await resolveNames(tasks, flags["no-resolve"] !== true, client);
   const rows = tasks
     .map((task) => ({ task, name: taskName(task, names.services), node: names.nodes.get(task.NodeID ?? "") ?? "" }))
     .toSorted((a, b) => compareNatural(a.name, b.name) || compareCreated(b.task, a.task));
-  const isTable = (options.format ?? "table").startsWith("table");
+  const isTable = (format ?? "table").startsWith("table");
   const shown = isTable
     ? rows.map((row, index) => ({ ...row, name: indented(row.name, rows[index - 1]?.name) }))
     : rows;
-  world.stdout.write(renderListing(listing(options, world.now()), shown, options));
+  world.stdout.write(renderListing(listing(truncates, world.now()), shown, { format, quiet }));
 }
 
 interface TaskRow {
@@ -82,7 +64,7 @@ interface Names {
   readonly nodes: ReadonlyMap<string, string>;
 }
 
-async function resolveNames(tasks: readonly Task[], { resolves }: TaskTableOptions, client: Client): Promise<Names> {
+async function resolveNames(tasks: readonly Task[], resolves: boolean, client: Client): Promise<Names> {
   const services = new Map<string, string>();
   const nodes = new Map<string, string>();
   for (const { ServiceID = "", NodeID = "" } of tasks) {
@@ -105,7 +87,7 @@ export async function nodeName(client: Client, id: string): Promise<string> {
 
 const errorCharactersMax = 30;
 
-function listing({ truncates }: TaskTableOptions, nowMs: number): Listing<TaskRow> {
+function listing(truncates: boolean, nowMs: number): Listing<TaskRow> {
   return {
     typeName: "*task.taskContext",
     headers: {

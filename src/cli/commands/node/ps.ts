@@ -3,7 +3,7 @@ import type { Node, Task } from "../../../docker/index.js";
 import { filtersParam, segment } from "../../client.js";
 import { anyArguments, verb } from "../../command.js";
 import { CliError } from "../../errors.js";
-import { printTasks, taskFlags, taskTableOptions } from "../tasks.js";
+import { printTasks, taskFlags } from "../tasks.js";
 import { resolveNode } from "./self.js";
 
 export const ps = verb({
@@ -27,7 +27,7 @@ export const ps = verb({
       }
     }
     if (failures.length === 0 || tasks.length > 0) {
-      await printTasks(tasks, taskTableOptions(flags), { client, world });
+      await printTasks(tasks, flags, { client, world });
     }
     if (failures.length > 0) throw new CliError(failures.join("\n"));
   },

@@ -8,7 +8,7 @@ import type { FilterSet } from "../../flags/filter.js";
 import { parseTimeMs } from "../../words.js";
 import type { World } from "../../world.js";
 import { resolveNode } from "../node/self.js";
-import { printTasks, taskFlags, taskTableOptions } from "../tasks.js";
+import { printTasks, taskFlags } from "../tasks.js";
 
 export const ps = verb({
   name: "ps",
@@ -23,7 +23,7 @@ export const ps = verb({
     if (ids.length === 0) throw new CliError(errorText);
     const filters = await withNodes({ ...flags.filter, service: ids }, client);
     const tasks = await client.get<readonly Task[]>("/tasks", { query: { filters: filtersParam(filters) } });
-    await printTasks(tasks, taskTableOptions(flags), { client, world });
+    await printTasks(tasks, flags, { client, world });
     if (flags.quiet !== true && flags.format === undefined) suggestExplain(tasks, args, world);
     if (errorText !== "") throw new CliError(errorText);
   },

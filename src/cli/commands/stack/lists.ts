@@ -10,7 +10,7 @@ import { type Listing, renderListing } from "../../format.js";
 import { compareNatural } from "../../words.js";
 import { serviceListing } from "../service/ls.js";
 import { withNodes } from "../service/ps.js";
-import { printTasks, taskFlags, taskTableOptions } from "../tasks.js";
+import { printTasks, taskFlags } from "../tasks.js";
 import { byName, listStackObjects } from "./members.js";
 
 export const ls = verb({
@@ -53,7 +53,7 @@ export const ps = verb({
       filters: await withNodes(flags.filter ?? {}, client),
     });
     if (tasks.length === 0) throw new CliError(`nothing found in stack: ${stack}`);
-    await printTasks(tasks, taskTableOptions(flags), { client, world });
+    await printTasks(tasks, flags, { client, world });
   },
 });
 
