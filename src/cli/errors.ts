@@ -90,3 +90,8 @@ export async function forEach(names: readonly string[], action: (name: string) =
   }
   if (failures.length > 0) throw new CliError(failures.join("\n"));
 }
+
+/** For `catch`, where a command can do without an answer. */
+export function ignoreCliError(error: unknown): undefined {
+  if (!(error instanceof CliError)) throw error;
+}

@@ -3,7 +3,7 @@ import type { Explanation } from "../../docker/index.js";
 import { paintFor } from "../colour.js";
 import type { CommandContext } from "../command.js";
 import { explanationText } from "../commands/service/explain-text.js";
-import { CliError } from "../errors.js";
+import { ignoreCliError } from "../errors.js";
 import type { ProgressView } from "./render.js";
 
 /** After this long without progress the command explains why. */
@@ -35,19 +35,15 @@ export class Explainer {
     if (idleMs < this.nextMs) return;
     this.nextMs *= 2;
     const { client, world, view } = this.parts;
+    // The manager may have another version, or none answers. Then the wait continues without an explanation.
     const explanation = await client
       .get<Explanation>(`/skep/v1/services/${this.id}/explain`, { signal })
-      .catch(ignoreUnavailable);
+      .catch(ignoreCliError);
     if (explanation === undefined || causesKey(explanation) === this.reported) return;
     this.reported = causesKey(explanation);
     view.leave();
     world.stderr.write(`${explanationText(explanation, paintFor({ ...world, stdout: world.stderr }))}${this.lastLine}`);
   }
-}
-
-/** The manager has another version, or none answers. The wait continues without an explanation. */
-function ignoreUnavailable(error: unknown): undefined {
-  if (!(error instanceof CliError)) throw error;
 }
 
 /** Leaves out times and counts, which change by themselves. "": nothing holds up the service. */

@@ -2,7 +2,7 @@
 import type { Network } from "../../../docker/index.js";
 import { type Client, segment, unlessNotFound } from "../../client.js";
 import { someArguments, verb } from "../../command.js";
-import { CliError, forEach } from "../../errors.js";
+import { forEach, ignoreCliError } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
 import { confirm } from "../confirm.js";
 
@@ -30,10 +30,5 @@ export const rm = verb({
 
 /** A wrong name is reported by the removal itself. */
 async function isIngress(client: Client, name: string): Promise<boolean> {
-  try {
-    return (await client.get<Network>(`/networks/${segment(name)}`)).Ingress;
-  } catch (error) {
-    if (error instanceof CliError) return false;
-    throw error;
-  }
+  return (await client.get<Network>(`/networks/${segment(name)}`).catch(ignoreCliError))?.Ingress ?? false;
 }

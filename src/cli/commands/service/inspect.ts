@@ -1,8 +1,8 @@
 // `skep service inspect`
-import type { Service } from "../../../docker/index.js";
+import type { Network, Service } from "../../../docker/index.js";
 import { type Client, segment, unlessNotFound } from "../../client.js";
 import { someArguments, verb } from "../../command.js";
-import { CliError } from "../../errors.js";
+import { CliError, ignoreCliError } from "../../errors.js";
 import { inspectFormat, pretty } from "../../flags/shared.js";
 import { inspectEach } from "../inspect.js";
 import { GoStruct } from "../typed.js";
@@ -38,14 +38,7 @@ async function fetchService(name: string, client: Client): Promise<Service> {
 
 /** Names of networks by id. If the daemon does not know networks yet, the ids are shown. */
 async function networkNames(client: Client): Promise<ReadonlyMap<string, string>> {
-  try {
-    const query = { filters: JSON.stringify({ scope: { swarm: true } }) };
-    const networks = await client.get<readonly { readonly Id: string; readonly Name: string }[]>("/networks", {
-      query,
-    });
-    return new Map(networks.map(({ Id, Name }) => [Id, Name]));
-  } catch (error) {
-    if (error instanceof CliError) return new Map();
-    throw error;
-  }
+  const query = { filters: JSON.stringify({ scope: { swarm: true } }) };
+  const networks = await client.get<readonly Network[]>("/networks", { query }).catch(ignoreCliError);
+  return new Map(networks?.map(({ Id, Name }) => [Id, Name]));
 }

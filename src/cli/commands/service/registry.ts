@@ -2,7 +2,7 @@
 import type { DistributionInspect, ServiceSpec } from "../../../docker/index.js";
 import { type Client, segment } from "../../client.js";
 import type { CommandContext } from "../../command.js";
-import { CliError } from "../../errors.js";
+import { ignoreCliError } from "../../errors.js";
 import { hasDigest, taggedImage } from "../image.js";
 
 export interface RegistryOptions {
@@ -37,14 +37,9 @@ async function queryRegistry(
   auth: string | undefined,
   client: Client,
 ): Promise<DistributionInspect | undefined> {
-  try {
-    const headers = auth === undefined ? {} : { "X-Registry-Auth": auth };
-    const path = `/distribution/${image.split("/").map(segment).join("/")}/json`;
-    return await client.get<DistributionInspect>(path, { headers });
-  } catch (error) {
-    if (error instanceof CliError) return undefined;
-    throw error;
-  }
+  const headers = auth === undefined ? {} : { "X-Registry-Auth": auth };
+  const path = `/distribution/${image.split("/").map(segment).join("/")}/json`;
+  return client.get<DistributionInspect>(path, { headers }).catch(ignoreCliError);
 }
 
 function pinToDigest(spec: ServiceSpec, image: string, answer: DistributionInspect): ServiceSpec {
