@@ -64,7 +64,7 @@ function unescapeFormat(template: string): string {
   return template.replaceAll("\\t", "\t").replaceAll("\\n", "\n");
 }
 
-function parseFormat(template: string): ReturnType<typeof parseTemplate> {
+export function parseFormat(template: string): ReturnType<typeof parseTemplate> {
   try {
     return parseTemplate(template, { functions: dockerFunctions });
   } catch (error) {

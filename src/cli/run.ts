@@ -1,7 +1,7 @@
 // Finds and runs the verb of a command line, and returns its exit code. Errors in the command line have docker's texts
 // and codes.
 
-import { nearest } from "../base/index.js";
+import { nearest, plural } from "../base/index.js";
 import { Client } from "./client.js";
 import type { Arity, HelpText, Noun, Verb } from "./command.js";
 import { nouns, topVerbs } from "./commands/index.js";
@@ -153,15 +153,15 @@ function withUsage<T>(page: { readonly path: string; readonly use: string }, par
 
 function checkArity({ min, max }: Arity, given: number, page: { readonly path: string; readonly use: string }): void {
   if (given >= min && given <= (max ?? given)) return;
-  const many = (count: number): string => `${count} argument${count === 1 ? "" : "s"}`;
+
   const [why, verb] =
     max === 0
       ? ["accepts no arguments", "Run"]
       : max === undefined
-        ? [`requires at least ${many(min)}`, "See"]
+        ? [`requires at least ${plural(min, "argument")}`, "See"]
         : max === min
-          ? [`requires ${many(min)}`, "Run"]
-          : [`requires at least ${min} and at most ${many(max)}`, "See"];
+          ? [`requires ${plural(min, "argument")}`, "Run"]
+          : [`requires at least ${min} and at most ${plural(max, "argument")}`, "See"];
   const hint = `${verb} '${page.path} --help' for more information`;
   throw new CliError(`${program}: '${page.path}' ${why}\n\n${usageLine(page)}\n\n${hint}`);
 }

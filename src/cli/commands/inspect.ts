@@ -1,8 +1,8 @@
 // The common part of all `inspect` verbs: fetches each object and prints them as JSON or through a template. Errors
 // come last.
-import { dockerFunctions, goJson, parseTemplate, type TemplateObject } from "../../gotemplate/index.js";
+import { goJson, type TemplateObject } from "../../gotemplate/index.js";
 import { CliError } from "../errors.js";
-import { formatError } from "../format.js";
+import { formatError, parseFormat } from "../format.js";
 import type { Output } from "../world.js";
 
 export interface InspectOptions<T> {
@@ -15,7 +15,7 @@ export interface InspectOptions<T> {
 
 export async function inspectEach<T>(options: InspectOptions<T>, stdout: Output): Promise<void> {
   const { format = "" } = options;
-  const template = format === "" || format === "json" ? undefined : parseInspect(format);
+  const template = format === "" || format === "json" ? undefined : parseFormat(format);
   const items: T[] = [];
   const failures: string[] = [];
   for (const name of options.names) {
@@ -36,15 +36,7 @@ export async function inspectEach<T>(options: InspectOptions<T>, stdout: Output)
 
 class FormatFailure extends CliError {}
 
-function parseInspect(format: string): ReturnType<typeof parseTemplate> {
-  try {
-    return parseTemplate(format, { functions: dockerFunctions });
-  } catch (error) {
-    throw formatError(error);
-  }
-}
-
-function executeInspect(template: ReturnType<typeof parseTemplate>, data: TemplateObject): string {
+function executeInspect(template: ReturnType<typeof parseFormat>, data: TemplateObject): string {
   try {
     return template.execute(data);
   } catch (error) {

@@ -2,12 +2,11 @@
 import { isAddress, portRange, splitShortPort } from "../../base/index.js";
 import type { PortConfig, PortProtocol, PublishMode } from "../../docker/index.js";
 import { parseUint } from "./basic.js";
-import { type Flag, flag } from "./flag.js";
+import { type Flag, repeated } from "./flag.js";
 import { csvFields } from "./pairs.js";
 
 export function ports(usage: string, options: { readonly short?: string } = {}): Flag<readonly PortConfig[]> {
-  const parse = (text: string, before: readonly PortConfig[] = []): PortConfig[] => [...before, ...parsePublish(text)];
-  return flag({ label: "port", parse }, usage, options);
+  return repeated("port", parsePublish, usage, options);
 }
 
 const protocols: readonly string[] = ["tcp", "udp", "sctp"];

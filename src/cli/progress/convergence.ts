@@ -1,4 +1,5 @@
 // Asks the leader for its verdict on services, again and again, and keeps the time of their last progress.
+import { getOrInsert } from "../../base/index.js";
 import {
   type Convergence,
   judgeConvergence,
@@ -77,11 +78,11 @@ export class ConvergencePoller {
           // With a short history, the preceding task may be deleted before a poll sees its end.
           const isRetry = before
             ? ["failed", "rejected", "complete"].includes(before)
-            : getOrInsert(this.#firstTasks, `${change} ${slot}`, task.ID) !== task.ID;
+            : getOrInsert(this.#firstTasks, `${change} ${slot}`, () => task.ID) !== task.ID;
           return { ...this.#taskFacts(task, nodes.get(task.NodeID ?? ""), nowMs), slot, isRetry };
         });
       const nodeCount = (ServiceStatus?.DesiredTasks ?? 0) + (ServiceStatus?.CompletedTasks ?? 0);
-      const changedAtMs = getOrInsert(this.#seenAtMs, change, nowMs);
+      const changedAtMs = getOrInsert(this.#seenAtMs, change, () => nowMs);
       return judgeConvergence({ id, spec, update, changedAtMs, nodeCount, tasks: own }, nowMs);
     });
   }
@@ -95,16 +96,10 @@ export class ConvergencePoller {
       state: Status.State,
       desired: task.DesiredState,
       createdAtMs: parseTimeMs(task.CreatedAt),
-      sinceMs: getOrInsert(this.#seenAtMs, `${ID} ${Status.State}`, nowMs),
+      sinceMs: getOrInsert(this.#seenAtMs, `${ID} ${Status.State}`, () => nowMs),
       error: Status.Err,
       waitMessage: task.Wait?.Reason,
       waitCause: undefined,
     };
   }
-}
-
-/** The first value that was given for the key. */
-function getOrInsert<T>(known: Map<string, T>, key: string, value: T): T {
-  if (!known.has(key)) known.set(key, value);
-  return known.get(key) ?? value;
 }

@@ -4,6 +4,7 @@ import { type Client, segment } from "../../client.js";
 import type { CommandContext } from "../../command.js";
 import { ignoreCliError } from "../../errors.js";
 import { hasDigest, taggedImage } from "../image.js";
+import { withContainer, withTemplate } from "../stack/specs.js";
 
 export interface RegistryOptions {
   readonly resolves: boolean;
@@ -22,7 +23,7 @@ export async function withResolvedImage(
 ): Promise<ServiceSpec> {
   const given = spec.TaskTemplate.ContainerSpec?.Image ?? "";
   const image = taggedImage(given) ?? given;
-  const tagged = withImage(spec, image);
+  const tagged = withContainer(spec, { Image: image });
   if (!resolves) return tagged;
   const answer = await queryRegistry(image, auth, client);
   if (answer === undefined) {
@@ -44,19 +45,13 @@ async function queryRegistry(
 
 function pinToDigest(spec: ServiceSpec, image: string, answer: DistributionInspect): ServiceSpec {
   const digest = answer.Descriptor?.digest ?? "";
-  const named = digest === "" || hasDigest(image) ? spec : withImage(spec, `${image}@${digest}`);
+  const named = digest === "" || hasDigest(image) ? spec : withContainer(spec, { Image: `${image}@${digest}` });
   const platforms = (answer.Platforms ?? []).map(({ architecture, os }) => ({
     ...(architecture.toLowerCase() === "arm" ? {} : { Architecture: architecture }),
     OS: os,
   }));
   if (platforms.length === 0) return named;
-  const template = named.TaskTemplate;
-  return { ...named, TaskTemplate: { ...template, Placement: { ...template.Placement, Platforms: platforms } } };
-}
-
-function withImage(spec: ServiceSpec, image: string): ServiceSpec {
-  const template = spec.TaskTemplate;
-  return { ...spec, TaskTemplate: { ...template, ContainerSpec: { ...template.ContainerSpec, Image: image } } };
+  return withTemplate(named, { Placement: { ...named.TaskTemplate.Placement, Platforms: platforms } });
 }
 
 function unpinnedWarning(image: string): string {
