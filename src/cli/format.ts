@@ -48,15 +48,11 @@ function resolveTemplate<T>(
 ): { isTable: boolean; template: string } {
   if (format === "json") return { isTable: false, template: "{{json .}}" };
   if (format === "raw" && listing.raw !== undefined)
-    return { isTable: false, template: quiet ? rawQuiet(listing) : listing.raw };
+    return { isTable: false, template: quiet ? `id: ${listing.quiet}` : listing.raw };
   if (format === "table") return { isTable: !quiet, template: quiet ? listing.quiet : listing.table };
   if (format.startsWith("table"))
     return { isTable: true, template: unescapeFormat(format.slice("table".length).trim()) };
   return { isTable: false, template: unescapeFormat(format) };
-}
-
-function rawQuiet<T>(listing: Listing<T>): string {
-  return `id: ${listing.quiet}`;
 }
 
 /** A shell passes `\t` as two characters. */

@@ -61,7 +61,7 @@ const usageWidthMin = 24;
 
 export function optionLines(flags: FlagTable, columns: number): string {
   const rows = Object.entries(flags)
-    .filter(([, { hidden }]) => hidden !== true)
+
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map(([name, flag]) => ({ left: flagColumn(name, flag), right: descriptionColumn(flag) }));
   const indent = Math.max(0, ...rows.map(({ left }) => left.length)) + 3;

@@ -182,7 +182,7 @@ function unknownCommand(path: readonly string[], parent: readonly string[], hint
 }
 
 function topPage(world: World): string {
-  const page = commandsPage(
+  return commandsPage(
     { path: program, about },
     [
       { title: "Management Commands", commands: nouns },
@@ -191,7 +191,6 @@ function topPage(world: World): string {
     globalFlags,
     world.stdout.columns,
   );
-  return page;
 }
 
 function nounPage(noun: Noun, path: string): string {

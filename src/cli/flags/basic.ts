@@ -1,43 +1,41 @@
 // The types of flags that every command line needs: text, switch, numbers, lists. Errors have the texts of Go's
 // strconv.
 import { goQuote } from "../../base/index.js";
-import { type Flag, type FlagType, flag } from "./flag.js";
+import { type Flag, type FlagOptions, type FlagType, flag } from "./flag.js";
 
-type Options = Parameters<typeof flag>[2];
-
-export function text(usage: string, options: Options = {}): Flag<string> {
+export function text(usage: string, options: FlagOptions = {}): Flag<string> {
   return flag({ label: "string", parse: (value) => value }, usage, options);
 }
 
 /** A text that should be one of `words`. The code that reads the value checks that. */
-export function oneOf(words: readonly string[], usage: string, options: Options = {}): Flag<string> {
+export function oneOf(words: readonly string[], usage: string, options: FlagOptions = {}): Flag<string> {
   return text(usage, { ...options, offers: { words } });
 }
 
-export function toggle(usage: string, options: Options = {}): Flag<boolean> {
+export function toggle(usage: string, options: FlagOptions = {}): Flag<boolean> {
   return flag({ label: "", bare: "true", parse: parseBool }, usage, options);
 }
 
-export function uint(usage: string, options: Options = {}): Flag<number> {
+export function uint(usage: string, options: FlagOptions = {}): Flag<number> {
   return flag({ label: "uint", parse: (value) => parseUint(value, 64) }, usage, options);
 }
 
-export function uint32(usage: string, options: Options = {}): Flag<number> {
+export function uint32(usage: string, options: FlagOptions = {}): Flag<number> {
   return flag({ label: "uint32", parse: (value) => parseUint(value, 32) }, usage, options);
 }
 
-export function int(usage: string, options: Options = {}): Flag<number> {
+export function int(usage: string, options: FlagOptions = {}): Flag<number> {
   return flag({ label: "int", parse: (value) => parseInt64(value) }, usage, options);
 }
 
-export function float(usage: string, options: Options = {}): Flag<number> {
+export function float(usage: string, options: FlagOptions = {}): Flag<number> {
   return flag({ label: "float", parse: parseFloat64 }, usage, options);
 }
 
 /** Each occurrence adds one entry; `check` may refuse or change it. */
 export function list(
   usage: string,
-  options: Options = {},
+  options: FlagOptions = {},
   check: (value: string) => string = (value) => value,
 ): Flag<readonly string[]> {
   return flag(listOf("list", check), usage, options);

@@ -2,7 +2,7 @@
 import { isAddress, splitCommand } from "../../base/index.js";
 import type { Ulimit } from "../../docker/index.js";
 import { parseInt64 } from "./basic.js";
-import { type Flag, type FlagType, flag, repeated } from "./flag.js";
+import { type Flag, flag, repeated } from "./flag.js";
 
 export function checkEnv(value: string): string {
   if (value.split("=")[0] === "") throw new Error(`invalid environment variable: ${value}`);
@@ -109,8 +109,7 @@ export function parseUlimit(text: string): Ulimit {
 
 /** A command line in a single text, split into words as by a shell. */
 export function command(usage: string): Flag<readonly string[]> {
-  const type: FlagType<readonly string[]> = { label: "command", parse: splitCommand };
-  return flag(type, usage);
+  return flag({ label: "command", parse: splitCommand }, usage);
 }
 
 export type CredentialSpecFlag =

@@ -37,8 +37,6 @@ export interface Flag<T> {
   readonly short?: string;
   /** The default as the help shows it, quotes included where docker has them. */
   readonly shown?: string;
-  /** The flag works, but the help does not show it. */
-  readonly hidden?: boolean;
   readonly offers?: CompletionSource;
 }
 
@@ -49,9 +47,9 @@ export type FlagValues<F extends FlagTable> = {
   readonly [K in keyof F]?: F[K] extends Flag<infer T> ? T : never;
 };
 
-type Options = Omit<Flag<unknown>, "type" | "usage">;
+export type FlagOptions = Omit<Flag<unknown>, "type" | "usage">;
 
-export function flag<T>(type: FlagType<T>, usage: string, options: Options = {}): Flag<T> {
+export function flag<T>(type: FlagType<T>, usage: string, options: FlagOptions = {}): Flag<T> {
   return { type, usage, ...options };
 }
 
@@ -60,7 +58,7 @@ export function repeated<T>(
   label: string,
   parse: (text: string) => readonly T[],
   usage: string,
-  options: Options = {},
+  options: FlagOptions = {},
 ) {
   const add = (text: string, before: readonly T[] = []): readonly T[] => [...before, ...parse(text)];
   return flag({ label, parse: add }, usage, options);

@@ -1,24 +1,22 @@
 // Durations, sizes and fractions of a CPU, in the forms of Go and Docker.
 import { inBinaryUnit, parseBytes, parseDuration, parseNanoCpus } from "../../base/index.js";
-import { type Flag, flag } from "./flag.js";
-
-type Options = Parameters<typeof flag>[2];
+import { type Flag, type FlagOptions, flag } from "./flag.js";
 
 /** Nanoseconds. */
-export function duration(usage: string, options: Options = {}): Flag<number> {
+export function duration(usage: string, options: FlagOptions = {}): Flag<number> {
   return flag({ label: "duration", parse: parseDuration }, usage, options);
 }
 
 /** A duration of zero, or of at least a millisecond, for health checks. */
-export const positiveDuration = (usage: string, options: Options = {}): Flag<number> =>
+export const positiveDuration = (usage: string, options: FlagOptions = {}): Flag<number> =>
   flag({ label: "duration", parse: parsePositiveDuration }, usage, options);
 
-export function bytes(usage: string, options: Options = {}): Flag<number> {
+export function bytes(usage: string, options: FlagOptions = {}): Flag<number> {
   return flag({ label: "bytes", parse: parseBytes }, usage, options);
 }
 
 /** Billionths of a CPU. */
-export function decimal(usage: string, options: Options = {}): Flag<number> {
+export function decimal(usage: string, options: FlagOptions = {}): Flag<number> {
   return flag({ label: "decimal", parse: parseNanoCpus }, usage, options);
 }
 

@@ -21,22 +21,15 @@ export const inspect = verb({
     if (flags.pretty === true && flags.format !== undefined)
       throw new CliError("--format is incompatible with human friendly format");
     const fetch = (name: string): Promise<Node> => fetchNode(name, client);
-    if (format === "pretty") await printPretty(args, fetch, (text) => world.stdout.write(text));
-    else {
-      const typed = (node: Node): GoStruct => new GoStruct("swarm.Node", { ...node });
-      await inspectEach({ names: args, format, fetch, typed }, world.stdout);
+    if (format === "pretty") {
+      for (const name of args) world.stdout.write(prettyNode(await fetch(name)));
+      return;
     }
+    const typed = (node: Node): GoStruct => new GoStruct("swarm.Node", { ...node });
+    await inspectEach({ names: args, format, fetch, typed }, world.stdout);
   },
 });
 
 async function fetchNode(name: string, client: Client): Promise<Node> {
   return client.get<Node>(`/nodes/${segment(await resolveNode(name, client))}`);
-}
-
-async function printPretty(
-  names: readonly string[],
-  fetch: (name: string) => Promise<Node>,
-  write: (text: string) => void,
-): Promise<void> {
-  for (const name of names) write(prettyNode(await fetch(name)));
 }

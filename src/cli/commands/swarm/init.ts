@@ -53,9 +53,8 @@ export const init = verb({
       DefaultAddrPool: given["default-addr-pool"] ?? [],
       SubnetSize: given["default-addr-pool-mask-length"] ?? defaultSubnetSize,
     };
-    const nodeId = await initialize(() =>
-      withSlowNotice("the first manager to start", client.post<string>("/swarm/init", { body }), world),
-    );
+    const request = client.post<string>("/swarm/init", { body }).catch(suggestAdvertiseAddr);
+    const nodeId = await withSlowNotice("the first manager to start", request, world);
     world.stdout.write(`Swarm initialized: current node (${nodeId}) is now a manager.\n\n`);
     const command = await joinCommand(client, nodeId, "worker");
     if (command !== undefined) {
@@ -75,12 +74,7 @@ async function knownListenAddr(client: Client): Promise<string> {
 }
 
 /** Adds the flag that helps if the daemon cannot choose an address: the daemon does not know it. */
-async function initialize(call: () => Promise<string>): Promise<string> {
-  try {
-    return await call();
-  } catch (error) {
-    if (hasCode(error, "no-advertise-address"))
-      throw new CliError(`${error.message} - specify one with --advertise-addr`);
-    throw error;
-  }
+function suggestAdvertiseAddr(error: unknown): never {
+  if (!hasCode(error, "no-advertise-address")) throw error;
+  throw new CliError(`${error.message} - specify one with --advertise-addr`);
 }
