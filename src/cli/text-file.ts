@@ -1,5 +1,6 @@
 // Reads every text that a user passes as a file or on standard input.
 import { decodeText, readAll, TextError } from "../base/index.js";
+import { CliError } from "./errors.js";
 import type { World } from "./world.js";
 
 /** More than any environment, certificate or configuration needs. It also stops at a device that never ends. */
@@ -32,4 +33,11 @@ export function fileErrorText(file: string, error: unknown): string {
     { ENOENT: "no such file or directory", EACCES: "permission denied", EISDIR: "is a directory" }[code] ??
     (error instanceof Error ? error.message : String(error));
   return `open ${file}: ${why}`;
+}
+
+/** For `catch`: reports why a file could not be read or written. */
+export function fileFailure(file: string, exitCode = 1): (error: unknown) => never {
+  return (error) => {
+    throw new CliError(fileErrorText(file, error), exitCode);
+  };
 }

@@ -1,6 +1,6 @@
 // `--env` and `--env-file`. A name without a value gets it from the environment of the command.
 import { CliError } from "../../errors.js";
-import { fileErrorText, readTextFile } from "../../text-file.js";
+import { fileFailure, readTextFile } from "../../text-file.js";
 import type { World } from "../../world.js";
 import { lastOfEachName } from "./container-lists.js";
 
@@ -25,9 +25,7 @@ function resolveEnvEntry(entry: string, world: World): string | undefined {
 }
 
 async function readEnvFile(file: string, world: World): Promise<string[]> {
-  const text = await readTextFile(file, world).catch((error: unknown) => {
-    throw new CliError(fileErrorText(file, error));
-  });
+  const text = await readTextFile(file, world).catch(fileFailure(file));
   const entries: string[] = [];
   for (const [index, raw] of text.split("\n").entries()) {
     const line = raw.replace(/\r$/, "").replace(/^\s+/, "");

@@ -1,7 +1,6 @@
 // `skep service explain`
 
 import type { Explanation } from "../../../docker/index.js";
-import { goJson } from "../../../gotemplate/index.js";
 import { segment } from "../../client.js";
 import { paintFor } from "../../colour.js";
 import { oneArgument, verb } from "../../command.js";
@@ -21,9 +20,7 @@ export const explain = verb({
     const path = `/skep/v1/services/${segment(name)}/explain`;
     const answer = await withNotFoundError(name, client.get<Explanation>(path, { query: { output: true } }));
     world.stdout.write(
-      flags.format === undefined
-        ? explanationText(answer, paintFor(world))
-        : renderOne(flags.format, answer, () => goJson(answer)),
+      flags.format === undefined ? explanationText(answer, paintFor(world)) : renderOne(flags.format, answer),
     );
   },
 });

@@ -2,7 +2,6 @@
 // for a new service.
 
 import type { Plan, PlanRequest } from "../../../docker/index.js";
-import { goJson } from "../../../gotemplate/index.js";
 import type { Client } from "../../client.js";
 import { paintFor } from "../../colour.js";
 import { oneArgument, verb } from "../../command.js";
@@ -40,8 +39,6 @@ export async function showPlan(
   { client, world, format }: { readonly client: Client; readonly world: World; readonly format?: string | undefined },
 ): Promise<undefined> {
   const answer = await client.post<Plan>("/skep/v1/services/plan", { body: request });
-  world.stdout.write(
-    format === undefined ? planText(answer, paintFor(world)) : renderOne(format, answer, () => goJson(answer)),
-  );
+  world.stdout.write(format === undefined ? planText(answer, paintFor(world)) : renderOne(format, answer));
   return undefined;
 }

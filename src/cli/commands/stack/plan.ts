@@ -1,6 +1,5 @@
 // `skep stack plan`: shows what `stack deploy` would do.
 import type { Plan, VolumeRecord } from "../../../docker/index.js";
-import { goJson } from "../../../gotemplate/index.js";
 import { type Paint, paintFor } from "../../colour.js";
 import { verb } from "../../command.js";
 import { inspectFormat } from "../../flags/shared.js";
@@ -39,9 +38,7 @@ export const plan = verb({
       ...Steps.flatMap((step) => stepLines(step, paintFor(world))),
       Refusal ? `The deploy would be refused:\n${Refusal}` : end,
     ];
-    world.stdout.write(
-      flags.format === undefined ? `${lines.join("\n")}\n` : renderOne(flags.format, answer, () => goJson(answer)),
-    );
+    world.stdout.write(flags.format === undefined ? `${lines.join("\n")}\n` : renderOne(flags.format, answer));
   },
 });
 

@@ -5,7 +5,7 @@ import { noArguments, verb } from "../../command.js";
 import { CliError } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
 import { type FlagValues, flag } from "../../flags/flag.js";
-import { fileErrorText, readTextFile } from "../../text-file.js";
+import { fileFailure, readTextFile } from "../../text-file.js";
 import type { World } from "../../world.js";
 import { waitForRotation } from "./ca-progress.js";
 import { rotateQuery } from "./rotate.js";
@@ -89,9 +89,7 @@ async function signingKey(file: string | undefined, world: World): Promise<{ rea
 }
 
 async function readPem(file: string, world: World): Promise<string> {
-  const text = await readTextFile(file, world, decodePem).catch((error: unknown) => {
-    throw new CliError(fileErrorText(file, error), 125);
-  });
+  const text = await readTextFile(file, world, decodePem).catch(fileFailure(file, 125));
   // The daemon would take an empty text for a missing option.
   if (text.trim() === "") throw new CliError(`${file} is empty: file contents must be in PEM format`, 125);
   return text;

@@ -3,7 +3,7 @@ import type { Info, Swarm, UnlockKey } from "../../../docker/index.js";
 import { noArguments, verb } from "../../command.js";
 import { CliError } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
-import { fileErrorText, readText } from "../../text-file.js";
+import { fileFailure, readText } from "../../text-file.js";
 import type { World } from "../../world.js";
 import { rotateQuery } from "./rotate.js";
 import { unlockKeyText } from "./words.js";
@@ -26,9 +26,7 @@ export const unlock = verb({
 export async function readKey({ stdin }: World): Promise<string> {
   const typed = stdin.isTerminal
     ? await stdin.readSecret("Enter unlock key: ")
-    : await readText(stdin.bytes()).catch((error: unknown) => {
-        throw new CliError(fileErrorText("standard input", error));
-      });
+    : await readText(stdin.bytes()).catch(fileFailure("standard input"));
   return typed.trim().split(/\s*\n/)[0] ?? "";
 }
 

@@ -7,7 +7,7 @@ import { text } from "../../flags/basic.js";
 import { showBytes } from "../../flags/quantities.js";
 import { listenAddress } from "../../flags/swarm.js";
 import { withSlowNotice } from "../../slow-notice.js";
-import { fileErrorText } from "../../text-file.js";
+import { fileErrorText, fileFailure } from "../../text-file.js";
 import { readKey } from "../swarm/unlock.js";
 import { readKeyFile, readOrMakeKeyFile } from "./key-file.js";
 
@@ -95,9 +95,7 @@ interface Upload extends CommandContext {
 }
 
 async function upload({ file, client, world, query, headers }: Upload): Promise<string> {
-  const chunks = await world.openFile(file).catch((error: unknown) => {
-    throw new CliError(fileErrorText(file, error));
-  });
+  const chunks = await world.openFile(file).catch(fileFailure(file));
   const restored = client.post<string>("/skep/v1/restore", { upload: chunks, query, headers });
   return withSlowNotice("the swarm to come up", restored, world);
 }

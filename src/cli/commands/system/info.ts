@@ -1,7 +1,6 @@
 // `skep info`: the daemon's engine, and the node's place in the cluster.
 
 import type { ClusterInfo, Info, SwarmInfo } from "../../../docker/index.js";
-import { goJson } from "../../../gotemplate/index.js";
 import { noArguments, verb } from "../../command.js";
 import { showBytes } from "../../flags/quantities.js";
 import { inspectFormat } from "../../flags/shared.js";
@@ -22,7 +21,7 @@ export const info = verb({
     const answer = await client.get<Info>("/info");
     if (flags.format !== undefined) {
       const data = { ...answer, ClientInfo: { Version: cliVersion } };
-      world.stdout.write(renderOne(flags.format, new GoStruct("system.dockerInfo", data), () => goJson(data)));
+      world.stdout.write(renderOne(flags.format, new GoStruct("system.dockerInfo", data), data));
       return;
     }
     world.stdout.write(page(answer));

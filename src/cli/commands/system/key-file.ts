@@ -1,6 +1,6 @@
 // The file with the key of a backup. The key has the form of an unlock key.
 import { CliError } from "../../errors.js";
-import { fileErrorText, readTextFile } from "../../text-file.js";
+import { fileErrorText, fileFailure, readTextFile } from "../../text-file.js";
 import type { World } from "../../world.js";
 
 export async function readKeyFile(file: string, world: World): Promise<string> {
@@ -21,9 +21,7 @@ export async function readOrMakeKeyFile(file: string, world: World): Promise<str
   const key = `SWMKEY-1-${Buffer.from(crypto.getRandomValues(new Uint8Array(32)))
     .toString("base64")
     .slice(0, 43)}`;
-  await world.writeSecretFile(file, keyLine(key)).catch((error: unknown) => {
-    throw new CliError(fileErrorText(file, error));
-  });
+  await world.writeSecretFile(file, keyLine(key)).catch(fileFailure(file));
   return key;
 }
 

@@ -9,7 +9,6 @@ import type {
   SystemStatus,
   TasksSummary,
 } from "../../../docker/index.js";
-import { goJson } from "../../../gotemplate/index.js";
 import { noArguments, verb } from "../../command.js";
 import { inspectFormat } from "../../flags/shared.js";
 import { humanDuration, parseTimeMs, shortId } from "../../words.js";
@@ -23,10 +22,7 @@ export const status = verb({
   flags: { format: inspectFormat },
   async run({ flags, client, world }) {
     const answer = await client.get<SystemStatus>("/skep/v1/status");
-    const text =
-      flags.format === undefined
-        ? statusText(answer, world.now())
-        : renderOne(flags.format, answer, () => goJson(answer));
+    const text = flags.format === undefined ? statusText(answer, world.now()) : renderOne(flags.format, answer);
     world.stdout.write(text);
   },
 });

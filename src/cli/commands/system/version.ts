@@ -1,7 +1,6 @@
 // `skep version`: the CLI's version, then the daemon's with its components.
 
 import type { VersionComponent, VersionResponse } from "../../../docker/index.js";
-import { goJson } from "../../../gotemplate/index.js";
 import { noArguments, verb } from "../../command.js";
 import { CliError } from "../../errors.js";
 import { inspectFormat } from "../../flags/shared.js";
@@ -34,9 +33,7 @@ export const version = verb({
     });
     const ours = clientVersion(failure === undefined ? (await client.negotiate()).apiVersion : apiVersionMax);
     const data = { Client: ours, Server: server ?? null };
-    world.stdout.write(
-      flags.format === undefined ? page(ours, server) : renderOne(flags.format, data, () => goJson(data)),
-    );
+    world.stdout.write(flags.format === undefined ? page(ours, server) : renderOne(flags.format, data));
     if (failure !== undefined) throw failure;
     return undefined;
   },
