@@ -36,7 +36,7 @@ import { inGoFieldOrder } from "./order.js";
 import { privilegesOf } from "./references.js";
 import { healthcheckFromFlags, nonEmpty, restartPolicyFromFlags, updateConfigFromFlags } from "./rollout.js";
 import { swapFields } from "./swap.js";
-import { withoutZeros } from "./zeros.js";
+import { withoutUndefined, withoutZeros } from "./zeros.js";
 
 export const createFlags = {
   ...commonFlags(true),
@@ -141,8 +141,7 @@ export function logDriver(
   name: string,
   options: readonly string[],
 ): { Name: string; Options?: Record<string, string> } {
-  const pairs = nonEmpty(sortedRecord(keyValues(options)));
-  return { Name: name, ...(pairs === undefined ? {} : { Options: pairs }) };
+  return { Name: name, ...withoutUndefined({ Options: nonEmpty(sortedRecord(keyValues(options))) }) };
 }
 
 function containerSpec(flags: CreateValues, image: string, args: readonly string[], resolved: Resolved): ContainerSpec {
@@ -210,9 +209,5 @@ function refuseReplicas(flags: CreateValues): void {
 }
 
 function jobCounts(replicas: number | undefined, maxConcurrent: number | undefined) {
-  const concurrent = maxConcurrent ?? replicas;
-  return {
-    ...(concurrent === undefined ? {} : { MaxConcurrent: concurrent }),
-    ...(replicas === undefined ? {} : { TotalCompletions: replicas }),
-  };
+  return withoutUndefined({ MaxConcurrent: maxConcurrent ?? replicas, TotalCompletions: replicas });
 }

@@ -1,15 +1,16 @@
 // Finds the ids of networks, secrets and configs by their names.
-import type { ConfigReference, NetworkAttachmentConfig, Privileges, SecretReference } from "../../../docker/index.js";
+import type {
+  ConfigReference,
+  NetworkAttachmentConfig,
+  Payload,
+  Privileges,
+  SecretReference,
+} from "../../../docker/index.js";
 import { type Client, filtersParam, segment } from "../../client.js";
 import { CliError } from "../../errors.js";
 import type { CredentialSpecFlag } from "../../flags/checks.js";
 import type { FileReference, NetworkReference } from "../../flags/references.js";
 import { nonEmpty } from "./rollout.js";
-
-interface Named {
-  readonly ID: string;
-  readonly Spec: { readonly Name?: string };
-}
 
 export async function networkId(client: Client, name: string): Promise<string> {
   if (name === "") throw new CliError("invalid network name or ID: value is empty");
@@ -43,7 +44,10 @@ export async function secretReferences(
   references: readonly FileReference[],
   client: Client,
 ): Promise<readonly SecretReference[]> {
-  const ids = await idsByName("secret", references, client);
+  if (references.length === 0) return [];
+  refuseSharedTargets("secret", references);
+  const names = references.map(({ source }) => source);
+  const ids = await lookUp("secret", names, client);
   return references.map(({ source, file }) => ({ File: file, SecretID: ids.get(source) ?? "", SecretName: source }));
 }
 
@@ -82,20 +86,6 @@ export function privilegesOf(
   };
 }
 
-async function idsByName(
-  kind: "secret" | "config",
-  references: readonly FileReference[],
-  client: Client,
-): Promise<Map<string, string>> {
-  if (references.length === 0) return new Map();
-  refuseSharedTargets(kind, references);
-  return lookUp(
-    kind,
-    references.map(({ source }) => source),
-    client,
-  );
-}
-
 function refuseSharedTargets(kind: string, references: readonly FileReference[]): void {
   const seen = new Set<string>();
   for (const { source, file } of references) {
@@ -110,7 +100,9 @@ async function lookUp(
   names: readonly string[],
   client: Client,
 ): Promise<Map<string, string>> {
-  const found = await client.get<readonly Named[]>(`/${kind}s`, { query: { filters: filtersParam({ name: names }) } });
+  const found = await client.get<readonly Payload[]>(`/${kind}s`, {
+    query: { filters: filtersParam({ name: names }) },
+  });
   const ids = new Map(found.map(({ ID, Spec }) => [Spec.Name ?? "", ID]));
   for (const name of names) {
     if (!ids.has(name)) throw new CliError(`${kind} not found: ${name}`);

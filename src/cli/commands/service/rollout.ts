@@ -4,7 +4,7 @@ import type { HealthConfig, RestartPolicy, UpdateConfig } from "../../../docker/
 import { CliError } from "../../errors.js";
 import type { FlagValues } from "../../flags/flag.js";
 import type { commonFlags } from "./flags.js";
-import { withoutZeros } from "./zeros.js";
+import { withoutUndefined, withoutZeros } from "./zeros.js";
 
 export type CommonValues = FlagValues<ReturnType<typeof commonFlags>>;
 
@@ -15,19 +15,15 @@ export function restartPolicyFromFlags(
   flags: CommonValues,
   before?: RestartPolicy | null,
 ): RestartPolicy | null | undefined {
-  const given =
-    flags["restart-condition"] ?? flags["restart-delay"] ?? flags["restart-max-attempts"] ?? flags["restart-window"];
-  if (given === undefined) return before;
+  const given = withoutUndefined({
+    Condition: flags["restart-condition"] as NonNullable<RestartPolicy["Condition"]> | undefined,
+    Delay: flags["restart-delay"],
+    MaxAttempts: flags["restart-max-attempts"],
+    Window: flags["restart-window"],
+  });
+  if (!nonEmpty(given)) return before;
   const base = before ?? { Condition: "any", Delay: 5 * second, MaxAttempts: 0 };
-  return {
-    ...base,
-    ...(flags["restart-condition"] === undefined
-      ? {}
-      : { Condition: flags["restart-condition"] as NonNullable<RestartPolicy["Condition"]> }),
-    ...(flags["restart-delay"] === undefined ? {} : { Delay: flags["restart-delay"] }),
-    ...(flags["restart-max-attempts"] === undefined ? {} : { MaxAttempts: flags["restart-max-attempts"] }),
-    ...(flags["restart-window"] === undefined ? {} : { Window: flags["restart-window"] }),
-  };
+  return { ...base, ...given };
 }
 
 export function updateConfigFromFlags(

@@ -5,6 +5,7 @@ import type { ResourceRequirements } from "../../../docker/index.js";
 import { CliError } from "../../errors.js";
 import { int } from "../../flags/basic.js";
 import { type FlagValues, flag } from "../../flags/flag.js";
+import { withoutUndefined } from "./zeros.js";
 
 export const swapFlags = {
   "memory-swap": flag(
@@ -18,8 +19,5 @@ export const swapFlags = {
 export function swapFields(flags: FlagValues<typeof swapFlags>, memoryLimit: number | undefined): ResourceRequirements {
   const { "memory-swap": swap, "memory-swappiness": swappiness } = flags;
   if (swap !== undefined && !memoryLimit) throw new CliError("--memory-swap needs --limit-memory");
-  return {
-    ...(swap !== undefined && { SwapBytes: swap }),
-    ...(swappiness !== undefined && { MemorySwappiness: swappiness }),
-  };
+  return withoutUndefined({ SwapBytes: swap, MemorySwappiness: swappiness });
 }

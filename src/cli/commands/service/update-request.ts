@@ -16,6 +16,7 @@ import { withResolvedImage } from "./registry.js";
 import { registryAuth } from "./registry-login.js";
 import type { UpdateValues } from "./update-flags.js";
 import { type UpdateResolved, updatedSpec } from "./update-spec.js";
+import { withoutUndefined } from "./zeros.js";
 
 export interface UpdateRequest {
   /** The current service. */
@@ -70,11 +71,7 @@ async function resolve(spec: ServiceSpec, flags: UpdateValues, client: Client): 
   const secrets = await changedSecrets(container.Secrets ?? [], flags, client);
   const configs = await changedConfigs(container.Configs ?? [], flags, client);
   const networks = await changedNetworks(spec, flags, client);
-  return {
-    ...(secrets === undefined ? {} : { secrets }),
-    ...(configs === undefined ? {} : { configs }),
-    ...(networks === undefined ? {} : { networks }),
-  };
+  return withoutUndefined({ secrets, configs, networks });
 }
 
 async function changedSecrets(

@@ -25,7 +25,7 @@ import { healthcheckFromFlags, nonEmpty, restartPolicyFromFlags, updateConfigFro
 import { swapFields } from "./swap.js";
 import type { UpdateValues } from "./update-flags.js";
 import { changedPorts } from "./update-ports.js";
-import { withoutZeros } from "./zeros.js";
+import { withoutUndefined, withoutZeros } from "./zeros.js";
 
 /** Values that were looked up before; undefined keeps the spec's own. */
 export interface UpdateResolved {
@@ -159,8 +159,7 @@ function containerSpec(spec: ContainerSpec, flags: UpdateValues, resolved: Updat
     ...replacedFields(spec, flags),
     ...updatedLists(spec, flags),
     ...(resolved.hostAccess && { HostAccess: resolved.hostAccess }),
-    ...(resolved.secrets === undefined ? {} : { Secrets: resolved.secrets }),
-    ...(resolved.configs === undefined ? {} : { Configs: resolved.configs }),
+    ...withoutUndefined({ Secrets: resolved.secrets, Configs: resolved.configs }),
     ...(flags["credential-spec"] === undefined
       ? {}
       : {
@@ -273,10 +272,4 @@ function changedUlimits(
   for (const name of flags["ulimit-rm"] ?? []) byName.delete(name);
   for (const limit of flags["ulimit-add"] ?? []) byName.set(limit.Name, limit);
   return [...byName.values()].sort((a, b) => (a.Name < b.Name ? -1 : 1));
-}
-
-function withoutUndefined<T extends object>(value: T): { [K in keyof T]?: Exclude<T[K], undefined> } {
-  return Object.fromEntries(Object.entries(value).filter(([, item]) => item !== undefined)) as {
-    [K in keyof T]?: Exclude<T[K], undefined>;
-  };
 }
