@@ -1,6 +1,7 @@
 // Calls the engine when its answer is merged with the cluster's. The call uses the client's API version, since answers
 // differ between versions.
 
+import { singleChunk } from "../base/index.js";
 import { type ApiVersion, minVersion } from "../docker/index.js";
 import type { Call } from "./call.js";
 import { type EngineText, withText } from "./collect.js";
@@ -14,13 +15,9 @@ export async function openEngine({ version, shared }: Call, request: EngineReque
   // The engine names its oldest version only in this text.
   const { text } = await withText(answer);
   const oldest = /Minimum supported API version is (\d+\.\d+)/.exec(text)?.[1];
-  return oldest === undefined ? { ...answer, body: once(text) } : await ask(oldest);
+  return oldest === undefined ? { ...answer, body: singleChunk(Buffer.from(text)) } : await ask(oldest);
 }
 
 export async function requestEngine(call: Call, request: EngineRequest): Promise<EngineText> {
   return withText(await openEngine(call, request));
-}
-
-async function* once(text: string): AsyncGenerator<Uint8Array, void, void> {
-  yield Buffer.from(text);
 }

@@ -48,3 +48,8 @@ export async function* readFrames(
     }
   }
 }
+
+/** A stream that has only these bytes. */
+export async function* singleChunk(bytes: Uint8Array): AsyncGenerator<Uint8Array, void, void> {
+  yield bytes;
+}

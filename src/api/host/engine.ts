@@ -1,7 +1,7 @@
 // The connection to the engine's HTTP API: a socket, or the handler of an engine in this process.
 
 import { request as httpRequest, type IncomingMessage } from "node:http";
-import { messageOf, SwarmError } from "../../base/index.js";
+import { messageOf, SwarmError, singleChunk } from "../../base/index.js";
 import { type Connection, connectDraining } from "../../engine/docker/index.js";
 import type { EngineHttp, EngineRequest, EngineResponse } from "../index.js";
 
@@ -93,9 +93,9 @@ function toEngineResponse(incoming: IncomingMessage): EngineResponse {
 
 function fromHandlerResponse({ status, headers, body }: HandlerResponse): EngineResponse {
   const lower = Object.entries(headers).map(([key, value]) => [key.toLowerCase(), value] as const);
-  return { status, headers: Object.fromEntries(lower), body: typeof body === "string" ? once(body) : body };
-}
-
-async function* once(text: string): AsyncGenerator<Uint8Array, void, void> {
-  yield Buffer.from(text);
+  return {
+    status,
+    headers: Object.fromEntries(lower),
+    body: typeof body === "string" ? singleChunk(Buffer.from(body)) : body,
+  };
 }

@@ -1,5 +1,5 @@
 // Connects this process with a command in a container: output, input, and the size of the terminal.
-import { messageOf } from "../../../base/index.js";
+import { messageOf, singleChunk } from "../../../base/index.js";
 import type { CommandContext } from "../../command.js";
 import { CliError, isNotFound } from "../../errors.js";
 import type { World } from "../../world.js";
@@ -63,10 +63,6 @@ async function sendInput(path: string, { client, world }: CommandContext, signal
     }
   }
   await client.post(`${path}/close`, { signal });
-}
-
-async function* singleChunk(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
-  yield bytes;
 }
 
 /** One request runs at a time, so that the last size wins. A wrong size is no reason to end the command. */

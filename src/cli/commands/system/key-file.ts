@@ -1,4 +1,5 @@
 // The file with the key of a backup. The key has the form of an unlock key.
+import { singleChunk } from "../../../base/index.js";
 import { CliError } from "../../errors.js";
 import { fileErrorText, fileFailure, readTextFile } from "../../text-file.js";
 import type { World } from "../../world.js";
@@ -21,10 +22,6 @@ export async function readOrMakeKeyFile(file: string, world: World): Promise<str
   const key = `SWMKEY-1-${Buffer.from(crypto.getRandomValues(new Uint8Array(32)))
     .toString("base64")
     .slice(0, 43)}`;
-  await world.writeSecretFile(file, keyLine(key)).catch(fileFailure(file));
+  await world.writeSecretFile(file, singleChunk(Buffer.from(`${key}\n`))).catch(fileFailure(file));
   return key;
-}
-
-async function* keyLine(text: string): AsyncGenerator<Uint8Array> {
-  yield Buffer.from(`${text}\n`);
 }

@@ -1,4 +1,5 @@
 // `skep volume restore`
+import { singleChunk } from "../../../base/index.js";
 import type { ArchiveOutcome, ArchiveStatus } from "../../../docker/index.js";
 import { type Client, segment } from "../../client.js";
 import { oneArgument, verb } from "../../command.js";
@@ -92,8 +93,4 @@ async function* toChunks(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint
     heldBytes = 0;
   }
   yield Buffer.concat(held);
-}
-
-async function* singleChunk(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
-  yield bytes;
 }
