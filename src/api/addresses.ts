@@ -3,6 +3,7 @@
 import { isAddress, isIpv6, joinAddress, SwarmError, splitHostPort } from "../base/index.js";
 import { printable } from "./decode/body.js";
 import type { NetworkInterface } from "./modules.js";
+import { invalid } from "./texts.js";
 
 const defaultPort = 2377;
 
@@ -14,8 +15,7 @@ const badDataPath = "data path address must be a non-zero IP address or network 
 
 /** `host[:port]` → `host:port`; `what` names the field. */
 export function parseTcpAddress(text: string, what: string): string {
-  const refuse = (why: string): SwarmError =>
-    new SwarmError("InvalidArgument", `invalid ${what} ${JSON.stringify(printable(text))}: ${why}`);
+  const refuse = (why: string): SwarmError => invalid(`invalid ${what} ${JSON.stringify(printable(text))}: ${why}`);
   if (text === "") throw refuse("invalid empty address");
   const scheme = text.indexOf("://");
   if (scheme >= 0 && text.slice(0, scheme) !== "tcp") throw refuse(`Invalid proto, expected tcp: ${printable(text)}`);
@@ -29,7 +29,7 @@ export function parseTcpAddress(text: string, what: string): string {
 export function listenAddress(address: string, interfaces: Interfaces): string {
   const { host, port } = splitHostPort(address, defaultPort) ?? { host: "", port: defaultPort };
   const resolved = resolve(host, interfaces);
-  if (resolved === undefined) throw new SwarmError("InvalidArgument", badListen);
+  if (resolved === undefined) throw invalid(badListen);
   return joinAddress(resolved, port);
 }
 
@@ -44,7 +44,7 @@ export function advertiseAddress(text: string, listenAddr: string, interfaces: I
   const given = splitHostPort(text, listen.port);
   const resolved = given && given.port > 0 ? resolve(given.host, interfaces) : undefined;
   if (given === undefined || resolved === undefined || isUnspecifiedAddress(resolved)) {
-    throw new SwarmError("InvalidArgument", badAdvertise);
+    throw invalid(badAdvertise);
   }
   return joinAddress(resolved, given.port);
 }
@@ -53,7 +53,7 @@ export function advertiseAddress(text: string, listenAddr: string, interfaces: I
 export function dataPathAddress(text: string, interfaces: Interfaces): string {
   if (text === "") return "";
   const resolved = resolve(text, interfaces);
-  if (resolved === undefined || isUnspecifiedAddress(resolved)) throw new SwarmError("InvalidArgument", badDataPath);
+  if (resolved === undefined || isUnspecifiedAddress(resolved)) throw invalid(badDataPath);
   return resolved;
 }
 

@@ -1,8 +1,8 @@
 // Inspects one container of this node's engine.
 
-import { SwarmError } from "../base/index.js";
 import type { Call } from "./call.js";
 import { fetchFromEngine, taskLabel } from "./engine-networks.js";
+import { invalid } from "./texts.js";
 
 export interface EngineContainer {
   readonly Name?: string;
@@ -40,7 +40,7 @@ export async function engineContainer(call: Call, idOrName: string): Promise<Eng
   const engineResult = await fetchFromEngine<EngineContainer>(call, "GET", path, "", inspectMs);
   if ("found" in engineResult) return engineResult.found;
   if (engineResult.refusal.status === 404) return undefined;
-  throw new SwarmError("InvalidArgument", `the engine cannot inspect container ${name}: ${engineResult.message}`);
+  throw invalid(`the engine cannot inspect container ${name}: ${engineResult.message}`);
 }
 
 export function isTask(container: EngineContainer | undefined): boolean {

@@ -3,6 +3,7 @@
 
 import { isRecord, SwarmError, tryParseJson } from "../base/index.js";
 import { printable } from "./decode/body.js";
+import { invalid } from "./texts.js";
 
 /** The maximum number of values of all keys together: no person sends more. */
 const valuesMax = 10_000;
@@ -19,7 +20,7 @@ export class Filters {
     if (text === "" || text === "null") return none;
     const values = new Map(Object.entries(readFilters(text)));
     for (const key of values.keys()) {
-      if (!known.includes(key)) throw new SwarmError("InvalidArgument", `invalid filter '${printable(key)}'`);
+      if (!known.includes(key)) throw invalid(`invalid filter '${printable(key)}'`);
     }
     return new Filters(values);
   }
@@ -81,5 +82,5 @@ function objectKeys(value: unknown): readonly string[] {
 }
 
 function invalidFilter(): SwarmError {
-  return new SwarmError("InvalidArgument", "invalid filter");
+  return invalid("invalid filter");
 }

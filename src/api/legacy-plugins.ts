@@ -7,7 +7,7 @@ import { collect } from "./collect.js";
 import { printable } from "./decode/body.js";
 import { engineNetwork, fetchFromEngine, relayToEngine } from "./engine-networks.js";
 import { type ApiResponse, textBody } from "./http.js";
-import { notInSwarm } from "./texts.js";
+import { invalid, notInSwarm } from "./texts.js";
 
 const builtIn: ReadonlySet<string> = new Set(["", "bridge", "host", "ipvlan", "macvlan", "null", "overlay"]);
 
@@ -46,5 +46,5 @@ export async function createUnlessGlobal(call: Call, driver: string): Promise<Ap
 
 function unsupportedError(driver: string): SwarmError {
   const why = `legacy plugin ${printable(driver)} of type NetworkDriver is not supported in swarm mode`;
-  return new SwarmError("InvalidArgument", `rpc error: code = InvalidArgument desc = ${why}`);
+  return invalid(`rpc error: code = InvalidArgument desc = ${why}`);
 }

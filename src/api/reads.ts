@@ -3,6 +3,7 @@
 import { orAborted, SwarmError } from "../base/index.js";
 import type { Call } from "./call.js";
 import type { ApiRequest } from "./http.js";
+import { invalid } from "./texts.js";
 
 /** Whether the request changes nothing. Then any manager may be asked, and asked again. */
 export function isReadOnly({ method }: ApiRequest): boolean {
@@ -14,7 +15,7 @@ export function isLinearizable(request: ApiRequest): boolean {
   const consistency = request.headers["skep-consistency"];
   if (consistency === undefined || !isReadOnly(request)) return false;
   if (consistency === "linearizable") return true;
-  throw new SwarmError("InvalidArgument", "invalid Skep-Consistency: the only value is linearizable");
+  throw invalid("invalid Skep-Consistency: the only value is linearizable");
 }
 
 /** Another manager may lead by now. */

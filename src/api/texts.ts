@@ -52,3 +52,7 @@ export function checkedUnlockKey(text: string): string {
 export function unavailable(text: string): SwarmError {
   return new SwarmError("Unavailable", text);
 }
+
+export function invalid(message: string): SwarmError {
+  return new SwarmError("InvalidArgument", message);
+}

@@ -1,9 +1,10 @@
 // Reads and changes the bodies of `containers/create` and `networks/connect` for overlay networks. Pure.
 
-import { isAddress, SwarmError } from "../../base/index.js";
+import { isAddress } from "../../base/index.js";
 import { JsonObject, objectAt, Reader, withFields } from "../../docker/index.js";
 import { type AddressRequest, dnsSourceLabel, type Reservation } from "../../model/index.js";
 import { printable } from "../decode/body.js";
+import { invalid } from "../texts.js";
 
 /** The maximum number of characters of all aliases in one network. */
 const aliasesLengthMax = 1_000;
@@ -103,8 +104,4 @@ function refuseOtherMac(object: JsonObject, { mac }: ReservedAddress): void {
   throw invalid(
     "MacAddress: an overlay network derives the MAC address from the IP address, so leave out --mac-address",
   );
-}
-
-function invalid(message: string): SwarmError {
-  return new SwarmError("InvalidArgument", message);
 }

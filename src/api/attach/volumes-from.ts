@@ -1,12 +1,12 @@
 // Keeps a task's secrets and configs out of `--volumes-from`. They are bind mounts, and the engine would hand on every
 // mount. So the request names the other mounts one by one instead.
 
-import { SwarmError } from "../../base/index.js";
 import { type Json, type JsonObject, objectAt, parseJson, Reader, withFields } from "../../docker/index.js";
 import { isPayloadFile } from "../../model/index.js";
 import type { Call } from "../call.js";
 import { printable } from "../decode/body.js";
 import { type EngineContainer, engineContainer, type MountPoint } from "../engine-container.js";
+import { invalid } from "../texts.js";
 
 const modes: ReadonlySet<string> = new Set(["ro", "rw", "z", "Z", "consistent", "cached", "delegated"]);
 
@@ -77,7 +77,7 @@ function targetsIn(host: JsonObject): readonly string[] {
 function isReadOnlyMode(mode: string): boolean {
   const words = mode === "" ? [] : mode.split(",");
   if (words.every((word) => modes.has(word))) return words.includes("ro");
-  throw new SwarmError("InvalidArgument", `invalid mode: ${printable(mode)}`);
+  throw invalid(`invalid mode: ${printable(mode)}`);
 }
 
 function isPayload({ Type, Source = "" }: MountPoint): boolean {

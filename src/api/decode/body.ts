@@ -1,8 +1,8 @@
 // Reads a request's body as JSON, and checks its content type and encoding. It must be a single value.
 
-import { SwarmError } from "../../base/index.js";
 import { type Json, parseJson, Reader } from "../../docker/index.js";
 import type { ApiRequest } from "../http.js";
+import { invalid } from "../texts.js";
 
 const utf8 = new TextDecoder("utf-8", { ignoreBOM: true });
 
@@ -20,10 +20,7 @@ function refuseOtherTypes(header: string | undefined, length: number): void {
   if (header === undefined && length === 0) return;
   const type = header?.split(";", 1)[0]?.trim().toLowerCase();
   if (type !== "application/json") {
-    throw new SwarmError(
-      "InvalidArgument",
-      `unsupported Content-Type header (${printable(header ?? "")}): must be 'application/json'`,
-    );
+    throw invalid(`unsupported Content-Type header (${printable(header ?? "")}): must be 'application/json'`);
   }
 }
 

@@ -1,9 +1,9 @@
 // Reads the command of `service exec`. The fields have the names of Docker's ExecConfig.
 
-import { SwarmError } from "../../base/index.js";
 import type { TerminalSize } from "../../gen/skep/v1/exec.js";
 import type { ExecRequest } from "../../model/index.js";
 import type { ApiRequest } from "../http.js";
+import { invalid } from "../texts.js";
 import { readBody } from "./body.js";
 import type { Query } from "./query.js";
 
@@ -47,8 +47,4 @@ export function decodeOffset(query: Query): number {
 function wholeNumber(name: string, text: string, max: number): number {
   if (/^\d+$/.test(text) && Number(text) <= max) return Number(text);
   throw invalid(`${name} must be a whole number from 0 to ${max}`);
-}
-
-function invalid(text: string): SwarmError {
-  return new SwarmError("InvalidArgument", text);
 }

@@ -1,9 +1,9 @@
 // Reads a login to a registry. No error quotes a value.
 
-import { SwarmError } from "../../base/index.js";
 import type { Reader } from "../../docker/index.js";
 import type { LoginRequest } from "../../manager/control/index.js";
 import { loginId, nanosecondsOf } from "../../model/index.js";
+import { invalid } from "../texts.js";
 import { valueLengthMax } from "./registry-auth.js";
 
 const refreshDefaultMs = 5 * 60_000;
@@ -29,8 +29,4 @@ function parseRefreshMs(body: Reader): number {
   const refreshMs = refresh === undefined ? refreshDefaultMs : Number(nanosecondsOf(refresh) / 1_000_000n);
   if (refreshMs < refreshMinMs || refreshMs > refreshMaxMs) throw invalid("Refresh must be from 1s to 24h");
   return refreshMs;
-}
-
-function invalid(text: string): SwarmError {
-  return new SwarmError("InvalidArgument", text);
 }

@@ -1,6 +1,7 @@
 // Reads query strings like Go: a repeated key has its first value, and there are two kinds of booleans.
 
-import { append, SwarmError } from "../../base/index.js";
+import { append } from "../../base/index.js";
+import { invalid } from "../texts.js";
 import { printable } from "./body.js";
 
 export class Query {
@@ -29,8 +30,7 @@ export class Query {
     const value = strictBooleans.get(text);
     if (value !== undefined) return value;
     const shown = printable(text);
-    throw new SwarmError(
-      "InvalidArgument",
+    throw invalid(
       `invalid value for ${name}: ${shown}: strconv.ParseBool: parsing ${JSON.stringify(shown)}: invalid syntax`,
     );
   }
@@ -45,8 +45,7 @@ export class Query {
     const text = this.get("version");
     if (/^\d{1,20}$/.test(text)) return Math.min(Number(text), Number.MAX_SAFE_INTEGER);
     const shown = printable(text);
-    throw new SwarmError(
-      "InvalidArgument",
+    throw invalid(
       `invalid ${kind} version '${shown}': strconv.ParseUint: parsing ${JSON.stringify(shown)}: invalid syntax`,
     );
   }
@@ -74,6 +73,6 @@ function unescape(text: string): string {
   try {
     return decodeURIComponent(text.replace(/\+/g, " "));
   } catch {
-    throw new SwarmError("InvalidArgument", `invalid URL escape in ${JSON.stringify(printable(text))}`);
+    throw invalid(`invalid URL escape in ${JSON.stringify(printable(text))}`);
   }
 }

@@ -2,6 +2,7 @@
 
 import { parseGoFields, SwarmError } from "../../base/index.js";
 import { decodeLooseBase64, encodeUrlBase64 } from "../../docker/index.js";
+import { invalid } from "../texts.js";
 
 const keys = ["username", "password", "auth", "email", "serveraddress", "identitytoken", "registrytoken"] as const;
 
@@ -29,8 +30,7 @@ export function decodeRegistryAuth(header: string | undefined): string {
 
 /** Such credentials are refused, because dropping them would make pulls fail without a visible reason. */
 function tooLong(key: string, length: number): SwarmError {
-  return new SwarmError(
-    "InvalidArgument",
+  return invalid(
     `X-Registry-Auth: ${key} has ${length} characters, but registry credentials are limited to ${valueLengthMax}`,
   );
 }

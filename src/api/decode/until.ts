@@ -1,7 +1,8 @@
 // Reads `until` of a prune, which selects objects made before that time: a time, seconds since 1970, or an age.
 
-import { millis, plainDurationMs, SwarmError } from "../../base/index.js";
+import { millis, plainDurationMs } from "../../base/index.js";
 import type { Timestamp } from "../../gen/google/protobuf/timestamp.js";
+import { invalid } from "../texts.js";
 import { printable } from "./body.js";
 
 const timePattern = /^\d{4}-\d\d-\d\d(T\d\d:\d\d(:\d\d(\.\d{1,9})?)?(Z|[+-]\d\d:\d\d)?)?$/;
@@ -13,7 +14,7 @@ export function isBefore(
 ): (createdAt: Timestamp | undefined) => boolean {
   if (values === undefined) return () => true;
   const [value = "", ...more] = values;
-  if (more.length > 0) throw new SwarmError("InvalidArgument", "more than one until filter specified");
+  if (more.length > 0) throw invalid("more than one until filter specified");
   const untilMs = parseUntil(value, nowMs);
   return (createdAt) => millis(createdAt) <= untilMs;
 }
@@ -24,8 +25,7 @@ function parseUntil(text: string, nowMs: number): number {
   if (agoMs !== undefined) return nowMs - agoMs;
   const timeMs = timePattern.test(text) ? Date.parse(text) : Number.NaN;
   if (!Number.isNaN(timeMs)) return timeMs;
-  throw new SwarmError(
-    "InvalidArgument",
+  throw invalid(
     `invalid until filter "${printable(text)}": want a time, seconds since 1970, or how long ago, for example 24h`,
   );
 }

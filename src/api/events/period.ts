@@ -1,9 +1,9 @@
 // Reads `since` and `until` of GET /events. Clients turn every time into seconds since 1970 with a fraction.
 // Nanoseconds matter: a client that continues after its last event must not get that event twice.
 
-import { SwarmError } from "../../base/index.js";
 import { printable } from "../decode/body.js";
 import type { Query } from "../decode/query.js";
+import { invalid } from "../texts.js";
 
 export interface Period {
   /** When absent, only new events count, unless `until` is set. 0 means all events that are kept. */
@@ -16,7 +16,7 @@ export function readPeriod(query: Query): Period {
   const [since, until] = [readTime(query, "since"), readTime(query, "until")];
   if (since !== undefined && until !== undefined && until < since) {
     const [from, to] = [query.get("since"), query.get("until")];
-    throw new SwarmError("InvalidArgument", `\`since\` time (${from}) cannot be after \`until\` time (${to})`);
+    throw invalid(`\`since\` time (${from}) cannot be after \`until\` time (${to})`);
   }
   return { since, until };
 }
@@ -31,7 +31,7 @@ function readTime(query: Query, name: string): bigint | undefined {
   const text = query.get(name);
   if (text === "") return undefined;
   const [, sign, seconds = "", fraction = ""] = /^([+-]?)(\d{1,12})(?:\.(\d{0,9}))?$/.exec(text) ?? [];
-  if (sign === undefined) throw new SwarmError("InvalidArgument", `invalid value for ${name}: ${printable(text)}`);
+  if (sign === undefined) throw invalid(`invalid value for ${name}: ${printable(text)}`);
   const nanoseconds = BigInt(seconds) * 1_000_000_000n + BigInt(fraction.padEnd(9, "0"));
   return sign === "-" ? -nanoseconds : nanoseconds;
 }

@@ -3,7 +3,7 @@
 import { once } from "node:events";
 import { chmodSync, chownSync, readFileSync } from "node:fs";
 import type { Server } from "node:net";
-import { SwarmError } from "../../base/index.js";
+import { invalid } from "../texts.js";
 
 export type ListenAddress =
   | { readonly kind: "unix"; readonly path: string }
@@ -44,8 +44,7 @@ async function takeOver(serverFor: ServerFor, { fd, tls }: ListenAddress & { rea
   const host = typeof at === "object" && at !== null ? at.address : undefined;
   if (host !== undefined && tls === undefined && host !== "::1" && !host.startsWith("127.")) {
     plain.close();
-    throw new SwarmError(
-      "InvalidArgument",
+    throw invalid(
       `the socket that was handed over listens on ${host}: anyone who reaches it would control this host; use a unix socket, or --tlsverify`,
     );
   }

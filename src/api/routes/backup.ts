@@ -1,13 +1,12 @@
 // /skep/v1/backup and /skep/v1/restore: writes a swarm's state to a file, and makes a swarm from one. Docker has no
 // such calls.
 
-import { SwarmError } from "../../base/index.js";
 import { advertiseAddress, dataPathAddress, listenAddress, parseTcpAddress } from "../addresses.js";
 import { type Call } from "../call.js";
 import { type ApiResponse, jsonText } from "../http.js";
 import type { RestoreOptions } from "../modules.js";
 import { here, type Route } from "../route.js";
-import { alreadyInSwarm, checkedUnlockKey, unavailable } from "../texts.js";
+import { alreadyInSwarm, checkedUnlockKey, invalid, unavailable } from "../texts.js";
 import { refuseNonManager } from "../to-leader.js";
 
 const defaultListenAddr = "0.0.0.0:2377";
@@ -32,7 +31,7 @@ async function restore(call: Call): Promise<ApiResponse> {
   const { node } = call.shared.modules;
   if (node.state().local !== "inactive") throw unavailable(alreadyInSwarm);
   const { upload } = call.request;
-  if (upload === undefined) throw new SwarmError("InvalidArgument", "no backup was sent");
+  if (upload === undefined) throw invalid("no backup was sent");
   return jsonText(JSON.stringify(await node.restore(restoreOptions(call), upload)));
 }
 

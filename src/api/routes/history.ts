@@ -1,7 +1,6 @@
 // /skep/v1/services/{id}/history and …/rollback: lists a service's specs, and goes back to one. Docker has no such
 // calls.
 
-import { SwarmError } from "../../base/index.js";
 import { toJson } from "../../docker/index.js";
 import { findService, historyOf } from "../../manager/control/index.js";
 import { type LeaderCall } from "../call.js";
@@ -9,6 +8,7 @@ import { printable } from "../decode/body.js";
 import { encodeHistory } from "../encode/history.js";
 import { type ApiResponse, jsonText } from "../http.js";
 import { atLeader, type Route } from "../route.js";
+import { invalid } from "../texts.js";
 
 export const historyRoutes: readonly Route[] = [
   atLeader("GET", "/skep/v1/services/{id}/history", ["read", "service", "view"], history),
@@ -30,5 +30,5 @@ async function rollback({ control, id, query, request }: LeaderCall): Promise<Ap
 function revisionNumber(text: string): number {
   if (/^\d{1,15}$/.test(text)) return Number(text);
   const what = text === "" ? "no revision was given" : `"${printable(text)}" is not a revision number`;
-  throw new SwarmError("InvalidArgument", `${what}: set to=REVISION to a revision from the service's history`);
+  throw invalid(`${what}: set to=REVISION to a revision from the service's history`);
 }

@@ -27,7 +27,7 @@ import { matchesNetworkFilters, networkFilterKeys } from "../network-filters.js"
 import { delegating, here, type LeaderRoute, type Route } from "../route.js";
 import { overlayLabel, swarmIdOf } from "../swarm-ids.js";
 import { swarmNetwork } from "../swarm-network.js";
-import { notInSwarm } from "../texts.js";
+import { invalid, notInSwarm } from "../texts.js";
 import { callLeader } from "../to-leader.js";
 import { swarmNetworks } from "./swarm-networks.js";
 
@@ -225,7 +225,7 @@ function nameConflictError(name: string): SwarmError {
 
 function ambiguous({ id, request }: Call): SwarmError {
   const [matches, text] = ["2 matches found based on name", `network ${id} is ambiguous`];
-  return new SwarmError("InvalidArgument", request.method === "GET" ? `${matches}: ${text}` : `${text} (${matches})`);
+  return invalid(request.method === "GET" ? `${matches}: ${text}` : `${text} (${matches})`);
 }
 
 function notFound(input: string): SwarmError {

@@ -1,6 +1,5 @@
 // /secrets and /configs
 
-import { SwarmError } from "../../base/index.js";
 import { decodePayloadSpec, encodePayload, isBelow, type Reader, toJson } from "../../docker/index.js";
 import type { Payload } from "../../gen/skep/v1/objects.js";
 import { currentPayloads, findPayload } from "../../manager/control/index.js";
@@ -11,6 +10,7 @@ import { Filters } from "../filters.js";
 import { type ApiRequest, type ApiResponse, bytesOf, done, jsonText } from "../http.js";
 import { listResponse } from "../list.js";
 import { atLeader, type Route } from "../route.js";
+import { invalid } from "../texts.js";
 
 const filterKeys = { secret: ["id", "label", "name", "names"], config: ["id", "label", "name"] };
 
@@ -32,10 +32,7 @@ async function create(kind: PayloadKind, { control, request, version }: LeaderCa
   const spec = decodePayloadSpec(kind, specBody(kind, request));
   const templating = spec.templating?.name ? spec.templating : undefined;
   if (templating && isBelow(version, "1.37")) {
-    throw new SwarmError(
-      "InvalidArgument",
-      `${kind} templating is not supported on the specified API version: ${version}`,
-    );
+    throw invalid(`${kind} templating is not supported on the specified API version: ${version}`);
   }
   return jsonText(toJson({ ID: await control.payloads.create(request.id, kind, { ...spec, templating }) }), 201);
 }

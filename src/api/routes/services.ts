@@ -22,6 +22,7 @@ import { listResponse, objectResponse } from "../list.js";
 import { byNetworkName, withNetworkNames } from "../local-networks.js";
 import { refuseNewerService } from "../older-leader.js";
 import { atLeader, type Route } from "../route.js";
+import { invalid } from "../texts.js";
 import { refuseTopLevelChange } from "../top-level-networks.js";
 
 const filterKeys = ["id", "label", "mode", "name", "runtime"];
@@ -102,7 +103,7 @@ function specOfRequest(request: LeaderCall["request"], version: string): Service
 
 function refuseSwapWithoutLimit({ task }: ServiceSpec): void {
   if (task?.resources?.swapBytes === undefined || task.resources.limits?.memoryBytes) return;
-  throw new SwarmError("InvalidArgument", "memory swap provided, but no memory-limit was set");
+  throw invalid("memory swap provided, but no memory-limit was set");
 }
 
 function updateOptions(query: Query, nowMs: number): UpdateOptions {

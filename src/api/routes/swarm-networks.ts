@@ -14,6 +14,7 @@ import { Filters } from "../filters.js";
 import { type ApiResponse, done, jsonText } from "../http.js";
 import { matchesNetworkFilters, networkFilterKeys } from "../network-filters.js";
 import { atLeader } from "../route.js";
+import { invalid } from "../texts.js";
 
 /** Nodes ask the leader at these paths, because /networks also includes the engine's networks. */
 export const swarmNetworks = {
@@ -61,7 +62,7 @@ async function create({ control, request }: LeaderCall): Promise<ApiResponse> {
 
 function decodeNetworkRequest(request: LeaderCall["request"]): NetworkRequest {
   const { name, driver, labels, spec, isWithoutIpv4, configFrom } = decodeNetwork(readBody(request, "CreateRequest"));
-  if (isWithoutIpv4) throw new SwarmError("InvalidArgument", "IPv4 cannot be disabled in a Swarm scoped network");
+  if (isWithoutIpv4) throw invalid("IPv4 cannot be disabled in a Swarm scoped network");
   return { name, driver: driver || "overlay", labels, spec, configFrom };
 }
 

@@ -18,7 +18,15 @@ import { type ApiResponse, done, jsonText } from "../http.js";
 import type { InitOptions, JoinOptions } from "../modules.js";
 import { refuseNewerSwarm } from "../older-leader.js";
 import { atLeader, here, type Route } from "../route.js";
-import { alreadyInSwarm, checkedUnlockKey, joinWithoutToken, lockedText, notInSwarm, unavailable } from "../texts.js";
+import {
+  alreadyInSwarm,
+  checkedUnlockKey,
+  invalid,
+  joinWithoutToken,
+  lockedText,
+  notInSwarm,
+  unavailable,
+} from "../texts.js";
 import { leaveSwarm } from "./leave.js";
 
 /** Docker's range for the UDP port of the data path. */
@@ -64,7 +72,7 @@ function rotation(query: Query, name: string): boolean {
   try {
     return query.flag(name);
   } catch {
-    throw new SwarmError("InvalidArgument", `invalid value for ${name}: ${query.get(name).slice(0, 200)}`);
+    throw invalid(`invalid value for ${name}: ${query.get(name).slice(0, 200)}`);
   }
 }
 
@@ -127,10 +135,7 @@ function commonInitOptions(
 
 function dataPathPort(port: number): number {
   if (port === 0 || (port >= dataPathPortMin && port <= dataPathPortMax)) return port;
-  throw new SwarmError(
-    "InvalidArgument",
-    `invalid port value: ${port}. The valid range is ${dataPathPortMin} - ${dataPathPortMax}`,
-  );
+  throw invalid(`invalid port value: ${port}. The valid range is ${dataPathPortMin} - ${dataPathPortMax}`);
 }
 
 function addressPool(body: Reader): Pick<InitOptions, "defaultAddressPool" | "subnetSize"> {
@@ -138,12 +143,12 @@ function addressPool(body: Reader): Pick<InitOptions, "defaultAddressPool" | "su
   const subnetSize = body.smallCount("SubnetSize");
   for (const subnet of pool) {
     const prefix = parseSubnet(subnet)?.prefix;
-    if (prefix === undefined) throw new SwarmError("InvalidArgument", `invalid CIDR address: ${subnet}`);
+    if (prefix === undefined) throw invalid(`invalid CIDR address: ${subnet}`);
     if (prefix > subnetSize) {
-      throw new SwarmError("InvalidArgument", `invalid CIDR: "${subnet}". Subnet size ${subnetSize} is larger than it`);
+      throw invalid(`invalid CIDR: "${subnet}". Subnet size ${subnetSize} is larger than it`);
     }
   }
-  if (subnetSize > 29) throw new SwarmError("InvalidArgument", `subnet mask size ${subnetSize} must not exceed 29`);
+  if (subnetSize > 29) throw invalid(`subnet mask size ${subnetSize} must not exceed 29`);
   return { defaultAddressPool: pool, subnetSize };
 }
 
@@ -158,7 +163,7 @@ function joinOptions(body: Reader, call: Call): JoinOptions {
   const interfaces = call.shared.modules.interfaces();
   const requested = parseTcpAddress(body.text("ListenAddr"), "ListenAddr");
   const remotes = body.texts("RemoteAddrs");
-  if (remotes.length === 0) throw new SwarmError("InvalidArgument", "at least 1 RemoteAddr is required to join");
+  if (remotes.length === 0) throw invalid("at least 1 RemoteAddr is required to join");
   const listenAddr = listenAddress(requested, interfaces);
   const fromRequest = advertiseAddrFor(body, call);
   return {

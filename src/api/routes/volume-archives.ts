@@ -1,7 +1,7 @@
 // /skep/v1/volumes/{name}/backup and …/restore: a volume as a tar archive. All are plain requests, so every manager can
 // forward them (docs/internals/volumes.md). Docker has no such calls.
 
-import { frameOf, messageOf, SwarmError } from "../../base/index.js";
+import { frameOf, messageOf } from "../../base/index.js";
 import { type ArchiveOutcome, type ArchiveStatus, archiveFrames } from "../../docker/index.js";
 import { findNode } from "../../manager/control/index.js";
 import {
@@ -16,6 +16,7 @@ import { printable } from "../decode/body.js";
 import { decodeOffset } from "../decode/exec.js";
 import { type ApiResponse, bytesOf, done, jsonText } from "../http.js";
 import { atLeader, type Route, streamAtLeader } from "../route.js";
+import { invalid } from "../texts.js";
 import { whileLeading } from "../to-leader.js";
 
 export const volumeArchiveRoutes: readonly Route[] = [
@@ -28,14 +29,13 @@ export const volumeArchiveRoutes: readonly Route[] = [
 async function backup(call: LeaderCall): Promise<ApiResponse> {
   const requested = call.query.get("mode") || "snapshot";
   const mode = backupModes.find((each) => each === requested);
-  if (!mode)
-    throw new SwarmError("InvalidArgument", `invalid mode ${printable(requested)}: use ${backupModes.join(", ")}`);
+  if (!mode) throw invalid(`invalid mode ${printable(requested)}: use ${backupModes.join(", ")}`);
   return answer(call, await requireArchives(call).backup(decodeArchiveRequest(call), mode, call.request.closed()));
 }
 
 function restore(call: LeaderCall): ApiResponse {
   const size = call.query.get("size") || "0";
-  if (!/^\d{1,15}$/.test(size)) throw new SwarmError("InvalidArgument", `invalid size ${printable(size)}: use bytes`);
+  if (!/^\d{1,15}$/.test(size)) throw invalid(`invalid size ${printable(size)}: use bytes`);
   const { id, events } = requireArchives(call).restore(decodeArchiveRequest(call), Number(size), call.request.closed());
   return answer(call, events, id);
 }
@@ -54,7 +54,7 @@ function close(call: LeaderCall): ApiResponse {
 function decodeArchiveRequest({ id, query, control }: LeaderCall): ArchiveRequest {
   if (!/^(\/|[a-zA-Z0-9][\w.-]{0,199}$)/.test(id)) {
     const rule = "at most 200 of the characters [a-zA-Z0-9][a-zA-Z0-9_.-]";
-    throw new SwarmError("InvalidArgument", `invalid volume name ${JSON.stringify(printable(id))}: use ${rule}`);
+    throw invalid(`invalid volume name ${JSON.stringify(printable(id))}: use ${rule}`);
   }
   return { volume: id, nodeId: query.get("node") === "" ? undefined : findNode(control.view, query.get("node")).id };
 }

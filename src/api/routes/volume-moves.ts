@@ -1,6 +1,5 @@
 // /skep/v1/volumes/{name}/move: moves a volume to another node. Docker has no such calls.
 
-import { SwarmError } from "../../base/index.js";
 import { type MoveStarted, type MoveStatus, toJson } from "../../docker/index.js";
 import { MovePhase } from "../../gen/skep/v1/volume.js";
 import { findNode } from "../../manager/control/index.js";
@@ -8,6 +7,7 @@ import { nodeName, type VolumeMoves } from "../../model/index.js";
 import { type LeaderCall } from "../call.js";
 import { type ApiResponse, jsonText } from "../http.js";
 import { atLeader, type Route } from "../route.js";
+import { invalid } from "../texts.js";
 import { whileLeading } from "../to-leader.js";
 
 export const volumeMoveRoutes: readonly Route[] = [
@@ -18,8 +18,7 @@ export const volumeMoveRoutes: readonly Route[] = [
 
 async function begin(call: LeaderCall): Promise<ApiResponse> {
   const { control, id, query, request } = call;
-  if (query.get("node") === "")
-    throw new SwarmError("InvalidArgument", "node is required: name the volume's next home");
+  if (query.get("node") === "") throw invalid("node is required: name the volume's next home");
   const node = findNode(control.view, query.get("node"));
   const moveId = await requireMoves(call).begin(request.id, id, node.id);
   const together = moveId === "" ? [] : [...control.view.table("volume").by("move", moveId)].map((row) => row.id);

@@ -1,10 +1,10 @@
 // The filters of `volume ls` and `volume prune`.
 
-import { SwarmError } from "../../base/index.js";
 import { copyStates, type SwarmVolume, type SwarmVolumeCopy, stateOfCopy } from "../../docker/index.js";
 import { findNode, type View } from "../../manager/control/index.js";
 import { printable } from "../decode/body.js";
 import type { Filters } from "../filters.js";
+import { invalid } from "../texts.js";
 
 export const volumeFilterKeys = ["dangling", "driver", "label", "name", "node", "service", "state"];
 
@@ -38,8 +38,5 @@ export function volumeFilter(
 function requireOneOf(filters: Filters, key: string, words: readonly string[]): void {
   const wrong = filters.get(key)?.find((value) => !words.includes(value));
   if (wrong === undefined) return;
-  throw new SwarmError(
-    "InvalidArgument",
-    `invalid filter '${key}=${printable(wrong)}': use one of ${words.join(", ")}`,
-  );
+  throw invalid(`invalid filter '${key}=${printable(wrong)}': use one of ${words.join(", ")}`);
 }
