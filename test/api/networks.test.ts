@@ -1,8 +1,9 @@
 // The networks of the swarm and of the engine, as clients see them: one list without duplicates.
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import type { EngineAddress, HandlerRequest, HandlerResponse } from "../../src/api/host/index.js";
+import type { EngineAddress } from "../../src/api/host/index.js";
 import type { ApiRequest, ApiResponse } from "../../src/api/index.js";
+import type { EmbeddedRequest, EmbeddedResponse } from "../../src/engine/index.js";
 import { Address, Attachment, type Network, Task, TaskState } from "../../src/gen/skep/v1/objects.js";
 import { apiFixture, type Fixture, managerId, serviceBody, workerId } from "./fixture.js";
 
@@ -22,10 +23,10 @@ class FakeEngine {
     handle: async (request) => this.#answer(request),
   };
 
-  #answer({ method, path, query }: HandlerRequest): HandlerResponse {
+  #answer({ method, path, query }: EmbeddedRequest): EmbeddedResponse {
     const rest = path.replace(/^\/v1\.\d+/, "");
     this.asked.push(`${method} ${rest}`);
-    const answer = (status: number, body: unknown): HandlerResponse => ({
+    const answer = (status: number, body: unknown): EmbeddedResponse => ({
       status,
       headers: { "api-version": "1.41" },
       body: body === undefined ? "" : JSON.stringify(body),

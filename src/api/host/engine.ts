@@ -3,6 +3,7 @@
 import { request as httpRequest, type IncomingMessage } from "node:http";
 import { messageOf, SwarmError, singleChunk } from "../../base/index.js";
 import { type Connection, connectDraining } from "../../engine/docker/index.js";
+import type { EmbeddedRequest, EmbeddedResponse } from "../../engine/index.js";
 import type { EngineHttp, EngineRequest, EngineResponse } from "../index.js";
 
 export type EngineAddress =
@@ -10,45 +11,16 @@ export type EngineAddress =
   | { readonly kind: "tcp"; readonly host: string; readonly port: number }
   | { readonly kind: "handler"; readonly address: string; readonly handle: EngineHandler };
 
-export type EngineHandler = (request: HandlerRequest) => Promise<HandlerResponse>;
-
-export interface HandlerRequest {
-  readonly method: string;
-  readonly path: string;
-  readonly query: string;
-  readonly signal: AbortSignal;
-}
-
-export interface HandlerResponse {
-  readonly status: number;
-  readonly headers: Readonly<Record<string, string>>;
-  readonly body: string | AsyncIterable<Uint8Array>;
-}
+export type EngineHandler = (request: EmbeddedRequest) => Promise<EmbeddedResponse>;
 
 export function connectionTo(address: EngineAddress): Connection | undefined {
-  switch (address.kind) {
-    case "socket":
-      return { socketPath: address.path };
-    case "tcp":
-      return { host: address.host, port: address.port };
-    case "handler":
-      return undefined;
-    default:
-      return address satisfies never;
-  }
+  if (address.kind === "socket") return { socketPath: address.path };
+  return address.kind === "tcp" ? { host: address.host, port: address.port } : undefined;
 }
 
 export function engineDisplayName(address: EngineAddress): string {
-  switch (address.kind) {
-    case "socket":
-      return `unix://${address.path}`;
-    case "tcp":
-      return `tcp://${address.host}:${address.port}`;
-    case "handler":
-      return address.address;
-    default:
-      return address satisfies never;
-  }
+  if (address.kind === "socket") return `unix://${address.path}`;
+  return address.kind === "tcp" ? `tcp://${address.host}:${address.port}` : address.address;
 }
 
 /** The error for clients when the engine is gone. */
@@ -91,7 +63,7 @@ function toEngineResponse(incoming: IncomingMessage): EngineResponse {
   return { status: incoming.statusCode ?? 502, headers: Object.fromEntries(headers), body: incoming };
 }
 
-function fromHandlerResponse({ status, headers, body }: HandlerResponse): EngineResponse {
+function fromHandlerResponse({ status, headers, body }: EmbeddedResponse): EngineResponse {
   const lower = Object.entries(headers).map(([key, value]) => [key.toLowerCase(), value] as const);
   return {
     status,

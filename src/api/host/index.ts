@@ -5,6 +5,6 @@
  * Must stay true: every request is either answered by `Api`, or goes to the engine byte for byte. Its size does not
  * matter, and there is back-pressure in both directions. Nothing here knows what a request means.
  */
-export { type EngineAddress, type EngineHandler, type HandlerRequest, type HandlerResponse } from "./engine.js";
+export { type EngineAddress } from "./engine.js";
 export { type ListenAddress, type TlsFiles } from "./listen.js";
 export { type ApiServer, type ApiServerModules, type ApiServerOptions, createApiServer } from "./server.js";

@@ -7,19 +7,14 @@ import type { Duplex } from "node:stream";
 import type { Connection } from "../../engine/docker/index.js";
 import { errorResponse } from "../index.js";
 import { engineUnavailableError } from "./engine.js";
-
-export interface UpgradeProxyRequest {
-  readonly connection: Connection;
-  readonly engine: string;
-  readonly url: string;
-}
+import type { ProxyRequest } from "./pass.js";
 
 /** `head`: the bytes after the request's headers. They are its body, or the first raw bytes. */
 export function proxyUpgrade(
   message: IncomingMessage,
   client: Duplex,
   head: Buffer,
-  proxyRequest: UpgradeProxyRequest,
+  proxyRequest: Pick<ProxyRequest, "connection" | "engine" | "url">,
 ): void {
   const engine = connectTo(proxyRequest.connection);
   let isConnected = false;

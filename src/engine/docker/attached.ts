@@ -2,7 +2,7 @@
 
 import { type AttachedContainer, type AttachedEndpoint, attachmentOption } from "../attached.js";
 import { mayPublish, parsePublishedPorts } from "./bindings.js";
-import { items, object, text } from "./json.js";
+import { items, type JsonObject, object, text } from "./json.js";
 
 /** The ids in `GET /containers/json` that need an inspection. The lists of older engines have no driver options. */
 export function attachedCandidateIds(list: unknown): readonly string[] {
@@ -35,20 +35,18 @@ export function parseAttachedContainer(value: unknown): AttachedContainer {
   };
 }
 
-type Json = ReturnType<typeof object>;
-
-function endpointsIn(container: Json): readonly Json[] {
+function endpointsIn(container: JsonObject): readonly JsonObject[] {
   return Object.values(object(object(container["NetworkSettings"])["Networks"])).map(object);
 }
 
-function requestedIp(endpoint: Json): string {
+function requestedIp(endpoint: JsonObject): string {
   return text(object(endpoint["IPAMConfig"])["IPv4Address"]);
 }
 
 /** The fields of an endpoint that the user set. The engine fills in the others. */
 const settings = ["IPAMConfig", "Links", "Aliases", "DriverOpts", "GwPriority"];
 
-function parseAttachedEndpoint(json: Json): readonly AttachedEndpoint[] {
+function parseAttachedEndpoint(json: JsonObject): readonly AttachedEndpoint[] {
   const mark = text(object(json["DriverOpts"])[attachmentOption]);
   const [, networkId, key] = /^([0-9a-z]{1,64})\/([0-9a-z]{1,64})$/.exec(mark) ?? [];
   const ip = requestedIp(json);

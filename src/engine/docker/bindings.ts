@@ -1,12 +1,10 @@
 // Reads the published ports of a container from the engine's JSON.
 
 import type { PortBinding, PublishedPorts } from "../published.js";
-import { items, object, text } from "./json.js";
-
-type Json = ReturnType<typeof object>;
+import { items, type JsonObject, object, text } from "./json.js";
 
 /** `json`: the body of `GET /containers/{id}/json`. Undefined: the container publishes nothing. */
-export function parsePublishedPorts(json: Json, isRunning: boolean): PublishedPorts | undefined {
+export function parsePublishedPorts(json: JsonObject, isRunning: boolean): PublishedPorts | undefined {
   const settings = object(json["NetworkSettings"]);
   const bindings = parseBindings(isRunning ? settings["Ports"] : requestedPorts(json));
   if (bindings.length === 0) return undefined;
@@ -21,12 +19,12 @@ export function parsePublishedPorts(json: Json, isRunning: boolean): PublishedPo
 }
 
 /** `summary`: an entry of `GET /containers/json`. It lists only the ports of a running container. */
-export function mayPublish(summary: Json): boolean {
+export function mayPublish(summary: JsonObject): boolean {
   return items(summary["Ports"]).some((port) => object(port)["PublicPort"] !== undefined);
 }
 
 /** `--publish-all` lets the engine choose a port for each exposed port. */
-function requestedPorts(json: Json): Json {
+function requestedPorts(json: JsonObject): JsonObject {
   const host = object(json["HostConfig"]);
   const exposed = host["PublishAllPorts"] === true ? Object.keys(object(object(json["Config"])["ExposedPorts"])) : [];
   return { ...Object.fromEntries(exposed.map((target) => [target, [{}]])), ...object(host["PortBindings"]) };

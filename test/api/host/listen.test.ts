@@ -7,9 +7,10 @@ import { request } from "node:https";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { createApiServer, type HandlerRequest } from "../../../src/api/host/index.js";
+import { createApiServer } from "../../../src/api/host/index.js";
 import { systemClock } from "../../../src/base/host/index.js";
 import { silentLog, silentMetrics } from "../../../src/base/index.js";
+import type { EmbeddedRequest } from "../../../src/engine/index.js";
 import { createInsight } from "../../../src/manager/insight/index.js";
 import { needs } from "../../support/programs.js";
 import { apiFixture, FakeNode } from "../fixture.js";
@@ -153,7 +154,7 @@ describe(...needs(["openssl"], "TLS"), () => {
 });
 
 test("an in-process engine is called through its handler", async () => {
-  const asked: HandlerRequest[] = [];
+  const asked: EmbeddedRequest[] = [];
   const fixture = await apiFixture({
     engine: {
       kind: "handler",
