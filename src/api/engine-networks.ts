@@ -27,8 +27,8 @@ export function engineNetworks(call: Call, query: string): Promise<EngineResult<
 }
 
 /** Finds a network by any name or id that the engine accepts. */
-export function engineNetwork(call: Call, input: string, query = ""): Promise<EngineResult<Network>> {
-  return fetchFromEngine(call, "GET", `/networks/${encodeURIComponent(input)}`, query);
+export function engineNetwork(call: Call, input: string): Promise<EngineResult<Network>> {
+  return fetchFromEngine(call, "GET", `/networks/${encodeURIComponent(input)}`, "");
 }
 
 export interface PruneReport {

@@ -17,7 +17,7 @@ export class Filters {
 
   /** `known`: the keys that this list supports. Any other key is refused. */
   static parse(text: string, known: readonly string[]): Filters {
-    if (text === "" || text === "null") return none;
+    if (text === "" || text === "null") return Filters.empty;
     const values = new Map(Object.entries(readFilters(text)));
     for (const key of values.keys()) {
       if (!known.includes(key)) throw invalid(`invalid filter '${printable(key)}'`);
@@ -43,8 +43,6 @@ export class Filters {
 
   static readonly empty = new Filters(new Map());
 }
-
-const none = Filters.empty;
 
 /** The values of each key, whatever the keys are. */
 export function readFilters(text: string): Readonly<Record<string, readonly string[]>> {

@@ -109,9 +109,7 @@ function encodeNetworkServices(
 ): Readonly<Record<string, NetworkServiceInfo>> {
   const vips = new Map<string, string>();
   const tasks = new Map<string, NetworkTask[]>();
-  const add = (service: string, task: NetworkTask): void => {
-    append(tasks, service, task);
-  };
+
   for (const address of addresses) {
     const { owner, id } = address;
     const ip = ipOf(address);
@@ -120,13 +118,13 @@ function encodeNetworkServices(
       if (service) vips.set(service.name, ip);
     } else if (owner?.$case === "nodeId") {
       const host = hostOf(view, owner.value);
-      add("", { Name: `${row.name}-endpoint`, EndpointID: id, EndpointIP: ip, Info: { "Host IP": host } });
+      append(tasks, "", { Name: `${row.name}-endpoint`, EndpointID: id, EndpointIP: ip, Info: { "Host IP": host } });
     } else if (owner?.$case === "taskId") {
       const task = view.table("task").get(owner.value);
       const service = task && view.table("service").get(task.serviceId);
       if (!service || task.nodeId === "") continue;
       const host = hostOf(view, task.nodeId);
-      add(service.name, {
+      append(tasks, service.name, {
         Name: taskName(service.name, task),
         EndpointID: id,
         EndpointIP: ip,

@@ -41,9 +41,7 @@ export async function* merge<T>(
     }
   } finally {
     unlisten();
-    for (const iterator of open) iterator.return?.()?.catch(ignore);
+    // The stream has ended already, so later errors of its sources do not matter.
+    for (const iterator of open) iterator.return?.()?.catch(() => undefined);
   }
 }
-
-/** The stream has ended already, so later errors of its sources do not matter. */
-function ignore(): void {}

@@ -1,5 +1,6 @@
 // Turns a change of a row into the event that Docker would send.
 
+import type { WallTime } from "../../base/index.js";
 import {
   availabilityNames,
   encodeVolumeRecord,
@@ -21,11 +22,11 @@ export interface SwarmEvent {
   readonly id: string;
   readonly attributes: Readonly<Record<string, string>>;
   /** Wall time of the change. */
-  readonly time: { readonly seconds: number; readonly nanos: number };
+  readonly time: WallTime;
 }
 
 /** Undefined for changes that have no event. `now`: the time of a removal. */
-export function toSwarmEvent(change: RowChange, view: View, now: SwarmEvent["time"]): SwarmEvent | undefined {
+export function toSwarmEvent(change: RowChange, view: View, now: WallTime): SwarmEvent | undefined {
   if (change.table === "network") return networkEvent(change.previous, change.row, now);
   if (change.table === "volume") return volumeEvent(view, change.previous, change.row, now);
   if (change.table === "secret" || change.table === "config") {
@@ -52,7 +53,7 @@ function payloadEvent(
   type: PayloadKind,
   previous: Payload | undefined,
   row: Payload | undefined,
-  now: SwarmEvent["time"],
+  now: WallTime,
 ): SwarmEvent | undefined {
   const known = row ?? previous;
   if (known === undefined) return undefined;
@@ -66,7 +67,7 @@ function volumeEvent(
   view: View,
   previous: Volume | undefined,
   row: Volume | undefined,
-  now: SwarmEvent["time"],
+  now: WallTime,
 ): SwarmEvent | undefined {
   const id = (row ?? previous)?.id ?? "";
   if (row === undefined) return { type: "volume", action: "remove", id, attributes: { name: id }, time: now };
@@ -88,11 +89,7 @@ function volumeEvent(
 }
 
 /** A removed network keeps its row while containers in it stop. */
-function networkEvent(
-  previous: Network | undefined,
-  row: Network | undefined,
-  now: SwarmEvent["time"],
-): SwarmEvent | undefined {
+function networkEvent(previous: Network | undefined, row: Network | undefined, now: WallTime): SwarmEvent | undefined {
   const [had, has] = [isVisible(previous), isVisible(row)];
   const { id, name, meta } = row ?? previous ?? {};
   if (id === undefined || name === undefined || (!had && !has)) return undefined;

@@ -48,7 +48,7 @@ export function passThrough(
     });
     const fail = (error: unknown): void => {
       if (response.headersSent || response.destroyed) response.destroy();
-      else void refuse(response, engineUnavailableError(proxyRequest.engine, error).message);
+      else void respond(response, errorResponse(503, engineUnavailableError(proxyRequest.engine, error).message), {});
       resolve();
     };
     outgoing.on("response", (incoming) => {
@@ -80,10 +80,6 @@ async function sendRewritten(
   const body = Buffer.from(await rewrite(await textOf(incoming)));
   const headers = withoutHeaders(endToEndHeaders(incoming.rawHeaders), ["content-length", "transfer-encoding"]);
   response.writeHead(200, [...headers, "Content-Length", String(body.length)]).end(body);
-}
-
-function refuse(response: ServerResponse, text: string): Promise<void> {
-  return respond(response, errorResponse(503, text), {});
 }
 
 /** Names and values alternate, as in Node's raw headers. */

@@ -86,7 +86,7 @@ async function inspect(call: Call): Promise<HandlerResult> {
   }
   const { id, bridge } = await findOwner(call);
   if (id === undefined) return passToEngine;
-  if (scope !== "") throw notFound(call.id);
+  if (scope !== "") throw new SwarmError("NotFound", `network ${call.id} not found`);
   return isManager(call) || bridge === undefined
     ? inspectAtLeader(call, id, isVerbose)
     : jsonText(toJson(asSwarmNetwork(bridge)));
@@ -181,7 +181,7 @@ async function prune(call: Call): Promise<HandlerResult> {
   const names: string[] = [];
   if (isManager(call)) {
     const { status, body } = await requestLeader(call, swarmNetworks.prune, { query });
-    if (status === 200) names.push(...prunedIn(await collect(body)));
+    if (status === 200) names.push(...((JSON.parse(await collect(body)) as PruneReport).NetworksDeleted ?? []));
   }
   // Keeps bridges of overlay networks, even without containers. Several values of `label!` exclude a network only if it
   // has all of them.
@@ -191,10 +191,6 @@ async function prune(call: Call): Promise<HandlerResult> {
   if ("refusal" in engines && names.length === 0) return engines.refusal;
   const all = [...names, ...(("found" in engines && engines.found.NetworksDeleted) || [])];
   return jsonText(toJson({ NetworksDeleted: all.length > 0 ? all : null }));
-}
-
-function prunedIn(text: string): readonly string[] {
-  return (JSON.parse(text) as PruneReport).NetworksDeleted ?? [];
 }
 
 function queryWith(query: string, filters: Readonly<Record<string, readonly string[]>>): string {
@@ -226,8 +222,4 @@ function nameConflictError(name: string): SwarmError {
 function ambiguous({ id, request }: Call): SwarmError {
   const [matches, text] = ["2 matches found based on name", `network ${id} is ambiguous`];
   return invalid(request.method === "GET" ? `${matches}: ${text}` : `${text} (${matches})`);
-}
-
-function notFound(input: string): SwarmError {
-  return new SwarmError("NotFound", `network ${input} not found`);
 }
