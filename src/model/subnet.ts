@@ -41,3 +41,9 @@ export function isInSubnet(address: number, subnet: Subnet): boolean {
 export function subnetsOverlap(a: Subnet, b: Subnet): boolean {
   return a.first <= subnetLast(b) && b.first <= subnetLast(a);
 }
+
+/** `02:42` and the four bytes of the address: 10.0.1.12 → 02:42:0a:00:01:0c. */
+export function macOf(ip: string): string {
+  const parts = ip.split(".").map((part) => Number(part).toString(16).padStart(2, "0"));
+  return ["02", "42", ...parts].join(":");
+}

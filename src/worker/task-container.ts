@@ -2,8 +2,8 @@
 
 import { isKind, SwarmError } from "../base/index.js";
 import type { Container, ContainerSummary, CreateContainer } from "../engine/index.js";
+import { macOf } from "../model/index.js";
 import { taskLabel } from "./container/names.js";
-import { macOf } from "./network/index.js";
 import type { ObservedContainer } from "./step.js";
 import type { TaskModules } from "./task-modules.js";
 

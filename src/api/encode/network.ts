@@ -11,7 +11,7 @@ import type {
 } from "../../docker/index.js";
 import type { Address, Network, Service, Task, VirtualIp } from "../../gen/skep/v1/objects.js";
 import type { View } from "../../manager/control/index.js";
-import { ipv6Of, taskName } from "../../model/index.js";
+import { ipv6Of, macOf, taskName } from "../../model/index.js";
 
 /** The rows behind the addresses of a task or service. While these rows are the same, its JSON is too. */
 export function addressRows(view: View, ownerId: string, networkIds?: readonly string[]): readonly object[] {
@@ -93,12 +93,6 @@ function encodeBalancer(row: Network, address: Address): NetworkContainer {
     IPv4Address: withPrefix(row, address),
     IPv6Address: "",
   };
-}
-
-/** Docker's rule: `02:42`, then the four bytes of the IP address. */
-function macOf(ip: string): string {
-  const parts = ip.split(".").map((part) => Number(part).toString(16).padStart(2, "0"));
-  return ["02", "42", ...parts].join(":");
 }
 
 /** The services by name. The balancers are listed under "", as in Docker. */

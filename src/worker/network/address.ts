@@ -1,13 +1,8 @@
 // Values that are derived from an address, so that every host computes the same values.
 
-const hex = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
+import { macOf } from "../../model/index.js";
 
-/** `02:42` and the four bytes of the address: 10.0.1.12 → 02:42:0a:00:01:0c. */
-export function macOf(ip: string): string {
-  let mac = "02:42";
-  for (const byte of ip.split(".")) mac += `:${hex[Number(byte)]}`;
-  return mac;
-}
+const hex = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
 
 /** The address for which one of Skep's MAC addresses stands. */
 export function ipOf(mac: string): string | undefined {

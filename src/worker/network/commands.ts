@@ -1,7 +1,7 @@
 // Turns changes into command lines, with as few calls of each program as possible. Every word is made from parsed
 // values.
 
-import { macOf } from "./address.js";
+import { macOf } from "../../model/index.js";
 import { balancerPlans } from "./balancer/commands.js";
 import { type Batch, lines, nft, type Plan, parallel } from "./batch.js";
 import { without } from "./collections.js";

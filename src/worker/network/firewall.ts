@@ -1,6 +1,7 @@
 // Skep's rules in the host's firewall. The rules never change, only their sets do.
 
-import { macOf, macRangeOf } from "./address.js";
+import { macOf } from "../../model/index.js";
+import { macRangeOf } from "./address.js";
 import { type Batch, nft, optional } from "./batch.js";
 import { grouped } from "./collections.js";
 import { hostGatewayChains, untrackedRule } from "./gateway/rules.js";

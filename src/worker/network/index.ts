@@ -36,7 +36,6 @@
  * extend kernel.ts and each file of the diagram, and then sim/cluster/kernel.ts.
  */
 
-export { macOf } from "./address.js";
 export type { ContainerHost } from "./attach/adapt.js";
 export { Attachments } from "./attach/attachments.js";
 export type { Balancer, BalancerChange, BalancerInterface, BalancerRules } from "./balancer/tables.js";

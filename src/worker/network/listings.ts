@@ -1,6 +1,7 @@
 // Reads the lists of `ip`, `bridge`, `nft` and `iptables` into tables. Entries of other programs are skipped.
 
-import { ipOf, macOf } from "./address.js";
+import { macOf } from "../../model/index.js";
+import { ipOf } from "./address.js";
 import { balancerOf } from "./balancer/listings.js";
 import { type Batch, listInBalancer, listTable } from "./batch.js";
 import { grouped, isSameSet } from "./collections.js";

@@ -1,9 +1,9 @@
 // Turns rows into tables, tables into changes, changes into command lines, and the kernel's lists back into tables.
 
 import { describe, expect, test } from "vitest";
+import { macOf } from "../../../src/model/index.js";
 import { SeededRandom } from "../../../src/sim/index.js";
 import type { FirewallRules, NetworkTable, Tables } from "../../../src/worker/index.js";
-import { macOf } from "../../../src/worker/network/address.js";
 import type { Plan } from "../../../src/worker/network/batch.js";
 import { planOf } from "../../../src/worker/network/commands.js";
 import { changesBetween } from "../../../src/worker/network/difference.js";

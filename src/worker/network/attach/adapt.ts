@@ -2,7 +2,7 @@
 // container, and newer engines ignore the MAC address of a later endpoint.
 
 import type { AttachedContainer } from "../../../engine/index.js";
-import { macOf } from "../address.js";
+import { macOf } from "../../../model/index.js";
 import { withoutSearchDomain } from "../dns/settings.js";
 import type { DefaultGateway } from "../host-ports/publishers.js";
 

@@ -11,11 +11,11 @@ import {
   attachmentsMax,
   type DnsSettings,
   deepEqual,
+  macOf,
   type NetworkAttacher,
   type Reservation,
 } from "../../../model/index.js";
 import type { EngineModules } from "../../engine-modules.js";
-import { macOf } from "../address.js";
 import { dnsOf } from "../dns/settings.js";
 import type { Networks } from "../networks.js";
 import { releaseNetworks } from "../release.js";

@@ -2,7 +2,7 @@
 // bridge that only stopped containers use. The new bridge has another id, so the engine would refuse to start them.
 
 import type { AttachedContainer, Engine } from "../../../engine/index.js";
-import { macOf } from "../address.js";
+import { macOf } from "../../../model/index.js";
 import type { Networks } from "../networks.js";
 
 /** One call replaces an endpoint, so a crash cannot lose its address or aliases. */

@@ -1,6 +1,6 @@
 // The command lines that make the balancer's namespace and change its tables.
 
-import { macOf } from "../address.js";
+import { macOf } from "../../../model/index.js";
 import { type Batch, inBalancer, lines, nft, optional, type Plan, parallel } from "../batch.js";
 import { senderLines } from "../client-address/rules.js";
 import { outboundGroup } from "../gateway/tables.js";

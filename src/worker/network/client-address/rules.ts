@@ -1,7 +1,6 @@
 // The balancer's rules and routes for connections that keep their client's address. Host ports always keep it.
 
-import { parseIpv4 } from "../../../model/index.js";
-import { macOf } from "../address.js";
+import { macOf, parseIpv4 } from "../../../model/index.js";
 import { outboundGroup, uplinkMark } from "../gateway/tables.js";
 import { aliasSubnet } from "../host-ports/tables.js";
 import type { Route, RoutingRule } from "../iproute.js";
