@@ -182,7 +182,6 @@ export type ContainerState =
       readonly oomKilled: boolean;
       /** The engine's own text; empty when there is none. */
       readonly error: string;
-      readonly finishedAt: string;
     };
 
 /** `none`: the container has no healthcheck. */

@@ -34,8 +34,8 @@ function container(state: ContainerState): Container {
 const running = (health: Health = "none"): ObservedContainer =>
   container({ kind: "running", pid: 7, startedAt: "2026-01-01T00:00:00Z", health });
 const exited = (exitCode: number, rest: { oomKilled?: boolean; error?: string } = {}): ObservedContainer =>
-  container({ kind: "exited", exitCode, oomKilled: false, error: "", finishedAt: "2026-01-01T00:00:00Z", ...rest });
-const dead = container({ kind: "dead", exitCode: 137, oomKilled: false, error: "", finishedAt: "" });
+  container({ kind: "exited", exitCode, oomKilled: false, error: "", ...rest });
+const dead = container({ kind: "dead", exitCode: 137, oomKilled: false, error: "" });
 const created = container({ kind: "created" });
 const paused = container({ kind: "paused", pid: 7, startedAt: "", health: "none" });
 const unknown: ObservedContainer = { kind: "unknown" };

@@ -79,7 +79,6 @@ function parseState(value: unknown): ContainerState {
         exitCode: count(json["ExitCode"]),
         oomKilled: json["OOMKilled"] === true,
         error: text(json["Error"]),
-        finishedAt: text(json["FinishedAt"]),
       };
     case "restarting":
     case "removing":
@@ -141,7 +140,7 @@ export function parseEvent(value: unknown): ContainerEvent | undefined {
   return { containerId, action: parseAction(text(json["Action"])), labels: textMap(actor["Attributes"]) };
 }
 
-function parseAction(action: string): ContainerEvent["action"] {
+export function parseAction(action: string): ContainerEvent["action"] {
   if (action.startsWith("health_status")) return "health";
   return passthroughActions.includes(action) ? (action as ContainerEvent["action"]) : "other";
 }

@@ -155,10 +155,8 @@ export function containerState({ phase }: EmbeddedContainer): ContainerState {
       const startedAt = rfc3339(phase.startedWallMs);
       return { kind: "running", pid: phase.pid, startedAt, health: phase.health?.status ?? "none" };
     }
-    case "exited": {
-      const finishedAt = rfc3339(phase.finishedWallMs);
-      return { kind: "exited", exitCode: phase.code, oomKilled: phase.oom, error: "", finishedAt };
-    }
+    case "exited":
+      return { kind: "exited", exitCode: phase.code, oomKilled: phase.oom, error: "" };
     default:
       return phase satisfies never;
   }

@@ -277,11 +277,6 @@ export class EmbeddedEngine implements Engine {
     return this.#images.all;
   }
 
-  /** Fails with Unavailable when the engine does not answer. */
-  async untilResponsive(signal: AbortSignal): Promise<void> {
-    await this.#process.enter(signal);
-  }
-
   /** How often a container changed, even if nothing could see it. */
   get changes(): number {
     return this.#containerTable.changes;

@@ -20,10 +20,6 @@ export class EventBuffer<T> {
     return this.#firstIndex + this.#items.length;
   }
 
-  get retained(): readonly T[] {
-    return this.#items;
-  }
-
   push(item: T): void {
     this.#items.push(item);
     // Half of the items are dropped at a time, so a push costs the same however long the record is.

@@ -1,5 +1,6 @@
 // The embedded engine's events about containers, with Docker's names.
 
+import { parseAction } from "../docker/container.js";
 import type { ContainerEvent } from "../engine.js";
 import type { ContainerChange, EmbeddedContainer } from "./container.js";
 
@@ -27,22 +28,8 @@ export function eventForChange(
   }
 }
 
-const passthroughActions: readonly string[] = [
-  "create",
-  "start",
-  "die",
-  "destroy",
-  "oom",
-] satisfies ContainerEvent["action"][];
-
 export function toContainerEvent({ container, action }: EngineEvent): ContainerEvent {
-  const known = passthroughActions.includes(action) ? (action as ContainerEvent["action"]) : undefined;
-  const labels = container.config.Labels;
-  return {
-    containerId: container.id,
-    action: action.startsWith("health_status") ? "health" : (known ?? "other"),
-    labels,
-  };
+  return { containerId: container.id, action: parseAction(action), labels: container.config.Labels };
 }
 
 /** Whether all `wanted` labels exist; "" accepts any value. */

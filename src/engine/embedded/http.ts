@@ -67,7 +67,7 @@ export async function handleEmbedded(engine: EmbeddedEngine, request: EmbeddedRe
     for (const [method, pattern, handler] of routes) {
       const match = method === request.method ? pattern.exec(path) : null;
       if (!match) continue;
-      await engine.untilResponsive(request.signal);
+      await engine.ping(request.signal);
       const name = decodeURIComponent(match[1] ?? "");
       return await handler({ engine, query: new URLSearchParams(request.query), signal: request.signal, name });
     }
@@ -177,7 +177,8 @@ async function* eventBytes(
     // As in Docker, `until` alone also asks for earlier events.
     const from = sinceMs === undefined && untilMs === Number.POSITIVE_INFINITY ? engine.nextEvent : 0;
     for await (const event of engine.eventStream(from, untilMs > engine.clock.now(), end.signal)) {
-      if (event.wallMs >= (sinceMs ?? 0) && event.wallMs <= untilMs && matches(event)) yield encoded(eventJson(event));
+      if (event.wallMs >= (sinceMs ?? 0) && event.wallMs <= untilMs && matches(event))
+        yield new TextEncoder().encode(eventJson(event));
     }
   } catch (error) {
     // The requested time is over, which is not a failure.
@@ -208,10 +209,6 @@ function imageId(engine: EmbeddedEngine, container: EmbeddedContainer): string {
 /** Docker's loose reading of a boolean in a query. */
 function isTrue(value: string | null): boolean {
   return value !== null && !["", "0", "no", "false", "none"].includes(value.toLowerCase());
-}
-
-function encoded(text: string): Uint8Array {
-  return new TextEncoder().encode(text);
 }
 
 function json(value: object): EmbeddedResponse {

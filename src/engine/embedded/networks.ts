@@ -31,7 +31,7 @@ export class LocalNetworks {
   remove(id: string, containers: readonly EmbeddedContainer[]): void {
     const network = this.#all.get(id);
     if (!network) return;
-    if (containers.some((container) => container.phase.kind === "running" && isAttachedTo(container, id))) {
+    if (containers.some((container) => container.phase.kind === "running" && networkIds(container).includes(id))) {
       const why = `error while removing network: network ${network.name} id ${id} has active endpoints`;
       throw new SwarmError("PermissionDenied", why);
     }
@@ -45,10 +45,6 @@ export class LocalNetworks {
       if (!this.#all.has(id)) throw new SwarmError("NotFound", `network ${id} not found`);
     }
   }
-}
-
-function isAttachedTo(container: EmbeddedContainer, id: string): boolean {
-  return networkIds(container).includes(id);
 }
 
 function networkIds({ config }: EmbeddedContainer): readonly string[] {

@@ -7,7 +7,7 @@ import { type Network, networkFilter, parseFilters } from "./filters.js";
 const networks: readonly Network[] = ["bridge", "host", "none"].map((name) => ({
   name,
   driver: name === "none" ? "null" : name,
-  id: toHex(name).padEnd(64, "0"),
+  id: Buffer.from(name).toString("hex").padEnd(64, "0"),
 }));
 
 /** By path: the answers for the list and for a single object. */
@@ -50,8 +50,4 @@ function networkJson({ name, driver, id }: Network): object {
     Options: {},
     Labels: {},
   };
-}
-
-function toHex(text: string): string {
-  return Array.from(new TextEncoder().encode(text), (byte) => byte.toString(16)).join("");
 }

@@ -30,17 +30,17 @@ describe("container states", () => {
     [
       "exited",
       { Status: "exited", ...ended, ExitCode: 3 },
-      { kind: "exited", exitCode: 3, oomKilled: false, error: "", finishedAt: "f" },
+      { kind: "exited", exitCode: 3, oomKilled: false, error: "" },
     ],
     [
       "killed for its memory",
       { Status: "exited", ...ended, ExitCode: 137, OOMKilled: true },
-      { kind: "exited", exitCode: 137, oomKilled: true, error: "", finishedAt: "f" },
+      { kind: "exited", exitCode: 137, oomKilled: true, error: "" },
     ],
     [
       "dead, in the engine's words",
       { Status: "dead", ...ended, ExitCode: 128, Error: "no such device" },
-      { kind: "dead", exitCode: 128, oomKilled: false, error: "no such device", finishedAt: "f" },
+      { kind: "dead", exitCode: 128, oomKilled: false, error: "no such device" },
     ],
     ["with an unknown status", { Status: "dreaming" }, { kind: "created" }],
     ["absent", undefined, { kind: "created" }],
