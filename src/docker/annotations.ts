@@ -1,18 +1,13 @@
 // An object's name and labels, which are part of the spec in Docker's JSON.
 
 import type { Annotations } from "../gen/skep/v1/specs.js";
-import { custom, type Labels } from "./fields.js";
+import { custom, type Labels, text } from "./fields.js";
 import type { Reader } from "./json/reader.js";
 import { sortedMapOrEmpty } from "./json/write.js";
 import { table } from "./table.js";
 
 const struct = table("swarm.Annotations", {
-  Name: custom(
-    "name",
-    "string",
-    (from, name) => from.text(name),
-    (value) => value,
-  ),
+  Name: text("name", { shown: true }),
   Labels: custom("labels", "map", (from, name) => from.textMap(name), sortedMapOrEmpty),
 });
 

@@ -28,6 +28,7 @@ import {
   smallCount,
   struct,
   text,
+  writeOnlyText,
 } from "./fields.js";
 import { encodeBase64 } from "./json/base64.js";
 import { Reader } from "./json/reader.js";
@@ -68,20 +69,8 @@ const caConfig = table("swarm.CAConfig", {
   NodeCertExpiry: duration("nodeCertExpiry"),
   ExternalCAs: objects("externalCas", externalCa),
   /** As PEM. Certificate and key can be sent, but are never shown. */
-  SigningCACert: custom(
-    "signingCaCert",
-    "string",
-    (from, name) => from.text(name),
-    (): string | undefined => undefined,
-    { since: "1.30" },
-  ),
-  SigningCAKey: custom(
-    "signingCaKey",
-    "string",
-    (from, name) => from.text(name),
-    (): string | undefined => undefined,
-    { since: "1.30" },
-  ),
+  SigningCACert: writeOnlyText("signingCaCert", { since: "1.30" }),
+  SigningCAKey: writeOnlyText("signingCaKey", { since: "1.30" }),
   ForceRotate: count("forceRotate", { since: "1.30" }),
 });
 export type CAConfig = JsonOf<typeof caConfig>;

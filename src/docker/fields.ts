@@ -40,6 +40,13 @@ export const text = plain<string, string>(
   (from, name) => from.text(name),
   (value) => value || undefined,
 );
+/** A text that a client may send, and that no answer shows. */
+export const writeOnlyText = plain<string, string>(
+  "string",
+  (from, name) => from.text(name),
+  () => undefined,
+);
+
 export const flag = plain<boolean, boolean>(
   "bool",
   (from, name) => from.flag(name),
@@ -245,3 +252,7 @@ export const encodedSeparately = <Json>(go: string, table: AnyTable): Field<"", 
     () => undefined as Json,
     { table },
   );
+
+/** A struct that is encoded from a part of the row. */
+export const nested = <Row, T extends AnyTable>(table: T, part: (row: Row) => Encodable<T>) =>
+  computed(table.go, (row: Row): JsonOf<T> => encode(table, part(row)), { table });

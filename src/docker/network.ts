@@ -3,9 +3,9 @@
 import type { Network as NetworkRow } from "../gen/skep/v1/objects.js";
 import type { IpamConfig, NetworkSpec } from "../gen/skep/v1/specs.js";
 import { ipv4Config, ipv6Of } from "../model/index.js";
-import { computed, flag, type Labels, map, objects, optionalFlag, struct, text } from "./fields.js";
+import { computed, flag, type Labels, map, nested, objects, optionalFlag, struct, text } from "./fields.js";
 import type { Reader } from "./json/reader.js";
-import { sortedMapOrEmpty, timeText } from "./json/write.js";
+import { sortedMap, sortedMapOrEmpty, timeText } from "./json/write.js";
 import { meta } from "./meta.js";
 import { decode, encode, type JsonOf, table } from "./table.js";
 import { type Driver, driver } from "./task-spec.js";
@@ -130,7 +130,7 @@ function configsOf({ spec, allocation }: NetworkRow): readonly IpamConfig[] {
 
 const ipam = table("network.IPAM", {
   Driver: computed("string", ({ spec }: NetworkRow) => (spec ? spec.ipamDriver || "default" : "")),
-  Options: computed("map", ({ spec }: NetworkRow) => mapOrNull(spec?.ipamOptions)),
+  Options: computed("map", ({ spec }: NetworkRow) => sortedMap(spec?.ipamOptions) ?? null),
   Config: computed(
     "[]network.IPAMConfig",
     (row: NetworkRow) => configsOf(row).map((config) => encode(ipamConfig, config)),
@@ -146,24 +146,18 @@ export const network = table("network.Inspect", {
   Driver: computed("string", ({ row }: NetworkDetails) => row.driver),
   EnableIPv4: computed("bool", () => true as boolean),
   EnableIPv6: computed("bool", ({ row }: NetworkDetails) => row.spec?.ipv6 ?? false),
-  IPAM: computed("network.IPAM", ({ row }: NetworkDetails) => encode(ipam, row), { table: ipam }),
+  IPAM: nested(ipam, ({ row }: NetworkDetails) => row),
   Internal: computed("bool", ({ row }: NetworkDetails) => row.spec?.internal ?? false),
   Attachable: computed("bool", ({ row }: NetworkDetails) => row.spec?.attachable ?? false),
   Ingress: computed("bool", ({ row }: NetworkDetails) => row.spec?.ingress ?? false),
-  ConfigFrom: computed(
-    "network.ConfigReference",
-    ({ row }: NetworkDetails) => encode(configReference, { network: row.nodeLocal?.configFrom ?? "" }),
-    {
-      table: configReference,
-    },
-  ),
+  ConfigFrom: nested(configReference, ({ row }: NetworkDetails) => ({ network: row.nodeLocal?.configFrom ?? "" })),
   ConfigOnly: computed("bool", () => false as boolean),
   Containers: computed("map", ({ containers }: NetworkDetails) => containers),
-  Options: computed("map", ({ row }: NetworkDetails) => mapOrNull(driverState(row))),
+  Options: computed("map", ({ row }: NetworkDetails) => sortedMap(driverState(row)) ?? null),
   /** Docker shows missing labels as null, but as an empty map on a node that takes part in the network. */
   Labels: computed("map", ({ row, containers }: NetworkDetails) => {
     if (row.predefined) return { "com.docker.swarm.predefined": "true" };
-    return containers ? sortedMapOrEmpty(row.labels) : mapOrNull(row.labels);
+    return containers ? sortedMapOrEmpty(row.labels) : (sortedMap(row.labels) ?? null);
   }),
   Peers: computed("[]any", ({ peers }: NetworkDetails) => peers),
   Services: computed("map", ({ services }: NetworkDetails) => services),
@@ -185,10 +179,6 @@ function driverState({ spec, allocation }: NetworkRow): Labels | undefined {
   return allocation ? { ...spec?.driverOptions, [vxlanIdsOption]: String(allocation.vni) } : spec?.driverOptions;
 }
 
-function mapOrNull(map: Labels | undefined): Labels | null {
-  return map === undefined || Object.keys(map).length === 0 ? null : sortedMapOrEmpty(map);
-}
-
 /** The same, but with the names that the swarm's own API uses for networks of tasks. */
 const swarmIpamConfig = table("swarm.IPAMConfig", {
   Subnet: text("subnet"),
@@ -201,11 +191,7 @@ interface SwarmIpam {
   readonly configs: readonly IpamConfig[];
 }
 const swarmIpam = table("swarm.IPAMOptions", {
-  Driver: computed(
-    "swarm.Driver",
-    ({ spec }: SwarmIpam): Driver => encode(driver, { name: spec.ipamDriver, options: spec.ipamOptions }),
-    { table: driver },
-  ),
+  Driver: nested(driver, ({ spec }: SwarmIpam) => ({ name: spec.ipamDriver, options: spec.ipamOptions })),
   Configs: computed(
     "[]swarm.IPAMConfig",
     ({ configs }: SwarmIpam) =>
@@ -242,12 +228,8 @@ const networkSpec = table("swarm.NetworkSpec", {
 const swarmNetwork = table("swarm.Network", {
   ID: computed("string", ({ id }: NetworkRow) => id),
   Meta: meta,
-  Spec: computed("swarm.NetworkSpec", (row: NetworkRow) => encode(networkSpec, row), { table: networkSpec }),
-  DriverState: computed(
-    "swarm.Driver",
-    (row: NetworkRow): Driver => encode(driver, { name: row.driver, options: driverState(row) ?? {} }),
-    { table: driver },
-  ),
+  Spec: nested(networkSpec, (row: NetworkRow) => row),
+  DriverState: nested(driver, (row: NetworkRow) => ({ name: row.driver, options: driverState(row) ?? {} })),
   IPAMOptions: computed(
     "*swarm.IPAMOptions",
     (row: NetworkRow) => {
@@ -266,7 +248,7 @@ export interface AttachedNetwork {
   readonly addresses: readonly string[];
 }
 export const networkAttached = table("swarm.NetworkAttachment", {
-  Network: computed("swarm.Network", ({ row }: AttachedNetwork) => encode(swarmNetwork, row), { table: swarmNetwork }),
+  Network: nested(swarmNetwork, ({ row }: AttachedNetwork) => row),
   Addresses: computed("[]string", ({ addresses }: AttachedNetwork) => (addresses.length > 0 ? addresses : undefined)),
 });
 export type NetworkAttachment = JsonOf<typeof networkAttached>;

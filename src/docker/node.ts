@@ -7,7 +7,7 @@ import type { Allowances, NodeSpec as NodeSpecModel } from "../gen/skep/v1/specs
 import { allowances } from "../model/index.js";
 import { nodeAnnotations } from "./annotations.js";
 import { availabilityNames, enumName, nodeStateNames, parseEnum, roleNames } from "./enum-names.js";
-import { computed, custom, enumField, map, objects, skepOnly, struct, text } from "./fields.js";
+import { computed, custom, enumField, map, nested, objects, skepOnly, struct, text } from "./fields.js";
 import type { Reader } from "./json/reader.js";
 import { type Nanoseconds, nanoseconds } from "./json/write.js";
 import { meta, tlsInfo } from "./meta.js";
@@ -131,13 +131,9 @@ const noDescription = { hostname: "" } as DescriptionModel;
 export const node = table("swarm.Node", {
   ID: computed("string", ({ id }: NodeRow) => id),
   Meta: meta,
-  Spec: computed("swarm.NodeSpec", ({ spec }: NodeRow) => encode(nodeSpec, spec ?? noSpec), { table: nodeSpec }),
-  Description: computed(
-    "swarm.NodeDescription",
-    ({ description }: NodeRow) => encode(nodeDescription, description ?? noDescription),
-    { table: nodeDescription },
-  ),
-  Status: computed("swarm.NodeStatus", (row: NodeRow) => encode(nodeStatus, row), { table: nodeStatus }),
+  Spec: nested(nodeSpec, ({ spec }: NodeRow) => spec ?? noSpec),
+  Description: nested(nodeDescription, ({ description }: NodeRow) => description ?? noDescription),
+  Status: nested(nodeStatus, (row: NodeRow) => row),
   /** Only on managers. */
   ManagerStatus: computed("*swarm.ManagerStatus", (): ManagerStatus | undefined => undefined, { table: managerStatus }),
 });

@@ -4,7 +4,7 @@ import { SwarmError } from "../base/index.js";
 import type { Payload as PayloadRow } from "../gen/skep/v1/objects.js";
 import type { PayloadSpec as SpecModel } from "../gen/skep/v1/specs.js";
 import { annotations } from "./annotations.js";
-import { computed, custom, map, object, text } from "./fields.js";
+import { computed, custom, map, nested, object, text } from "./fields.js";
 import { decodeBase64, encodeBase64 } from "./json/base64.js";
 import type { Reader } from "./json/reader.js";
 import { meta } from "./meta.js";
@@ -33,16 +33,12 @@ const head = { ID: computed("string", ({ id }: PayloadRow) => id), Meta: meta };
 
 export const secret = table("swarm.Secret", {
   ...head,
-  Spec: computed("swarm.SecretSpec", ({ spec }: PayloadRow) => encode(secretSpec, spec ?? noSpec), {
-    table: secretSpec,
-  }),
+  Spec: nested(secretSpec, ({ spec }: PayloadRow) => spec ?? noSpec),
 });
 
 export const config = table("swarm.Config", {
   ...head,
-  Spec: computed("swarm.ConfigSpec", ({ spec }: PayloadRow) => encode(configSpec, spec ?? noSpec), {
-    table: configSpec,
-  }),
+  Spec: nested(configSpec, ({ spec }: PayloadRow) => spec ?? noSpec),
 });
 
 export type PayloadKind = "secret" | "config";
