@@ -8,7 +8,7 @@ import { tableMismatch } from "../../src/sim/cluster/checks/network-tables.js";
 import { misroutedPacket } from "../../src/sim/cluster/checks/packets.js";
 import { SimCluster, type SimClusterOptions } from "../../src/sim/cluster/index.js";
 import { SimKernel } from "../../src/sim/cluster/kernel.js";
-import { SimProgram } from "../../src/sim/cluster/program.js";
+import { SimProgram } from "../../src/sim/program.js";
 import type { Transaction } from "../../src/store/index.js";
 import { type Change, MemoryState } from "../../src/worker/index.js";
 

@@ -19,10 +19,10 @@ import {
 import { noopSealer, type Transport } from "../../src/raft/index.js";
 import { SimHost } from "../../src/sim/cluster/host.js";
 import { simPki } from "../../src/sim/cluster/pki.js";
-import { SimProgram } from "../../src/sim/cluster/program.js";
 import { User } from "../../src/sim/cluster/user.js";
 import { watchedDisk } from "../../src/sim/cluster/watched-disk.js";
 import { SeededRandom, SimDisk, VirtualClock } from "../../src/sim/index.js";
+import { SimProgram } from "../../src/sim/program.js";
 import { newestLevel, type Writer } from "../../src/store/index.js";
 import { ManagerLinks } from "./manager-links.js";
 

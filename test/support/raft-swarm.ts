@@ -80,7 +80,7 @@ export function aSwarm({
   /** Starts a member, and ends its earlier run if there is one. */
   const begin = (id: number, { disk = disks.get(id) ?? new SimDisk({ clock }), ...options }: MemberChange = {}) => {
     const lines = machine?.(id) ?? new LineStateMachine(5);
-    processes.get(id)?.end();
+    processes.get(id)?.kill();
     const simProcess = new SimProcess(clock);
     const member = new RaftMember(
       {

@@ -5,7 +5,7 @@
 import { type Clock, messageOf, onAbort, SwarmError } from "../../base/index.js";
 import type { ManagerPeer } from "../../gen/skep/v1/dispatcher.js";
 import type { Connection } from "../../worker/index.js";
-import type { SimProgram } from "./program.js";
+import type { SimProgram } from "../program.js";
 
 /** If a manager has not answered by then, the next one is asked, too. */
 const dialTimeoutMs = 250;

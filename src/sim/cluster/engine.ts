@@ -2,7 +2,7 @@
 // the program dies before the answer.
 
 import type { Engine } from "../../engine/index.js";
-import type { SimProgram } from "./program.js";
+import type { SimProgram } from "../program.js";
 
 /** Called for each call that changes something, with the call's name and the container's name or id, or the image. */
 export type OnEngineCall = (verb: "pull" | "create" | "start" | "stop" | "kill" | "remove", what: string) => void;

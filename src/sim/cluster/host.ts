@@ -15,13 +15,13 @@ import {
   Worker,
 } from "../../worker/index.js";
 import { OwnClock } from "../own-clock.js";
+import { SimProgram } from "../program.js";
 import type { SeededRandom } from "../random.js";
 import { type LocalManager, SimConnector } from "./connector.js";
 import { engineSeenBy, type OnEngineCall } from "./engine.js";
 import { SimKernel } from "./kernel.js";
 import { type Accept, type Direction, Link, type LinkEvents } from "./link.js";
 import { simLog } from "./log.js";
-import { SimProgram } from "./program.js";
 
 /** The longest grace of the swarm, for a daemon that announced a restart, and some more. */
 const recoveryMs = 45_000;

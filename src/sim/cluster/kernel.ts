@@ -12,9 +12,9 @@ import {
   type NetworkTable,
   type Tables,
 } from "../../worker/index.js";
+import type { SimProgram } from "../program.js";
 import { SimBalancer } from "./balancer.js";
 import { SimGateways } from "./gateways.js";
-import type { SimProgram } from "./program.js";
 
 /** The time for one change: thousands are made in one call. */
 const changeMs = 0.1;

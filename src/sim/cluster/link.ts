@@ -4,7 +4,7 @@
 import { asError, type Clock, orAborted, Queue, SwarmError } from "../../base/index.js";
 import { AgentMessage, ManagerMessage } from "../../gen/skep/v1/dispatcher.js";
 import type { Connection } from "../../worker/index.js";
-import type { SimProgram } from "./program.js";
+import type { SimProgram } from "../program.js";
 import { type PublishAccept, publishOver } from "./publication.js";
 
 /** The maximum number of messages that may wait for a reader. */

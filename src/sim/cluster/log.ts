@@ -1,7 +1,7 @@
 // Logs of simulated programs. A dead program logs nothing, and errors of living ones are reported.
 
 import type { Log, LogFields } from "../../base/index.js";
-import type { SimProgram } from "./program.js";
+import type { SimProgram } from "../program.js";
 
 export function watchedLog(
   log: Log,

@@ -10,12 +10,12 @@ import { defaultAddressPool, defaultDataPathPort, defaultSubnetSize, initialClus
 import { LogDamagedError } from "../../raft/index.js";
 import { newestLevel, type Store } from "../../store/index.js";
 import { SimDisk, type Survival } from "../disk.js";
+import type { SimProgram } from "../program.js";
 import { placeToFlip } from "../raft/flip.js";
 import type { SeededRandom } from "../random.js";
 import type { Accepted } from "./link.js";
 import { maintainMembership } from "./membership.js";
 import { type Bootstrap, type MachineEnvironment, newProcess, type Process } from "./process.js";
-import type { SimProgram } from "./program.js";
 
 /** The time for one write to the disk and its sync: a good SSD. */
 export const diskMs = 0.5;

@@ -6,9 +6,9 @@ import { type KnownManager, Manager, type ManagerOptions, type NewSwarm } from "
 import { noopSealer } from "../../raft/index.js";
 import type { Transaction } from "../../store/index.js";
 import type { SimDisk } from "../disk.js";
+import { SimProgram } from "../program.js";
 import { simLog } from "./log.js";
 import { firstManager } from "./network.js";
-import { SimProgram } from "./program.js";
 import type { RaftLines } from "./raft-lines.js";
 import { type OnWritten, recordedWriter } from "./recorder.js";
 import { watchedDisk } from "./watched-disk.js";

@@ -2,7 +2,7 @@
 
 import { asError, Queue, SwarmError } from "../../base/index.js";
 import { LogBatch } from "../../gen/skep/v1/logs.js";
-import type { SimProgram } from "./program.js";
+import type { SimProgram } from "../program.js";
 
 /** One batch that is sent, and one that is read. */
 const queueMax = 2;

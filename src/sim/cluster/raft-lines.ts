@@ -6,8 +6,8 @@ import { Message } from "../../gen/skep/raft/v1/messages.js";
 import type { Manager } from "../../manager/index.js";
 import type { ProbeOutcome, Transport } from "../../raft/index.js";
 import { type Mix, Mixer } from "../mix.js";
+import type { SimProgram } from "../program.js";
 import type { SeededRandom } from "../random.js";
-import type { SimProgram } from "./program.js";
 
 /** A line without faults. */
 export const faultFreeMix: Mix = { loss: 0, repeat: 0, delayMsMax: 0, isUnordered: false, lies: 0 };

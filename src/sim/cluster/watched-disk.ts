@@ -2,7 +2,7 @@
 // operation.
 
 import type { Disk, DiskFile } from "../../base/index.js";
-import type { SimProgram } from "./program.js";
+import type { SimProgram } from "../program.js";
 
 export interface DiskEvents {
   readonly onSynced: () => void;

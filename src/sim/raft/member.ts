@@ -79,7 +79,7 @@ export class SimMember implements Endpoint {
   }
 
   get isRunning(): boolean {
-    return this.#process !== undefined && !this.#process.isOver && !this.#hasFailed;
+    return this.#process !== undefined && !this.#process.isDead && !this.#hasFailed;
   }
 
   get isPaused(): boolean {
@@ -112,23 +112,23 @@ export class SimMember implements Endpoint {
     this.#leadingTerm = undefined;
     this.#hasFailed = false;
     member.onLeadership(({ leading, term }) => {
-      if (!simProcess.isOver) this.#leadingTerm = leading ? term : undefined;
+      if (!simProcess.isDead) this.#leadingTerm = leading ? term : undefined;
     });
-    member.onFatal((error) => simProcess.isOver || this.#failed(error));
+    member.onFatal((error) => simProcess.isDead || this.#failed(error));
     [this.#process, this.#member, this.#machine] = [simProcess, member, machine];
     member.start().then(
       () => {
-        if (!simProcess.isOver) this.mayBeDamaged = false;
+        if (!simProcess.isDead) this.mayBeDamaged = false;
       },
-      (error: unknown) => simProcess.isOver || this.#refused(error),
+      (error: unknown) => simProcess.isDead || this.#refused(error),
     );
   }
 
   #newMachine(simProcess: SimProcess): WriteList {
     const { checks } = this.#modules;
     return new WriteList(
-      (entry, text, before) => simProcess.isOver || checks.applied(this.id, entry, text, before),
-      (writes) => simProcess.isOver || checks.restored(this.id, writes),
+      (entry, text, before) => simProcess.isDead || checks.applied(this.id, entry, text, before),
+      (writes) => simProcess.isDead || checks.restored(this.id, writes),
     );
   }
 
@@ -171,7 +171,7 @@ export class SimMember implements Endpoint {
 
   /** The machine loses power, or only the process dies. */
   crash(survival: Survival | "kill"): void {
-    this.#process?.end();
+    this.#process?.kill();
     this.#hasFailed = false;
     if (survival === "kill") this.disk.kill();
     else this.disk.crash(survival, this.#modules.random);
@@ -183,12 +183,12 @@ export class SimMember implements Endpoint {
     if (simProcess === this.#stopping) return;
     this.#stopping = simProcess;
     const ended = (): void => {
-      if (simProcess?.isOver !== false) return;
+      if (simProcess?.isDead !== false) return;
       this.crash("kill");
       onStopped();
     };
     this.#member?.stop().then(ended, (error: unknown) => {
-      if (!simProcess?.isOver) this.#modules.onBug(error as Error);
+      if (!simProcess?.isDead) this.#modules.onBug(error as Error);
       ended();
     });
   }
@@ -269,7 +269,7 @@ export class SimMember implements Endpoint {
   #ended(): void {
     const [simProcess, member] = [this.#process, this.#member];
     this.#hasFailed = true;
-    simProcess?.end();
+    simProcess?.kill();
     const again = (): void => {
       if (simProcess !== this.#process || !this.#hasFailed) return;
       this.crash("kill");

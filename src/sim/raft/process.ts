@@ -2,24 +2,14 @@
 
 import type { Clock, Timer } from "../../base/index.js";
 import { OwnClock } from "../own-clock.js";
+import { SimProgram } from "../program.js";
 
-export class SimProcess implements Clock {
-  readonly #clock: Clock;
+export class SimProcess extends SimProgram implements Clock {
   readonly #own: OwnClock;
-  #waiting: (() => void)[] | undefined;
-  #isStopped = false;
 
   constructor(clock: Clock) {
-    this.#clock = clock;
+    super("raft member", clock);
     this.#own = new OwnClock(clock);
-  }
-
-  get isOver(): boolean {
-    return this.#isStopped;
-  }
-
-  get isPaused(): boolean {
-    return this.#waiting !== undefined;
   }
 
   now(): number {
@@ -32,28 +22,6 @@ export class SimProcess implements Clock {
 
   after(delayMs: number, fn: () => void): Timer {
     return this.#own.after(delayMs, () => this.run(fn));
-  }
-
-  /** Runs `fn` now, after the pause or, if the process has ended, never. */
-  run(fn: () => void): void {
-    if (this.#isStopped) return;
-    if (this.#waiting) this.#waiting.push(fn);
-    else fn();
-  }
-
-  pause(): void {
-    this.#waiting ??= [];
-  }
-
-  resume(): void {
-    const waiting = this.#waiting ?? [];
-    this.#waiting = undefined;
-    for (const fn of waiting) this.#clock.after(0, () => this.run(fn));
-  }
-
-  end(): void {
-    this.#isStopped = true;
-    this.#waiting = undefined;
   }
 
   /** Changes its speed: a millisecond of its own takes `rate`; 1 is correct. */
