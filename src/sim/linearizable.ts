@@ -24,8 +24,6 @@ export interface Model<State, Input, Output> {
   stateKey(state: State): string;
   /** Operations with different keys are independent, and are checked separately. */
   keyOf?(input: Input): string;
-  /** Compares two outputs; Object.is when absent. */
-  isSame?(a: Output, b: Output): boolean;
 }
 
 export type Linearizability =
@@ -144,7 +142,7 @@ class Search<State, Input, Output> {
       const operation = this.#operations[at];
       if (!operation) continue;
       const { state, output } = this.#model.apply(this.#state, operation.input);
-      if (operation.returned && !this.#isSame(operation.returned.output, output)) continue;
+      if (operation.returned && !Object.is(operation.returned.output, output)) continue;
       const without = this.#withoutAfter(operation, state, output);
       if (without === "wasted") continue;
       this.#unlink(at);
@@ -181,7 +179,7 @@ class Search<State, Input, Output> {
     const key = model.stateKey(state);
     if (!returned && key === model.stateKey(this.#state)) return "wasted";
     const without = this.#without && model.apply(this.#without.state, input);
-    const isSeen = without && returned && !this.#isSame(without.output, output);
+    const isSeen = without && returned && !Object.is(without.output, output);
     if (without && !isSeen && model.stateKey(without.state) === key) return "wasted";
     if (!returned) return likelyAt === undefined ? { state: this.#state } : undefined;
     return isSeen ? undefined : without;
@@ -193,10 +191,6 @@ class Search<State, Input, Output> {
     this.#last = lastBefore;
     this.#without = withoutBefore;
     if (this.#operations[at]?.returned) this.#knownLeft += 1;
-  }
-
-  #isSame(a: Output, b: Output): boolean {
-    return this.#model.isSame ? this.#model.isSame(a, b) : Object.is(a, b);
   }
 
   /** Identifies the operations without a position: the skipped ones, and all after the last one placed. */

@@ -5,7 +5,7 @@ import { asError, type Clock, orAborted, Queue, SwarmError } from "../../base/in
 import { AgentMessage, ManagerMessage } from "../../gen/skep/v1/dispatcher.js";
 import type { Connection } from "../../worker/index.js";
 import type { SimProgram } from "../program.js";
-import { type PublishAccept, publishOver } from "./publication.js";
+import { connectionLost, type PublishAccept, publishOver } from "./publication.js";
 
 /** The maximum number of messages that may wait for a reader. */
 const queueMax = 10_000;
@@ -288,8 +288,4 @@ class Wire {
   #checkMessageSize(bytes: Uint8Array, who: string): void {
     if (bytes.length > messageBytesMax) this.#events.wrong(`${who} sent ${bytes.length} bytes in one message`);
   }
-}
-
-function connectionLost(): SwarmError {
-  return new SwarmError("Unavailable", "the connection broke off");
 }

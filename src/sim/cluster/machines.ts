@@ -201,8 +201,7 @@ export class Machines {
 
   /** The clock of a machine, whatever runs on it. */
   #clockOf(name: string): OwnClock {
-    const clock = getOrInsert(this.#clocks, name, () => new OwnClock(this.#modules.clock));
-    return clock;
+    return getOrInsert(this.#clocks, name, () => new OwnClock(this.#modules.clock));
   }
 
   /**

@@ -87,6 +87,6 @@ async function* read(batches: AsyncIterable<LogBatch>, onDone: () => void): Asyn
   }
 }
 
-function connectionLost(): SwarmError {
+export function connectionLost(): SwarmError {
   return new SwarmError("Unavailable", "the connection broke off");
 }

@@ -161,17 +161,14 @@ class Run {
     cluster.disturb();
     cluster.trace.say("simulation", "all faults are over");
     this.#endedMs = cluster.clock.monotonic();
+    const withStatus = (error: unknown): never => {
+      throw new Error(`${messageOf(error)}: ${statusSummary(cluster).join("; ")}`, { cause: error });
+    };
     await cluster
       .eventually("every request is answered", () => this.#outstanding.size === 0, requestMaxMs)
-      .catch((error: unknown) => {
-        throw new Error(`${messageOf(error)}: ${statusSummary(cluster).join("; ")}`, { cause: error });
-      });
+      .catch(withStatus);
     this.#throwOnRejectedRequests();
-    await cluster
-      .eventually("every node is back", () => this.#areNodesBack(), nodesReturnMaxMs)
-      .catch((error: unknown) => {
-        throw new Error(`${messageOf(error)}: ${statusSummary(cluster).join("; ")}`, { cause: error });
-      });
+    await cluster.eventually("every node is back", () => this.#areNodesBack(), nodesReturnMaxMs).catch(withStatus);
     for (const [name, candidates] of this.#model.uncertain) {
       this.#model.known(name, resolveCandidate(name, candidates, cluster));
     }

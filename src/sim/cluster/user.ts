@@ -75,12 +75,12 @@ export class User {
     await this.#request((control, requestId) => control.rotations.rollBack(requestId, "secret", name));
   }
 
-  async update(name: string, change: (spec: ServiceSpec) => ServiceSpec): Promise<void> {
+  async update(name: string, change: (spec: ServiceSpec) => ServiceSpec, rollback = false): Promise<void> {
     await this.#request(async (control, requestId) => {
       const service = findService(control.view, name);
       const spec = change(specOf(control.view, service));
       await control.services.update(requestId, service.id, versionOf(service), spec, {
-        rollback: false,
+        rollback,
         registryAuthFrom: "spec",
         nowMs: this.#modules.clock.now(),
       });
@@ -118,15 +118,8 @@ export class User {
     });
   }
 
-  async rollback(name: string): Promise<void> {
-    await this.#request(async (control, requestId) => {
-      const service = findService(control.view, name);
-      await control.services.update(requestId, service.id, versionOf(service), specOf(control.view, service), {
-        rollback: true,
-        registryAuthFrom: "spec",
-        nowMs: this.#modules.clock.now(),
-      });
-    });
+  rollback(name: string): Promise<void> {
+    return this.update(name, (spec) => spec, true);
   }
 
   async remove(name: string): Promise<void> {
