@@ -1,6 +1,6 @@
 // Reads a whole body as text, for answers that this node uses itself.
 
-import { readAll, SwarmError } from "../base/index.js";
+import { type Clock, readAll, SwarmError, within } from "../base/index.js";
 import type { ApiBody } from "./http.js";
 import type { EngineHttp, EngineRequest, EngineResponse } from "./modules.js";
 
@@ -13,16 +13,8 @@ export async function collect(body: ApiBody): Promise<string> {
 }
 
 function bodyChunks(body: ApiBody): AsyncIterable<Uint8Array> | Iterable<Uint8Array> {
-  switch (body.kind) {
-    case "bytes":
-      return [body.bytes];
-    case "pieces":
-      return body.pieces;
-    case "stream":
-      return body.stream;
-    default:
-      return body satisfies never;
-  }
+  if (body.kind === "bytes") return [body.bytes];
+  return body.kind === "pieces" ? body.pieces : body.stream;
 }
 
 export interface EngineText {
@@ -37,4 +29,18 @@ export async function fetchText(engine: EngineHttp, request: EngineRequest): Pro
 
 export async function withText({ status, body }: EngineResponse): Promise<EngineText> {
   return { status, text: await collect({ kind: "stream", stream: body }) };
+}
+
+/** Reads the JSON at a path of the engine, within a time limit. `send` makes the request. */
+export function readEngineJson<T>(
+  clock: Clock,
+  limitMs: number,
+  path: string,
+  send: (request: EngineRequest) => Promise<EngineText>,
+): Promise<T> {
+  return within(clock, limitMs, async (signal) => {
+    const { status, text } = await send({ method: "GET", path, query: "", signal });
+    if (status !== 200) throw new SwarmError("Unavailable", `the engine answered ${status} to ${path}`);
+    return JSON.parse(text) as T;
+  });
 }

@@ -1,12 +1,13 @@
 // Translates ids of this node's engine into names of networks. Clients find `host` in the engine's list, and use its id
 // in a service. The leader does not know that id, so this node adds the network's name to the request.
 
-import { SwarmError, within } from "../base/index.js";
+import { SwarmError } from "../base/index.js";
 import type { Network } from "../docker/index.js";
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
 import type { Call, SharedState } from "./call.js";
-import { fetchText } from "./collect.js";
+import { fetchText, readEngineJson } from "./collect.js";
 import type { ApiRequest } from "./http.js";
+import type { EngineRequest } from "./modules.js";
 import { swarmIdOf } from "./swarm-ids.js";
 import { swarmNetwork } from "./swarm-network.js";
 
@@ -93,17 +94,9 @@ interface EngineLookup {
 
 async function lookUpInEngine({ modules }: SharedState, id: string): Promise<EngineLookup> {
   try {
-    return await within(modules.clock, engineTimeoutMs, async (signal) => {
-      const { status, text } = await fetchText(modules.engine, {
-        method: "GET",
-        path: `/networks/${id}`,
-        query: "",
-        signal,
-      });
-      if (status !== 200) return {};
-      const network = JSON.parse(text) as Network;
-      return { name: network.Name, swarmId: swarmIdOf(network) };
-    });
+    const send = (request: EngineRequest) => fetchText(modules.engine, request);
+    const network = await readEngineJson<Network>(modules.clock, engineTimeoutMs, `/networks/${id}`, send);
+    return { name: network.Name, swarmId: swarmIdOf(network) };
   } catch {
     return {};
   }

@@ -1,9 +1,8 @@
 // The engine gives its own id to each network that the worker makes for the swarm, and sometimes its own name. This
 // index finds the swarm's id and name behind them, so that clients see one id and one name.
 
-import { SwarmError, within } from "../base/index.js";
 import type { Network } from "../docker/index.js";
-import { fetchText } from "./collect.js";
+import { fetchText, readEngineJson } from "./collect.js";
 import type { ApiModules } from "./modules.js";
 import { overlayIdOf, swarmIdOf, withoutIdSuffix } from "./swarm-ids.js";
 
@@ -76,10 +75,6 @@ export class NetworkAliases {
 
   #list(): Promise<readonly Network[]> {
     const { clock, engine } = this.#modules;
-    return within(clock, engineTimeoutMs, async (signal) => {
-      const { status, text } = await fetchText(engine, { method: "GET", path: "/networks", query: "", signal });
-      if (status !== 200) throw new SwarmError("Unavailable", `the engine answered ${status} to /networks`);
-      return JSON.parse(text) as readonly Network[];
-    });
+    return readEngineJson(clock, engineTimeoutMs, "/networks", (request) => fetchText(engine, request));
   }
 }

@@ -1,12 +1,12 @@
 // /_ping, /version, /info, /events and Skep's own status. The engine's answer comes with the cluster's part added.
 
-import { SwarmError, within } from "../../base/index.js";
 import { encodeClusterInfo, isBelow, type Peer, type SwarmInfo, toJson, versionMin } from "../../docker/index.js";
 import { NodeRole } from "../../gen/skep/v1/specs.js";
 import type { Control } from "../../manager/control/index.js";
 import type { Quorum } from "../../model/index.js";
 import { requestEngine } from "../ask-engine.js";
 import { type Call, type LeaderCall, type SharedState } from "../call.js";
+import { readEngineJson } from "../collect.js";
 import { swarmEventStream } from "../events/stream.js";
 import { type ApiResponse, emptyBody, jsonText, textBody } from "../http.js";
 import type { SwarmNodeState } from "../modules.js";
@@ -168,11 +168,7 @@ function clusterPart({ view }: Control): ClusterPart {
 /** The engine's own answer; undefined if it does not come in time. */
 async function engineJson(call: Call, path: string): Promise<Readonly<Record<string, unknown>> | undefined> {
   try {
-    return await within(call.shared.modules.clock, sectionTimeoutMs, async (signal) => {
-      const { status, text } = await requestEngine(call, { method: "GET", path, query: "", signal });
-      if (status !== 200) throw new SwarmError("Unavailable", `the engine answered ${status} to ${path}`);
-      return JSON.parse(text) as Readonly<Record<string, unknown>>;
-    });
+    return await readEngineJson(call.shared.modules.clock, sectionTimeoutMs, path, (get) => requestEngine(call, get));
   } catch {
     return undefined;
   }
