@@ -1,5 +1,6 @@
 // Rows as JSON. A row never changes, so it is encoded once.
 
+import { getOrInsert } from "../base/index.js";
 import {
   encodeCounts,
   encodeManagerStatus,
@@ -91,21 +92,13 @@ export class RowJsonCache {
   }
 
   #serviceSpec(revision: Revision): string {
-    let text = this.#serviceSpecs.get(revision);
-    if (text === undefined) {
-      text = revision.spec ? toJson(encodeServiceSpec(revision.spec)) : "{}";
-      this.#serviceSpecs.set(revision, text);
-    }
-    return text;
+    return getOrInsert(this.#serviceSpecs, revision, () =>
+      revision.spec ? toJson(encodeServiceSpec(revision.spec)) : "{}",
+    );
   }
 
   #taskSpec(revision: Revision): Uint8Array {
-    let bytes = this.#taskSpecs.get(revision);
-    if (bytes === undefined) {
-      bytes = bytesOf(toJson(encodeTaskSpec(revision.spec?.task)));
-      this.#taskSpecs.set(revision, bytes);
-    }
-    return bytes;
+    return getOrInsert(this.#taskSpecs, revision, () => bytesOf(toJson(encodeTaskSpec(revision.spec?.task))));
   }
 
   /** `basis`: other rows and values that the JSON depends on. */

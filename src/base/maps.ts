@@ -1,7 +1,10 @@
 // Maps whose values are lists, sets or other maps.
 
+/** A Map or a WeakMap. */
+type KeyedValues<Key, Value> = { get(key: Key): Value | undefined; set(key: Key, value: Value): unknown };
+
 /** The value of a key. If there is none, `make` makes it, and the map keeps it. */
-export function getOrInsert<Key, Value>(map: Map<Key, Value>, key: Key, make: () => NoInfer<Value>): Value {
+export function getOrInsert<Key, Value>(map: KeyedValues<Key, Value>, key: Key, make: () => NoInfer<Value>): Value {
   const value = map.get(key) ?? make();
   map.set(key, value);
   return value;
