@@ -1,11 +1,12 @@
 // `skep secret …` and `skep config …`, which have the same verbs.
 import type { PayloadKind } from "../../../docker/index.js";
 import type { Noun } from "../../command.js";
+import { rm } from "../rm.js";
 import { create } from "./create.js";
 import { history } from "./history.js";
 import { inspect } from "./inspect.js";
 import { ls } from "./ls.js";
-import { prune, rm } from "./rm.js";
+import { prune } from "./prune.js";
 import { rollback, rotate } from "./rotate.js";
 
 export const secret = payloadNoun("secret");

@@ -1,5 +1,6 @@
 // `skep service …`
 import type { Noun } from "../../command.js";
+import { rm } from "../rm.js";
 import { create } from "./create.js";
 import { exec } from "./exec.js";
 import { explain } from "./explain.js";
@@ -9,7 +10,6 @@ import { logs } from "./logs.js";
 import { ls } from "./ls.js";
 import { plan } from "./plan.js";
 import { ps } from "./ps.js";
-import { rm } from "./rm.js";
 import { rollback } from "./rollback.js";
 import { scale } from "./scale.js";
 import { stats } from "./stats.js";
@@ -18,5 +18,5 @@ import { update } from "./update.js";
 export const service: Noun = {
   name: "service",
   about: "Manage Swarm services",
-  verbs: [create, exec, explain, history, inspect, logs, ls, plan, ps, rm, rollback, scale, stats, update],
+  verbs: [create, exec, explain, history, inspect, logs, ls, plan, ps, rm("service"), rollback, scale, stats, update],
 };

@@ -1,27 +1,9 @@
-// `rm` and `prune` of secrets and configs: removes all versions, or the old versions.
+// `prune` of secrets and configs: removes the old versions.
 import type { PayloadKind } from "../../../docker/index.js";
 import { segment } from "../../client.js";
 import { someArguments, type Verb, verb } from "../../command.js";
 import { forEach } from "../../errors.js";
 import { fetchVersions } from "./history.js";
-
-export function rm(kind: PayloadKind): Verb {
-  return verb({
-    name: "rm",
-    aliases: ["remove"],
-    use: `${kind} [${kind}...]`.toUpperCase(),
-    about: `Remove one or more ${kind}s`,
-    args: someArguments,
-    offers: { names: [kind] },
-    flags: {},
-    async run({ args, client, world }) {
-      await forEach(args, async (name) => {
-        await client.delete(`/${kind}s/${segment(name)}`);
-        world.stdout.write(`${name}\n`);
-      });
-    },
-  });
-}
 
 export function prune(kind: PayloadKind): Verb {
   return verb({

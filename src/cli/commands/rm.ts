@@ -1,0 +1,23 @@
+// `rm` of services, secrets and configs. A secret or config loses all its versions.
+import type { PayloadKind } from "../../docker/index.js";
+import { segment } from "../client.js";
+import { someArguments, type Verb, verb } from "../command.js";
+import { forEach } from "../errors.js";
+
+export function rm(kind: PayloadKind | "service"): Verb {
+  return verb({
+    name: "rm",
+    aliases: ["remove"],
+    use: `${kind} [${kind}...]`.toUpperCase(),
+    about: `Remove one or more ${kind}s`,
+    args: someArguments,
+    offers: { names: [kind] },
+    flags: {},
+    async run({ args, client, world }) {
+      await forEach(args, async (name) => {
+        await client.delete(`/${kind}s/${segment(name)}`);
+        world.stdout.write(`${name}\n`);
+      });
+    },
+  });
+}
