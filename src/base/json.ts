@@ -23,3 +23,10 @@ export function errorMessageIn(text: string): string | undefined {
   const answer = tryParseJson(text);
   return isRecord(answer) && typeof answer["message"] === "string" ? answer["message"] : undefined;
 }
+
+export type Defined<T> = { [K in keyof T]?: Exclude<T[K], undefined> };
+
+/** Leaves out the fields that are undefined. */
+export function definedFields<const T extends object>(fields: T): Defined<T> {
+  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as Defined<T>;
+}

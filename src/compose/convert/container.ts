@@ -1,4 +1,5 @@
 // The ContainerSpec of a service.
+import { definedFields } from "../../base/index.js";
 import {
   type ContainerSpec,
   capabilitiesToCreate,
@@ -11,7 +12,7 @@ import { convertHostAccess, hasNoNewPrivileges } from "./host-access.js";
 import { convertMounts } from "./mounts.js";
 import { convertFileReferences, usePayload } from "./payloads.js";
 import { type Scope, stackLabels } from "./scope.js";
-import { definedFields, definedFieldsIfAny, sortedBy, type Value } from "./value.js";
+import { definedFieldsIfAny, sortedBy, type Value } from "./value.js";
 
 /** Secrets and configs have no ids yet. Skep's own fields are always present, because an absent field keeps its value. */
 export async function convertContainer(key: string, service: Value, scope: Scope): Promise<ContainerSpec> {

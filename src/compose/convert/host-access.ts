@@ -1,8 +1,9 @@
 // Devices, GPUs, privileges and namespaces of the host. A node must allow each of them.
+import { definedFields } from "../../base/index.js";
 import type { DeviceRequest, HostAccess } from "../../docker/index.js";
 import { resolvePath } from "../paths.js";
 import type { Scope } from "./scope.js";
-import { definedFields, type Value } from "./value.js";
+import { type Value } from "./value.js";
 
 export async function convertHostAccess(service: Value, scope: Scope): Promise<HostAccess> {
   const devices = service.at("devices").items;

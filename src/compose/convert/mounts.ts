@@ -1,9 +1,10 @@
 // The mounts of a service, from `volumes`, `volumes_from` and `tmpfs`.
+import { definedFields } from "../../base/index.js";
 import type { Mount, MountType, VolumeOptions } from "../../docker/index.js";
 import { checkDepth } from "../budget.js";
 import { quoted } from "../messages.js";
 import { isExternal, resourceName, type Scope, stackLabels } from "./scope.js";
-import { definedFields, definedFieldsIfAny, type Value } from "./value.js";
+import { definedFieldsIfAny, type Value } from "./value.js";
 
 export function convertMounts(service: Value, scope: Scope): readonly Mount[] {
   const own = service.at("volumes").items.map((mount) => convertMount(mount, scope));

@@ -1,11 +1,12 @@
 // The networks of a stack, and the names of each service in them.
+import { definedFields } from "../../base/index.js";
 import type { NetworkAttachmentConfig, NetworkCreateRequest } from "../../docker/index.js";
 import { parseSubnet, subnetText } from "../../model/index.js";
 import { placeText } from "../messages.js";
 import { child, entriesOf, itemsOf, textAt } from "../tree.js";
 import { dnsLabel, networkNameOf } from "./names.js";
 import { isExternal, resourceName, type Scope, stackLabels } from "./scope.js";
-import { definedFields, definedFieldsIfAny, sortedBy, type Value } from "./value.js";
+import { definedFieldsIfAny, sortedBy, type Value } from "./value.js";
 
 export interface StackNetwork {
   readonly name: string;

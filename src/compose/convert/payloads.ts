@@ -1,9 +1,10 @@
 // The secrets and configs of a stack, and their files in a container.
+import { definedFields } from "../../base/index.js";
 import type { Driver, FileTarget, Labels, PayloadKind } from "../../docker/index.js";
 import { placeText } from "../messages.js";
 import { payloadNameOf } from "./names.js";
 import { isExternal, type Scope, stackLabels } from "./scope.js";
-import { definedFields, sortedBy, type Value } from "./value.js";
+import { sortedBy, type Value } from "./value.js";
 
 export interface StackPayload {
   readonly kind: PayloadKind;

@@ -1,4 +1,5 @@
 // The ServiceSpec of a service.
+import { definedFields } from "../../base/index.js";
 import {
   type Placement,
   type RestartPolicy,
@@ -16,7 +17,7 @@ import { convertPorts, type TakenPorts } from "./ports.js";
 import { convertResources } from "./resources.js";
 import { type Scope, stackLabels } from "./scope.js";
 import { checkTemplates } from "./templates.js";
-import { definedFields, definedFieldsIfAny, type Value } from "./value.js";
+import { definedFieldsIfAny, type Value } from "./value.js";
 
 /** The properties of a service that depend on the other services of the stack. */
 export interface Role {

@@ -1,5 +1,5 @@
 // Reads a merged file, and remembers which keys were read. Every other key becomes a warning (Y2).
-import { parseBytes, parseDuration, parseNanoCpus } from "../../base/index.js";
+import { type Defined, definedFields, parseBytes, parseDuration, parseNanoCpus } from "../../base/index.js";
 import { type Kind, quoted, refuse, suggestion, type Warnings } from "../messages.js";
 import { child, entriesOf, itemsOf, type Place, scalarText, type Tree } from "../tree.js";
 
@@ -136,13 +136,6 @@ export class Value {
   #as<T>(parse: (text: string) => T): T | undefined {
     return this.text === undefined ? undefined : parse(this.text);
   }
-}
-
-type Defined<T> = { [K in keyof T]?: Exclude<T[K], undefined> };
-
-/** Leaves out the fields that are undefined. */
-export function definedFields<const T extends object>(fields: T): Defined<T> {
-  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as Defined<T>;
 }
 
 /** As `definedFields`, but undefined if no field is left. */

@@ -1,5 +1,6 @@
 // Makes the same spec from the flags of create as docker's CLI does, with its fields in the same order.
 
+import { definedFields } from "../../../base/index.js";
 import type {
   ConfigReference,
   ContainerSpec,
@@ -36,7 +37,7 @@ import { inGoFieldOrder } from "./order.js";
 import { privilegesOf } from "./references.js";
 import { healthcheckFromFlags, nonEmpty, restartPolicyFromFlags, updateConfigFromFlags } from "./rollout.js";
 import { swapFields } from "./swap.js";
-import { withoutUndefined, withoutZeros } from "./zeros.js";
+import { withoutZeros } from "./zeros.js";
 
 export const createFlags = {
   ...commonFlags(true),
@@ -141,7 +142,7 @@ export function logDriver(
   name: string,
   options: readonly string[],
 ): { Name: string; Options?: Record<string, string> } {
-  return { Name: name, ...withoutUndefined({ Options: nonEmpty(sortedRecord(keyValues(options))) }) };
+  return { Name: name, ...definedFields({ Options: nonEmpty(sortedRecord(keyValues(options))) }) };
 }
 
 function containerSpec(flags: CreateValues, image: string, args: readonly string[], resolved: Resolved): ContainerSpec {
@@ -209,5 +210,5 @@ function refuseReplicas(flags: CreateValues): void {
 }
 
 function jobCounts(replicas: number | undefined, maxConcurrent: number | undefined) {
-  return withoutUndefined({ MaxConcurrent: maxConcurrent ?? replicas, TotalCompletions: replicas });
+  return definedFields({ MaxConcurrent: maxConcurrent ?? replicas, TotalCompletions: replicas });
 }

@@ -1,10 +1,11 @@
 // Parts of a spec that create and update make from the same flags: restart, update, health, resources, logs.
 
+import { definedFields } from "../../../base/index.js";
 import type { HealthConfig, RestartPolicy, UpdateConfig } from "../../../docker/index.js";
 import { CliError } from "../../errors.js";
 import type { FlagValues } from "../../flags/flag.js";
 import type { commonFlags } from "./flags.js";
-import { withoutUndefined, withoutZeros } from "./zeros.js";
+import { withoutZeros } from "./zeros.js";
 
 export type CommonValues = FlagValues<ReturnType<typeof commonFlags>>;
 
@@ -15,7 +16,7 @@ export function restartPolicyFromFlags(
   flags: CommonValues,
   before?: RestartPolicy | null,
 ): RestartPolicy | null | undefined {
-  const given = withoutUndefined({
+  const given = definedFields({
     Condition: flags["restart-condition"] as NonNullable<RestartPolicy["Condition"]> | undefined,
     Delay: flags["restart-delay"],
     MaxAttempts: flags["restart-max-attempts"],

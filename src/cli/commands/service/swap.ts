@@ -1,11 +1,10 @@
 // `--memory-swap` and `--memory-swappiness`, which the docker command has since version 29.
 
-import { parseBytes } from "../../../base/index.js";
+import { definedFields, parseBytes } from "../../../base/index.js";
 import type { ResourceRequirements } from "../../../docker/index.js";
 import { CliError } from "../../errors.js";
 import { int } from "../../flags/basic.js";
 import { type FlagValues, flag } from "../../flags/flag.js";
-import { withoutUndefined } from "./zeros.js";
 
 export const swapFlags = {
   "memory-swap": flag(
@@ -19,5 +18,5 @@ export const swapFlags = {
 export function swapFields(flags: FlagValues<typeof swapFlags>, memoryLimit: number | undefined): ResourceRequirements {
   const { "memory-swap": swap, "memory-swappiness": swappiness } = flags;
   if (swap !== undefined && !memoryLimit) throw new CliError("--memory-swap needs --limit-memory");
-  return withoutUndefined({ SwapBytes: swap, MemorySwappiness: swappiness });
+  return definedFields({ SwapBytes: swap, MemorySwappiness: swappiness });
 }

@@ -1,4 +1,5 @@
 // Makes the request of `service update` from its flags and the current service. `service plan` uses the same request.
+import { definedFields } from "../../../base/index.js";
 import type {
   ConfigReference,
   SecretReference,
@@ -16,7 +17,6 @@ import { withResolvedImage } from "./registry.js";
 import { registryAuth } from "./registry-login.js";
 import type { UpdateValues } from "./update-flags.js";
 import { type UpdateResolved, updatedSpec } from "./update-spec.js";
-import { withoutUndefined } from "./zeros.js";
 
 export interface UpdateRequest {
   /** The current service. */
@@ -71,7 +71,7 @@ async function resolve(spec: ServiceSpec, flags: UpdateValues, client: Client): 
   const secrets = await changedSecrets(container.Secrets ?? [], flags, client);
   const configs = await changedConfigs(container.Configs ?? [], flags, client);
   const networks = await changedNetworks(spec, flags, client);
-  return withoutUndefined({ secrets, configs, networks });
+  return definedFields({ secrets, configs, networks });
 }
 
 async function changedSecrets(

@@ -1,4 +1,5 @@
 // Changes a service's spec according to the flags of update. All other fields stay as they are.
+import { definedFields } from "../../../base/index.js";
 import type {
   ConfigReference,
   ContainerSpec,
@@ -25,7 +26,7 @@ import { healthcheckFromFlags, nonEmpty, restartPolicyFromFlags, updateConfigFro
 import { swapFields } from "./swap.js";
 import type { UpdateValues } from "./update-flags.js";
 import { changedPorts } from "./update-ports.js";
-import { withoutUndefined, withoutZeros } from "./zeros.js";
+import { withoutZeros } from "./zeros.js";
 
 /** Values that were looked up before; undefined keeps the spec's own. */
 export interface UpdateResolved {
@@ -159,7 +160,7 @@ function containerSpec(spec: ContainerSpec, flags: UpdateValues, resolved: Updat
     ...replacedFields(spec, flags),
     ...updatedLists(spec, flags),
     ...(resolved.hostAccess && { HostAccess: resolved.hostAccess }),
-    ...withoutUndefined({ Secrets: resolved.secrets, Configs: resolved.configs }),
+    ...definedFields({ Secrets: resolved.secrets, Configs: resolved.configs }),
     ...(flags["credential-spec"] === undefined
       ? {}
       : {
@@ -181,7 +182,7 @@ function containerSpec(spec: ContainerSpec, flags: UpdateValues, resolved: Updat
 /** The fields that flags replace. */
 function replacedFields(spec: ContainerSpec, flags: UpdateValues): Partial<ContainerSpec> {
   const health = healthcheckFromFlags(flags, spec.Healthcheck);
-  return withoutUndefined({
+  return definedFields({
     Image: flags.image,
     Command: flags.entrypoint,
     Args: flags.args,
@@ -208,7 +209,7 @@ function updatedLists(spec: ContainerSpec, flags: UpdateValues): Partial<Contain
       flags["cap-drop"] ?? [],
     ),
   );
-  return withoutUndefined({
+  return definedFields({
     Labels: record(spec.Labels, "container-label"),
     Env: edit(flags["env-add"] ?? flags["env-rm"], () =>
       changedEnv(spec.Env ?? [], flags["env-add"] ?? [], flags["env-rm"] ?? []),
