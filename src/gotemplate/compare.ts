@@ -1,5 +1,5 @@
 // eq and lt, with Go's rules about which values can be compared.
-import { isMap, TemplateObject } from "./value.js";
+import { TemplateObject } from "./value.js";
 
 type Basic = {
   readonly kind: "bool" | "int" | "float" | "string" | "nil";
@@ -41,7 +41,7 @@ function basic(value: unknown): Basic {
       break;
   }
   if (value instanceof TemplateObject) return ofObject(value);
-  if (isMap(value) || Array.isArray(value)) throw badType();
+
   throw badType();
 }
 

@@ -11,7 +11,7 @@ import {
   type TemplateNode,
 } from "./ast.js";
 import type { Budget } from "./budget.js";
-import { type FunctionTable, goType, matches, type TemplateFunction } from "./functions.js";
+import { type FunctionTable, goType, matches, type TemplateFunction, zeroEntry } from "./functions.js";
 import { isMap, isTrue, noField, printed, show, TemplateObject, typeName } from "./value.js";
 
 export type MissingKey = "default" | "zero" | "error";
@@ -146,9 +146,7 @@ class Execution {
       this.variables.push({ name, value });
       return;
     }
-    const variable = this.variables.findLast((candidate) => candidate.name === name);
-    if (variable === undefined) throw this.fail(`undefined variable: ${name}`);
-    variable.value = value;
+    this.variable(name).value = value;
   }
 
   private pipeline(dot: unknown, pipeline: Pipeline): unknown {
@@ -181,7 +179,7 @@ class Execution {
       return this.fieldChain(dot, base, operand, operand.path, args, final);
     }
     if (operand.kind !== "variable") throw this.fail(`can't evaluate ${showOperand(operand)}`);
-    const value = this.variable(operand.name);
+    const { value } = this.variable(operand.name);
     if (operand.path.length > 0) return this.fieldChain(dot, value, operand, operand.path, args, final);
     if (args.length > 0 || final !== undefined) throw this.fail(`can't give argument to non-function ${operand.name}`);
     return value;
@@ -210,10 +208,10 @@ class Execution {
     }
   }
 
-  private variable(name: string): unknown {
+  private variable(name: string): Variable {
     const variable = this.variables.findLast((candidate) => candidate.name === name);
     if (variable === undefined) throw this.fail(`undefined variable: ${name}`);
-    return variable.value;
+    return variable;
   }
 
   private fieldChain(
@@ -248,7 +246,7 @@ class Execution {
     if (Object.hasOwn(receiver, name)) return receiver[name];
     this.atOperand(node);
     if (this.options.missingKey === "error") throw this.fail(`map has no entry for key "${name}"`);
-    return this.options.missingKey === "zero" ? zeroOf(receiver) : undefined;
+    return this.options.missingKey === "zero" ? zeroEntry(receiver) : undefined;
   }
 
   private missing(name: string, receiver: unknown): unknown {
@@ -378,11 +376,4 @@ class Execution {
     const where = `${before.at(-1)?.length ?? 0}: executing ${JSON.stringify(name)} at <${this.place.context}>`;
     return new TemplateError(name, before.length, `${where}: ${why}`);
   }
-}
-
-/**
- * missingkey=zero gives the zero value of the map's type. That type is known only if the map contains nothing but text.
- */
-function zeroOf(map: Readonly<Record<string, unknown>>): unknown {
-  return typeName(map) === "map[string]string" ? "" : undefined;
 }

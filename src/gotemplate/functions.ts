@@ -78,7 +78,7 @@ function equalToAny(first: unknown, rest: readonly unknown[]): boolean {
 }
 
 function lengthOf(value: unknown): number {
-  if (typeof value === "string") return bytesOf(value).length;
+  if (typeof value === "string") return Buffer.from(value).length;
   if (Array.isArray(value)) return value.length;
   if (isMap(value)) return Object.keys(value).length;
   if (value === undefined || value === null) throw new Error("len of nil pointer");
@@ -91,15 +91,15 @@ function indexInto(value: unknown, ...keys: readonly unknown[]): unknown {
 
 function indexOnce(value: unknown, key: unknown): unknown {
   if (value === undefined || value === null) throw new Error("index of untyped nil");
-  if (typeof value === "string") return bytesOf(value)[position(key, bytesOf(value).length)];
+  if (typeof value === "string") return Buffer.from(value)[position(key, Buffer.from(value).length)];
   if (Array.isArray(value)) return value[position(key, value.length)] as unknown;
   if (!isMap(value)) throw new Error(`can't index item of type ${typeName(value)}`);
   if (typeof key !== "string") throw new Error(`value has type ${typeName(key)}; should be string`);
   return Object.hasOwn(value, key) ? value[key] : zeroEntry(value);
 }
 
-/** The result of a Go map of strings for a missing key. */
-function zeroEntry(map: Readonly<Record<string, unknown>>): unknown {
+/** The zero value of the map's type. That type is known only if the map contains nothing but text. */
+export function zeroEntry(map: Readonly<Record<string, unknown>>): unknown {
   return typeName(map) === "map[string]string" ? "" : undefined;
 }
 
@@ -144,8 +144,4 @@ function escapeJs(text: string): string {
       ? `\\${character}`
       : `\\u${character.charCodeAt(0).toString(16).toUpperCase().padStart(4, "0")}`,
   );
-}
-
-function bytesOf(text: string): Uint8Array {
-  return new TextEncoder().encode(text);
 }

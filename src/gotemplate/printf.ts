@@ -96,8 +96,8 @@ function stringText({ verb, precision, flags }: Spec, value: string): string | u
   const cut = precision === undefined ? value : Array.from(value).slice(0, precision).join("");
   if (verb === "s") return cut;
   if (verb === "q") return flags.includes("#") && !cut.includes("`") ? `\`${cut}\`` : quote(cut);
-  if (verb === "x") return hexOf(cut);
-  if (verb === "X") return hexOf(cut).toUpperCase();
+  if (verb === "x") return Buffer.from(cut).toString("hex");
+  if (verb === "X") return Buffer.from(cut).toString("hex").toUpperCase();
   return undefined;
 }
 
@@ -167,8 +167,4 @@ function padded({ flags, width, verb }: Spec, body: string, value: unknown): str
   if (!zeros) return " ".repeat(missing) + body;
   const sign = /^[+-]/.test(body) ? body.charAt(0) : "";
   return sign + "0".repeat(missing) + body.slice(sign.length);
-}
-
-function hexOf(text: string): string {
-  return Array.from(new TextEncoder().encode(text), (byte) => byte.toString(16).padStart(2, "0")).join("");
 }
