@@ -15,7 +15,6 @@
  */
 
 export { Api } from "./api.js";
-export type { HandlerResult, PassToEngine } from "./call.js";
 export type { Caller } from "./caller.js";
 export type { ApiBody, ApiRequest, ApiResponse, ForwardedRequest } from "./http.js";
 export { errorResponse, requestBytesMax } from "./http.js";
@@ -26,7 +25,6 @@ export type {
   EngineRequest,
   EngineResponse,
   InitOptions,
-  Insight,
   JoinOptions,
   LeaderProxy,
   Logs,

@@ -19,8 +19,6 @@ export interface CommandContext {
 export interface Invocation<F extends FlagTable> extends CommandContext {
   readonly flags: FlagValues<F>;
   readonly args: readonly string[];
-  /** `skep service create` */
-  readonly path: string;
   readonly help: HelpText;
 }
 

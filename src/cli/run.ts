@@ -116,7 +116,7 @@ async function runVerb(
   const client = clientFor(globals, world);
   if (verb.anyEngine !== true) await requireSkep(client, world);
   await refuseUnknownToDaemon(path.slice(1).join(" "), Object.keys(line.values), client);
-  return (await verb.run({ flags: line.values, args: line.args, world, client, path: page.path, help })) ?? 0;
+  return (await verb.run({ flags: line.values, args: line.args, world, client, help })) ?? 0;
 }
 
 function resolveHost({ host }: Globals, { env }: World): string {

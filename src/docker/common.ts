@@ -1,8 +1,5 @@
 // Small types of requests and answers that belong to no object.
 
-/** `filters` as the CLI sends it. docker-py and dockerode send lists instead of the inner maps. */
-export type Filters = Readonly<Record<string, Readonly<Record<string, boolean>>>>;
-
 /** A registry login in the form of `X-Registry-Auth` (base64url of this JSON). Never logged. */
 export interface AuthConfig {
   readonly username?: string;

@@ -12,7 +12,6 @@ interface WithMeta {
 
 /** Clients send `Index` back as `?version=` in an update, so that no change is lost. */
 export const version = table("swarm.Version", { Index: computed("int", ({ meta }: WithMeta) => meta?.version ?? 0) });
-export type Version = JsonOf<typeof version>;
 
 /** Times are RFC3339 with nanoseconds in UTC; `0001-01-01T00:00:00Z` is Go's zero time. */
 const metaTable = table("swarm.Meta", {
@@ -20,7 +19,6 @@ const metaTable = table("swarm.Meta", {
   CreatedAt: computed("time", ({ meta }: WithMeta) => timeText(meta?.createdAt)),
   UpdatedAt: computed("time", ({ meta }: WithMeta) => timeText(meta?.updatedAt)),
 });
-export type Meta = JsonOf<typeof metaTable>;
 
 export const meta = computed("@swarm.Meta", (row: WithMeta) => encode(metaTable, row), {
   embeds: true,

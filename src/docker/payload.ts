@@ -4,13 +4,13 @@ import { SwarmError } from "../base/index.js";
 import type { Payload as PayloadRow } from "../gen/skep/v1/objects.js";
 import type { PayloadSpec as SpecModel } from "../gen/skep/v1/specs.js";
 import { annotations } from "./annotations.js";
-import { computed, custom, map, nested, object, text } from "./fields.js";
+import { computed, custom, nested, object } from "./fields.js";
 import { decodeBase64, encodeBase64 } from "./json/base64.js";
 import type { Reader } from "./json/reader.js";
 import { meta } from "./meta.js";
 import { decode, encode, type JsonOf, table } from "./table.js";
+import { driver } from "./task-spec.js";
 
-const driver = table("swarm.Driver", { Name: text("name"), Options: map("options") });
 const templating = object("templating", driver);
 /** Go skips line breaks in base64, and the command `base64` writes them. */
 const readData = (from: Reader, name: string): Buffer => decodeBase64(from.text(name).replace(/[\r\n]/g, ""));

@@ -7,7 +7,7 @@ import type {
   UpdateStatus as UpdateModel,
 } from "../gen/skep/v1/objects.js";
 import { enumName, updateStateNames } from "./enum-names.js";
-import { computed, encodedSeparately, int, objects, text, unused } from "./fields.js";
+import { computed, encodedSeparately, int, nested, objects, text, unused } from "./fields.js";
 import { timeText } from "./json/write.js";
 import { meta, version } from "./meta.js";
 import { type EndpointSpec, endpointSpec, portConfig, type ServiceSpec, serviceSpec } from "./service-spec.js";
@@ -71,9 +71,7 @@ export const service = table("swarm.Service", {
   /** Both specs belong to revisions, so each is encoded once. */
   Spec: encodedSeparately<ServiceSpec>("swarm.ServiceSpec", serviceSpec),
   PreviousSpec: unused<ServiceSpec>("*swarm.ServiceSpec", serviceSpec),
-  Endpoint: computed("swarm.Endpoint", (row: ServiceRow) => encode(endpoint, row.endpoint ?? noEndpoint), {
-    table: endpoint,
-  }),
+  Endpoint: nested(endpoint, (row: ServiceRow) => row.endpoint ?? noEndpoint),
   UpdateStatus: computed(
     "*swarm.UpdateStatus",
     (row: ServiceRow) => row.updateStatus && encode(updateStatus, row.updateStatus),

@@ -74,8 +74,5 @@ export interface DistributionInspect {
   readonly Platforms?: readonly {
     readonly architecture: string;
     readonly os: string;
-    readonly "os.version"?: string;
-    readonly "os.features"?: readonly string[];
-    readonly variant?: string;
   }[];
 }

@@ -1,5 +1,5 @@
 // The names for tab completion. The daemon is asked while the user waits.
-import { type Node, type Service, stackLabel, type Task, type VolumeRecord } from "../../docker/index.js";
+import { type Node, type Payload, type Service, stackLabel, type Task, type VolumeRecord } from "../../docker/index.js";
 import type { Client } from "../client.js";
 import { familiarImage } from "../commands/image.js";
 import type { NamedKind } from "../flags/flag.js";
@@ -36,7 +36,7 @@ function isShellSafe(word: string): boolean {
 }
 
 const sources: Readonly<Record<NamedKind, (get: Get) => Promise<readonly Candidate[]>>> = {
-  config: async (get) => (await get<readonly Named[]>("/configs")).map(specCandidate),
+  config: async (get) => (await get<readonly Payload[]>("/configs")).map(specCandidate),
   image: async (get) =>
     (await get<readonly { readonly RepoTags?: readonly string[] | null }[]>("/images/json"))
       .flatMap(({ RepoTags }) => RepoTags ?? [])
@@ -51,7 +51,7 @@ const sources: Readonly<Record<NamedKind, (get: Get) => Promise<readonly Candida
       about: Driver,
     })),
   node: async (get) => nodes(await get<readonly Node[]>("/nodes")),
-  secret: async (get) => (await get<readonly Named[]>("/secrets")).map(specCandidate),
+  secret: async (get) => (await get<readonly Payload[]>("/secrets")).map(specCandidate),
   service: async (get) =>
     (await get<readonly Service[]>("/services")).map(({ Spec }) => ({
       word: Spec.Name ?? "",
@@ -70,11 +70,7 @@ const sources: Readonly<Record<NamedKind, (get: Get) => Promise<readonly Candida
     })),
 };
 
-interface Named {
-  readonly Spec: { readonly Name?: string };
-}
-
-function specCandidate({ Spec }: Named): Candidate {
+function specCandidate({ Spec }: Payload): Candidate {
   return { word: Spec.Name ?? "", about: "" };
 }
 

@@ -91,8 +91,7 @@ function walk(
 function completeFlag(table: FlagTable, word: string): Completion {
   const [, before = "", name = ""] = /^(--([^=]+)=)/.exec(word) ?? [];
   if (before !== "") return completeValue(flagNamed(table, name), before);
-  const flags = Object.entries(table);
-  const candidates = flags.map(([each, { usage }]) => ({ word: `--${each}`, about: usage }));
+  const candidates = Object.entries(table).map(([each, { usage }]) => ({ word: `--${each}`, about: usage }));
   return { candidates: [...candidates, { word: "--help", about: "Print usage" }] };
 }
 

@@ -21,7 +21,7 @@ export async function runShell(
     terminal: { ...outer.terminal, makeRaw: async () => () => {} },
   };
   const args = [target, "sh", "-c", "if command -v bash >/dev/null; then bash; else sh; fi; exit 0"];
-  const code = await exec.run({ flags: {}, args, client, world, path: "skep top", help: { page: "", usage: "" } });
+  const code = await exec.run({ flags: {}, args, client, world, help: { page: "", usage: "" } });
   if (notStarted.includes(code))
     throw new CliError("The task cannot run 'sh'. 'skep service exec' runs other programs.");
 }

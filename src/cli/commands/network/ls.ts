@@ -6,11 +6,8 @@ import { toggle } from "../../flags/basic.js";
 import { filter } from "../../flags/filter.js";
 import { listFormat } from "../../flags/shared.js";
 import { type Listing, renderListing } from "../../format.js";
-import { compareNatural } from "../../words.js";
+import { compareNatural, shortId } from "../../words.js";
 import { goTime } from "../typed.js";
-
-/** The length of the ids that `docker` shows. */
-const shortIdLength = 12;
 
 export const ls = verb({
   name: "ls",
@@ -51,7 +48,7 @@ function networkListing(isWhole: boolean): Listing<Network> {
     raw: "network_id: {{.ID}}\nname: {{.Name}}\ndriver: {{.Driver}}\nscope: {{.Scope}}\n",
     quiet: "{{.ID}}",
     columns: (network) => ({
-      ID: () => (isWhole ? network.Id : network.Id.slice(0, shortIdLength)),
+      ID: () => (isWhole ? network.Id : shortId(network.Id)),
       Name: () => network.Name,
       Driver: () => network.Driver,
       Scope: () => network.Scope,
