@@ -7,7 +7,6 @@ import type { Clock, Timer } from "../base/index.js";
 const never = (): Promise<never> => new Promise(() => {});
 
 export class SimProgram {
-  readonly name: string;
   /** The program's clock, which stops when the program is dead. */
   readonly clock: Clock;
   readonly #clock: Clock;
@@ -18,8 +17,7 @@ export class SimProgram {
   #isDead = false;
 
   /** `clock`: its machine's. */
-  constructor(name: string, clock: Clock) {
-    this.name = name;
+  constructor(clock: Clock) {
     this.#clock = clock;
     this.clock = {
       now: () => clock.now(),

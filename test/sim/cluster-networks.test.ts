@@ -37,7 +37,7 @@ function problems(cluster: SimCluster): readonly string[] {
 /** Lets the daemon of a host change the kernel. */
 async function program(cluster: SimCluster, host: string, changes: readonly Change[]): Promise<void> {
   const { kernel, clock } = cluster.host(host);
-  await cluster.do(kernel.seenBy(new SimProgram("bug", clock), clock).run(changes));
+  await cluster.do(kernel.seenBy(new SimProgram(clock), clock).run(changes));
 }
 
 type SeenBy = SimKernel["seenBy"];

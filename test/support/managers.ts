@@ -210,7 +210,7 @@ export class ManagersSwarm {
     machine.lives += 1;
     machine.fatal = undefined;
     const { nodeId, addr: advertiseAddr, raftId, peers } = machine;
-    const program = new SimProgram(`${machine.name} ${machine.lives}`, this.clock);
+    const program = new SimProgram(this.clock);
     const manager: Manager = new Manager(
       {
         nodeId,

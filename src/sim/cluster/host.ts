@@ -251,7 +251,7 @@ export class SimHost {
     if (this.#daemon || !this.#isPowered || this.#hasLeft) return;
     this.disturb();
     this.#starts += 1;
-    const program = new SimProgram(`${this.name} ${this.#starts}`, this.clock);
+    const program = new SimProgram(this.clock);
     const worker = this.#makeWorker(program);
     const controller = new AbortController();
     const over = worker.run(controller.signal).catch((error: unknown) => {

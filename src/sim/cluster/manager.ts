@@ -301,7 +301,7 @@ export class SimManager {
         address,
         nodeId: this.#nodeId,
         raftId: this.#raftId,
-        incarnation: this.#incarnations,
+
         ...beginning,
         peers: this.#peers,
         isJoining: this.#isJoining,

@@ -26,8 +26,6 @@ export interface ProcessOptions extends Bootstrap {
   readonly address: string;
   readonly nodeId: string;
   readonly raftId: number;
-  /** The number of this process. */
-  readonly incarnation: number;
   readonly peers: readonly KnownManager[];
   /** Whether the manager has never been part of the consensus yet. */
   readonly isJoining: boolean;
@@ -72,8 +70,8 @@ export interface Process {
 
 /** Not started yet. */
 export function newProcess(options: ProcessOptions, modules: ProcessModules): Process {
-  const { name, raftId, incarnation } = options;
-  const program = new SimProgram(`manager ${name} ${incarnation}`, modules.ownClock);
+  const { name, raftId } = options;
+  const program = new SimProgram(modules.ownClock);
   const manager = newManager(options, program, modules);
   reportAppliedEntries(manager, program, modules);
   let isReportedRemoved = false;

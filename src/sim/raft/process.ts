@@ -8,7 +8,7 @@ export class SimProcess extends SimProgram implements Clock {
   readonly #own: OwnClock;
 
   constructor(clock: Clock) {
-    super("raft member", clock);
+    super(clock);
     this.#own = new OwnClock(clock);
   }
 
