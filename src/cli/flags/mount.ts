@@ -5,6 +5,7 @@ import type { BindOptions, Mount, MountType, TmpfsOptions, VolumeOptions } from 
 import { parseBool, parseUint } from "./basic.js";
 import { type Flag, repeated } from "./flag.js";
 import { csvFields, cut } from "./pairs.js";
+import { withoutZeros } from "./zeros.js";
 
 export function mounts(usage: string): Flag<readonly Mount[]> {
   return repeated("mount", (text) => [parseMount(text)], usage);
@@ -131,14 +132,12 @@ function checkReadOnlyRecursion({ bind, readOnly }: Draft, given: ReadonlySet<st
 }
 
 function buildMount(draft: Draft, given: ReadonlySet<string>): Mount {
+  const { source, target, readOnly, consistency } = draft;
   const has = (family: string): boolean => [...given].some((key) => key.startsWith(`${family}-`));
   const bind = Object.values(draft.bind).some((value) => value !== undefined && value !== false);
   return {
     Type: draft.type as MountType,
-    ...(draft.source ? { Source: draft.source } : {}),
-    ...(draft.target ? { Target: draft.target } : {}),
-    ...(draft.readOnly === true ? { ReadOnly: true } : {}),
-    ...(draft.consistency ? { Consistency: draft.consistency } : {}),
+    ...withoutZeros({ Source: source, Target: target, ReadOnly: readOnly, Consistency: consistency }),
     ...(bind ? { BindOptions: bindOptions(draft) } : {}),
     ...(has("volume") ? { VolumeOptions: volumeOptions(draft) } : {}),
     ...(draft.image === undefined ? {} : { ImageOptions: draft.image }),
@@ -146,15 +145,9 @@ function buildMount(draft: Draft, given: ReadonlySet<string>): Mount {
   };
 }
 
-function bindOptions({
-  bind: { Propagation, NonRecursive, ReadOnlyNonRecursive, ReadOnlyForceRecursive },
-}: Draft): BindOptions {
-  return {
-    ...(Propagation ? { Propagation } : {}),
-    ...(NonRecursive === true ? { NonRecursive } : {}),
-    ...(ReadOnlyNonRecursive === true ? { ReadOnlyNonRecursive } : {}),
-    ...(ReadOnlyForceRecursive === true ? { ReadOnlyForceRecursive } : {}),
-  };
+function bindOptions({ bind }: Draft): BindOptions {
+  const { Propagation, NonRecursive, ReadOnlyNonRecursive, ReadOnlyForceRecursive } = bind;
+  return withoutZeros({ Propagation, NonRecursive, ReadOnlyNonRecursive, ReadOnlyForceRecursive });
 }
 
 function volumeOptions({ volume, volumeLabels, volumeOptions: options }: Draft): VolumeOptions {

@@ -5,7 +5,7 @@ import type { ContainerSpec } from "../../../docker/index.js";
 import { int, oneOf, text, toggle } from "../../flags/basic.js";
 import type { FlagValues } from "../../flags/flag.js";
 import { bytes } from "../../flags/quantities.js";
-import { withoutZeros } from "./zeros.js";
+import { withoutZeros } from "../../flags/zeros.js";
 
 export const fieldFlags = {
   hostname: text("Container hostname"),

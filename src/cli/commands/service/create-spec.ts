@@ -28,6 +28,7 @@ import { mounts } from "../../flags/mount.js";
 import { keyValues, sortedRecord } from "../../flags/pairs.js";
 import { ports } from "../../flags/publish.js";
 import { fileReferences, networkReferences } from "../../flags/references.js";
+import { withoutZeros } from "../../flags/zeros.js";
 import { plainFields, withoutEmptyFields } from "./container-fields.js";
 import { hostEntry } from "./container-lists.js";
 import { commonFlags, genericResourceCheck } from "./flags.js";
@@ -37,7 +38,6 @@ import { inGoFieldOrder } from "./order.js";
 import { privilegesOf } from "./references.js";
 import { healthcheckFromFlags, nonEmpty, restartPolicyFromFlags, updateConfigFromFlags } from "./rollout.js";
 import { swapFields } from "./swap.js";
-import { withoutZeros } from "./zeros.js";
 
 export const createFlags = {
   ...commonFlags(true),

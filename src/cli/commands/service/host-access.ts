@@ -6,9 +6,9 @@ import { CliError } from "../../errors.js";
 import { list, listOf, oneOf, toggle } from "../../flags/basic.js";
 import { type NamedDevice, parseDevice, parseGpus } from "../../flags/devices.js";
 import { type FlagValues, flag } from "../../flags/flag.js";
+import { withoutZeros } from "../../flags/zeros.js";
 import { fileErrorText, readTextFile } from "../../text-file.js";
 import type { World } from "../../world.js";
-import { withoutZeros } from "./zeros.js";
 
 const devices = (usage: string) => flag(listOf("list", parseDevice), usage, { offers: "files" });
 

@@ -10,6 +10,7 @@ import { type Client, filtersParam, segment } from "../../client.js";
 import { CliError } from "../../errors.js";
 import type { CredentialSpecFlag } from "../../flags/checks.js";
 import type { FileReference, NetworkReference } from "../../flags/references.js";
+import { withoutZeros } from "../../flags/zeros.js";
 import { nonEmpty } from "./rollout.js";
 
 export async function networkId(client: Client, name: string): Promise<string> {
@@ -26,11 +27,9 @@ export async function attachments(
 ): Promise<readonly NetworkAttachmentConfig[]> {
   const networks: NetworkAttachmentConfig[] = [];
   for (const { target, aliases, driverOptions } of references) {
-    const options = nonEmpty({ ...driverOptions });
     networks.push({
       Target: await networkId(client, target),
-      ...(aliases.length === 0 ? {} : { Aliases: aliases }),
-      ...(options === undefined ? {} : { DriverOpts: options }),
+      ...withoutZeros({ Aliases: aliases, DriverOpts: nonEmpty({ ...driverOptions }) }),
     });
   }
   return sortedByTarget(networks);

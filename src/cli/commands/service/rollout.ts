@@ -4,8 +4,8 @@ import { definedFields } from "../../../base/index.js";
 import type { HealthConfig, RestartPolicy, UpdateConfig } from "../../../docker/index.js";
 import { CliError } from "../../errors.js";
 import type { FlagValues } from "../../flags/flag.js";
+import { withoutZeros } from "../../flags/zeros.js";
 import type { commonFlags } from "./flags.js";
-import { withoutZeros } from "./zeros.js";
 
 export type CommonValues = FlagValues<ReturnType<typeof commonFlags>>;
 
@@ -40,13 +40,12 @@ export function updateConfigFromFlags(
   const order = flags[`${name}-order`];
   if ((parallelism ?? delay ?? monitor ?? action ?? ratio ?? order) === undefined) return before;
   const base = before ?? defaultUpdateConfig;
-  const chosenDelay = delay ?? base.Delay ?? 0;
-  const chosenMonitor = monitor ?? base.Monitor ?? 0;
+
   return {
     Parallelism: parallelism ?? base.Parallelism,
-    ...(chosenDelay === 0 ? {} : { Delay: chosenDelay }),
+    ...withoutZeros({ Delay: delay ?? base.Delay }),
     FailureAction: (action ?? base.FailureAction ?? "") as NonNullable<UpdateConfig["FailureAction"]>,
-    ...(chosenMonitor === 0 ? {} : { Monitor: chosenMonitor }),
+    ...withoutZeros({ Monitor: monitor ?? base.Monitor }),
     MaxFailureRatio: ratio ?? base.MaxFailureRatio,
     Order: (order ?? base.Order ?? "") as NonNullable<UpdateConfig["Order"]>,
   };

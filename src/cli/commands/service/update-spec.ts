@@ -16,6 +16,7 @@ import type {
 import { capabilitiesToUpdate } from "../../../docker/index.js";
 import { CliError } from "../../errors.js";
 import { keyValues } from "../../flags/pairs.js";
+import { withoutZeros } from "../../flags/zeros.js";
 import { plainFields, withoutEmptyFields } from "./container-fields.js";
 import { changedEnv, changedHosts, changedRecord, changedSet } from "./container-lists.js";
 import { logDriver } from "./create-spec.js";
@@ -26,7 +27,6 @@ import { healthcheckFromFlags, nonEmpty, restartPolicyFromFlags, updateConfigFro
 import { swapFields } from "./swap.js";
 import type { UpdateValues } from "./update-flags.js";
 import { changedPorts } from "./update-ports.js";
-import { withoutZeros } from "./zeros.js";
 
 /** Values that were looked up before; undefined keeps the spec's own. */
 export interface UpdateResolved {

@@ -43,10 +43,11 @@ export const ca = verb({
     refuseIncomplete(given);
     const certificate = given["ca-cert"] === undefined ? undefined : await readPem(given["ca-cert"], world);
     const spec = await editedSpec(swarm.Spec, given, world, certificate);
+    const keyFile = given["ca-key"];
     const root =
       certificate === undefined
         ? { ForceRotate: (spec.CAConfig.ForceRotate ?? 0) + 1 }
-        : { SigningCACert: certificate, ...(await signingKey(given["ca-key"], world)) };
+        : { SigningCACert: certificate, ...(keyFile !== undefined && { SigningCAKey: await readPem(keyFile, world) }) };
     const body = { ...spec, CAConfig: { ...spec.CAConfig, ...root } };
     await client.post("/swarm/update", { query: rotateQuery(swarm.Version.Index), body });
     if (given.detach === true) return;
@@ -82,10 +83,6 @@ function refuseIncomplete({
 function rootText({ TLSInfo }: Swarm): string {
   if (!TLSInfo.TrustRoot) throw new CliError("No CA information available");
   return `${TLSInfo.TrustRoot.trimEnd()}\n`;
-}
-
-async function signingKey(file: string | undefined, world: World): Promise<{ readonly SigningCAKey?: string }> {
-  return file === undefined ? {} : { SigningCAKey: await readPem(file, world) };
 }
 
 async function readPem(file: string, world: World): Promise<string> {
