@@ -20,20 +20,12 @@ export const dockerFunctions: FunctionTable = {
 };
 
 /** In the header row of `table …` these functions return a column's name unchanged. */
-export const dockerHeaderFunctions: FunctionTable = {
-  json: fn(["any"], same),
-  split: fn(["any", "any"], same),
-  join: fn(["any", "any"], same),
-  title: fn(["any"], same),
-  lower: fn(["any"], same),
-  upper: fn(["any"], same),
-  pad: fn(["any", "any", "any"], same),
-  truncate: fn(["any", "any"], same),
-};
-
-function same(value: unknown): unknown {
-  return value;
-}
+export const dockerHeaderFunctions: FunctionTable = Object.fromEntries(
+  Object.entries(dockerFunctions).map(([name, { params }]) => {
+    const anyTypes = params.map(() => "any" as const);
+    return [name, fn(anyTypes, (header: unknown) => header)];
+  }),
+);
 
 function titleCase(text: string): string {
   return text.replace(
