@@ -47,8 +47,7 @@ export class SimManagers {
   }
 
   at(address: string): SimManager | undefined {
-    for (const manager of this.#byName.values()) if (manager.address === address) return manager;
-    return undefined;
+    return this.all.find((manager) => manager.address === address);
   }
 
   get addresses(): readonly string[] {

@@ -26,9 +26,9 @@ export class Model {
   #createdCount = 0;
 
   /** A name that no service has had. */
-  newName(): string {
+  newName(prefix: "s" | "n"): string {
     this.#createdCount += 1;
-    return `s${this.#createdCount}`;
+    return `${prefix}${this.#createdCount}`;
   }
 
   /** The names of services whose state is known and that have no open request. */
@@ -38,12 +38,6 @@ export class Model {
 
   isBusy(what: string): boolean {
     return this.#busy.has(what);
-  }
-
-  /** A name that no network has had. */
-  newNetworkName(): string {
-    this.#createdCount += 1;
-    return `n${this.#createdCount}`;
   }
 
   /** Whether a service is in the network, or may be. */

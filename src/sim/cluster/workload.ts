@@ -55,7 +55,7 @@ export function workNamed(name: string): RequestGenerator | undefined {
 }
 
 function create(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {
-  const name = model.newName();
+  const name = model.newName("s");
   if (model.services.size >= servicesMax) return undefined;
   const networks = [...model.networks.keys()].filter((each) => !model.isBusy(each));
   const serviceOptions = drawServiceOptions(name, { hosts: cluster.members.length, networks }, random);
@@ -128,7 +128,7 @@ function randomUser({ user }: SimCluster, random: SeededRandom): User {
 /** Half of them are small, so that they fill up. */
 function createNetwork(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {
   if (model.networks.size >= networksMax) return undefined;
-  const name = model.newNetworkName();
+  const name = model.newName("n");
   const number = Number(name.slice(1));
   const subnet = random.chance(0.5) ? `10.200.${Math.floor(number / 16) % 250}.${(number % 16) * 16}/28` : undefined;
   const created = cluster.user.createNetwork(name, subnet).then(() => {
