@@ -8,6 +8,7 @@ import type { SocketAddress } from "../address.js";
 import { answerBytesMax } from "../bounds.js";
 import { connectDraining } from "./draining-socket.js";
 import { deadlineError, noResponseError, statusError, unreachable } from "./errors.js";
+import type { Liveness } from "./liveness.js";
 
 export type Query = Readonly<Record<string, string | number | undefined>>;
 
@@ -43,22 +44,17 @@ export interface RawConnection {
 /** The maximum number of open connections: each stop under way and each stream needs one. */
 const connectionsMax = 1024;
 
-/** Ends calls when the engine falls silent. `watch` protects a call until the returned function is called. */
-export interface LivenessWatch {
-  watch(end: AbortController): () => void;
-}
-
 export class EngineHttp {
   readonly #address: SocketAddress;
   readonly #clock: Clock;
-  readonly #watch: LivenessWatch;
+  readonly #watch: Liveness;
   /**
    * Each call has its own connection. Engines before 25 still answer on open connections while they shut down, and
    * tasks would count the end of their containers as their own failure.
    */
   readonly #agent = new Agent({ keepAlive: false, maxSockets: connectionsMax });
 
-  constructor(address: SocketAddress, modules: { readonly clock: Clock; readonly watch: LivenessWatch }) {
+  constructor(address: SocketAddress, modules: { readonly clock: Clock; readonly watch: Liveness }) {
     this.#address = address;
     this.#clock = modules.clock;
     this.#watch = modules.watch;

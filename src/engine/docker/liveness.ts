@@ -3,9 +3,8 @@
 
 import type { Clock, Timer } from "../../base/index.js";
 import { bounds } from "../bounds.js";
-import type { LivenessWatch } from "./http.js";
 
-export class Liveness implements LivenessWatch {
+export class Liveness {
   readonly #clock: Clock;
   readonly #ping: () => Promise<void>;
   readonly #watched = new Set<AbortController>();

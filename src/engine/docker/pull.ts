@@ -63,7 +63,5 @@ class PullTotals {
 }
 
 function sum(layers: ReadonlyMap<string, PullProgress>, field: "currentBytes" | "totalBytes"): number {
-  let total = 0;
-  for (const progress of layers.values()) total += progress[field];
-  return total;
+  return [...layers.values()].reduce((total, progress) => total + progress[field], 0);
 }
