@@ -1,7 +1,7 @@
 // Reads `?filters=`, which has two JSON encodings. One of a key's values must match, but all labels and all keys must
 // hold.
 
-import { isRecord, SwarmError, tryParseJson } from "../base/index.js";
+import { isRecord, type SwarmError, tryParseJson } from "../base/index.js";
 import { printable } from "./decode/body.js";
 import { invalid } from "./texts.js";
 

@@ -1,7 +1,7 @@
 // Refuses networks of the swarm whose driver is a legacy plugin, as Docker does. The engine is in no swarm, so it would
 // make a network with a global driver on this node alone.
 
-import { SwarmError } from "../base/index.js";
+import type { SwarmError } from "../base/index.js";
 import type { Call } from "./call.js";
 import { collect } from "./collect.js";
 import { printable } from "./decode/body.js";

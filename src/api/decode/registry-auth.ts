@@ -1,6 +1,6 @@
 // Reads the credentials in X-Registry-Auth. The header often has other contents: `{}`, a whole service spec, or an id.
 
-import { parseGoFields, SwarmError } from "../../base/index.js";
+import { parseGoFields, type SwarmError } from "../../base/index.js";
 import { decodeLooseBase64, encodeUrlBase64 } from "../../docker/index.js";
 import { invalid } from "../texts.js";
 
