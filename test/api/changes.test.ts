@@ -69,7 +69,7 @@ test.each([
   expect(JSON.stringify(lines)).not.toContain("hunter2");
 });
 
-test("reads and plans leave no line", async () => {
+test("reads and plans are not logged", async () => {
   await fixture.ask("GET", "/services");
   await fixture.ask("POST", "/skep/v1/services/plan", { Spec: serviceBody("web") });
   expect(lines).toEqual([]);

@@ -41,12 +41,12 @@ onRealHosts("hosts with a firewall", () => {
       180_000,
     );
 
-    test("and after a reload", async () => {
+    test("all traffic passes after a reload", async () => {
       await Promise.all([sh(ufw, "ufw reload"), sh(firewalld, "firewall-cmd --reload"), loadLegacyRules(legacy)]);
       await Promise.all(nodes().map(works));
     }, 180_000);
 
-    test("and after a restart of the firewall", async () => {
+    test("all traffic passes after a restart of the firewall", async () => {
       await Promise.all([sh(ufw, "ufw disable; ufw --force enable"), restartFirewalld()]);
       await Promise.all([ufw, firewalld].map(works));
       for (const node of nodes()) await soon(async () => expect(await firewallWarnings(ufw, node)).toEqual([]));

@@ -13,7 +13,7 @@ const addresses = ["4097/10.0.1.2", "4097/10.0.1.63", "4097/10.0.1.64", "4098/10
 const ports = ["tcp/1", "tcp/2", "udp/1", "sctp/65535"];
 
 onRealHosts("the balancer's rules", () => {
-  test("go from any frontends to any other frontends, and leave no map behind (seeded)", async () => {
+  test("change from any set of frontends to any other set, and leave no map behind (seeded)", async () => {
     const random = new SeededRandom(64);
     const drawn = (frontend: string) =>
       ["10.0.1.11", "10.0.1.12", "10.0.1.13", "10.0.1.14"]

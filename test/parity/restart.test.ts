@@ -279,7 +279,7 @@ describe("R-308 a held task waits for the stopping tasks of its slot", () => {
     expect(look([held, stopping], { stopWaitedMs: 70 * second }).lines).toEqual(["t2 RUNNING"]);
   });
 
-  test.each([-60, 60])("whatever the wall clock says: it jumped by %i minutes", (minutes) => {
+  test.each([-60, 60])("also when the wall clock jumps by %i minutes", (minutes) => {
     const atMs = nowMs + minutes * minute;
     expect(look([held, stopping], { atMs })).toMatchObject({ lines: [], requeueAfterMs: 70 * second });
   });

@@ -245,7 +245,7 @@ describe("a link that breaks", () => {
   });
 });
 
-describe("what is refused", () => {
+describe("a link refuses", () => {
   const refusals: readonly {
     readonly title: string;
     readonly message: Message;

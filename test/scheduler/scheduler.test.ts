@@ -309,7 +309,7 @@ describe("R-515 a full rescan runs in slices", () => {
   });
 });
 
-describe("SC1 what is true when the placement is written decides", () => {
+describe("SC1 the state at the time of the write decides a placement", () => {
   const spec = aServiceSpec();
   const rows = [
     { title: "nothing changed", node: aNode({ id: "n1" }), task: {}, expected: true },

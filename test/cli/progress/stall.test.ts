@@ -98,7 +98,7 @@ describe("a service that cannot converge", () => {
   });
 });
 
-describe("a command waits for", () => {
+describe("a command keeps waiting for", () => {
   it("a pull of twelve minutes", async () => {
     const world = play({ ...stuck, tasks: (elapsedMs) => third(elapsedMs < 12 * minute ? "preparing" : "running") });
     expect(await runCli(["service", "scale", "web=3"], world)).toBe(0);

@@ -205,7 +205,7 @@ describe("renewing", () => {
     expect(renewals).toBe(1);
   });
 
-  test("takes nothing that does not fit (ID3)", async () => {
+  test("rejects a certificate that does not match (ID3)", async () => {
     const { identity } = await join();
     const other = await join();
     const wrong: Issuers = {

@@ -189,7 +189,7 @@ describe("rotating tokens", () => {
     await ca.issue({ address: "", nodeId: created.nodeId }, joining({ joinToken: "" }));
   });
 
-  test("while a certificate is being made refuses the old token (CA2)", async () => {
+  test("refuses the old token while a certificate is being made (CA2)", async () => {
     const slow = newCa({
       ...pki,
       issue: async (...args) => {

@@ -477,7 +477,7 @@ describe("§6 and thesis §4 membership", () => {
     expect(core.proposeConfChange(change("ADD_LEARNER", 4))).toBe(4);
   });
 
-  test("who has a change in its log knows all earlier ones to be committed, after a restart too (RC1)", () => {
+  test("a member with a change in its log knows that all earlier changes are committed, also after a restart (RC1)", () => {
     const core = aCore({ log: [1] });
     core.step(append(2, 1, [1, 1], [1, 1], 2));
     // Entry 2 was committed before entry 3 could be proposed. This batch has both, and so it also has the commit index.
@@ -635,7 +635,7 @@ describe("§6 and thesis §4 membership", () => {
     expect(learned(leader, 2, leader.term)).toBe(leader.commit);
   });
 
-  test("who stands and learns of a change does not go on with the old majority (RC1)", () => {
+  test("a candidate that learns of a membership change stops counting with the old majority (RC1)", () => {
     const cores = new Cores(3);
     cores.get(1).campaign();
     cores.settle();
@@ -704,7 +704,7 @@ describe("§6 and thesis §4 membership", () => {
     expect(core.term).toBe(9);
   });
 
-  test("a change that is committed and not applied keeps a member from standing (RC1)", () => {
+  test("a committed change that is not yet applied keeps a member from campaigning (RC1)", () => {
     const core = aCore({ applyEntriesMax: 1 });
     core.step(append(2, 1, [0, 0], [1], 1));
     settle(core);

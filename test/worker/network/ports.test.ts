@@ -120,7 +120,7 @@ describe("the ports in the engine", () => {
     expect(attachedCandidateIds(list)).toEqual(["b"]);
   });
 
-  test("the default route is told from a route to half of all addresses", () => {
+  test("the default route is distinguished from a route to half of all addresses", () => {
     const routes =
       "Iface\ntun0\t00000000\t0100080A\t0003\t0\t0\t0\t00000080\t0\neth1\t00000000\t0101000A\t0003\t0\t0\t0\t00000000\t0\n";
     expect(defaultGatewayIn(routes, true)).toBe("10.0.1.1");

@@ -87,7 +87,7 @@ describe("changes", () => {
     test(title, () => expect(changesBetween(have, want)).toEqual(expected));
   }
 
-  test("a port without its bridge is made anew, with its endpoints", () => {
+  test("a port without its bridge is created again, with its endpoints", () => {
     const want = tables({ "10.0.1.12": "h2" });
     const have = { ...want, networks: new Map([[4097, { port: { ...port, isAttached: false }, remote: new Map() }]]) };
     expect(changesBetween(have, want)).toEqual([
