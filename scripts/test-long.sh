@@ -12,6 +12,7 @@ step "fetch Docker Engine 26 and 28" 300 scripts/engines.sh 26 28
 on_engine 26 "main job and networks" 600 test/e2e/{main-job,engine,networks}.test.ts
 # The other runs keep the kernel's default, which is 1.
 SKEP_BR_NETFILTER=0 on_engine 28 "networks, names, plain containers, secrets, host access and usage" 2400 \
-  test/e2e/network- test/e2e/names test/e2e/{docker-parity,secrets,host-access,usage}.test.ts
+  test/e2e/network-{gateway,health,load,mesh,options,ports}.test.ts \
+  test/e2e/{names,docker-parity,secrets,host-access,usage}.test.ts
 echo "$red steps failed"
 [ "$red" -eq 0 ]
