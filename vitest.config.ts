@@ -26,8 +26,7 @@ const long = ["test/e2e/**/*.long.test.ts"];
 const longAlone = ["test/e2e/{compose,demo,passthrough}.long.test.ts"];
 
 const onHosts = { testTimeout: 180_000, hookTimeout: 180_000 };
-/** Tests on real hosts wait for half of their time, so three of them keep two cores busy. */
-const sideBySide = { ...onHosts, maxWorkers: 3, sequence: { groupOrder: 1 } };
+const sideBySide = { ...onHosts, maxWorkers: 2, sequence: { groupOrder: 1 } };
 const oneByOne = { ...onHosts, maxWorkers: 1, sequence: { groupOrder: 2 } };
 
 const inProcess = {

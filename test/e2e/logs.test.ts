@@ -96,10 +96,12 @@ onRealHosts("service logs", () => {
   });
 
   test.each(clis)("$name: --follow includes tasks that start later", async (cli) => {
-    const following = logs(cli, ["timeout", "5"], "--follow", "--tail", "1", "grows");
     const slot = 4 + clis.indexOf(cli);
-    await hosts.host(1).skep(["service", "scale", "--detach", `grows=${slot}`]);
-    const { stdout, stderr } = await following;
+    // Scales up after the first line, and stops reading at the new task's third tick.
+    const scale = `'${skepProgram.join("' '")}' service scale --detach grows=${slot} </dev/null >&2`;
+    const read = `while read -r line; do echo "$line"; [[ $line != grows.${slot}.*tick ]] || ((++ticks < 3)) || break; done`;
+    const reader = ["bash", "-c", `"$@" | { read -r _; ${scale}; ${read}; }`, "-"];
+    const { stdout, stderr } = await logs(cli, reader, "--follow", "--tail", "1", "grows");
     const ticks = stdout.split("\n").filter((line) => line.includes("| tick"));
     expect(ticks.length, `${stdout} ${stderr}`).toBeGreaterThan(6);
     const ofTheNew = stdout.split("\n").filter((line) => line.startsWith(`grows.${slot}.`));
