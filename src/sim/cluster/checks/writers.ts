@@ -26,8 +26,10 @@ export class WritersCheck {
   committed(changes: readonly RowChange[], view: View): void {
     for (const change of changes) {
       if (change.table === "task" && change.row && !change.previous) this.#recordCreation(change.row, view);
-      if (change.table !== "service" || !change.row) continue;
-      const { update, rollback } = specOf(view, change.row);
+      // The view may be ahead of the change, and lack its revision.
+      const service = change.table === "service" ? view.table("service").get(change.id) : undefined;
+      if (!service) continue;
+      const { update, rollback } = specOf(view, service);
       if ([update?.order, rollback?.order].includes(UpdateOrder.START_FIRST)) {
         this.#startFirstUntil.set(change.id, Number.POSITIVE_INFINITY);
       } else if (this.#startFirstUntil.get(change.id) === Number.POSITIVE_INFINITY) {
