@@ -67,8 +67,13 @@ export class TaskContainer {
 
   async inspect(signal: AbortSignal): Promise<void> {
     const generation = this.#generation;
-    const found = await this.#modules.engine.inspect(this.#ref, signal);
-    if (generation === this.#generation) this.#observed = this.#isOurs(found) ? found : absent;
+    const { engine } = this.#modules;
+    let found = await engine.inspect(this.#ref, signal);
+    // The daemon may have ended between creating the container again and storing the new id.
+    if (!found && this.#id !== undefined) found = await engine.inspect(this.#options.name, signal);
+    if (generation !== this.#generation) return;
+    this.#observed = this.#isOurs(found) ? found : absent;
+    if (this.#isOurs(found)) this.#id = found.id;
   }
 
   /**

@@ -59,3 +59,26 @@ test("a leader that was replaced without noticing refuses no write because of it
   });
   expect(failure).toBeUndefined();
 });
+
+test("a daemon that restarts right after it recreated a pruned container finds that container", async () => {
+  const { failure } = await runPlan({
+    seed: 3508,
+    managers: 3,
+    hosts: 0,
+    linkDelayMs: 13,
+    isEncoded: false,
+    hasSlowEngines: true,
+    mix: { loss: 0, repeat: 0, delayMsMax: 0, isUnordered: false, lies: 0 },
+    isForced: false,
+    snapshotEntries: 10000,
+    tickMs: 200,
+    stableMs: 1500,
+    steps: [
+      { afterMs: 534, kind: "user", what: "create", detail: 2939729252, lastsMs: 6336 },
+      { afterMs: 123, kind: "fault", what: "manager dies", detail: 3759857637, lastsMs: 11098 },
+      { afterMs: 682, kind: "fault", what: "remove bridge", detail: 2574567646, lastsMs: 858 },
+      { afterMs: 1100, kind: "fault", what: "stop daemon", detail: 4050039502, lastsMs: 2042 },
+    ],
+  });
+  expect(failure).toBeUndefined();
+});
