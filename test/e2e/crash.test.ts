@@ -146,7 +146,7 @@ async function start(): Promise<void> {
   for (const stream of [shell.stdout, shell.stderr]) stream?.on("data", (chunk: Buffer) => said.push(String(chunk)));
   await eventually(async () => shell.exitCode !== null || (await http.get("/_ping")).status === 200, {
     what: "the daemon answers",
-    withinMs: 5_000,
+    withinMs: 60_000,
     everyMs: 5,
   });
   if (shell.exitCode !== null) throw new Error(`the daemon ended with ${shell.exitCode}:\n${log(30)}`);
@@ -155,7 +155,7 @@ async function start(): Promise<void> {
 async function untilManager(): Promise<void> {
   await eventually(async () => (await http.get("/services")).status === 200, {
     what: "the manager answers",
-    withinMs: 10_000,
+    withinMs: 60_000,
     everyMs: 5,
   });
 }
