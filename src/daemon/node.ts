@@ -19,6 +19,7 @@ import type { Execs, NetworkAttacher, NodeVolumes, Quorum, VolumeArchives, Volum
 import { hostOf } from "./connection/address.js";
 import { LeaderRoute } from "./connection/leader-route.js";
 import { NodeLockedError } from "./keys/index.js";
+import { loadManager } from "./load-manager.js";
 import type { Member } from "./member.js";
 import type { MemberStarter } from "./start.js";
 import type { State, SwarmMembership } from "./storage/state.js";
@@ -203,7 +204,7 @@ export class LocalNode implements SwarmNode {
     const manager = member?.manager;
     if (member === undefined || manager === undefined) throw new SwarmError("Unavailable", managerStarting);
     const { clock, log, version } = this.#modules;
-    const { createBackup } = await import("./on-demand/manager.js");
+    const { createBackup } = await loadManager();
     return createBackup({ nodeId: member.membership.nodeId, skepVersion: version, key }, { manager, clock, log });
   }
 

@@ -13,6 +13,7 @@ import { Connector } from "./connection/connector.js";
 import { LeaderChangeNotifier } from "./connection/leader-changes.js";
 import { adopt, type IdentityModules, joinSwarm, loadIdentity, type NodeIdentity } from "./identity/index.js";
 import { KeyRing, sealerFor } from "./keys/index.js";
+import { loadManager } from "./load-manager.js";
 import { type Bootstrap, ManagerSupervisor, newRaftId } from "./managing/index.js";
 import { isManager, Member, type MemberModules, type MemberOptions } from "./member.js";
 import { sha256 } from "./storage/digest.js";
@@ -64,7 +65,7 @@ export class MemberStarter {
    */
   async init(options: InitOptions, signal: AbortSignal): Promise<Member> {
     const { random, clock, pki } = this.#modules;
-    const { createCluster } = await import("./on-demand/manager.js");
+    const { createCluster } = await loadManager();
     const expiry = options.spec.ca?.nodeCertExpiry;
     const cluster = await createCluster(
       {
@@ -112,7 +113,7 @@ export class MemberStarter {
    */
   async restore(options: RestoreOptions, backup: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<Member> {
     const { disk, log, random } = this.#modules;
-    const { readBackup, recreateCluster, restoredSnapshot, seedMember } = await import("./on-demand/manager.js");
+    const { readBackup, recreateCluster, restoredSnapshot, seedMember } = await loadManager();
     const { unlockKey, listenAddr, advertiseAddr, dataPathAddr } = options;
     const sealerOf = (key: Uint8Array) => sealerFor("backup", key);
     const sealer = unlockKey === undefined ? undefined : sealerOf(parseUnlockKey(unlockKey));

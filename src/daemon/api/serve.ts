@@ -7,6 +7,7 @@ import { type Clock, type Log, newId } from "../../base/index.js";
 import type { DockerEngine, EmbeddedEngine, EngineAddress } from "../../engine/index.js";
 import { nextTurn } from "../../raft/host/index.js";
 import { type DaemonOptions, defaults, type ListenAddress } from "../flags.js";
+import { loadManager } from "../load-manager.js";
 import type { LocalNode } from "../node.js";
 import { makeSocketFolder } from "../storage/permissions.js";
 import { clearSocketPath } from "./sockets.js";
@@ -47,7 +48,7 @@ export async function serveApi(options: DaemonOptions, parts: ApiParts): Promise
       defaultAdvertiseAddr: options.defaultAdvertiseAddr,
       engine: await apiEngine(options.engine, address, engine),
       newId: () => newId(systemRandom),
-      insight: async () => (await import("../on-demand/manager.js")).createInsight(() => new Promise(nextTurn)),
+      insight: async () => (await loadManager()).createInsight(() => new Promise(nextTurn)),
       status: () =>
         systemStatus({
           name: options.name,

@@ -15,6 +15,7 @@ import {
 } from "../../base/index.js";
 import { addressTowards, splitAddress } from "../connection/address.js";
 import type { KeyRing } from "../keys/index.js";
+import { loadManager } from "../load-manager.js";
 import { withoutManager } from "../storage/membership-record.js";
 import type { State } from "../storage/state.js";
 import type { Bootstrap, ManagerRuntime, ManagerRuntimeModules } from "./runtime.js";
@@ -191,7 +192,7 @@ export class ManagerSupervisor {
     this.#failure = undefined;
     this.#retryAtMs = undefined;
     if (record.current.raftId === undefined) await this.#assignRaftId(bootstrap, signal);
-    const { ManagerRuntime } = await import("../on-demand/manager.js");
+    const { ManagerRuntime } = await loadManager();
     const keys = keyRing.managerKeys;
     const events = {
       onFatal: (error: Error) => this.#onFatal(error),

@@ -1,0 +1,14 @@
+import { setFlagsFromString } from "node:v8";
+
+/**
+ * Loads the manager's code, and compiles all of it at once. V8 would otherwise compile the leader's functions at their
+ * first call, which is in the middle of a failover.
+ */
+export async function loadManager(): Promise<typeof import("./on-demand/manager.js")> {
+  setFlagsFromString("--no-lazy");
+  try {
+    return await import("./on-demand/manager.js");
+  } finally {
+    setFlagsFromString("--lazy");
+  }
+}
