@@ -1,10 +1,11 @@
 import { setFlagsFromString } from "node:v8";
+import type * as ManagerCode from "./on-demand/manager.js";
 
 /**
  * Loads the manager's code, and compiles all of it at once. V8 would otherwise compile the leader's functions at their
  * first call, which is in the middle of a failover.
  */
-export async function loadManager(): Promise<typeof import("./on-demand/manager.js")> {
+export async function loadManager(): Promise<typeof ManagerCode> {
   setFlagsFromString("--no-lazy");
   try {
     return await import("./on-demand/manager.js");
