@@ -48,6 +48,13 @@ test(`a daemon that is killed ${kills} times at random moments has the right sta
   for (let round = 0; round < kills; round += 1) {
     const stop = new AbortController();
     const load = Promise.all(Array.from({ length: writers }, (_, at) => writeUntil(stop.signal, at)));
+    // A slow machine needs longer than the pause for its first writes.
+    const before = acknowledged;
+    await eventually(() => acknowledged > before + 1, {
+      what: "writes are acknowledged",
+      withinMs: 60_000,
+      everyMs: 1,
+    });
     await pause(random.next() * 120);
     await kill();
     stop.abort();
