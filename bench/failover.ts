@@ -50,7 +50,7 @@ const busyProcesses = Number(flags.load);
 const bars: Readonly<Record<Stroke, { readonly median: number; readonly worst?: number }>> = {
   kill: busyProcesses > 0 ? { median: 300 } : { median: 100, worst: 300 },
   cut: { median: 2_500 },
-  stop: { median: 300 },
+  stop: { median: busyProcesses > 0 ? 300 : 50 },
 };
 const told: Readonly<Record<Stroke, string>> = {
   kill: "kill -9 → next write accepted",
