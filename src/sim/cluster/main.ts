@@ -2,7 +2,7 @@
 
 import type { Seeds, Simulator } from "../host/seeds.js";
 import { terminal } from "../host/terminal.js";
-import { drawPlan, type Plan } from "./plan.js";
+import { drawPlan, drawPolicyPlan, type Plan } from "./plan.js";
 import { runPlan, type SeedResult } from "./run.js";
 import { shrink } from "./shrink.js";
 import { Totals } from "./totals.js";
@@ -13,10 +13,14 @@ export const clusterSimulator: Simulator<SeedResult> = {
   name: "cluster",
   totals,
   hasWritten: () => totals.of("revisions") > 0,
-  run: (seed, { steps }) => runPlan(drawPlan(seed, steps)),
-  shrink: (seed, { steps }) => shrink(drawPlan(seed, steps), runPlan),
-  trace: async (seed, { steps }) => (await runPlan(drawPlan(seed, steps), true)).transcript.join("\n"),
+  run: (seed, asked) => runPlan(planOf(seed, asked)),
+  shrink: (seed, asked) => shrink(planOf(seed, asked), runPlan),
+  trace: async (seed, asked) => (await runPlan(planOf(seed, asked), true)).transcript.join("\n"),
 };
+
+function planOf(seed: number, { hasPolicies, steps }: Seeds): Plan {
+  return (hasPolicies ? drawPolicyPlan : drawPlan)(seed, steps);
+}
 
 export async function replay(plan: Plan, { isTraced, isStackShown }: Seeds): Promise<void> {
   const { failure, stack, transcript } = await runPlan(plan, isTraced);

@@ -1,6 +1,7 @@
 // The desired state of a simulated cluster, which it must reach once the faults are over. If the user abandoned a
 // request, both results are possible until the next read.
 
+import type { SeededRandom } from "../random.js";
 import type { SimServiceOptions } from "./spec.js";
 import { RequestAbandoned } from "./user.js";
 
@@ -23,7 +24,13 @@ export class Model {
   readonly #pending = new Set<Candidate>();
   /** The existing overlay networks, and the number of addresses that each has for nodes, services and tasks. */
   readonly networks = new Map<string, number>();
+  /** Whether new services get the labels of policies/. */
+  readonly hasPolicies: boolean;
   #createdCount = 0;
+
+  constructor(hasPolicies = false) {
+    this.hasPolicies = hasPolicies;
+  }
 
   /** A name that no service has had. */
   newName(prefix: "s" | "n"): string {
@@ -34,6 +41,14 @@ export class Model {
   /** The names of services whose state is known and that have no open request. */
   get idle(): readonly string[] {
     return [...this.services.keys()].filter((name) => !this.#busy.has(name) && !this.uncertain.has(name));
+  }
+
+  /** Draws an idle service. With `label`, only one that has this label. */
+  pickIdle(random: SeededRandom, label?: string): readonly [name: string, wanted: DesiredService | undefined] {
+    const fits = (name: string) =>
+      label === undefined || this.services.get(name)?.options.labels?.[label] !== undefined;
+    const name = random.pick(this.idle.filter(fits)) ?? "";
+    return [name, this.services.get(name)];
   }
 
   isBusy(what: string): boolean {

@@ -36,12 +36,15 @@ export interface Plan {
   readonly tickMs: number;
   /** How long the wanted state must last at the end. */
   readonly stableMs: number;
+  /** Whether services get the labels of policies/. */
+  readonly hasPolicies?: boolean;
   readonly steps: readonly Step[];
 }
 
 const managerCounts = [1, 1, 1, 1, 2, 3, 3, 3, 3, 5];
 /** The longest pause between two steps. It is drawn once for a seed, so that some seeds are busier than others. */
 const pausesMs = [20, 100, 400, 1_500, 4_000];
+const policyPausesMs = [400, 1_500, 4_000, 10_000];
 const hugeShare = 1 / 50;
 const largeShare = 1 / 12;
 const encodedShare = 1 / 16;
@@ -49,6 +52,7 @@ const longStableShare = 1 / 16;
 const shortTickShare = 1 / 8;
 const forcedShare = 1 / 8;
 const networkedShare = 2 / 3;
+const policyNetworkedShare = 1 / 4;
 /** The longest delays of messages between managers, with an election timeout of a second. */
 const stallDelaysMs = [0, 0, 20, 200];
 
@@ -71,14 +75,33 @@ export function drawPlan(seed: number, stepsWanted?: number): Plan {
     snapshotEntries: random.pick([20, 60, 10_000]) ?? 60,
     tickMs: random.chance(shortTickShare) ? 100 : 200,
     stableMs: random.chance(longStableShare) ? 12_000 : 1_500,
-    steps: drawSteps(random, count),
+    steps: drawSteps(random, count, false),
   };
 }
 
-function drawSteps(random: SeededRandom, count: number): readonly Step[] {
-  const pauseMs = random.pick(pausesMs) ?? 400;
-  const [works, faults] = [drawEnabledKinds(workNames, random), drawEnabledKinds(faultNames, random)];
-  const firsts = [...(random.chance(networkedShare) ? ["create network"] : []), "create", "create"];
+/** A small swarm whose services use all policies. Its pauses are longer, because policies act over time. */
+export function drawPolicyPlan(seed: number, stepsWanted?: number): Plan {
+  const random = new SeededRandom(seed).fork("policies");
+  const managers = random.pick([1, 1, 3]) ?? 1;
+  return {
+    ...drawPlan(seed, 0),
+    managers,
+    hosts: managers === 1 ? 1 + random.int(3) : random.int(2),
+    isForced: false,
+    tickMs: 200,
+    hasPolicies: true,
+    steps: drawSteps(random, stepsWanted ?? 12 + random.int(12), true),
+  };
+}
+
+function drawSteps(random: SeededRandom, count: number, hasPolicies: boolean): readonly Step[] {
+  const pauseMs = random.pick(hasPolicies ? policyPausesMs : pausesMs) ?? 400;
+  const [works, faults] = [drawEnabledKinds(workNames(hasPolicies), random), drawEnabledKinds(faultNames, random)];
+  const firsts = [
+    ...(random.chance(hasPolicies ? policyNetworkedShare : networkedShare) ? ["create network"] : []),
+    "create",
+    "create",
+  ];
   return Array.from({ length: count }, (_, at) => {
     // Something must run before it can break.
     const isWork = at < firsts.length || random.chance(0.5);

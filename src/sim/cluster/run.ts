@@ -13,6 +13,7 @@ import { type EndFault, faultNamed } from "./faults/index.js";
 import { loseAllButOne } from "./forced.js";
 import { Model } from "./model.js";
 import { type Plan, type Step } from "./plan.js";
+import { policies } from "./policies/index.js";
 import { faultFreeMix } from "./raft-lines.js";
 import { isCrashLooping, longestGraceMs, zoneLabel } from "./service-options.js";
 import {
@@ -90,7 +91,7 @@ export async function runPlan(plan: Plan, isTraced = false): Promise<SeedResult>
       engine: { cpus, ...(plan.hasSlowEngines && { pullMs: 600, startMs: 600 }) },
       isSilent: !isTraced,
     });
-    run = new Run(cluster);
+    run = new Run(cluster, new Model(plan.hasPolicies));
     cluster.lines.mix = plan.mix;
     for (const step of plan.steps) await run.step(step);
     await run.endAll();
@@ -112,7 +113,7 @@ export async function runPlan(plan: Plan, isTraced = false): Promise<SeedResult>
 
 class Run {
   readonly cluster: SimCluster;
-  readonly #model = new Model();
+  readonly #model: Model;
   /** Requests without an answer yet. */
   readonly #outstanding = new Set<Promise<void>>();
   #refused: unknown;
@@ -124,7 +125,8 @@ class Run {
   #lastObservation: Observation = { changeCount: Number.NaN, atMs: 0, problem: undefined, mismatch: undefined };
   #faultEnds: { readonly atMs: number; readonly what: string; readonly end: EndFault }[] = [];
 
-  constructor(cluster: SimCluster) {
+  constructor(cluster: SimCluster, model: Model) {
+    this.#model = model;
     this.cluster = cluster;
   }
 
@@ -173,6 +175,8 @@ class Run {
       this.#model.known(name, resolveCandidate(name, candidates, cluster));
     }
     await this.#makeSchedulable();
+    if (this.#model.hasPolicies)
+      for (const policy of Object.values(policies)) await policy.settle?.(cluster, this.#model);
     await cluster.advance(leaderReactionMs);
   }
 

@@ -38,6 +38,8 @@ export interface SimServiceOptions {
   readonly ports?: readonly number[];
   /** Its tasks should see the real clients of these ports. */
   readonly keepsClients?: boolean;
+  /** The labels of the service, such as `skep.cron`. */
+  readonly labels?: Readonly<Record<string, string>>;
   readonly containerLabels?: Readonly<Record<string, string>>;
   readonly nanoCpus?: number;
   readonly memoryBytes?: number;
@@ -108,8 +110,12 @@ export function serviceSpec(serviceOptions: SimServiceOptions, secretId?: string
   return ServiceSpec.fromPartial(spec);
 }
 
-function specLabels({ dataPolicy, keepsClients }: SimServiceOptions): Record<string, string> {
-  return { ...(dataPolicy && { [dataLabel]: dataPolicy }), ...(keepsClients && { [clientAddressLabel]: "keep" }) };
+function specLabels({ labels, dataPolicy, keepsClients }: SimServiceOptions): Record<string, string> {
+  return {
+    ...labels,
+    ...(dataPolicy && { [dataLabel]: dataPolicy }),
+    ...(keepsClients && { [clientAddressLabel]: "keep" }),
+  };
 }
 
 function specMounts({ volume, isVolumeReadOnly = false }: SimServiceOptions): DeepPartial<Mount>[] {

@@ -7,7 +7,8 @@ import type { SeededRandom } from "../random.js";
 import type { SimCluster } from "./cluster.js";
 import type { SimHost } from "./host.js";
 import type { SimManager } from "./manager.js";
-import type { DesiredService, Model } from "./model.js";
+import type { Model } from "./model.js";
+import { policies, type RequestGenerator, type Workload } from "./policies/index.js";
 import { drawPorts, drawServiceOptions, toDesiredService, zoneLabel, zones } from "./service-options.js";
 import { isJob, serviceSpec } from "./spec.js";
 import type { User } from "./user.js";
@@ -23,10 +24,7 @@ const networksMax = 4;
 const largeNetwork = 253;
 const smallNetwork = 13;
 
-/** Makes one request; undefined if it makes no sense now. Virtual time must pass before the answer comes. */
-type RequestGenerator = (cluster: SimCluster, model: Model, random: SeededRandom) => Promise<void> | undefined;
-
-const workload: Readonly<Record<string, readonly [weight: number, draw: RequestGenerator]>> = {
+const workload: Workload = {
   create: [6, create],
   scale: [6, scale],
   update: [5, update],
@@ -46,24 +44,29 @@ const workload: Readonly<Record<string, readonly [weight: number, draw: RequestG
   demote: [1, demote],
 };
 
-export const workNames: readonly (readonly [name: string, weight: number])[] = Object.entries(workload).map(
-  ([name, [weight]]) => [name, weight],
-);
+const policyWorkload: Workload = Object.assign({}, ...Object.values(policies).map((policy) => policy.workload));
+
+export function workNames(hasPolicies: boolean): readonly (readonly [name: string, weight: number])[] {
+  return Object.entries({ ...workload, ...(hasPolicies && policyWorkload) }).map(([name, [weight]]) => [name, weight]);
+}
 
 export function workNamed(name: string): RequestGenerator | undefined {
-  return workload[name]?.[1];
+  return (workload[name] ?? policyWorkload[name])?.[1];
 }
 
 function create(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {
   const name = model.newName("s");
   if (model.services.size >= servicesMax) return undefined;
   const networks = [...model.networks.keys()].filter((each) => !model.isBusy(each));
-  const serviceOptions = drawServiceOptions(name, { hosts: cluster.members.length, networks }, random);
+  let serviceOptions = drawServiceOptions(name, { hosts: cluster.members.length, networks }, random);
+  for (const [feature, policy] of model.hasPolicies ? Object.entries(policies) : []) {
+    serviceOptions = policy.decorate(serviceOptions, model, random.fork(feature));
+  }
   return model.trackChange(name, toDesiredService(serviceOptions), randomUser(cluster, random).create(serviceOptions));
 }
 
 function scale(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {
-  const [name, wanted] = idleService(model, random);
+  const [name, wanted] = model.pickIdle(random);
   if (wanted?.options.mode !== "replicated") return undefined;
   const { hostPort, maxReplicasPerNode } = wanted.options;
   // One host for each replica.
@@ -75,7 +78,7 @@ function scale(cluster: SimCluster, model: Model, random: SeededRandom): Promise
 }
 
 function update(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {
-  const [name, wanted] = idleService(model, random);
+  const [name, wanted] = model.pickIdle(random);
   if (!wanted) return undefined;
   const image = `app:${1 + random.int(4)}`;
   return model.trackChange(name, { ...wanted, image }, randomUser(cluster, random).setImage(name, image));
@@ -83,7 +86,7 @@ function update(cluster: SimCluster, model: Model, random: SeededRandom): Promis
 
 /** Adds, changes or removes ingress ports. The checks read the ports from the stored spec. */
 function publish(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {
-  const [name, wanted] = idleService(model, random);
+  const [name, wanted] = model.pickIdle(random);
   if (!wanted || wanted.options.isDnsrr) return undefined;
   const { endpoint } = serviceSpec({ ...wanted.options, ports: drawPorts(name, random) });
   return model.trackChange(
@@ -94,13 +97,13 @@ function publish(cluster: SimCluster, model: Model, random: SeededRandom): Promi
 }
 
 function remove(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {
-  const [name, wanted] = idleService(model, random);
+  const [name, wanted] = model.pickIdle(random);
   return wanted && model.trackChange(name, undefined, randomUser(cluster, random).remove(name));
 }
 
 /** Returns to the previous spec, if there is one. That includes the number of replicas. */
 function rollback(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {
-  const [name, wanted] = idleService(model, random);
+  const [name, wanted] = model.pickIdle(random);
   if (!wanted || isJob(wanted.options) || !cluster.leading) return undefined;
   const previous = cluster.previousSpec(name);
   if (!previous) return undefined;
@@ -110,14 +113,9 @@ function rollback(cluster: SimCluster, model: Model, random: SeededRandom): Prom
 }
 
 function rotate(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {
-  const [name, wanted] = idleService(model, random);
+  const [name, wanted] = model.pickIdle(random);
   if (wanted?.options.secret === undefined) return undefined;
   return model.markBusy(name, cluster.user.rotateSecret(name, `${name} ${random.int(9)}`));
-}
-
-function idleService(model: Model, random: SeededRandom): readonly [name: string, wanted: DesiredService | undefined] {
-  const name = random.pick(model.idle) ?? "";
-  return [name, model.services.get(name)];
 }
 
 /** Some users give up after a while without an answer. */

@@ -12,6 +12,7 @@ export interface Seeds {
   readonly jobs: number;
   readonly seconds: number;
   readonly steps: number | undefined;
+  readonly hasPolicies: boolean;
   readonly isTraced: boolean;
   readonly isStackShown: boolean;
 }
