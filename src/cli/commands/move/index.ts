@@ -1,0 +1,8 @@
+// `skep move …`: a running Docker swarm becomes a Skep swarm on the same engines, one group of services at a time.
+import type { Noun } from "../../command.js";
+
+export const move: Noun = {
+  name: "move",
+  about: "Move in from a Docker swarm",
+  verbs: [],
+};
