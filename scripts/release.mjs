@@ -1,0 +1,86 @@
+// Packs dist/ and a Node into a tarball and a .deb for each architecture, with checksums. See docs/install.md.
+import { createHash } from "node:crypto";
+import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import process from "node:process";
+import { parseArgs } from "node:util";
+import { packDeb, packTarball } from "./release/archives.mjs";
+import { architectures, readNode } from "./release/node.mjs";
+import { layOutTree, manifest } from "./release/tree.mjs";
+
+const usage = `Usage: npm run release -- [OPTIONS]
+
+  --node-amd64 PATH   the Node for amd64: the program, or an unpacked download of nodejs.org
+  --node-arm64 PATH   the Node for arm64; the running Node is the default for its own architecture
+  --only tarball|deb  makes only this kind of file
+  --out FOLDER        where the files go (release)
+  --quick             compresses little, for tests
+  --allow-libraries   accepts a Node that needs further libraries, which each host must then have`;
+
+const packers = { tarball: packTarball, deb: packDeb };
+
+try {
+  release(readFlags());
+} catch (error) {
+  console.error(`release: ${error.message}`);
+  process.exitCode = 1;
+}
+
+function readFlags() {
+  const { values } = parseArgs({
+    options: {
+      ...Object.fromEntries(Object.keys(architectures).map((arch) => [`node-${arch}`, { type: "string" }])),
+      only: { type: "string" },
+      out: { type: "string", default: "release" },
+      quick: { type: "boolean" },
+      "allow-libraries": { type: "boolean" },
+      help: { type: "boolean" },
+    },
+  });
+  if (values.only !== undefined && !Object.hasOwn(packers, values.only)) {
+    throw new Error(`--only ${values.only}: must be tarball or deb`);
+  }
+  return values;
+}
+
+function release(flags) {
+  if (flags.help) return console.log(usage);
+  const nodes = chooseNodes(flags);
+  const out = resolve(flags.out);
+  mkdirSync(out, { recursive: true });
+  // A failed run leaves the files of an earlier run as they were.
+  const work = mkdtempSync(join(out, ".making-"));
+  try {
+    const names = nodes.flatMap((node) => {
+      const tree = join(work, node.arch, "skep");
+      layOutTree(tree, node);
+      const kinds = flags.only === undefined ? Object.keys(packers) : [flags.only];
+      return kinds.map((kind) => packers[kind]({ tree, node, folder: work, isQuick: flags.quick }));
+    });
+    writeFileSync(join(work, "SHA256SUMS"), names.map((name) => `${sha256(join(work, name))}  ${name}\n`).join(""));
+    for (const name of [...names, "SHA256SUMS"]) {
+      renameSync(join(work, name), join(out, name));
+      console.log(join(flags.out, name));
+    }
+  } finally {
+    rmSync(work, { recursive: true, force: true });
+  }
+}
+
+function chooseNodes(flags) {
+  const nodes = Object.entries(architectures).flatMap(([arch, { nodeName }]) => {
+    const isOwn = process.platform === "linux" && process.arch === nodeName;
+    const path = flags[`node-${arch}`] ?? (isOwn ? process.execPath : undefined);
+    if (path === undefined) {
+      console.error(`release: no files for ${arch}, because no Node for it was given with --node-${arch}`);
+      return [];
+    }
+    return readNode(path, { arch, versionMin: manifest.engines.node, allowsLibraries: flags["allow-libraries"] });
+  });
+  if (nodes.length === 0) throw new Error("no Node for Linux was given");
+  return nodes;
+}
+
+function sha256(path) {
+  return createHash("sha256").update(readFileSync(path)).digest("hex");
+}

@@ -1,0 +1,73 @@
+#!/bin/sh
+# Installs or upgrades Skep from the folder of this script, or removes it. Containers and /var/lib/skep always stay.
+set -eu
+umask 022
+PATH=$PATH:/usr/sbin:/sbin
+
+usage="Usage: install.sh [--no-start | --uninstall]"
+home=/opt/skep
+units=/usr/local/lib/systemd/system
+# Each line is a link, and the file in $home that it leads to.
+links="/usr/local/bin/skep bin/skep
+/usr/local/share/bash-completion/completions/skep completions/skep
+/usr/local/share/zsh/site-functions/_skep completions/_skep
+/usr/local/share/fish/vendor_completions.d/skep.fish completions/skep.fish"
+source=$(dirname "$(readlink -f "$0")")
+
+fail() {
+  echo "install.sh: $*" >&2
+  exit 1
+}
+
+install_skep() {
+  # The old release stays until the new one is complete, and has run on this host.
+  trap 'rm -rf "$home.new"' EXIT
+  rm -rf "$home.new"
+  cp -R "$source" "$home.new"
+  chmod -R u=rwX,go=rX "$home.new"
+  # A shell would read a program of another architecture as a script, so ldd has a look first.
+  if command -v ldd >/dev/null && ! ldd "$home.new/bin/node" >/dev/null 2>&1 || ! version=$("$home.new/bin/skep" --version); then
+    fail "this release does not run on this $(uname -m) host. It needs glibc 2.28 or newer, and is $(cat "$source/release.json")"
+  fi
+  if [ -e "$units/skep.service" ]; then kind=upgrade; else kind=install; fi
+  rm -rf "$home.old"
+  [ ! -e "$home" ] || mv "$home" "$home.old"
+  mv "$home.new" "$home"
+  rm -rf "$home.old"
+  echo "$links" | while read -r link file; do
+    mkdir -p "${link%/*}"
+    ln -sfn "$home/$file" "$link"
+  done
+  mkdir -p "$units"
+  cp "$home/packaging/skep.socket" "$home/packaging/skep.service" "$units"
+  set_up_units "$kind" "$1"
+  echo "$version is installed in $home."
+}
+
+uninstall_skep() {
+  [ -e "$home" ] || [ -e "$units/skep.service" ] || fail "Skep is not installed in $home"
+  remove_units
+  echo "$links" | while read -r link file; do
+    [ "$(readlink "$link")" != "$home/$file" ] || rm "$link"
+  done
+  rm -rf "$units/skep.service" "$units/skep.socket" "$home" "$home.new" "$home.old"
+  if has_systemd; then systemctl daemon-reload; fi
+  echo "Skep is removed."
+}
+
+case $* in
+  "") action="install_skep start" ;;
+  --no-start) action="install_skep no-start" ;;
+  --uninstall) action=uninstall_skep ;;
+  -h | --help) echo "$usage" && exit ;;
+  *) fail "unknown option '$*'. $usage" ;;
+esac
+[ "$(id -u)" = 0 ] || fail "run it as root"
+[ -e "$source/release.json" ] || fail "$source is no unpacked release of Skep"
+[ ! -e /usr/lib/skep/release.json ] || fail "this host has Skep's .deb: upgrade or remove it with apt"
+[ ! -e "$home" ] || [ -e "$home/release.json" ] || fail "$home exists and is no release of Skep: move it away"
+mkdir -p /opt
+# A second run waits for the first.
+if command -v flock >/dev/null; then exec 9</opt && flock 9; fi
+. "$source/packaging/units.sh"
+$action

@@ -1,0 +1,43 @@
+// Lays out the folder `skep`. The tarball and the .deb hold the same folder, and Skep runs from it anywhere.
+import { execFileSync } from "node:child_process";
+import { createHash } from "node:crypto";
+import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import process from "node:process";
+import { fileURLToPath } from "node:url";
+import { architectures } from "./node.mjs";
+
+export const root = fileURLToPath(new URL("../..", import.meta.url));
+export const manifest = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
+
+const programs = ["dist/cli.js", "dist/daemon.js", "dist/names.cjs"];
+const packaging = ["skep.service", "skep.socket", "alerts.yml"].map((name) => `packaging/${name}`);
+const completions = { bash: "skep", zsh: "_skep", fish: "skep.fish" };
+
+export function layOutTree(tree, node) {
+  if (!existsSync(join(root, programs[0]))) throw new Error("Skep is not built: run 'npm run build'");
+  const copy = (from, to, filter) => cpSync(from, join(tree, to), { recursive: true, filter });
+  for (const path of ["bin", ...programs, "dist/ui", ...packaging, "LICENSE", "README.md"])
+    copy(join(root, path), path);
+  const addon = `dist/prebuilds/linux-${architectures[node.arch].nodeName}`;
+  copy(join(root, addon), addon, (path) => !path.endsWith(".musl.node"));
+  copy(join(root, "dist/THIRD-PARTY-NOTICES.txt"), "THIRD-PARTY-NOTICES.txt");
+  copy(join(root, "scripts/release/install.sh"), "install.sh");
+  copy(join(root, "scripts/release/units.sh"), "packaging/units.sh");
+  copy(node.program, "bin/node");
+  copy(node.licence, "NODE-LICENSE");
+
+  mkdirSync(join(tree, "completions"));
+  for (const [shell, name] of Object.entries(completions)) {
+    const script = execFileSync(process.execPath, [join(root, "bin/skep.js"), "completion", shell], { env: {} });
+    writeFileSync(join(tree, "completions", name), script);
+  }
+
+  // Two builds of one version differ in their digest. It is the same for all architectures.
+  const digest = createHash("sha256");
+  for (const path of programs) digest.update(readFileSync(join(root, path)));
+  const facts = { version: manifest.version, arch: node.arch, node: node.version, digest: digest.digest("hex") };
+  writeFileSync(join(tree, "release.json"), `${JSON.stringify(facts)}\n`);
+  execFileSync("chmod", ["+x", ...["install.sh", "bin/skep", "bin/node"].map((path) => join(tree, path))]);
+  execFileSync("chmod", ["-R", "u=rwX,go=rX", tree]);
+}

@@ -1,0 +1,44 @@
+// The files of `npm run release` for this machine, made from the built checkout and kept in .cache.
+
+import { createHash } from "node:crypto";
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { run } from "./process.js";
+
+const cache = resolve(".cache/packages");
+const inputs = ["bin", "dist/cli.js", "dist/daemon.js", "dist/names.cjs", "dist/ui", "packaging", "scripts/release"];
+/** Files of other builds are deleted after this time. A test that runs meanwhile may still use them. */
+const keptMs = 30 * 60_000;
+
+/** A folder with the tarball and its SHA256SUMS. */
+export async function testRelease(): Promise<{ readonly folder: string; readonly tarball: string }> {
+  const { folder, file } = await made("tarball");
+  return { folder, tarball: file };
+}
+
+/** A folder with the .deb and its SHA256SUMS. */
+export async function testDeb(): Promise<{ readonly folder: string; readonly deb: string }> {
+  const { folder, file } = await made("deb");
+  return { folder, deb: file };
+}
+
+async function made(kind: string): Promise<{ readonly folder: string; readonly file: string }> {
+  const digest = createHash("sha256").update(process.execPath).update(process.version);
+  for (const path of inputs.flatMap(filesOf)) digest.update(readFileSync(path));
+  const folder = join(cache, `${kind}-${digest.digest("hex").slice(0, 16)}`);
+  mkdirSync(cache, { recursive: true });
+  for (const other of readdirSync(cache).map((name) => join(cache, name))) {
+    const madeMs = statSync(other, { throwIfNoEntry: false })?.mtimeMs ?? Date.now();
+    if (other !== folder && Date.now() - madeMs > keptMs) rmSync(other, { recursive: true, force: true });
+  }
+  if (!existsSync(join(folder, "SHA256SUMS"))) {
+    // Test hosts have this machine's libraries.
+    const flags = ["--quick", "--allow-libraries", "--only", kind, "--out", folder];
+    await run([process.execPath, "scripts/release.mjs", ...flags], { timeoutMs: 300_000 });
+  }
+  return { folder, file: join(folder, readdirSync(folder).find((name) => name.startsWith("skep")) ?? "") };
+}
+
+function filesOf(path: string): readonly string[] {
+  return statSync(path).isFile() ? [path] : readdirSync(path).flatMap((name) => filesOf(join(path, name)));
+}
