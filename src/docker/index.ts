@@ -10,6 +10,7 @@
  * Start at service-spec.ts; table.ts and fields.ts provide the parts of tables.
  */
 
+export { skepLabels } from "../model/index.js";
 export * from "./api-version.js";
 export * from "./capabilities.js";
 export {

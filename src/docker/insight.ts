@@ -33,12 +33,25 @@ export interface Explanation {
   readonly ClientAddress?: string;
   /** Absent: no node in the overlay networks of the service has a warning. */
   readonly NetworkWarnings?: readonly ExplainedNetworkWarning[];
+  /** What features did last, and why they do not act. Absent: there are no notes. */
+  readonly Notes?: readonly ExplainedNote[];
   /** How much was left out of the lists above. */
   readonly LeftOut: { readonly Waits: number; readonly Failures: number };
   /** Commands and instructions, the most promising first. */
   readonly WouldHelp: readonly string[];
   /** Only with `?output=true`: the last output of a few tasks that fail or do not become healthy. */
   readonly Outputs?: readonly TaskOutput[];
+}
+
+export interface ExplainedNote {
+  /** `cron`, `autoscale` … */
+  readonly Feature: string;
+  readonly Kind: "action" | "waiting" | "warning";
+  /** A fixed word, for scripts. */
+  readonly Reason: string;
+  /** Whole sentences. */
+  readonly Message: string;
+  readonly At: string;
 }
 
 export interface ExplainedNetworkWarning {
@@ -180,6 +193,8 @@ export interface Plan extends PlannedData {
   /** New tasks that no node would take. */
   readonly Unplaced: number;
   readonly UnplacedWhy?: ExplainedWait;
+  /** What features would do with the service. Absent: it uses none. */
+  readonly Notes?: readonly ExplainedNote[];
   /** Each warning is a whole sentence. */
   readonly Warnings: readonly string[];
   readonly WouldHelp: readonly string[];

@@ -1,22 +1,24 @@
-// Offers the task counts, the update state and the verdict of each service to Prometheus, and the network warnings of
-// each node. Only the leader offers them, so that a sum over all managers counts each once.
+// Offers the task counts, the update state, the verdict and the notes of each service to Prometheus, and the network
+// warnings of each node. Only the leader offers them, so that a sum over all managers counts each once.
 
-import { type Clock, type Collect, type Metrics, Wake } from "../base/index.js";
+import type { Clock, Collect, Log, Metrics } from "../base/index.js";
 import { type Service, UpdateState } from "../gen/skep/v1/objects.js";
-import { networkWarnings, nodeName } from "../model/index.js";
-import { specOf, type View } from "../store/index.js";
+import { addedNotes, networkWarnings, nodeName } from "../model/index.js";
+import { type LoopModules, type Store, specOf, type View } from "../store/index.js";
 import { countTasks } from "./control/index.js";
 import { convergenceOf } from "./insight/index.js";
 
 export class ServiceMetrics {
-  readonly #view: View;
+  readonly #view: Store;
   readonly #metrics: Metrics;
   readonly #clock: Clock;
+  readonly #log: Log;
 
-  constructor({ store, metrics, clock }: { readonly store: View; readonly metrics: Metrics; readonly clock: Clock }) {
+  constructor({ store, metrics, clock, log }: Omit<LoopModules, "writer">) {
     this.#view = store;
     this.#metrics = metrics;
     this.#clock = clock;
+    this.#log = log;
   }
 
   /** The series end with the leadership. Each scrape counts again, so nothing runs in between. */
@@ -57,7 +59,31 @@ export class ServiceMetrics {
         .map((node) => ({ labels: { node: nodeName(node), node_id: node.id }, value: networkWarnings(node).length }))
         .filter(({ value }) => value > 0),
     );
-    await new Wake().wait(signal);
+    metrics.collected(
+      "skep_service_note",
+      "1 while a feature waits with a service, or warns about it.",
+      each(({ notes }) =>
+        notes.flatMap(({ feature, kind, reason }) => (kind === "action" ? [] : [[1, { feature, kind, reason }]])),
+      ),
+    );
+    await this.#followNotes(signal);
+  }
+
+  /** Counts and logs each note after its commit. */
+  async #followNotes(signal: AbortSignal): Promise<void> {
+    const help = "Notes that features wrote: their actions, waits and warnings.";
+    const counter = this.#metrics.counter("skep_service_notes_total", help, ["feature", "kind", "reason"]);
+    for await (const { changes } of this.#view.watch({ tables: ["service"] }, signal)) {
+      for (const { table, previous, row } of changes) {
+        if (table !== "service") continue;
+        for (const { feature, kind, reason, message } of addedNotes(previous, row)) {
+          counter.add(1, { feature, kind, reason });
+          const fields = { service: row?.name, feature, reason, note: message };
+          if (kind === "warning") this.#log.warn("a service has a new warning", fields);
+          else this.#log.info("a service has a new note", fields);
+        }
+      }
+    }
   }
 }
 

@@ -1,21 +1,22 @@
 // The label that lets a task see the real address of its clients in the routing mesh.
 
-import { rpcError } from "../base/index.js";
 import type { Node } from "../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
+import { defineLabel } from "./labels/label.js";
+import { oneOfWords } from "./labels/values.js";
 
 export const clientAddressLabel = "skep.client-address";
 
-/** An earlier release stored any text in the label. Such a text counts as no label. */
-export function keepsClientAddress(spec: ServiceSpec): boolean {
-  return spec.annotations?.labels[clientAddressLabel] === "keep";
-}
+export const clientAddress = defineLabel({
+  name: clientAddressLabel,
+  ...oneOfWords(["keep"]),
+  values: "keep or absent",
+  default: "tasks see the address of a node",
+  help: 'Show tasks the real address of clients in the routing mesh ("keep")',
+});
 
-export function validateClientAddress(spec: ServiceSpec): void {
-  const text = spec.annotations?.labels[clientAddressLabel];
-  if (text === undefined || keepsClientAddress(spec)) return;
-  const wrong = JSON.stringify(text.slice(0, 64));
-  throw rpcError("InvalidArgument", `the label ${clientAddressLabel} must be keep or absent, not ${wrong}`);
+export function keepsClientAddress(spec: ServiceSpec): boolean {
+  return clientAddress.of(spec) !== undefined;
 }
 
 /** Whether the node's host is the gateway of the network. An earlier release reports nothing, and has only such bridges. */

@@ -3,6 +3,8 @@
 import { rpcError } from "../base/index.js";
 import type { Cluster } from "../gen/skep/v1/objects.js";
 import { type Mount, MountType, type ServiceSpec } from "../gen/skep/v1/specs.js";
+import { defineLabel } from "./labels/label.js";
+import { oneOfWords } from "./labels/values.js";
 import { expandSource } from "./templates.js";
 
 /** The service label that says what happens when a task cannot stay with its data. */
@@ -10,15 +12,22 @@ export const dataLabel = "skep.data";
 export const dataPolicies = ["follow", "pin", "prefer"] as const;
 export type DataPolicy = (typeof dataPolicies)[number];
 
+export const dataPolicy = defineLabel({
+  name: dataLabel,
+  flag: "data-policy",
+  ...oneOfWords(dataPolicies),
+  default: "the swarm's data policy",
+  help: 'Action when a task cannot stay with its data ("follow", "pin", "prefer")',
+});
+
 /** The default of a swarm that an earlier release made. Its tasks fail over as they did before. */
 export const upgradedDataPolicy = "prefer";
 
-/** An earlier release stored any text in the label. Such a text counts as no label. */
 export function dataPolicyOf(spec: ServiceSpec, cluster: Cluster | undefined): DataPolicy {
-  return asPolicy(spec.annotations?.labels[dataLabel]) ?? asPolicy(cluster?.spec?.dataPolicy) ?? upgradedDataPolicy;
+  return dataPolicy.of(spec) ?? asPolicy(cluster?.spec?.dataPolicy) ?? upgradedDataPolicy;
 }
 
-/** `field`: the label or the setting, for the error. */
+/** `field`: the swarm's setting, for the error. */
 export function validateDataPolicy(field: string, text: string | undefined): void {
   if (text === undefined || asPolicy(text) !== undefined) return;
   throw rpcError("InvalidArgument", `${field} must be follow, pin or prefer, not ${JSON.stringify(text.slice(0, 64))}`);

@@ -1,12 +1,25 @@
 // How long a task that should stop may finish its connections before it gets the stop signal.
 
-import { millis, parseDuration, rpcError } from "../base/index.js";
-import type { ContainerSpec } from "../gen/skep/v1/specs.js";
+import { millis } from "../base/index.js";
+import type { ContainerSpec, ServiceSpec } from "../gen/skep/v1/specs.js";
 import { defaultStopGracePeriod } from "./defaults.js";
+import { defineLabel } from "./labels/label.js";
+import { parseDurationMs } from "./labels/values.js";
 
-/** The container label that sets the time. */
-const drainLabel = "skep.drain";
 const drainDefaultMs = 2_000;
+
+export const drainTime = defineLabel({
+  name: "skep.drain",
+  on: "container",
+  values: "a duration from 0s to the stop grace period",
+  placeholder: "duration",
+  default: `${drainDefaultMs / 1000}s`,
+  help: "Time for a task to finish its connections before the stop signal",
+  isKnownToOlderManagers: true,
+  parse: parseDurationMs,
+  explain: (_, spec) => rangeFault(spec),
+  check: (ms, spec) => (ms <= graceMsOf(spec.task?.container) ? undefined : rangeFault(spec)),
+});
 
 /** The time is never longer than the stop grace period. */
 export function drainMsOf(container: ContainerSpec | undefined): number {
@@ -15,21 +28,12 @@ export function drainMsOf(container: ContainerSpec | undefined): number {
 
 /** Undefined: the container has no such label, or the label is not a duration. */
 export function requestedDrainMs(container: ContainerSpec | undefined): number | undefined {
-  const text = container?.labels[drainLabel];
-  if (text === undefined || text.startsWith("-")) return undefined;
-  try {
-    return parseDuration(text) / 1e6;
-  } catch {
-    return undefined;
-  }
+  const text = container?.labels[drainTime.name];
+  return text === undefined ? undefined : drainTime.parse(text);
 }
 
-export function validateDrain(container: ContainerSpec | undefined): void {
-  if (container?.labels[drainLabel] === undefined) return;
-  const [askedMs, graceMs] = [requestedDrainMs(container), graceMsOf(container)];
-  if (askedMs !== undefined && askedMs <= graceMs) return;
-  const range = `from 0s to the stop grace period (${graceMs / 1000}s)`;
-  throw rpcError("InvalidArgument", `ContainerSpec: label ${drainLabel} must be a duration ${range}`);
+function rangeFault({ task }: ServiceSpec): string {
+  return `must be a duration from 0s to the stop grace period (${graceMsOf(task?.container) / 1000}s)`;
 }
 
 function graceMsOf(container: ContainerSpec | undefined): number {

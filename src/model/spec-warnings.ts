@@ -1,12 +1,16 @@
-// Warnings about a valid spec whose updates can do harm. A create, an update and their plans show them.
+// Warnings about a valid spec with labels that have no effect, or whose updates can do harm.
+// A create, an update and their plans show them.
 
 import { type ServiceSpec, UpdateOrder } from "../gen/skep/v1/specs.js";
 import { isBindFolder, localDataOf } from "./data.js";
+import { labelWarnings } from "./labels/index.js";
 import { effectiveUpdateConfig, isJob } from "./policy.js";
 import { traefikWarning } from "./traefik.js";
 
 export function specWarnings(spec: ServiceSpec): readonly string[] {
-  return [traefikWarning(spec), twoWritersWarning(spec)].filter((warning) => warning !== undefined);
+  return [...labelWarnings(spec), traefikWarning(spec), twoWritersWarning(spec)].filter(
+    (warning) => warning !== undefined,
+  );
 }
 
 /** Under start-first, the new task starts on the volume's home while the old task still runs there. */

@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { skepFlags } from "../../src/cli/commands/service/container-fields.js";
 import { accessCreateFlags, accessUpdateFlags } from "../../src/cli/commands/service/host-access.js";
+import { labelFlags } from "../../src/cli/commands/service/label-flags.js";
 import { swapFlags } from "../../src/cli/commands/service/swap.js";
 import { specFlags } from "../../src/cli/commands/swarm/spec.js";
 import type { FlagTable } from "../../src/cli/flags/flag.js";
@@ -120,11 +121,11 @@ const ours: Readonly<Record<string, readonly string[]>> = {
   ],
   "service create": [
     "--plan Show what would happen, without doing it",
-    ...linesOf({ ...skepFlags, ...swapFlags, ...accessCreateFlags }),
+    ...linesOf({ ...skepFlags, ...swapFlags, ...labelFlags, ...accessCreateFlags }),
   ],
   "swarm init": linesOf({ "data-policy": specFlags["data-policy"] }),
   "swarm update": linesOf({ "data-policy": specFlags["data-policy"] }),
-  "service update": linesOf({ ...skepFlags, ...swapFlags, ...accessUpdateFlags }),
+  "service update": linesOf({ ...skepFlags, ...swapFlags, ...labelFlags, ...accessUpdateFlags }),
   "service rollback": [
     "--to uint Revision to roll back to, see 'skep service history' (default the previous revision)",
   ],

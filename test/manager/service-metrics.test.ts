@@ -4,9 +4,11 @@ import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { openMetrics, systemClock } from "../../src/base/host/index.js";
+import { silentLog } from "../../src/base/index.js";
 import { NodeDescription, OverlayAbility, UpdateState, UpdateStatus } from "../../src/gen/skep/v1/objects.js";
 import { findService } from "../../src/manager/control/index.js";
 import { ServiceMetrics } from "../../src/manager/service-metrics.js";
+import { withNote } from "../../src/model/index.js";
 import { aNode, aService, aTask, memoryStore, putService } from "../support/memory.js";
 import { needs, programPath } from "../support/programs.js";
 
@@ -20,10 +22,32 @@ async function leading() {
     for (const slot of [1, 2]) tx.put("task", aTask({ serviceId: "web", slot, nodeId: `h${slot}`, state: "RUNNING" }));
   });
   const [metrics, leadership] = [openMetrics(), new AbortController()];
-  new ServiceMetrics({ store, metrics, clock: systemClock }).run(leadership.signal).catch(() => {});
+  new ServiceMetrics({ store, metrics, clock: systemClock, log: silentLog }).run(leadership.signal).catch(() => {});
   const series = async () => (await metrics.render()).split("\n").filter((line) => line.startsWith("skep_"));
   return { writer, leadership, series };
 }
+
+test("each note is counted, and a wait or a warning has a series while it lasts", async () => {
+  const { writer, series } = await leading();
+  const note = (kind: "action" | "waiting", reason: string) =>
+    writer.update((tx) =>
+      tx.put("service", withNote(findService(tx, "web"), { feature: "cron", kind, reason, message: "Text." }, 1)),
+    );
+  const notes = async () => (await series()).filter((line) => line.startsWith("skep_service_note"));
+  const counted = 'skep_service_notes_total{feature="cron",kind="waiting",reason="paused"} 1';
+  await note("waiting", "paused");
+  await note("waiting", "paused");
+  await expect
+    .poll(notes)
+    .toEqual([
+      'skep_service_note{service="web",mode="replicated",feature="cron",kind="waiting",reason="paused"} 1',
+      counted,
+    ]);
+  await note("action", "started");
+  await expect
+    .poll(notes)
+    .toEqual([counted, 'skep_service_notes_total{feature="cron",kind="action",reason="started"} 1']);
+});
 
 test("a service has its desired and running tasks, and a task on a node that is down does not run", async () => {
   const { series } = await leading();

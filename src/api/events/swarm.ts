@@ -14,7 +14,7 @@ import type { Network, Node, Payload, Service } from "../../gen/skep/v1/objects.
 import { NodeAvailability, NodeRole } from "../../gen/skep/v1/specs.js";
 import type { Volume } from "../../gen/skep/v1/volume.js";
 import { type RowChange, revisionId, type View } from "../../manager/control/index.js";
-import { deepEqual, type PayloadKind, payloadName } from "../../model/index.js";
+import { addedNotes, deepEqual, type PayloadKind, payloadName } from "../../model/index.js";
 
 export interface SwarmEvent {
   readonly type: "node" | "service" | "network" | "volume" | PayloadKind;
@@ -116,7 +116,16 @@ function serviceDifferences(view: View, before: Service | undefined, after: Serv
     ...difference("image", old?.task?.container?.image, current?.task?.container?.image),
     ...difference("replicas", replicasIn(old), replicasIn(current)),
     ...difference("updatestate", updateState(before), updateState(after)),
+    ...noteAttributes(before, after),
   };
+}
+
+/** `cron.action=started`, and the text as `message`. */
+function noteAttributes(before: Service, after: Service): Record<string, string> {
+  const notes = addedNotes(before, after);
+  if (notes.length === 0) return {};
+  const reasons = Object.fromEntries(notes.map(({ feature, kind, reason }) => [`${feature}.${kind}`, reason]));
+  return { ...reasons, message: notes.map(({ message }) => message).join(" ") };
 }
 
 /** The old spec may have been deleted already; then it counts as equal. */

@@ -75,9 +75,17 @@ function reachabilityNote(before: Board, { ID, Manager }: NodeOverview): EventNo
   return wasLost ? ["ok", "is reachable as a manager again"] : undefined;
 }
 
+const noteHealths = { action: "ok", waiting: "idle", warning: "warning" } as const;
+
 function* serviceNotes(old: ServiceOverview | undefined, service: ServiceOverview): Generator<EventNote> {
   const { Revision, RevisedAt, Update } = service;
   if (old?.Revision !== Revision) yield ["busy", revisionText(old, service), RevisedAt];
+  for (const { Kind, Message, At } of service.Explanation.Notes ?? []) {
+    const isOld = old?.Explanation.Notes?.some(
+      (note) => note.Message === Message && (note.At === At || Kind !== "action"),
+    );
+    if (!isOld) yield [noteHealths[Kind], Message, parseTimeMs(At)];
+  }
   if (Update?.State === undefined) return;
   if (Update.State === old?.Update?.State && Update.StartedAt === old.Update.StartedAt) return;
   const health = Update.State.endsWith("paused") ? "warning" : Update.State.endsWith("completed") ? "ok" : "busy";

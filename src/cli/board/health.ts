@@ -3,7 +3,14 @@
 import { plural } from "../../base/index.js";
 import type { NodeOverview, ServiceOverview, TaskOverview, VolumeOverview } from "../../docker/index.js";
 import { plain } from "../colour.js";
-import { failureLine, headline, shortageLine, updateLines, waitLines } from "../commands/service/explain-text.js";
+import {
+  failureLine,
+  headline,
+  noteLine,
+  shortageLine,
+  updateLines,
+  waitLines,
+} from "../commands/service/explain-text.js";
 import type { Board, Health, Tables } from "./board.js";
 import { byName, hasEnded, isDesired } from "./select.js";
 import { volumeHealth, volumeState } from "./volumes.js";
@@ -31,9 +38,9 @@ export function taskHealth({ nodes }: Tables, task: TaskOverview): Health {
 
 /** The colour of the leader's verdict. A recent failure is a warning even after the service has converged again. */
 export function serviceHealth({ Explanation }: ServiceOverview): Health {
-  const { Verdict, Running, Desired, Waits, Failures, Update, Job } = Explanation;
+  const { Verdict, Running, Desired, Waits, Failures, Update, Job, Notes = [] } = Explanation;
   const problem = Running === 0 ? "failed" : "warning";
-  const healthy = Running === 0 ? "idle" : "ok";
+  const healthy = Notes.some(({ Kind }) => Kind === "warning") ? "warning" : Running === 0 ? "idle" : "ok";
   if (Failures.length > 0) return problem;
   // A leader of an older release gives no verdict, so all that it reports is a warning.
   if (Verdict === undefined) return Waits.length > 0 || Update || (!Job && Running < Desired) ? "warning" : healthy;
@@ -98,7 +105,7 @@ export function nodeProblem(node: NodeOverview, nowMs: number): Problem {
 }
 
 export function serviceProblem(service: ServiceOverview, nowMs: number): Problem {
-  const { Name, Update, Waits, Failures, Lacking, WouldHelp } = service.Explanation;
+  const { Name, Update, Waits, Failures, Lacking, WouldHelp, Notes = [] } = service.Explanation;
   const isRolling = Update !== undefined && Update.State !== "rollback_completed";
   return {
     kind: "service",
@@ -110,6 +117,7 @@ export function serviceProblem(service: ServiceOverview, nowMs: number): Problem
       ...Failures.map((failure) => failureLine(failure, Name, nowMs)),
       ...Waits.flatMap((wait) => waitLines(wait, nowMs, plain).slice(0, 1)),
       ...Lacking.map(shortageLine),
+      ...Notes.filter(({ Kind }) => Kind === "warning").map((note) => noteLine(note, nowMs)),
     ],
     wouldHelp: WouldHelp,
   };

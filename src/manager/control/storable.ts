@@ -1,7 +1,7 @@
 // Refuses specs that an older manager of the swarm could not keep.
 
 import type { ClusterSpec, NodeSpec, ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { dataLabel, validateDataPolicy } from "../../model/index.js";
+import { newerLabels, validateLabels } from "../../model/index.js";
 import {
   nameKey,
   newestLevel,
@@ -16,20 +16,21 @@ export function hasOlderManagers({ cluster }: View): boolean {
 }
 
 export function requireStorableSpec(view: View, asked: ServiceSpec): void {
-  requireDataLabel(view, asked);
+  requireValidLabels(view, asked);
   // The networks are stored in any case. Only their place in an answer is lost.
   const { showsTopLevelNetworks: _, ...spec } = asked;
   requireAllFieldsWritable(view, "revision", { id: "", meta: undefined, serviceId: "", number: 0, spec });
 }
 
-/** A stored value is not checked again, because an earlier release stored any text. An older leader ignores the label. */
-function requireDataLabel(view: View, { annotations }: ServiceSpec): void {
-  const asked = annotations?.labels[dataLabel];
-  if (asked === undefined) return;
-  const [service] = view.table("service").by("name", nameKey(annotations?.name ?? ""));
-  if (service !== undefined && specOf(view, service).annotations?.labels[dataLabel] === asked) return;
-  validateDataPolicy(`the label ${dataLabel}`, asked);
-  requireWritable(view, "volume", `the label ${dataLabel}`);
+/** A stored label is not checked again, because an earlier release stored any text. An older leader ignores the label. */
+function requireValidLabels(view: View, asked: ServiceSpec): void {
+  const [service] = view.table("service").by("name", nameKey(asked.annotations?.name ?? ""));
+  const stored = service && specOf(view, service);
+  validateLabels(asked, stored);
+  for (const label of newerLabels(asked)) {
+    if (stored && label.textIn(stored) === label.textIn(asked)) continue;
+    requireWritable(view, "service.notes", `the label ${label.name}`);
+  }
 }
 
 export function requireStorableCluster(view: View, { dataPolicy }: ClusterSpec): void {

@@ -3,7 +3,14 @@
 import { rpcError, SwarmError, type WallTime, wallTime } from "../../base/index.js";
 import { type Service, UpdateState, type UpdateStatus } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { checkServiceLimits, deepEqual, isJob, newUpdateStatus, validateHealthTest } from "../../model/index.js";
+import {
+  checkServiceLimits,
+  deepEqual,
+  isJob,
+  newUpdateStatus,
+  notesAfterUpdate,
+  validateHealthTest,
+} from "../../model/index.js";
 import { revisionOf, specOf, type Transaction } from "../../store/index.js";
 import { checkTaskCapacity } from "./capacity.js";
 import { checkPorts } from "./ingress.js";
@@ -75,7 +82,13 @@ export function putSpec(
   const revision = service.lastRevision + 1;
   putRevision(tx, service.id, revision, spec);
   const previous = isJob(spec) ? {} : { previousRevision: service.revision };
-  tx.put("service", { ...touched, ...previous, revision, lastRevision: revision });
+  tx.put("service", {
+    ...touched,
+    ...previous,
+    notes: notesAfterUpdate(service, current, spec),
+    revision,
+    lastRevision: revision,
+  });
 }
 
 function rollBack(tx: Transaction, service: Service, now: WallTime): void {
@@ -96,6 +109,7 @@ export function returnToRevision(tx: Transaction, service: Service, revision: nu
     specVersion: tx.version + 1,
     revision,
     previousRevision: service.revision,
+    notes: notesAfterUpdate(service, specOf(tx, service), spec),
     updateStatus: rollbackStarted(now),
   });
 }

@@ -15,6 +15,7 @@ import { hintsMax, typoHints } from "./help.js";
 import { lackingNodes } from "./lacking.js";
 import { modeName, timeText } from "./names.js";
 import { explainNetworkWarnings } from "./network-warnings.js";
+import { explainNotes } from "./notes.js";
 import { explainUpdate } from "./update.js";
 import { waitsOf } from "./waits.js";
 
@@ -32,6 +33,7 @@ export function explain(view: View, input: string, nowMs: number): Explanation {
   const { failures, leftOut: failuresLeftOut } = failuresOf(view, service, groupBy(tasks, slotKeyOf).values(), nowMs);
   const { State, Reason } = convergenceOf(view, service, nowMs);
   const NetworkWarnings = explainNetworkWarnings(view, spec);
+  const Notes = explainNotes(view, service);
   return {
     At: timeText(nowMs),
     ID: service.id,
@@ -48,6 +50,7 @@ export function explain(view: View, input: string, nowMs: number): Explanation {
     ...(data && { Data: data }),
     ...(clientAddress && { ClientAddress: clientAddress }),
     ...(NetworkWarnings.length > 0 && { NetworkWarnings }),
+    ...(Notes.length > 0 && { Notes }),
     LeftOut: { Waits: leftOut, Failures: failuresLeftOut },
     WouldHelp: [
       ...new Set([...excessHints(service, spec), ...globalHints(view, service, spec), ...hints, ...dataHints]),

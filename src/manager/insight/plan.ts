@@ -10,6 +10,7 @@ import { specOf, type Transaction, type View } from "../../store/index.js";
 import type { Control, ServiceRequest } from "../control/index.js";
 import { dryRun } from "../orchestrator/index.js";
 import { modeName } from "./names.js";
+import { plannedNotes } from "./notes.js";
 import { planPlacements } from "./placing.js";
 import { rolloutOf } from "./rollout.js";
 import { diffTasks } from "./tasks-between.js";
@@ -59,6 +60,7 @@ function* buildPlan(
   yield;
   const rollout = diff.replaced.length === 0 ? undefined : rolloutOf(draft, service, spec, diff);
   const places = yield* planPlacements(draft, { service, spec, diff }, nodes, nowMs);
+  const Notes = plannedNotes(draft, service, nowMs);
   return {
     before: previous && specOf(before, previous),
     after: spec,
@@ -69,6 +71,7 @@ function* buildPlan(
       Tasks: diff.counts,
       ...(rollout === undefined ? {} : { Rollout: rollout }),
       ...places,
+      ...(Notes.length > 0 && { Notes }),
       Warnings: [...warningsOf(previous, spec), ...specWarnings(spec), ...places.Warnings],
     },
   };

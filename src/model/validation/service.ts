@@ -2,8 +2,6 @@
 
 import { rpcError } from "../../base/index.js";
 import type { ServiceSpec, UpdateConfig } from "../../gen/skep/v1/specs.js";
-import { validateClientAddress } from "../client-address.js";
-import { validateDrain } from "../drain.js";
 import { isNegative } from "../duration.js";
 import { validateName } from "../names.js";
 import { isJob } from "../policy.js";
@@ -18,11 +16,9 @@ export function validateService(spec: ServiceSpec): void {
   if (spec.task === undefined) throw rpcError("InvalidArgument", "task spec must be provided");
   validateTask(spec.task);
   validateContainer(spec.task.container);
-  validateDrain(spec.task.container);
   validateUpdate(spec.update);
   validateUpdate(spec.rollback);
   validateEndpoint(spec.endpoint);
-  validateClientAddress(spec);
   validateMode(spec);
   validateStart(spec);
 }

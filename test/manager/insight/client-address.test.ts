@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { Address, Network } from "../../../src/gen/skep/v1/objects.js";
 import { ServiceSpec } from "../../../src/gen/skep/v1/specs.js";
 import { explain } from "../../../src/manager/insight/index.js";
-import { validateService } from "../../../src/model/index.js";
+import { validateLabels } from "../../../src/model/index.js";
 import { aNode, aService, aTask, memoryStore, putService } from "../../support/memory.js";
 
 const keep = { "skep.client-address": "keep" };
@@ -71,5 +71,5 @@ test("explain says nothing about a service without the label", async () => {
 test.each(["true", "Keep", ""])("the label's value %j is refused", (text) => {
   const annotations = { name: "web", labels: { "skep.client-address": text } };
   const spec = ServiceSpec.fromPartial({ annotations, task: { container: { image: "nginx" } } });
-  expect(() => validateService(spec)).toThrow(`the label skep.client-address must be keep or absent, not "${text}"`);
+  expect(() => validateLabels(spec)).toThrow(`the label skep.client-address must be keep or absent, not "${text}"`);
 });

@@ -34,6 +34,7 @@ import { hostEntry } from "./container-lists.js";
 import { commonFlags, genericResourceCheck } from "./flags.js";
 import { genericResources } from "./generic-resources.js";
 import { accessCreateFlags } from "./host-access.js";
+import { withLabelFlags } from "./label-flags.js";
 import { inGoFieldOrder } from "./order.js";
 import { privilegesOf } from "./references.js";
 import { healthcheckFromFlags, nonEmpty, restartPolicyFromFlags, updateConfigFromFlags } from "./rollout.js";
@@ -96,7 +97,7 @@ export function createSpec(
   }
   return {
     ...(flags.name ? { Name: flags.name } : {}),
-    Labels: sortedRecord(keyValues(flags.label ?? [])),
+    Labels: withLabelFlags(keyValues(flags.label ?? []), flags),
     TaskTemplate: taskTemplate(flags, image, args, resolved),
     Mode: mode,
     ...(updateConfig ? { UpdateConfig: updateConfig } : {}),
@@ -151,7 +152,7 @@ function containerSpec(flags: CreateValues, image: string, args: readonly string
   const spec = withoutEmptyFields({
     ...plainFields(flags),
     Image: image,
-    Labels: nonEmpty(sortedRecord(keyValues(flags["container-label"] ?? []))),
+    Labels: nonEmpty(withLabelFlags(keyValues(flags["container-label"] ?? []), flags, "container")),
     Command: flags.entrypoint,
     Args: args,
     Env: resolved.env,

@@ -2,6 +2,7 @@
 import { escapeControls, listSome, plural } from "../../../base/index.js";
 import type {
   ExplainedFailure,
+  ExplainedNote,
   ExplainedWait,
   Explanation,
   LackingNodes,
@@ -21,6 +22,7 @@ export function explanationText(answer: Explanation, paint: Paint): string {
   const lines = [
     headline(explanation),
     ...(Update === undefined ? [] : updateLines(Update)),
+    ...(explanation.Notes ?? []).map((note) => noteLine(note, nowMs)),
     ...explanation.Waits.flatMap((wait) => waitLines(wait, nowMs, paint)),
     ...moreLine(LeftOut.Waits, "task is waiting", "tasks are waiting"),
     ...explanation.Failures.map((failure) => failureLine(failure, explanation.Name, nowMs)),
@@ -39,6 +41,12 @@ export function explanationText(answer: Explanation, paint: Paint): string {
 function escapeTexts(answer: Explanation): Explanation {
   const reviver = (_: string, value: unknown): unknown => (typeof value === "string" ? escapeControls(value) : value);
   return JSON.parse(JSON.stringify(answer), reviver) as Explanation;
+}
+
+/** `cron, at 03:00:00 UTC (2 hours ago): Started run 5.` */
+export function noteLine({ Feature, Kind, Message, At }: ExplainedNote, nowMs: number): string {
+  const when = `${Kind === "action" ? "at" : "since"} ${timeText(At, nowMs)}`;
+  return `${Kind === "warning" ? "WARNING: " : ""}${Feature}, ${when}: ${Message}`;
 }
 
 function outputLines({ Task, Node, Healthcheck, Log, Missing }: TaskOutput): readonly string[] {
@@ -63,6 +71,7 @@ export function headline({
   LeftOut,
   Failures,
   Verdict,
+  Notes = [],
 }: Omit<Explanation, "At">): string {
   const waiting = Waits.reduce((sum, { TaskCount }) => sum + TaskCount, 0) + LeftOut.Waits;
   const restarted = Failures.filter(({ Recovered }) => Recovered).length;
@@ -79,7 +88,10 @@ export function headline({
     ...(restarted === 0 ? [] : [`${restarted} restarted`]),
   ];
   if (Verdict?.State === "stalled") return `${Name}: ${parts.join(", ")}. It is stalled.`;
-  const isHealthy = waiting + failing === 0 && (Job !== undefined || Running >= Desired);
+  const isHealthy =
+    waiting + failing === 0 &&
+    Notes.every(({ Kind }) => Kind === "action") &&
+    (Job !== undefined || Running >= Desired);
   return `${Name}: ${parts.join(", ")}.${isHealthy ? " Nothing is waiting." : ""}`;
 }
 

@@ -5,6 +5,7 @@ import { checkPair, command, credentialSpec } from "../../flags/checks.js";
 import { bytes, decimal, duration, positiveDuration } from "../../flags/quantities.js";
 import { detach, quietProgress } from "../../flags/shared.js";
 import { fieldFlags, skepFlags } from "./container-fields.js";
+import { labelFlags } from "./label-flags.js";
 import { swapFlags } from "./swap.js";
 
 export function commonFlags(creating: boolean) {
@@ -13,6 +14,7 @@ export function commonFlags(creating: boolean) {
     ...fieldFlags,
     ...skepFlags,
     ...swapFlags,
+    ...labelFlags,
     ...containerFlags(shown),
     ...resourceFlags(),
     ...healthFlags(),

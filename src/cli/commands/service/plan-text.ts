@@ -22,6 +22,7 @@ export function planLines(plan: Plan, paint: Paint): readonly string[] {
     ...placedLines(plan),
     ...stepLines(plan.Data ?? [], plan.DataLeftOut ?? 0, "would"),
     ...(plan.UnplacedWhy === undefined ? [] : unplacedLines(plan, paint)),
+    ...(plan.Notes ?? []).map(({ Kind, Message }) => (Kind === "warning" ? `WARNING: ${Message}` : Message)),
     ...plan.Warnings.map((warning) => `WARNING: ${warning}`),
     ...helpLines(plan.WouldHelp),
   ];

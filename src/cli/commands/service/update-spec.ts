@@ -21,6 +21,7 @@ import { plainFields, withoutEmptyFields } from "./container-fields.js";
 import { changedEnv, changedHosts, changedRecord, changedSet } from "./container-lists.js";
 import { logDriver } from "./create-spec.js";
 import { genericResources } from "./generic-resources.js";
+import { withLabelFlags } from "./label-flags.js";
 import { inGoFieldOrder } from "./order.js";
 import { privilegesOf } from "./references.js";
 import { healthcheckFromFlags, nonEmpty, restartPolicyFromFlags, updateConfigFromFlags } from "./rollout.js";
@@ -44,7 +45,10 @@ export function updatedSpec(spec: ServiceSpec, flags: UpdateValues, resolved: Up
   return inGoFieldOrder<ServiceSpec>("swarm.ServiceSpec", {
     ...rest,
     ...(deprecated && resolved.networks === undefined ? { Networks: deprecated } : {}),
-    Labels: changedRecord(spec.Labels ?? {}, keyValues(flags["label-add"] ?? []), flags["label-rm"] ?? []),
+    Labels: withLabelFlags(
+      changedRecord(spec.Labels ?? {}, keyValues(flags["label-add"] ?? []), flags["label-rm"] ?? []),
+      flags,
+    ),
     TaskTemplate: taskTemplate(spec.TaskTemplate, flags, resolved),
     Mode: updatedMode(spec.Mode, flags),
     ...(update ? { UpdateConfig: update } : {}),
@@ -209,8 +213,10 @@ function updatedLists(spec: ContainerSpec, flags: UpdateValues): Partial<Contain
       flags["cap-drop"] ?? [],
     ),
   );
+  const edited = record(spec.Labels, "container-label");
+  const labels = nonEmpty(withLabelFlags((edited === undefined ? spec.Labels : edited) ?? {}, flags, "container"));
   return definedFields({
-    Labels: record(spec.Labels, "container-label"),
+    Labels: labels ?? (spec.Labels ? null : edited),
     Env: edit(flags["env-add"] ?? flags["env-rm"], () =>
       changedEnv(spec.Env ?? [], flags["env-add"] ?? [], flags["env-rm"] ?? []),
     ),

@@ -272,6 +272,18 @@ export interface Service {
   readonly endpoint: Endpoint | undefined;
   readonly updateStatus: UpdateStatus | undefined;
   readonly jobStatus: JobStatus | undefined;
+  readonly notes: readonly ServiceNote[];
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** What a feature did last with a service, or why it does not act. See src/model/notes.ts. */
+export interface ServiceNote {
+  readonly feature: string;
+  /** "action", "waiting" or "warning". */
+  readonly kind: string;
+  readonly reason: string;
+  readonly message: string;
+  readonly at: Timestamp | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1746,6 +1758,7 @@ function createBaseService(): Service {
     endpoint: undefined,
     updateStatus: undefined,
     jobStatus: undefined,
+    notes: [],
   };
 }
 
@@ -1780,6 +1793,9 @@ export const Service = {
     }
     if (message.jobStatus !== undefined) {
       JobStatus.encode(message.jobStatus, writer.uint32(82).fork()).ldelim();
+    }
+    for (const v of message.notes) {
+      ServiceNote.encode(v!, writer.uint32(90).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -1862,6 +1878,13 @@ export const Service = {
 
           message.jobStatus = JobStatus.decode(reader, reader.uint32());
           continue;
+        case 11:
+          if (tag !== 90) {
+            break;
+          }
+
+          message.notes.push(ServiceNote.decode(reader, reader.uint32()));
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1893,6 +1916,98 @@ export const Service = {
     message.jobStatus = (object.jobStatus !== undefined && object.jobStatus !== null)
       ? JobStatus.fromPartial(object.jobStatus)
       : undefined;
+    message.notes = object.notes?.map((e) => ServiceNote.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseServiceNote(): ServiceNote {
+  return { feature: "", kind: "", reason: "", message: "", at: undefined };
+}
+
+export const ServiceNote = {
+  encode(message: ServiceNote, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.feature !== "") {
+      writer.uint32(10).string(message.feature);
+    }
+    if (message.kind !== "") {
+      writer.uint32(18).string(message.kind);
+    }
+    if (message.reason !== "") {
+      writer.uint32(26).string(message.reason);
+    }
+    if (message.message !== "") {
+      writer.uint32(34).string(message.message);
+    }
+    if (message.at !== undefined) {
+      Timestamp.encode(message.at, writer.uint32(42).fork()).ldelim();
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ServiceNote {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseServiceNote() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.feature = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.kind = reader.string();
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.reason = reader.string();
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.message = reader.string();
+          continue;
+        case 5:
+          if (tag !== 42) {
+            break;
+          }
+
+          message.at = Timestamp.decode(reader, reader.uint32());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<ServiceNote>, I>>(base?: I): ServiceNote {
+    return ServiceNote.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<ServiceNote>, I>>(object: I): ServiceNote {
+    const message = createBaseServiceNote() as any;
+    copyUnknown(object, message);
+    message.feature = object.feature ?? "";
+    message.kind = object.kind ?? "";
+    message.reason = object.reason ?? "";
+    message.message = object.message ?? "";
+    message.at = (object.at !== undefined && object.at !== null) ? Timestamp.fromPartial(object.at) : undefined;
     return message;
   },
 };

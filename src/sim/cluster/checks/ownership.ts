@@ -56,6 +56,7 @@ const owners: Readonly<
       endpoint: ["allocator"],
       updateStatus: ["orchestrator", "control"],
       jobStatus: ["control", "orchestrator"],
+      notes: ["control", "orchestrator"],
     },
   },
   revision: { creates: ["control"], deletes: ["control", ...orchestrators], fields: {} },

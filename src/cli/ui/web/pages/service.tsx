@@ -5,6 +5,7 @@ import { serviceHealth, serviceProblem } from "../../../board/health.js";
 import { familiarImage } from "../../../commands/image.js";
 import { portRanges } from "../../../commands/ports.js";
 import { dataLines } from "../../../commands/service/data-text.js";
+import { noteLine } from "../../../commands/service/explain-text.js";
 import { capitalize } from "../../../words.js";
 import { replicas, serviceState } from "../format.js";
 import { PageHead, Status } from "../parts/basics.js";
@@ -54,6 +55,9 @@ export function ServicePage({
         dataLines(service.Explanation.Data).map((text, at) => (
           <p class={at === 0 ? "note idle" : "note warning"}>{text}</p>
         ))}
+      {service.Explanation.Notes?.filter(({ Kind }) => Kind !== "warning").map((note) => (
+        <p class="note idle">{noteLine(note, board.atMs)}</p>
+      ))}
       <Reasons service={service} nowMs={board.atMs} />
       <nav class="tabs" aria-label="Service">
         {tabs.map((each) => (

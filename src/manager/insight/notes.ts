@@ -1,0 +1,39 @@
+// The notes of a service for `explain` and `plan`.
+
+import { millis } from "../../base/index.js";
+import type { ExplainedNote } from "../../docker/index.js";
+import type { Service } from "../../gen/skep/v1/objects.js";
+import { labelWarnings, type Note, newerLabels } from "../../model/index.js";
+import { mayWrite, revisionOf, type View } from "../../store/index.js";
+import { timeText } from "./names.js";
+
+/** Says what a feature will do with the service. Undefined: the service does not use the feature. */
+type Forecast = (view: View, service: Service, nowMs: number) => Note | undefined;
+
+const forecasts: readonly Forecast[] = [
+  // One function for each feature.
+];
+
+/** `draft` has the service as the change would leave it. */
+export function plannedNotes(draft: View, service: Service, nowMs: number): readonly ExplainedNote[] {
+  return forecasts.flatMap((forecast) => forecast(draft, service, nowMs) ?? []).map((note) => explained(note, nowMs));
+}
+
+/** The stored notes, and the labels without effect. The stock `stack deploy` hides the warnings of a new service. */
+export function explainNotes(view: View, service: Service): readonly ExplainedNote[] {
+  const { spec, meta } = revisionOf(view, service.id, service.revision);
+  const aboutLabel = (reason: string, message: string): ExplainedNote =>
+    explained({ feature: "labels", kind: "warning", reason, message }, millis(meta?.createdAt));
+  const tooNew = mayWrite(view, "service.notes")
+    ? []
+    : newerLabels(spec).filter((label) => label.of(spec) !== undefined);
+  return [
+    ...service.notes.map((note) => explained(note as Note, millis(note.at))),
+    ...labelWarnings(spec).map((warning) => aboutLabel("no-effect", warning)),
+    ...tooNew.map(({ name }) => aboutLabel("older-manager", `The label ${name} needs a newer Skep on every manager.`)),
+  ];
+}
+
+function explained({ feature, kind, reason, message }: Note, atMs: number): ExplainedNote {
+  return { Feature: feature, Kind: kind, Reason: reason, Message: message, At: timeText(atMs) };
+}

@@ -1,0 +1,85 @@
+// Finds the wrong values and the unknown names among the `skep.` labels of a spec.
+
+import { nearest, rpcError, truncate } from "../../base/index.js";
+import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { fitsMode, type SkepLabel } from "./label.js";
+import { internalLabels, skepLabels } from "./table.js";
+import { alternatives } from "./values.js";
+
+/** A name or a value is cut to this length in a message. */
+const quotedMax = 64;
+const unknownNamesMax = 10;
+
+/** Refuses the first fault that the stored spec does not have, because an earlier release stored any text. */
+export function validateLabels(spec: ServiceSpec, stored?: ServiceSpec): void {
+  for (const label of skepLabels) {
+    const fault = faultOf(label, spec);
+    if (fault === undefined) continue;
+    if (stored && label.textIn(stored) === label.textIn(spec) && faultOf(label, stored) === fault) continue;
+    throw rpcError("InvalidArgument", `the label ${label.name} ${fault}`);
+  }
+}
+
+/** Whole sentences about the labels of an accepted spec that do not have the intended effect. */
+export function labelWarnings(spec: ServiceSpec): readonly string[] {
+  const faults = skepLabels.flatMap((label) => {
+    const fault = faultOf(label, spec);
+    if (fault === undefined) return [];
+    return `The label ${label.name} ${fault}.${label.of(spec) === undefined ? " It has no effect." : ""}`;
+  });
+  const unknown = [
+    ...unknownNames(spec.annotations?.labels, undefined),
+    ...unknownNames(spec.task?.container?.labels, "container"),
+  ];
+  return [...faults, ...unknown];
+}
+
+/** The labels of the spec that an older manager would ignore. */
+export function newerLabels(spec: ServiceSpec): readonly SkepLabel<unknown>[] {
+  return skepLabels.filter((label) => !label.isKnownToOlderManagers && label.textIn(spec) !== undefined);
+}
+
+function faultOf(label: SkepLabel<unknown>, spec: ServiceSpec): string | undefined {
+  const text = label.textIn(spec);
+  if (text === undefined) return undefined;
+  const value = label.parse(text);
+  if (value === undefined) {
+    return label.explain?.(text, spec) ?? `must be ${label.values}, not ${JSON.stringify(text.slice(0, quotedMax))}`;
+  }
+  if (!fitsMode(label, spec)) {
+    return `needs the mode ${alternatives((label.modes ?? []).map((mode) => mode.replace("Job", "-job")))}`;
+  }
+  if (label.needs && label.needs.textIn(spec) === undefined) return `needs the label ${label.needs.name}`;
+  return label.check?.(value, spec);
+}
+
+function unknownNames(labels: Readonly<Record<string, string>> | undefined, on: "container" | undefined): string[] {
+  const isKnown = (name: string): boolean =>
+    internalLabels.includes(name) || skepLabels.some((label) => label.name === name && label.on === on);
+  return Object.keys(labels ?? {})
+    .filter((name) => /^skep\./i.test(name) && !isKnown(name))
+    .slice(0, unknownNamesMax)
+    .map((name) => unknownWarning(name, on));
+}
+
+function unknownWarning(name: string, on: "container" | undefined): string {
+  if (skepLabels.some((label) => label.name === name)) {
+    return on === "container"
+      ? `The label ${name} has no effect on a container. Set it on the service, with --label or under deploy.labels.`
+      : `The label ${name} has no effect on a service. Set it on the container, with --container-label or under labels.`;
+  }
+  const shown = truncate(name, quotedMax);
+  const similar = similarNames(shown.toLowerCase());
+  const advice =
+    similar.length > 0 ? `Did you mean ${alternatives(similar)}?` : "'skep service create --help' lists the labels.";
+  return `The label ${JSON.stringify(shown)} is unknown and has no effect. ${advice}`;
+}
+
+/** Compares without the common prefix, which would make all short names similar. */
+function similarNames(name: string): readonly string[] {
+  const withoutPrefix = (whole: string): string => whole.slice("skep.".length);
+  const [word, known] = [withoutPrefix(name), skepLabels.map((label) => withoutPrefix(label.name))];
+  const close = nearest(word, known);
+  const isRelated = (each: string): boolean => each.split(".").some((part) => word.split(".").includes(part));
+  return (close.length > 0 ? close : known.filter(isRelated)).map((each) => `skep.${each}`);
+}

@@ -1,0 +1,16 @@
+// All `skep.` labels that users set. Errors, warnings, flags and the reference follow from this table.
+
+import { clientAddress } from "../client-address.js";
+import { dataPolicy } from "../data.js";
+import { drainTime } from "../drain.js";
+import type { SkepLabel } from "./label.js";
+
+export const skepLabels: readonly SkepLabel<unknown>[] = [
+  // Each feature keeps its rows in its own file.
+  dataPolicy,
+  clientAddress,
+  drainTime,
+];
+
+/** Labels of a spec that Skep's own programs set. They get no warning. */
+export const internalLabels: readonly string[] = ["skep.stack.client", "skep.sim"];
