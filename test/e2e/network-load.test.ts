@@ -5,13 +5,13 @@
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import type { Task } from "../../src/docker/index.js";
 import { eventually, type Hosts, startHosts } from "./support/index.js";
-import { type LoadReport, loadImage } from "./support/load/image.js";
+import { healthFlags, type LoadClient, startLoad } from "./support/load/client.js";
+import { loadImage } from "./support/load/image.js";
 import { onRealHosts } from "./support/on-real-hosts.js";
 import { setHeartbeat, startSwarm } from "./support/swarm.js";
 
 const waitMs = 180_000;
 const isFull = process.env["SKEP_LOAD"] === "full";
-const reportPort = 9000;
 
 /** One replica that never runs beside the client, so its node can be drained. */
 const startFirst = { replicas: 1, flags: "--update-order start-first --constraint node.hostname!=h1" };
@@ -30,12 +30,9 @@ const updateRounds = isFull ? 100 / services.length : 1;
 const drains = isFull ? 20 : 1;
 const scaleRounds = isFull ? 20 / services.length : 1;
 
-/** The first check waits until the server listens. The second one sleeps, because each check costs processor time. */
-const healthCommand =
-  "[ -e /tmp/up ] && exec sleep 3000; until netstat -ltn | grep -q ':80 '; do sleep 0.05; done; touch /tmp/up";
-
 onRealHosts("no request is lost", () => {
   let hosts: Hosts;
+  let load: LoadClient;
 
   beforeAll(async () => {
     hosts = await startHosts(3, { images: [loadImage] });
@@ -43,11 +40,10 @@ onRealHosts("no request is lost", () => {
     await setHeartbeat(hosts.host(1), "4s");
     await docker("network create -d overlay back");
     await forEachService(async ({ name, replicas, flags, reach }) => {
-      const quick = "--update-monitor 1ms --restart-delay 1ms --health-interval 50ms --health-timeout 1h";
+      const quick = "--update-monitor 1ms --restart-delay 1ms";
       await docker(
         `service create -d --no-resolve-image --name ${name} --replicas ${replicas} ${flags} ${reach} ${quick}`,
-        "--health-cmd",
-        healthCommand,
+        ...healthFlags,
         loadImage.name,
       );
       await untilRun(name, replicas);
@@ -55,7 +51,12 @@ onRealHosts("no request is lost", () => {
     for (const name of ["vip3", "edge"]) {
       expect((await hosts.host(1).skep(["service", "explain", name])).stdout).toContain("client's address is kept");
     }
-    await startClient();
+    const mesh = hosts.all.flatMap(({ address }) => [8001, 8003, 8080].map((port) => `${address}:${port}`));
+    load = await startLoad(hosts.host(1), {
+      network: "back",
+      names: ["vip1:80", "vip3:80", "dns1:80", "dns3:80"],
+      mesh,
+    });
   }, 3 * waitMs);
   afterEach(({ task }) => {
     if (task.result?.state === "fail") for (const host of hosts.all) console.error(host.name, host.daemon.log(30));
@@ -69,7 +70,7 @@ onRealHosts("no request is lost", () => {
         await untilRun(name, replicas, ({ Spec }) => Spec.ForceUpdate === round);
       }
     });
-    const { servers } = await reportWithoutFailures("updates");
+    const { servers } = await load.reportWithoutFailures("updates");
     expect(servers).toBeGreaterThan((updateRounds + 1) * services.length);
   });
 
@@ -80,7 +81,7 @@ onRealHosts("no request is lost", () => {
       await forEachService(({ name, replicas }) => untilRun(name, replicas, ({ NodeID }) => NodeID !== nodeId));
       await docker(`node update --availability active ${nodeId}`);
     }
-    expect((await reportWithoutFailures("drains")).failed).toBe(0);
+    expect((await load.reportWithoutFailures("drains")).failed).toBe(0);
   });
 
   test(`in ${scaleRounds * services.length} scale-downs`, { timeout: scaleRounds * waitMs }, async () => {
@@ -92,50 +93,11 @@ onRealHosts("no request is lost", () => {
         }
       }
     });
-    expect((await reportWithoutFailures("scale-downs")).failed).toBe(0);
+    expect((await load.reportWithoutFailures("scale-downs")).failed).toBe(0);
   });
 
   async function docker(words: string, ...more: string[]): Promise<void> {
     await hosts.host(1).docker([...words.split(" "), ...more], { to: "skep" });
-  }
-
-  async function startClient(): Promise<void> {
-    const mesh = hosts.all.flatMap(({ address }) => [8001, 8003, 8080].map((port) => `${address}:${port}`));
-    for (const target of mesh)
-      await eventually(() => fetchText(target), { what: `${target} answers`, withinMs: waitMs });
-    const place = `--constraint node.hostname==h1 --publish mode=host,published=${reportPort},target=80`;
-    const command = `/bin/node /client.mjs vip1:80 vip3:80 dns1:80 dns3:80 ${mesh.join(" ")}`;
-    await docker(
-      `service create -d --no-resolve-image --name client --restart-condition none --network back ${place} ${loadImage.name} ${command}`,
-    );
-    await reportWithoutFailures("the start");
-  }
-
-  async function fetchText(target: string): Promise<string> {
-    return (await hosts.host(1).exec(["timeout", "10", "busybox", "wget", "-Y", "off", "-qO-", `http://${target}/`]))
-      .stdout;
-  }
-
-  async function read(): Promise<LoadReport> {
-    return JSON.parse(await fetchText(`127.0.0.1:${reportPort}`)) as LoadReport;
-  }
-
-  /** First waits until each connection has received another answer, so that no request that hangs is overlooked. */
-  async function reportWithoutFailures(after: string): Promise<LoadReport> {
-    const { value: first } = await eventually(read, { what: "the client reports", withinMs: waitMs, everyMs: 200 });
-    const hasMoved = ({ answered, failed }: LoadReport): boolean =>
-      failed > 0 || Object.entries(answered).every(([name, count]) => count > (first.answered[name] ?? 0));
-    await eventually(async () => hasMoved(await read()), {
-      what: "all targets answer",
-      withinMs: waitMs,
-      everyMs: 200,
-    });
-    const report = await read();
-    const { repeated, failed, servers } = report;
-    const answered = Object.values(report.answered).reduce((sum, count) => sum + count, 0);
-    console.info(`after ${after}: ${answered} answers from ${servers} tasks, ${repeated} repeated, ${failed} failed`);
-    expect(report.failures).toEqual([]);
-    return report;
   }
 
   /** The tasks that may have a container. */
