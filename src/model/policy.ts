@@ -1,7 +1,7 @@
 // The restart and update settings of a service, with Docker's defaults filled in.
 
 import { millis, type WallTime } from "../base/index.js";
-import type { UpdateState, UpdateStatus } from "../gen/skep/v1/objects.js";
+import { type Service, UpdateState, type UpdateStatus } from "../gen/skep/v1/objects.js";
 import {
   RestartCondition,
   type RestartPolicy,
@@ -77,6 +77,12 @@ export function isJob({ mode }: ServiceSpec): boolean {
 /** Whether the service has one task on each node, so that the node is the slot. */
 export function isGlobal({ mode }: ServiceSpec): boolean {
   return mode?.$case === "global" || mode?.$case === "globalJob";
+}
+
+/** Whether an update or a rollback is under way, neither paused nor completed. */
+export function isUpdating(service: Service): boolean {
+  const state = service.updateStatus?.state;
+  return state === UpdateState.UPDATING || state === UpdateState.ROLLBACK_STARTED;
 }
 
 /** The status of an update or rollback that begins now. */

@@ -9,6 +9,7 @@ import {
   type GoodbyeReason,
   type HeldAssignment,
   type NodeStandings,
+  type PrePull,
   RefusalKind,
   type SessionState,
   type UsageReport,
@@ -47,6 +48,7 @@ export interface AgentModules extends Omit<World, "metrics"> {
   readonly assigned: (assignments: Assignments) => void;
   readonly stateChanged: (state: SessionState) => void;
   readonly onNodeStatuses?: (standings: NodeStandings) => void;
+  readonly onPrePulls?: (pulls: readonly PrePull[]) => void;
   readonly logs: LogReaders;
   readonly transfers?: Pick<TransferJobs, "ordered" | "sessionEnded">;
   /** Runs a command that the leader offers. It may outlive the session. */
@@ -182,6 +184,7 @@ export class Agent {
         this.#acceptedAtMs = clock.monotonic();
         if (this.#hasUnreportedChange) this.reportEngine();
         this.#modules.attachments.refused({ refusals: {} });
+        this.#modules.onPrePulls?.([]);
         this.reportAttachments();
         this.#disconnectLog.recovered({ sessionId });
         log.debug("session with the manager opened", { sessionId });
@@ -198,6 +201,7 @@ export class Agent {
       onCopiesRequest: (request) =>
         this.#modules.listCopies(request, (value) => session.send({ $case: "copies", value })),
       onNodeStatuses: (standings) => this.#modules.onNodeStatuses?.(standings),
+      onPrePulls: (pulls) => this.#modules.onPrePulls?.(pulls),
       onExecRequest: (execId) => {
         if (connection.attach) this.#modules.exec(execId, connection.attach);
       },

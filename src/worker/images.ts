@@ -5,7 +5,7 @@
 
 import { asError, deferred, isKind, messageOf, orAborted, SwarmError, type Timer } from "../base/index.js";
 import type { PullProgress } from "../engine/index.js";
-import type { TaskAssignment } from "../gen/skep/v1/dispatcher.js";
+import type { PrePull, TaskAssignment } from "../gen/skep/v1/dispatcher.js";
 import type { AbortFanOut } from "./abort-fan-out.js";
 import type { EngineModules } from "./engine-modules.js";
 import { Semaphore } from "./semaphore.js";
@@ -21,7 +21,7 @@ const finishedPullsMax = 1_000;
 /** A pull that no task waits for ends after this time. The next task of the same update may need it until then. */
 const idlePullMs = 10_000;
 /** The maximum number of images pulled at once: more would only share the same network link and disk. */
-const pullsMax = 3;
+export const pullsMax = 3;
 
 interface Pull {
   readonly startedMs: number;
@@ -67,8 +67,7 @@ export class Images {
   async use(user: ImageUser, create: () => Promise<void>): Promise<void> {
     const image = user.task.spec?.container?.image ?? "";
     if (isImageId(image)) return create();
-    const isUnresponsive = (this.#cooldownUntilMs.get(registryHost(image)) ?? 0) > this.#modules.clock.monotonic();
-    if (isUnresponsive || image.includes("@sha256:")) {
+    if (this.#isUnresponsive(image) || image.includes("@sha256:")) {
       await this.#pullIfMissing(image, user);
       return create();
     }
@@ -83,11 +82,24 @@ export class Images {
     }
   }
 
+  /** Pulls ahead of a task, behind the pulls of all tasks. A task that comes meanwhile shares the pull. */
+  async prePull(wanted: PrePull, signal: AbortSignal): Promise<void> {
+    const { image } = wanted;
+    if (isImageId(image) || this.#isUnresponsive(image)) return;
+    if (image.includes("@sha256:") && (await orAborted(this.#hasImage(image), signal))) return;
+    const pull = this.#getOrStartPull(wanted, Number.POSITIVE_INFINITY, reuseMs);
+    await this.#withWaiter(pull, image, { onProgress: () => {} }, () => orAborted(pull.ended, signal));
+  }
+
+  #isUnresponsive(image: string): boolean {
+    return (this.#cooldownUntilMs.get(registryHost(image)) ?? 0) > this.#modules.clock.monotonic();
+  }
+
   /** `failure`: the error of a pull that this task has already waited for. Then the registry is not asked again. */
   async #pullIfMissing(image: string, user: ImageUser, failure?: Error): Promise<void> {
     if (await orAborted(this.#hasImage(image), user.signal)) return;
     if (failure) throw failure;
-    const pull = this.#getOrStartPull(image, user, 0);
+    const pull = this.#getOrStartPull(pullOf(user.task), user.order, 0);
     const error = await this.#withWaiter(pull, image, user, () => orAborted(pull.ended, user.signal));
     if (error) throw error;
   }
@@ -97,7 +109,7 @@ export class Images {
    * does not count, because a user may have repaired its cause.
    */
   async #refresh(image: string, user: ImageUser): Promise<Error | undefined> {
-    const pull = this.#getOrStartPull(image, user, reuseMs);
+    const pull = this.#getOrStartPull(pullOf(user.task), user.order, reuseMs);
     if (pull.endedMs !== undefined) return undefined;
     return this.#withWaiter(pull, image, user, () => this.#waitUnlessUnresponsive(pull, image, user.signal));
   }
@@ -115,7 +127,12 @@ export class Images {
   }
 
   /** Keeps the pull going, and tells the task of its progress, until `wait` ends. */
-  async #withWaiter<T>(pull: Pull, image: string, { onProgress }: ImageUser, wait: () => Promise<T>): Promise<T> {
+  async #withWaiter<T>(
+    pull: Pull,
+    image: string,
+    { onProgress }: Pick<ImageUser, "onProgress">,
+    wait: () => Promise<T>,
+  ): Promise<T> {
     pull.watchers.add(onProgress);
     pull.waiterCount += 1;
     pull.idleTimer?.cancel();
@@ -177,12 +194,11 @@ export class Images {
   }
 
   /** The pull of the same image for the same update, if it is under way or ended within `withinMs`; else a new one. */
-  #getOrStartPull(image: string, { task, order }: ImageUser, withinMs: number): Pull {
-    const auth = task.spec?.container?.registryAuth ?? "";
-    const key = JSON.stringify([task.serviceId, task.spec?.forceUpdate ?? 0, image, auth]);
+  #getOrStartPull(wanted: PrePull, order: number, withinMs: number): Pull {
+    const key = pullKey(wanted);
     const known = this.#pulls.get(key);
     if (known && this.#isFresh(known, withinMs)) return known;
-    const pull = this.#startPull(image, auth, order);
+    const pull = this.#startPull(wanted.image, wanted.registryAuth, order);
     this.#pulls.delete(key);
     this.#pulls.set(key, pull);
     this.#evictOldest();
@@ -238,6 +254,16 @@ export class Images {
       if (pull.endedMs !== undefined) this.#pulls.delete(key);
     }
   }
+}
+
+/** Pulls with the same key are shared. */
+export function pullKey({ serviceId, forceUpdate, image, registryAuth }: PrePull): string {
+  return JSON.stringify([serviceId, forceUpdate, image, registryAuth]);
+}
+
+function pullOf({ serviceId, spec }: TaskAssignment): PrePull {
+  const { image = "", registryAuth = "" } = spec?.container ?? {};
+  return { serviceId, forceUpdate: spec?.forceUpdate ?? 0, image, registryAuth };
 }
 
 function notifyProgress(pull: Pull, progress: PullProgress): void {

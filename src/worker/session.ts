@@ -11,6 +11,7 @@ import {
   type NetworkChange,
   type NetworkPart,
   type NodeStandings,
+  type PrePull,
   type Refusal,
   type SessionState,
   type VolumePrune,
@@ -67,6 +68,7 @@ export interface SessionEvents {
   readonly onPruneRequest: (request: VolumePrune) => void;
   readonly onCopiesRequest: (request: CopiesRequest) => void;
   readonly onNodeStatuses: (standings: NodeStandings) => void;
+  readonly onPrePulls: (pulls: readonly PrePull[]) => void;
   readonly onExecRequest: (execId: string) => void;
   readonly onTransferOrder: (order: TransferOrder) => void;
   readonly onLogSubscriptions: (wanted: LogSubscriptions) => void;
@@ -167,6 +169,8 @@ export class AgentSession {
         return this.#events.onCopiesRequest(message.value);
       case "nodes":
         return this.#events.onNodeStatuses(message.value);
+      case "prePulls":
+        return this.#events.onPrePulls(message.value.pulls);
       case "exec":
         return this.#events.onExecRequest(message.value.execId);
       case "transfer":

@@ -15,6 +15,7 @@ import { OtherContainers, type OtherContainersModules } from "./other-containers
 import type { PayloadsById } from "./payloads/files.js";
 import { MemoryFolder, type PayloadFolder } from "./payloads/folder.js";
 import { NodePayloads } from "./payloads/node-payloads.js";
+import { PrePuller } from "./pre-pulls.js";
 import type { Reporter } from "./reporter.js";
 import { Semaphore } from "./semaphore.js";
 import type { LocalContent, LocalState, LocalTask } from "./state.js";
@@ -69,6 +70,7 @@ export class Tasks {
   readonly journal: Journal;
   readonly payloads: NodePayloads;
   readonly others: OtherContainers;
+  readonly prePulls: PrePuller;
   readonly #containers: ContainerWatch;
   readonly #runs = new Map<string, TaskRun>();
   readonly #taskGauge: Gauge;
@@ -104,6 +106,7 @@ export class Tasks {
       askNodes: modules.askNodes ?? (() => {}),
     });
     this.#taskModules = this.#makeTaskModules(stops);
+    this.prePulls = new PrePuller(this.#taskModules.images, this.#abortFanOut);
     this.payloads = new NodePayloads({ ...this.#taskModules, folder: modules.payloadFolder ?? new MemoryFolder() });
     this.#containers = new ContainerWatch(ownLabels(options), {
       ...modules,
@@ -187,6 +190,7 @@ export class Tasks {
   async removeAll(signal: AbortSignal): Promise<void> {
     this.#hasFirstSet = true;
     this.#isLeaving = true;
+    this.prePulls.set([]);
     for (const run of [...this.#runs.values()]) {
       this.#modules.reporter.forget(run.id);
       run.remove();

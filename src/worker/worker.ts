@@ -146,6 +146,7 @@ export class Worker {
       ...modules,
       contact,
       onNodeStatuses: (standings) => this.#tasks.others.applyNodeStatuses(standings),
+      onPrePulls: (pulls) => this.#tasks.prePulls.set(pulls),
       logs: this.#logs,
       transfers: this.#transfers,
       pruneVolumes: (request, answer) => {

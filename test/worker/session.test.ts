@@ -18,6 +18,7 @@ const noopEvents = {
   onCopiesRequest: () => {},
   onPruneRequest: () => {},
   onNodeStatuses: () => {},
+  onPrePulls: () => {},
   onExecRequest: () => {},
   onTransferOrder: () => {},
   attachmentsRefused: () => {},

@@ -3,7 +3,7 @@
 
 import { childController, type Gauge, type Random, sleep, Wake, wallTime } from "../../base/index.js";
 import type { AgentMessage, ManagerMessage, ManagerPeer, UsageReport } from "../../gen/skep/v1/dispatcher.js";
-import { type Attachment, type Node, NodeState, type Task } from "../../gen/skep/v1/objects.js";
+import { type Attachment, type Node, NodeState, type Service, type Task } from "../../gen/skep/v1/objects.js";
 import type { TransferOrder, TransferReport } from "../../gen/skep/v1/transfer.js";
 import type { SessionPeer } from "../../model/index.js";
 import { type LoopModules, type RowChange, runControlLoop, type TableName } from "../../store/index.js";
@@ -14,6 +14,7 @@ import { Detach } from "./networks/detach.js";
 import { NetworkFeeds } from "./networks/feeds.js";
 import { NodeRows } from "./node-rows.js";
 import { findNodesToOrphan, orphanBatch } from "./orphans.js";
+import { revisionToPull } from "./pre-pulls.js";
 import { heartbeatPeriodMs, SessionStates } from "./session-state.js";
 import { Sessions } from "./sessions.js";
 import { StatusReports } from "./status-reports.js";
@@ -165,6 +166,7 @@ export class Dispatcher {
     for (const change of changes) {
       if (change.table === "task") this.#noteTask(change.row, change.previous);
       else if (change.table === "attachment") this.#noteAttachment(change.row, change.previous);
+      else if (change.table === "service") this.#noteService(change.id, change.row, change.previous);
       else if (change.table === "node") this.#noteNode(change.id, change.row);
       else if (change.table === "cluster" && change.row?.level !== change.previous?.level) this.#noteLevel();
     }
@@ -188,6 +190,12 @@ export class Dispatcher {
     if (!nodeId || !differsForAgent(task, previous, nodeId)) return;
     const taskId = (task ?? previous)?.id;
     if (taskId !== undefined) this.#sessions.of(nodeId)?.touch(taskId);
+  }
+
+  #noteService(id: string, row: Service | undefined, previous: Service | undefined): void {
+    if (revisionToPull(row) === revisionToPull(previous)) return;
+    for (const { nodeId } of this.#modules.store.table("task").by("service", id))
+      this.#sessions.of(nodeId)?.touchPrePulls();
   }
 
   #noteAttachment(row: Attachment | undefined, previous: Attachment | undefined): void {

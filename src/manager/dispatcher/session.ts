@@ -6,6 +6,7 @@ import type {
   AgentOpen,
   AttachmentRefusals,
   ManagerMessage,
+  PrePull,
   Refusal,
   SessionState,
 } from "../../gen/skep/v1/dispatcher.js";
@@ -16,6 +17,7 @@ import { refusalsOf } from "./networks/attachments.js";
 import type { Detach } from "./networks/detach.js";
 import type { NetworkFeeds } from "./networks/feeds.js";
 import { NetworkSet } from "./networks/network-set.js";
+import { prePullsFor } from "./pre-pulls.js";
 import type { Sender, SendLimiter } from "./send-limiter.js";
 import { taskAddresses } from "./task-assignment.js";
 import { TaskSet, touchedMax } from "./task-set.js";
@@ -65,6 +67,8 @@ export class Session implements Sender {
   #isLogsTouched = true;
   #sentRefusals: AttachmentRefusals = { refusals: {} };
   #isAttachmentsTouched = true;
+  #sentPrePulls: readonly PrePull[] = [];
+  #isPrePullsTouched = true;
   /** Whether it is this session's turn to send messages that can wait. */
   #hasSendPermit = false;
 
@@ -177,6 +181,13 @@ export class Session implements Sender {
     this.#tasks.touchAll(this.#context.view);
     this.touchState();
     this.touchAttachments();
+    this.touchPrePulls();
+  }
+
+  /** An update of one of the node's services began or ended. */
+  touchPrePulls(): void {
+    this.#isPrePullsTouched = true;
+    this.#wakeup.notify();
   }
 
   /** The refusals for the node's plain containers may have changed. */
@@ -238,7 +249,8 @@ export class Session implements Sender {
       this.#requests.shift() ??
       this.#rateLimitedMessage() ??
       this.#logsChange() ??
-      this.#refusalsChange()
+      this.#refusalsChange() ??
+      this.#prePullsChange()
     );
   }
 
@@ -299,6 +311,15 @@ export class Session implements Sender {
     if (deepEqual(refusals, this.#sentRefusals)) return undefined;
     this.#sentRefusals = refusals;
     return { $case: "attachments", value: refusals };
+  }
+
+  #prePullsChange(): ManagerPayload | undefined {
+    if (!this.#isPrePullsTouched) return undefined;
+    this.#isPrePullsTouched = false;
+    const pulls = prePullsFor(this.#context.view, this.nodeId);
+    if (deepEqual(pulls, this.#sentPrePulls)) return undefined;
+    this.#sentPrePulls = pulls;
+    return { $case: "prePulls", value: { pulls } };
   }
 
   #networkChange(): ManagerPayload | undefined {

@@ -19,6 +19,7 @@ import {
   isDirty,
   isJob,
   isOnNode,
+  isUpdating,
   isWanted,
   placementConstraints,
   replicasOf,
@@ -38,6 +39,8 @@ import {
   type View,
   volumesToMove,
 } from "../../store/index.js";
+
+export { isUpdating };
 
 export interface ServiceContext {
   readonly service: Service;
@@ -161,12 +164,6 @@ export function iterationOf({ service }: ServiceContext): number {
 /** The desired state of a task that may start: RUNNING, or COMPLETE for a job. */
 export function targetState({ spec }: ServiceContext): TaskState {
   return isJob(spec) ? TaskState.COMPLETE : TaskState.RUNNING;
-}
-
-/** Whether an update or a rollback is under way, neither paused nor completed. */
-export function isUpdating(service: Service): boolean {
-  const state = service.updateStatus?.state;
-  return state === UpdateState.UPDATING || state === UpdateState.ROLLBACK_STARTED;
 }
 
 /** Whether an update or a rollback was begun and not completed. It may be paused. */

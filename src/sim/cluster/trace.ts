@@ -151,6 +151,8 @@ function managerText(message: ManagerMessageBody): string | undefined {
     }
     case "attachments":
       return `refused attachments: ${Object.keys(message.value.refusals).length}`;
+    case "prePulls":
+      return `images to pull: ${message.value.pulls.map(({ image }) => image).join(", ") || "none"}`;
     case "refusal":
       return `refused: ${message.value.message}`;
     default:

@@ -195,7 +195,23 @@ export interface ManagerMessage {
     | { readonly $case: "attachments"; readonly value: AttachmentRefusals }
     | { readonly $case: "nodes"; readonly value: NodeStandings }
     | { readonly $case: "transfer"; readonly value: TransferOrder }
+    | { readonly $case: "prePulls"; readonly value: PrePulls }
     | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** All images that the node should pull ahead of its tasks. Older agents skip it, and pull for each task. */
+export interface PrePulls {
+  readonly pulls: readonly PrePull[];
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface PrePull {
+  readonly serviceId: string;
+  readonly forceUpdate: number;
+  readonly image: string;
+  /** Never logged, and never written to a disk. */
+  readonly registryAuth: string;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -292,7 +308,11 @@ export interface TaskAssignment {
     | RestartRecord
     | undefined;
   /** Absent: the task has no mounts or will not start, or the leader is older. */
-  readonly data?: TaskData | undefined;
+  readonly data?:
+    | TaskData
+    | undefined;
+  /** The task should stop, its replacement runs, and nothing waits for the stop. So the node's starts go first. */
+  readonly mayStopLate?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1426,6 +1446,9 @@ export const ManagerMessage = {
       case "transfer":
         TransferOrder.encode(message.message.value, writer.uint32(402).fork()).ldelim();
         break;
+      case "prePulls":
+        PrePulls.encode(message.message.value, writer.uint32(482).fork()).ldelim();
+        break;
     }
     writeUnknown(message, writer);
     return writer;
@@ -1536,6 +1559,13 @@ export const ManagerMessage = {
 
           message.message = { $case: "transfer", value: TransferOrder.decode(reader, reader.uint32()) };
           continue;
+        case 60:
+          if (tag !== 482) {
+            break;
+          }
+
+          message.message = { $case: "prePulls", value: PrePulls.decode(reader, reader.uint32()) };
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1603,6 +1633,136 @@ export const ManagerMessage = {
     if (object.message?.$case === "transfer" && object.message?.value !== undefined && object.message?.value !== null) {
       message.message = { $case: "transfer", value: TransferOrder.fromPartial(object.message.value) };
     }
+    if (object.message?.$case === "prePulls" && object.message?.value !== undefined && object.message?.value !== null) {
+      message.message = { $case: "prePulls", value: PrePulls.fromPartial(object.message.value) };
+    }
+    return message;
+  },
+};
+
+function createBasePrePulls(): PrePulls {
+  return { pulls: [] };
+}
+
+export const PrePulls = {
+  encode(message: PrePulls, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.pulls) {
+      PrePull.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): PrePulls {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBasePrePulls() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.pulls.push(PrePull.decode(reader, reader.uint32()));
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<PrePulls>, I>>(base?: I): PrePulls {
+    return PrePulls.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<PrePulls>, I>>(object: I): PrePulls {
+    const message = createBasePrePulls() as any;
+    copyUnknown(object, message);
+    message.pulls = object.pulls?.map((e) => PrePull.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBasePrePull(): PrePull {
+  return { serviceId: "", forceUpdate: 0, image: "", registryAuth: "" };
+}
+
+export const PrePull = {
+  encode(message: PrePull, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.serviceId !== "") {
+      writer.uint32(10).string(message.serviceId);
+    }
+    if (message.forceUpdate !== 0) {
+      writer.uint32(16).uint64(message.forceUpdate);
+    }
+    if (message.image !== "") {
+      writer.uint32(26).string(message.image);
+    }
+    if (message.registryAuth !== "") {
+      writer.uint32(34).string(message.registryAuth);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): PrePull {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBasePrePull() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.serviceId = reader.string();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.forceUpdate = longToNumber(reader.uint64() as Long);
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.image = reader.string();
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.registryAuth = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<PrePull>, I>>(base?: I): PrePull {
+    return PrePull.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<PrePull>, I>>(object: I): PrePull {
+    const message = createBasePrePull() as any;
+    copyUnknown(object, message);
+    message.serviceId = object.serviceId ?? "";
+    message.forceUpdate = object.forceUpdate ?? 0;
+    message.image = object.image ?? "";
+    message.registryAuth = object.registryAuth ?? "";
     return message;
   },
 };
@@ -2098,6 +2258,7 @@ function createBaseTaskAssignment(): TaskAssignment {
     nodeLocalNetworks: [],
     restart: undefined,
     data: undefined,
+    mayStopLate: undefined,
   };
 }
 
@@ -2153,6 +2314,9 @@ export const TaskAssignment = {
     }
     if (message.data !== undefined) {
       TaskData.encode(message.data, writer.uint32(330).fork()).ldelim();
+    }
+    if (message.mayStopLate !== undefined) {
+      writer.uint32(480).bool(message.mayStopLate);
     }
     writeUnknown(message, writer);
     return writer;
@@ -2287,6 +2451,13 @@ export const TaskAssignment = {
 
           message.data = TaskData.decode(reader, reader.uint32());
           continue;
+        case 60:
+          if (tag !== 480) {
+            break;
+          }
+
+          message.mayStopLate = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2335,6 +2506,7 @@ export const TaskAssignment = {
       ? RestartRecord.fromPartial(object.restart)
       : undefined;
     message.data = (object.data !== undefined && object.data !== null) ? TaskData.fromPartial(object.data) : undefined;
+    message.mayStopLate = object.mayStopLate ?? undefined;
     return message;
   },
 };
