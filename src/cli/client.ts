@@ -8,6 +8,8 @@ export interface ClientOptions {
   readonly address: Address;
   /** The address as the user wrote it, for the error when nobody answers. */
   readonly host: string;
+  /** The kind of daemon, for the same error. Skep by default. */
+  readonly daemon?: "Docker" | "Skep";
 }
 
 export interface Handshake {
@@ -43,6 +45,10 @@ export class Client {
   constructor(options: ClientOptions, world: World) {
     this.options = options;
     this.world = world;
+  }
+
+  get address(): Address {
+    return this.options.address;
   }
 
   /** A client for the same daemon. Its calls end with this signal, unless they have their own. */
@@ -116,7 +122,7 @@ export class Client {
       });
     } catch (error) {
       if (options.signal?.aborted === true) throw options.signal.reason;
-      throw cannotConnect(this.options.host, error);
+      throw cannotConnect(this.options.host, error, this.options.daemon);
     }
   }
 }

@@ -1,21 +1,22 @@
-// Chooses the daemon for a command, and makes the error when it does not answer.
+// Reads the address of a daemon, and makes the error when it does not answer.
+import { messageOf } from "../base/index.js";
 import { CliError, ConnectionError } from "./errors.js";
+import { parseSshUrl, withoutPassword } from "./ssh-url.js";
 import type { Address, TlsFiles } from "./world.js";
 
 export const apiVersionMax = "1.50";
-export const defaultHost = "unix:///run/skep/skep.sock";
+export const skepSocket = "/run/skep/skep.sock";
+export const defaultHost = `unix://${skepSocket}`;
 const defaultPort = 2375;
 const defaultTlsPort = 2376;
 
-/** The order of precedence is `-H`, SKEP_HOST, DOCKER_HOST, then the socket of this machine's daemon. */
-export function chooseHost(
+/** The order of precedence is `-H`, SKEP_HOST, DOCKER_HOST. */
+export function namedHost(
   given: readonly string[] | undefined,
   env: Readonly<Record<string, string | undefined>>,
-): string {
+): string | undefined {
   if (given !== undefined && given.length > 1) throw new CliError("Specify only one -H");
-  return (
-    [given?.[0], env["SKEP_HOST"], env["DOCKER_HOST"]].find((host) => host !== undefined && host !== "") ?? defaultHost
-  );
+  return [given?.[0], env["SKEP_HOST"], env["DOCKER_HOST"]].find((host) => host !== undefined && host !== "");
 }
 
 export function parseHost(host: string, tls: TlsFiles | undefined): Address {
@@ -24,13 +25,18 @@ export function parseHost(host: string, tls: TlsFiles | undefined): Address {
     if (!rest.startsWith("/")) throw badHost(host, "unix:// must be followed by an absolute path");
     return { kind: "unix", path: rest };
   }
-  if (scheme === "ssh")
-    throw badHost(
-      host,
-      "ssh:// is not supported; forward the socket instead: ssh -L /tmp/skep.sock:/run/skep/skep.sock HOST",
-    );
-  if (scheme !== "tcp" && scheme !== "http" && scheme !== "https") throw badHost(host, "expected unix:// or tcp://");
+  if (scheme === "ssh") return sshAddress(host);
+  if (scheme !== "tcp" && scheme !== "http" && scheme !== "https")
+    throw badHost(host, "expected unix://, tcp:// or ssh://");
   return tcpAddress(host, rest, scheme === "https" ? (tls ?? { verify: true }) : tls);
+}
+
+function sshAddress(host: string): Address {
+  try {
+    return { kind: "ssh", path: skepSocket, ...parseSshUrl(host) };
+  } catch (error) {
+    throw badHost(withoutPassword(host), messageOf(error));
+  }
 }
 
 function tcpAddress(host: string, rest: string, tls: TlsFiles | undefined): Address {
@@ -46,18 +52,23 @@ function badHost(host: string, why: string): CliError {
   return new CliError(`invalid argument ${JSON.stringify(host)} for "-H, --host" flag: ${why}`, 125);
 }
 
-export function cannotConnect(host: string, error: unknown): CliError {
+export function cannotConnect(host: string, error: unknown, daemon = "Skep"): CliError {
+  if (error instanceof ConnectionError) return error;
   const code = error instanceof Error && "code" in error ? String(error.code) : "";
   const why = error instanceof Error ? error.message : String(error);
   if (code === "EACCES" || code === "EPERM") {
     return new CliError(
-      `permission denied while trying to connect to the Skep daemon socket at ${host}: ${why}`,
+      `permission denied while trying to connect to the ${daemon} daemon socket at ${host}: ${why}`,
       1,
       error,
     );
   }
   if (code === "ENOENT" || code === "ECONNREFUSED") {
-    return new ConnectionError(`Cannot connect to the Skep daemon at ${host}. Is the skep daemon running?`, 1, error);
+    return new ConnectionError(
+      `Cannot connect to the ${daemon} daemon at ${host}. Is the ${daemon.toLowerCase()} daemon running?`,
+      1,
+      error,
+    );
   }
   return new ConnectionError(`error during connect: ${why} (${host})`, 1, error);
 }

@@ -2,20 +2,20 @@
 // and codes.
 
 import { nearest, plural } from "../base/index.js";
-import { Client } from "./client.js";
+import type { Client } from "./client.js";
 import type { Arity, HelpText, Noun, Verb } from "./command.js";
 import { nouns, topVerbs } from "./commands/index.js";
 import { complete } from "./completion/complete.js";
+import { chooseClient } from "./context.js";
 import { CliError, FlagError, UnknownFlagError } from "./errors.js";
 import { list, text, toggle } from "./flags/basic.js";
 import type { FlagValues } from "./flags/flag.js";
 import { parseLine } from "./flags/parse.js";
 import { refuseUnknownToDaemon } from "./flags/since.js";
 import { commandsPage, helpPage, usageLine } from "./help.js";
-import { chooseHost, parseHost } from "./host.js";
+import { defaultHost, namedHost } from "./host.js";
 import { requireSkep } from "./skep-only.js";
 import { didYouMean, dockerCommand, withNoun } from "./suggest.js";
-import { tlsFiles } from "./tls.js";
 import { cliVersion } from "./version.js";
 import type { World } from "./world.js";
 
@@ -23,6 +23,9 @@ const program = "skep";
 const about = "A swarm-mode cluster orchestrator for plain Docker Engines";
 
 export const globalFlags = {
+  context: text("Name of the Docker context to use (overrides SKEP_HOST, DOCKER_HOST and DOCKER_CONTEXT)", {
+    short: "c",
+  }),
   host: list("Daemon socket to connect to", { short: "H" }),
   tls: toggle("Use TLS; implied by --tlsverify"),
   tlscacert: text("Trust certs signed only by this CA", { offers: "files" }),
@@ -64,7 +67,7 @@ async function dispatch(argv: readonly string[], world: World): Promise<number> 
 
 /** The hidden command for the shells' scripts. Flags such as `-H` count if the line contains them. */
 async function completeLine(words: readonly string[], world: World): Promise<number> {
-  const client = (): Client => clientFor(parseGlobal(words).values, world);
+  const client = (): Promise<Client> => chooseClient(parseGlobal(words).values, world);
   await complete(words, { flags: globalFlags, nouns, verbs: topVerbs }, world, client);
   return 0;
 }
@@ -113,19 +116,14 @@ async function runVerb(
   const line = withUsage(page, () => parseLine(verb.flags, argv, { stopAtArgument: verb.stopAtArgument ?? false }));
   if (line.help) return print(world, help.page);
   checkArity(verb.args, line.args.length, page);
-  const client = clientFor(globals, world);
+  const client = await chooseClient(globals, world);
   if (verb.anyEngine !== true) await requireSkep(client, world);
   await refuseUnknownToDaemon(path.slice(1).join(" "), Object.keys(line.values), client);
   return (await verb.run({ flags: line.values, args: line.args, world, client, help })) ?? 0;
 }
 
 function resolveHost({ host }: Globals, { env }: World): string {
-  return chooseHost(host, env);
-}
-
-function clientFor(globals: Globals, world: World): Client {
-  const host = resolveHost(globals, world);
-  return new Client({ host, address: parseHost(host, tlsFiles(globals, world.env)) }, world);
+  return namedHost(host, env) ?? defaultHost;
 }
 
 function aliasesOf(verb: Verb, path: readonly string[]): readonly string[] {

@@ -1,7 +1,7 @@
 // docker's TLS flags, and the default files if only --tlsverify is given.
 import type { TlsFiles } from "./world.js";
 
-interface TlsFlags {
+export interface TlsFlags {
   readonly tls?: boolean;
   readonly tlsverify?: boolean;
   readonly tlscacert?: string;

@@ -58,7 +58,52 @@ export interface TlsFiles {
   readonly key?: string;
 }
 
+export interface SshTarget {
+  /** A name, an address, or an alias of the user's ssh configuration. */
+  readonly host: string;
+  readonly user?: string;
+  readonly port?: number;
+  /** Set for a host that the user did not name: the host that the user did name. */
+  readonly beside?: SshTarget | "here";
+  /** With `beside`: another name that the user's ssh configuration may have for the host. */
+  readonly alias?: string;
+}
+
+/** A socket on another host. */
+export interface SshAddress {
+  readonly kind: "ssh";
+  readonly target: SshTarget;
+  readonly path: string;
+  /** Uses sudo if the user may not open the socket. */
+  readonly maySudo?: boolean;
+}
+
+export interface ProgramOptions {
+  readonly input?: string | AsyncIterable<Uint8Array>;
+  /** Names the program in errors. */
+  readonly name?: string;
+  /** Of the output. latin1 keeps every byte. */
+  readonly encoding?: "utf8" | "latin1";
+  /** 120 s by default. */
+  readonly timeoutMs?: number;
+  readonly signal?: AbortSignal;
+}
+
+export interface ProgramResult {
+  readonly code: number;
+  readonly stdout: string;
+  readonly stderr: string;
+}
+
+/** Runs a program on the target, or on this machine. Rejects with a ConnectionError if ssh fails. */
+export type RunProgram = (
+  target: SshTarget | undefined,
+  command: readonly string[],
+  options?: ProgramOptions,
+) => Promise<ProgramResult>;
+
 export type Address =
+  | SshAddress
   | { readonly kind: "unix"; readonly path: string }
   | { readonly kind: "tcp"; readonly host: string; readonly port: number; readonly tls?: TlsFiles };
 
@@ -72,6 +117,7 @@ export interface World {
   readonly stderr: Output;
   readonly terminal: Terminal;
   readonly transport: HttpTransport;
+  readonly runProgram: RunProgram;
   readonly askCredentialHelper: AskCredentialHelper;
   /** Milliseconds since 1970. */
   now(): number;
@@ -81,6 +127,8 @@ export interface World {
   sleep(ms: number, signal?: AbortSignal): Promise<void>;
   /** Calls `callback` on Ctrl-C, or on the given signals, until the returned function is called. */
   onInterrupt(callback: () => void, signals?: readonly string[]): () => void;
+  /** Also true for a file that this user may not see. */
+  exists(path: string): Promise<boolean>;
   /** A file of any size, in pieces; `readTextFile` turns it into text. Rejects with the operating system's error. */
   openFile(path: string): Promise<AsyncIterable<Uint8Array> & { readonly size?: number }>;
   /**

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { compareVersions } from "../../src/base/index.js";
-import { chooseHost, parseHost } from "../../src/cli/host.js";
+import { namedHost, parseHost } from "../../src/cli/host.js";
 import { runCli } from "../../src/cli/index.js";
 import { tlsFiles } from "../../src/cli/tls.js";
 import type { Address } from "../../src/cli/world.js";
@@ -11,10 +11,9 @@ describe("choosing the daemon", () => {
     ["-H before all", ["unix:///a"], { SKEP_HOST: "unix:///b", DOCKER_HOST: "unix:///c" }, "unix:///a"],
     ["SKEP_HOST next", undefined, { SKEP_HOST: "unix:///b", DOCKER_HOST: "unix:///c" }, "unix:///b"],
     ["DOCKER_HOST next", undefined, { DOCKER_HOST: "unix:///c" }, "unix:///c"],
-    ["empty is unset", undefined, { SKEP_HOST: "", DOCKER_HOST: "" }, "unix:///run/skep/skep.sock"],
-    ["the local socket last", undefined, {}, "unix:///run/skep/skep.sock"],
+    ["empty is unset", undefined, { SKEP_HOST: "", DOCKER_HOST: "" }, undefined],
   ])("%s", (_, given, env, host) => {
-    expect(chooseHost(given, env)).toBe(host);
+    expect(namedHost(given, env)).toBe(host);
   });
 
   it.each<[string, Address]>([
@@ -24,6 +23,9 @@ describe("choosing the daemon", () => {
     ["h:1", { kind: "tcp", host: "h", port: 1 }],
     ["tcp://[::1]:99", { kind: "tcp", host: "::1", port: 99 }],
     ["tcp://:99", { kind: "tcp", host: "localhost", port: 99 }],
+    ["ssh://h", { kind: "ssh", target: { host: "h" }, path: "/run/skep/skep.sock" }],
+    ["ssh://a@b.c@h:2/", { kind: "ssh", target: { user: "a@b.c", host: "h", port: 2 }, path: "/run/skep/skep.sock" }],
+    ["ssh://me@[::1]/x.sock", { kind: "ssh", target: { user: "me", host: "::1" }, path: "/x.sock" }],
     ["http://h:1/", { kind: "tcp", host: "h", port: 1 }],
   ])("%s", (host, address) => {
     expect(parseHost(host, undefined)).toEqual(address);
@@ -33,7 +35,15 @@ describe("choosing the daemon", () => {
     "unix://",
     "unix://rel",
     "ftp://x",
-    "ssh://h",
+    "ssh://",
+    "ssh://-oProxyCommand=x",
+    "ssh://-l@h",
+    "ssh://a;b",
+    "ssh://$(id)@h",
+    "ssh://h:0",
+    "ssh://h:x",
+    "ssh://h/a:b",
+    "ssh://h?x",
     "tcp://h:0",
     "tcp://h:70000",
     "tcp://h:x",
@@ -41,6 +51,10 @@ describe("choosing the daemon", () => {
     "npipe:////x",
   ])("%s is refused", (host) => {
     expect(() => parseHost(host, undefined)).toThrow(/^invalid argument .* for "-H, --host" flag: /);
+  });
+
+  it("does not repeat a password", () => {
+    expect(() => parseHost("ssh://me:secret@h", undefined)).toThrow(/"ssh:\/\/me:\*\*\*@h".*cannot contain a password/);
   });
 
   it("takes TLS files from the flags, else from DOCKER_CERT_PATH, else from the home folder", () => {

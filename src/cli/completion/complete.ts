@@ -12,7 +12,7 @@ export async function complete(
   words: readonly string[],
   tree: CommandTree,
   world: World,
-  client: () => Client,
+  client: () => Promise<Client>,
 ): Promise<void> {
   const verbs = await Promise.all(tree.verbs.map((verb) => withFlags(verb, words, world)));
   const next = completeWords({ ...tree, verbs }, words);
@@ -29,7 +29,7 @@ async function withFlags(verb: Verb, words: readonly string[], world: World): Pr
 
 async function lookUpCandidates(
   { offers, before, taken }: CandidateLookup,
-  client: () => Client,
+  client: () => Promise<Client>,
   world: World,
 ): Promise<readonly Candidate[] | "files"> {
   if (offers === "files") return offers;
@@ -37,7 +37,7 @@ async function lookUpCandidates(
   const found =
     "words" in offers
       ? offers.words.map((word) => ({ word, about: "" }))
-      : await fetchNames(offers.names, client(), world);
+      : await fetchNames(offers.names, await client(), world);
   return found
     .filter(({ word }) => !taken.some((each) => each === word || (after !== "" && each.startsWith(word + after))))
     .map(({ word, about }) => ({ word: before + word + after, about }));

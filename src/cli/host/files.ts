@@ -16,6 +16,13 @@ export async function openFile(path: string): Promise<AsyncIterable<Uint8Array> 
   return Object.assign(file.createReadStream() as AsyncIterable<Uint8Array>, { size: stats.size });
 }
 
+export function exists(path: string): Promise<boolean> {
+  return fs.stat(path).then(
+    () => true,
+    (error: NodeJS.ErrnoException) => error.code === "EACCES",
+  );
+}
+
 /** Writes a temporary file next to the target, syncs it, then renames it. */
 export async function writeSecretFile(path: string, chunks: AsyncIterable<Uint8Array>): Promise<number> {
   // The rename would replace a device such as /dev/null, and would fail for a folder only after all the work.

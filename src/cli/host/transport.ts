@@ -1,4 +1,4 @@
-// HTTP to a daemon over a unix socket or TCP, with Node's own client.
+// HTTP to a daemon over a unix socket, TCP or ssh, with Node's own client.
 import { Agent, type IncomingMessage, request as plainRequest, type RequestOptions } from "node:http";
 import { request as tlsRequest } from "node:https";
 import { pipeline, Readable } from "node:stream";
@@ -7,18 +7,28 @@ import { CliError } from "../errors.js";
 import { fileErrorText, readTextFile } from "../text-file.js";
 import type { Address, HttpRequest, HttpResponse, HttpTransport, TlsFiles } from "../world.js";
 import { openFile } from "./files.js";
+import type { Machines } from "./machines.js";
+
+type Direct = Exclude<Address, { kind: "ssh" }>;
 
 /** One connection is kept for the command's calls. */
-export function httpTransport(): HttpTransport {
+export function httpTransport(tunnel?: Machines["tunnel"]): HttpTransport {
   const agent = new Agent({ keepAlive: true, maxSockets: 8 });
-  return async (address, request) => {
+  return async (given, request) => {
+    const address = await direct(given, request.signal);
     const options = { ...(await connectionOptions(address)), ...requestOptions(address, request) };
     const isTls = address.kind === "tcp" && address.tls !== undefined;
     return isTls ? send(tlsRequest, options, request) : send(plainRequest, { ...options, agent }, request);
   };
+
+  async function direct(address: Address, signal: AbortSignal | undefined): Promise<Direct> {
+    if (address.kind !== "ssh") return address;
+    if (tunnel === undefined) throw new Error("this transport has no ssh");
+    return { kind: "unix", path: await tunnel(address, signal) };
+  }
 }
 
-async function connectionOptions(address: Address): Promise<RequestOptions> {
+async function connectionOptions(address: Direct): Promise<RequestOptions> {
   if (address.kind === "unix") return { socketPath: address.path };
   return {
     host: address.host,

@@ -5,25 +5,29 @@ import { addAbortSignal, Writable } from "node:stream";
 import { credentialHelpers, systemClock } from "../../base/host/index.js";
 import { sleep } from "../../base/index.js";
 import type { Input, Output, World } from "../world.js";
-import { openFile, writeSecretFile } from "./files.js";
+import { exists, openFile, writeSecretFile } from "./files.js";
+import { type MachinesOptions, realMachines } from "./machines.js";
 import { realTerminal } from "./terminal.js";
 import { httpTransport } from "./transport.js";
 
 const defaultColumns = 80;
 
-export function realWorld(loadDaemon: World["loadDaemon"]): World {
+export function realWorld(loadDaemon: World["loadDaemon"], options: MachinesOptions): World {
+  const { runProgram, tunnel } = realMachines(options);
   return {
     env: process.env,
     stdin: realInput(),
     stdout: realOutput(process.stdout),
     stderr: realOutput(process.stderr),
     terminal: realTerminal,
-    transport: httpTransport(),
+    transport: httpTransport(tunnel),
+    runProgram,
     askCredentialHelper: credentialHelpers(systemClock),
     now: () => Date.now(),
     monotonic: () => performance.now(),
     sleep: (ms, signal) => sleep(systemClock, ms, signal),
     onInterrupt,
+    exists,
     openFile,
     writeSecretFile,
     loadDaemon,

@@ -12,6 +12,7 @@ export interface FakeWorldOptions {
   /** Takes the written files instead of a disk. */
   readonly written?: Map<string, string>;
   readonly transport: HttpTransport;
+  readonly runProgram?: World["runProgram"];
 }
 
 export interface FakeWorld extends World {
@@ -54,6 +55,8 @@ export function fakeWorld(options: FakeWorldOptions): FakeWorld {
     stderr: output("err"),
     terminal: { size: () => ({ rows: 24, columns: 80 }), onResize: () => {}, makeRaw: async () => () => {} },
     transport: options.transport,
+    runProgram: options.runProgram ?? ((_, command) => Promise.reject(new Error(`the test ran ${command.join(" ")}`))),
+    exists: async (path) => options.files?.[path] !== undefined,
     askCredentialHelper: async () => undefined,
     now: () => startMs + clockMs,
     monotonic: () => clockMs,

@@ -39,7 +39,7 @@ export class Host {
   readonly engine: Engine;
   readonly daemon: Daemon;
   readonly #namespaces: Namespaces;
-  readonly #network: Switch;
+  readonly network: Switch;
   /** Counted from 1, like names and addresses. */
   readonly number: number;
 
@@ -48,7 +48,7 @@ export class Host {
     this.address = `${SUBNET}.${options.number}`;
     this.folder = folder;
     this.#namespaces = namespaces;
-    this.#network = options.network;
+    this.network = options.network;
     this.number = options.number;
     const cgroup = cgroupOf(options.run, this.name);
     const { isLiveRestore, engine: version } = options;
@@ -125,11 +125,11 @@ export class Host {
 
   /** From now on, this host is cut off from the network. Its own link stays up. */
   linkDown(): Promise<void> {
-    return this.#network.disconnect(this.number);
+    return this.network.disconnect(this.number);
   }
 
   linkUp(): Promise<void> {
-    return this.#network.reconnect(this.number);
+    return this.network.reconnect(this.number);
   }
 
   /** Switches the host off: daemon, engine and containers end at once. It does not come back (see `cutPower`). */

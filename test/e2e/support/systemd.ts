@@ -31,8 +31,17 @@ export class Systemd {
    * Starts systemd with packaging/skep.service unchanged, except that its program is this checkout's. `cgroup`:
    * systemd's own.
    */
-  static async start(host: Host, cgroup: string): Promise<Systemd> {
-    const units = layUnits(host);
+  static start(host: Host, cgroup: string): Promise<Systemd> {
+    return Systemd.#boot(host, cgroup, layUnits(host, true));
+  }
+
+  /** Starts systemd on a host without Skep. The host gets folders of its own, so that a test can install there. */
+  static async startEmpty(host: Host, cgroup: string): Promise<Systemd> {
+    await host.exec(["sh", "-ec", ownFolders, "sh", host.folder]);
+    return Systemd.#boot(host, cgroup, [layUnits(host, false), ...unitFolders].join(":"));
+  }
+
+  static async #boot(host: Host, cgroup: string, units: string): Promise<Systemd> {
     const log = join(host.folder, "systemd.log");
     const shell = await host.start(["sh", "-c", boot, "boot", cgroup, units, systemdProgram], log);
     const pid = await firstProcess(shell).catch((error: unknown) => {
@@ -41,7 +50,7 @@ export class Systemd {
     const systemd = new Systemd(host, pid);
     await eventually(async () => (await systemd.run(["systemctl", "is-system-running"])).stdout.trim() === "running", {
       what: `systemd is up: ${readFileSync(log, "utf8")}`,
-      withinMs: 10_000,
+      withinMs: 60_000,
     });
     return systemd;
   }
@@ -49,6 +58,12 @@ export class Systemd {
   /** Runs a command beside systemd. It never throws. */
   run(command: readonly string[]): Promise<Result> {
     return run(["nsenter", `--target=${this.#pid}`, "--all", ...command], { mayFail: true });
+  }
+
+  /** Starts a command that keeps running beside systemd. */
+  start(command: readonly string[], logPath: string): Promise<Resident> {
+    const inside = /^NSpid:.*\s(\d+)\s+1$/m.exec(readFileSync(`/proc/${this.#pid}/status`, "utf8"))?.[1];
+    return this.#host.start(["nsenter", `--target=${inside}`, "--all", ...command], logPath);
   }
 
   async systemctl(...args: readonly string[]): Promise<string> {
@@ -109,20 +124,30 @@ exec unshare --pid --fork --kill-child --mount --cgroup --mount-proc sh -ec '
 ' sh $1 $3
 `;
 
-function layUnits(host: Host): string {
+const unitFolders = ["/etc/systemd/system", "/usr/local/lib/systemd/system", "/usr/lib/systemd/system"];
+
+/** $1 is the host's folder. The machine's own units and its own installation of Skep disappear. */
+const ownFolders = `
+for name in usr opt; do
+  mkdir -p $1/$name/upper $1/$name/work
+  mount -t overlay overlay -o lowerdir=/$name,upperdir=$1/$name/upper,workdir=$1/$name/work /$name
+done
+rm -rf /opt/skep /usr/lib/skep /usr/local/bin/skep /usr/bin/skep
+for folder in ${unitFolders.join(" ")}; do mkdir -p $folder; mount -t tmpfs tmpfs $folder; done
+`;
+
+function layUnits(host: Host, hasSkep: boolean): string {
   const units = join(host.folder, "units");
   mkdirSync(join(units, "skep.service.d"), { recursive: true });
   for (const name of targets) place(units, `${name}.target`, "[Unit]\nDefaultDependencies=no\n");
   place(units, "docker.service", "[Unit]\nDefaultDependencies=no\n[Service]\nType=oneshot\nExecStart=true\n");
+  const log = `append:${logFile(host)}`;
+  place(units, "skep.service.d/log.conf", `[Service]\nStandardOutput=${log}\nStandardError=${log}\n`);
+  if (!hasSkep) return units;
   place(units, "skep.service", readFileSync(unitFile, "utf8"));
   place(units, "skep.socket", readFileSync(socketFile, "utf8"));
   const command = [...skepProgram, "daemon", "--name", host.name].join(" ");
-  const log = `append:${logFile(host)}`;
-  place(
-    units,
-    "skep.service.d/checkout.conf",
-    `[Service]\nExecStart=\nExecStart=${command}\nStandardOutput=${log}\nStandardError=${log}\n`,
-  );
+  place(units, "skep.service.d/checkout.conf", `[Service]\nExecStart=\nExecStart=${command}\n`);
   return units;
 }
 
@@ -138,7 +163,7 @@ async function firstProcess(shell: Resident): Promise<number> {
       const [pid] = childrenOf(shell.pid);
       return pid !== undefined && readFileSync(`/proc/${pid}/comm`, "utf8").startsWith("systemd") ? pid : undefined;
     },
-    { what: "systemd is process 1", withinMs: 10_000 },
+    { what: "systemd is process 1", withinMs: 60_000 },
   );
   return value;
 }

@@ -2,6 +2,7 @@
 // config.json.
 import { authConfigOf, encodeAuthConfig, messageOf, registryServer } from "../../../base/index.js";
 import type { AuthConfig } from "../../../docker/index.js";
+import { dockerConfigFolder } from "../../context.js";
 import { fileErrorText, readTextFile } from "../../text-file.js";
 import type { World } from "../../world.js";
 
@@ -19,7 +20,7 @@ export async function registryAuth(image: string, world: World): Promise<string>
 }
 
 async function storedLogin(registry: string, world: World): Promise<AuthConfig | undefined> {
-  const folder = world.env["DOCKER_CONFIG"] || `${world.env["HOME"] ?? ""}/.docker`;
+  const folder = dockerConfigFolder(world.env);
   const config = await readConfig(`${folder}/config.json`, world);
   const helper = config.credHelpers?.[registry] ?? config.credsStore;
   if (!helper) return findLogin(config, registry);

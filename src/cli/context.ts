@@ -1,0 +1,88 @@
+// Chooses the daemon for a command, also from Docker's contexts. It only reads the files that `docker context` writes.
+import { isRecord, tryParseJson } from "../base/index.js";
+import { Client } from "./client.js";
+import { CliError, ignoreCliError } from "./errors.js";
+import { defaultHost, namedHost, parseHost, skepSocket } from "./host.js";
+import { fileErrorText, readTextFile } from "./text-file.js";
+import { type TlsFlags, tlsFiles } from "./tls.js";
+import type { TlsFiles, World } from "./world.js";
+
+interface HostFlags extends TlsFlags {
+  readonly host?: readonly string[];
+  readonly context?: string;
+}
+
+interface Endpoint {
+  readonly host: string;
+  readonly tls: TlsFiles | undefined;
+}
+
+/**
+ * The order is Docker's: `--context` or `-H`, SKEP_HOST, DOCKER_HOST, DOCKER_CONTEXT, the current context, then this
+ * machine's daemon. But a machine that has a daemon keeps using it, whichever context is current.
+ */
+export async function chooseClient(flags: HostFlags, world: World): Promise<Client> {
+  const plain = (host: string): Client => clientOf({ host, tls: tlsFiles(flags, world.env) }, world);
+  const inContext = async (name: string): Promise<Client> =>
+    name === "default" ? plain(defaultHost) : clientOf(await readContext(name, world), world);
+  if (flags.context !== undefined && flags.context !== "") {
+    if (flags.host !== undefined) throw new CliError("conflicting options: cannot specify both --host and --context");
+    return inContext(flags.context);
+  }
+  const named = namedHost(flags.host, world.env);
+  if (named !== undefined) return plain(named);
+  const chosen = world.env["DOCKER_CONTEXT"] ?? "";
+  if (chosen !== "") {
+    const client = await inContext(chosen);
+    const isLocal = client.address.kind === "unix" && (await world.exists(skepSocket));
+    // The variable may name a second engine of this machine, such as a rootless one.
+    return isLocal && (await client.negotiate().catch(ignoreCliError))?.isSkep !== true ? plain(defaultHost) : client;
+  }
+  const current = await currentContext(world);
+  if (current === "default" || !(await world.exists(skepSocket))) return inContext(current);
+  const other = await readContext(current, world).catch(ignoreCliError);
+  if (world.stderr.isTerminal && other?.host.startsWith("unix:") === false)
+    world.stderr.write(`Using this host's daemon. For Docker's current context, add --context ${current}.\n`);
+  return plain(defaultHost);
+}
+
+function clientOf({ host, tls }: Endpoint, world: World): Client {
+  return new Client({ host, address: parseHost(host, tls) }, world);
+}
+
+export function dockerConfigFolder(env: World["env"]): string {
+  return env["DOCKER_CONFIG"] || `${env["HOME"] ?? ""}/.docker`;
+}
+
+/** Docker also ignores a file that it cannot read. */
+async function currentContext(world: World): Promise<string> {
+  const config = tryParseJson(
+    await readTextFile(`${dockerConfigFolder(world.env)}/config.json`, world).catch(() => ""),
+  );
+  const name = isRecord(config) ? config["currentContext"] : undefined;
+  return typeof name === "string" && name !== "" ? name : "default";
+}
+
+async function readContext(name: string, world: World): Promise<Endpoint> {
+  const { createHash } = await import("node:crypto");
+  const id = createHash("sha256").update(name).digest("hex");
+  const folder = `${dockerConfigFolder(world.env)}/contexts`;
+  const file = `${folder}/meta/${id}/meta.json`;
+  const text = await readTextFile(file, world).catch((error: unknown) => {
+    throw new CliError(`context ${JSON.stringify(name)}: context not found: ${fileErrorText(file, error)}`);
+  });
+  const endpoint = field(field(tryParseJson(text), "Endpoints"), "docker");
+  const host = field(endpoint, "Host");
+  if (typeof host !== "string") throw new CliError(`context ${JSON.stringify(name)}: ${file} names no Docker endpoint`);
+  const files: Record<string, string> = {};
+  for (const kind of ["ca", "cert", "key"]) {
+    const path = `${folder}/tls/${id}/docker/${kind}.pem`;
+    if (await world.exists(path)) files[kind] = path;
+  }
+  const verify = field(endpoint, "SkipTLSVerify") !== true;
+  return { host, tls: verify && Object.keys(files).length === 0 ? undefined : { verify, ...files } };
+}
+
+function field(value: unknown, name: string): unknown {
+  return isRecord(value) ? value[name] : undefined;
+}

@@ -1,0 +1,32 @@
+// Runs programs on this machine and on others. The code for that loads at its first use.
+import { orAborted } from "../../base/index.js";
+import type { RunProgram, SshAddress } from "../world.js";
+import type { SshPool } from "./ssh/pool.js";
+
+export interface MachinesOptions {
+  /** Whether ssh may ask for a password or about a host key. */
+  readonly mayPrompt: boolean;
+  /** Ends all ssh connections. */
+  readonly signal: AbortSignal;
+}
+
+export interface Machines {
+  readonly runProgram: RunProgram;
+  /** The path of a local socket that leads to the address. */
+  readonly tunnel: (address: SshAddress, signal?: AbortSignal) => Promise<string>;
+}
+
+export function realMachines({ mayPrompt, signal: end }: MachinesOptions): Machines {
+  let loading: Promise<SshPool> | undefined;
+  const withPool = <T>(use: (pool: SshPool) => Promise<T>, signal: AbortSignal | undefined): Promise<T> => {
+    loading ??= import("./ssh/pool.js").then(({ SshPool }) => new SshPool(mayPrompt, end));
+    return signal === undefined ? loading.then(use) : orAborted(loading.then(use), signal);
+  };
+  return {
+    runProgram: async (target, command, options = {}) =>
+      target === undefined
+        ? (await import("./process.js")).runProcess(command, options)
+        : (await withPool((pool) => pool.connection(target), options.signal)).run(command, options),
+    tunnel: (address, signal) => withPool((pool) => pool.socket(address), signal),
+  };
+}

@@ -1,0 +1,110 @@
+// A local socket that leads to a daemon's socket on another host. ssh forwards it. Where the host forbids that, each
+// connection runs `docker system dial-stdio` there, as Docker's own CLI does.
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { connect, createServer, type Socket } from "node:net";
+import { ConnectionError } from "../../errors.js";
+import type { SshAddress } from "../../world.js";
+import type { Connection } from "./connection.js";
+
+/** A daemon that is silent for this long has accepted the connection. The request then has its own bound. */
+const probeMs = 10_000;
+
+/** Prints why the socket $1 cannot be used, or what can reach it. */
+const diagnosis = `
+if [ ! -S "$1" ]; then
+  if [ -d "\${1%/*}" ] && [ ! -x "\${1%/*}" ]; then echo denied; else echo missing; fi
+elif [ ! -w "$1" ]; then echo denied
+elif command -v docker >/dev/null; then echo docker
+fi`;
+
+export class Tunnel {
+  readonly #connection: Connection;
+  readonly #address: SshAddress;
+  readonly #local: string;
+  readonly #signal: AbortSignal;
+  #isForwarded: Promise<boolean> | undefined;
+  #bridge: Promise<string> | undefined;
+  #opening: Promise<string> | undefined;
+
+  /** `local` is a free path, and the start of another. */
+  constructor(connection: Connection, address: SshAddress, local: string, signal: AbortSignal) {
+    this.#connection = connection;
+    this.#address = address;
+    this.#local = local;
+    this.#signal = signal;
+  }
+
+  /** The path of the local socket. Rejects with the code that a local socket would give, and tries again next time. */
+  open(): Promise<string> {
+    this.#opening ??= this.#find().catch((error: unknown) => {
+      this.#opening = undefined;
+      throw error;
+    });
+    return this.#opening;
+  }
+
+  async #find(): Promise<string> {
+    const { path, maySudo } = this.#address;
+    this.#isForwarded ??= this.#connection.forward(this.#local, path);
+    if ((await this.#isForwarded) && (await answers(this.#local))) return this.#local;
+    const diagnose = async (before: readonly string[]): Promise<string> =>
+      (
+        await this.#connection.run([...before, "sh", "-c", diagnosis, "sh", path], { signal: this.#signal })
+      ).stdout.trim();
+    const own = await diagnose([]);
+    const sudo = own === "denied" && maySudo === true ? ["sudo", "-n"] : [];
+    const found = sudo.length === 0 ? own : (await diagnose(sudo)) || own;
+    if (found === "missing") throw failure("ENOENT", `${path} does not exist`);
+    if (found === "denied") throw failure("EACCES", "log in as root, or add the user to the group docker");
+    if (found !== "docker")
+      throw new ConnectionError(
+        `Cannot reach ${path} on ${this.#connection.name}: its daemon is stopped, or sshd forbids forwarding. ` +
+          "Set AllowTcpForwarding and AllowStreamLocalForwarding there, or install the docker CLI.",
+      );
+    this.#bridge ??= this.#listen([...sudo, "docker", "--host", `unix://${path}`, "system", "dial-stdio"]);
+    const local = await this.#bridge;
+    if (await answers(local)) return local;
+    throw failure("ECONNREFUSED", `nothing answers on ${path}`);
+  }
+
+  async #listen(command: readonly string[]): Promise<string> {
+    const path = `${this.#local}-stdio`;
+    const signal = this.#signal;
+    const server = createServer((socket) => bridge(socket, this.#connection.session(command), signal));
+    await once(server.listen({ path, signal }), "listening");
+    return path;
+  }
+}
+
+function bridge(socket: Socket, [program = "", ...args]: readonly string[], signal: AbortSignal): void {
+  const child = spawn(program, args, { stdio: ["pipe", "pipe", "ignore"], detached: true });
+  const end = (): void => {
+    signal.removeEventListener("abort", end);
+    child.kill();
+    for (const stream of [socket, child.stdin, child.stdout]) stream.destroy();
+  };
+  signal.addEventListener("abort", end);
+  child.on("error", end);
+  // The answer may still be on its way when the daemon stops reading.
+  child.stdin.on("error", () => socket.resume());
+  socket.on("error", end).on("close", end).pipe(child.stdin);
+  child.stdout.pipe(socket);
+}
+
+/** ssh accepts every local connection, and closes it if the host cannot connect its own end. */
+function answers(path: string): Promise<boolean> {
+  return new Promise((resolve) => {
+    const socket = connect({ path, timeout: probeMs });
+    const end = (isAnswered: boolean) => (): void => {
+      resolve(isAnswered);
+      socket.destroy();
+    };
+    socket.on("data", end(true)).on("timeout", end(true)).on("error", end(false)).on("close", end(false));
+    socket.write("HEAD /_ping HTTP/1.1\r\nHost: api.skep.localhost\r\n\r\n");
+  });
+}
+
+function failure(code: string, message: string): Error {
+  return Object.assign(new Error(message), { code });
+}

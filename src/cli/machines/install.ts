@@ -1,0 +1,80 @@
+// Makes a Skep daemon answer on a host. It installs and starts only what is missing, and never upgrades.
+import { CliError, ConnectionError } from "../errors.js";
+import { text, toggle } from "../flags/basic.js";
+import type { FlagValues } from "../flags/flag.js";
+import type { World } from "../world.js";
+import { readInstallation } from "./installation.js";
+import type { Machine } from "./machine.js";
+import { type Package, Releases } from "./releases.js";
+import { installPackage } from "./send-package.js";
+import { waitUntilClear } from "./wait.js";
+
+export const installFlags = {
+  "no-install": toggle("Do not install Skep on hosts that lack it"),
+  release: text("File or folder of the release to install, with its SHA256SUMS", { offers: "files" }),
+};
+
+export type InstallFlags = FlagValues<typeof installFlags>;
+
+/** What a host needs before its daemon answers. */
+export type DaemonPlan =
+  | { readonly step: "none" }
+  | { readonly step: "start" }
+  | { readonly step: "install"; readonly found: Package };
+
+const startMs = 60_000;
+
+/** The hosts of one command share the package, which is read once. */
+const shared = new WeakMap<InstallFlags, Releases>();
+
+export async function ensureDaemon(
+  machine: Machine,
+  flags: InstallFlags,
+  world: World,
+): Promise<{ readonly installed: boolean; readonly started: boolean }> {
+  const releases = shared.get(flags) ?? new Releases(flags.release, world);
+  shared.set(flags, releases);
+  const plan = await planDaemon(machine, flags, releases);
+  await startDaemon(machine, plan, world);
+  return { installed: plan.step === "install", started: plan.step !== "none" };
+}
+
+/** Changes nothing. Throws if the daemon could not be made to run. */
+export async function planDaemon(machine: Machine, flags: InstallFlags, releases: Releases): Promise<DaemonPlan> {
+  // This call comes first, so that a failed login is not taken for a stopped daemon.
+  await machine.run(["true"]);
+  if (await answers(machine)) return { step: "none" };
+  const installation = await readInstallation(machine);
+  if (!installation.hasSystemd)
+    throw new CliError(
+      `${machine.name} has no systemd to start Skep. ${installation.hasCommand ? "Start" : "Install Skep there, start"} ` +
+        "'skep daemon' with its init system, and run this command again.",
+    );
+  if (installation.hasCommand) return { step: "start" };
+  if (flags["no-install"] === true)
+    throw new CliError(`Skep is not installed on ${machine.name}: install it, or leave out --no-install`);
+  return { step: "install", found: await releases.packageFor(machine.name, installation) };
+}
+
+export async function startDaemon(machine: Machine, plan: DaemonPlan, world: World): Promise<void> {
+  if (plan.step === "none") return;
+  if (plan.step === "install") await installPackage(machine, plan.found);
+  // systemd refuses the socket while the service runs, and the first release has none.
+  const start = "systemctl --quiet enable --now skep.socket 2>/dev/null; systemctl --quiet enable --now skep.service";
+  await machine.run(["sh", "-c", start], { asRoot: true, name: "starting skep.service" });
+  const obstacle = await waitUntilClear(world, startMs, async (signal) => {
+    await machine.skep().until(signal).negotiate();
+    return undefined;
+  });
+  if (obstacle !== undefined)
+    throw new CliError(`The daemon on ${machine.name} did not start: ${obstacle}\nRun 'journalctl -u skep' there.`);
+}
+
+async function answers(machine: Machine): Promise<boolean> {
+  try {
+    return (await machine.skep().negotiate()).isSkep;
+  } catch (error) {
+    if (error instanceof ConnectionError) return false;
+    throw error;
+  }
+}

@@ -1,0 +1,79 @@
+// Finds out how Skep is installed on a host, and whether systemd runs it. This changes nothing.
+import { isRecord, tryParseJson } from "../../base/index.js";
+import { CliError } from "../errors.js";
+import type { Machine } from "./machine.js";
+
+export type PackageKind = "tarball" | "deb";
+
+/** The content of a release's release.json. */
+export interface Build {
+  readonly version: string;
+  readonly arch: string;
+  readonly node: string;
+  /** Tells two builds of one version apart. */
+  readonly digest: string;
+}
+
+export interface Installation {
+  /** Debian's name for the processor, such as amd64. */
+  readonly arch: string;
+  readonly hasSystemd: boolean;
+  /** A command `skep` exists, from a release or from npm. */
+  readonly hasCommand: boolean;
+  /** Undefined without a tarball or a .deb. Skep's own Node is `bin/node` in the folder. */
+  readonly release: { readonly kind: PackageKind; readonly folder: string; readonly build: Build } | undefined;
+  /** The process of skep.service, or 0. */
+  readonly pid: number;
+  /** That process runs the files that are installed now. */
+  readonly runsRelease: boolean;
+}
+
+const folders: Readonly<Record<PackageKind, string>> = { deb: "/usr/lib/skep", tarball: "/opt/skep" };
+const architectures: Readonly<Record<string, string>> = { x86_64: "amd64", aarch64: "arm64" };
+
+const script = `
+echo "system=$(uname -s)"; echo "machine=$(uname -m)"
+command -v skep >/dev/null && echo command=yes
+for folder in "$@"; do [ -e "$folder/release.json" ] && echo "$folder=$(cat "$folder/release.json")"; done
+[ -d /run/systemd/system ] || exit 0
+pid=$(systemctl show --property MainPID skep.service); pid=\${pid#*=}
+echo "pid=$pid"; echo "program=$(readlink "/proc/$pid/exe")"`;
+
+export async function readInstallation(machine: Machine): Promise<Installation> {
+  const command = ["sh", "-c", script, "sh", ...Object.values(folders)];
+  const { stdout } = await machine.run(command, { asRoot: true, name: "looking for Skep" });
+  const facts = new Map([...stdout.matchAll(/^([^=\n]+)=(.*)$/gm)].map(([, key, value]) => [key, value]));
+  if (facts.get("system") !== "Linux")
+    throw new CliError(`${machine.name} runs ${facts.get("system")}, but Skep's daemon needs Linux`);
+  const [release] = (["deb", "tarball"] as const).flatMap((kind) => {
+    const build = parseBuild(facts.get(folders[kind]) ?? "");
+    return build === undefined ? [] : [{ kind, folder: folders[kind], build }];
+  });
+  const processor = facts.get("machine") ?? "";
+  return {
+    arch: architectures[processor] ?? processor,
+    hasSystemd: facts.has("pid"),
+    hasCommand: facts.has("command"),
+    release,
+    pid: Number(facts.get("pid")) || 0,
+    // The kernel adds " (deleted)" to the path of a program that was replaced.
+    runsRelease: release !== undefined && facts.get("program") === `${release.folder}/bin/node`,
+  };
+}
+
+export function parseBuild(text: string): Build | undefined {
+  const json = tryParseJson(text);
+  if (!isRecord(json)) return undefined;
+  const [version, arch, node, digest] = [json["version"], json["arch"], json["node"], json["digest"]];
+  const isWhole =
+    typeof version === "string" && typeof arch === "string" && typeof node === "string" && typeof digest === "string";
+  return isWhole ? { version, arch, node, digest } : undefined;
+}
+
+export function isSameBuild(a: Build, b: Build): boolean {
+  return a.version === b.version && a.digest === b.digest && a.node === b.node;
+}
+
+export function buildName({ version, digest }: Build): string {
+  return `${version} (${digest.slice(0, 8)})`;
+}

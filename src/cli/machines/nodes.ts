@@ -1,0 +1,44 @@
+// Finds the host of a node, from the node's name and address or from the flag --ssh.
+import type { Node } from "../../docker/index.js";
+import { CliError } from "../errors.js";
+import { listOf } from "../flags/basic.js";
+import { type FlagValues, flag } from "../flags/flag.js";
+import { parseSshUrl } from "../ssh-url.js";
+import type { World } from "../world.js";
+import { type Machine, machineAt, machineBeside } from "./machine.js";
+
+export const sshFlags = {
+  ssh: flag(listOf("list", parseLogin), 'How to log in to a node (format: "NODE=ssh://[USER@]HOST[:PORT]")'),
+};
+
+export type SshFlags = FlagValues<typeof sshFlags>;
+
+/** `first` is the host that the user named. The caller checks that the host which answers is that node. */
+export function machineOfNode(node: Node, first: Machine | undefined, flags: SshFlags, world: World): Machine {
+  const given = givenUrl(node, flags);
+  if (given !== undefined) return machineAt(given, world);
+  // Docker shows 0.0.0.0 as the address of some managers.
+  const managerAddress = node.ManagerStatus?.Addr.replace(/:\d+$/, "").replace(/^\[|\]$/g, "");
+  const address = [node.Status.Addr, managerAddress, node.Description.Hostname].find(
+    (each) => each !== undefined && !/^(|0\.0\.0\.0|127\..*|::1?)$/.test(each),
+  );
+  return machineBeside(first, address ?? "", world, node.Description.Hostname);
+}
+
+export function givenUrl({ ID, Description }: Node, { ssh = [] }: SshFlags): string | undefined {
+  return (ssh.findLast(({ node }) => node === ID) ?? ssh.findLast(({ node }) => node === Description.Hostname))?.url;
+}
+
+/** A typing error in --ssh would otherwise go unnoticed. */
+export function refuseUnknownNodes(nodes: readonly Node[], { ssh = [] }: SshFlags): void {
+  const known = new Set(nodes.flatMap(({ ID, Description }) => [ID, Description.Hostname]));
+  const unknown = ssh.find(({ node }) => !known.has(node));
+  if (unknown !== undefined) throw new CliError(`--ssh: node ${unknown.node} not found`);
+}
+
+function parseLogin(text: string): { readonly node: string; readonly url: string } {
+  const [, node, url] = /^([^=]+)=(.*)$/s.exec(text) ?? [];
+  if (node === undefined || url === undefined) throw new Error("wanted NODE=ssh://[USER@]HOST[:PORT]");
+  parseSshUrl(url);
+  return { node, url };
+}

@@ -1,0 +1,116 @@
+// Finds the package to send to a host: a file of a release with a matching checksum, or a copy of an installed release.
+import { basename, dirname, join } from "node:path";
+import { readAll } from "../../base/index.js";
+import { CliError, ignoreCliError } from "../errors.js";
+import { fileErrorText, fileFailure, readTextFile } from "../text-file.js";
+import type { World } from "../world.js";
+import { type Installation, type PackageKind, parseBuild, readInstallation } from "./installation.js";
+import { type Machine, machineAt } from "./machine.js";
+
+export interface Package {
+  readonly name: string;
+  readonly kind: PackageKind;
+  readonly bytes: Uint8Array;
+  readonly sha256: string;
+}
+
+interface Offer {
+  readonly name: string;
+  readonly kind: PackageKind;
+  readonly arch: string;
+  load(): Promise<Package>;
+}
+
+/** A release has about 40 MB. */
+const packageBytesMax = 256 * 1024 * 1024;
+
+export class Releases {
+  readonly #path: string | undefined;
+  readonly #world: World;
+  readonly #model: Machine | undefined;
+  #offers: Promise<readonly Offer[]> | undefined;
+  readonly #loaded = new Map<Offer, Promise<Package>>();
+
+  /** `path` is the flag --release. Without it, the release on `model` counts, and then the release of this CLI. */
+  constructor(path: string | undefined, world: World, model?: Machine) {
+    this.#path = path;
+    this.#world = world;
+    this.#model = model;
+  }
+
+  /** A host keeps its kind of package. A host without one gets the tarball, if there is a choice. */
+  async packageFor(host: string, { arch, release }: Installation): Promise<Package> {
+    this.#offers ??= this.#path === undefined ? this.#installed() : filesAt(this.#path, this.#world);
+    const kinds = release === undefined ? (["tarball", "deb"] as const) : [release.kind];
+    const offers = (await this.#offers).filter((each) => each.arch === arch);
+    const [offer] = kinds.flatMap((kind) => offers.filter((each) => each.kind === kind));
+    if (offer === undefined) {
+      const wanted = kinds[0] === "deb" ? `skep_VERSION_${arch}.deb` : `skep-VERSION-linux-${arch}.tar.gz`;
+      const remedy =
+        this.#path === undefined ? ": name it or its folder with --release" : `, which is not in ${this.#path}`;
+      throw new CliError(`${host} needs ${wanted}${remedy}`);
+    }
+    if (this.#path !== undefined && offers.some((each) => each !== offer && each.kind === offer.kind))
+      throw new CliError(`${this.#path} has several releases for ${arch}: name one file with --release`);
+    const loading = this.#loaded.get(offer) ?? offer.load();
+    this.#loaded.set(offer, loading);
+    return loading;
+  }
+
+  async #installed(): Promise<readonly Offer[]> {
+    const model = this.#model;
+    const theirs = model && (await readInstallation(model).catch(ignoreCliError))?.release;
+    const folder = dirname(dirname(process.execPath));
+    const own = parseBuild(await readTextFile(join(folder, "release.json"), this.#world).catch(() => ""));
+    return [
+      ...(model === undefined || theirs === undefined ? [] : [copyOf(model, theirs.folder, theirs.build.arch)]),
+      ...(own === undefined ? [] : [copyOf(machineAt(undefined, this.#world), folder, own.arch)]),
+    ];
+  }
+}
+
+/** An installed folder is a whole release. */
+function copyOf(machine: Machine, folder: string, arch: string): Offer {
+  const name = `${folder} of ${machine.name}`;
+  const load = async (): Promise<Package> => {
+    const options = { name: `reading ${folder}`, encoding: "latin1", timeoutMs: transferMs } as const;
+    const { stdout } = await machine.run(["tar", "-C", dirname(folder), "-czf", "-", "--", basename(folder)], options);
+    return packageOf(name, "tarball", Buffer.from(stdout, "latin1"));
+  };
+  return { name, kind: "tarball", arch, load };
+}
+
+/** Enough for a release at 200 kbit/s. */
+export const transferMs = 30 * 60_000;
+
+async function filesAt(path: string, world: World): Promise<readonly Offer[]> {
+  const isFile = /\.(tar\.gz|deb)$/.test(path);
+  const folder = isFile ? dirname(path) : path;
+  const sumsFile = join(folder, "SHA256SUMS");
+  const sums = await readTextFile(sumsFile, world).catch((error: unknown) => {
+    throw new CliError(`--release needs the release's checksums: ${fileErrorText(sumsFile, error)}`);
+  });
+  const offers: Offer[] = [];
+  for (const [, sum = "", name = ""] of sums.matchAll(/^([\da-f]{64}) [ *](?:\.\/)?([\w.~+-]+)\r?$/gim)) {
+    const [, tarball, deb] = /^skep(?:-.+-linux-(\w+)\.tar\.gz|_.+_(\w+)\.deb)$/.exec(name) ?? [];
+    const [file, arch] = [join(folder, name), tarball ?? deb];
+    if (arch === undefined || (isFile ? name !== basename(path) : !(await world.exists(file)))) continue;
+    const kind = tarball === undefined ? "deb" : "tarball";
+    offers.push({ name, kind, arch, load: () => readPackage(file, kind, sum.toLowerCase(), world) });
+  }
+  if (isFile && offers.length === 0) throw new CliError(`${sumsFile} lists no release named ${basename(path)}`);
+  return offers;
+}
+
+async function readPackage(file: string, kind: PackageKind, sha256: string, world: World): Promise<Package> {
+  const tooLong = (): CliError => new CliError(`${file} is longer than ${packageBytesMax} bytes`);
+  const bytes = await readAll(await world.openFile(file).catch(fileFailure(file)), packageBytesMax, tooLong);
+  const found = await packageOf(basename(file), kind, bytes);
+  if (found.sha256 !== sha256) throw new CliError(`${file} does not match its checksum: download it again`);
+  return found;
+}
+
+async function packageOf(name: string, kind: PackageKind, bytes: Uint8Array): Promise<Package> {
+  const { createHash } = await import("node:crypto");
+  return { name, kind, bytes, sha256: createHash("sha256").update(bytes).digest("hex") };
+}

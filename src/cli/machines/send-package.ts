@@ -1,0 +1,45 @@
+// Sends a package to a host, which verifies it before it unpacks anything. No file of the transfer stays there.
+import { singleChunk } from "../../base/index.js";
+import { CliError } from "../errors.js";
+import { type Build, parseBuild } from "./installation.js";
+import type { Machine } from "./machine.js";
+import { type Package, transferMs } from "./releases.js";
+
+/** $1 is the checksum, and $2 the kind. /tmp is often small. */
+const receive = `
+set -eu
+work=$(mktemp -d /var/tmp/skep-release.XXXXXX)
+trap 'rm -rf "$work"' EXIT
+cd "$work"
+cat > "skep.$2"
+echo "$1  skep.$2" | sha256sum -c >/dev/null 2>&1 || { echo "the package arrived damaged" >&2; exit 1; }
+if [ "$2" = tarball ]; then mkdir skep; tar -xzf skep.tarball -C skep --strip-components 1 --no-same-owner; fi
+`;
+
+const describe = `${receive}
+if [ "$2" = tarball ]; then cat skep/release.json; else dpkg-deb -x skep.deb . && cat usr/lib/skep/release.json; fi`;
+
+/** The output goes to a file, so that a lost connection does not end the installation halfway. */
+const install = `${receive}
+export DEBIAN_FRONTEND=noninteractive
+if [ "$2" = tarball ]; then sh skep/install.sh
+elif [ -e /usr/lib/skep/release.json ]; then dpkg --install skep.deb
+else apt-get install --yes --quiet ./skep.deb
+fi >log 2>&1 </dev/null || { tail -n 20 log >&2; exit 1; }`;
+
+/** Under systemd, a first installation starts the daemon, and a later one restarts a running daemon. */
+export async function installPackage(machine: Machine, found: Package): Promise<void> {
+  await send(machine, found, install, `installing ${found.name}`);
+}
+
+/** Asks a host, because this machine may have no program that opens a .deb. */
+export async function readBuild(machine: Machine, found: Package): Promise<Build> {
+  const build = parseBuild(await send(machine, found, describe, `unpacking ${found.name}`));
+  if (build === undefined) throw new CliError(`${found.name} is no release of Skep`);
+  return build;
+}
+
+async function send(machine: Machine, { sha256, kind, bytes }: Package, script: string, name: string): Promise<string> {
+  const options = { name, asRoot: true, input: singleChunk(bytes), timeoutMs: transferMs };
+  return (await machine.run(["sh", "-c", script, "sh", sha256, kind], options)).stdout;
+}
