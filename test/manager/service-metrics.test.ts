@@ -40,8 +40,8 @@ test("each note is counted, and a wait or a warning has a series while it lasts"
   await expect
     .poll(notes)
     .toEqual([
-      'skep_service_note{service="web",mode="replicated",feature="cron",kind="waiting",reason="paused"} 1',
       counted,
+      'skep_service_note{service="web",mode="replicated",feature="cron",kind="waiting",reason="paused"} 1',
     ]);
   await note("action", "started");
   await expect
