@@ -13,9 +13,16 @@ import {
   toJson,
 } from "../docker/index.js";
 import type { Node, Revision, Service, Task } from "../gen/skep/v1/objects.js";
-import { PublishMode } from "../gen/skep/v1/specs.js";
+import { PublishMode, type ServiceSpec } from "../gen/skep/v1/specs.js";
 import type { ManagerStatus, ServiceCounts } from "../manager/control/index.js";
-import { networkLackingNodeAddress, predecessorOf, revisionId, specOf, type View } from "../manager/control/index.js";
+import {
+  networkLackingNodeAddress,
+  predecessorOf,
+  revisionId,
+  scaledSpecOf,
+  specOf,
+  type View,
+} from "../manager/control/index.js";
 import { withDefaults } from "../model/index.js";
 import { addressRows, taskAttachments, virtualIpsOf } from "./encode/network.js";
 import { encodeTaskWait } from "./encode/wait.js";
@@ -40,7 +47,7 @@ interface CacheEntry {
 export class RowJsonCache {
   #cache = new WeakMap<object, CacheEntry>();
   #taskSpecs = new WeakMap<Revision, Uint8Array>();
-  #serviceSpecs = new WeakMap<Revision, string>();
+  #serviceSpecs = new WeakMap<ServiceSpec, string>();
   #bytes = 0;
 
   service(view: View, service: Service, counts?: ServiceCounts): Pieces {
@@ -53,7 +60,7 @@ export class RowJsonCache {
   /** `?insertDefaults=true`: rare, so not kept. */
   serviceWithDefaults(view: View, row: Service): Pieces {
     const service = withVirtualIps(view, row);
-    const spec = revisionIn(view, service.id, service.revision)?.spec;
+    const spec = currentSpecIn(view, service);
     const previous = this.#previousText(view, service);
     return [bytesOf(serviceText(service, toJson(spec && encodeServiceSpec(withDefaults(spec))), previous)), closeBrace];
   }
@@ -81,20 +88,18 @@ export class RowJsonCache {
   }
 
   #serviceText(view: View, service: Service): string {
-    const spec = revisionIn(view, service.id, service.revision);
+    const spec = currentSpecIn(view, service);
     return serviceText(service, spec ? this.#serviceSpec(spec) : "{}", this.#previousText(view, service));
   }
 
   #previousText(view: View, service: Service): string | undefined {
     if (service.previousRevision === undefined) return undefined;
-    const previous = revisionIn(view, service.id, service.previousRevision);
+    const previous = revisionIn(view, service.id, service.previousRevision)?.spec;
     return previous && this.#serviceSpec(previous);
   }
 
-  #serviceSpec(revision: Revision): string {
-    return getOrInsert(this.#serviceSpecs, revision, () =>
-      revision.spec ? toJson(encodeServiceSpec(revision.spec)) : "{}",
-    );
+  #serviceSpec(spec: ServiceSpec): string {
+    return getOrInsert(this.#serviceSpecs, spec, () => toJson(encodeServiceSpec(spec)));
   }
 
   #taskSpec(revision: Revision): Uint8Array {
@@ -145,6 +150,11 @@ function taskPieces(task: TaskDetails): Pieces {
 }
 
 /** A task may outlive its service, but its revision exists as long as the task does. */
+function currentSpecIn(view: View, service: Service): ServiceSpec | undefined {
+  const stored = revisionIn(view, service.id, service.revision)?.spec;
+  return stored && scaledSpecOf(view, service, stored);
+}
+
 function revisionIn(view: View, serviceId: string, number: number): Revision | undefined {
   return view.table("revision").get(revisionId(serviceId, number));
 }

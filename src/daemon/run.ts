@@ -7,6 +7,7 @@ import type { Server } from "node:http";
 import { credentialHelpers, openDisk, openLog, openMetrics, systemClock, systemRandom } from "../base/host/index.js";
 import { deferred, type Log, messageOf } from "../base/index.js";
 import { DockerEngine, type EmbeddedEngine, type EngineAddress, parseEngineAddress } from "../engine/index.js";
+import { httpGet } from "../manager/autoscaler/host/index.js";
 import { createPki } from "../manager/ca/host/index.js";
 import { HostVolumeFiles, openHostNetwork, RealFiles, remoteFiles } from "../worker/host/index.js";
 import { memoryVolumeFiles } from "../worker/index.js";
@@ -168,6 +169,7 @@ class Daemon {
           disk: openDisk(options.dataDir),
           pki: createPki(),
           askCredentialHelper: credentialHelpers(systemClock),
+          httpGet,
           random: systemRandom,
           answer: (request, signal) => api.answer({ ...request, closed: () => signal }),
         },

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import type { InitOptions, JoinOptions, RestoreOptions } from "../api/index.js";
 import { type AskCredentialHelper, type Metrics, messageOf, SwarmError, settledWithin } from "../base/index.js";
 import type { Engine } from "../engine/index.js";
+import type { HttpGet } from "../manager/autoscaler/index.js";
 import { parseUnlockKey } from "../manager/ca/index.js";
 import type { ForwardHandler } from "../rpc/index.js";
 import { LevelState } from "../worker/host/index.js";
@@ -42,6 +43,7 @@ export interface MemberStarterModules extends Omit<IdentityModules, "keyAtRest">
   readonly files?: HostFiles | undefined;
   readonly apiSocket?: () => ApiSocket | undefined;
   readonly askCredentialHelper?: AskCredentialHelper;
+  readonly httpGet?: HttpGet;
   readonly metrics: Metrics;
   /** Answers an API request that another manager received. */
   readonly answer: ForwardHandler;

@@ -4,6 +4,7 @@ import { type AskCredentialHelper, type Random, Scope } from "../base/index.js";
 import { Scheduler } from "../scheduler/index.js";
 import { type LoopModules, type Writer } from "../store/index.js";
 import { Allocator } from "./allocator/index.js";
+import { Autoscaler, type HttpGet } from "./autoscaler/index.js";
 import { Ca, type Pki, RootRotator } from "./ca/index.js";
 import { Control, LoginRefresher, type ManagerStatuses, VersionReaper } from "./control/index.js";
 import { Dispatcher } from "./dispatcher/index.js";
@@ -32,6 +33,7 @@ export interface LeaderRuntimeModules extends LoopModules {
   readonly random: Random;
   readonly pki: Pki;
   readonly askCredentialHelper?: AskCredentialHelper;
+  readonly httpGet?: HttpGet;
   readonly self: KnownManager;
   readonly consensus: Consensus;
   readonly readIndex: () => Promise<unknown>;
@@ -100,6 +102,7 @@ export class LeaderRuntime {
       logs: this.logs,
       execs: this.execs,
       usage: this.usage,
+      autoscaler: new Autoscaler({ ...modulesOf("autoscaler"), samples: (signal) => this.usage.samples(signal) }),
       metrics: new ServiceMetrics(modules),
     };
   }

@@ -14,6 +14,7 @@ import type { Membership } from "../gen/skep/raft/v1/raft.js";
 import type { Quorum } from "../model/index.js";
 import { RaftMember, type RaftModules, type RaftOptions, type RaftStatus, type StateMachine } from "../raft/index.js";
 import { isLeadershipLost, Store, type Writer } from "../store/index.js";
+import type { HttpGet } from "./autoscaler/index.js";
 import { bootstrapSwarm, type NewSwarm } from "./bootstrap.js";
 import type { KeyPair, Pki } from "./ca/index.js";
 import type { Control, ManagerStatuses } from "./control/index.js";
@@ -64,6 +65,7 @@ export interface ManagerOptions {
 export interface ManagerModules extends Omit<RaftModules, "stateMachine"> {
   readonly pki: Pki;
   readonly askCredentialHelper?: AskCredentialHelper;
+  readonly httpGet?: HttpGet;
   /** This manager's certificate while it is valid, for external CAs. */
   readonly ownCertificate?: () => KeyPair | undefined;
 

@@ -71,8 +71,11 @@ export function localDataOf(spec: ServiceSpec, serviceId: string, slot: number):
 
 /** Whether each slot writes data that has the slot in its name. */
 export function hasSlotData(spec: ServiceSpec): boolean {
-  const several = { ...spec, mode: { $case: "replicated", value: { replicas: 2 } } } as const;
-  return localDataOf(several, "", 1).some(({ isOnlyCopy }) => isOnlyCopy);
+  return localDataOf(withReplicas(spec, 2), "", 1).some(({ isOnlyCopy }) => isOnlyCopy);
+}
+
+export function withReplicas(spec: ServiceSpec, replicas: number): ServiceSpec {
+  return { ...spec, mode: { $case: "replicated", value: { replicas } } };
 }
 
 export function hasLocalMounts(spec: ServiceSpec): boolean {

@@ -7,6 +7,7 @@
 export { ipv4Text, isAddress, parseIpv4 } from "../base/index.js";
 export { type Allowance, allowances, allowancesOf, notAllowed } from "./allowances.js";
 export * from "./attachments.js";
+export * from "./autoscale.js";
 export * from "./client-address.js";
 export * from "./cluster-defaults.js";
 export * from "./constraints.js";

@@ -25,6 +25,7 @@ export const additions = {
   "service.endpoint.spec.ports.hostIp": 2,
   "service.endpoint.ports.hostIp": 2,
   "service.notes": 3,
+  "service.autoscaledReplicas": 3,
   "revision.spec.task.container.shmSize": 2,
   "revision.spec.task.container.hostAccess": 2,
   "revision.spec.task.container.secrets": 2,

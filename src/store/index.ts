@@ -26,7 +26,15 @@ export {
   requireWritable,
 } from "./format.js";
 export { boundVolumesOf, type DataUser, dataUserForSpec, dataUserOf, isBoundToHome, slotWithHome } from "./homes.js";
-export { networkLackingNodeAddress, nodeNameById, predecessorOf, revisionOf, specOf, taskSpecOf } from "./joins.js";
+export {
+  networkLackingNodeAddress,
+  nodeNameById,
+  predecessorOf,
+  revisionOf,
+  scaledSpecOf,
+  specOf,
+  taskSpecOf,
+} from "./joins.js";
 export { isLeadershipLost, NotLeader, type ReplicatedLog, UnknownOutcome } from "./log.js";
 export { ingressOf, isMeshUsed, networkIdsOf, portHolders } from "./mesh.js";
 export { homedVolumesOf, switchingVolumeOf, volumesToMove } from "./moves.js";

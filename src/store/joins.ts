@@ -3,13 +3,20 @@
 import { invariant } from "../base/index.js";
 import { type Network, type Node, type Revision, type Service, type Task, TaskState } from "../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
-import { isOnNode, isWanted, nodeName } from "../model/index.js";
+import { isOnNode, isWanted, nodeName, withAutoscaledReplicas } from "../model/index.js";
+import { mayWrite } from "./format.js";
 import { revisionId, slotKey } from "./schema.js";
 import type { View } from "./view.js";
 
-/** The current spec of a service. */
+/** The current spec of a service, with the autoscaler's count. */
 export function specOf(view: View, service: Service): ServiceSpec {
-  return revisionOf(view, service.id, service.revision).spec;
+  return scaledSpecOf(view, service, revisionOf(view, service.id, service.revision).spec);
+}
+
+/** An older manager ignores the labels of autoscaling, so all managers do until it is upgraded. */
+export function scaledSpecOf(view: View, service: Service, stored: ServiceSpec): ServiceSpec {
+  const scaled = withAutoscaledReplicas(stored, service);
+  return scaled === stored || mayWrite(view, "service.autoscaledReplicas") ? scaled : stored;
 }
 
 /** The spec a task was made from; its annotations are the service's name and labels of that time. */

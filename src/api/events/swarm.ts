@@ -13,7 +13,7 @@ import {
 import type { Network, Node, Payload, Service } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability, NodeRole } from "../../gen/skep/v1/specs.js";
 import type { Volume } from "../../gen/skep/v1/volume.js";
-import { type RowChange, revisionId, type View } from "../../manager/control/index.js";
+import { type RowChange, revisionId, scaledSpecOf, type View } from "../../manager/control/index.js";
 import { addedNotes, deepEqual, type PayloadKind, payloadName } from "../../model/index.js";
 
 export interface SwarmEvent {
@@ -130,7 +130,8 @@ function noteAttributes(before: Service, after: Service): Record<string, string>
 
 /** The old spec may have been deleted already; then it counts as equal. */
 function specIn(view: View, service: Service) {
-  return view.table("revision").get(revisionId(service.id, service.revision))?.spec;
+  const stored = view.table("revision").get(revisionId(service.id, service.revision))?.spec;
+  return stored && scaledSpecOf(view, service, stored);
 }
 
 function replicasIn(spec: ReturnType<typeof specIn>): string | undefined {

@@ -11,7 +11,7 @@ import {
 import type { Service } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { countTasks, findService, specOf, type UpdateOptions, type View } from "../../manager/control/index.js";
-import { attemptsMax, specWarnings } from "../../model/index.js";
+import { attemptsMax, ignoredReplicasWarning, specWarnings } from "../../model/index.js";
 import { type Call, type LeaderCall } from "../call.js";
 import { readBody } from "../decode/body.js";
 import type { Query } from "../decode/query.js";
@@ -56,8 +56,8 @@ async function create({ control, request, version }: LeaderCall): Promise<ApiRes
   return jsonText(JSON.stringify({ ID: id, Warnings: collectWarnings(spec) }), 201);
 }
 
-function collectWarnings(spec: ServiceSpec): readonly string[] | null {
-  const warnings = [attemptsWarning(spec), ...specWarnings(spec)].filter((warning) => warning !== undefined);
+function collectWarnings(spec: ServiceSpec, more?: string): readonly string[] | null {
+  const warnings = [attemptsWarning(spec), ...specWarnings(spec), more].filter((warning) => warning !== undefined);
   return warnings.length === 0 ? null : warnings;
 }
 
@@ -79,12 +79,15 @@ function inspect({ control, id, query, shared }: LeaderCall): ApiResponse {
 
 async function update({ control, id, query, request, version, shared }: LeaderCall): Promise<ApiResponse> {
   const requested = specOfRequest(request, version);
-  const stored = specOf(control.view, findService(control.view, id));
+  const service = findService(control.view, id);
+  const stored = specOf(control.view, service);
   refuseTopLevelChange(readBody(request, "ServiceSpec"), requested, stored);
   const spec = preserveServiceFields(requested, stored, version);
   const options = updateOptions(query, shared.modules.clock.now());
   await control.services.update(request.id, id, query.version("service"), spec, options);
-  return jsonText(JSON.stringify({ Warnings: collectWarnings(spec) }));
+  const updated = options.rollback ? undefined : control.view.table("service").get(service.id);
+  const ignored = updated && ignoredReplicasWarning(spec, specOf(control.view, updated));
+  return jsonText(JSON.stringify({ Warnings: collectWarnings(spec, ignored) }));
 }
 
 async function remove({ control, id, request }: LeaderCall): Promise<ApiResponse> {

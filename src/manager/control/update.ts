@@ -4,9 +4,11 @@ import { rpcError, SwarmError, type WallTime, wallTime } from "../../base/index.
 import { type Service, UpdateState, type UpdateStatus } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import {
+  autoscalingOf,
   checkServiceLimits,
   deepEqual,
   isJob,
+  keepingStoredReplicas,
   newUpdateStatus,
   notesAfterUpdate,
   validateHealthTest,
@@ -74,11 +76,14 @@ export function putSpec(
   tx: Transaction,
   service: Service,
   current: ServiceSpec,
-  spec: ServiceSpec,
+  asked: ServiceSpec,
   updateStatus?: UpdateStatus,
 ): void {
-  const touched = { ...service, specVersion: tx.version + 1, updateStatus };
-  if (deepEqual(current, spec)) return tx.put("service", touched);
+  const stored = revisionOf(tx, service.id, service.revision).spec;
+  const spec = keepingStoredReplicas(asked, stored);
+  const autoscaledReplicas = autoscalingOf(spec) && service.autoscaledReplicas;
+  const touched = { ...service, specVersion: tx.version + 1, updateStatus, autoscaledReplicas };
+  if (deepEqual(stored, spec)) return tx.put("service", touched);
   const revision = service.lastRevision + 1;
   putRevision(tx, service.id, revision, spec);
   const previous = isJob(spec) ? {} : { previousRevision: service.revision };

@@ -5,6 +5,7 @@ import type { ExplainedNote } from "../../docker/index.js";
 import type { Service } from "../../gen/skep/v1/objects.js";
 import { labelWarnings, type Note, newerLabels } from "../../model/index.js";
 import { mayWrite, revisionOf, type View } from "../../store/index.js";
+import { autoscaleForecast } from "./autoscale.js";
 import { timeText } from "./names.js";
 
 /** Says what a feature will do with the service. Undefined: the service does not use the feature. */
@@ -12,6 +13,7 @@ type Forecast = (view: View, service: Service, nowMs: number) => Note | undefine
 
 const forecasts: readonly Forecast[] = [
   // One function for each feature.
+  autoscaleForecast,
 ];
 
 /** `draft` has the service as the change would leave it. */

@@ -21,4 +21,4 @@ export { Enforcer } from "./enforcer/enforcer.js";
 export { rejections } from "./enforcer/violations.js";
 export { Orchestrator } from "./orchestrator.js";
 export { Reaper } from "./reaper/reaper.js";
-export { isRollingBack } from "./service-context.js";
+export { hasUpdate, isRollingBack } from "./service-context.js";

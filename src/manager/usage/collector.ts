@@ -1,7 +1,7 @@
 // Holds the newest usage report of each node, and adds the totals to the history at each tick.
 
 import { type Clock, sleep, Wake } from "../../base/index.js";
-import type { Usage, UsageHistory } from "../../docker/index.js";
+import type { Usage, UsageHistory, UsageSample } from "../../docker/index.js";
 import type { TaskUsage, UsageReport } from "../../gen/skep/v1/dispatcher.js";
 import { NodeState, TaskState } from "../../gen/skep/v1/objects.js";
 import { usagePeriodMs, usageTasksMax } from "../../model/index.js";
@@ -61,6 +61,13 @@ export class UsageCollector {
       Services: Object.fromEntries(totals.service),
       Tasks: Object.fromEntries(totals.task),
     };
+  }
+
+  /** The samples of all tasks by their id. It yields to other work meanwhile. */
+  async samples(signal: AbortSignal): Promise<ReadonlyMap<string, UsageSample>> {
+    const totals = new Totals();
+    await this.#modules.store.turns.run(this.#count(totals, {}), signal);
+    return totals.task;
   }
 
   history(table: (typeof tables)[number], id: string): UsageHistory {

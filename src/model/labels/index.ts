@@ -1,5 +1,6 @@
 // The `skep.` labels of services. Start at label.ts.
 
+export { type Autoscaling, autoscaleTolerance, autoscalingOf } from "./autoscale.js";
 export * from "./check.js";
 export type { SkepLabel } from "./label.js";
 export { skepLabels } from "./table.js";

@@ -3,6 +3,7 @@
 import { clientAddress } from "../client-address.js";
 import { dataPolicy } from "../data.js";
 import { drainTime } from "../drain.js";
+import { autoscaleLabels } from "./autoscale.js";
 import type { SkepLabel } from "./label.js";
 
 export const skepLabels: readonly SkepLabel<unknown>[] = [
@@ -10,6 +11,7 @@ export const skepLabels: readonly SkepLabel<unknown>[] = [
   dataPolicy,
   clientAddress,
   drainTime,
+  ...autoscaleLabels,
 ];
 
 /** Labels of a spec that Skep's own programs set. They get no warning. */

@@ -18,6 +18,7 @@ import { Machines } from "./machines.js";
 import type { SimManager } from "./manager.js";
 import type { SimManagers } from "./managers.js";
 import { addressOf, firstManager, type SimNetwork } from "./network.js";
+import type { SimPrometheus } from "./prometheus.js";
 import type { RaftLines } from "./raft-lines.js";
 import { Trace } from "./trace.js";
 import { User } from "./user.js";
@@ -105,6 +106,10 @@ export class SimCluster {
 
   get managers(): SimManagers {
     return this.#machines.managers;
+  }
+
+  get prometheus(): SimPrometheus {
+    return this.#machines.prometheus;
   }
 
   get network(): SimNetwork {

@@ -18,6 +18,7 @@ import { addressOf, firstManager, SimNetwork } from "./network.js";
 import { Observer } from "./observer.js";
 import { simPki } from "./pki.js";
 import { simProbes } from "./probes.js";
+import { SimPrometheus } from "./prometheus.js";
 import { RaftLines } from "./raft-lines.js";
 import type { Trace } from "./trace.js";
 
@@ -51,6 +52,7 @@ export class Machines {
   readonly managers: SimManagers;
   readonly lines: RaftLines;
   readonly observer: Observer;
+  readonly prometheus = new SimPrometheus();
   /** Managers that refused to start with a flipped bit. */
   refused = 0;
   readonly #options: MachinesOptions;
@@ -178,6 +180,7 @@ export class Machines {
         ownClock: this.#clockOf(name),
         log: this.#log,
         pki: this.#pki,
+        httpGet: this.prometheus.get,
         lines: this.lines,
         random: random.fork(name === firstManager ? "manager" : `manager ${name}`),
         join: (from, request) => this.managers.askFor(from, ({ members }) => members.join(from.nodeId, request)),

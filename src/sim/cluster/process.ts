@@ -1,6 +1,7 @@
 // One process of a simulated manager: the real Manager, on the disk and the lines of its machine.
 
 import { type Clock, type Log, type Random, silentMetrics } from "../../base/index.js";
+import type { HttpGet } from "../../manager/autoscaler/index.js";
 import type { Pki } from "../../manager/ca/index.js";
 import { type KnownManager, Manager, type ManagerOptions, type NewSwarm } from "../../manager/index.js";
 import { noopSealer } from "../../raft/index.js";
@@ -43,6 +44,7 @@ export interface MachineEnvironment {
   readonly ownClock: Clock;
   readonly log: Log;
   readonly pki: Pki;
+  readonly httpGet: HttpGet;
   readonly lines: RaftLines;
   readonly onWritten: OnWritten;
   /** A manager's store at this revision applied an entry of the log. */
@@ -108,6 +110,7 @@ function newManager(options: ProcessOptions, program: SimProgram, modules: Proce
       disk: watchedDisk(program, disk.mount(), { onSynced, onFailed: () => modules.onDiskFailed(program) }),
       sealer: noopSealer,
       pki,
+      httpGet: modules.httpGet,
       clock: program.clock,
       random,
       log: simLog(program, log.with({ program: name === firstManager ? "manager" : name })),

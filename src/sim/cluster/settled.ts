@@ -3,6 +3,7 @@
 
 import { type Service, type Task, TaskState, UpdateState } from "../../gen/skep/v1/objects.js";
 import { NodeRole } from "../../gen/skep/v1/specs.js";
+import { replicasOf } from "../../model/index.js";
 import { specOf } from "../../store/index.js";
 import { leakedAddress } from "./checks/network.js";
 import { tableMismatch } from "./checks/network-tables.js";
@@ -13,6 +14,7 @@ import type { SimContainer } from "./containers.js";
 import { waitsForData } from "./data-waits.js";
 import type { SimHost } from "./host.js";
 import type { Candidate, DesiredService, Model } from "./model.js";
+import { isAutoscaled, restsAt } from "./policies/autoscale.js";
 import { isJob, type SimServiceOptions, serviceSpec } from "./spec.js";
 
 const historyMax = 5;
@@ -34,8 +36,10 @@ export function resolveCandidate(name: string, candidates: readonly Candidate[],
   const spec = service && specOf(store, service);
   const image = spec?.task?.container?.image;
   const replicas = spec?.mode?.$case === "replicated" ? spec.mode.value.replicas : undefined;
+  const hasReplicas = ({ options, replicas: wanted }: DesiredService): boolean =>
+    isAutoscaled(options) ? (wanted === 0) === (replicas === 0) : wanted === (replicas ?? wanted);
   const isMatch = (candidate: Candidate): boolean =>
-    candidate ? candidate.image === image && candidate.replicas === (replicas ?? candidate.replicas) : !spec;
+    candidate ? candidate.image === image && hasReplicas(candidate) : !spec;
   const found = candidates.find(isMatch);
   if (!found && spec) throw new Error(`${name} is ${image} × ${replicas}, and nobody ever asked for that`);
   if (!found && !candidates.includes(undefined)) throw new Error(`${name} is gone, and nobody ever asked for that`);
@@ -146,6 +150,11 @@ function serviceProblem(name: string, wanted: DesiredService, cluster: SimCluste
   const tasks = [...cluster.store.table("task").by("service", service.id)];
   if (waitsForData(wanted.options, tasks, cluster)) return undefined;
   const running = cluster.running(name);
+  if (isAutoscaled(wanted.options)) {
+    const replicas = replicasOf(specOf(cluster.store, service)) ?? 0;
+    if (!restsAt(replicas, wanted, cluster)) return `has ${replicas} replicas, which does not fit its load`;
+    return runningProblem(service, tasks, { ...wanted, replicas }, running, cluster);
+  }
   return isJob(wanted.options)
     ? jobProblem(service, tasks, wanted, running, cluster)
     : runningProblem(service, tasks, wanted, running, cluster);

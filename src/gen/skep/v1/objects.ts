@@ -273,6 +273,8 @@ export interface Service {
   readonly updateStatus: UpdateStatus | undefined;
   readonly jobStatus: JobStatus | undefined;
   readonly notes: readonly ServiceNote[];
+  /** The count that the autoscaler has set. It replaces the count of the current revision. */
+  readonly autoscaledReplicas?: number | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1759,6 +1761,7 @@ function createBaseService(): Service {
     updateStatus: undefined,
     jobStatus: undefined,
     notes: [],
+    autoscaledReplicas: undefined,
   };
 }
 
@@ -1796,6 +1799,9 @@ export const Service = {
     }
     for (const v of message.notes) {
       ServiceNote.encode(v!, writer.uint32(90).fork()).ldelim();
+    }
+    if (message.autoscaledReplicas !== undefined) {
+      writer.uint32(320).uint64(message.autoscaledReplicas);
     }
     writeUnknown(message, writer);
     return writer;
@@ -1885,6 +1891,13 @@ export const Service = {
 
           message.notes.push(ServiceNote.decode(reader, reader.uint32()));
           continue;
+        case 40:
+          if (tag !== 320) {
+            break;
+          }
+
+          message.autoscaledReplicas = longToNumber(reader.uint64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1917,6 +1930,7 @@ export const Service = {
       ? JobStatus.fromPartial(object.jobStatus)
       : undefined;
     message.notes = object.notes?.map((e) => ServiceNote.fromPartial(e)) || [];
+    message.autoscaledReplicas = object.autoscaledReplicas ?? undefined;
     return message;
   },
 };

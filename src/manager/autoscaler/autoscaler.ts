@@ -1,0 +1,160 @@
+// The loop: once in each period of the usage samples, it decides for every autoscaled service and writes the changes.
+
+import { settledWithin, sleep, Wake } from "../../base/index.js";
+import type { UsageSample } from "../../docker/index.js";
+import type { Service } from "../../gen/skep/v1/objects.js";
+import {
+  type Autoscaling,
+  autoscalingOf,
+  isWanted,
+  replicasOf,
+  usagePeriodMs,
+  withNote,
+  withoutNote,
+} from "../../model/index.js";
+import {
+  type ControlLoop,
+  mayWrite,
+  type RowChange,
+  runControlLoop,
+  specOf,
+  type Transaction,
+  type WriterModules,
+} from "../../store/index.js";
+import { hasUpdate } from "../orchestrator/index.js";
+import { type Decision, decide, type History } from "./decide.js";
+import { loadOf } from "./load.js";
+import { type HttpGet, QueryResults } from "./prometheus.js";
+
+/** A round waits this long for Prometheus. A later result counts in the next round. */
+const queryWaitMs = 2_000;
+const writesPerTransactionMax = 200;
+
+export interface AutoscalerModules extends WriterModules {
+  /** The fresh samples of all running tasks, by the task's id. */
+  readonly samples: (signal: AbortSignal) => Promise<ReadonlyMap<string, UsageSample>>;
+  readonly httpGet?: HttpGet;
+}
+
+interface Change {
+  /** The row that the decision is based on. */
+  readonly seen: Service;
+  /** Undefined: the service does not scale automatically any more. */
+  readonly decision: Decision | undefined;
+}
+
+export class Autoscaler implements ControlLoop {
+  readonly tables = ["service", "cluster"] as const;
+  readonly wakeup = new Wake();
+  readonly #modules: AutoscalerModules;
+  readonly #queries: QueryResults;
+  /** The services that scale automatically, or still have a count from that time. */
+  readonly #services = new Map<string, { readonly specVersion: number; history?: History }>();
+
+  constructor(modules: AutoscalerModules) {
+    const { clock, httpGet = () => Promise.reject(new Error("this manager cannot send HTTP requests")) } = modules;
+    this.#modules = modules;
+    this.#queries = new QueryResults(clock, httpGet);
+  }
+
+  run(signal: AbortSignal): Promise<void> {
+    return runControlLoop(this.#modules.store, this.#modules.clock, this, signal);
+  }
+
+  *rebuild(): Iterable<unknown> {
+    for (const { id } of this.#modules.store.table("service").all()) yield this.#track(id);
+  }
+
+  onChanges(changes: readonly RowChange[]): void {
+    for (const { table, id } of changes) {
+      if (table === "service") this.#track(id);
+      else this.wakeup.notify();
+    }
+  }
+
+  async work(signal: AbortSignal): Promise<void> {
+    const { store, clock } = this.#modules;
+    while (this.#services.size > 0 && mayWrite(store, "service.autoscaledReplicas")) {
+      await sleep(clock, usagePeriodMs, signal);
+      await this.#round(signal);
+    }
+  }
+
+  /** A new spec drops the service's history. */
+  #track(id: string): void {
+    const service = this.#modules.store.table("service").get(id);
+    if (service === undefined || (service.autoscaledReplicas === undefined && !this.#policyOf(service))) {
+      this.#services.delete(id);
+    } else if (this.#services.get(id)?.specVersion !== service.specVersion) {
+      this.#services.set(id, { specVersion: service.specVersion });
+      this.wakeup.notify();
+    }
+  }
+
+  #policyOf(service: Service | undefined): Autoscaling | undefined {
+    return service && autoscalingOf(specOf(this.#modules.store, service));
+  }
+
+  async #round(signal: AbortSignal): Promise<void> {
+    const { store, clock, writer } = this.#modules;
+    const queries = [...this.#services.keys()].flatMap(
+      (id) => this.#policyOf(store.table("service").get(id))?.query ?? [],
+    );
+    await settledWithin(clock, queryWaitMs, this.#queries.refresh(queries, signal));
+    const changes: Change[] = [];
+    await store.turns.run(this.#decideAll(await this.#modules.samples(signal), changes), signal);
+    while (changes.length > 0) {
+      const batch = changes.splice(0, writesPerTransactionMax);
+      await writer.update((tx) => {
+        for (const change of batch) write(tx, change, clock.now());
+      });
+    }
+  }
+
+  *#decideAll(samples: ReadonlyMap<string, UsageSample>, changes: Change[]): Iterable<void> {
+    for (const [id, tracked] of this.#services) {
+      const seen = this.#modules.store.table("service").get(id);
+      const policy = this.#policyOf(seen);
+      if (seen === undefined) this.#services.delete(id);
+      else if (seen.specVersion === tracked.specVersion) {
+        const decision = policy && this.#decide(seen, policy, tracked.history, samples);
+        if (decision) tracked.history = decision.history;
+        if (applied(seen, decision, 0) !== seen) changes.push({ seen, decision });
+      }
+      yield;
+    }
+  }
+
+  #decide(
+    service: Service,
+    policy: Autoscaling,
+    history: History | undefined,
+    samples: ReadonlyMap<string, UsageSample>,
+  ) {
+    const { store, clock } = this.#modules;
+    const wanted = [...store.table("task").by("service", service.id)].filter(isWanted);
+    const placed = wanted.filter(({ nodeId }) => nodeId !== "");
+    const result = policy.query && this.#queries.of(policy.query);
+    return decide(policy, history, {
+      nowMs: clock.monotonic(),
+      replicas: replicasOf(specOf(store, service)) ?? 0,
+      isUpdating: hasUpdate(service),
+      hasUnplacedTasks: placed.length < wanted.length,
+      load: loadOf(policy, placed, samples, result?.value),
+      queryFailure: result?.failure,
+    });
+  }
+}
+
+/** Drops the change if a user or the updater was quicker. */
+function write(tx: Transaction, { seen, decision }: Change, nowMs: number): void {
+  const service = tx.table("service").get(seen.id);
+  if (service?.specVersion !== seen.specVersion || hasUpdate(service) !== hasUpdate(seen)) return;
+  tx.put("service", applied(service, decision, nowMs));
+}
+
+/** The same object if the row needs no change. */
+function applied(service: Service, decision: Decision | undefined, nowMs: number): Service {
+  const noted = decision?.note ? withNote(service, decision.note, nowMs) : withoutNote(service, "autoscale");
+  return noted.autoscaledReplicas === decision?.replicas ? noted : { ...noted, autoscaledReplicas: decision?.replicas };
+}

@@ -1,0 +1,109 @@
+// Decides the number of replicas from a service's load. Pure.
+
+import { plural } from "../../base/index.js";
+import { type Autoscaling, autoscaleTolerance, type Note } from "../../model/index.js";
+
+/** One step at most doubles the replicas, or adds this many if that is more. */
+const smallestStepMax = 4;
+/** After a step down, the peak of the waiting time would be this share of the target. So noise undoes no step. */
+const headroom = 0.9;
+/** A new task or a new leader has its first samples by then. */
+const firstSamplesMs = 45_000;
+
+export interface Load {
+  /** The replicas that would carry the load exactly at the target, with fractions. */
+  readonly needed: number;
+  /** `CPU`, `memory` or `the query's result`: the signal that needs the most replicas. */
+  readonly signal: string;
+  /** False: a task or a signal has no fresh sample, so the load may be higher. */
+  readonly isComplete: boolean;
+}
+
+export interface Observation {
+  readonly nowMs: number;
+  readonly replicas: number;
+  readonly isUpdating: boolean;
+  readonly hasUnplacedTasks: boolean;
+  readonly load: Load | undefined;
+  /** Why the query has no result. */
+  readonly queryFailure: string | undefined;
+}
+
+/** What the autoscaler remembers of a service between two decisions. Times are monotonic. */
+export interface History {
+  /** Since when `load.isComplete` has had its present value. */
+  readonly sinceMs: number;
+  /** The complete loads of the waiting time that no later load has reached, so the first is the peak. */
+  readonly peaks: readonly { readonly atMs: number; readonly needed: number }[];
+}
+
+export interface Decision {
+  readonly replicas: number;
+  /** Undefined: there is nothing to say. */
+  readonly note: Note | undefined;
+  readonly history: History;
+}
+
+export function decide(policy: Autoscaling, before: History | undefined, seen: Observation): Decision {
+  const { nowMs, replicas, load } = seen;
+  if (seen.isUpdating) {
+    const note = noteOf("waiting", "updating", "Autoscaling waits until the update has ended.");
+    return { replicas, note, history: { sinceMs: nowMs, peaks: [] } };
+  }
+  const history = remember(before, seen, policy.downAfterMs);
+  const isOverloaded = load !== undefined && load.needed > replicas * (1 + autoscaleTolerance);
+  const step = isOverloaded ? scaleUp(policy, seen, load) : scaleDown(policy, seen, history);
+  return { replicas, note: missingSamples(seen, history), history, ...step };
+}
+
+function remember(before: History | undefined, { nowMs, load }: Observation, windowMs: number): History {
+  const isComplete = load?.isComplete === true;
+  const sinceMs = before !== undefined && before.peaks.length > 0 === isComplete ? before.sinceMs : nowMs;
+  if (!isComplete) return { sinceMs, peaks: [] };
+  const higher = before?.peaks.filter(({ atMs, needed }) => atMs >= nowMs - windowMs && needed > load.needed) ?? [];
+  return { sinceMs, peaks: [...higher, { atMs: nowMs, needed: load.needed }] };
+}
+
+function scaleUp({ max }: Autoscaling, { replicas, hasUnplacedTasks }: Observation, load: Load): Partial<Decision> {
+  if (hasUnplacedTasks) {
+    return {
+      note: noteOf("warning", "unplaced", "The load is high, but no replica is added while a task has no node."),
+    };
+  }
+  if (replicas >= max) {
+    const message = `The load is high, but skep.autoscale.max allows only ${plural(max, "replica")}.`;
+    return { note: noteOf("warning", "at-maximum", message) };
+  }
+  const next = Math.min(max, Math.ceil(load.needed), replicas + Math.max(replicas, smallestStepMax));
+  const why = `${load.signal} is at ${percent(load.needed / replicas)} of its target`;
+  return {
+    replicas: next,
+    note: noteOf("action", "scaled-up", `Scaled from ${replicas} to ${next} replicas: ${why}.`),
+  };
+}
+
+function scaleDown(policy: Autoscaling, { nowMs, replicas }: Observation, history: History): Partial<Decision> {
+  const peak = history.peaks[0]?.needed;
+  if (peak === undefined || nowMs - history.sinceMs < policy.downAfterMs) return {};
+  const next = Math.max(policy.min, Math.ceil(peak / headroom));
+  if (next >= replicas) return {};
+  const why = `the load has stayed at or below ${percent(peak / replicas)} of its target`;
+  const message = `Scaled from ${replicas} to ${plural(next, "replica")}: ${why}.`;
+  return { replicas: next, note: noteOf("action", "scaled-down", message) };
+}
+
+function missingSamples({ nowMs, load, queryFailure }: Observation, history: History): Note | undefined {
+  if (queryFailure !== undefined) return noteOf("warning", "query-failed", `The query has no result: ${queryFailure}.`);
+  if (load?.isComplete || nowMs - history.sinceMs < firstSamplesMs) return undefined;
+  return load === undefined
+    ? noteOf("waiting", "no-samples", "Autoscaling holds still, because no running task has a fresh sample.")
+    : noteOf("waiting", "few-samples", "No replica is removed while a task does not run or has no fresh sample.");
+}
+
+function noteOf(kind: Note["kind"], reason: string, message: string): Note {
+  return { feature: "autoscale", kind, reason, message };
+}
+
+function percent(share: number): string {
+  return `${Math.ceil(100 * share)}%`;
+}

@@ -1,0 +1,39 @@
+// Adds the samples of a service's tasks up to its load. Pure.
+
+import type { UsageSample } from "../../docker/index.js";
+import { type Task, TaskState } from "../../gen/skep/v1/objects.js";
+import { type Autoscaling, stateOf } from "../../model/index.js";
+import type { Load } from "./decide.js";
+
+/**
+ * `placed`: the wanted tasks that have a node. The sum counts, not the mean. So a task that has just started or has no
+ * sample cannot make the load look higher than it is.
+ */
+export function loadOf(
+  policy: Autoscaling,
+  placed: readonly Task[],
+  samples: ReadonlyMap<string, UsageSample>,
+  queryResult: number | undefined,
+): Load | undefined {
+  const running = placed.filter((task) => stateOf(task) === TaskState.RUNNING);
+  if (running.length === 0) return undefined;
+  const sampled = running.flatMap(({ id }) => samples.get(id) ?? []);
+  const ofUsage = (signal: string, field: keyof UsageSample, target: number) => ({
+    signal,
+    needed: sampled.length > 0 ? sampled.reduce((sum, sample) => sum + sample[field], 0) / target : undefined,
+    isComplete: sampled.length === running.length,
+  });
+  const ofQuery = (target: number) => ({
+    signal: "the query's result",
+    needed: queryResult === undefined ? undefined : queryResult / target,
+    isComplete: queryResult !== undefined,
+  });
+  const loads = [
+    ...(policy.nanoCpus ? [ofUsage("CPU", "NanoCPUs", policy.nanoCpus)] : []),
+    ...(policy.memoryBytes ? [ofUsage("memory", "MemoryBytes", policy.memoryBytes)] : []),
+    ...(policy.query ? [ofQuery(policy.query.target)] : []),
+  ];
+  const [highest] = loads.filter((each): each is Load => each.needed !== undefined).sort((a, b) => b.needed - a.needed);
+  const isComplete = running.length === placed.length && loads.every((each) => each.isComplete);
+  return highest && { ...highest, isComplete };
+}

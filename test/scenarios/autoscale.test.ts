@@ -1,0 +1,154 @@
+// Autoscaling in a whole simulated swarm.
+
+import { expect, test } from "vitest";
+import type { ServiceSpec } from "../../src/gen/skep/v1/specs.js";
+import { findService } from "../../src/manager/control/index.js";
+import { replicasOf } from "../../src/model/index.js";
+import { SimCluster, type SimClusterOptions, type SimServiceOptions } from "../../src/sim/cluster/index.js";
+import { serviceSpec } from "../../src/sim/cluster/spec.js";
+import { specOf } from "../../src/store/index.js";
+
+const byQuery = {
+  "skep.autoscale.max": "12",
+  "skep.autoscale.prometheus": "http://prometheus",
+  "skep.autoscale.query": "web",
+  "skep.autoscale.target": "10",
+  "skep.autoscale.down-after": "1m",
+};
+
+async function withWeb(options: Partial<SimServiceOptions> = {}, clusterOptions: SimClusterOptions = {}) {
+  const cluster = await SimCluster.start({ hosts: 2, ...clusterOptions });
+  const file = { name: "web", image: "app:1", replicas: 1, parallelism: 0, monitorMs: 0, labels: byQuery, ...options };
+  await cluster.do(cluster.user.create(file));
+  const service = () => findService(cluster.store, "web");
+  const replicas = () => replicasOf(specOf(cluster.store, service()));
+  const runs = (count: number, withinMs = 45_000) =>
+    cluster.eventually(`${count} run`, () => replicas() === count && cluster.running("web").length === count, withinMs);
+  return {
+    cluster,
+    service,
+    replicas,
+    runs,
+    stays: (count: number, ms: number) => cluster.throughout(`it has ${count}`, () => replicas() === count, ms),
+    setLoad: (load: number) => cluster.prometheus.loads.set("web", load),
+    reasons: () => service().notes.map(({ reason }) => reason),
+    deploy: (changes: Partial<SimServiceOptions> = {}) =>
+      cluster.do(cluster.user.update("web", () => serviceSpec({ ...file, ...changes }))),
+  };
+}
+
+test("a service scales up quickly and down slowly, without a revision", async () => {
+  const { service, runs, stays, setLoad } = await withWeb();
+  setLoad(95);
+  await runs(10, 25_000);
+  expect(service().notes.map(({ message }) => message)).toEqual([
+    "Scaled from 5 to 10 replicas: the query's result is at 190% of its target.",
+  ]);
+  setLoad(105);
+  await stays(10, 60_000);
+  setLoad(20);
+  await stays(10, 50_000);
+  await runs(3);
+  expect(service()).toMatchObject({ revision: 1, lastRevision: 1 });
+});
+
+test("CPU and memory count against the reservation, and the higher one decides", async () => {
+  const labels = { "skep.autoscale.max": "4", "skep.autoscale.cpu": "50%", "skep.autoscale.memory": "80%" };
+  const { cluster, service, runs, reasons } = await withWeb({
+    labels,
+    sim: "use=0.01,90m",
+    nanoCpus: 1e8,
+    memoryBytes: 1e8,
+  });
+  await runs(4, 120_000);
+  expect(service().notes[0]?.message).toContain("memory is at");
+  await cluster.eventually("it warns", () => reasons().includes("at-maximum"));
+});
+
+test("a redeploy, an update and a rollback keep the count, and scaling keeps the rollback target", async () => {
+  const { cluster, service, replicas, runs, setLoad, deploy } = await withWeb();
+  setLoad(40);
+  await runs(4);
+  await deploy();
+  await cluster.do(cluster.user.scale("web", 9));
+  expect([replicas(), service().lastRevision]).toEqual([4, 1]);
+  await deploy({ image: "app:2" });
+  expect(replicas()).toBe(4);
+  setLoad(60);
+  await runs(6);
+  expect(cluster.previousSpec("web")?.task?.container?.image).toBe("app:1");
+  await cluster.do(cluster.user.rollback("web"));
+  expect(replicas()).toBe(6);
+});
+
+test("new bounds hold at once, 0 stops the service, and without the labels the last count stays", async () => {
+  const { cluster, service, replicas, runs, stays, setLoad, deploy } = await withWeb({ replicas: 50 });
+  expect(replicas()).toBe(12);
+  setLoad(100);
+  await deploy({ labels: { ...byQuery, "skep.autoscale.max": "3" } });
+  expect(replicas()).toBe(3);
+  await cluster.do(cluster.user.scale("web", 0));
+  await stays(0, 30_000);
+  await deploy({ replicas: 2 });
+  expect(replicas()).toBe(2);
+  await runs(10);
+  const unlabelled = (spec: ServiceSpec) => ({ ...spec, annotations: { name: "web", labels: {} } });
+  await cluster.do(cluster.user.update("web", unlabelled));
+  setLoad(0);
+  await stays(10, 90_000);
+  expect(service()).toMatchObject({ autoscaledReplicas: undefined, notes: [] });
+});
+
+test("the count holds still without a result and without samples, and a note says why", async () => {
+  const query = await withWeb({ replicas: 4 });
+  await query.stays(4, 120_000);
+  expect(query.service().notes).toMatchObject([{ kind: "warning", message: expect.stringContaining("no series") }]);
+  const labels = { "skep.autoscale.max": "9", "skep.autoscale.cpu": "50", "skep.autoscale.down-after": "10s" };
+  const usage = await withWeb({ replicas: 4, labels });
+  await usage.stays(4, 120_000);
+  expect(usage.reasons()).toEqual(["no-samples"]);
+});
+
+test("the count holds still during an update", async () => {
+  const { runs, stays, setLoad, reasons, deploy } = await withWeb({ replicas: 2 });
+  setLoad(20);
+  await runs(2);
+  await deploy({ image: "app:2", parallelism: 1, updateDelayMs: 60_000 });
+  setLoad(50);
+  await stays(2, 50_000);
+  expect(reasons()).toEqual(["updating"]);
+  await runs(5, 120_000);
+});
+
+test("tasks without a node do not pile up, and go when the load falls", async () => {
+  const { cluster, runs, stays, setLoad, reasons, replicas } = await withWeb({ maxReplicasPerNode: 1 });
+  setLoad(500);
+  await cluster.eventually("it scales once", () => replicas() === 5);
+  await stays(5, 120_000);
+  expect(reasons()).toEqual(["scaled-up", "unplaced"]);
+  const before = cluster.running("web").map(({ taskId }) => taskId);
+  setLoad(15);
+  await runs(2, 90_000);
+  expect(cluster.running("web").map(({ taskId }) => taskId)).toEqual(before);
+});
+
+test("a new leader keeps the count, and waits the whole time before it removes replicas", async () => {
+  const { cluster, runs, stays, setLoad } = await withWeb();
+  setLoad(50);
+  await runs(5);
+  setLoad(5);
+  await stays(5, 45_000);
+  await cluster.restartManager();
+  await stays(5, 60_000);
+  await runs(1);
+});
+
+test("a steady load causes no write", async () => {
+  const { cluster, runs, setLoad } = await withWeb();
+  setLoad(30);
+  await runs(3);
+  await cluster.advance(30_000);
+  const { version } = cluster.store;
+  await cluster.advance(300_000);
+  expect(cluster.store.version).toBe(version);
+});
