@@ -1,9 +1,11 @@
 // The hosts of a move: how the commands reach Docker and Skep on each node.
 import type { Client } from "../../client.js";
+import type { Machine } from "../../machines/machine.js";
 
 export interface MoveHost {
   /** `ssh://root@h1`. Undefined: this machine. */
   readonly address: string | undefined;
+  readonly machine: Machine;
   /** The host's Docker Engine. On a manager it also answers for Docker's swarm. */
   readonly engine: Client;
   /** The host's Skep daemon. Its calls fail with a `ConnectionError` until Skep runs there. */
