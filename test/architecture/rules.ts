@@ -24,7 +24,7 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
   manager: [...manager, "scheduler", "raft", "manager/*"],
   // This area is not a loop. It only reads, and asks the loops' own pure functions what they would do.
   "manager/insight": [...manager, "docker", "scheduler", "manager/control", "manager/mover", "manager/orchestrator"],
-  "manager/autoscaler": [...manager, "docker", "manager/orchestrator"],
+  "manager/autoscaler": [...manager, "docker", "scheduler", "manager/orchestrator"],
   "manager/mover": [...manager, "scheduler", "manager/control"],
   "manager/usage": [...manager, "docker"],
   "manager/members": [...manager, "raft", "manager/control"],

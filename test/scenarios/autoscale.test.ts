@@ -120,12 +120,27 @@ test("the count holds still during an update", async () => {
   await runs(5, 120_000);
 });
 
-test("tasks without a node do not pile up, and go when the load falls", async () => {
-  const { cluster, runs, stays, setLoad, reasons, replicas } = await withWeb({ maxReplicasPerNode: 1 });
+test.each([
+  ["STOP_FIRST", 3],
+  ["START_FIRST", 2],
+] as const)("it adds only tasks that find a node, so an update that is %s still ends", async (order, fit) => {
+  const { cluster, runs, stays, setLoad, reasons, deploy } = await withWeb(
+    { nanoCpus: 3e9, order },
+    { hosts: 3, engine: { cpus: 4 } },
+  );
   setLoad(500);
-  await cluster.eventually("it scales once", () => replicas() === 5);
-  await stays(5, 120_000);
-  expect(reasons()).toEqual(["scaled-up", "unplaced"]);
+  await runs(fit);
+  await stays(fit, 60_000);
+  expect(reasons()).toEqual(["scaled-up", "no-room"]);
+  await deploy({ image: "app:2", parallelism: 1 });
+  await cluster.eventually("all are new", () => cluster.running("web").every(({ image }) => image === "app:2"));
+  await cluster.do(cluster.join("w9"));
+  await runs(fit + 1);
+});
+
+test("tasks without a node are the first to go when the load falls", async () => {
+  const { cluster, runs, setLoad } = await withWeb({ maxReplicasPerNode: 1, replicas: 5 });
+  await cluster.eventually("two run", () => cluster.running("web").length === 2);
   const before = cluster.running("web").map(({ taskId }) => taskId);
   setLoad(15);
   await runs(2, 90_000);

@@ -12,6 +12,7 @@ import {
   withNote,
   withoutNote,
 } from "../../model/index.js";
+import { buildNodeSetInSteps, type NodeSet } from "../../scheduler/index.js";
 import {
   type ControlLoop,
   mayWrite,
@@ -22,9 +23,10 @@ import {
   type WriterModules,
 } from "../../store/index.js";
 import { hasUpdate } from "../orchestrator/index.js";
-import { type Decision, decide, type History } from "./decide.js";
+import { type Decision, decide, type History, type Observation } from "./decide.js";
 import { loadOf } from "./load.js";
 import { type HttpGet, QueryResults } from "./prometheus.js";
+import { roomFor } from "./room.js";
 
 /** A round waits this long for Prometheus. A later result counts in the next round. */
 const queryWaitMs = 2_000;
@@ -112,37 +114,45 @@ export class Autoscaler implements ControlLoop {
   }
 
   *#decideAll(samples: ReadonlyMap<string, UsageSample>, changes: Change[]): Iterable<void> {
+    const { store, clock } = this.#modules;
+    let nodes: NodeSet | undefined;
     for (const [id, tracked] of this.#services) {
-      const seen = this.#modules.store.table("service").get(id);
-      const policy = this.#policyOf(seen);
-      if (seen === undefined) this.#services.delete(id);
-      else if (seen.specVersion === tracked.specVersion) {
-        const decision = policy && this.#decide(seen, policy, tracked.history, samples);
-        if (decision) tracked.history = decision.history;
-        if (applied(seen, decision, 0) !== seen) changes.push({ seen, decision });
-      }
       yield;
+      const service = store.table("service").get(id);
+      if (service === undefined) this.#services.delete(id);
+      if (service?.specVersion !== tracked.specVersion) continue;
+      const policy = this.#policyOf(service);
+      if (policy === undefined) {
+        changes.push({ seen: service, decision: undefined });
+        continue;
+      }
+      const observed = this.#observe(service, policy, samples);
+      let decision = decide(policy, tracked.history, observed);
+      // Reading all nodes and tasks is costly, so only a step up does it.
+      if (decision.replicas > observed.replicas) {
+        nodes ??= yield* buildNodeSetInSteps(store, clock.now());
+        if (store.table("service").get(id)?.specVersion !== service.specVersion) continue;
+        const room = roomFor(store, service, decision.replicas - observed.replicas, { nodes, nowMs: clock.now() });
+        decision = decide(policy, tracked.history, { ...observed, room });
+      }
+      tracked.history = decision.history;
+      if (applied(service, decision, 0) !== service) changes.push({ seen: service, decision });
     }
   }
 
-  #decide(
-    service: Service,
-    policy: Autoscaling,
-    history: History | undefined,
-    samples: ReadonlyMap<string, UsageSample>,
-  ) {
+  #observe(service: Service, policy: Autoscaling, samples: ReadonlyMap<string, UsageSample>): Observation {
     const { store, clock } = this.#modules;
     const wanted = [...store.table("task").by("service", service.id)].filter(isWanted);
     const placed = wanted.filter(({ nodeId }) => nodeId !== "");
     const result = policy.query && this.#queries.of(policy.query);
-    return decide(policy, history, {
+    return {
       nowMs: clock.monotonic(),
       replicas: replicasOf(specOf(store, service)) ?? 0,
       isUpdating: hasUpdate(service),
-      hasUnplacedTasks: placed.length < wanted.length,
+      room: placed.length < wanted.length ? 0 : Number.POSITIVE_INFINITY,
       load: loadOf(policy, placed, samples, result?.value),
       queryFailure: result?.failure,
-    });
+    };
   }
 }
 

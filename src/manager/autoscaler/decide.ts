@@ -23,7 +23,8 @@ export interface Observation {
   readonly nowMs: number;
   readonly replicas: number;
   readonly isUpdating: boolean;
-  readonly hasUnplacedTasks: boolean;
+  /** How many more tasks would find a node. */
+  readonly room: number;
   readonly load: Load | undefined;
   /** Why the query has no result. */
   readonly queryFailure: string | undefined;
@@ -64,17 +65,14 @@ function remember(before: History | undefined, { nowMs, load }: Observation, win
   return { sinceMs, peaks: [...higher, { atMs: nowMs, needed: load.needed }] };
 }
 
-function scaleUp({ max }: Autoscaling, { replicas, hasUnplacedTasks }: Observation, load: Load): Partial<Decision> {
-  if (hasUnplacedTasks) {
-    return {
-      note: noteOf("warning", "unplaced", "The load is high, but no replica is added while a task has no node."),
-    };
-  }
+function scaleUp({ max }: Autoscaling, { replicas, room }: Observation, load: Load): Partial<Decision> {
   if (replicas >= max) {
     const message = `The load is high, but skep.autoscale.max allows only ${plural(max, "replica")}.`;
     return { note: noteOf("warning", "at-maximum", message) };
   }
-  const next = Math.min(max, Math.ceil(load.needed), replicas + Math.max(replicas, smallestStepMax));
+  if (room === 0)
+    return { note: noteOf("warning", "no-room", "The load is high, but no node has room for more replicas.") };
+  const next = Math.min(max, Math.ceil(load.needed), replicas + Math.min(room, Math.max(replicas, smallestStepMax)));
   const why = `${load.signal} is at ${percent(load.needed / replicas)} of its target`;
   return {
     replicas: next,

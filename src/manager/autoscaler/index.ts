@@ -5,7 +5,7 @@
  * AS1  it writes only `service.autoscaledReplicas` and its notes. So scaling makes no revision.
  * AS2  it removes replicas only after it has seen the whole service with a low load for the whole waiting time. A new
  *      leader, a new spec and a gap in the samples begin that time again.
- * AS3  it adds no replica while a task has no node, and changes nothing during an update.
+ * AS3  it adds only replicas that the scheduler would place, and changes nothing during an update.
  *
  * Start at decide.ts. load.ts turns samples into a load, and autoscaler.ts is the loop.
  */

@@ -28,7 +28,7 @@ function skep(): Scaler {
   let history: History | undefined;
   return (nowS, replicas, needed) => {
     if (nowS % 10 !== 0) return replicas;
-    const seen = { nowMs: nowS * 1000, replicas, isUpdating: false, hasUnplacedTasks: false, queryFailure: undefined };
+    const seen = { nowMs: nowS * 1000, replicas, isUpdating: false, room: max, queryFailure: undefined };
     const decision = decide(policy, history, { ...seen, load: { needed, signal: "CPU", isComplete: true } });
     history = decision.history;
     return decision.replicas;

@@ -1,5 +1,7 @@
 // Autoscaled services: their load jumps and sometimes has no value, and is steady once the faults are over.
 
+import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import { isWanted } from "../../../model/index.js";
 import type { SimCluster } from "../cluster.js";
 import type { DesiredService } from "../model.js";
 import type { SimServiceOptions } from "../spec.js";
@@ -41,9 +43,18 @@ export const autoscale: Policy = {
     ],
   },
 
-  async settle({ prometheus }, model) {
+  async settle(cluster, model) {
     for (const [name, { options, replicas }] of model.services) {
-      if (isAutoscaled(options)) prometheus.loads.set(name, steadyLoad * replicas);
+      if (!isAutoscaled(options)) continue;
+      cluster.prometheus.loads.set(name, steadyLoad * replicas);
+      // Tasks that lost their node hold up an update, and the update holds up the autoscaler. So the user steps in.
+      if (replicas === 0 || !cluster.tasks(name).some((task) => isWanted(task) && task.nodeId === "")) continue;
+      const max = String(Math.min(replicas, Number(options.labels?.[maxLabel])));
+      const lowered = ({ annotations, ...spec }: ServiceSpec): ServiceSpec => ({
+        ...spec,
+        annotations: { name, labels: { ...annotations?.labels, [maxLabel]: max } },
+      });
+      await cluster.do(cluster.user.update(name, lowered));
     }
   },
 };

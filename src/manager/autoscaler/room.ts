@@ -1,0 +1,27 @@
+// Finds out how many more tasks of a service the scheduler would place.
+
+import type { Service } from "../../gen/skep/v1/objects.js";
+import { UpdateOrder } from "../../gen/skep/v1/specs.js";
+import { effectiveUpdateConfig } from "../../model/index.js";
+import { type NodeSet, planPlacement } from "../../scheduler/index.js";
+import { networkIdsOf, specOf, type View } from "../../store/index.js";
+
+const addedPerStepMax = 1_000;
+
+/**
+ * At most `wanted`. Those tasks stay counted in `nodes`. A service that updates start-first keeps room for one more
+ * task, or its next update could not begin.
+ */
+export function roomFor(
+  view: View,
+  service: Service,
+  wanted: number,
+  where: { nodes: NodeSet; nowMs: number },
+): number {
+  const spec = specOf(view, service);
+  const spare = Number(effectiveUpdateConfig(spec, false).order === UpdateOrder.START_FIRST);
+  const task = { serviceId: service.id, revision: service.revision, spec, networkIds: networkIdsOf(view, spec) };
+  const length = Math.min(wanted, addedPerStepMax) + spare;
+  const tasks = Array.from({ length }, (_, at) => ({ ...task, taskId: `new-${service.id}-${at}` }));
+  return Math.max(0, planPlacement(view, tasks, where).filter(({ nodeId }) => nodeId !== undefined).length - spare);
+}
