@@ -191,6 +191,23 @@ describe("a bug planted into a running swarm is found", () => {
     );
   });
 
+  test("a scheduler that puts a held replacement beside the task of another slot", async () => {
+    const besideAnother = withMutation("scheduler", (row, tx) => {
+      const tasks = [...tx.table("task").by("service", row.serviceId)];
+      const other = tasks.find(({ slot, desiredState }) => slot !== row.slot && desiredState === TaskState.RUNNING);
+      const isHeld = row.desiredState === TaskState.READY && row.nodeId !== "";
+      return isHeld && other ? { ...row, nodeId: other.nodeId } : row;
+    });
+    const update = async (cluster: SimCluster): Promise<void> => {
+      await cluster.advance(3_000);
+      await cluster.do(cluster.user.setImage("web", "nginx:2"));
+      await cluster.advance(10_000);
+    };
+    expect(await violationFor(besideAnother, { maxReplicasPerNode: 1 }, update)).toContain(
+      "2 replicas are more than 1",
+    );
+  });
+
   test("a scheduler that gives no reason", async () => {
     const plant = withMutation("scheduler", (row) => (row.wait ? undefined : row));
     expect(await violationFor(plant, { constraints: ["node.hostname==w9"] })).toMatch(
@@ -317,6 +334,20 @@ describe("a bug planted into a running swarm is found", () => {
       await cluster.do(cluster.host("w2").engine.pull("nginx:latest", "", () => {}, never));
       await cluster.do(cluster.host("w2").engine.create("twin", machine.config, never));
       await cluster.advance(100);
+    };
+    expect(await violationFor({}, {}, plant)).toMatch(/one container per task: task \w+ has a second container/);
+  });
+
+  test("a worker that replaces a container which has run", async () => {
+    const plant = async (cluster: SimCluster): Promise<void> => {
+      await cluster.advance(3_000);
+      const host = cluster.host("w1");
+      const [machine] = host.engine.containers;
+      if (!machine) expect.unreachable();
+      host.pauseDaemon();
+      await cluster.do(host.engine.remove(machine.id, never));
+      await cluster.do(host.engine.create("again", machine.config, never));
+      await cluster.advance(1_000);
     };
     expect(await violationFor({}, {}, plant)).toMatch(/one container per task: task \w+ has a second container/);
   });
