@@ -66,3 +66,5 @@ export interface DnsSettings {
   readonly search: readonly string[];
   readonly options: readonly string[];
 }
+
+export * from "./validation/attached-networks.js";

@@ -47,7 +47,7 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
     "rpc",
     "api",
   ],
-  cli: ["base", "gotemplate", "docker", "compose"],
+  cli: ["base", "gotemplate", "model", "docker", "compose"],
   sim: ["*"],
 };
 

@@ -3,7 +3,7 @@
 import { rpcError } from "../../base/index.js";
 import { Network } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { checkPortConflicts, ingressPortsOf } from "../../model/index.js";
+import { checkIngressNetworks, checkPortConflicts, ingressPortsOf } from "../../model/index.js";
 import { ingressOf, portHolders, requireWritable, specOf, type View } from "../../store/index.js";
 
 /** The ingress network that a swarm gets without asking. */
@@ -19,12 +19,10 @@ export function checkPorts(view: View, serviceId: string, spec: ServiceSpec): vo
   if (ingressOf(view) === undefined) {
     throw rpcError("FailedPrecondition", "service needs ingress network, but no ingress network is present");
   }
-  for (const { target } of spec.task?.networks ?? []) {
-    const network = view.table("network").get(target);
-    if (!network?.predefined) continue;
-    const why = `port published with ingress mode can't be used with network ${network.name}`;
-    throw rpcError("InvalidArgument", `EndpointSpec: ${why}: leave out the network, or publish with mode=host`);
-  }
+  checkIngressNetworks(
+    spec,
+    (spec.task?.networks ?? []).flatMap(({ target }) => view.table("network").get(target) ?? []),
+  );
 }
 
 export function checkNoIngress(view: View): void {

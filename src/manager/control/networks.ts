@@ -5,6 +5,8 @@ import { Network, NodeState, type Task, TaskState } from "../../gen/skep/v1/obje
 import type { NetworkAttachmentConfig, NetworkSpec, ServiceSpec } from "../../gen/skep/v1/specs.js";
 import {
   addressesWithin,
+  checkNetworkKinds,
+  checkSparesNode,
   defaultSubnetSize,
   ipv4Config,
   isWanted,
@@ -120,14 +122,7 @@ function checkSubnetFree(view: View, subnet: Subnet, others: readonly Network[])
     const taken = parseSubnet(other.allocation?.subnet ?? ipv4Config(other.spec)?.subnet ?? "");
     if (taken && subnetsOverlap(taken, subnet)) throw overlapError(other.name, subnetText(taken));
   }
-  for (const node of view.table("node").all()) {
-    const [address] = addressesWithin(subnet, node);
-    if (address === undefined) continue;
-    throw new SwarmError(
-      "InvalidArgument",
-      `invalid subnet ${subnetText(subnet)}: node ${nodeName(node)} has the address ${address}, and would be cut off`,
-    );
-  }
+  for (const node of view.table("node").all()) checkSparesNode(subnet, nodeName(node), addressesWithin(subnet, node));
 }
 
 function checkSubnet6Free(subnet6: string | undefined, others: readonly Network[]): void {
@@ -210,12 +205,7 @@ export function withNetworkIds(view: View, spec: ServiceSpec): ServiceSpec {
   const networks = spec.task?.networks ?? [];
   if (spec.task === undefined || networks.length === 0) return spec;
   const named = networks.map((network) => withId(view, network));
-  const isPredefined = named.map(({ target }) => view.table("network").get(target)?.predefined === true);
-  // An engine would join only some of the networks.
-  if (isPredefined.includes(true) && isPredefined.includes(false)) {
-    const why = "conflicting options: cannot attach both user-defined and non-user-defined network-modes";
-    throw rpcError("InvalidArgument", `${why}: leave out bridge, host and none, or the overlay networks`);
-  }
+  checkNetworkKinds(named.flatMap(({ target }) => view.table("network").get(target) ?? []));
   return { ...spec, task: { ...spec.task, networks: named } };
 }
 

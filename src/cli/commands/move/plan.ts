@@ -63,7 +63,7 @@ export interface PlannedService {
   readonly homes: readonly Home[];
   /** The published ports of `Service.Endpoint`, with the numbers that Docker assigned. */
   readonly ports: readonly PortConfig[];
-  /** Only jobs have this field. A finished job must not run again. */
+  /** Set for jobs, and for services whose tasks have all completed. A finished job must not run again. */
   readonly job?: "finished" | "running";
 }
 
@@ -99,6 +99,8 @@ export interface Finding {
   readonly level: "blocks" | "differs";
   /** One line. It may hold any text of the old swarm, so print it only with `findingLines`. */
   readonly text: string;
+  /** Absent: it concerns the whole swarm. */
+  readonly group?: string;
 }
 
 /** Skep's id for each of Docker's ids: of nodes, networks, secrets and configs. */

@@ -1,0 +1,12 @@
+// The flags with which a user overrides the plan. `check`, `start` and `copy` take the same ones.
+import { list } from "../../../flags/basic.js";
+import type { FlagValues } from "../../../flags/flag.js";
+
+export const choiceFlags = {
+  "drop-anonymous": list("Let this service lose the data in its anonymous volumes"),
+  "no-login": list("Move without a login to this registry"),
+  single: list("Never run this service in Docker and Skep at the same time"),
+  twice: list("Let this service run in Docker and Skep at the same time"),
+};
+
+export type Choices = FlagValues<typeof choiceFlags>;

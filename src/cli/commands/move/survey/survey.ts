@@ -1,0 +1,31 @@
+// Reads a Docker swarm, its hosts and its registries, and makes the plan with all findings. It changes nothing.
+import type { Client } from "../../../client.js";
+import type { World } from "../../../world.js";
+import type { MoveHosts } from "../hosts.js";
+import { findLogins, type Logins } from "../logins.js";
+import type { MovePlan } from "../plan.js";
+import { readHosts } from "./hosts.js";
+import { makePlan, type PlanOptions, planNodes } from "./make-plan.js";
+import { readSwarm } from "./read.js";
+
+export interface SurveyOptions extends PlanOptions {
+  /** Skep's manager, if it runs already. */
+  readonly skep?: Client | undefined;
+  /** May ask for registry logins on the terminal. */
+  readonly asks?: boolean | undefined;
+}
+
+export async function surveySwarm(
+  hosts: MoveHosts,
+  options: SurveyOptions,
+  world: World,
+): Promise<{ readonly plan: MovePlan; readonly logins: Logins }> {
+  const { engine } = hosts.first;
+  const swarm = await readSwarm(engine);
+  const ready = planNodes(swarm.nodes).filter(({ isReady }) => isReady);
+  const attachable = new Set(swarm.networks.filter(({ Attachable }) => Attachable).map(({ Id }) => Id));
+  const plan = makePlan(swarm, await readHosts(ready, attachable, hosts), options);
+  const without = options.choices["no-login"] ?? [];
+  const { logins, findings } = await findLogins(plan, { ...options, engine, without }, world);
+  return { plan: { ...plan, findings: [...plan.findings, ...findings] }, logins };
+}
