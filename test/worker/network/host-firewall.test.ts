@@ -1,7 +1,8 @@
 // How a node reads the firewall that its host has of its own.
 
 import { describe, expect, test } from "vitest";
-import { closedIptablesChain, closedNftChains, movedJump } from "../../../src/worker/network/host-firewall/chains.js";
+import { closedNftChains } from "../../../src/base/index.js";
+import { closedIptablesChain, movedJump } from "../../../src/worker/network/host-firewall/chains.js";
 import { lostTraffic } from "../../../src/worker/network/host-firewall/losses.js";
 
 const ours = "-A FORWARD -j SKEP-FORWARD";

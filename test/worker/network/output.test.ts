@@ -1,9 +1,9 @@
 // Reads what programs print, also when they print it badly.
 
 import { expect, test } from "vitest";
+import { parseOutput } from "../../../src/base/index.js";
 import { SeededRandom } from "../../../src/sim/index.js";
 import { output } from "../../../src/worker/network/host/programs.js";
-import { parseOutput } from "../../../src/worker/network/json.js";
 import { lacksAlias, parseVxlanSettings } from "../../../src/worker/network/vxlan-settings.js";
 
 const devices = [{ ifname: 'a "fan-map" b', mtu: 1450, flags: ["UP"], up: true, master: null, rate: -1.5e30 }];

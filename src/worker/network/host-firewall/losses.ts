@@ -1,9 +1,9 @@
 // Finds traffic that the host's own firewall drops completely. Counters before and after all other forward chains see
 // that with any firewall program.
 
+import { parseOutput } from "../../../base/index.js";
 import type { Batch } from "../batch.js";
 import { bridgeGroup } from "../gateway/tables.js";
-import { parseOutput } from "../json.js";
 import type { BaseChain } from "../nft.js";
 import { uplinkName } from "../uplink.js";
 

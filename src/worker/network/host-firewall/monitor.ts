@@ -1,11 +1,11 @@
 // Keeps Skep's traffic passing the firewall that the host has of its own, and warns where that firewall drops it. An
 // accept in one nft table does not override a drop in another table, so only the user can mend such a drop.
 
-import { type Clock, type Log, messageOf, sleep, Wake } from "../../../base/index.js";
+import { type Clock, closedNftChains, type Log, messageOf, sleep, Wake } from "../../../base/index.js";
 import { type Batch, optional } from "../batch.js";
 import { iptables, jumps } from "../firewall.js";
 import type { Warnings } from "../warnings.js";
-import { closedIptablesChain, closedNftChains, movedJump } from "./chains.js";
+import { closedIptablesChain, movedJump } from "./chains.js";
 import { joinZone } from "./firewalld.js";
 import { type Counts, countsIn, deviceOf, listCounters, lossWarning, lostTraffic, type Traffic } from "./losses.js";
 
