@@ -56,8 +56,8 @@ export class Systemd {
   }
 
   /** Runs a command beside systemd. It never throws. */
-  run(command: readonly string[]): Promise<Result> {
-    return run(["nsenter", `--target=${this.#pid}`, "--all", ...command], { mayFail: true });
+  run(command: readonly string[], timeoutMs = 60_000): Promise<Result> {
+    return run(["nsenter", `--target=${this.#pid}`, "--all", ...command], { mayFail: true, timeoutMs });
   }
 
   /** Starts a command that keeps running beside systemd. */

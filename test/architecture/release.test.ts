@@ -1,0 +1,73 @@
+// `npm run release` refuses a Node that would not run on a host. test/e2e/packages.long.test.ts installs its files.
+
+import { spawnSync } from "node:child_process";
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { afterAll, expect, test } from "vitest";
+
+const folder = mkdtempSync(join(tmpdir(), "skep-release-"));
+afterAll(() => rmSync(folder, { recursive: true }));
+
+/** An ELF file that has only a header, its strings and the list of its libraries. */
+function elf(machine: number, libraries: readonly string[]): Buffer {
+  const strings = Buffer.from(`\0${libraries.join("\0")}\0`);
+  const bytes = Buffer.alloc(1_024);
+  bytes.write("\x7fELF\x02\x01", "latin1");
+  bytes.writeUInt16LE(machine, 0x12);
+  bytes.writeUInt16LE(64, 0x28);
+  bytes.writeUInt16LE(64, 0x3a);
+  bytes.writeUInt16LE(2, 0x3c);
+  const sections = [
+    { type: 3, start: 256, size: strings.length },
+    { type: 6, start: 512, size: 16 * libraries.length },
+  ];
+  for (const [at, { type, start, size }] of sections.entries()) {
+    bytes.writeUInt32LE(type, 64 * (at + 1) + 4);
+    bytes.writeUInt32LE(start, 64 * (at + 1) + 0x18);
+    bytes.writeUInt32LE(size, 64 * (at + 1) + 0x20);
+  }
+  strings.copy(bytes, 256);
+  for (const [at, name] of libraries.entries()) {
+    bytes.writeUInt32LE(1, 512 + 16 * at);
+    bytes.writeUInt32LE(strings.indexOf(name), 512 + 16 * at + 8);
+  }
+  return bytes;
+}
+
+const header = (major: number, minor: number): string =>
+  `#define NODE_MAJOR_VERSION ${major}\n#define NODE_MINOR_VERSION ${minor}\n#define NODE_PATCH_VERSION 1\n`;
+const [amd64, arm64] = [62, 183];
+const good = {
+  "bin/node": elf(amd64, ["libc.so.6"]),
+  LICENSE: "Node.js",
+  "include/node/node_version.h": header(22, 3),
+};
+
+test.each([
+  [
+    "another architecture",
+    { "bin/node": elf(arm64, []) },
+    "is a program for arm64, and cannot go into the files for amd64",
+  ],
+  [
+    "further libraries",
+    { "bin/node": elf(amd64, ["libc.so.6", "libuv.so.1"]) },
+    "needs libuv.so.1, which hosts may lack",
+  ],
+  ["an archive", { "bin/node": "\x1f\x8b" }, "is no 64-bit Linux program"],
+  ["a file that is cut off", { "bin/node": elf(amd64, []).subarray(0, 100) }, "is no 64-bit Linux program"],
+  ["an old version", { "include/node/node_version.h": header(20, 9) }, "is Node 20.9.1, and Skep needs >=20.19"],
+  ["another program's licence", { LICENSE: "MIT" }, "Node's licence is missing"],
+])("a Node with %s makes no release", (name, changes, message) => {
+  const home = join(folder, name);
+  for (const [path, content] of Object.entries({ ...good, ...changes })) {
+    mkdirSync(dirname(join(home, path)), { recursive: true });
+    writeFileSync(join(home, path), content);
+  }
+  const flags = ["--node-amd64", home, "--out", join(home, "out")];
+  const { status, stderr } = spawnSync(process.execPath, ["scripts/release.mjs", ...flags], { encoding: "utf8" });
+  expect(stderr).toContain(message);
+  expect(status).toBe(1);
+  expect(readdirSync(home)).not.toContain("out");
+});
