@@ -83,6 +83,8 @@ export interface LocalNodeStatus {
     readonly Error?: string;
   };
   readonly CertificateExpiry?: string;
+  /** Those of `Warnings` that are faults of the node's overlay networks. Absent: it has none. */
+  readonly NetworkWarnings?: readonly string[];
   /** The parts of the data plane, in the order in which to show them. `Error` is set for a part with a problem. */
   readonly Network?: readonly { readonly Name: string; readonly Error?: string }[];
 }

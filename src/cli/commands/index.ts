@@ -3,6 +3,7 @@
 import type { Noun, Verb } from "../command.js";
 import { completion } from "./completion.js";
 import { daemon } from "./daemon.js";
+import { doctor } from "./doctor.js";
 import { network } from "./network/index.js";
 import { node } from "./node/index.js";
 import { config, secret } from "./payload/index.js";
@@ -31,4 +32,4 @@ export const nouns: readonly Noun[] = [
   volume,
 ];
 
-export const topVerbs: readonly Verb[] = [daemon, info, top, ui, version];
+export const topVerbs: readonly Verb[] = [daemon, doctor, info, top, ui, version];

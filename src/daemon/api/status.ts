@@ -44,6 +44,7 @@ export async function systemStatus(modules: StatusModules): Promise<SystemStatus
       State: modules.state().local,
       Engine: { Address: modules.engineAddress, ...engine },
       ...(member && { CertificateExpiry: new Date(member.identity.notAfterMs).toISOString() }),
+      ...(member && member.networkWarnings.length > 0 && { NetworkWarnings: member.networkWarnings }),
     },
     Warnings: [...warnings(modules, engine.Error), ...workerWarnings, ...(data?.warnings ?? [])],
   };

@@ -1,0 +1,100 @@
+// `skep doctor`: checks hosts and their swarm, and names a remedy for each finding. It changes nothing.
+import { parseCidr } from "../../base/index.js";
+import type { Info, Node } from "../../docker/index.js";
+import { anyArguments, type Invocation, verb } from "../command.js";
+import { type Finding, findingsText, hasFailure, summaryText } from "../doctor/finding.js";
+import type { Target } from "../doctor/gather.js";
+import { CliError } from "../errors.js";
+import { listOf, text, toggle, uint } from "../flags/basic.js";
+import { flag } from "../flags/flag.js";
+import { listFormat } from "../flags/shared.js";
+import { type Listing, renderListing } from "../format.js";
+import { machineAt, machineOf } from "../machines/machine.js";
+import { givenUrl, machineOfNode, refuseUnknownNodes, sshFlags } from "../machines/nodes.js";
+import { requireSkep } from "../skep-only.js";
+import { compareNatural } from "../words.js";
+
+const flags = {
+  all: toggle("Also log in to all other nodes of the swarm with ssh, and check them", { short: "a" }),
+  "data-dir": text('Data folder of the daemons (default "/var/lib/skep")'),
+  "udp-port": uint("UDP port to check (default the swarm's, or 4789)"),
+  "addr-pool": flag(listOf("list", subnet), "Address pool to check (default the swarm's, or 10.0.0.0/8)"),
+  format: listFormat,
+  "tcp-port": uint("TCP port to check (default the swarm's, or 2377)"),
+  quiet: toggle("Only show warnings and failures", { short: "q" }),
+  ...sshFlags,
+};
+
+export const doctor = verb({
+  name: "doctor",
+  use: "[OPTIONS] [ssh://[USER@]HOST...]",
+  about: "Check hosts and their swarm, and name a remedy for each fault",
+  args: anyArguments,
+  anyEngine: true,
+  flags,
+  async run(invocation) {
+    const { flags: given, world } = invocation;
+    const show = (findings: readonly Finding[]): string =>
+      renderListing(listing, findings, { format: given.format, quiet: false });
+    // A wrong template fails before the checks run.
+    show([]);
+    const findings = await check(invocation);
+    const shown = findings.filter(({ Severity }) => !given.quiet || Severity !== "ok");
+    const isTable = (given.format ?? "table") === "table";
+    world.stdout.write(isTable ? findingsText(shown) + summaryText(findings) : show(shown));
+    return hasFailure(findings) ? 1 : 0;
+  },
+});
+
+async function check(invocation: Invocation<typeof flags>): Promise<readonly Finding[]> {
+  const { flags: given, args, client, world } = invocation;
+  const dataDir = given["data-dir"];
+  if (dataDir?.startsWith("/") === false) throw new CliError("--data-dir must be an absolute path");
+  if (given.ssh !== undefined && !given.all) throw new CliError("--ssh needs --all");
+  const options = {
+    tcpPort: port("tcp-port", given["tcp-port"]),
+    udpPort: port("udp-port", given["udp-port"]),
+    pools: given["addr-pool"],
+    dataDir,
+  };
+  const named = args.map((url) => ({ machine: machineAt(url, world) }));
+  const { checkHosts, checkThroughApi } = await import("../doctor/index.js");
+  if (given.all) return await checkHosts([...(await allNodes(invocation)), ...named], options, world);
+  if (named.length > 0) return await checkHosts(named, options, world);
+  const machine = machineOf(client, world);
+  return machine === undefined ? await checkThroughApi(client) : await checkHosts([{ machine }], options, world);
+}
+
+async function allNodes({ flags: given, client, world }: Invocation<typeof flags>): Promise<readonly Target[]> {
+  await requireSkep(client, world);
+  const [info, nodes] = await Promise.all([client.get<Info>("/info"), client.get<readonly Node[]>("/nodes")]);
+  refuseUnknownNodes(nodes, given);
+  const first = machineOf(client, world);
+  const nameOf = ({ ID, Description }: Node): string => Description.Hostname || ID;
+  return nodes
+    .toSorted((a, b) => compareNatural(nameOf(a), nameOf(b)))
+    .map((node) => {
+      const asked = node.ID === info.Swarm.NodeID && givenUrl(node, given) === undefined ? first : undefined;
+      return { machine: asked ?? machineOfNode(node, first, given, world), name: nameOf(node), nodeId: node.ID };
+    });
+}
+
+function port(name: string, value: number | undefined): number | undefined {
+  if (value === undefined || (value >= 1 && value <= 65_535)) return value;
+  throw new CliError(`--${name} must be between 1 and 65535`);
+}
+
+function subnet(value: string): string {
+  if (parseCidr(value)?.bits !== 32) throw new Error("wanted an IPv4 subnet, such as 10.128.0.0/9");
+  return value;
+}
+
+const fields = ["Host", "Check", "Severity", "Code", "Message", "Remedy"] as const;
+
+const listing: Listing<Finding> = {
+  typeName: "*doctor.finding",
+  headers: Object.fromEntries(fields.map((field) => [field, field.toUpperCase()])),
+  table: fields.map((field) => `{{.${field}}}`).join("\t"),
+  quiet: "{{.Code}}",
+  columns: (finding) => Object.fromEntries(fields.map((field) => [field, () => finding[field] ?? ""])),
+};

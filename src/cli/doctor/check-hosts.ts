@@ -1,0 +1,70 @@
+// Gathers the facts of some hosts, probes the ways between them, and applies the rules.
+import type { Client } from "../client.js";
+import { CliError } from "../errors.js";
+import type { World } from "../world.js";
+import { type HostFacts, skepOf } from "./facts.js";
+import { type Finding, failure, warning } from "./finding.js";
+import { gather, skepFacts, type Target } from "./gather.js";
+import { inTurns } from "./in-turns.js";
+import { probe } from "./probe.js";
+import { judge } from "./rules/judge.js";
+import { daemon, nodeFindings } from "./rules/swarm.js";
+import { type SettingOptions, settingOf } from "./setting.js";
+
+export interface CheckOptions extends SettingOptions {
+  /** The folder of the daemon's flag `--data-dir`. */
+  readonly dataDir?: string | undefined;
+}
+
+/** Each host probes all others, so the work grows with the square. */
+const hostsMax = 250;
+
+/** The findings have the order of the targets. A host that cannot be reached is a finding, too. */
+export async function checkHosts(
+  targets: readonly Target[],
+  options: CheckOptions,
+  world: World,
+): Promise<readonly Finding[]> {
+  if (targets.length > hostsMax) throw new CliError(`at most ${hostsMax} hosts can be checked together: name fewer`);
+  const unreachable: Finding[] = [];
+  const answers = await inTurns(targets, async (target): Promise<{ target: Target; facts: HostFacts }[]> => {
+    try {
+      const facts = await gather(target, options.dataDir ?? "/var/lib/skep", world);
+      const found = skepOf(facts)?.status.Node.NodeID;
+      if (target.nodeId === undefined || found === undefined || found === target.nodeId) return [{ target, facts }];
+      throw new CliError(`${target.machine.name} is another node, ${found}`);
+    } catch (error) {
+      if (!(error instanceof CliError)) throw error;
+      const verdict = failure(
+        "no-shell",
+        error.message,
+        "Check that ssh logs in there. With --all, --ssh NODE=URL names another login",
+      );
+      unreachable.push({ Host: target.name ?? target.machine.name, Check: "access", ...verdict });
+      return [];
+    }
+  });
+  // Two targets may name the same host, which would then probe itself.
+  const reached = answers
+    .flat()
+    .filter(({ facts }, at, all) => !all.slice(0, at).some((it) => isSame(it.facts, facts)));
+  const setting = settingOf(reached, options);
+  const machines = new Map(setting.hosts.map((host, at) => [host, (reached[at]?.target as Target).machine]));
+  return [...judge({ ...setting, probes: await probe(machines, setting.udpPort) }), ...unreachable];
+}
+
+/** For a daemon behind TCP, whose host runs no command for the caller. */
+export async function checkThroughApi(client: Client): Promise<readonly Finding[]> {
+  const skep = await skepFacts(client);
+  const Host = skep.status.Node.Hostname;
+  const message = "Over TCP, only the daemon's own knowledge can be checked";
+  return [
+    { Host, Check: "access", ...warning("no-shell", message, "Use -H ssh://USER@HOST, or add --all") },
+    ...daemon({ skep }).map((verdict) => ({ Host, Check: "swarm" as const, ...verdict })),
+    ...nodeFindings([skep]),
+  ];
+}
+
+function isSame(a: HostFacts, b: HostFacts): boolean {
+  return a.identity !== "" && a.identity === b.identity;
+}

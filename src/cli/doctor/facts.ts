@@ -1,0 +1,125 @@
+// What is known about a host. The rules see nothing else.
+import type { Info, Network, Node, SystemStatus } from "../../docker/index.js";
+
+export interface Link {
+  readonly name: string;
+  readonly mtu: number;
+  /** IPv4 only, as are the routes. */
+  readonly addresses: readonly string[];
+}
+
+export interface Route {
+  /** A subnet. The default route is 0.0.0.0/0. */
+  readonly to: string;
+  readonly device: string;
+  readonly source?: string;
+}
+
+export interface Disk {
+  readonly path: string;
+  readonly mount: string;
+  readonly freeBytes: number;
+  /** Undefined for a file system without a fixed number. */
+  readonly freeInodes: number | undefined;
+}
+
+/** The facts that a shell finds. A field is undefined if its program is missing, or needs root. */
+export interface SystemFacts {
+  readonly hostname: string;
+  /** Names the running kernel and its network namespace, so two ways to one host give the same text. */
+  readonly identity: string;
+  readonly system: string;
+  readonly kernel: string;
+  readonly isRoot: boolean;
+  /** Those of `programNames` that the host has. */
+  readonly programs: ReadonlySet<string>;
+  readonly nftVersion: string | undefined;
+  /** By part of the kernel: the error when it was tried, or "". */
+  readonly trials: ReadonlyMap<string, string>;
+  readonly conntrack: { readonly count: number; readonly max: number } | undefined;
+  readonly links: readonly Link[];
+  readonly routes: readonly Route[] | undefined;
+  /** Ports that a socket holds, such as `2377/tcp`. */
+  readonly boundPorts: ReadonlySet<string>;
+  /** The filter table of the default iptables, and that of the other variant. */
+  readonly iptables: string | undefined;
+  readonly otherIptables: string;
+  readonly isIptablesLegacy: boolean;
+  /** The output of `nft -j -t list ruleset`. */
+  readonly nft: string | undefined;
+  /** Skep's firewall lets only these peers send to this UDP port. */
+  readonly guard: { readonly port: number; readonly peers: readonly string[] } | undefined;
+  /** The host's clock is ahead of the caller's by a time between these two. */
+  readonly clockAheadMs: readonly [min: number, max: number];
+  readonly isClockSynchronized: boolean | undefined;
+  readonly disks: readonly Disk[];
+}
+
+export interface SkepFacts {
+  readonly status: SystemStatus;
+  readonly info: Info;
+  readonly networks: readonly Network[];
+  /** Only a manager knows them. */
+  readonly nodes: readonly Node[];
+}
+
+/** `absent`: no daemon listens. */
+export type Failed = { readonly error: string; readonly isAbsent: boolean };
+
+export interface HostFacts extends SystemFacts {
+  readonly name: string;
+  readonly engine: Info | Failed;
+  readonly skep: SkepFacts | Failed;
+}
+
+/** A host with its place among the others. */
+export interface Host extends HostFacts {
+  /** Where other nodes reach it; "" if it has no address. */
+  readonly address: string;
+  readonly dataPathAddress: string;
+  readonly tcpPort: number;
+  readonly isManager: boolean;
+}
+
+/** The result of one host's packets to another. */
+export interface Path {
+  readonly from: Host;
+  readonly to: Host;
+  /** `filtered`: the packets reached the host's device, and its firewall dropped them. */
+  readonly tcp: "open" | "filtered" | "lost" | undefined;
+  readonly udp: "open" | "filtered" | "lost";
+  /** The largest packet that arrived, with its IP header. */
+  readonly largestBytes: number;
+}
+
+export interface Probes {
+  readonly paths: readonly Path[];
+  /** Why a host took no part. */
+  readonly skipped: ReadonlyMap<Host, string>;
+  /** Connections to managers that are not among the checked hosts. */
+  readonly dials: readonly { readonly from: Host; readonly address: string; readonly isOpen: boolean }[];
+}
+
+/** What the rules know beside the host that they judge. */
+export interface Context {
+  readonly hosts: readonly Host[];
+  readonly udpPort: number;
+  readonly pools: readonly string[];
+  /** The IPv4 subnets of the swarm's overlay networks. */
+  readonly overlays: readonly { readonly name: string; readonly subnet: string }[];
+  readonly besideDockerSwarm: boolean;
+  readonly probes: Probes;
+}
+
+export function hasFailed(answer: object): answer is Failed {
+  return "error" in answer;
+}
+
+export function skepOf({ skep }: HostFacts): SkepFacts | undefined {
+  return hasFailed(skep) ? undefined : skep;
+}
+
+/** Whether the host's Skep is in a swarm, and so may hold the ports itself. */
+export function isMember(host: HostFacts): boolean {
+  return (skepOf(host)?.status.Node.State ?? "inactive") !== "inactive";
+}

@@ -1,0 +1,110 @@
+// The program that sends and notes the probes. It is Perl, because Debian and Ubuntu always have that, and Node has no
+// raw sockets. A raw socket sees what the firewall has let in, and a packet socket what has reached the device. Neither
+// needs the port, so a probe works whether the port is free or a daemon holds it.
+
+/**
+ * - `listen TOKEN SECONDS UDP TCP` leaves a process that notes packets. It ends after SECONDS, or at `collect`.
+ * - `send TOKEN NUMBER ADDRESS DATA-PATH-ADDRESS SIZES PROTOCOL:ADDRESS:PORT...` prints
+ *   `ADDRESS:PORT open|refused|lost SOURCE-PORT` for each TCP address.
+ * - `collect TOKEN` prints `wire|host udp NUMBER SIZE` and `wire|host tcp ADDRESS SOURCE-PORT`.
+ *
+ * A datagram starts with "skep", which lacks the flag of a valid VXLAN header. So a VXLAN device ignores it.
+ */
+export const probeProgram = String.raw`
+use strict;
+use Socket;
+use IO::Handle;
+use IO::Select;
+use POSIX ();
+
+my ($mode, $token, @args) = @ARGV;
+my $control = pack_sockaddr_un("\0skep-doctor-$token");
+$| = 1;
+
+sub open_socket {
+  socket(my $socket, $_[0], $_[1], $_[2]) or die "no socket: $!\n";
+  return $socket;
+}
+
+# The kernel passes on only datagrams that start with "skep", and SYN packets to the TCP port.
+sub filtered {
+  my ($socket, $tcp) = @_;
+  my $code = pack("(SCCL)*",
+    0xb1, 0, 0, 0,    0x30, 0, 0, 9,
+    0x15, 0, 2, 17,   0x40, 0, 0, 8,   0x15, 5, 6, unpack("N", "skep"),
+    0x15, 0, 5, 6,    0x48, 0, 0, 2,   0x15, 0, 3, $tcp,   0x50, 0, 0, 13,   0x45, 0, 1, 2,
+    0x06, 0, 0, 200,  0x06, 0, 0, 0);
+  my ($attach_filter, $force_buffer) = (26, 33);
+  setsockopt($socket, SOL_SOCKET, $attach_filter, pack('S x![P] P', length($code) / 8, $code)) or die "no filter: $!\n";
+  setsockopt($socket, SOL_SOCKET, $force_buffer, 4 << 20);
+  $socket->blocking(0);
+  return $socket;
+}
+
+if ($mode eq "listen") {
+  my ($seconds, $udp, $tcp) = @args;
+  my $wire = filtered(open_socket(17, SOCK_DGRAM, unpack("S", pack("n", 0x0800))), $tcp);
+  my @sockets = ($wire, map { filtered(open_socket(AF_INET, SOCK_RAW, $_), $tcp) } 17, 6);
+  my $server = open_socket(AF_UNIX, SOCK_STREAM, 0);
+  bind($server, $control) && listen($server, 1) or die "no control socket: $!\n";
+  exit if fork() // die "no process: $!\n";
+  POSIX::setsid();
+  chdir "/";
+  open($_, "+<", "/dev/null") for \*STDIN, \*STDOUT, \*STDERR;
+  $0 = "skep-doctor";
+  alarm $seconds;
+  my %seen;
+  while (my @ready = IO::Select->new($server, @sockets)->can_read) {
+    for my $socket (@sockets) {
+      my $place = $socket == $wire ? "wire" : "host";
+      while (defined recv($socket, my $packet, 200, 0)) {
+        my ($first, $protocol, $source) = unpack("C x8 C x2 a4", $packet);
+        my ($from, $to, $data) = unpack("n n x4 a*", substr($packet, ($first & 15) * 4));
+        if ($protocol == 17 && $to == $udp && $data =~ /^skep\Q$token\E (\d+ \d+) /) { $seen{"$place udp $1"} = 1 }
+        if ($protocol == 6 && $to == $tcp && keys %seen < 100000) { $seen{"$place tcp " . inet_ntoa($source) . " $from"} = 1 }
+      }
+    }
+    next unless grep { $_ == $server } @ready;
+    accept(my $client, $server);
+    print $client map({ "$_\n" } keys %seen), "end\n";
+    exit;
+  }
+} elsif ($mode eq "send") {
+  my ($number, $own, $own_data_path, $sizes, @targets) = @args;
+  my $sender = open_socket(AF_INET, SOCK_DGRAM, 0);
+  # Behind NAT the address is not the host's own, and the kernel chooses one.
+  bind($sender, pack_sockaddr_in(0, inet_aton($own_data_path)));
+  # Like the packets of VXLAN, these may be fragmented on their way.
+  setsockopt($sender, 0, 10, 0);
+  my (@datagrams, %dials, %results);
+  for (@targets) {
+    my ($protocol, $address, $port) = split /:/;
+    my $peer = pack_sockaddr_in($port, inet_aton($address));
+    if ($protocol eq "udp") { push @datagrams, $peer; next }
+    my $socket = $dials{"$address:$port"} = open_socket(AF_INET, SOCK_STREAM, 0);
+    bind($socket, pack_sockaddr_in(0, inet_aton($own)));
+    $socket->blocking(0);
+    connect($socket, $peer) or $!{EINPROGRESS} or $results{"$address:$port"} = $!{ECONNREFUSED} ? "refused" : "lost";
+  }
+  for (1 .. 3) {
+    for my $peer (@datagrams) {
+      send($sender, pack("A" . ($_ - 28), "skep$token $number $_ "), 0, $peer) for split /,/, $sizes;
+    }
+    select(undef, undef, undef, 0.15);
+  }
+  my $deadline = time + 5;
+  for my $name (sort keys %dials) {
+    my ($socket, $left) = ($dials{$name}, $deadline - time);
+    my $ended = IO::Select->new($socket)->can_write($left > 0 ? $left : 0);
+    $! = unpack("i", getsockopt($socket, SOL_SOCKET, SO_ERROR));
+    $results{$name} //= !$ended ? "lost" : $! == 0 ? "open" : $!{ECONNREFUSED} ? "refused" : "lost";
+    print "$name $results{$name} ", (unpack_sockaddr_in(getsockname($socket)))[0], "\n";
+  }
+} else {
+  my $socket = open_socket(AF_UNIX, SOCK_STREAM, 0);
+  connect($socket, $control) or die "the listener has ended: $!\n";
+  my @lines = <$socket>;
+  pop(@lines) eq "end\n" or die "the listener has ended\n";
+  print @lines;
+}
+`;

@@ -1,0 +1,122 @@
+// Reads the user's filter rules from the listings of iptables and nft, into one form.
+import { getOrInsert, ipv4Text, isRecord, parseIpv4, parseOutput } from "../../../base/index.js";
+
+export interface FirewallRule {
+  /** How the user finds it. */
+  readonly text: string;
+  /** The hooks from which packets get to it. */
+  readonly hooks: ReadonlySet<string>;
+  readonly blocks: boolean;
+  readonly accepts: boolean;
+  /** The subnets and devices that it matches. A negated match is left out. */
+  readonly source: readonly string[];
+  readonly destination: readonly string[];
+  readonly inDevice: readonly string[];
+  readonly outDevice: readonly string[];
+}
+
+interface Listed extends Omit<FirewallRule, "hooks" | "blocks" | "accepts"> {
+  readonly chain: string;
+  /** `drop`, `accept`, a chain, or anything else. */
+  readonly target: string;
+  readonly isUnconditional: boolean;
+}
+
+/** The chains of the engine and of Skep follow the containers by themselves. */
+const managedChain = /^(SKEP-|DOCKER$|DOCKER-(?!USER$))/;
+const iptablesTargets: Readonly<Record<string, string>> = { DROP: "drop", REJECT: "drop", ACCEPT: "accept" };
+
+export function iptablesRules(listing: string): readonly FirewallRule[] {
+  const listed = [...listing.matchAll(/^-A (\S+) (.*)$/gm)].flatMap(([text, chain = "", quoted = ""]): Listed[] => {
+    const rest = quoted.replace(/-m comment --comment ("(\\.|[^"\\])*"|\S+) ?/, "").replace(/"(\\.|[^"\\])*"/g, "");
+    const words = rest.split(" ");
+    const values = (flag: string): string[] =>
+      words.flatMap((word, at) => (word === flag && words[at - 1] !== "!" ? (words[at + 1] ?? []) : []));
+    const [target = ""] = [...values("-j"), ...values("-g")];
+    const [source, destination, inDevice, outDevice] = [values("-s"), values("-d"), values("-i"), values("-o")];
+    const rule = { text, chain, source, destination, inDevice, outDevice, isUnconditional: /^-[jg] /.test(rest) };
+    return managedChain.test(chain) ? [] : [{ ...rule, target: iptablesTargets[target] ?? target }];
+  });
+  return resolve(listed, new Map(["INPUT", "FORWARD"].map((chain) => [chain, chain.toLowerCase()])));
+}
+
+/** `table` is a family and a name. */
+export function isUsersTable(table: string): boolean {
+  return !/^\S+ (skep.*|docker-bridges|firewalld.*)$/.test(table);
+}
+
+interface NftObject {
+  readonly chain?: { family: string; table: string; name: string; hook?: string };
+  readonly rule?: { family: string; table: string; chain: string; handle?: number; expr?: readonly unknown[] };
+}
+
+/** Leaves out the chains of iptables-nft, which `iptablesRules` reads. Throws if the listing is no JSON. */
+export function nftRules(listing: string): readonly FirewallRule[] {
+  const objects = (parseOutput("nft", listing) as { nftables?: readonly NftObject[] } | undefined)?.nftables ?? [];
+  const bases = objects.flatMap(({ chain }) => {
+    const table = `${chain?.family} ${chain?.table}`;
+    const isOfIptables = table === "ip filter" && /^[A-Z]+$/.test(chain?.name ?? "");
+    const counts = /^(ip|inet) /.test(table) && !/^\S+ (skep|docker-bridges)/.test(table) && !isOfIptables;
+    return chain?.hook !== undefined && counts ? [[`${table} ${chain.name}`, chain.hook] as const] : [];
+  });
+  const listed = objects.flatMap(({ rule }): Listed[] => {
+    if (rule === undefined) return [];
+    const [table, statements] = [`${rule.family} ${rule.table}`, (rule.expr ?? []).filter(isRecord)];
+    const matches = statements.map(({ match }) => match).filter(isRecord);
+    const values = (...keys: readonly string[]): string[] =>
+      matches.flatMap(({ op, left, right }) => (op !== "!=" && keys.includes(keyOf(left)) ? textsOf(right) : []));
+    const jump = statements.map((each) => each["jump"] ?? each["goto"]).find(isRecord);
+    const has = (verdict: string): boolean => statements.some((each) => verdict in each);
+    const verdict = has("drop") || has("reject") ? "drop" : has("accept") ? "accept" : "";
+    return [
+      {
+        text: `handle ${rule.handle} in the nft chain ${table} ${rule.chain}`,
+        chain: `${table} ${rule.chain}`,
+        target: jump === undefined ? verdict : `${table} ${String(jump["target"])}`,
+        isUnconditional: matches.length === 0,
+        source: values("ip saddr"),
+        destination: values("ip daddr"),
+        inDevice: values("iifname", "iif"),
+        outDevice: values("oifname", "oif"),
+      },
+    ];
+  });
+  return resolve(listed, new Map(bases));
+}
+
+function keyOf(left: unknown): string {
+  const { payload, meta } = isRecord(left) ? left : ({} as Record<string, unknown>);
+  if (isRecord(payload)) return `${String(payload["protocol"])} ${String(payload["field"])}`;
+  return isRecord(meta) ? String(meta["key"]) : "";
+}
+
+/** A range counts as the smallest subnet around it. A named set is not read. */
+function textsOf(right: unknown): string[] {
+  if (typeof right === "string") return [right];
+  const { set, prefix, range } = isRecord(right) ? right : ({} as Record<string, unknown>);
+  if (Array.isArray(set)) return set.flatMap(textsOf);
+  if (isRecord(prefix)) return [`${String(prefix["addr"])}/${String(prefix["len"])}`];
+  const [first, last] = Array.isArray(range) ? range.map((each) => parseIpv4(String(each))) : [];
+  return first === undefined || last === undefined ? [] : [`${ipv4Text(first)}/${Math.clz32(first ^ last)}`];
+}
+
+/** Follows the jumps from the base chains. A jump blocks if its chain drops everything, as that of ufw-docker does. */
+function resolve(listed: readonly Listed[], bases: ReadonlyMap<string, string>): readonly FirewallRule[] {
+  const chains = new Map<string, Listed[]>();
+  for (const rule of listed) getOrInsert(chains, rule.chain, () => []).push(rule);
+  const hooks = new Map<string, Set<string>>();
+  for (const [base, hook] of bases) {
+    const reached = new Set([base]);
+    for (const chain of reached) {
+      getOrInsert(hooks, chain, () => new Set()).add(hook);
+      for (const { target } of chains.get(chain) ?? []) if (chains.has(target)) reached.add(target);
+    }
+  }
+  const dropsAll = (rules: readonly Listed[]): boolean =>
+    rules.some(({ target, isUnconditional }) => target === "drop" && isUnconditional);
+  const dropping = new Set(["drop", ...[...chains].flatMap(([chain, rules]) => (dropsAll(rules) ? chain : []))]);
+  return listed.flatMap((rule) => {
+    const own = hooks.get(rule.chain);
+    return own ? { ...rule, hooks: own, blocks: dropping.has(rule.target), accepts: rule.target === "accept" } : [];
+  });
+}

@@ -1,0 +1,55 @@
+// The rules for a host's firewall. The probes show whether it lets the ports in.
+import { closedNftChains } from "../../../base/index.js";
+import type { Context, Host } from "../facts.js";
+import { failure, orOk, type Verdict, warning } from "../finding.js";
+import { iptablesRules, isUsersTable, nftRules } from "./firewall-listings.js";
+import { overlayRules } from "./overlay-rules.js";
+
+export function firewall(host: Host, context: Context): readonly Verdict[] {
+  if (!host.isRoot) return [];
+  const problems: Verdict[] = [];
+  const rules = [...iptablesRules(host.iptables ?? "")];
+  if (host.iptables === undefined) problems.push(unread("iptables -S"));
+  try {
+    if (host.nft === undefined) problems.push(unread("nft list ruleset"));
+    rules.push(...nftRules(host.nft ?? ""));
+    problems.push(...closedChains(host.nft ?? ""));
+  } catch {
+    problems.push(unread("nft -j list ruleset"));
+  }
+  if (/^-P FORWARD DROP$/m.test(host.otherIptables)) {
+    const [used, other] = host.isIptablesLegacy ? ["legacy", "nft"] : ["nft", "legacy"];
+    const message = `iptables-${other} drops forwarded packets, and Skep's rules go to iptables-${used}`;
+    const remedy = `Use one variant for the engine and your rules, then run: iptables-${other} -P FORWARD ACCEPT`;
+    problems.push(failure("iptables-variants", message, remedy));
+  }
+  problems.push(...overlayRules(rules, host, context));
+  return orOk(problems, "No forward chain drops Skep's traffic, and no rule names an overlay address");
+}
+
+function unread(command: string): Verdict {
+  return warning("not-checked", `The rules of ${command.split(" ")[0]} were not read`, `Check that '${command}' works`);
+}
+
+const nftAccepts = 'iifname "skep0" accept; oifname "skep0" accept; iifname "skn*" oifname "skn*" accept';
+
+/** Skep itself opens the chains of iptables and firewalld. */
+function closedChains(listing: string): readonly Verdict[] {
+  return closedNftChains(listing, "skep0")
+    .filter((chain) => isUsersTable(chain.slice(0, chain.lastIndexOf(" "))) && chain !== "ip filter FORWARD")
+    .map((chain) => {
+      const message = `The nft chain ${chain} drops forwarded packets, so published ports and outbound connections fail`;
+      return failure("forward-closed", message, `Add these rules to that chain: ${nftAccepts}`);
+    });
+}
+
+/** The command that opens a port such as `2377/tcp` in this host's kind of firewall. */
+export function openPortText({ iptables = "", nft = "" }: Host, port: string): string {
+  const [number, protocol] = port.split("/");
+  if (/^-A INPUT -j ufw-/m.test(iptables)) return `Run: ufw allow ${port}`;
+  if (/"name": ?"firewalld"/.test(nft))
+    return `Run: firewall-cmd --permanent --add-port=${port} && firewall-cmd --reload`;
+  if (/^-(P INPUT DROP|A INPUT .*-j (DROP|REJECT))/m.test(iptables))
+    return `Run, and save the rule: iptables -I INPUT -p ${protocol} --dport ${number} -j ACCEPT`;
+  return `Accept the port in the input chain that 'nft list ruleset' shows: ${protocol} dport ${number} accept`;
+}

@@ -1,0 +1,134 @@
+// The rules for a host by itself: its engine, programs, kernel, clock and disks.
+import { compareVersions, humanDuration, inBinaryUnit } from "../../../base/index.js";
+import { type Context, type Host, hasFailed, skepOf } from "../facts.js";
+import { failure, ok, orOk, type Verdict, warning } from "../finding.js";
+
+const engineVersionMin = "20.10";
+
+export function engine(host: Host, { besideDockerSwarm }: Context): readonly Verdict[] {
+  if (hasFailed(host.engine)) {
+    const remedy = "Install Docker Engine and start it with: systemctl enable --now docker";
+    const { error, isAbsent } = host.engine;
+    if (isAbsent) return [failure("no-engine", "No Docker Engine runs", remedy)];
+    const look = "Run the check as root, and read the engine's log: journalctl -u docker";
+    return [failure("engine-silent", `The engine does not answer: ${error}`, look)];
+  }
+  const { ServerVersion: version = "", Swarm, SecurityOptions: security } = host.engine;
+  const problems: Verdict[] = [];
+  // Other engines have their own version numbers, which are below Docker's 17.
+  const release = /^(1[7-9]|[2-9]\d)\.\d+/.exec(version)?.[0];
+  if (release !== undefined && compareVersions(release, engineVersionMin) < 0) {
+    const remedy = `Upgrade it to ${engineVersionMin} or newer`;
+    problems.push(failure("engine-old", `Docker Engine ${version} is too old`, remedy));
+  }
+  if (Array.isArray(security) && security.includes("name=rootless")) {
+    problems.push(failure("engine-rootless", "The engine is rootless", "Use an engine that runs as root"));
+  }
+  // A node of Skep that shares its engine with Docker's swarm is either moving in, or reported as Down.
+  const isExpected = skepOf(host)?.status.Node.State === "active";
+  if (!["", "inactive"].includes(Swarm?.LocalNodeState ?? "") && !besideDockerSwarm) {
+    const remedy = "Move its services with 'skep move', or end its tasks with: docker swarm leave --force";
+    problems.push((isExpected ? warning : failure)("engine-in-swarm", "The engine is in a Docker swarm", remedy));
+  }
+  return orOk(problems, `Docker Engine ${version}`);
+}
+
+/** `without` names what is lost without an optional program. */
+const needed: readonly { readonly names: readonly string[]; readonly apt: string; dnf?: string; without?: string }[] = [
+  { names: ["ip", "bridge"], apt: "iproute2", dnf: "iproute" },
+  { names: ["nft"], apt: "nftables" },
+  { names: ["iptables", "iptables-restore"], apt: "iptables" },
+  { names: ["nsenter"], apt: "util-linux" },
+  { names: ["conntrack"], apt: "conntrack", dnf: "conntrack-tools", without: "UDP clients stick to ended tasks" },
+  { names: ["rsync"], apt: "rsync", without: "volumes can neither move nor be backed up" },
+];
+
+export function programs(host: Host): readonly Verdict[] {
+  const problems = needed.flatMap(({ names, apt, dnf = apt, without }) => {
+    const missing = names.find((name) => !host.programs.has(name));
+    if (missing === undefined) return [];
+    const message = `The program ${missing} is missing, so ${without ?? "overlay networks and published ports do not work"}`;
+    return (without === undefined ? failure : warning)("program-missing", message, installText(host, apt, dnf));
+  });
+  if (host.nftVersion !== undefined && compareVersions(host.nftVersion, "1.0") < 0) {
+    const remedy = "Install nftables 1.0 or newer, which Debian 12 and Ubuntu 22.04 have";
+    problems.push(failure("nft-old", `nftables ${host.nftVersion} is too old for overlay networks`, remedy));
+  }
+  return orOk(problems, needed.map(({ names }) => names[0]).join(", "));
+}
+
+export function installText({ programs: found }: Host, apt: string, dnf = apt): string {
+  if (found.has("apt-get")) return `Run: apt-get install ${apt}`;
+  return found.has("dnf") ? `Run: dnf install ${dnf}` : `Install the package ${apt}`;
+}
+
+const modules: Readonly<Record<string, string>> = { nftables: "nf_tables nft_nat nft_fib_ipv4 nft_numgen" };
+const conntrackFullShare = 0.9;
+
+export function kernel({ kernel: version, trials, conntrack, isRoot }: Host): readonly Verdict[] {
+  const problems: Verdict[] = [];
+  const noNamespaces = trials.get("namespaces");
+  if (noNamespaces) {
+    const remedy = "Use a machine or a virtual machine, or give the host's container all privileges";
+    problems.push(failure("kernel-part", `The kernel makes no network namespace: ${noNamespaces}`, remedy));
+  }
+  for (const [part, error] of noNamespaces ? [] : trials) {
+    const remedy = `Run 'modprobe -a ${modules[part] ?? part}'. If that fails, install the kernel's modules and reboot`;
+    if (error !== "") problems.push(failure("kernel-part", `The kernel lacks ${part}: ${error}`, remedy));
+  }
+  if (conntrack !== undefined && conntrack.count > conntrack.max * conntrackFullShare) {
+    const message = `The kernel tracks ${conntrack.count} of at most ${conntrack.max} connections, and drops further ones`;
+    const remedy = `Run: sysctl net.netfilter.nf_conntrack_max=${conntrack.max * 2}`;
+    problems.push(warning("conntrack-full", message, remedy));
+  }
+  if (trials.size > 0) return orOk(problems, `Linux ${version} has ${[...trials.keys()].join(", ")}`);
+  const untried = warning("not-checked", "The kernel's parts were not tried", "Install iproute2 and util-linux");
+  return isRoot ? [...problems, untried] : problems;
+}
+
+/** Beyond `failureMs` a node rejects new certificates. */
+const skew = { warningMs: 5_000, failureMs: 3_600_000 };
+
+export function clock(host: Host, { hosts }: Context): readonly Verdict[] {
+  const remedy = "Turn on time synchronization: timedatectl set-ntp true";
+  // The caller's own clock also has a vote, so that two hosts have a majority.
+  const own = { name: "this computer", clockAheadMs: [0, 0] as const };
+  const voters = hosts.length % 2 === 0 ? [...hosts, own] : [...hosts];
+  const middle = voters.sort((a, b) => a.clockAheadMs[0] - b.clockAheadMs[0])[(voters.length - 1) / 2] ?? own;
+  const other = hosts.length === 1 ? own : middle;
+  const aheadMs = host.clockAheadMs[0] - other.clockAheadMs[1];
+  const offMs = other === host ? 0 : Math.max(aheadMs, other.clockAheadMs[0] - host.clockAheadMs[1]);
+  if (offMs > skew.warningMs) {
+    const side = aheadMs > 0 ? "ahead of" : "behind";
+    const message = `The clock is ${humanDuration(offMs).toLowerCase()} ${side} that of ${other.name}`;
+    // Only the clocks of the nodes must agree.
+    const isFailure = hosts.some(({ clockAheadMs: [min, max] }) =>
+      [host.clockAheadMs[0] - max, min - host.clockAheadMs[1]].some((ms) => ms > skew.failureMs),
+    );
+    return [(isFailure ? failure : warning)("clock-skew", message, remedy)];
+  }
+  if (host.isClockSynchronized === false)
+    return [warning("clock-unsynchronized", "No time server sets the clock", remedy)];
+  if (hosts.length > 1) return [ok("The clock agrees with the other hosts")];
+  return [ok(host.isClockSynchronized ? "A time server sets the clock" : "No other host was there to compare with")];
+}
+
+const mib = 1024 * 1024;
+const free = { failureBytes: 256 * mib, warningBytes: 2048 * mib, inodes: 1_000 };
+
+export function disk({ disks }: Host): readonly Verdict[] {
+  if (disks.length === 0) return [warning("not-checked", "df did not report the free space", "Run 'df' on the host")];
+  const distinct = disks.filter(({ mount }, at) => disks.findIndex((each) => each.mount === mount) === at);
+  const room = ({ path, freeBytes }: Host["disks"][number]): string => {
+    const [value, unit] = inBinaryUnit(freeBytes);
+    return `${Math.floor(value)} ${unit} free for ${path}`;
+  };
+  const problems = distinct.flatMap((each) => {
+    const remedy = `Free some space on ${each.mount}. 'docker system df' shows what the engine uses`;
+    if ((each.freeInodes ?? free.inodes) < free.inodes)
+      return failure("disk-full", `Only ${each.freeInodes} inodes free for ${each.path}`, remedy);
+    if (each.freeBytes < free.failureBytes) return failure("disk-full", `Only ${room(each)}`, remedy);
+    return each.freeBytes < free.warningBytes ? warning("disk-low", `Only ${room(each)}`, remedy) : [];
+  });
+  return orOk(problems, distinct.map(room).join(", "));
+}

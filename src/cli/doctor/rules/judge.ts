@@ -1,0 +1,44 @@
+// Applies all rules to all hosts. Pure, as is everything in this folder.
+import { type Context, type Host, skepOf } from "../facts.js";
+import { type Finding, failure, type Verdict, warning } from "../finding.js";
+import { firewall } from "./firewall.js";
+import { clock, disk, engine, kernel, programs } from "./host.js";
+import { mtu, ports } from "./ports.js";
+import { routes } from "./routes.js";
+import { daemon, nodeFindings } from "./swarm.js";
+
+type Rule = (host: Host, context: Context) => readonly Verdict[];
+
+const rules = {
+  access,
+  engine,
+  programs,
+  kernel,
+  ports,
+  mtu,
+  firewall,
+  clock,
+  disk,
+  routes,
+  swarm: daemon,
+} satisfies Record<Finding["Check"], Rule>;
+
+export function judge(context: Context): readonly Finding[] {
+  const ofHosts = context.hosts.flatMap((host) =>
+    (Object.entries(host.system === "Linux" ? rules : { kernel: notLinux }) as [Finding["Check"], Rule][]).flatMap(
+      ([Check, rule]) => rule(host, context).map((verdict) => ({ Host: host.name, Check, ...verdict })),
+    ),
+  );
+  return [...ofHosts, ...nodeFindings(context.hosts.flatMap((host) => skepOf(host) ?? []))];
+}
+
+function access({ isRoot }: Host): readonly Verdict[] {
+  const message = "Only root can check the kernel, the firewall and the ways to other hosts";
+  return isRoot ? [] : [warning("no-root", message, "Run the check as root, or allow sudo without a password")];
+}
+
+function notLinux({ system }: Host): readonly Verdict[] {
+  return [
+    failure("not-linux", `A node needs Linux, and this host runs ${system}`, "Name a Linux host: ssh://USER@HOST"),
+  ];
+}

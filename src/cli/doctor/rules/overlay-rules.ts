@@ -1,0 +1,80 @@
+// Finds firewall rules that name the addresses of overlay networks. The host never sees these addresses, so such a rule
+// matches no task. See "Bridges of earlier releases" in docs/networks.md.
+import { contains, isSkepDevice, overlaps, prefixOf } from "../addresses.js";
+import type { Context, Host } from "../facts.js";
+import { failure, type Verdict, warning } from "../finding.js";
+import type { FirewallRule } from "./firewall-listings.js";
+
+export const uplinkSubnet = "169.254.202.0/30";
+/** What the host sees instead of a task that sends, and instead of a container behind a host port. */
+const taskAddress = "169.254.202.2";
+export const hostPortSubnet = "169.254.208.0/20";
+
+const sides = [
+  { side: "source", other: "destination", device: "inDevice", seen: taskAddress, flag: "-s" },
+  { side: "destination", other: "source", device: "outDevice", seen: hostPortSubnet, flag: "-d" },
+] as const;
+
+const rulesShownMax = 20;
+
+export function overlayRules(rules: readonly FirewallRule[], host: Host, context: Context): readonly Verdict[] {
+  const verdicts = sides.flatMap((side) => {
+    const successors = rules.filter((rule) => seesTasks(rule, side));
+    return rules.flatMap((rule) =>
+      successors.some((successor) => replaces(successor, rule, side)) ? [] : staleRule(rule, side, host, context),
+    );
+  });
+  const more = verdicts.length - rulesShownMax;
+  if (more <= 0) return verdicts;
+  const worstFirst = verdicts.toSorted((a, b) => a.Severity.localeCompare(b.Severity));
+  const rest = warning(
+    "rule-names-overlay",
+    `${more} more rules name overlay addresses`,
+    "Mend these, and check again",
+  );
+  return [...worstFirst.slice(0, rulesShownMax), rest];
+}
+
+type Side = (typeof sides)[number];
+
+function seesTasks(rule: FirewallRule, { side, device, seen }: Side): boolean {
+  return rule[side].length === 0 ? rule[device].includes("skep0") : rule[side].some((each) => overlaps(each, seen));
+}
+
+/** A rule that closes all overlay addresses needs a successor that does the same, not one for a single port. */
+function replaces(successor: FirewallRule, rule: FirewallRule, { side, other }: Side): boolean {
+  const isAsWide = successor[side].length > 0 || rule[side].every((each) => prefixOf(each) >= 24);
+  const hasSamePeers =
+    successor[other].length === 0 ||
+    (rule[other].length > 0 && rule[other].every((each) => successor[other].some((wide) => contains(wide, each))));
+  const hasSameEffect = successor.blocks === rule.blocks && successor.accepts === rule.accepts;
+  return isAsWide && hasSamePeers && hasSameEffect && [...rule.hooks].every((hook) => successor.hooks.has(hook));
+}
+
+function staleRule(rule: FirewallRule, { side, device, seen, flag }: Side, host: Host, context: Context): Verdict[] {
+  // A rule for another device never concerned tasks.
+  if (rule[device].length > 0 && !rule[device].some(isSkepDevice)) return [];
+  const isForward = rule.hooks.has("forward");
+  if (!(rule.blocks || rule.accepts) || !(isForward || (side === "source" && rule.hooks.has("input")))) return [];
+  const { routes = [] } = host;
+  const isReal = (range: string): boolean =>
+    routes.some(({ to, device: name }) => prefixOf(to) > 8 && !isSkepDevice(name) && contains(to, range));
+  // A wide rule that accepts is usually meant for real hosts. Before a swarm has networks, only its pool is known.
+  const closesWide = rule.blocks && isForward;
+  for (const range of rule[side].filter((each) => !isReal(each))) {
+    const network = context.overlays.find(({ subnet }) => (closesWide ? overlaps : contains)(subnet, range));
+    const pool = closesWide ? context.pools.find((each) => contains(range, each)) : undefined;
+    if (network === undefined && pool === undefined) continue;
+    const isLegacy = routes.some(({ to, device: name }) => name.startsWith("skn") && overlaps(to, range));
+    const what = network === undefined ? `the address pool ${pool}` : `the network ${network.name}`;
+    const effect = `${rule.blocks ? "block" : "accept"} its tasks${isLegacy ? " once their bridge is replaced" : ""}`;
+    const message = `The rule '${rule.text}' names ${what}, but does not ${effect}: the host sees no overlay addresses`;
+    const match =
+      side === "destination" && prefixOf(range) === 32
+        ? "-o skep0 -m conntrack --ctorigdstport PUBLISHED-PORT --ctdir ORIGINAL"
+        : `${flag} ${seen}${rule.blocks ? " -m conntrack --ctstate NEW" : ""}`;
+    const remedy = `Add the same rule beside it, with '${match}' instead of '${flag} ${range}'`;
+    return [(rule.blocks && network && !isLegacy ? failure : warning)("rule-names-overlay", message, remedy)];
+  }
+  return [];
+}

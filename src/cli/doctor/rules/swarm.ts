@@ -1,0 +1,92 @@
+// The rules for what the daemons know: the state of a node, and the managers' view of all nodes.
+import { plural } from "../../../base/index.js";
+import { managerErrorOf, type Node } from "../../../docker/index.js";
+import { type Host, hasFailed, type SkepFacts } from "../facts.js";
+import { type Finding, failure, ok, orOk, type Verdict, warning } from "../finding.js";
+
+const readLog = "Read the daemon's log on that host: journalctl -u skep";
+
+export function daemon({ skep }: Pick<Host, "skep">): readonly Verdict[] {
+  if (!hasFailed(skep)) return memberVerdicts(skep);
+  if (skep.isAbsent) return [ok("Skep does not run here")];
+  return [failure("daemon-silent", `Skep does not answer: ${skep.error}`, `Run the check as root. ${readLog}`)];
+}
+
+function memberVerdicts({ status, info, nodes }: SkepFacts): readonly Verdict[] {
+  const { Node: node, Swarm, Member } = status;
+  const problems: Verdict[] = [];
+  if (node.State === "locked") problems.push(failure("locked", "The node is locked", "Run: skep swarm unlock"));
+  if (node.State === "error" || node.State === "pending") {
+    const message = `The node takes no part in its swarm: ${info.Swarm.Error || node.State}`;
+    problems.push(failure("not-active", message, readLog));
+  }
+  if (Swarm !== undefined && Swarm.Leader === undefined) {
+    problems.push(
+      failure("no-leader", "The swarm has no leader", "Start managers until more than half of them answer"),
+    );
+  }
+  if (Member !== undefined && Member.Leader === undefined) {
+    const remedy = `Check that the managers run at ${Member.Managers.join(", ")}`;
+    problems.push(failure("no-session", "The node has no session with a manager", remedy));
+  }
+  // The node knows these before its manager does. An earlier release names them only among its warnings.
+  const network = [
+    ...new Set([...(node.NetworkWarnings ?? []), ...warningsOf(nodes.find(({ ID }) => ID === node.NodeID))]),
+  ];
+  problems.push(...network.map(networkFault));
+  for (const text of status.Warnings.filter((each) => !network.includes(each))) {
+    problems.push(warning("status-warning", text, "Follow this text, and look at: skep system status"));
+  }
+  if (Swarm?.Managers.Total === 2) {
+    const message = "Two managers are worse than one, because both must run";
+    problems.push(warning("two-managers", message, "Promote a third node, or demote one manager"));
+  }
+  const role = node.State === "inactive" ? "in no swarm" : node.IsManager ? "as a manager" : "as a worker";
+  const size = Swarm === undefined ? "" : ` of ${plural(Swarm.Nodes.Total, "node")}`;
+  return orOk(problems, `Skep ${node.Version} runs ${role}${size}`);
+}
+
+function warningsOf(node: Node | undefined): readonly string[] {
+  return (node?.Status.State !== "down" && node?.Description.Overlay?.Warnings) || [];
+}
+
+function networkFault(text: string): Verdict {
+  return failure("network-warning", text, "Follow this text. 'Node warnings' in docs/networks.md has more for each");
+}
+
+/** What the first manager among `daemons` knows of each node. The daemons have reported their own warnings. */
+export function nodeFindings(daemons: readonly SkepFacts[]): readonly Finding[] {
+  const asked = new Map(daemons.map((each) => [each.status.Node.NodeID, each]));
+  const nodes = daemons.find((each) => each.nodes.length > 0)?.nodes ?? [];
+  return nodes.flatMap((node) => {
+    const own = asked.get(node.ID);
+    const reported = own === undefined ? [] : memberVerdicts(own).map(({ Message }) => Message);
+    const Host = node.Description.Hostname || node.ID;
+    const verdicts = nodeVerdicts(node, Host).filter(({ Message }) => !reported.includes(Message));
+    const all = own === undefined ? orOk(verdicts, "The node is Ready, and reports no fault") : verdicts;
+    return all.map((verdict) => ({ Host, Check: "swarm" as const, ...verdict }));
+  });
+}
+
+function nodeVerdicts(node: Node, name: string): readonly Verdict[] {
+  const { Status, ManagerStatus, Description } = node;
+  if (Status.State !== "ready") {
+    const message = `The node is ${Status.State}${Status.Message ? `: ${Status.Message}` : ""}`;
+    const remedy = `Start its daemon and its engine. If the host is gone for good, run: skep node rm ${node.ID}`;
+    return [failure("node-not-ready", message, remedy)];
+  }
+  const problems = warningsOf(node).map(networkFault);
+  const { Missing, Notices = [] } = Description.Overlay ?? {};
+  if (Missing) {
+    const remedy = "Remove that cause, and restart the node's daemon";
+    problems.push(failure("no-overlay", `The node takes no part in overlay networks: ${Missing}`, remedy));
+  }
+  if (ManagerStatus?.Reachability === "unreachable") {
+    const message = `The manager is unreachable${managerErrorOf(node) ? `: ${managerErrorOf(node)}` : ""}`;
+    problems.push(
+      failure("manager-unreachable", message, `Open ${ManagerStatus.Addr}/tcp to the managers. ${readLog}`),
+    );
+  }
+  const drain = `Drain the node once: skep node update --availability drain ${name}`;
+  return [...problems, ...Notices.map((notice) => warning("legacy-bridge", notice, drain))];
+}

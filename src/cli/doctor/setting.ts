@@ -1,0 +1,63 @@
+// Finds the addresses, ports and subnets to check. The caller's word counts first, then the swarm's, then the default.
+import { parseCidr, splitHostPort } from "../../base/index.js";
+import { addressFacing } from "./addresses.js";
+import { type Context, type Host, type HostFacts, isMember, skepOf } from "./facts.js";
+import type { Target } from "./gather.js";
+
+export interface SettingOptions {
+  readonly tcpPort?: number | undefined;
+  readonly udpPort?: number | undefined;
+  /** The address pools of the swarm's overlay networks. */
+  readonly pools?: readonly string[] | undefined;
+  /** The engines may be in a Docker swarm, as during a move. */
+  readonly besideDockerSwarm?: boolean | undefined;
+}
+
+const defaults = { tcpPort: 2377, udpPort: 4789, pools: ["10.0.0.0/8"] };
+
+export function settingOf(
+  reached: readonly { readonly target: Target; readonly facts: HostFacts }[],
+  options: SettingOptions,
+): Omit<Context, "probes"> {
+  const daemons = reached.flatMap(({ facts }) => skepOf(facts) ?? []);
+  const cluster = daemons.find(({ info }) => info.Swarm.Cluster)?.info.Swarm.Cluster;
+  const managers = daemons.flatMap(({ info }) => info.Swarm.RemoteManagers ?? []);
+  const nodes = new Map(daemons.flatMap((each) => each.nodes).map((node) => [node.ID, node]));
+  const portOf = (address = ""): number | undefined => splitHostPort(address, 0)?.port || undefined;
+
+  const known = ({ target, facts }: (typeof reached)[number]): string | undefined =>
+    target.address || skepOf(facts)?.info.Swarm.NodeAddr || undefined;
+  const [first] = reached;
+  const login = first?.target.machine.ssh?.host ?? "";
+  const isLoginOwn = first?.facts.links.some(({ name, addresses }) => name !== "lo" && addresses.includes(login));
+  const faced = reached.map(known).find(Boolean) ?? (isLoginOwn ? login : first && addressFacing(first.facts));
+
+  const hosts = reached.map((each): Host => {
+    const { target, facts } = each;
+    const node = skepOf(facts)?.status.Node;
+    const address = known(each) ?? addressFacing(facts, faced);
+    const asManager = managers.find(({ NodeID }) => NodeID !== "" && NodeID === node?.NodeID);
+    return {
+      ...facts,
+      address,
+      dataPathAddress: nodes.get(node?.NodeID ?? "")?.Description.Overlay?.DataPathAddr || address,
+      tcpPort: options.tcpPort ?? portOf((asManager ?? managers[0])?.Addr) ?? defaults.tcpPort,
+      isManager: target.isManager ?? (!isMember(facts) || node?.IsManager === true || asManager !== undefined),
+    };
+  });
+
+  const networks = daemons.flatMap((each) => each.networks).filter(({ Driver }) => Driver === "overlay");
+  const subnets = networks.flatMap(({ Name = "", IPAM }) =>
+    (IPAM?.Config ?? []).flatMap(({ Subnet = "" }) =>
+      parseCidr(Subnet)?.bits === 32 ? [[Subnet, Name] as const] : [],
+    ),
+  );
+  return {
+    hosts,
+    udpPort:
+      options.udpPort ?? cluster?.DataPathPort ?? hosts.find(({ guard }) => guard)?.guard?.port ?? defaults.udpPort,
+    pools: [options.pools, cluster?.DefaultAddrPool].find((pools) => pools?.length) ?? defaults.pools,
+    overlays: [...new Map(subnets)].map(([subnet, name]) => ({ name, subnet })),
+    besideDockerSwarm: options.besideDockerSwarm ?? false,
+  };
+}

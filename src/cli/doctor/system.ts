@@ -1,0 +1,167 @@
+// The shell script that describes a host, and the reader of its output. Pure.
+import { parseOutput } from "../../base/index.js";
+import type { Disk, Link, Route, SystemFacts } from "./facts.js";
+
+const programNames = "ip bridge nft iptables iptables-restore nsenter conntrack rsync perl apt-get dnf";
+
+/**
+ * Its arguments are the folders whose disks count. The kernel's parts are tried in a network namespace that ends with
+ * the trial. A listing of legacy iptables would create the table, so the script looks for the table first.
+ */
+export const systemScript = String.raw`
+part() { name=$1; shift; out=$("$@" 2>/dev/null </dev/null) && printf '@@%s\n%s\n' "$name" "$out"; }
+trial() { printf '@@trial %s\n' "$1"; shift; unshare -n "$@" 2>&1 </dev/null >/dev/null || echo " "; }
+has() { command -v "$1" >/dev/null; }
+briefly() { if has timeout; then timeout 15 "$@"; else "$@"; fi; }
+legacy_filter() { ! grep -qs filter /proc/net/ip_tables_names || "$1" -w 5 -S; }
+part start date +%s
+part uid id -u
+part hostname uname -n
+part identity sh -c 'cat /proc/sys/kernel/random/boot_id && readlink /proc/self/ns/net'
+part system uname -s
+part kernel uname -r
+echo @@programs
+for name in ${programNames}; do has $name && echo $name; done
+part nft-version nft --version
+part conntrack cat /proc/sys/net/netfilter/nf_conntrack_count /proc/sys/net/netfilter/nf_conntrack_max
+part links ip -j -4 addr show
+part routes ip -j -4 route show table main
+echo @@ports
+cat /proc/net/tcp /proc/net/tcp6 2>/dev/null | sed -n 's/^ *[0-9]*: [0-9A-F]*:\(....\) [0-9A-F:]* 0A .*/\1 tcp/p' | sort -u
+cat /proc/net/udp /proc/net/udp6 2>/dev/null | sed -n 's/^ *[0-9]*: [0-9A-F]*:\(....\) .*/\1 udp/p' | sort -u
+if [ "$(id -u)" = 0 ]; then
+  if iptables --version 2>/dev/null | grep -q nf_tables; then
+    part iptables iptables -w 5 -S
+    part other-iptables legacy_filter iptables-legacy
+  elif has iptables; then
+    echo @@legacy
+    part iptables legacy_filter iptables
+    part other-iptables iptables-nft -S
+  fi
+  part nft nft -j -t list ruleset
+  part guard nft list chain ip skep c_guard
+  part peers nft list set ip skep peers
+  if has ip && has unshare; then
+    trial namespaces true
+    trial vxlan ip link add trial type vxlan id 1 dstport 4789
+    trial bridge ip link add trial type bridge
+    trial veth ip link add trial type veth peer name trial1
+    ! has nft || trial nftables nft 'add table ip t; add chain ip t c { type nat hook prerouting priority 0; }; add rule ip t c fib daddr type local ct state new dnat to numgen inc mod 1 map { 0 : 192.0.2.1 }'
+  fi
+fi
+[ ! -d /run/systemd/system ] || part synchronized briefly timedatectl show --property NTPSynchronized --value
+number=0
+for path; do
+  while [ ! -e "$path" ]; do path=$(dirname "$path"); done
+  part "disk $number" briefly df -Pk -- "$path"
+  part "inodes $number" briefly df -Pi -- "$path"
+  number=$((number + 1))
+done
+part end date +%s
+`;
+
+export interface SystemRun {
+  readonly stdout: string;
+  readonly folders: readonly string[];
+  /** The caller's clock before and after the script. */
+  readonly startedMs: number;
+  readonly endedMs: number;
+}
+
+/** Undefined: the script did not reach its end. */
+export function readSystem({ stdout, folders, startedMs, endedMs }: SystemRun): SystemFacts | undefined {
+  const parts = partsOf(stdout);
+  const text = (name: string): string | undefined => parts.get(name)?.trim();
+  const [start, end] = [Number(text("start")), Number(text("end"))];
+  if (!(start > 0 && end > 0)) return undefined;
+  const [count, max] = linesOf(text("conntrack")).map(Number);
+  const guardedPort = /udp dport (\d+) ip saddr != @peers/.exec(text("guard") ?? "")?.[1];
+  const peers = text("peers")?.match(/\d+(\.\d+){3}/g) ?? [];
+  return {
+    hostname: text("hostname") ?? "",
+    identity: text("identity") ?? "",
+    system: text("system") ?? "",
+    kernel: text("kernel") ?? "",
+    isRoot: text("uid") === "0",
+    programs: new Set(linesOf(text("programs"))),
+    nftVersion: /v(\d+(\.\d+)*)/.exec(text("nft-version") ?? "")?.[1],
+    trials: new Map(
+      [...parts].flatMap(([name, said]) =>
+        name.startsWith("trial ") ? [[name.slice("trial ".length), trialError(said)] as const] : [],
+      ),
+    ),
+    conntrack: count === undefined || max === undefined ? undefined : { count, max },
+    links: objectsIn<IpLink>(text("links"))?.flatMap(linkOf) ?? [],
+    routes: objectsIn<IpRoute>(text("routes"))?.flatMap(routeOf),
+    boundPorts: new Set(linesOf(text("ports")).map((line) => `${Number.parseInt(line, 16)}/${line.slice(-3)}`)),
+    iptables: text("iptables"),
+    otherIptables: text("other-iptables") ?? "",
+    isIptablesLegacy: parts.has("legacy"),
+    nft: text("nft"),
+    guard: guardedPort === undefined ? undefined : { port: Number(guardedPort), peers },
+    // `date` drops the fraction of a second.
+    clockAheadMs: [end * 1_000 - endedMs, (start + 1) * 1_000 - startedMs],
+    isClockSynchronized: parts.has("synchronized") ? text("synchronized") === "yes" : undefined,
+    disks: folders.flatMap((path, at) => diskOf(path, text(`disk ${at}`), text(`inodes ${at}`))),
+  };
+}
+
+function partsOf(stdout: string): ReadonlyMap<string, string> {
+  const [, ...pieces] = stdout.split(/^@@(.+)\n/m);
+  return new Map(pieces.flatMap((name, at) => (at % 2 === 0 ? [[name, pieces[at + 1] ?? ""] as const] : [])));
+}
+
+function linesOf(text = ""): readonly string[] {
+  return text.split("\n").filter((line) => line !== "");
+}
+
+/** A failed trial ends with a line of one blank, whatever it said before. */
+function trialError(said: string): string {
+  return /(^|\n) \n$/.test(said) ? (linesOf(said.trim())[0] ?? "it gave no reason") : "";
+}
+
+function objectsIn<T>(text: string | undefined): readonly T[] | undefined {
+  if (text === undefined) return undefined;
+  try {
+    const list = parseOutput("ip", text) ?? [];
+    return Array.isArray(list) ? list.filter((each) => typeof each === "object" && each !== null) : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+interface IpLink {
+  readonly ifname?: string;
+  readonly mtu?: number;
+  readonly addr_info?: readonly { readonly local?: string }[];
+}
+
+function linkOf({ ifname, mtu = 0, addr_info = [] }: IpLink): readonly Link[] {
+  return ifname === undefined ? [] : [{ name: ifname, mtu, addresses: addr_info.flatMap(({ local }) => local ?? []) }];
+}
+
+interface IpRoute {
+  readonly dst?: string;
+  readonly dev?: string;
+  readonly prefsrc?: string;
+  readonly nexthops?: readonly { readonly dev?: string }[];
+}
+
+/** A route without a device, such as a blackhole, leads to no real host. */
+function routeOf({ dst, dev, prefsrc, nexthops }: IpRoute): readonly Route[] {
+  const device = dev ?? nexthops?.[0]?.dev;
+  if (typeof dst !== "string" || device === undefined) return [];
+  const to = dst === "default" ? "0.0.0.0/0" : dst.includes("/") ? dst : `${dst}/32`;
+  return [{ to, device, ...(prefsrc !== undefined && { source: prefsrc }) }];
+}
+
+/** The name of a file system and its mount point may contain blanks. */
+const dfLine = /\s(\d+)\s+\d+\s+(-?\d+)\s+(?:\d+%|-)\s+(\/.*)$/;
+
+function diskOf(path: string, blocks = "", inodes = ""): readonly Disk[] {
+  const [, , freeKib, mount] = dfLine.exec(blocks) ?? [];
+  const [, allInodes, freeInodes] = dfLine.exec(inodes) ?? [];
+  if (mount === undefined) return [];
+  const freeBytes = Math.max(0, Number(freeKib)) * 1024;
+  return [{ path, mount, freeBytes, freeInodes: Number(allInodes) > 0 ? Number(freeInodes) : undefined }];
+}
