@@ -7,6 +7,7 @@ import type {
   Explanation,
   OverviewChange,
   Planned,
+  PlannedRebalance,
   SystemStatus,
   TaskOutput,
   Usage,
@@ -78,6 +79,7 @@ export interface Insight {
     wish: { readonly node: string; readonly spec: NodeSpec },
     nowMs: number,
   ): Promise<DrainPlan>;
+  planRebalance(view: View, serviceIds: readonly string[], nowMs: number): Promise<PlannedRebalance>;
   /** For one reader. `changes` first gives all rows, and then the rows that changed since its last call. */
   overview(control: Control): { changes(nowMs: number): Iterable<OverviewChange> };
 }

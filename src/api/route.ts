@@ -53,6 +53,7 @@ export const actions = {
   forget: "forgotten",
   dismiss: "warning dismissed",
   move: "move requested",
+  rebalance: "rebalance requested",
   "cancel-move": "move cancelled",
   "remove-copies": "copy removed",
   "prune-volumes": "volumes pruned",

@@ -98,6 +98,7 @@ export const swarmSpec = table("swarm.Spec", {
   TaskDefaults: struct("taskDefaults", taskDefaults),
   EncryptionConfig: struct("encryption", encryption),
   DataPolicy: omitEmptyText("dataPolicy", skepOnly),
+  Rebalance: omitEmptyText("rebalance", skepOnly),
 });
 export type SwarmSpec = JsonOf<typeof swarmSpec>;
 
@@ -141,6 +142,7 @@ function decodeUpdate(from: Reader, { stored, nodes }: CurrentSwarm): ClusterSpe
     // An upgraded swarm shows a policy without storing it, and clients send it back.
     dataPolicy:
       !dataPolicy || dataPolicy === (stored?.dataPolicy ?? upgradedDataPolicy) ? stored?.dataPolicy : dataPolicy,
+    rebalance: asked.rebalance || stored?.rebalance,
   };
 }
 

@@ -46,6 +46,7 @@ export {
   type PayloadVersion,
   type Rotation,
 } from "./payload.js";
+export type * from "./rebalance.js";
 export type { ConfigReference, FileTarget, SecretReference } from "./references.js";
 export * from "./service.js";
 export * from "./service-spec.js";

@@ -20,6 +20,7 @@ import {
 } from "./members/index.js";
 import { Mover } from "./mover/index.js";
 import { Enforcer, Orchestrator, Reaper } from "./orchestrator/index.js";
+import { Rebalancer } from "./rebalancer/index.js";
 import { ServiceMetrics } from "./service-metrics.js";
 import { Archives, Copier, TransferJobs } from "./transfer/index.js";
 import { UsageCollector } from "./usage/index.js";
@@ -93,6 +94,7 @@ export class LeaderRuntime {
       dispatcher: this.dispatcher,
       enforcer: new Enforcer(modulesOf("enforcer")),
       mover: this.mover,
+      rebalancer: new Rebalancer(modulesOf("rebalancer")),
       reaper: new Reaper(modulesOf("reaper")),
       versions: new VersionReaper(modulesOf("versions")),
       logins: new LoginRefresher({ ...modulesOf("logins"), logins: this.control.logins }),

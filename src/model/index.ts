@@ -51,6 +51,7 @@ export type { LogPart, LogSelector, SwarmLine } from "./swarm-logs.js";
 export * from "./task.js";
 export * from "./task-names.js";
 export { expandContainer, expandSource, type TemplateFacts } from "./templates.js";
+export * from "./trial.js";
 export * from "./underlay.js";
 export { usagePeriodMs, usageTasksMax } from "./usage.js";
 export { clusterName, validateCluster } from "./validation/cluster.js";

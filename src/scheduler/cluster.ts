@@ -2,9 +2,11 @@
 // keep it up to date. A change only names a row: the scheduler then reads that row as it is now.
 
 import { invariant } from "../base/index.js";
-import { type Task, TaskState } from "../gen/skep/v1/objects.js";
+import { type Service, type Task, TaskState } from "../gen/skep/v1/objects.js";
 import { hasLocalMounts, isOnNode, isTerminal, isWanted, stateOf, statusAtMs } from "../model/index.js";
 import { type RowChange, revisionId, taskSpecOf, type View } from "../store/index.js";
+import { homesOf } from "./affinity/census.js";
+import { RuleIndex } from "./affinity/rule-index.js";
 import { failureTtlMs } from "./decide/failures.js";
 import { activeFilters } from "./decide/filters.js";
 import type { Needs } from "./decide/needs.js";
@@ -33,6 +35,7 @@ export class ClusterState {
   /** Tasks whose placement is being written and not committed yet. */
   readonly inFlight = new Set<string>();
   readonly #view: View;
+  #rules: RuleIndex;
   readonly #onStarted: (taskId: string) => void;
   /** What tasks ask, by service and revision. */
   readonly #requirements = new Map<string, Requirements>();
@@ -43,6 +46,7 @@ export class ClusterState {
   /** `onStarted` is called for each task with local mounts that has started. */
   constructor(view: View, onStarted: (taskId: string) => void = () => undefined) {
     this.#view = view;
+    this.#rules = new RuleIndex(view);
     this.#onStarted = onStarted;
   }
 
@@ -51,7 +55,8 @@ export class ClusterState {
    * iterators allow that: they pass every row that is there throughout.
    */
   *rebuild(nowMs: number): Generator<void, void> {
-    this.nodes = new NodeSet();
+    this.nodes = new NodeSet((serviceId) => homesOf(this.#view, serviceId));
+    this.#rules = new RuleIndex(this.#view);
     this.pending = new Pending();
     this.preassigned.clear();
     this.localDataQueue.clear();
@@ -61,6 +66,10 @@ export class ClusterState {
     this.#failed = new Set();
     for (const node of this.#view.table("node").all()) {
       this.nodes.put(node);
+      yield;
+    }
+    for (const { id } of this.#view.table("service").all()) {
+      this.#noteRules(id);
       yield;
     }
     for (const task of this.#view.table("task").all()) {
@@ -77,9 +86,9 @@ export class ClusterState {
       if (change.table === "node") this.#noteNode(change.id);
       else if (change.table === "task") this.#noteTask(change.id, change.row, change.previous);
       else if (change.table === "revision" && change.row === undefined) this.#forgetRevision(change.id);
-      else if (change.table === "volume") this.localDataQueue.wake(change.id);
+      else if (change.table === "volume") this.#noteVolume(change.id, change.row?.home !== change.previous?.home);
       else if (change.table === "service" && change.row?.revision !== change.previous?.revision)
-        this.localDataQueue.wake(change.id);
+        this.#noteService(change.id, change.row, change.previous);
       else if (change.table === "cluster") this.localDataQueue.wakeAll();
     }
   }
@@ -103,8 +112,50 @@ export class ClusterState {
   }
 
   groupOf(task: Task): Group {
-    const { needs, filters } = this.#requirementsOf(task);
+    const plain = this.#requirementsOf(task);
+    const needs = this.#rules.apply(plain.needs, task.serviceId, this.nodes.census);
+    const filters = needs === plain.needs ? plain.filters : activeFilters(needs);
     return { serviceId: task.serviceId, key: revisionId(task.serviceId, task.revision), needs, filters };
+  }
+
+  /** Tries the waiting tasks again whose rules name a service that has got or lost a task. */
+  wakeAffected(): void {
+    const { changed } = this.nodes.census;
+    if (changed.size === 0) return;
+    const affected = new Set([...changed].flatMap((id) => this.#rules.concernedBy(id)));
+    changed.clear();
+    for (const id of affected) this.localDataQueue.wake(id);
+    this.preassigned.wakeServices(affected);
+    for (const groups of [...this.pending.blocked()]) {
+      // Groups with rules share a set only with groups of the same service.
+      const [sample] = groups;
+      if (sample?.needs.affinity && affected.has(sample.serviceId))
+        for (const group of [...groups]) this.pending.wake(group);
+    }
+  }
+
+  #noteVolume(id: string, hasNewHome: boolean): void {
+    this.localDataQueue.wake(id);
+    if (hasNewHome) this.nodes.census.forgetAll();
+  }
+
+  #noteService(id: string, row: Service | undefined, previous: Service | undefined): void {
+    this.localDataQueue.wake(id);
+    this.nodes.census.forget(id);
+    this.#noteRules(id, row && previous ? undefined : (row ?? previous)?.name);
+  }
+
+  /** Gives waiting tasks the rules that hold now. `name`: present if the service was created or removed. */
+  #noteRules(id: string, name?: string): void {
+    const before = this.#rules.concernedBy(id, name);
+    if (!this.#rules.sync(id) && name === undefined) return;
+    for (const serviceId of new Set([...before, ...this.#rules.concernedBy(id, name)])) {
+      const waiting = [...this.#view.table("task").by("service", serviceId)].filter(
+        (task) => isSchedulable(task) && !this.inFlight.has(task.id),
+      );
+      for (const task of waiting) this.#removeWaiting(task.id);
+      for (const task of waiting) this.#syncTask(task.id, task);
+    }
   }
 
   #noteNode(id: string): void {

@@ -1,9 +1,20 @@
 // Answers without writing anything: why nodes refuse a task, and where tasks that do not exist yet would go. Pure.
 
-import type { Node, Task } from "../gen/skep/v1/objects.js";
+import type { Node, Service, Task } from "../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
 import { hasLocalMounts, isOnNode, isWanted } from "../model/index.js";
-import { dataUserForSpec, dataUserOf, revisionId, taskSpecOf, type View } from "../store/index.js";
+import {
+  dataUserForSpec,
+  dataUserOf,
+  networkIdsOf,
+  revisionId,
+  specOf,
+  taskSpecOf,
+  type View,
+} from "../store/index.js";
+import { censusOf } from "./affinity/census.js";
+import { ruleIndexOf } from "./affinity/rule-index.js";
+import { besideOwnSlot, replacingOn } from "./affinity/slot.js";
 import { ClusterState } from "./cluster.js";
 import { activeFilters, countRejections, explain, type RejectionCount } from "./decide/filters.js";
 import type { Needs, PlacementRequest } from "./decide/needs.js";
@@ -14,19 +25,27 @@ import { decideDataPlacement, nothingFound } from "./homes/placement.js";
 import type { DataWait, Obstacle } from "./homes/waits.js";
 import { needsWithNetworks } from "./networks.js";
 
-/** The needs of a spec's tasks, whether the service exists yet or not. */
+/** The needs of a spec's tasks, whether the service exists yet or not. `census`: where affinity finds other tasks. */
 export function placementRequest(
   view: View,
   serviceId: string,
   spec: ServiceSpec,
   networkIds: readonly string[],
+  census = censusOf(view),
 ): PlacementRequest {
-  return { serviceId, needs: needsWithNetworks(view, spec, networkIds) };
+  return { serviceId, needs: ruleIndexOf(view).apply(needsWithNetworks(view, spec, networkIds), serviceId, census) };
+}
+
+/** The group of a service's new tasks. Its rules follow the changes of `nodes`. */
+export function groupOfService(view: View, service: Service, nodes: NodeSet): Group {
+  const spec = specOf(view, service);
+  const request = placementRequest(view, service.id, spec, networkIdsOf(view, spec), nodes.census);
+  return { ...request, key: revisionId(service.id, service.revision), filters: activeFilters(request.needs) };
 }
 
 /** The needs of an existing task. */
 export function placementRequestOfTask(view: View, task: Task): PlacementRequest {
-  return placementRequest(view, task.serviceId, taskSpecOf(view, task), task.networkIds);
+  return besideOwnSlot(view, placementRequest(view, task.serviceId, taskSpecOf(view, task), task.networkIds), task);
 }
 
 /**
@@ -39,7 +58,7 @@ export function nodeInfoOf(view: View, node: Node, known: Map<string, Needs> = n
     const { id: taskId, serviceId, assignedGeneric: generic } = task;
     if (!isOnNode(task)) continue;
     const key = revisionId(serviceId, task.revision);
-    const needs = known.get(key) ?? placementRequestOfTask(view, task).needs;
+    const needs = known.get(key) ?? needsWithNetworks(view, taskSpecOf(view, task), task.networkIds);
     known.set(key, needs);
     info.add({ taskId, serviceId, needs, generic, isActive: isWanted(task) });
   }
@@ -91,6 +110,8 @@ export interface PlannedTask {
   readonly networkIds: readonly string[];
   /** Absent: the task's data is not considered. */
   readonly slot?: number;
+  /** The node of the task that keeps running until this task replaces it. */
+  readonly beside?: Node | undefined;
 }
 
 export type PlannedPlacement =
@@ -140,13 +161,15 @@ function groupAdjacent(tasks: readonly PlannedTask[]): readonly (readonly Planne
 function placeRun(view: View, run: readonly PlannedTask[], nodes: NodeSet, nowMs: number): readonly PlannedPlacement[] {
   const [first] = run;
   if (first === undefined) return [];
-  const request = placementRequest(view, first.serviceId, first.spec, first.networkIds);
+  const request = placementRequest(view, first.serviceId, first.spec, first.networkIds, nodes.census);
   const key = revisionId(first.serviceId, first.revision);
-  const group = { ...request, key, filters: activeFilters(request.needs) };
-  if (!hasLocalMounts(first.spec)) return placeIgnoringData(run, group, nodes, nowMs);
+  const shared = { ...request, key, filters: activeFilters(request.needs) };
+  const isOneByOne = hasLocalMounts(first.spec) || (first.beside && request.needs.affinity);
+  if (!isOneByOne) return placeIgnoringData(run, shared, nodes, nowMs);
   return run.flatMap((task): readonly PlannedPlacement[] => {
-    const { taskId, serviceId, slot, spec } = task;
-    if (slot === undefined) return placeIgnoringData([task], group, nodes, nowMs);
+    const { taskId, serviceId, slot, spec, beside } = task;
+    const group = replacingOn(shared, beside ? [beside] : []);
+    if (slot === undefined || !hasLocalMounts(spec)) return placeIgnoringData([task], group, nodes, nowMs);
     const user = dataUserForSpec(view, { serviceId, slot }, spec);
     const decision = decideDataPlacement(user, { view, nodes, group, findings: nothingFound, nowMs });
     if (decision.kind === "wait")

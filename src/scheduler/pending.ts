@@ -8,6 +8,8 @@ export interface PendingGroup extends Group {
   readonly tasks: Set<string>;
   /** The task that each one replaces, if any. */
   replaces: Map<string, string> | undefined;
+  /** The node for which a rebalance made a task, until that node was tried. */
+  targets: Map<string, string> | undefined;
   /** The tasks whose wait reason was written, and the reason. */
   reported: { readonly taskIds: Set<string>; readonly reason: string } | undefined;
   /** Whether a try could find a node: a task came, or a node got better. */
@@ -51,13 +53,14 @@ export class Pending {
     let group = this.#groups.get(key);
     if (group === undefined) {
       const { serviceId, needs, filters } = make();
-      const state = { replaces: undefined, reported: undefined, isQueued: false, isBlocked: false };
+      const state = { replaces: undefined, targets: undefined, reported: undefined, isQueued: false, isBlocked: false };
       group = { serviceId, key, needs, filters, tasks: new Set(), ...state };
       this.#groups.set(key, group);
     }
     group.tasks.add(task.id);
     const replaces = task.restart?.replaces ?? "";
     if (replaces !== "") group.replaces = (group.replaces ?? new Map<string, string>()).set(task.id, replaces);
+    if (task.targetNodeId) group.targets = (group.targets ?? new Map<string, string>()).set(task.id, task.targetNodeId);
     this.#groupOf.set(task.id, group);
     this.wake(group);
   }
@@ -69,6 +72,7 @@ export class Pending {
     group.tasks.delete(taskId);
     group.reported?.taskIds.delete(taskId);
     group.replaces?.delete(taskId);
+    group.targets?.delete(taskId);
     if (group.tasks.size > 0) return;
     this.#groups.delete(group.key);
     this.#unblock(group);

@@ -60,6 +60,11 @@ export class Preassigned {
     if (this.#byNode.has(nodeId)) this.#queued.add(nodeId);
   }
 
+  wakeServices(serviceIds: ReadonlySet<string>): void {
+    for (const [nodeId, tasks] of this.#byNode)
+      for (const { serviceId } of tasks.values()) if (serviceIds.has(serviceId)) this.#queued.add(nodeId);
+  }
+
   /**
    * Asks at most `budget` nodes. A confirmed task is counted on its node at once. An unknown node is asked again when
    * it appears.

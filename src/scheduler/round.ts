@@ -3,8 +3,10 @@
 
 import { type Task, WaitStage } from "../gen/skep/v1/objects.js";
 import { dataUserOf, type View } from "../store/index.js";
+import { besideOwnSlot } from "./affinity/slot.js";
 import type { ClusterState } from "./cluster.js";
-import { type Placement, place, placeBesideReplaced, reserveOnNode } from "./decide/place.js";
+import { passesAll } from "./decide/filters.js";
+import { type Group, type Placement, place, placeBesideReplaced, reserveOnNode } from "./decide/place.js";
 import { decideDataPlacement, type Findings } from "./homes/placement.js";
 import type { PendingGroup } from "./pending.js";
 import type { Refused } from "./preassigned.js";
@@ -22,10 +24,12 @@ export class Round {
   readonly reported: ReasonUpdate[] = [];
   /** Tasks that their given nodes or their homes refuse. */
   readonly refused: Refused[] = [];
+  readonly #view: View;
   readonly #cluster: ClusterState;
   readonly #reasons: Reasons;
 
-  constructor(cluster: ClusterState, reasons: Reasons) {
+  constructor(view: View, cluster: ClusterState, reasons: Reasons) {
+    this.#view = view;
     this.#cluster = cluster;
     this.#reasons = reasons;
     reasons.forget();
@@ -43,9 +47,10 @@ export class Round {
   }
 
   /** Sends a task with local mounts to its data, lets it wait, or leaves it to its group. */
-  decideLocalDataTask(view: View, task: Task, findings: Findings, nowMs: number): void {
+  decideLocalDataTask(task: Task, findings: Findings, nowMs: number): void {
     const { nodes, localDataQueue } = this.#cluster;
-    const group = this.#cluster.groupOf(task);
+    const view = this.#view;
+    const group = besideOwnSlot(view, this.#cluster.groupOf(task), task);
     const decision = decideDataPlacement(dataUserOf(view, task), { view, nodes, group, task, findings, nowMs });
     localDataQueue.decided(task.id, decision);
     if (decision.kind === "anywhere") return this.#cluster.enqueue(task);
@@ -58,15 +63,58 @@ export class Round {
 
   /** Places a share of a group. A group with more to place has its next turn after the others. */
   decide(group: PendingGroup, nowMs: number): void {
-    const { nodes, pending } = this.#cluster;
+    const { pending } = this.#cluster;
+    if (this.#placeOnTargets(group) + this.#placeReplacements(group, nowMs) > 0)
+      return group.tasks.size > 0 ? pending.wake(group) : undefined;
     const tried = first(group.tasks, Math.min(turnMax, roundMax - this.assignments.length));
-    const among = this.#cluster.preferredNodes(tried[0] ?? "");
-    const placements = among ? [...place(nodes, { ...group, among }, tried, nowMs)] : [];
-    if (placements.length < tried.length)
-      placements.push(...place(nodes, group, tried.slice(placements.length), nowMs));
+    const placements = this.#place(group, tried, nowMs);
     for (const placement of placements) this.#assign(placement, group);
     if (placements.length < tried.length && this.#placeBeside(group) === 0) this.#block(group);
     else if (group.tasks.size > 0) pending.wake(group);
+  }
+
+  #place(group: Group, taskIds: readonly string[], nowMs: number): readonly Placement[] {
+    const { nodes } = this.#cluster;
+    const among = this.#cluster.preferredNodes(taskIds[0] ?? "");
+    const placements = among ? [...place(nodes, { ...group, among }, taskIds, nowMs)] : [];
+    if (placements.length < taskIds.length)
+      placements.push(...place(nodes, group, taskIds.slice(placements.length), nowMs));
+    return placements;
+  }
+
+  /** A task that its target refuses is placed like any other, because its old task may have stopped. Returns how many. */
+  #placeOnTargets(group: PendingGroup): number {
+    const { nodes } = this.#cluster;
+    const targets = group.targets ?? [];
+    group.targets = undefined;
+    let placed = 0;
+    for (const [taskId, nodeId] of targets) {
+      const info = nodes.get(nodeId);
+      if (info === undefined || !passesAll(info, this.#groupOfTask(group, taskId))) continue;
+      this.#assign(reserveOnNode(nodes, group, taskId, info), group);
+      placed += 1;
+    }
+    return placed;
+  }
+
+  /** Places the tasks one by one whose rules must not count the task that they replace. Returns how many. */
+  #placeReplacements(group: PendingGroup, nowMs: number): number {
+    if (group.needs.affinity === undefined) return 0;
+    let placed = 0;
+    for (const taskId of [...(group.replaces?.keys() ?? [])]) {
+      if (placed >= turnMax) break;
+      const own = this.#groupOfTask(group, taskId);
+      const [placement] = own === group ? [] : this.#place(own, [taskId], nowMs);
+      if (placement === undefined) continue;
+      this.#assign(placement, group);
+      placed += 1;
+    }
+    return placed;
+  }
+
+  #groupOfTask(group: Group, taskId: string): Group {
+    const task = this.#view.table("task").get(taskId);
+    return task === undefined ? group : besideOwnSlot(this.#view, group, task);
   }
 
   /** Places tasks that only the limit of replicas refuses on the nodes of the tasks they replace. Returns how many. */
@@ -75,7 +123,7 @@ export class Round {
     let placed = 0;
     for (const [taskId, replacedId] of [...group.replaces]) {
       if (placed >= turnMax) break;
-      const placement = placeBesideReplaced(this.#cluster.nodes, group, taskId, replacedId);
+      const placement = placeBesideReplaced(this.#cluster.nodes, this.#groupOfTask(group, taskId), taskId, replacedId);
       if (placement === undefined) continue;
       this.#assign(placement, group);
       placed += 1;

@@ -12,6 +12,7 @@ import {
   type Transaction,
   type View,
 } from "../store/index.js";
+import { Recheck } from "./affinity/recheck.js";
 import { ClusterState } from "./cluster.js";
 import { passesAll } from "./decide/filters.js";
 import { Locator } from "./homes/locator.js";
@@ -98,6 +99,7 @@ export class Scheduler implements ControlLoop {
     this.#sliceBegan = this.#modules.clock.monotonic();
     for (;;) {
       this.#wakeBlocked();
+      this.#cluster.wakeAffected();
       if (this.#cluster.stale.size > 0) await this.#shutDownStale();
       if (this.#locator.hasWork) await this.#pipelineWrite(this.#locator.step());
       const { pending, preassigned, localDataQueue } = this.#cluster;
@@ -139,7 +141,7 @@ export class Scheduler implements ControlLoop {
     for (const groups of [...pending.blocked()]) {
       const [sample] = groups;
       if (sample === undefined) continue;
-      const filters = sample.filters.filter((filter) => filter.name !== "max replicas");
+      const filters = sample.filters.filter(({ name }) => name !== "max replicas" && name !== "affinity");
       const unblocks = infos.length > freedMax || infos.some((info) => passesAll(info, { ...sample, filters }));
       if (unblocks) for (const group of [...groups]) pending.wake(group);
     }
@@ -147,7 +149,7 @@ export class Scheduler implements ControlLoop {
 
   #decide(): Round {
     const { pending, preassigned } = this.#cluster;
-    const round = new Round(this.#cluster, this.#reasons);
+    const round = new Round(this.#modules.store, this.#cluster, this.#reasons);
     this.#decideLocalDataTasks(round);
     if (preassigned.hasQueued) round.confirmPreassigned();
     while (!round.isFull && !this.#isSliceOver) {
@@ -164,7 +166,7 @@ export class Scheduler implements ControlLoop {
     while (localDataQueue.hasQueued && !round.isFull && !this.#isSliceOver) {
       const task = store.table("task").get(localDataQueue.nextQueued());
       if (task === undefined || !isSchedulable(task)) continue;
-      round.decideLocalDataTask(store, task, (data) => this.#locator.find(data, task), clock.now());
+      round.decideLocalDataTask(task, (data) => this.#locator.find(data, task), clock.now());
     }
     this.#locator.ask();
   }
@@ -186,7 +188,7 @@ export class Scheduler implements ControlLoop {
     for (const { inputs, info } of assignments) inputs?.findings.forEach((_, id) => this.#locator.expect(id, info.id));
     try {
       await Promise.all([
-        this.#update(assignments, (tx, assignment) => assign(tx, assignment, now, warnings)),
+        this.#assign(assignments, now, warnings),
         this.#update(refused, (tx, { taskId, reason }) => explainWait(tx, taskId, reason, now)),
         ...reported.map((each) => this.#writeReason(each, now)),
       ]);
@@ -195,6 +197,14 @@ export class Scheduler implements ControlLoop {
     } finally {
       for (const { taskId } of assignments) this.#cluster.finishWrite(taskId);
     }
+  }
+
+  async #assign(assignments: readonly Assignment[], now: WallTime, warnings: DataWarning[]): Promise<void> {
+    if (assignments.length === 0) return;
+    await this.#modules.writer.update((tx) => {
+      const recheck = new Recheck(tx);
+      for (const assignment of assignments) assign(tx, assignment, now, { warnings, recheck });
+    });
   }
 
   #warn({ volume, message }: DataWarning): void {

@@ -4,6 +4,7 @@ import type { WallTime } from "../base/index.js";
 import { type Task, TaskState, WaitStage } from "../gen/skep/v1/objects.js";
 import { isResponsive, isWanted, managerStatus, predecessorWait, stateOf } from "../model/index.js";
 import { predecessorOf, type Transaction } from "../store/index.js";
+import { Recheck } from "./affinity/recheck.js";
 import type { Needs } from "./decide/needs.js";
 import { acceptsTasks, isOnlyPaused } from "./decide/node-info.js";
 import type { Placement } from "./decide/place.js";
@@ -18,13 +19,19 @@ export interface Assignment extends Placement {
 }
 
 /**
- * PENDING → ASSIGNED, together with the homes of the task's data. If the task, its node or a home changed meanwhile,
+ * PENDING → ASSIGNED, together with the homes of the task's data. If the task, its node, a home or a task that a rule names changed meanwhile,
  * nothing is written and the result is false. `warnings` gets the data that the task starts without.
  */
-export function assign(tx: Transaction, assignment: Assignment, now: WallTime, warnings: DataWarning[] = []): boolean {
+export function assign(
+  tx: Transaction,
+  assignment: Assignment,
+  now: WallTime,
+  { warnings, recheck } = { warnings: [] as DataWarning[], recheck: new Recheck(tx) },
+): boolean {
   const task = tx.table("task").get(assignment.taskId);
   if (task === undefined || !isSchedulable(task) || !stillAccepts(tx, assignment)) return false;
-  const { inputs, info } = assignment;
+  const { inputs, info, needs } = assignment;
+  if (!recheck.allows(task, needs, info.id)) return false;
   if (inputs !== undefined) {
     if (!isDecisionCurrent(tx, task, inputs)) return false;
     warnings.push(...recordHomes(tx, task, info.node, inputs, now));
@@ -45,6 +52,7 @@ export function assign(tx: Transaction, assignment: Assignment, now: WallTime, w
       appliedAt: now,
     },
   });
+  recheck.placed(task, info.id);
   return true;
 }
 

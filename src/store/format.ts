@@ -18,6 +18,7 @@ export const newestLevel = 3;
  */
 export const additions = {
   "cluster.spec.dataPolicy": 3,
+  "cluster.spec.rebalance": 3,
   "cluster.rootCa.rotation": 2,
   "node.spec.allow": 2,
   "node.description.overlay": 2,
@@ -26,6 +27,7 @@ export const additions = {
   "service.endpoint.ports.hostIp": 2,
   "service.notes": 3,
   "service.autoscaledReplicas": 3,
+  "service.rebalance": 3,
   "revision.spec.task.container.shmSize": 2,
   "revision.spec.task.container.hostAccess": 2,
   "revision.spec.task.container.secrets": 2,
@@ -34,6 +36,7 @@ export const additions = {
   "revision.spec.showsTopLevelNetworks": 3,
   "task.status.ports.hostIp": 2,
   "task.outage": 3,
+  "task.targetNodeId": 3,
   "network.spec": 2,
   "network.allocation": 2,
   "network.removedAt": 2,

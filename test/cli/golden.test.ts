@@ -16,9 +16,9 @@ function withOwnHeartbeat(help: string): string {
   return help.replace(/(--dispatcher-heartbeat [^-]*\(default\s+)5s/, "$11s");
 }
 
-/** Docker has no such flag. */
+/** Docker has no such flags. */
 function withoutDataPolicy(help: string): string {
-  return help.replace(/ +--data-policy [^)]*\)\n/, "");
+  return help.replace(/ +--(data-policy|rebalance) [^)]*\)\n/g, "");
 }
 
 describe("skep sends the same requests and prints the same output as docker", () => {
@@ -117,14 +117,15 @@ const ours: Readonly<Record<string, readonly string[]>> = {
     "explain Explain why a service has not converged, and suggest fixes",
     "history Show the stored revisions of a service's configuration",
     "plan Show what 'service update' with the same flags would do, without doing it",
+    "rebalance Move the fewest tasks that spread services evenly again",
     "stats Show the resource usage of all services, or of the named services' tasks",
   ],
   "service create": [
     "--plan Show what would happen, without doing it",
     ...linesOf({ ...skepFlags, ...swapFlags, ...labelFlags, ...accessCreateFlags }),
   ],
-  "swarm init": linesOf({ "data-policy": specFlags["data-policy"] }),
-  "swarm update": linesOf({ "data-policy": specFlags["data-policy"] }),
+  "swarm init": linesOf({ "data-policy": specFlags["data-policy"], rebalance: specFlags.rebalance }),
+  "swarm update": linesOf({ "data-policy": specFlags["data-policy"], rebalance: specFlags.rebalance }),
   "service update": linesOf({ ...skepFlags, ...swapFlags, ...labelFlags, ...accessUpdateFlags }),
   "service rollback": [
     "--to uint Revision to roll back to, see 'skep service history' (default the previous revision)",

@@ -12,6 +12,7 @@ import { networkRoutes } from "./networks.js";
 import { nodeRoutes } from "./nodes.js";
 import { overviewRoutes } from "./overview.js";
 import { payloadRoutes } from "./payloads.js";
+import { rebalanceRoutes } from "./rebalance.js";
 import { registryRoutes } from "./registries.js";
 import { rotationRoutes } from "./rotations.js";
 import { serviceRoutes } from "./services.js";
@@ -32,6 +33,7 @@ export const routes: readonly Route[] = [
   ...nodeRoutes,
   ...serviceRoutes,
   ...historyRoutes,
+  ...rebalanceRoutes,
   ...taskRoutes,
   ...logRoutes,
   ...execRoutes,

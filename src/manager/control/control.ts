@@ -10,6 +10,7 @@ import { Networks } from "./networks.js";
 import { Nodes } from "./nodes.js";
 import { Payloads } from "./payloads/payloads.js";
 import { Rotations } from "./payloads/rotations.js";
+import { Rebalances } from "./rebalances.js";
 import { Services } from "./services.js";
 import { VolumeRecords } from "./volumes/records.js";
 import { confirmLeaderOnError, Writes } from "./write.js";
@@ -34,6 +35,7 @@ export class Control {
   readonly nodes: Nodes;
   readonly networks: Networks;
   readonly payloads: Payloads;
+  readonly rebalances: Rebalances;
   readonly rotations: Rotations;
   readonly volumeRecords: VolumeRecords;
   readonly cluster: ClusterControl;
@@ -53,6 +55,7 @@ export class Control {
     this.nodes = new Nodes(parts, managerStatuses);
     this.networks = new Networks(parts);
     this.payloads = new Payloads(parts);
+    this.rebalances = new Rebalances(parts);
     this.rotations = new Rotations(parts);
     this.volumeRecords = new VolumeRecords(parts);
     this.cluster = new ClusterControl(parts);

@@ -33,7 +33,8 @@ function requireValidLabels(view: View, asked: ServiceSpec): void {
   }
 }
 
-export function requireStorableCluster(view: View, { dataPolicy }: ClusterSpec): void {
+export function requireStorableCluster(view: View, { dataPolicy, rebalance }: ClusterSpec): void {
+  if (rebalance) requireWritable(view, "cluster.spec.rebalance", "--rebalance");
   if (dataPolicy !== undefined) requireWritable(view, "cluster.spec.dataPolicy", "--data-policy");
 }
 

@@ -18,7 +18,7 @@ export function dataWaitIn(view: View, task: Task, nowMs: number): DataWait | un
 
 /** Whether a filter refuses the home, so that the checks of that node explain the wait. */
 export function isUnfit({ cause }: DataWait): boolean {
-  return cause === "full" || cause === "constraint" || cause === "unfit";
+  return cause === "full" || cause === "constraint" || cause === "affinity" || cause === "unfit";
 }
 
 export function dataHelp(view: View, { cause, volume }: DataWait): readonly string[] {
@@ -36,6 +36,7 @@ export function dataHelp(view: View, { cause, volume }: DataWait): readonly stri
       return [`'skep node update --availability active ${home}'`, ...move];
     case "full":
     case "constraint":
+    case "affinity":
     case "unfit":
     case "split":
       return move;

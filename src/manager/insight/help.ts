@@ -3,7 +3,7 @@
 
 import { NodeState } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability } from "../../gen/skep/v1/specs.js";
-import { type Constraint, nodeName, notAllowed, satisfiesAll } from "../../model/index.js";
+import { type Constraint, isOnNode, isWanted, nodeName, notAllowed, satisfiesAll } from "../../model/index.js";
 import type { FilterName, FilterResult, PlacementRequest } from "../../scheduler/index.js";
 import type { View } from "../../store/index.js";
 import { serviceOfTask } from "./names.js";
@@ -92,6 +92,7 @@ const remedies: Readonly<Record<FilterName, (each: HintContext, check: FilterRes
   ready: ({ node }) => readinessHint(node),
   constraint: constraintHint,
   "host port": hostPortHint,
+  affinity: affinityHint,
   resource: resourceHint,
   "max replicas": ({ request, subject }) => ({
     rank: 5,
@@ -161,6 +162,24 @@ function constraintHint({ request, subject, node }: HintContext): Hint {
 
 function wantsManager({ equal, value }: { readonly equal: boolean; readonly value: string }): boolean {
   return (value.toLowerCase() === "manager") === equal;
+}
+
+function affinityHint({ view, request, subject, node }: HintContext): Hint {
+  const rule = request.needs.affinity?.brokenRule(node.info.node);
+  if (rule === undefined) return { rank: 6, text: "add a node" };
+  const { service, serviceId, kind, isTheirs } = rule;
+  if (kind === "away") {
+    const owner = isTheirs ? service : subject.serviceName;
+    return {
+      rank: 5,
+      text: `add a node, or make the rule a wish with the label skep.anti-affinity.preferred of ${owner}`,
+    };
+  }
+  if (serviceId === "") return { rank: 1, text: `create the service ${service}, or correct the label skep.affinity` };
+  const isPlaced = [...view.table("task").by("service", serviceId)].some((task) => isWanted(task) && isOnNode(task));
+  return isPlaced
+    ? { rank: 7, text: `run a task of ${service} on a node that suits ${subject.serviceName}` }
+    : { rank: 1, text: `'skep service explain ${service}', because ${service} has no task on a node` };
 }
 
 function hostPortHint({ view, subject }: HintContext, { failure }: FilterResult): Hint {

@@ -1,5 +1,6 @@
 // The functions of this area as the API calls them.
 
+import type { View } from "../../store/index.js";
 import type { Control, ServiceRequest } from "../control/index.js";
 import { convergenceOf } from "./convergence.js";
 import { type NodeRequest, planNode } from "./drain.js";
@@ -7,6 +8,7 @@ import { explain } from "./explain.js";
 import { outputsOf } from "./output.js";
 import { Overview } from "./overview.js";
 import { plan, type Turn } from "./plan.js";
+import { rebalancePlan } from "./rebalance.js";
 
 export function createInsight(turn: Turn) {
   return {
@@ -15,6 +17,7 @@ export function createInsight(turn: Turn) {
     outputs: outputsOf,
     plan: (control: Control, request: ServiceRequest, nowMs: number) => plan(control, request, nowMs, turn),
     planNode: (control: Control, request: NodeRequest, nowMs: number) => planNode(control, request, nowMs, turn),
+    planRebalance: (view: View, ids: readonly string[], nowMs: number) => rebalancePlan(view, ids, nowMs, turn),
     overview: (control: Control) => new Overview(control),
   };
 }

@@ -90,6 +90,7 @@ const filterNames: Readonly<Record<FilterName, string>> = {
   allowance: "host-access",
   encryption: "encryption",
   network: "network",
+  affinity: "affinity",
 };
 
 function explainCheck(view: View, { filter, failure }: FilterResult): NodeCheck {

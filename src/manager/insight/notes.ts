@@ -7,12 +7,15 @@ import { labelWarnings, type Note, newerLabels } from "../../model/index.js";
 import { mayWrite, revisionOf, type View } from "../../store/index.js";
 import { autoscaleForecast } from "./autoscale.js";
 import { timeText } from "./names.js";
+import { affinityNote, rebalanceForecast, rebalanceObstacleNote } from "./placement-notes.js";
 
 /** Says what a feature will do with the service. Undefined: the service does not use the feature. */
 type Forecast = (view: View, service: Service, nowMs: number) => Note | undefined;
 
 const forecasts: readonly Forecast[] = [
   // One function for each feature.
+  affinityNote,
+  rebalanceForecast,
   autoscaleForecast,
 ];
 
@@ -31,6 +34,9 @@ export function explainNotes(view: View, service: Service): readonly ExplainedNo
     : newerLabels(spec).filter((label) => label.of(spec) !== undefined);
   return [
     ...service.notes.map((note) => explained(note as Note, millis(note.at))),
+    ...[affinityNote, rebalanceObstacleNote]
+      .flatMap((noteOf) => noteOf(view, service) ?? [])
+      .map((note) => explained(note, millis(meta?.createdAt))),
     ...labelWarnings(spec).map((warning) => aboutLabel("no-effect", warning)),
     ...tooNew.map(({ name }) => aboutLabel("older-manager", `The label ${name} needs a newer Skep on every manager.`)),
   ];

@@ -3,8 +3,8 @@
 
 import { type OverviewChange, type ServiceOverview, stateOfHome, type VolumeOverview } from "../../docker/index.js";
 import type { Network, Node, Service, Task } from "../../gen/skep/v1/objects.js";
-import { deepEqual } from "../../model/index.js";
-import { nameKey } from "../../store/index.js";
+import { declaredRulesOf, deepEqual } from "../../model/index.js";
+import { nameKey, specOf } from "../../store/index.js";
 import type { Control } from "../control/index.js";
 import { volumeRecords } from "./data.js";
 import { networkOverview, nodeOverview, serviceOverview, taskOverview } from "./overview-rows.js";
@@ -46,7 +46,9 @@ export class Overview {
     for (const ID of serviceIds) {
       const service = view.table("service").get(ID);
       const Row = service && serviceOverview(view, service, nowMs);
-      if (Row && changesWithTime(Row.Explanation)) this.#explainedAtMs.set(ID, nowMs);
+      // The tasks of another service can break a rule.
+      if (Row && (changesWithTime(Row.Explanation) || declaredRulesOf(specOf(view, service)).length > 0))
+        this.#explainedAtMs.set(ID, nowMs);
       else this.#explainedAtMs.delete(ID);
       yield { Table: "services", ID, Row };
     }

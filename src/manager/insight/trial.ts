@@ -47,7 +47,7 @@ export function place(view: View, tasks: readonly TaskToPlace[], where: Placemen
   for (const taskId of where.leaving) where.nodes.vacate(taskId);
   const free = tasks.filter(({ node }) => node === undefined);
   const [first] = tasks;
-  const request = first && placementRequest(view, first.serviceId, first.spec, first.networkIds);
+  const request = first && placementRequest(view, first.serviceId, first.spec, first.networkIds, where.nodes.census);
   const settled = tasks.flatMap((task) =>
     task.node === undefined || request === undefined
       ? []
@@ -97,7 +97,10 @@ export function placeSurgeTasks(
   const { service, spec, diff } = change;
   const { parallelism } = effectiveUpdateConfig(spec, isRollingBack(service));
   const first = diff.replaced.slice(0, parallelism === 0 ? placedMax : Math.min(parallelism, placedMax));
-  const tasks = tasksToPlace(view, change, first);
+  const tasks = tasksToPlace(view, change, first).map((task, at) => ({
+    ...task,
+    beside: view.table("node").get(first[at]?.nodeId ?? ""),
+  }));
   const placements = place(view, tasks, { nodes, leaving: diff.removed.map(({ id }) => id), nowMs });
   for (const { taskId } of tasks) nodes.vacate(taskId);
   return placements;

@@ -4,7 +4,7 @@ import { type Node, NodeState } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability } from "../../gen/skep/v1/specs.js";
 import type { Volume } from "../../gen/skep/v1/volume.js";
 import { dataLabel, dataPolicyOf, isBindFolder, nodeName } from "../../model/index.js";
-import { firstFilterFailure, nodeInfoOf, placementRequest } from "../../scheduler/index.js";
+import { firstFilterFailure, nodeInfoOf, placementRequest, replacingOn } from "../../scheduler/index.js";
 import { networkIdsOf, nodeLevel, type View } from "../../store/index.js";
 import { type Group, isLive, moveGroupOf } from "./group.js";
 
@@ -64,7 +64,8 @@ function nodeObstacle(view: View, { users }: Group, node: Node): string | undefi
   const info = nodeInfoOf(view, node);
   for (const { service, spec, slot, task } of users) {
     if (task === undefined || slot === 0) continue;
-    const request = placementRequest(view, service.id, spec, networkIdsOf(view, spec));
+    const from = view.table("node").get(task.nodeId);
+    const request = replacingOn(placementRequest(view, service.id, spec, networkIdsOf(view, spec)), from ? [from] : []);
     const refusal = firstFilterFailure(request, info);
     if (refusal !== undefined) return `${refusal.detail}, for ${service.name}`;
     info.add({ ...request, taskId: `moved-${task.id}`, generic: [], isActive: true });

@@ -174,6 +174,7 @@ function mattersToSlot(view: View, row: Task, previous: Task | undefined): boole
   const state = stateOf(row);
   const before = previous === undefined ? undefined : stateOf(previous);
   if (isTerminal(state)) return before === undefined || !isTerminal(before) || isWanted(row);
+  if (mayEndTrial(view, row, previous)) return true;
   if (!isWanted(row)) return false;
   const placedNow = row.nodeId !== "" && previous?.nodeId !== row.nodeId;
   const allocatedNow = before === TaskState.NEW && state !== TaskState.NEW;
@@ -184,6 +185,13 @@ function mattersToSlot(view: View, row: Task, previous: Task | undefined): boole
   if (state === TaskState.RUNNING && before !== TaskState.RUNNING)
     return row.restart !== undefined || hasOtherWantedTask(view, row);
   return placedNow && evictsTasks(view.table("node").get(row.nodeId));
+}
+
+/** Whether a task has stopped or lost its node in a slot that a rebalance moves. The orchestrator then takes over. */
+function mayEndTrial(view: View, row: Task, previous: Task | undefined): boolean {
+  if (previous === undefined || (isWanted(row) === isWanted(previous) && isStranded(row) === isStranded(previous)))
+    return false;
+  return [...view.table("task").by("slot", slotKeyOf(row))].some(({ targetNodeId }) => targetNodeId !== undefined);
 }
 
 /** Whether the slot has another wanted task. */

@@ -16,9 +16,11 @@
  * global/nodes.ts, jobs/replicated.ts and update/update.ts. The rules are numbered in docs/rules.md.
  */
 
+export { applyStep, removeStep, stopStep } from "./action.js";
 export { dryRun } from "./dry-run.js";
 export { Enforcer } from "./enforcer/enforcer.js";
 export { rejections } from "./enforcer/violations.js";
 export { Orchestrator } from "./orchestrator.js";
 export { Reaper } from "./reaper/reaper.js";
-export { hasUpdate, isRollingBack } from "./service-context.js";
+export { recordAfterMove } from "./restart/policy.js";
+export { hasUpdate, isRollingBack, isUpdating } from "./service-context.js";

@@ -3,4 +3,5 @@
 export { type Autoscaling, autoscaleTolerance, autoscalingOf } from "./autoscale.js";
 export * from "./check.js";
 export type { SkepLabel } from "./label.js";
+export * from "./placement.js";
 export { skepLabels } from "./table.js";

@@ -5,12 +5,14 @@ import { dataPolicy } from "../data.js";
 import { drainTime } from "../drain.js";
 import { autoscaleLabels } from "./autoscale.js";
 import type { SkepLabel } from "./label.js";
+import { placementLabels } from "./placement.js";
 
 export const skepLabels: readonly SkepLabel<unknown>[] = [
   // Each feature keeps its rows in its own file.
   dataPolicy,
   clientAddress,
   drainTime,
+  ...placementLabels,
   ...autoscaleLabels,
 ];
 

@@ -4,6 +4,7 @@ import { millis, rpcError, SwarmError } from "../../base/index.js";
 import type { CaConfig, ClusterSpec } from "../../gen/skep/v1/specs.js";
 import { validateDataPolicy } from "../data.js";
 import { isNegative, nanosecondsOf } from "../duration.js";
+import { rebalanceMode } from "../labels/placement.js";
 
 /** The only name that a cluster may have. */
 export const clusterName = "default";
@@ -33,6 +34,10 @@ export function validateCluster(spec: ClusterSpec): void {
   }
   if (spec.ca) validateCa(spec.ca);
   validateDataPolicy("DataPolicy", spec.dataPolicy);
+  if (spec.rebalance && rebalanceMode.parse(spec.rebalance) === undefined) {
+    const asked = JSON.stringify(spec.rebalance.slice(0, 64));
+    throw rpcError("InvalidArgument", `Rebalance must be ${rebalanceMode.values}, not ${asked}`);
+  }
   if (isNegative(spec.dispatcher?.heartbeatPeriod)) {
     throw rpcError("InvalidArgument", "heartbeat time period cannot be a negative duration");
   }

@@ -13,6 +13,7 @@ import {
   overlayUnsupportedReason,
   satisfies,
 } from "../../model/index.js";
+import { ruleDetail } from "../affinity/affinity.js";
 import { activeFilters, type FilterName, filters, hasPlugin } from "./filters.js";
 import type { Needs, PlacementRequest } from "./needs.js";
 import type { NodeInfo } from "./node-info.js";
@@ -73,6 +74,10 @@ const details: Readonly<Record<FilterName, (info: NodeInfo, request: PlacementRe
   allowance: ({ node }, { needs }) => ({
     detail: `it does not allow ${notAllowed(node, needs.allowances).join(", ")}`,
   }),
+  affinity: ({ node }, { needs }) => {
+    const rule = needs.affinity?.brokenRule(node);
+    return { detail: rule === undefined ? "" : ruleDetail(rule) };
+  },
   encryption: ({ node }) => ({ detail: encryptionMissing(node) }),
   network: ({ node }, { needs }) => ({
     detail:

@@ -12,6 +12,7 @@ import {
   supportsAnyPlatform,
 } from "../../model/index.js";
 import { nodeLevel } from "../../store/index.js";
+import { ruleName } from "../affinity/affinity.js";
 import type { Needs, PlacementRequest, Plugin } from "./needs.js";
 import type { NodeInfo } from "./node-info.js";
 
@@ -27,15 +28,18 @@ export type FilterName =
   | "version"
   | "allowance"
   | "network"
-  | "encryption";
+  | "encryption"
+  | "affinity";
 
 export interface Filter {
   readonly name: FilterName;
   /** Whether the filter has anything to check for tasks with these needs. */
   isActive(needs: Needs): boolean;
   passes(info: NodeInfo, request: PlacementRequest): boolean;
+  /** Why the filter refuses the node, if it has several causes that users must tell apart. */
+  cause?(info: NodeInfo, request: PlacementRequest): string | undefined;
   /** The text a user reads when this filter refused `count` nodes. */
-  explain(count: number): string;
+  explain(count: number, cause?: string): string;
 }
 
 export const filters: readonly Filter[] = [
@@ -117,6 +121,16 @@ export const filters: readonly Filter[] = [
     passes: ({ node }) => encryptionMissing(node) === "",
     explain: (count) => `no encrypted networks on ${plural(count, "node")}`,
   },
+  {
+    name: "affinity",
+    isActive: (needs) => needs.affinity !== undefined,
+    passes: ({ node }, { needs }) => needs.affinity?.brokenRule(node) === undefined,
+    cause({ node }, { needs }) {
+      const rule = needs.affinity?.brokenRule(node);
+      return rule && ruleName(rule);
+    },
+    explain: (count, cause = "affinity") => `${cause} not satisfied on ${plural(count, "node")}`,
+  },
 ];
 
 /** The filters that have something to check for tasks with these needs. */
@@ -137,18 +151,22 @@ export function passesAll(info: NodeInfo, request: FilteredRequest): boolean {
 export interface RejectionCount {
   readonly filter: FilterName;
   readonly count: number;
+  readonly cause?: string;
 }
 
 export function countRejections(infos: Iterable<NodeInfo>, request: PlacementRequest): readonly RejectionCount[] {
   const active = activeFilters(request.needs);
-  const refused = active.map(() => 0);
+  const refused = active.map(() => new Map<string | undefined, number>());
   for (const info of infos) {
     const at = active.findIndex((filter) => !filter.passes(info, request));
-    if (at >= 0) refused[at] = (refused[at] ?? 0) + 1;
+    if (at < 0) continue;
+    const cause = active[at]?.cause?.(info, request);
+    refused[at]?.set(cause, (refused[at].get(cause) ?? 0) + 1);
   }
   return active
-    .map(({ name }, at) => ({ filter: name, count: refused[at] ?? 0 }))
-    .filter(({ count }) => count > 0)
+    .flatMap(({ name }, at) =>
+      Array.from(refused[at] ?? [], ([cause, count]) => ({ filter: name, count, ...(cause && { cause }) })),
+    )
     .sort((a, b) => b.count - a.count);
 }
 
@@ -159,7 +177,9 @@ export function explain(refused: readonly RejectionCount[]): string {
 
 /** The same for a task whose node is given. */
 export function explainRejections(refused: readonly RejectionCount[]): string {
-  return refused.map(({ filter, count }) => filters.find(({ name }) => name === filter)?.explain(count)).join("; ");
+  return refused
+    .map(({ filter, count, cause }) => filters.find(({ name }) => name === filter)?.explain(count, cause))
+    .join("; ");
 }
 
 /** Whether the node's MTU is too small for the largest packets of the task's networks: they would be lost. */

@@ -21,6 +21,7 @@ import {
   placementConstraints,
   spreadDescriptors,
 } from "../../model/index.js";
+import type { Affinity } from "../affinity/affinity.js";
 
 export interface Needs {
   readonly cpus: number;
@@ -47,6 +48,10 @@ export interface Needs {
   readonly encryption: boolean;
   /** Label descriptors to spread over, outermost first. */
   readonly spread: readonly string[];
+  /** The rules about other services. They belong to the service, so affinity/rule-index.ts adds them. */
+  readonly affinity: Affinity | undefined;
+  /** Whether the tasks fill one node after the other. It is added in the same way. */
+  readonly isPacked: boolean;
   /** Equal for needs that the same nodes meet, `maxReplicas` aside. */
   readonly classKey: string;
 }
@@ -87,6 +92,8 @@ export function needsOf(
     overlayMtu,
     encryption,
     spread: spreadDescriptors(spec),
+    affinity: undefined,
+    isPacked: false,
   };
   return { ...needs, classKey: classKeyOf(needs) };
 }

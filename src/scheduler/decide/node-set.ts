@@ -1,16 +1,23 @@
 // All nodes with the tasks on them, kept up to date change by change.
 
 import type { Node } from "../../gen/skep/v1/objects.js";
+import { Census, type CensusSource } from "../affinity/census.js";
 import { Failures } from "./failures.js";
 import { NodeInfo, type Occupant } from "./node-info.js";
 
 export class NodeSet {
   readonly failures = new Failures();
+  readonly census: Census;
   readonly #infos = new Map<string, NodeInfo>();
   /** The nodes with active tasks of each service. */
   readonly #holders = new Map<string, Set<NodeInfo>>();
   /** The node of each task. */
   readonly #nodeByTask = new Map<string, NodeInfo>();
+
+  constructor(homes: CensusSource["homes"] = () => []) {
+    const tasks = (id: string) => Array.from(this.holders(id) ?? [], (info) => [info.node, info.countOf(id)] as const);
+    this.census = new Census({ tasks, homes });
+  }
 
   get size(): number {
     return this.#infos.size;
@@ -31,6 +38,7 @@ export class NodeSet {
 
   /** A new node, or a new row of a known one. */
   put(node: Node): NodeInfo {
+    this.census.forgetAll();
     const known = this.#infos.get(node.id);
     if (known !== undefined) known.replaceWith(node);
     const info = known ?? new NodeInfo(node);
@@ -42,6 +50,7 @@ export class NodeSet {
     const info = this.#infos.get(nodeId);
     if (info === undefined) return;
     for (const taskId of [...info.occupants.keys()]) this.vacate(taskId);
+    this.census.forgetAll();
     info.leave();
     this.#infos.delete(nodeId);
     this.failures.forgetNode(info);
@@ -56,15 +65,17 @@ export class NodeSet {
     this.vacate(occupant.taskId);
     info.add(occupant);
     this.#nodeByTask.set(occupant.taskId, info);
-    if (occupant.isActive)
-      this.#holders.set(occupant.serviceId, (this.#holders.get(occupant.serviceId) ?? new Set()).add(info));
+    if (!occupant.isActive) return;
+    this.#holders.set(occupant.serviceId, (this.#holders.get(occupant.serviceId) ?? new Set()).add(info));
+    this.census.add(occupant.serviceId, info.node, 1);
   }
 
   /** Takes a task off its node, and returns the node. */
   vacate(taskId: string): NodeInfo | undefined {
     const info = this.#nodeByTask.get(taskId);
     if (info === undefined) return undefined;
-    const serviceId = info.occupants.get(taskId)?.serviceId ?? "";
+    const { serviceId = "", isActive = false } = info.occupants.get(taskId) ?? {};
+    if (isActive) this.census.add(serviceId, info.node, -1);
     info.remove(taskId);
     this.#nodeByTask.delete(taskId);
     const holders = this.#holders.get(serviceId);

@@ -28,7 +28,7 @@ export function place(
   scorers = activeScorers(group.needs),
 ): readonly Placement[] {
   const context = { needs: group.needs, serviceId: group.serviceId, key: group.key, nodes, nowMs };
-  const ranksEachTask = scorers.some((scorer) => scorer.dependsOnOtherNodes);
+  const ranksEachTask = group.needs.affinity?.dependsOnOwnTasks || scorers.some((scorer) => scorer.dependsOnOtherNodes);
   const placements: Placement[] = [];
   let candidates: Candidates | undefined;
   for (const taskId of taskIds) {

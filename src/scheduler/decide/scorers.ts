@@ -1,5 +1,5 @@
 // The scorers that rank the nodes which passed the filters. The first scorer that tells two nodes apart
-// decides. Docker has the first three.
+// decides. Docker ranks by failures, by the tasks of the service and by all tasks.
 
 import type { Needs, PlacementRequest } from "./needs.js";
 import type { NodeInfo } from "./node-info.js";
@@ -33,6 +33,16 @@ export const scorers: readonly Scorer[] = [
       return penalties.size === 0 ? () => 0 : (info) => penalties.get(info) ?? 0;
     },
   },
+  {
+    name: "wishes",
+    isActive: (needs) => needs.affinity !== undefined,
+    prepare:
+      ({ needs: { affinity } }) =>
+      ({ node }) =>
+        affinity === undefined ? 0 : affinity.unmetWishes(node) - affinity.waitingFollowers(node),
+  },
+  { name: "most tasks", isActive: (needs) => needs.isPacked, prepare: () => (info) => -info.total },
+  { name: "least free resources", isActive: (needs) => needs.isPacked, prepare: () => (info) => info.freeScore },
   {
     name: "tasks of the service",
     // Most nodes have no such task, and one set answers faster than the counts of every node.

@@ -222,9 +222,9 @@ class Decision {
     return volumesToMove(view, this.#user.spec, task).length > 0;
   }
 
-  /** Whether the node is about to answer again, or to get back what the replaced task holds. */
+  /** Whether the node may soon answer again, suit a rule again, or get back what the replaced task holds. */
   #isTransient({ cause }: Pick<Obstacle, "cause">, nodeId: string): boolean {
-    return cause === "unavailable" || (cause === "full" && this.#isStoppingOn(nodeId));
+    return cause === "unavailable" || cause === "affinity" || (cause === "full" && this.#isStoppingOn(nodeId));
   }
 
   #isStoppingOn(nodeId: string): boolean {
@@ -249,6 +249,7 @@ class Decision {
 
   /** The slot's last node, or a node that has the data. A node on which such tasks keep failing is not preferred. */
   #choosePreferred(): Choice | undefined {
+    if (this.#context.task?.targetNodeId !== undefined) return undefined;
     const { nodes, group, nowMs } = this.#context;
     const holders = [...this.inputs.findings.values()].filter(({ isShared }) => !isShared).map((each) => each.holders);
     const lastId = this.#isRebalanced() ? undefined : this.#last?.nodeId;

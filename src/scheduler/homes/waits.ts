@@ -21,6 +21,8 @@ export type DataCause =
   /** The home lacks resources or a host port, or has reached the limit of replicas. */
   | "full"
   | "constraint"
+  /** An affinity rule refuses the home. Other tasks come and go, so the task waits under every policy. */
+  | "affinity"
   /** Another filter refuses the home. */
   | "unfit"
   /** The task's volumes have different homes. */
@@ -83,5 +85,8 @@ function filterCause(info: NodeInfo, failed: Filter, request: PlacementRequest):
   if (failed.name === "resource") return ["full", "which has insufficient resources"];
   const detail = runFilters(request, info).find(({ filter }) => filter === failed.name)?.failure?.detail;
   const isFull = failed.name === "host port" || failed.name === "max replicas";
-  return [isFull ? "full" : failed.name === "constraint" ? "constraint" : "unfit", `but ${detail}`];
+  return [
+    isFull ? "full" : failed.name === "constraint" || failed.name === "affinity" ? failed.name : "unfit",
+    `but ${detail}`,
+  ];
 }

@@ -203,7 +203,9 @@ class Run {
       );
     } catch (error) {
       const isRetry = [...cluster.store.table("volume").all()].some(({ move, failure }) => move && failure);
-      if (isRetry && retriesLeft > 0) return this.converge(stableMs, retriesLeft - 1);
+      // A node that went down several times gets its tasks late.
+      const isLate = [...cluster.store.table("service").all()].some(({ rebalance }) => rebalance?.move);
+      if ((isRetry || isLate) && retriesLeft > 0) return this.converge(stableMs, retriesLeft - 1);
       throw new Error(`${messageOf(error)}: ${this.#problem() ?? this.#mismatch()}`, { cause: error });
     }
     await cluster.eventually("every kernel has what the rows say", () => this.#mismatch() === undefined, catchUpMaxMs);

@@ -55,7 +55,8 @@ export function convergenceProblem(cluster: SimCluster, model: Model): string | 
     leftovers(cluster, model) ??
     unsettledMoves(cluster) ??
     unsettledServices(cluster, model) ??
-    misplacedSecret(cluster.members, cluster.store)
+    misplacedSecret(cluster.members, cluster.store) ??
+    (model.hasPolicies ? cluster.checks.restProblem(cluster.store) : undefined)
   );
 }
 

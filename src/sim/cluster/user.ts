@@ -91,6 +91,14 @@ export class User {
     return this.update(name, (spec) => ({ ...spec, mode: { $case: "replicated", value: { replicas } } }));
   }
 
+  /** `service rebalance`, without its plan. */
+  rebalance(name: string): Promise<void> {
+    return this.#request((control, requestId) => {
+      const ids = Array.from(control.view.table("service").by("name", name), ({ id }) => id);
+      return control.rebalances.request(requestId, ids);
+    });
+  }
+
   /** `service update --image`. */
   setImage(name: string, image: string): Promise<void> {
     return this.update(name, (spec) => {

@@ -70,6 +70,7 @@ export const examples: readonly (readonly [RegExp, (context: Context) => Example
       },
     }),
   ],
+  [/^POST .*\/rebalance/, () => ({ body: { Services: ["web"] } })],
   [/\/logs$/, () => ({ query: { stdout: "1", stderr: "1", tail: "5", since: "1.5", follow: "0", details: "1" } })],
   [/^GET \/services/, () => ({ query: { status: "1", insertDefaults: "1" }, filters: { ...byName, mode: "global" } })],
   [

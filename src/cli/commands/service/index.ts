@@ -10,6 +10,7 @@ import { logs } from "./logs.js";
 import { ls } from "./ls.js";
 import { plan } from "./plan.js";
 import { ps } from "./ps.js";
+import { rebalance } from "./rebalance.js";
 import { rollback } from "./rollback.js";
 import { scale } from "./scale.js";
 import { stats } from "./stats.js";
@@ -18,5 +19,21 @@ import { update } from "./update.js";
 export const service: Noun = {
   name: "service",
   about: "Manage Swarm services",
-  verbs: [create, exec, explain, history, inspect, logs, ls, plan, ps, rm("service"), rollback, scale, stats, update],
+  verbs: [
+    create,
+    exec,
+    explain,
+    history,
+    inspect,
+    logs,
+    ls,
+    plan,
+    ps,
+    rebalance,
+    rm("service"),
+    rollback,
+    scale,
+    stats,
+    update,
+  ],
 };

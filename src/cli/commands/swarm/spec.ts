@@ -15,6 +15,7 @@ export const specFlags = {
     ["follow", "pin", "prefer"],
     'What a task does if it cannot stay with its volume ("follow", "pin", "prefer")',
   ),
+  rebalance: oneOf(["auto", "manual"], 'Whether services move tasks to nodes that join or return ("auto", "manual")'),
   "dispatcher-heartbeat": duration("Dispatcher heartbeat period (ns|us|ms|s|m|h)", { shown: "1s" }),
   "external-ca": externalCas(),
   "max-snapshots": uint("Number of additional Raft snapshots to retain"),
@@ -43,6 +44,7 @@ export async function editedSpec(
   fallbackCert = "",
 ): Promise<SwarmSpec> {
   if (flags["data-policy"] === "") throw new CliError("--data-policy must be follow, pin or prefer");
+  if (flags.rebalance === "") throw new CliError("--rebalance must be auto or manual");
   const { "snapshot-interval": interval, "max-snapshots": kept, "external-ca": cas } = flags;
   const { SnapshotInterval, KeepOldSnapshots, ...raft } = spec.Raft;
   const snapshotInterval = interval ?? SnapshotInterval;
@@ -68,6 +70,7 @@ export async function editedSpec(
     },
     EncryptionConfig: { AutoLockManagers: flags.autolock ?? spec.EncryptionConfig.AutoLockManagers },
     ...(flags["data-policy"] !== undefined && { DataPolicy: flags["data-policy"] }),
+    ...(flags.rebalance !== undefined && { Rebalance: flags.rebalance }),
   };
 }
 

@@ -275,6 +275,35 @@ export interface Service {
   readonly notes: readonly ServiceNote[];
   /** The count that the autoscaler has set. It replaces the count of the current revision. */
   readonly autoscaledReplicas?: number | undefined;
+  readonly rebalance?: Rebalance | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** The state of the rebalancer for one service. */
+export interface Rebalance {
+  /** A user asked for it, and it is not over. */
+  readonly isRequested: boolean;
+  /** The moves since the last request. */
+  readonly moved: number;
+  /** Why the last request ended early. */
+  readonly error: string;
+  readonly move:
+    | TaskMove
+    | undefined;
+  /** The targets on which a move of `failed_revision` has failed. */
+  readonly failedNodeIds: readonly string[];
+  readonly failedRevision: number;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** A move that is under way. */
+export interface TaskMove {
+  /** The new task. */
+  readonly taskId: string;
+  readonly slot: number;
+  readonly revision: number;
+  readonly fromNodeId: string;
+  readonly toNodeId: string;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -356,7 +385,11 @@ export interface Task {
     | string
     | undefined;
   /** The last time that the task's node was DOWN while the task stayed wanted. */
-  readonly outage: TaskOutage | undefined;
+  readonly outage:
+    | TaskOutage
+    | undefined;
+  /** A rebalance made the task for this node. The scheduler tries that node first. */
+  readonly targetNodeId?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1762,6 +1795,7 @@ function createBaseService(): Service {
     jobStatus: undefined,
     notes: [],
     autoscaledReplicas: undefined,
+    rebalance: undefined,
   };
 }
 
@@ -1802,6 +1836,9 @@ export const Service = {
     }
     if (message.autoscaledReplicas !== undefined) {
       writer.uint32(320).uint64(message.autoscaledReplicas);
+    }
+    if (message.rebalance !== undefined) {
+      Rebalance.encode(message.rebalance, writer.uint32(162).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -1898,6 +1935,13 @@ export const Service = {
 
           message.autoscaledReplicas = longToNumber(reader.uint64() as Long);
           continue;
+        case 20:
+          if (tag !== 162) {
+            break;
+          }
+
+          message.rebalance = Rebalance.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1931,6 +1975,209 @@ export const Service = {
       : undefined;
     message.notes = object.notes?.map((e) => ServiceNote.fromPartial(e)) || [];
     message.autoscaledReplicas = object.autoscaledReplicas ?? undefined;
+    message.rebalance = (object.rebalance !== undefined && object.rebalance !== null)
+      ? Rebalance.fromPartial(object.rebalance)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseRebalance(): Rebalance {
+  return {
+    isRequested: false,
+    moved: 0,
+    error: "",
+    move: undefined,
+    failedNodeIds: [],
+    failedRevision: 0,
+  };
+}
+
+export const Rebalance = {
+  encode(message: Rebalance, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.isRequested !== false) {
+      writer.uint32(8).bool(message.isRequested);
+    }
+    if (message.moved !== 0) {
+      writer.uint32(16).uint32(message.moved);
+    }
+    if (message.error !== "") {
+      writer.uint32(26).string(message.error);
+    }
+    if (message.move !== undefined) {
+      TaskMove.encode(message.move, writer.uint32(34).fork()).ldelim();
+    }
+    for (const v of message.failedNodeIds) {
+      writer.uint32(42).string(v!);
+    }
+    if (message.failedRevision !== 0) {
+      writer.uint32(48).uint64(message.failedRevision);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): Rebalance {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseRebalance() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.isRequested = reader.bool();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.moved = reader.uint32();
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.error = reader.string();
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.move = TaskMove.decode(reader, reader.uint32());
+          continue;
+        case 5:
+          if (tag !== 42) {
+            break;
+          }
+
+          message.failedNodeIds.push(reader.string());
+          continue;
+        case 6:
+          if (tag !== 48) {
+            break;
+          }
+
+          message.failedRevision = longToNumber(reader.uint64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<Rebalance>, I>>(base?: I): Rebalance {
+    return Rebalance.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<Rebalance>, I>>(object: I): Rebalance {
+    const message = createBaseRebalance() as any;
+    copyUnknown(object, message);
+    message.isRequested = object.isRequested ?? false;
+    message.moved = object.moved ?? 0;
+    message.error = object.error ?? "";
+    message.move = (object.move !== undefined && object.move !== null) ? TaskMove.fromPartial(object.move) : undefined;
+    message.failedNodeIds = object.failedNodeIds?.map((e) => e) || [];
+    message.failedRevision = object.failedRevision ?? 0;
+    return message;
+  },
+};
+
+function createBaseTaskMove(): TaskMove {
+  return { taskId: "", slot: 0, revision: 0, fromNodeId: "", toNodeId: "" };
+}
+
+export const TaskMove = {
+  encode(message: TaskMove, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.taskId !== "") {
+      writer.uint32(10).string(message.taskId);
+    }
+    if (message.slot !== 0) {
+      writer.uint32(16).uint64(message.slot);
+    }
+    if (message.revision !== 0) {
+      writer.uint32(24).uint64(message.revision);
+    }
+    if (message.fromNodeId !== "") {
+      writer.uint32(34).string(message.fromNodeId);
+    }
+    if (message.toNodeId !== "") {
+      writer.uint32(42).string(message.toNodeId);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): TaskMove {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseTaskMove() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.taskId = reader.string();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.slot = longToNumber(reader.uint64() as Long);
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.revision = longToNumber(reader.uint64() as Long);
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.fromNodeId = reader.string();
+          continue;
+        case 5:
+          if (tag !== 42) {
+            break;
+          }
+
+          message.toNodeId = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<TaskMove>, I>>(base?: I): TaskMove {
+    return TaskMove.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<TaskMove>, I>>(object: I): TaskMove {
+    const message = createBaseTaskMove() as any;
+    copyUnknown(object, message);
+    message.taskId = object.taskId ?? "";
+    message.slot = object.slot ?? 0;
+    message.revision = object.revision ?? 0;
+    message.fromNodeId = object.fromNodeId ?? "";
+    message.toNodeId = object.toNodeId ?? "";
     return message;
   },
 };
@@ -2450,6 +2697,7 @@ function createBaseTask(): Task {
     networkIds: [],
     stopReason: undefined,
     outage: undefined,
+    targetNodeId: undefined,
   };
 }
 
@@ -2499,6 +2747,9 @@ export const Task = {
     }
     if (message.outage !== undefined) {
       TaskOutage.encode(message.outage, writer.uint32(122).fork()).ldelim();
+    }
+    if (message.targetNodeId !== undefined) {
+      writer.uint32(162).string(message.targetNodeId);
     }
     writeUnknown(message, writer);
     return writer;
@@ -2616,6 +2867,13 @@ export const Task = {
 
           message.outage = TaskOutage.decode(reader, reader.uint32());
           continue;
+        case 20:
+          if (tag !== 162) {
+            break;
+          }
+
+          message.targetNodeId = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2652,6 +2910,7 @@ export const Task = {
     message.outage = (object.outage !== undefined && object.outage !== null)
       ? TaskOutage.fromPartial(object.outage)
       : undefined;
+    message.targetNodeId = object.targetNodeId ?? undefined;
     return message;
   },
 };

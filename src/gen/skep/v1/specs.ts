@@ -629,7 +629,11 @@ export interface ClusterSpec {
     | EncryptionConfig
     | undefined;
   /** For services without the label skep.data: follow, pin or prefer. Absent: prefer, as in a swarm that was upgraded. */
-  readonly dataPolicy?: string | undefined;
+  readonly dataPolicy?:
+    | string
+    | undefined;
+  /** For services without the label skep.rebalance: auto or manual. Absent: manual. */
+  readonly rebalance?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -5549,6 +5553,7 @@ function createBaseClusterSpec(): ClusterSpec {
     taskDefaults: undefined,
     encryption: undefined,
     dataPolicy: undefined,
+    rebalance: undefined,
   };
 }
 
@@ -5577,6 +5582,9 @@ export const ClusterSpec = {
     }
     if (message.dataPolicy !== undefined) {
       writer.uint32(66).string(message.dataPolicy);
+    }
+    if (message.rebalance !== undefined) {
+      writer.uint32(74).string(message.rebalance);
     }
     writeUnknown(message, writer);
     return writer;
@@ -5645,6 +5653,13 @@ export const ClusterSpec = {
 
           message.dataPolicy = reader.string();
           continue;
+        case 9:
+          if (tag !== 74) {
+            break;
+          }
+
+          message.rebalance = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -5680,6 +5695,7 @@ export const ClusterSpec = {
       ? EncryptionConfig.fromPartial(object.encryption)
       : undefined;
     message.dataPolicy = object.dataPolicy ?? undefined;
+    message.rebalance = object.rebalance ?? undefined;
     return message;
   },
 };

@@ -4,7 +4,15 @@
 
 import type { Task } from "../../../gen/skep/v1/objects.js";
 import { UpdateOrder } from "../../../gen/skep/v1/specs.js";
-import { effectiveUpdateConfig, isJob, isStranded, isTerminal, isWanted, stateOf } from "../../../model/index.js";
+import {
+  effectiveUpdateConfig,
+  isJob,
+  isOnTrial,
+  isStranded,
+  isTerminal,
+  isWanted,
+  stateOf,
+} from "../../../model/index.js";
 import { type Step, stopStep } from "../action.js";
 import { isDraining, isLost, isRollingBack, isTaskDirty, isYounger, type ServiceContext } from "../service-context.js";
 import { awaitsAddresses, oldTaskKeptFor } from "../update/addresses.js";
@@ -12,7 +20,7 @@ import { awaitsAddresses, oldTaskKeptFor } from "../update/addresses.js";
 /** The step that leaves one task in a stop-first slot. Empty under start-first, or if there is no second task. */
 export function endOverlap(context: ServiceContext, slot: readonly Task[]): Step {
   if (isJob(context.spec) || updateOrderFor(context, slot) === UpdateOrder.START_FIRST) return [];
-  const alive = slot.filter((task) => isAlive(context, task));
+  const alive = slot.filter((task) => isAlive(context, task) && !isOnTrial(context.service, task, slot));
   if (alive.length < 2 || alive.some((task) => awaitsAddresses(context, task, alive))) return [];
   const kept =
     alive.find((task) => oldTaskKeptFor(context, task, alive)) ??

@@ -9,6 +9,7 @@ import {
   endedInOutage,
   isGlobal,
   isJob,
+  isOnTrial,
   isTerminal,
   isWanted,
   mayRestart,
@@ -102,6 +103,7 @@ interface Decision {
 }
 
 function decide(context: ServiceContext, task: Task, slot: readonly Task[]): Decision {
+  if (isOnTrial(context.service, task, slot)) return { step: [] };
   if (isJob(context.spec) && (stateOf(task) === TaskState.COMPLETE || isFromEarlierIteration(context, task))) {
     return { step: finishJobRun(context, task) };
   }

@@ -2,7 +2,7 @@
 
 import { millis } from "../../../base/index.js";
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
-import { effectiveUpdateConfig, isStranded, isWanted, stateOf, statusAtMs } from "../../../model/index.js";
+import { effectiveUpdateConfig, isOnTrial, isStranded, isWanted, stateOf, statusAtMs } from "../../../model/index.js";
 import { type Step, stopStep } from "../action.js";
 import type { Slot } from "../replicated/slots.js";
 import { mayStay } from "../restart/overlap.js";
@@ -93,7 +93,9 @@ export function updateProgressOf(context: ServiceContext, slots: readonly SlotPr
  * others go. Until then start-first keeps the old task, in updates and drains.
  */
 export function stopSurplusTasks(context: ServiceContext, tasks: readonly Task[]): readonly Step[] {
-  const wanted = tasks.filter((task) => isWanted(task) && !isStranded(task));
+  const wanted = tasks.filter(
+    (task) => isWanted(task) && !isStranded(task) && !isOnTrial(context.service, task, tasks),
+  );
   if (wanted.length < 2) return [];
   const running = wanted.find(
     (task) => stateOf(task) === TaskState.RUNNING && !isTaskDirty(context, task) && mayStay(context, task),

@@ -6,6 +6,7 @@ import { containersOf } from "../containers.js";
 import type { SimHost } from "../host.js";
 import type { AppliedEntry } from "../process.js";
 import type { Written } from "../recorder.js";
+import { brokenAffinities } from "./affinity.js";
 import { BalancersCheck } from "./balancers.js";
 import { ConsensusCheck } from "./consensus.js";
 import { ContainersCheck } from "./containers.js";
@@ -17,6 +18,7 @@ import { prematureStops } from "./outages.js";
 import { foreignWrites } from "./ownership.js";
 import { doublePorts, misplacements } from "./placement.js";
 import { nodesMarkedDown, unjustifiedStops } from "./reasons.js";
+import { RestCheck } from "./rest.js";
 import { type Instant, SlotsCheck } from "./slots.js";
 import { SurplusCheck } from "./surplus.js";
 import { WaitingCheck } from "./waiting.js";
@@ -42,6 +44,7 @@ export class Checks {
   readonly #networks = new NetworkCheck();
   readonly #detach = new DetachCheck();
   readonly #writers = new WritersCheck();
+  readonly #rest = new RestCheck();
   readonly #balancers = new BalancersCheck();
 
   /** `atMs`: the time of the run, for the texts of violations. */
@@ -55,6 +58,7 @@ export class Checks {
       for (const what of foreignWrites(part, change)) this.add("one writer per field", `${what} (${change.id})`);
     }
     for (const what of misplacements(changes, view)) this.add("placement fits", what);
+    for (const what of brokenAffinities(changes, view)) this.add("hard affinity holds at placement", what);
     for (const what of homeViolations(part, changes, view)) this.add("no task starts away from its home unasked", what);
     for (const what of prematureStops(changes, view)) this.add("a short outage restarts nothing", what);
     for (const what of stopsWithoutAddress(changes, view)) this.add("an update waits for addresses", what);
@@ -67,6 +71,7 @@ export class Checks {
       if (host && !host.isDisturbed) this.add("a node is given up for a reason", `${host.name} has long been well`);
     }
     for (const change of changes) for (const what of backwardTransitions(change)) this.add("only forward", what);
+    this.#rest.committed(changes, store, this.#atMs());
     this.#detach.committed(changes, store, instant);
     this.#balancers.committed(changes, store, hosts);
     this.#writers.committed(changes, store);
@@ -110,6 +115,11 @@ export class Checks {
     for (const what of this.#slots.check(containers, store, instant)) this.add("one task per slot", what);
     if (!inTime) return this.#waiting.reset();
     for (const what of this.#waiting.check(store, instant.nowMs)) this.add("nothing waits silently", what);
+  }
+
+  /** For the time after the faults. Undefined: the swarm is at rest. */
+  restProblem(view: View): string | undefined {
+    return this.#rest.problem(view, this.#atMs());
   }
 
   add(rule: string, what: string): void {

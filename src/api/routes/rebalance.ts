@@ -1,0 +1,42 @@
+// Plans, requests and follows the rebalancing of services. Docker has no such calls.
+
+import { type PlannedRebalance, type RebalanceStatus, toJson } from "../../docker/index.js";
+import { findService } from "../../manager/control/index.js";
+import type { LeaderCall } from "../call.js";
+import { readBody } from "../decode/body.js";
+import { type ApiResponse, jsonText } from "../http.js";
+import { atLeader, type Route } from "../route.js";
+
+export const rebalanceRoutes: readonly Route[] = [
+  atLeader("GET", "/skep/v1/rebalance", ["read", "service", "view"], statuses),
+  atLeader("POST", "/skep/v1/rebalance/plan", ["plan", "service", "view"], async (call) =>
+    jsonText(toJson(await plan(call))),
+  ),
+  atLeader("POST", "/skep/v1/rebalance", ["rebalance", "swarm", "deploy"], request),
+];
+
+/** The body is `{"Services": [NAME…]}`. No names mean all services. */
+async function plan({ control: { view }, request, shared }: LeaderCall): Promise<PlannedRebalance> {
+  const names = readBody(request, "RebalanceRequest").texts("Services");
+  const services = names.length === 0 ? [...view.table("service").all()] : names.map((name) => findService(view, name));
+  const insight = await shared.modules.insight();
+  return insight.planRebalance(view, [...new Set(services.map(({ id }) => id))], shared.modules.clock.now());
+}
+
+/** Answers with the plan. The rebalancer chooses each move again when it is due. */
+async function request(call: LeaderCall): Promise<ApiResponse> {
+  const planned = await plan(call);
+  await call.control.rebalances.request(call.request.id, [...new Set(planned.Moves.map(({ ServiceID }) => ServiceID))]);
+  return jsonText(toJson(planned));
+}
+
+function statuses({ control: { view } }: LeaderCall): ApiResponse {
+  const found: RebalanceStatus[] = [];
+  for (const { id, name, rebalance, notes } of view.table("service").all()) {
+    if (rebalance === undefined) continue;
+    const Message = notes.find(({ feature, kind }) => feature === "rebalance" && kind === "action")?.message ?? "";
+    const { isRequested, moved, error } = rebalance;
+    found.push({ ServiceID: id, Service: name, Requested: isRequested, Moved: moved, Message, Error: error });
+  }
+  return jsonText(toJson(found));
+}

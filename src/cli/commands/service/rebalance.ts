@@ -1,0 +1,99 @@
+// `skep service rebalance`: shows which tasks move to other nodes, asks for the moves and follows them.
+
+import { plural } from "../../../base/index.js";
+import type { PlannedRebalance, PlannedTaskMove, RebalanceStatus } from "../../../docker/index.js";
+import { anyArguments, type Invocation, verb } from "../../command.js";
+import { CliError, needsNewerManagers } from "../../errors.js";
+import { toggle } from "../../flags/basic.js";
+import { quietProgress } from "../../flags/shared.js";
+import { type Listing, renderListing } from "../../format.js";
+import { untilInterrupted } from "../../interrupt.js";
+import { pollMs, retryDuringOutage } from "../../progress/wait.js";
+
+const path = "/skep/v1/rebalance";
+
+const flags = {
+  detach: toggle("Exit immediately instead of waiting for the moves", { short: "d" }),
+  plan: toggle("Show the moves without making them"),
+  quiet: quietProgress,
+};
+
+export const rebalance = verb({
+  name: "rebalance",
+  use: "[OPTIONS] [SERVICE...]",
+  about: "Move the fewest tasks that spread services evenly again",
+  args: anyArguments,
+  offers: { names: ["service"] },
+  flags,
+  async run(invocation) {
+    const { args, client, world } = invocation;
+    const { plan: isPlan, detach, quiet } = invocation.flags;
+    const planned = await client
+      .post<PlannedRebalance>(isPlan ? `${path}/plan` : path, { body: { Services: args } })
+      .catch(needsNewerManagers("service rebalance"));
+    if (isPlan || !quiet) world.stdout.write(planText(planned, args.length > 0));
+    if (isPlan) return;
+    const errors = args.length === 0 ? [] : planned.Staying.filter(({ Reason }) => tryLater.includes(Reason));
+    const failures = detach ? [] : await untilInterrupted(world, (signal) => follow(planned, invocation, signal));
+    if (failures === undefined)
+      return void world.stderr.write(
+        "Operation continuing in background.\nUse `skep service explain` to check progress.\n",
+      );
+    const lines = [
+      ...errors.map(({ Service, Message }) => `${Service}: not rebalanced, because ${Message}`),
+      ...failures,
+    ];
+    if (lines.length > 0) throw new CliError(lines.join("\n"));
+  },
+});
+
+/** A named service that stays for one of these reasons is an error, because the user must ask again. */
+const tryLater = ["updating", "not-running", "held"];
+
+function planText({ Moves, Complete, Staying }: PlannedRebalance, isNamed: boolean): string {
+  const table =
+    Moves.length === 0 ? "No task has to move.\n" : renderListing(listing, Moves, { format: undefined, quiet: false });
+  const shown = isNamed ? Staying : Staying.filter(({ Reason }) => Reason !== "balanced" && Reason !== "mode");
+  const notes = [
+    ...(Complete ? [] : [`The plan ends after ${plural(Moves.length, "move")}. Run the command again afterwards.`]),
+    ...shown.map(({ Service, Message }) => `${Service} stays: ${Message}.`),
+  ];
+  return table + notes.map((line) => `${line}\n`).join("");
+}
+
+const listing: Listing<PlannedTaskMove> = {
+  typeName: "*service.moveContext",
+  headers: { Task: "TASK", From: "FROM", To: "TO", Reason: "REASON", Order: "ORDER" },
+  table: "{{.Task}}\t{{.From}}\t{{.To}}\t{{.Reason}}\t{{.Order}}",
+  quiet: "{{.Task}}",
+  columns: ({ Task, From, To, Reason, Order }) => ({
+    Task: () => Task,
+    From: () => From,
+    To: () => To,
+    Reason: () => Reason,
+    Order: () => Order,
+  }),
+};
+
+/** Prints each action until all requests are over. Returns their errors. */
+async function follow(
+  { Moves }: PlannedRebalance,
+  { client, world, flags: { quiet } }: Invocation<typeof flags>,
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  const ids = new Set(Moves.map(({ ServiceID }) => ServiceID));
+  const shown = new Map<string, string>();
+  while (ids.size > 0) {
+    const all = await retryDuringOutage(() => client.get<RebalanceStatus[]>(path, { signal }), world, signal);
+    const statuses = all.filter(({ ServiceID }) => ids.has(ServiceID));
+    for (const { ServiceID, Service, Message, Error: error } of statuses) {
+      if (quiet || Message === (shown.get(ServiceID) ?? "") || Message === error) continue;
+      shown.set(ServiceID, Message);
+      world.stdout.write(`${Service}: ${Message}\n`);
+    }
+    if (!statuses.some(({ Requested }) => Requested))
+      return statuses.flatMap(({ Service, Error: error }) => (error === "" ? [] : `${Service}: ${error}`));
+    await world.sleep(pollMs, signal);
+  }
+  return [];
+}

@@ -1,0 +1,28 @@
+// Stores a user's request to rebalance services. The rebalancer carries it out.
+
+import { withoutNote } from "../../model/index.js";
+import { requireWritable } from "../../store/index.js";
+import type { PartModules } from "./write.js";
+
+export class Rebalances {
+  readonly #modules: PartModules;
+
+  constructor(modules: PartModules) {
+    this.#modules = modules;
+  }
+
+  /** A second request changes nothing while the first goes on. A new request tries failed nodes again. */
+  async request(requestId: string, serviceIds: readonly string[]): Promise<void> {
+    await this.#modules.writes.once(requestId, (tx) => {
+      requireWritable(tx, "service.rebalance", "service rebalance");
+      for (const id of serviceIds) {
+        const service = tx.table("service").get(id);
+        if (service === undefined || service.rebalance?.isRequested) continue;
+        const fresh = { moved: 0, error: "", failedNodeIds: [], failedRevision: 0 };
+        const rebalance = { ...fresh, isRequested: true, move: service.rebalance?.move };
+        tx.put("service", { ...withoutNote(service, "rebalance"), rebalance });
+      }
+      return "";
+    });
+  }
+}

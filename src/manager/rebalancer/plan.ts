@@ -1,0 +1,45 @@
+// Says which tasks a request would move, and why the other services stay as they are. It writes nothing.
+
+import type { Service } from "../../gen/skep/v1/objects.js";
+import { placementStrategy } from "../../model/index.js";
+import type { Move } from "../../scheduler/index.js";
+import { specOf, type View } from "../../store/index.js";
+import { obstacleOf } from "./subjects.js";
+import { allMoves, subjectOf, survey } from "./survey.js";
+
+/** A plan ends after this many moves. */
+const plannedMax = 1_000;
+
+export interface RebalancePlan {
+  readonly moves: readonly Move[];
+  readonly isComplete: boolean;
+  /** The services without a move. `text` is a clause without a full stop. */
+  readonly staying: readonly { readonly service: Service; readonly reason: string; readonly text: string }[];
+}
+
+export function* planRebalance(view: View, ids: readonly string[], nowMs: number): Generator<void, RebalancePlan> {
+  const found = yield* survey(view, nowMs);
+  const judged = [];
+  for (const id of ids.toSorted()) {
+    const service = view.table("service").get(id);
+    if (service === undefined) continue;
+    const obstacle = service.rebalance?.move ? undefined : obstacleOf(view, service);
+    const subject = obstacle ? undefined : subjectOf(view, found, service, () => true);
+    judged.push({ service, subject, why: obstacle ?? restingReason(view, service) });
+    yield;
+  }
+  const subjects = judged.flatMap(({ subject }) => subject ?? []);
+  const moves = yield* allMoves(found, subjects, plannedMax);
+  const moving = new Set(moves.map(({ subject }) => subject.group.serviceId));
+  const isComplete = moves.length < plannedMax;
+  const staying = judged
+    .filter(({ service, subject }) => !moving.has(service.id) && (isComplete || subject === undefined))
+    .map(({ service, why: { reason, text } }) => ({ service, reason, text }));
+  return { moves, isComplete, staying };
+}
+
+function restingReason(view: View, service: Service): { readonly reason: string; readonly text: string } {
+  if (service.rebalance?.move) return { reason: "moving", text: "its last move is under way" };
+  if (placementStrategy.of(specOf(view, service)) === "pack") return { reason: "packed", text: "its tasks are packed" };
+  return { reason: "balanced", text: "no other node is better for its tasks" };
+}

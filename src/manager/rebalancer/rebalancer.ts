@@ -1,0 +1,215 @@
+// The rebalancer's loop. It takes the moves under way a step further, and then chooses the next move. It does nothing
+// while no service has a request or rebalances automatically.
+
+import { getOrInsert, newId, type Random, type Timer, Wake } from "../../base/index.js";
+import type { Service } from "../../gen/skep/v1/objects.js";
+import { isRebalancedAutomatically, isWanted, replicasOf, stateOf } from "../../model/index.js";
+import {
+  type ControlLoop,
+  type LoopModules,
+  mayWrite,
+  type RowChange,
+  runControlLoop,
+  specOf,
+  type Transaction,
+} from "../../store/index.js";
+import { type Choice, choose } from "./choose.js";
+import { nextStep } from "./move.js";
+import { Steadiness } from "./steadiness.js";
+import { runs, steadyMsOf } from "./subjects.js";
+import { advance, begin, endRequest, failedNodesOf, withoutFailures, withWait } from "./write.js";
+
+/** The most moves under way in the swarm. */
+const movesMax = 4;
+/** Moves begin at least this far apart, and the moves under way are checked this often. */
+const paceMs = 1_000;
+/** A choice reads every task. The pause after it is this many times as long as the choice took. */
+const pauseFactors = { moving: 4, resting: 50 };
+/** After a failed move a service pauses for this many times its steady time. It avoids the target for an hour. */
+const failurePauses = 5;
+const failureMs = 3_600_000;
+const writesMax = 500;
+
+export class Rebalancer implements ControlLoop {
+  readonly tables = ["service", "task", "node", "cluster"] as const;
+  readonly wakeup = new Wake();
+  readonly #modules: LoopModules & { readonly random: Random };
+  readonly #steadiness = new Steadiness();
+  /** The services with a request, a move, a wait or automatic rebalancing. All times in this class are monotonic. */
+  readonly #services = new Map<string, { changedAtMs: number; failedAtMs: number | undefined }>();
+  readonly #moves = new Map<string, { readonly taskId: string; readonly atMs: number; runningAtMs?: number }>();
+  #isRead = false;
+  /** When the next choice is due, and how early it may be. */
+  #dueAtMs = Number.POSITIVE_INFINITY;
+  #notBeforeMs = 0;
+  #timer: Timer | undefined;
+
+  constructor(modules: LoopModules & { readonly random: Random }) {
+    this.#modules = modules;
+  }
+
+  /** Runs while leading: rejects with the signal's reason, or with NotLeader. */
+  async run(signal: AbortSignal): Promise<void> {
+    try {
+      await runControlLoop(this.#modules.store, this.#modules.clock, this, signal);
+    } finally {
+      this.#timer?.cancel();
+    }
+  }
+
+  *rebuild(): Iterable<void> {
+    this.#isRead = false;
+    for (const node of this.#modules.store.table("node").all()) yield this.#steadiness.note(node.id, node, this.#nowMs);
+    for (const id of this.#services.keys()) yield this.#noteService(id);
+    for (const { id } of this.#modules.store.table("service").all()) yield this.#noteService(id);
+    this.#isRead = true;
+    this.#dueAtMs = 0;
+  }
+
+  onChanges(changes: readonly RowChange[]): void {
+    for (const change of changes) this.#note(change);
+    if (this.#services.size > 0) this.wakeup.notify();
+  }
+
+  async work(signal: AbortSignal): Promise<void> {
+    if (!this.#isRead || !mayWrite(this.#modules.store, "service.rebalance")) return;
+    for (const id of [...this.#moves.keys()]) await this.#advance(id);
+    if (this.#nextChoiceInMs <= 0) await this.#choose(signal);
+    this.#timer?.cancel();
+    const waitMs = Math.min(this.#nextChoiceInMs, this.#moves.size > 0 ? paceMs : failureMs);
+    if (this.#services.size > 0)
+      this.#timer = this.#modules.clock.after(Math.max(1, waitMs), () => this.wakeup.notify());
+  }
+
+  #note({ table, id, row, previous }: RowChange): void {
+    if (table === "node") this.#steadiness.note(id, row, this.#nowMs);
+    else if (table === "service") {
+      this.#noteService(id);
+      if (row?.rebalance?.isRequested && !previous?.rebalance?.isRequested && this.#moves.size === 0)
+        this.#notBeforeMs = 0;
+    } else if (table === "cluster" && row?.spec?.rebalance !== previous?.spec?.rebalance) {
+      for (const service of this.#modules.store.table("service").all()) this.#noteService(service.id);
+    } else if (table === "task") {
+      if (row === undefined || (previous && stateOf(row) === stateOf(previous) && isWanted(row) === isWanted(previous)))
+        return;
+      const known = this.#services.get(row.serviceId);
+      if (known !== undefined && !this.#moves.has(row.serviceId) && isWanted(row)) known.changedAtMs = this.#nowMs;
+    }
+    this.#dueAtMs = 0;
+  }
+
+  #noteService(id: string): void {
+    const service = this.#modules.store.table("service").get(id);
+    const taskId = service?.rebalance?.move?.taskId;
+    if (taskId === undefined) this.#moves.delete(id);
+    else if (this.#moves.get(id)?.taskId !== taskId) this.#moves.set(id, { taskId, atMs: this.#nowMs });
+    if (service === undefined || !this.#concerns(service)) return void this.#services.delete(id);
+    const known = getOrInsert(this.#services, id, () => ({ changedAtMs: this.#nowMs, failedAtMs: undefined }));
+    known.failedAtMs = failedNodesOf(service).length === 0 ? undefined : (known.failedAtMs ?? this.#nowMs);
+  }
+
+  #concerns(service: Service): boolean {
+    const { rebalance, notes } = service;
+    const hasWait = notes.some(({ feature, kind }) => feature === "rebalance" && kind !== "action");
+    return rebalance?.isRequested || rebalance?.move !== undefined || hasWait || this.#isAutomatic(service);
+  }
+
+  #isAutomatic(service: Service): boolean {
+    const { store } = this.#modules;
+    const spec = specOf(store, service);
+    return replicasOf(spec) !== undefined && isRebalancedAutomatically(spec, store.cluster);
+  }
+
+  async #advance(id: string): Promise<void> {
+    const { store, writer, clock } = this.#modules;
+    const [service, times] = [store.table("service").get(id), this.#moves.get(id)];
+    const move = service?.rebalance?.move;
+    if (service === undefined || times === undefined || move?.taskId !== times.taskId) return;
+    const task = store.table("task").get(move.taskId);
+    if (task !== undefined && runs(task)) times.runningAtMs ??= this.#nowMs;
+    const ages = { moveMs: this.#nowMs - times.atMs, runningMs: this.#nowMs - (times.runningAtMs ?? this.#nowMs) };
+    if (nextStep(store, service, move, ages).kind === "wait") return;
+    const step = await writer.update((tx) => advance(tx, id, ages, clock.now()));
+    this.#noteService(id);
+    const known = this.#services.get(id);
+    if (step === "failed" && known !== undefined) known.failedAtMs = this.#nowMs;
+  }
+
+  get #nextChoiceInMs(): number {
+    if (this.#services.size === 0 || this.#moves.size >= movesMax) return Number.POSITIVE_INFINITY;
+    return Math.max(this.#dueAtMs, this.#notBeforeMs) - this.#nowMs;
+  }
+
+  async #choose(signal: AbortSignal): Promise<void> {
+    const { store: view, clock } = this.#modules;
+    const nowMs = this.#nowMs;
+    this.#dueAtMs = Number.POSITIVE_INFINITY;
+    await this.#forgetFailures();
+    const restMs = (service: Service): number => this.#restMs(service, nowMs);
+    const moving = new Set(this.#moves.keys());
+    const facts = { view, wallMs: clock.now(), nowMs, steadiness: this.#steadiness, moving, restMs };
+    const ids = [...this.#services.keys()];
+    let choice: Choice = {};
+    function* steps(): Iterable<void> {
+      choice = yield* choose(facts, ids);
+    }
+    await view.turns.run(steps(), signal);
+    const tookMs = this.#nowMs - nowMs;
+    await this.#carryOut(choice);
+    const factor = choice.begin || moving.size > 0 || choice.endedRequests ? pauseFactors.moving : pauseFactors.resting;
+    this.#notBeforeMs = this.#nowMs + Math.max(paceMs, factor * tookMs);
+    const failures = [...this.#services.values()].flatMap(({ failedAtMs }) => failedAtMs ?? []);
+    const againAtMs = choice.begin ? 0 : nowMs + (choice.againInMs ?? Number.POSITIVE_INFINITY);
+    this.#dueAtMs = failures.reduce((due, atMs) => Math.min(due, atMs + failureMs), Math.min(this.#dueAtMs, againAtMs));
+  }
+
+  async #carryOut({ begin: next, endedRequests = [], waits }: Choice): Promise<void> {
+    const { store, writer, clock, random } = this.#modules;
+    if (next !== undefined) {
+      const taskId = newId(random);
+      await writer.update((tx) => begin(tx, next.move, next.revision, taskId, clock.now()));
+      this.#noteService(next.move.subject.group.serviceId);
+    }
+    await this.#write(endedRequests, (tx, { id }) => endRequest(tx, id, clock.now()));
+    if (waits === undefined) return;
+    const waiting = (service: Service): Service => withWait(service, waits.get(service.id), clock.now());
+    const changed = [...this.#services.keys()].filter((id) => {
+      const service = store.table("service").get(id);
+      return service !== undefined && waiting(service) !== service;
+    });
+    await this.#write(changed, (tx, service) => tx.put("service", waiting(service)));
+  }
+
+  async #forgetFailures(): Promise<void> {
+    const over = [...this.#services].filter(([id, { failedAtMs }]) => {
+      const service = failedAtMs === undefined ? undefined : this.#modules.store.table("service").get(id);
+      return service && (this.#nowMs >= (failedAtMs ?? 0) + failureMs || !this.#isAutomatic(service));
+    });
+    await this.#write(
+      over.map(([id]) => id),
+      (tx, service) => tx.put("service", withoutFailures(service)),
+    );
+  }
+
+  async #write(ids: readonly string[], write: (tx: Transaction, service: Service) => void): Promise<void> {
+    for (let at = 0; at < ids.length; at += writesMax) {
+      await this.#modules.writer.update((tx) => {
+        for (const id of ids.slice(at, at + writesMax)) {
+          const service = tx.table("service").get(id);
+          if (service !== undefined) write(tx, service);
+        }
+      });
+    }
+  }
+
+  /** A service whose tasks keep restarting never rests for long enough. */
+  #restMs(service: Service, nowMs: number): number {
+    const { changedAtMs = nowMs, failedAtMs = Number.NEGATIVE_INFINITY } = this.#services.get(service.id) ?? {};
+    const steadyMs = steadyMsOf(specOf(this.#modules.store, service));
+    return Math.max(0, changedAtMs + steadyMs - nowMs, failedAtMs + failurePauses * steadyMs - nowMs);
+  }
+
+  get #nowMs(): number {
+    return this.#modules.clock.monotonic();
+  }
+}

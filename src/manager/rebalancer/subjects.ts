@@ -1,0 +1,99 @@
+// Decides which tasks of a service may move, or why none may. Pure.
+
+import { type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
+import { type ServiceSpec, UpdateOrder } from "../../gen/skep/v1/specs.js";
+import {
+  effectiveUpdateConfig,
+  hasLocalMounts,
+  isBindFolder,
+  isDirty,
+  isStranded,
+  isWanted,
+  rebalanceAfter,
+  replicasOf,
+  stateOf,
+} from "../../model/index.js";
+import { boundVolumesOf, dataUserOf, specOf, taskSpecOf, type View } from "../../store/index.js";
+import { hasUpdate } from "../orchestrator/index.js";
+
+export interface Obstacle {
+  readonly reason: "mode" | "held" | "updating" | "not-running" | "data" | "only-task";
+  /** A clause without a full stop. */
+  readonly text: string;
+  /** True: it ends by itself, or with a command that the user will give anyway. */
+  readonly isTransient: boolean;
+}
+
+/** Why no task of the service may begin a move now; undefined: a task may. */
+export function obstacleOf(view: View, service: Service): Obstacle | undefined {
+  const spec = specOf(view, service);
+  const replicas = replicasOf(spec);
+  if (replicas === undefined) return lasting("mode", "only the tasks of a replicated service move");
+  const tasks = wantedTasks(view, service);
+  if (tasks.length > 0 && tasks.every((task) => keepsData(view, task)))
+    return lasting("data", "its tasks stay with their data, which 'skep volume move' moves");
+  if (replicas === 1 && !startsFirst(spec))
+    return lasting("only-task", "its only task would stop first, so it needs --update-order start-first");
+  return rolloutObstacle(view, service, tasks) ?? (runsEachReplica(tasks, replicas) ? undefined : notRunning);
+}
+
+/** An obstacle that also ends a move under way. */
+export function rolloutObstacle(view: View, service: Service, tasks: readonly Task[]): Obstacle | undefined {
+  const isUpdating = hasUpdate(service) || tasks.some((task) => awaitsUpdate(view, service, task));
+  return isUpdating ? { reason: "updating", text: "its update is not over", isTransient: true } : undefined;
+}
+
+export function movableTasks(view: View, service: Service): readonly Task[] {
+  return wantedTasks(view, service).filter((task) => !keepsData(view, task));
+}
+
+export function wantedTasks(view: View, { id }: Service): readonly Task[] {
+  return [...view.table("task").by("service", id)].filter(isWanted);
+}
+
+/** Whether each replica has one task, which runs. */
+export function runsEachReplica(tasks: readonly Task[], replicas: number): boolean {
+  const slots = new Set(tasks.map(({ slot }) => slot));
+  return tasks.length === replicas && slots.size === replicas && tasks.every(runs);
+}
+
+export function runs(task: Task): boolean {
+  return stateOf(task) === TaskState.RUNNING && !isStranded(task);
+}
+
+export function startsFirst(spec: ServiceSpec): boolean {
+  return effectiveUpdateConfig(spec, false).order === UpdateOrder.START_FIRST;
+}
+
+/** How long a node must have been steady before it gets tasks of the service without a request. */
+export function steadyMsOf(spec: ServiceSpec): number {
+  return rebalanceAfter.of(spec) ?? 60_000;
+}
+
+const notRunning: Obstacle = { reason: "not-running", text: "not all its tasks run", isTransient: true };
+
+function lasting(reason: Obstacle["reason"], text: string): Obstacle {
+  return { reason, text, isTransient: false };
+}
+
+/** A volume that several replicas name has no home. But each node has its own copy, which a move would leave. */
+function keepsData(view: View, task: Task): boolean {
+  if (!hasLocalMounts(taskSpecOf(view, task))) return false;
+  const writes = dataUserOf(view, task).data.some(
+    ({ id, isWritten, isOnlyCopy }) => isOnlyCopy || (isWritten && !isBindFolder(id)),
+  );
+  return writes || boundVolumesOf(view, task).length > 0;
+}
+
+/** The updater may not have seen the new spec yet. */
+function awaitsUpdate(view: View, service: Service, task: Task): boolean {
+  if (task.revision === service.revision) return false;
+  return isDirty({
+    task,
+    taskSpec: taskSpecOf(view, task),
+    revision: service.revision,
+    current: specOf(view, service),
+    node: view.table("node").get(task.nodeId),
+    network: (id) => view.table("network").get(id),
+  });
+}

@@ -1,0 +1,117 @@
+// The rebalancer's writes. Each is decided again inside its transaction, and commits together with its note.
+
+import { plural, wallTime } from "../../base/index.js";
+import { type Rebalance, type Service, type TaskMove, TaskState } from "../../gen/skep/v1/objects.js";
+import { isWanted, type Note, newTask, withNote, withoutNote } from "../../model/index.js";
+import type { Move } from "../../scheduler/index.js";
+import { nodeNameById, specOf, type Transaction, type View } from "../../store/index.js";
+import { applyStep, recordAfterMove, removeStep, stopStep } from "../orchestrator/index.js";
+import { type MoveAges, type MoveStep, nextStep } from "./move.js";
+import { movableTasks, obstacleOf, startsFirst } from "./subjects.js";
+
+const feature = "rebalance";
+/** The most nodes that a service remembers as failed targets. */
+const failedNodesMax = 32;
+
+const idle: Rebalance = {
+  isRequested: false,
+  moved: 0,
+  error: "",
+  move: undefined,
+  failedNodeIds: [],
+  failedRevision: 0,
+};
+
+/** Makes the new task. False: the service has changed since the move was chosen. */
+export function begin(tx: Transaction, chosen: Move, revision: number, id: string, nowMs: number): boolean {
+  const service = tx.table("service").get(chosen.subject.group.serviceId);
+  if (service?.revision !== revision || service.rebalance?.move || obstacleOf(tx, service)) return false;
+  const old = movableTasks(tx, service).find((task) => task.id === chosen.taskId);
+  if (old === undefined || !isWanted(old)) return false;
+  const { slot, nodeId: fromNodeId } = old;
+  const desired = startsFirst(specOf(tx, service)) ? TaskState.RUNNING : TaskState.READY;
+  const fields = { id, serviceId: service.id, revision, slot, desired, restart: recordAfterMove(old) };
+  tx.put("task", { ...newTask({ ...fields, now: wallTime(nowMs) }), targetNodeId: chosen.to.id });
+  const move = { taskId: id, slot, revision, fromNodeId, toNodeId: chosen.to.id };
+  const message = `Moving ${moveText(tx, service, move)}, ${causeTexts[chosen.cause]}.`;
+  put(tx, service, { move }, { kind: "action", reason: "moving", message }, nowMs);
+  return true;
+}
+
+const causeTexts: Readonly<Record<Move["cause"], string>> = {
+  affinity: "to follow its affinity",
+  spread: "to spread the service",
+  load: "because that node has fewer tasks",
+};
+
+/** Takes the next step of the service's move, and returns it. */
+export function advance(tx: Transaction, id: string, ages: MoveAges, nowMs: number): MoveStep["kind"] {
+  const service = tx.table("service").get(id);
+  const state = service?.rebalance;
+  if (service === undefined || state?.move === undefined) return "wait";
+  const step = nextStep(tx, service, state.move, ages);
+  const what = moveText(tx, service, state.move);
+  if (step.kind === "stopOld") applyStep(tx, stopStep(step.old));
+  else if (step.kind === "done") {
+    const note = { kind: "action", reason: "moved", message: `Moved ${what}.` } as const;
+    put(tx, service, { move: undefined, moved: state.moved + 1 }, note, nowMs);
+  } else if (step.kind !== "wait") {
+    if (step.trial) applyStep(tx, removeStep(step.trial));
+    const isFailure = step.kind === "failed";
+    const verb = isFailure ? "Could not move" : "Stopped moving";
+    const message = `${verb} ${what}: ${step.why}.${step.trial ? " The old task keeps running." : ""}`;
+    const failedNodeIds = [...failedNodesOf(service), state.move.toNodeId].slice(-failedNodesMax);
+    const change = {
+      move: undefined,
+      ...(state.isRequested && { isRequested: false, error: message }),
+      ...(isFailure && { failedNodeIds, failedRevision: service.revision }),
+    };
+    // The user of a request gets the error from the command.
+    const kind = isFailure && !state.isRequested ? "warning" : "action";
+    put(tx, service, change, { kind, reason: `move-${step.kind}`, message }, nowMs);
+  }
+  return step.kind;
+}
+
+/** Ends a request that has no further move. */
+export function endRequest(tx: Transaction, id: string, nowMs: number): void {
+  const service = tx.table("service").get(id);
+  if (!service?.rebalance?.isRequested || service.rebalance.move) return;
+  const obstacle = obstacleOf(tx, service);
+  const moves = plural(service.rebalance.moved, "move");
+  const message = obstacle ? `Stopped after ${moves}, because ${obstacle.text}.` : `Balanced after ${moves}.`;
+  const note = { kind: "action", reason: obstacle ? "stopped" : "balanced", message } as const;
+  put(tx, service, { isRequested: false, error: obstacle ? message : "" }, note, nowMs);
+}
+
+/** The service with a wait for a node, or without a wait. A warning stays while its failure counts. */
+export function withWait(service: Service, message: string | undefined, nowMs: number): Service {
+  const isWarned = service.notes.some((note) => note.feature === feature && note.kind === "warning");
+  if (isWarned && failedNodesOf(service).length > 0) return service;
+  if (message === undefined) return withoutNote(service, feature);
+  return withNote(service, { feature, kind: "waiting", reason: "node-not-steady", message }, nowMs);
+}
+
+export function withoutFailures(service: Service): Service {
+  return { ...withoutNote(service, feature), rebalance: { ...idle, ...service.rebalance, failedNodeIds: [] } };
+}
+
+/** The targets on which a move of the current spec has failed. */
+export function failedNodesOf({ rebalance, revision }: Service): readonly string[] {
+  return rebalance?.failedRevision === revision ? rebalance.failedNodeIds : [];
+}
+
+function put(
+  tx: Transaction,
+  service: Service,
+  change: Partial<Rebalance>,
+  note: Omit<Note, "feature">,
+  nowMs: number,
+): void {
+  const rebalance = { ...idle, ...service.rebalance, ...change };
+  tx.put("service", withNote({ ...service, rebalance }, { ...note, feature }, nowMs));
+}
+
+function moveText(view: View, { name }: Service, { slot, fromNodeId, toNodeId }: TaskMove): string {
+  return `${name}.${slot} from ${nodeNameById(view, fromNodeId)} to ${nodeNameById(view, toNodeId)}`;
+}

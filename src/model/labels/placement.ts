@@ -1,0 +1,141 @@
+// The labels that place a service with other services or away from them, and that pack or rebalance its tasks.
+
+import type { Cluster } from "../../gen/skep/v1/objects.js";
+import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { defineLabel, type LabelValues } from "./label.js";
+import { durationMs, oneOfWords } from "./values.js";
+
+/** Another service, and the nodes that count as one place. */
+export interface AffinityTerm {
+  readonly service: string;
+  /** `node.id`, or a label such as `node.labels.zone`. */
+  readonly topology: string;
+}
+
+export const nodeTopology = "node.id";
+const termsMax = 32;
+const termPattern = /^(\/?[a-zA-Z0-9][\w.-]{0,62})(?:@((?:node|engine)\.labels\.[^\s@]{1,253}))?$/;
+
+const terms: LabelValues<readonly AffinityTerm[]> = {
+  values: `up to ${termsMax} names of services with commas between them, each as NAME or NAME@node.labels.KEY`,
+  placeholder: "string",
+  parse(text) {
+    const matches = text.split(",", termsMax + 1).map((part) => termPattern.exec(part.trim()));
+    if (matches.length > termsMax || matches.includes(null)) return undefined;
+    return matches.map((match) => ({ service: match?.[1] ?? "", topology: match?.[2] ?? nodeTopology }));
+  },
+};
+
+/** The node of a global task is given. */
+const placed = { default: "none", modes: ["replicated", "replicatedJob"] } as const;
+
+export const affinity = defineLabel({
+  name: "skep.affinity",
+  ...terms,
+  ...placed,
+  help: "Run only with these services (NAME or NAME@node.labels.KEY)",
+});
+
+export const antiAffinity = defineLabel({
+  name: "skep.anti-affinity",
+  ...terms,
+  ...placed,
+  help: "Never run with these services (NAME or NAME@node.labels.KEY)",
+  check(away, spec) {
+    const wanted = resolved(affinity.of(spec), spec);
+    const clash = resolved(away, spec).find(({ service, topology }) =>
+      wanted.some((each) => isSameName(each.service, service) && [nodeTopology, topology].includes(each.topology)),
+    );
+    return clash && `contradicts ${affinity.name}: no node is both with ${clash.service} and away from it`;
+  },
+});
+
+export const preferredAffinity = defineLabel({
+  name: "skep.affinity.preferred",
+  ...terms,
+  ...placed,
+  help: "Run with these services if possible",
+});
+
+export const preferredAntiAffinity = defineLabel({
+  name: "skep.anti-affinity.preferred",
+  ...terms,
+  ...placed,
+  help: "Run away from these services if possible",
+});
+
+export const placementStrategy = defineLabel({
+  name: "skep.placement",
+  ...oneOfWords(["spread", "pack"] as const),
+  ...placed,
+  default: "spread",
+  help: "Spread the tasks over the nodes, or fill one node after the other",
+});
+
+export const rebalanceMode = defineLabel({
+  name: "skep.rebalance",
+  ...oneOfWords(["auto", "manual"] as const),
+  modes: ["replicated"],
+  default: "the swarm's setting",
+  help: "Move tasks to nodes that join or return",
+});
+
+export const rebalanceAfter = defineLabel({
+  name: "skep.rebalance.after",
+  ...durationMs("1s", "24h"),
+  modes: ["replicated"],
+  default: "1m",
+  help: "Time for which a node must be steady before tasks move to it by themselves",
+});
+
+export const placementLabels = [
+  affinity,
+  preferredAffinity,
+  antiAffinity,
+  preferredAntiAffinity,
+  placementStrategy,
+  rebalanceMode,
+  rebalanceAfter,
+] as const;
+
+/** Whether the leader rebalances the service without a request. */
+export function isRebalancedAutomatically(spec: ServiceSpec, cluster: Cluster | undefined): boolean {
+  return (rebalanceMode.of(spec) ?? cluster?.spec?.rebalance) === "auto";
+}
+
+export interface DeclaredRule extends AffinityTerm {
+  readonly kind: "with" | "away";
+  /** False: it is a wish. */
+  readonly isRequired: boolean;
+}
+
+/** The rules of a spec, with the full names of the services. */
+export function declaredRulesOf(spec: ServiceSpec): readonly DeclaredRule[] {
+  return ruleLabels.flatMap(([label, kind, isRequired]) =>
+    resolved(label.of(spec), spec).map((term) => ({ ...term, kind, isRequired })),
+  );
+}
+
+const ruleLabels = [
+  [affinity, "with", true],
+  [antiAffinity, "away", true],
+  [preferredAffinity, "with", false],
+  [preferredAntiAffinity, "away", false],
+] as const;
+
+/**
+ * In a stack, a name means the stack's own service, unless it starts with a slash. The result does not depend on the
+ * services that exist, so the order of a deploy cannot change it.
+ */
+function resolved(list: readonly AffinityTerm[] = [], { annotations }: ServiceSpec): readonly AffinityTerm[] {
+  const stack = annotations?.labels["com.docker.stack.namespace"];
+  const fullName = (name: string): string => {
+    if (name.startsWith("/")) return name.slice(1);
+    return !stack || name.startsWith(`${stack}_`) ? name : `${stack}_${name}`;
+  };
+  return list.map(({ service, topology }) => ({ service: fullName(service), topology }));
+}
+
+function isSameName(a: string, b: string): boolean {
+  return a.toLowerCase() === b.toLowerCase();
+}

@@ -1,0 +1,36 @@
+// Checks the required rules once more inside the transaction of the placements. The task that a placement relies on may
+// have stopped since the decision, or its own placement may have been refused.
+
+import type { Node, Task } from "../../gen/skep/v1/objects.js";
+import type { View } from "../../store/index.js";
+import type { Needs } from "../decide/needs.js";
+import { Affinity } from "./affinity.js";
+import { type Census, censusOf } from "./census.js";
+import { nodesOfSlot } from "./slot.js";
+
+export class Recheck {
+  readonly #tx: View;
+  readonly #census: Census;
+
+  constructor(tx: View) {
+    this.#tx = tx;
+    this.#census = censusOf(tx, () => []);
+  }
+
+  allows(task: Task, { affinity }: Needs, nodeId: string): boolean {
+    if (affinity === undefined) return true;
+    const node = this.#node(nodeId);
+    const current = new Affinity(affinity.rules, this.#census, nodesOfSlot(this.#tx, task));
+    return node !== undefined && current.brokenRule(node) === undefined;
+  }
+
+  /** The transaction has given the task a node. */
+  placed({ serviceId }: Task, nodeId: string): void {
+    const node = this.#node(nodeId);
+    if (node !== undefined) this.#census.add(serviceId, node, 1);
+  }
+
+  #node(id: string): Node | undefined {
+    return this.#tx.table("node").get(id);
+  }
+}

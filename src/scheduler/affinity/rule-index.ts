@@ -1,0 +1,132 @@
+// Knows the services with affinity labels, and the services that they name. The labels of a service's current spec
+// count for all its tasks, because a change of a label replaces no task.
+
+import { getOrInsert } from "../../base/index.js";
+import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { type DeclaredRule, declaredRulesOf, deepEqual, localDataOf, placementStrategy } from "../../model/index.js";
+import { mayWrite, nameKey, specOf, type View } from "../../store/index.js";
+import type { Needs } from "../decide/needs.js";
+import { Affinity, type Rule } from "./affinity.js";
+import type { Census } from "./census.js";
+
+interface Declared {
+  readonly name: string;
+  readonly rules: readonly DeclaredRule[];
+  readonly isPacked: boolean;
+}
+
+export class RuleIndex {
+  readonly #view: View;
+  /** By the service's id. Services without the labels have no entry. */
+  readonly #declared = new Map<string, Declared>();
+  /** The ids of the services whose rules have a name, by `nameKey`. */
+  readonly #namedBy = new Map<string, Set<string>>();
+
+  constructor(view: View) {
+    this.#view = view;
+  }
+
+  /** Reads the service's labels again. Returns whether they have changed. */
+  sync(id: string): boolean {
+    const service = this.#view.table("service").get(id);
+    const [before, after] = [this.#declared.get(id), service && this.#declaredIn(specOf(this.#view, service))];
+    if (deepEqual(before, after)) return false;
+    for (const { service: name } of before?.rules ?? []) {
+      const ids = this.#namedBy.get(nameKey(name));
+      if (ids?.delete(id) && ids.size === 0) this.#namedBy.delete(nameKey(name));
+    }
+    if (after === undefined) return this.#declared.delete(id);
+    this.#declared.set(id, after);
+    for (const { service: name } of after.rules) getOrInsert(this.#namedBy, nameKey(name), () => new Set()).add(id);
+    return true;
+  }
+
+  /** The needs of a revision, with the rules that hold for the service now. The same object if there are none. */
+  apply(needs: Needs, serviceId: string, census: Census): Needs {
+    const service = this.#declared.size === 0 ? undefined : this.#view.table("service").get(serviceId);
+    if (service === undefined) return needs;
+    const list = [...this.#ownRules(serviceId), ...this.#rulesOfOthers(serviceId, service.name)];
+    const isPacked = this.#declared.get(serviceId)?.isPacked ?? false;
+    if (list.length === 0) return isPacked ? { ...needs, isPacked } : needs;
+    const hasHome = localDataOf(specOf(this.#view, service), serviceId, 1).some(({ isOnlyCopy }) => isOnlyCopy);
+    const affinity = new Affinity({ serviceId, list, hasHome }, census);
+    return { ...needs, isPacked, affinity, classKey: `${needs.classKey} ${serviceId}` };
+  }
+
+  /** The services whose rules depend on this service or on its tasks, with the service itself if it has rules. */
+  concernedBy(id: string, name = this.#view.table("service").get(id)?.name ?? ""): readonly string[] {
+    if (this.#declared.size === 0) return [];
+    const namers = new Set(this.#namedBy.get(nameKey(name)));
+    const named = this.#declared.get(id)?.rules.map(({ service }) => this.#idOf(service));
+    if (namers.size === 0 && named === undefined) return [];
+    return [...new Set([id, ...namers, ...(named ?? []), ...this.#requiring(id, name)])];
+  }
+
+  /** An earlier release stored any label, and would not obey it as the leader. */
+  #declaredIn(spec: ServiceSpec): Declared | undefined {
+    const [rules, isPacked] = [declaredRulesOf(spec), placementStrategy.of(spec) === "pack"];
+    if ((rules.length === 0 && !isPacked) || !mayWrite(this.#view, "service.notes")) return undefined;
+    return { name: spec.annotations?.name ?? "", rules, isPacked };
+  }
+
+  #ownRules(id: string): readonly Rule[] {
+    return (this.#declared.get(id)?.rules ?? []).map((rule) => {
+      const serviceId = this.#idOf(rule.service);
+      return { ...rule, serviceId, isTheirs: false, cycle: isRequirement(rule) ? this.#cycle(id, serviceId) : [] };
+    });
+  }
+
+  #rulesOfOthers(id: string, name: string): readonly Rule[] {
+    const others = [...(this.#namedBy.get(nameKey(name)) ?? [])].filter((other) => other !== id);
+    return others.flatMap((serviceId) => {
+      const { name: service = "", rules = [] } = this.#declared.get(serviceId) ?? {};
+      const naming = rules.filter((rule) => nameKey(rule.service) === nameKey(name));
+      return naming.map((rule) => ({ ...rule, service, serviceId, isTheirs: true, cycle: [] }));
+    });
+  }
+
+  /** The services on the ways from `target` back to `id`. */
+  #cycle(id: string, target: string): readonly string[] {
+    const reached = new Set([target]);
+    for (const each of reached) {
+      for (const rule of this.#declared.get(each)?.rules ?? [])
+        if (isRequirement(rule)) reached.add(this.#idOf(rule.service));
+    }
+    if (!reached.has(id)) return [];
+    return [...this.#requiring(id, this.#declared.get(id)?.name ?? "")].filter((each) => reached.has(each));
+  }
+
+  /** The service, and all that must run with it, directly or through others. */
+  #requiring(id: string, name: string): ReadonlySet<string> {
+    const names = new Map([[id, nameKey(name)]]);
+    for (const key of names.values()) {
+      for (const other of this.#namedBy.get(key) ?? []) {
+        const declared = this.#declared.get(other);
+        if (declared?.rules.some((rule) => isRequirement(rule) && nameKey(rule.service) === key))
+          names.set(other, nameKey(declared.name));
+      }
+    }
+    return new Set(names.keys());
+  }
+
+  #idOf(name: string): string {
+    const [service] = this.#view.table("service").by("name", nameKey(name));
+    return service?.id ?? "";
+  }
+}
+
+function isRequirement({ kind, isRequired }: DeclaredRule): boolean {
+  return kind === "with" && isRequired;
+}
+
+const indexes = new WeakMap<View, { readonly version: number; readonly index: RuleIndex }>();
+
+/** It reads all services, once for each version of the view. */
+export function ruleIndexOf(view: View): RuleIndex {
+  const known = indexes.get(view);
+  if (known?.version === view.version) return known.index;
+  const index = new RuleIndex(view);
+  for (const { id } of view.table("service").all()) index.sync(id);
+  indexes.set(view, { version: view.version, index });
+  return index;
+}

@@ -1,0 +1,219 @@
+// Finds the next task to move. Each move takes a task from the worst node to the best node, so few moves are needed.
+// Each move also makes the swarm strictly better, in the order of a node's cost, so the moves come to an end. Pure.
+
+import { getOrInsert } from "../../base/index.js";
+import { attributeReader, nodeTopology } from "../../model/index.js";
+import { passesAll } from "./filters.js";
+import type { NodeInfo, Occupant } from "./node-info.js";
+import type { NodeSet } from "./node-set.js";
+import { type Group, reserveOnNode } from "./place.js";
+
+/** A service whose tasks may move. */
+export interface Subject {
+  readonly group: Group;
+  /** Its tasks that may move. `apply` takes out the moved task, so no task moves twice. */
+  readonly movable: Set<string>;
+  /** Whether the node may get a task, if the filters agree. */
+  isTarget(info: NodeInfo): boolean;
+}
+
+/** `load`: the service is spread well, but the old node has at least two tasks more than the new node. */
+export type MoveCause = "affinity" | "spread" | "load";
+
+export interface Move {
+  readonly subject: Subject;
+  readonly taskId: string;
+  readonly from: NodeInfo;
+  readonly to: NodeInfo;
+  readonly cause: MoveCause;
+}
+
+/** A search that yields between its steps. */
+type Search = Generator<void, Move | undefined>;
+
+/** Broken rules, tasks in each level of the preferences, unmet wishes, tasks of the service, all tasks. */
+type Cost = readonly number[];
+
+export class Balance {
+  readonly #nodes: NodeSet;
+  readonly #nowMs: number;
+  readonly #jobTasks = new Map<NodeInfo, number>();
+
+  /** `jobIds`: the tasks of these services come and go, so they are no load. */
+  constructor(nodes: NodeSet, jobIds: Iterable<string>, nowMs: number) {
+    this.#nodes = nodes;
+    this.#nowMs = nowMs;
+    for (const id of jobIds) {
+      for (const info of nodes.holders(id) ?? [])
+        this.#jobTasks.set(info, (this.#jobTasks.get(info) ?? 0) + info.countOf(id));
+    }
+  }
+
+  /** A move that mends a rule or the spread of one service. */
+  *nextOfService(subject: Subject): Search {
+    const { needs, serviceId } = subject.group;
+    const holders = [...(this.#nodes.holders(serviceId) ?? [])];
+    const isSimple = needs.affinity === undefined && needs.spread.length === 0;
+    if (isSimple && holders.every((info) => info.countOf(serviceId) < 2)) return undefined;
+    const costs = new Costs(subject.group, holders, (info) => this.#load(info));
+    const sources = holders
+      .flatMap((info) => this.#source(subject, info, costs) ?? [])
+      .sort((a, b) => compare(b.cost, a.cost) || byId(a.info, b.info));
+    const tried = new Set<string>();
+    for (const source of sources) {
+      // If the worst node of a class has no better node, the other nodes of the class have none.
+      if (tried.size === tried.add(costs.classOf(source.info)).size) continue;
+      const move = this.#bestMove(subject, source, this.#nodes.all(), costs);
+      if (move !== undefined && move.cause !== "load") return move;
+      yield;
+    }
+    return undefined;
+  }
+
+  /** A move from the fullest node that has one. It leaves its service spread as well as before. */
+  *nextForLoad(subjects: ReadonlyMap<string, Subject>): Search {
+    const fullestFirst = [...this.#nodes.all()]
+      .filter(({ isReady }) => isReady)
+      .sort((a, b) => this.#load(b) - this.#load(a) || byId(a, b));
+    const known = new Map<Subject, Costs>();
+    for (const info of fullestFirst) {
+      const emptier = fullestFirst.filter((other) => this.#load(other) <= this.#load(info) - 2);
+      if (emptier.length === 0) return undefined;
+      for (const serviceId of [...info.services.keys()].sort(
+        (a, b) => info.countOf(b) - info.countOf(a) || order(a, b),
+      )) {
+        const subject = subjects.get(serviceId);
+        if (subject === undefined || subject.group.needs.isPacked) continue;
+        const costs = getOrInsert(
+          known,
+          subject,
+          () => new Costs(subject.group, this.#nodes.holders(serviceId) ?? [], (each) => this.#load(each)),
+        );
+        const source = this.#source(subject, info, costs);
+        const move = source && this.#bestMove(subject, source, emptier, costs);
+        if (move !== undefined) return move;
+        yield;
+      }
+    }
+    return undefined;
+  }
+
+  apply({ subject, taskId, to }: Move): void {
+    subject.movable.delete(taskId);
+    reserveOnNode(this.#nodes, subject.group, taskId, to);
+  }
+
+  /** A paused node keeps its tasks. A task also stays if it is the last that other services run with. */
+  #source({ group, movable }: Subject, info: NodeInfo, costs: Costs): Source | undefined {
+    const [occupant] = [...info.occupants.values()]
+      .filter(({ taskId }) => movable.has(taskId))
+      .sort((a, b) => order(a.taskId, b.taskId));
+    if (occupant === undefined || !info.isReady) return undefined;
+    const { affinity, isPacked } = group.needs;
+    return this.#without(info, occupant, costs, () => {
+      const broken = affinity?.brokenRule(info.node);
+      const isFollowed = (affinity?.waitingFollowers(info.node) ?? 0) > 0;
+      // Services that require each other in a circle could follow each other forever.
+      const mustLeave = broken !== undefined && !(isFollowed && broken.cycle.length > 0);
+      if (!mustLeave && (isFollowed || isPacked)) return undefined;
+      return { info, occupant, cost: costs.of(info, broken !== undefined) };
+    });
+  }
+
+  #bestMove(subject: Subject, source: Source, targets: Iterable<NodeInfo>, costs: Costs): Move | undefined {
+    const { info: from, occupant } = source;
+    const penalties = this.#nodes.failures.penalties(subject.group.key, this.#nowMs);
+    return this.#without(from, occupant, costs, () => {
+      let best = { info: from, cost: source.cost };
+      for (const info of targets) {
+        if (info === from || penalties.has(info) || !subject.isTarget(info) || !passesAll(info, subject.group))
+          continue;
+        const cost = costs.of(info, false);
+        if ((compare(cost, best.cost) || (best.info === from ? 1 : byId(info, best.info))) < 0) best = { info, cost };
+      }
+      if (best.info === from) return undefined;
+      return { subject, taskId: occupant.taskId, from, to: best.info, cause: causeOf(source.cost, best.cost) };
+    });
+  }
+
+  /** Runs `look` while the task is off its node. */
+  #without<T>(info: NodeInfo, occupant: Occupant, costs: Costs, look: () => T): T {
+    this.#nodes.vacate(occupant.taskId);
+    costs.count(info, -1);
+    const result = look();
+    costs.count(info, 1);
+    this.#nodes.occupy(info, occupant);
+    return result;
+  }
+
+  #load(info: NodeInfo): number {
+    return info.total - (this.#jobTasks.get(info) ?? 0);
+  }
+}
+
+interface Source {
+  readonly info: NodeInfo;
+  readonly occupant: Occupant;
+  /** The cost of putting the task back. */
+  readonly cost: Cost;
+}
+
+/** The cost of one more task of a service on each node. It ranks nodes as the scheduler does. */
+class Costs {
+  readonly #group: Group;
+  readonly #load: (info: NodeInfo) => number;
+  /** The service's tasks by the path of their branch. */
+  readonly #branches = new Map<string, number>();
+  readonly #paths: (info: NodeInfo) => readonly string[];
+
+  constructor(group: Group, holders: Iterable<NodeInfo>, load: (info: NodeInfo) => number) {
+    this.#group = group;
+    this.#load = load;
+    const readers = group.needs.spread.flatMap((descriptor) => attributeReader(descriptor) ?? []);
+    this.#paths = ({ node }) => {
+      let path = "";
+      return readers.map((read) => (path += JSON.stringify(read(node))));
+    };
+    for (const info of holders) this.count(info, info.countOf(group.serviceId));
+  }
+
+  count(info: NodeInfo, by: number): void {
+    for (const path of this.#paths(info)) this.#branches.set(path, (this.#branches.get(path) ?? 0) + by);
+  }
+
+  of(info: NodeInfo, isBroken: boolean): Cost {
+    const { serviceId, needs } = this.#group;
+    const branches = this.#paths(info).map((path) => this.#branches.get(path) ?? 0);
+    const wishes = needs.affinity?.unmetWishes(info.node) ?? 0;
+    const counts = needs.isPacked ? [0, -this.#load(info)] : [info.countOf(serviceId), this.#load(info)];
+    return [Number(isBroken), ...branches, wishes, ...counts];
+  }
+
+  /** Equal for nodes whose task, once it is gone, leaves all other nodes with the same cost. */
+  classOf(info: NodeInfo): string {
+    const { serviceId, needs } = this.#group;
+    const domains = (needs.affinity?.rules.list ?? [])
+      .filter((rule) => rule.serviceId === serviceId && rule.topology !== nodeTopology)
+      .map(({ topology }) => attributeReader(topology)?.(info.node));
+    return JSON.stringify([this.#paths(info).at(-1), domains]);
+  }
+}
+
+function causeOf(before: Cost, after: Cost): MoveCause {
+  const at = before.findIndex((value, each) => value !== after[each]);
+  if (at === before.length - 1) return "load";
+  return at === 0 || at === before.length - 3 ? "affinity" : "spread";
+}
+
+function compare(a: Cost, b: Cost): number {
+  for (let at = 0; at < a.length; at++) if (a[at] !== b[at]) return (a[at] ?? 0) - (b[at] ?? 0);
+  return 0;
+}
+
+function byId(a: NodeInfo, b: NodeInfo): number {
+  return order(a.id, b.id);
+}
+
+function order(a: string, b: string): number {
+  return a < b ? -1 : 1;
+}

@@ -1,0 +1,51 @@
+// Services with affinity rules, packed services, and services that rebalance by themselves or on a request.
+
+import type { SeededRandom } from "../../random.js";
+import { requiredLabels } from "../checks/affinity.js";
+import { zoneLabel } from "../service-options.js";
+import type { Policy } from "./policy.js";
+
+const required: readonly string[] = Object.values(requiredLabels);
+const automatic = { "skep.rebalance": "auto", "skep.rebalance.after": "1s" };
+
+export const placement: Policy = {
+  decorate(service, model, random) {
+    if (service.mode?.startsWith("global")) return service;
+    // A rule may name the service itself, or the service that the user creates next.
+    const next = `s${Number(service.name.slice(1)) + 1}`;
+    const labels = {
+      ...service.labels,
+      ...(service.mode === "replicated" && random.chance(0.5) && automatic),
+      ...(random.chance(0.1) && { "skep.placement": "pack" }),
+      ...(random.chance(0.4) && drawRule([...model.services.keys(), service.name, next], random)),
+    };
+    return { ...service, labels };
+  },
+
+  workload: {
+    rebalance: [
+      3,
+      (cluster, model, random) => {
+        const [name, wanted] = model.pickIdle(random);
+        return wanted && model.markBusy(name, cluster.user.rebalance(name));
+      },
+    ],
+  },
+
+  /** A required rule may leave a task without a node for good. Wishes stay. */
+  async settle(cluster, model) {
+    for (const [name, { options }] of model.services) {
+      if (!required.some((label) => options.labels?.[label] !== undefined)) continue;
+      const request = cluster.user.update(name, (spec) => {
+        const kept = Object.entries(spec.annotations?.labels ?? {}).filter(([label]) => !required.includes(label));
+        return { ...spec, annotations: { name, labels: Object.fromEntries(kept) } };
+      });
+      await cluster.do(request);
+    }
+  },
+};
+
+function drawRule(names: readonly string[], random: SeededRandom): Record<string, string> {
+  const label = `${random.pick(required)}${random.chance(0.35) ? ".preferred" : ""}`;
+  return { [label]: `${random.pick(names)}${random.chance(0.4) ? `@node.labels.${zoneLabel}` : ""}` };
+}
