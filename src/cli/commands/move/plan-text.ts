@@ -39,7 +39,7 @@ export function planText(plan: MovePlan): string {
 export function findingLines(findings: readonly Finding[]): string {
   const lines = (level: Finding["level"], title: string) =>
     findings.filter((finding) => finding.level === level).map(({ text }) => `${title}  ${shown(text)}\n`);
-  return [...lines("differs", "Differs"), ...lines("blocks", "Blocks ")].join("");
+  return [...lines("differs", "Differs"), ...lines("warns", "Warning"), ...lines("blocks", "Blocks ")].join("");
 }
 
 /** The findings that block these groups, or any group. */

@@ -96,7 +96,7 @@ export interface PlainContainer {
 }
 
 export interface Finding {
-  readonly level: "blocks" | "differs";
+  readonly level: "blocks" | "warns" | "differs";
   /** One line. It may hold any text of the old swarm, so print it only with `findingLines`. */
   readonly text: string;
   /** Absent: it concerns the whole swarm. */

@@ -4,6 +4,7 @@ import type { World } from "../../../world.js";
 import type { MoveHosts } from "../hosts.js";
 import { findLogins, type Logins } from "../logins.js";
 import type { MovePlan } from "../plan.js";
+import { doctorFindings } from "./doctor.js";
 import { readHosts } from "./hosts.js";
 import { makePlan, type PlanOptions, planNodes } from "./make-plan.js";
 import { readSwarm } from "./read.js";
@@ -24,8 +25,12 @@ export async function surveySwarm(
   const swarm = await readSwarm(engine);
   const ready = planNodes(swarm.nodes).filter(({ isReady }) => isReady);
   const attachable = new Set(swarm.networks.filter(({ Attachable }) => Attachable).map(({ Id }) => Id));
-  const plan = makePlan(swarm, await readHosts(ready, attachable, hosts), options);
+  const facts = await readHosts(ready, attachable, hosts);
+  const plan = makePlan(swarm, facts, options);
+  const reached = ready.filter((_, at) => facts[at]?.failure === undefined);
   const without = options.choices["no-login"] ?? [];
+  // A cluster that runs already reports its own problems.
+  const ofHosts = options.skep ? [] : await doctorFindings(reached, plan, hosts, world);
   const { logins, findings } = await findLogins(plan, { ...options, engine, without }, world);
-  return { plan: { ...plan, findings: [...plan.findings, ...findings] }, logins };
+  return { plan: { ...plan, findings: [...plan.findings, ...ofHosts, ...findings] }, logins };
 }
