@@ -1,0 +1,48 @@
+// The steps of `skep move check`: the survey of `start`, and whether Skep could be made to run on each host.
+import { CliError, ignoreCliError } from "../../errors.js";
+import { type InstallFlags, planDaemon } from "../../machines/install.js";
+import { Releases } from "../../machines/releases.js";
+import { mapAtMost } from "../../parallel.js";
+import type { World } from "../../world.js";
+import type { MoveHosts } from "./hosts.js";
+import type { Finding, MovePlan } from "./plan.js";
+import { blocking, planText, summaryOf } from "./plan-text.js";
+import type { Choices } from "./survey/choices.js";
+import { blocks } from "./survey/findings.js";
+import { surveySwarm } from "./survey/survey.js";
+
+export async function checkMove(hosts: MoveHosts, flags: Choices & InstallFlags, world: World): Promise<number> {
+  const surveyed = (await surveySwarm(hosts, { choices: flags }, world)).plan;
+  const plan = {
+    ...surveyed,
+    findings: [...surveyed.findings, ...(await installFindings(surveyed, hosts, flags, world))],
+  };
+  world.stdout.write(`Docker swarm: ${summaryOf(plan)}. Nothing was changed.\n${planText(plan)}`);
+  return blocking(plan).length > 0 ? 1 : 0;
+}
+
+/** The survey has reported the hosts that are out of reach. */
+async function installFindings(
+  { nodes }: MovePlan,
+  hosts: MoveHosts,
+  flags: InstallFlags,
+  world: World,
+): Promise<readonly Finding[]> {
+  const releases = new Releases(flags.release, world);
+  const obstacles = await mapAtMost(
+    nodes.filter(({ isReady }) => isReady),
+    16,
+    async (node) => {
+      const host = await hosts.of(node).catch(ignoreCliError);
+      if (host === undefined || (await host.skep.negotiate().catch(ignoreCliError))?.isSkep) return [];
+      try {
+        await planDaemon(host.machine, flags, releases);
+        return [];
+      } catch (error) {
+        if (!(error instanceof CliError)) throw error;
+        return [error.message.replaceAll("\n", " ")];
+      }
+    },
+  );
+  return [...new Set(obstacles.flat())].map(blocks);
+}
