@@ -30,6 +30,11 @@ interface Case {
   readonly reserves?: boolean;
   /** The tasks are spread over racks. */
   readonly spread?: boolean;
+  /**
+   * The services come in fours. The first avoids itself, and the second runs with the first and away from the third. The
+   * third wishes to be with the first, and the fourth wishes to avoid itself. The value is the rules' `@…` part.
+   */
+  readonly affinity?: "" | "@node.labels.few";
 }
 
 const cases: Readonly<Record<string, Case>> = {
@@ -45,6 +50,10 @@ const cases: Readonly<Record<string, Case>> = {
   "1000x10000-spread": { nodes: 1_000, services: 10_000, tasksEach: 1, spread: true },
   "1000x100x100": { nodes: 1_000, services: 100, tasksEach: 100 },
   "1000x1x10000": { nodes: 1_000, services: 1, tasksEach: 10_000 },
+  "1000x100x100-affinity": { nodes: 1_000, services: 100, tasksEach: 100, affinity: "" },
+  "1000x200x50-affinity-racks": { nodes: 1_000, services: 200, tasksEach: 50, affinity: "@node.labels.few" },
+  "1000x10000-affinity": { nodes: 1_000, services: 10_000, tasksEach: 1, affinity: "" },
+  "40x8x2-affinity-racks": { nodes: 40, services: 8, tasksEach: 2, affinity: "@node.labels.few" },
   "10000x1000": { nodes: 10_000, services: 1_000, tasksEach: 1 },
   "10000x1000-few": { nodes: 10_000, services: 1_000, tasksEach: 1, constraint: "few" },
   "10000x1000000": { nodes: 10_000, services: 10_000, tasksEach: 100 },
@@ -109,7 +118,7 @@ async function measure(name: string, each: Case): Promise<string> {
   const micros = ((placed.cpu / total) * 1e6).toFixed(1);
   const peak = Math.round(process.resourceUsage().maxRSS / 1024);
   return (
-    `${name.padEnd(20)} ${rate.padStart(8)}/s  by CPU ${byCpu.padStart(8)}/s (${micros} µs)  longest turn ${placed.gap.toFixed(0).padStart(3)} ms  ` +
+    `${name.padEnd(20)} ${placed.seconds.toFixed(2)} s ${rate.padStart(8)}/s  by CPU ${byCpu.padStart(8)}/s (${micros} µs)  longest turn ${placed.gap.toFixed(0).padStart(3)} ms  ` +
     `nodes known in ${loaded.seconds.toFixed(2)} s, longest turn ${loaded.gap.toFixed(0)} ms  peak ${peak} MiB`
   );
 }
@@ -172,7 +181,7 @@ function nodeId(n: number): string {
 }
 
 function fillTasks(fill: Fill, each: Case): void {
-  const { services, tasksEach, nodes, constraint, reserves = false, spread = false } = each;
+  const { services, tasksEach, nodes, constraint, reserves = false, spread = false, affinity } = each;
   const now = wallTime(systemClock.now());
   const constraints = { half: () => "node.labels.half==1", few: () => "node.labels.few==7", one: pinned };
   function pinned(s: number): string {
@@ -181,14 +190,21 @@ function fillTasks(fill: Fill, each: Case): void {
   const preferences = spread ? [{ spread: "node.labels.rack" }] : [];
   for (let from = 0; from < services; from += 1_000) {
     const some = Array.from({ length: Math.min(1_000, services - from) }, (_, n) => from + n);
+    const built = some.map((s) => {
+      const placement = { constraints: constraint ? [constraints[constraint](s)] : [], preferences };
+      const resources = { reservations: { nanoCpus: reserves ? 1e9 * (1 + (s % 5)) : 0 } };
+      const annotations = { name: `service-${s}`, labels: affinity === undefined ? {} : rulesOf(s, affinity) };
+      return aService({ id: `service-${s}`, spec: { annotations, task: { placement, resources } } });
+    });
     fill(
       "revision",
-      some.map((s) => {
-        const placement = { constraints: constraint ? [constraints[constraint](s)] : [], preferences };
-        const resources = { reservations: { nanoCpus: reserves ? 1e9 * (1 + (s % 5)) : 0 } };
-        return aService({ id: `service-${s}`, spec: { task: { placement, resources } } }).revision;
-      }),
+      built.map(({ revision }) => revision),
     );
+    if (affinity !== undefined)
+      fill(
+        "service",
+        built.map(({ service }) => service),
+      );
     for (const s of some.filter((_, n) => n % 10 === 0)) {
       const group = some.slice(s - from, s - from + 10);
       const slots = Array.from({ length: tasksEach }, (_, n) => n + 1);
@@ -200,6 +216,17 @@ function fillTasks(fill: Fill, each: Case): void {
       );
     }
   }
+}
+
+function rulesOf(service: number, by: string): Record<string, string> {
+  const term = (at: number): string => `service-${service - (service % 4) + at}${by}`;
+  const rules: Record<string, string>[] = [
+    { "skep.anti-affinity": term(0) },
+    { "skep.affinity": term(0), "skep.anti-affinity": `service-${service + 1}` },
+    { "skep.affinity.preferred": term(0) },
+    { "skep.anti-affinity.preferred": term(3) },
+  ];
+  return rules[service % 4] ?? {};
 }
 
 function pending(id: string, serviceId: string, slot: number, now: ReturnType<typeof wallTime>): Task {

@@ -1,6 +1,5 @@
 // Stores a user's request to rebalance services. The rebalancer carries it out.
 
-import { withoutNote } from "../../model/index.js";
 import { requireWritable } from "../../store/index.js";
 import type { PartModules } from "./write.js";
 
@@ -20,7 +19,8 @@ export class Rebalances {
         if (service === undefined || service.rebalance?.isRequested) continue;
         const fresh = { moved: 0, error: "", failedNodeIds: [], failedRevision: 0 };
         const rebalance = { ...fresh, isRequested: true, move: service.rebalance?.move };
-        tx.put("service", { ...withoutNote(service, "rebalance"), rebalance });
+        const notes = service.notes.filter(({ feature }) => feature !== "rebalance");
+        tx.put("service", { ...service, notes, rebalance });
       }
       return "";
     });

@@ -47,7 +47,7 @@ function* chooseRequested(facts: Facts, requested: readonly Service[]): Generato
   const found = yield* survey(facts.view, facts.wallMs);
   const free = yield* subjectsOf(facts, found, requested);
   const begin = yield* beginning(facts, found, free, true);
-  const isOver = begin === undefined && facts.moving.size === 0;
+  const isOver = begin === undefined && !requested.some(({ id }) => facts.moving.has(id));
   const going = new Set(isOver ? [] : free.map(({ service }) => service.id));
   return { begin, endedRequests: requested.map(({ id }) => id).filter((id) => !going.has(id)) };
 }

@@ -44,7 +44,9 @@ export function rolloutObstacle(view: View, service: Service, tasks: readonly Ta
 }
 
 export function movableTasks(view: View, service: Service): readonly Task[] {
-  return wantedTasks(view, service).filter((task) => !keepsData(view, task));
+  return wantedTasks(view, service).filter(
+    (task) => task.slot !== service.rebalance?.move?.slot && !keepsData(view, task),
+  );
 }
 
 export function wantedTasks(view: View, { id }: Service): readonly Task[] {

@@ -2,7 +2,7 @@
 
 import { plural, wallTime } from "../../base/index.js";
 import { type Rebalance, type Service, type TaskMove, TaskState } from "../../gen/skep/v1/objects.js";
-import { isWanted, type Note, newTask, withNote, withoutNote } from "../../model/index.js";
+import { type Note, newTask, withNote, withoutNote } from "../../model/index.js";
 import type { Move } from "../../scheduler/index.js";
 import { nodeNameById, specOf, type Transaction, type View } from "../../store/index.js";
 import { applyStep, recordAfterMove, removeStep, stopStep } from "../orchestrator/index.js";
@@ -27,7 +27,7 @@ export function begin(tx: Transaction, chosen: Move, revision: number, id: strin
   const service = tx.table("service").get(chosen.subject.group.serviceId);
   if (service?.revision !== revision || service.rebalance?.move || obstacleOf(tx, service)) return false;
   const old = movableTasks(tx, service).find((task) => task.id === chosen.taskId);
-  if (old === undefined || !isWanted(old)) return false;
+  if (old === undefined) return false;
   const { slot, nodeId: fromNodeId } = old;
   const desired = startsFirst(specOf(tx, service)) ? TaskState.RUNNING : TaskState.READY;
   const fields = { id, serviceId: service.id, revision, slot, desired, restart: recordAfterMove(old) };

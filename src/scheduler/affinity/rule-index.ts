@@ -119,14 +119,32 @@ function isRequirement({ kind, isRequired }: DeclaredRule): boolean {
   return kind === "with" && isRequired;
 }
 
-const indexes = new WeakMap<View, { readonly version: number; readonly index: RuleIndex }>();
+interface KnownIndex {
+  readonly index: RuleIndex;
+  readonly level: number | undefined;
+  /** The revision of each service that the index has read. */
+  readonly revisions: Map<string, number>;
+  version: number;
+}
 
-/** It reads all services, once for each version of the view. */
+const indexes = new WeakMap<View, KnownIndex>();
+
+/** For readers that follow no changes. It reads the labels only of the services that are new to it, or have changed. */
 export function ruleIndexOf(view: View): RuleIndex {
-  const known = indexes.get(view);
-  if (known?.version === view.version) return known.index;
-  const index = new RuleIndex(view);
-  for (const { id } of view.table("service").all()) index.sync(id);
-  indexes.set(view, { version: view.version, index });
+  const level = view.cluster?.level;
+  let known = indexes.get(view);
+  if (known === undefined || known.level !== level)
+    indexes.set(view, (known = { index: new RuleIndex(view), level, revisions: new Map(), version: -1 }));
+  const { index, revisions, version } = known;
+  if (version === view.version) return index;
+  known.version = view.version;
+  const services = view.table("service");
+  for (const { id, revision } of services.all()) {
+    if (revisions.get(id) === revision) continue;
+    revisions.set(id, revision);
+    index.sync(id);
+  }
+  if (revisions.size > services.size)
+    for (const id of revisions.keys()) if (services.get(id) === undefined && revisions.delete(id)) index.sync(id);
   return index;
 }

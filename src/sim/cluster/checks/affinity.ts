@@ -1,8 +1,8 @@
 // Checks that a task gets a node only where the required affinity rules hold. It reads the labels and counts the tasks
-// again, in the simplest way. The workloads use no stacks.
+// again, in the simplest way.
 
 import { type Node, NodeState, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
-import { NodeAvailability } from "../../../gen/skep/v1/specs.js";
+import { NodeAvailability, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import { type RowChange, specOf, taskSpecOf, type View } from "../../../store/index.js";
 
 export const requiredLabels = { with: "skep.affinity", away: "skep.anti-affinity" } as const;
@@ -53,8 +53,7 @@ function requiredBy(name: string, view: View): ReadonlySet<string> {
   const names = new Set([name]);
   for (const each of names) {
     for (const service of view.table("service").by("name", each)) {
-      for (const term of termsOf(specOf(view, service).annotations?.labels[requiredLabels.with]))
-        names.add(term.split("@")[0] ?? "");
+      for (const term of termsOf(specOf(view, service), "with")) names.add(term.split("@")[0] ?? "");
     }
   }
   return names;
@@ -64,16 +63,16 @@ function requiredBy(name: string, view: View): ReadonlySet<string> {
 function rulesOf(task: Task, kind: keyof typeof requiredLabels, view: View): readonly Rule[] {
   const service = view.table("service").get(task.serviceId);
   if (service === undefined) return [];
-  const [then = [], now = []] = [taskSpecOf(view, task), specOf(view, service)].map(({ annotations }) =>
-    termsOf(annotations?.labels[requiredLabels[kind]]),
-  );
+  const [then = [], now = []] = [taskSpecOf(view, task), specOf(view, service)].map((spec) => termsOf(spec, kind));
   return then
     .filter((term) => now.includes(term))
     .map((term) => ({ service: term.split("@")[0] ?? "", label: term.split("@node.labels.")[1] }));
 }
 
-function termsOf(text: string | undefined): readonly string[] {
-  return text?.split(",") ?? [];
+/** The workloads write the services of a stack with their short names. */
+function termsOf({ annotations }: ServiceSpec, kind: keyof typeof requiredLabels): readonly string[] {
+  const { [requiredLabels[kind]]: text, "com.docker.stack.namespace": stack } = annotations?.labels ?? {};
+  return text?.split(",").map((term) => (stack === undefined ? term : `${stack}_${term}`)) ?? [];
 }
 
 function sharesDomain(a: Task, b: Task, { label }: Rule, view: View): boolean {
