@@ -1,6 +1,8 @@
 // Builds what a survey reads from a Docker swarm, with only the fields that matter to a test.
+
+import type { PlanOptions } from "../../../src/cli/commands/move/survey/choices.js";
 import type { HostFacts } from "../../../src/cli/commands/move/survey/hosts.js";
-import { makePlan, type PlanOptions } from "../../../src/cli/commands/move/survey/make-plan.js";
+import { makePlan } from "../../../src/cli/commands/move/survey/make-plan.js";
 import type { DockerSwarm } from "../../../src/cli/commands/move/survey/read.js";
 
 type Fields = Record<string, unknown>;

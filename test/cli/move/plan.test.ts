@@ -198,6 +198,7 @@ describe("findings", () => {
     ["must be an absolute path: data", one({ mounts: [bind("data")] })],
     ["cluster volumes are not built", one({ mounts: [volume("v", { Type: "cluster" })] })],
     ["plugin services are not built", one({ task: { Runtime: "plugin", ContainerSpec: undefined } })],
+    ["label skep.data must be", one({ spec: { Labels: { "skep.data": "keep" } } })],
     ["network idgone not found", one({ networks: ["gone"] })],
     ["secret s: Skep refuses it: secret drivers", { secrets: [{ Spec: { Name: "s", Driver: { Name: "vault" } } }] }],
     ["one subnet for each IP version", { networks: [network("n", ["172.30.0.0/24", "172.30.1.0/24"])] }],

@@ -10,3 +10,11 @@ export const choiceFlags = {
 };
 
 export type Choices = FlagValues<typeof choiceFlags>;
+
+export interface PlanOptions {
+  readonly choices: Choices;
+  /** The ids of services that have moved already. */
+  readonly skip?: ReadonlySet<string> | undefined;
+  /** The services go to other hosts, and Docker keeps running them. */
+  readonly isCopy?: boolean | undefined;
+}

@@ -3,8 +3,8 @@ import { groupBy, isAddress, listSome, plural } from "../../../../base/index.js"
 import type { Task } from "../../../../docker/index.js";
 import { type Finding, type MovePlan, movePorts, type PlannedNetwork, type PlannedService } from "../plan.js";
 import { constrainedNodeIds } from "../translate.js";
+import type { PlanOptions } from "./choices.js";
 import type { HostFacts } from "./hosts.js";
-import type { PlanOptions } from "./make-plan.js";
 import type { DockerSwarm } from "./read.js";
 import { networkRefusal, payloadRefusal, serviceRefusal, settingsRefusal } from "./refusals.js";
 import { isBind, isDockerSocket, mountsOf, writtenMounts } from "./services.js";

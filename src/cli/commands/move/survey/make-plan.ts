@@ -5,7 +5,7 @@ import { defaultSubnetSize } from "../../../../model/index.js";
 import { CliError } from "../../../errors.js";
 import { type MovePlan, movePorts, type PlannedNode } from "../plan.js";
 import { shown } from "../plan-text.js";
-import type { Choices } from "./choices.js";
+import type { Choices, PlanOptions } from "./choices.js";
 import { findingsOf } from "./findings.js";
 import { planGroups } from "./groups.js";
 import type { HostFacts } from "./hosts.js";
@@ -13,14 +13,6 @@ import { planNetworks, poolsOf } from "./networks.js";
 import { choosePool } from "./pool.js";
 import type { DockerSwarm } from "./read.js";
 import { planService } from "./services.js";
-
-export interface PlanOptions {
-  readonly choices: Choices;
-  /** The ids of services that have moved already. */
-  readonly skip?: ReadonlySet<string> | undefined;
-  /** The services go to other hosts, and Docker keeps running them. */
-  readonly isCopy?: boolean | undefined;
-}
 
 const dockerHeartbeatNs = 5_000_000_000;
 

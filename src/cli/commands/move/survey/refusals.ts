@@ -21,6 +21,7 @@ import {
   validateCluster,
   validateHealthTest,
   validateIpv6,
+  validateLabels,
   validateNetwork,
   validatePayload,
   validateService,
@@ -37,6 +38,7 @@ export function serviceRefusal(
     const spec = decodeService(body);
     validateService(spec);
     validateHealthTest(spec);
+    validateLabels(spec);
     checkServiceLimits(spec);
     const attached = networkTargets(service.spec).map((id) => {
       const network = networks.get(id);

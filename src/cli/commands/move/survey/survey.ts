@@ -4,9 +4,10 @@ import type { World } from "../../../world.js";
 import type { MoveHosts } from "../hosts.js";
 import { findLogins, type Logins } from "../logins.js";
 import type { MovePlan } from "../plan.js";
+import type { PlanOptions } from "./choices.js";
 import { doctorFindings } from "./doctor.js";
 import { readHosts } from "./hosts.js";
-import { makePlan, type PlanOptions, planNodes } from "./make-plan.js";
+import { makePlan, planNodes } from "./make-plan.js";
 import { readSwarm } from "./read.js";
 
 export interface SurveyOptions extends PlanOptions {
