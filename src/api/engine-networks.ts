@@ -7,7 +7,7 @@ import { nodeLocalLabel } from "../model/index.js";
 import { requestEngine } from "./ask-engine.js";
 import type { Call } from "./call.js";
 import { type ApiResponse, errorResponse, jsonHeaders, textBody } from "./http.js";
-import { overlayIdOf, overlayLabel, swarmIdOf, withoutIdSuffix } from "./swarm-ids.js";
+import { isOfDockerSwarm, overlayIdOf, overlayLabel, swarmIdOf, withoutIdSuffix } from "./swarm-ids.js";
 
 export const taskLabel = "com.docker.swarm.task.id";
 const bridgeOption = "com.docker.network.bridge.name";
@@ -22,20 +22,27 @@ const changeTimeoutMs = 120_000;
 /** The engine's answer, or its refusal. */
 type EngineResult<T> = { readonly found: T } | { readonly refusal: ApiResponse; readonly message: string };
 
-export function engineNetworks(call: Call, query: string): Promise<EngineResult<readonly Network[]>> {
-  return fetchFromEngine(call, "GET", "/networks", query);
+export async function engineNetworks(call: Call, query: string): Promise<EngineResult<readonly Network[]>> {
+  const result = await fetchFromEngine<readonly Network[]>(call, "GET", "/networks", query);
+  return "found" in result ? { found: result.found.filter((network) => !isOfDockerSwarm(network)) } : result;
 }
 
 /** Finds a network by any name or id that the engine accepts. */
-export function engineNetwork(call: Call, input: string): Promise<EngineResult<Network>> {
-  return fetchFromEngine(call, "GET", `/networks/${encodeURIComponent(input)}`, "");
+export async function engineNetwork(call: Call, input: string): Promise<EngineResult<Network>> {
+  const result = await fetchFromEngine<Network>(call, "GET", `/networks/${encodeURIComponent(input)}`, "");
+  if (!("found" in result && isOfDockerSwarm(result.found))) return result;
+  const message = `network ${input} not found`;
+  return { refusal: errorResponse(404, message), message };
 }
 
 export interface PruneReport {
   readonly NetworksDeleted: readonly string[] | null;
 }
 
-export function pruneEngine(call: Call, query: string): Promise<EngineResult<PruneReport>> {
+/** An engine in a Docker swarm is left out, because it would also remove the unused networks of that swarm. */
+export async function pruneEngine(call: Call, query: string): Promise<EngineResult<PruneReport>> {
+  const all = await fetchFromEngine<readonly Network[]>(call, "GET", "/networks", "");
+  if ("found" in all && all.found.some(isOfDockerSwarm)) return { found: { NetworksDeleted: null } };
   return fetchFromEngine(call, "POST", "/networks/prune", query, pruneTimeoutMs);
 }
 
@@ -67,7 +74,7 @@ export function asSwarmNetwork(bridge: Network): Network {
   if (id === undefined) return bridge;
   if (overlayIdOf(bridge) === undefined) {
     const { [nodeLocalLabel]: _, ...labels } = bridge.Labels ?? {};
-    return { ...bridge, Id: id, Scope: "swarm", Labels: labels };
+    return { ...bridge, Name: withoutIdSuffix(bridge.Name, id), Id: id, Scope: "swarm", Labels: labels };
   }
   const vxlanId = bridge.Options?.[bridgeOption]?.replace(/^\D+/, "") ?? "";
   const configs = bridge.IPAM.Config ?? [];

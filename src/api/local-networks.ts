@@ -8,7 +8,7 @@ import type { Call, SharedState } from "./call.js";
 import { fetchText, readEngineJson } from "./collect.js";
 import type { ApiRequest } from "./http.js";
 import type { EngineRequest } from "./modules.js";
-import { swarmIdOf } from "./swarm-ids.js";
+import { isOfDockerSwarm, swarmIdOf } from "./swarm-ids.js";
 import { swarmNetwork } from "./swarm-network.js";
 
 /** The maximum number of ids for which the engine is asked: no service has so many networks. */
@@ -96,7 +96,7 @@ async function lookUpInEngine({ modules }: SharedState, id: string): Promise<Eng
   try {
     const send = (request: EngineRequest) => fetchText(modules.engine, request);
     const network = await readEngineJson<Network>(modules.clock, engineTimeoutMs, `/networks/${id}`, send);
-    return { name: network.Name, swarmId: swarmIdOf(network) };
+    return isOfDockerSwarm(network) ? {} : { name: network.Name, swarmId: swarmIdOf(network) };
   } catch {
     return {};
   }

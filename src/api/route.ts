@@ -20,6 +20,7 @@ export type ObjectKind =
   | "volume"
   | "stack"
   | "registry"
+  | "move"
   | "swarm"
   | "join tokens"
   | "unlock key"
@@ -34,6 +35,12 @@ export const actions = {
   stream: undefined,
   /** The engine gets the request, and Skep does not know its effect. */
   pass: undefined,
+  /** Writes the journal of a move. */
+  record: undefined,
+  begin: "from Docker's swarm begun",
+  end: "from Docker's swarm ended",
+  import: "imported",
+  switch: "switched",
   reveal: "read",
   create: "created",
   update: "changed",

@@ -72,6 +72,7 @@ export class RowJsonCache {
       node,
       () => predecessorOf(view, task),
       () => networkLackingNodeAddress(view, task),
+      view.table("service").get(task.serviceId),
     );
     const encode = (): Pieces => taskPieces({ ...task, waits, attached: taskAttachments(view, task) });
     const places = addressRows(view, task.id, task.networkIds);

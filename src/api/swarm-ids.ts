@@ -20,3 +20,8 @@ export function swarmIdOf(network: Network): string | undefined {
 export function withoutIdSuffix(name: string, id: string): string {
   return name.endsWith(`.${id}`) ? name.slice(0, -id.length - 1) : name;
 }
+
+/** During a move the engine also has the networks of Docker's swarm, under the same names. Skep does not show them. */
+export function isOfDockerSwarm({ Scope }: Network): boolean {
+  return Scope === "swarm";
+}

@@ -119,6 +119,10 @@ export class Member {
     return this.#worker.networkWarnings;
   }
 
+  get dockerConflicts(): readonly string[] {
+    return this.#worker.dockerConflicts;
+  }
+
   get leftovers(): readonly Leftover[] {
     return this.#worker.leftovers;
   }

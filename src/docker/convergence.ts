@@ -24,6 +24,8 @@ export interface Verdict {
 export type ConvergenceReason =
   | WaitCause
   | "update-paused"
+  /** A move from Docker's swarm mode keeps the tasks from starting. */
+  | "held"
   /** Tasks have ended, and the restart policy starts no more. */
   | "tasks-ended"
   | "restarting"
@@ -75,6 +77,7 @@ export interface ServiceFacts {
   readonly spec: ServiceSpec;
   readonly update: UpdateStatus | undefined;
   readonly changedAtMs: number;
+  readonly isHeld?: boolean;
   /** In a global mode: the nodes that should have a task, whatever its spec is. */
   readonly nodeCount: number;
   /** The tasks that match the current spec, and the current run of a job. */
@@ -128,6 +131,8 @@ export function judgeConvergence(service: ServiceFacts, nowMs: number): Converge
   const idleMs = slots.some((task) => !task.isRetry && isActive(task)) ? 0 : age(latest(advanced));
 
   const verdict = (): Verdict => {
+    const needsTasks = total > 0 && !(isJob && isComplete) && outcome !== "completed";
+    if (service.isHeld && needsTasks) return { State: "failed", Reason: "held" };
     // An update counts a task that exits with 0 as a failure, even if the service is meant to run once.
     if (isPaused && outcome !== "completed") return { State: "failed", Reason: "update-paused" };
     if (isComplete) {

@@ -32,6 +32,8 @@ export interface Explanation {
   /** Whether tasks see the real client, in whole sentences. Absent: the service does not ask for that. */
   readonly ClientAddress?: string;
   /** Absent: no node in the overlay networks of the service has a warning. */
+  /** Sentences about a move from Docker's swarm mode: the hold, the ports, and conflicts with that swarm. */
+  readonly Move?: { readonly Notes: readonly string[]; readonly Conflicts: readonly string[] };
   readonly NetworkWarnings?: readonly ExplainedNetworkWarning[];
   /** What features did last, and why they do not act. Absent: there are no notes. */
   readonly Notes?: readonly ExplainedNote[];
@@ -80,7 +82,7 @@ export interface ExplainedData {
 }
 
 /** `restart`: the restart delay is not over. `predecessor`: the task it replaces has not stopped. */
-export type WaitStage = "allocator" | "scheduler" | "node" | "restart" | "predecessor";
+export type WaitStage = "allocator" | "scheduler" | "node" | "restart" | "predecessor" | "move";
 
 export interface ExplainedWait {
   readonly Stage: WaitStage;

@@ -83,6 +83,7 @@ export const portConfig = table("swarm.PortConfig", {
   HostIP: omitEmptyText("hostIp", skepOnly),
 });
 export type PortConfig = JsonOf<typeof portConfig>;
+export const decodePorts = (ports: readonly Reader[]) => ports.map((port) => decode(portConfig, port));
 export type PortProtocol = keyof typeof protocolNames;
 export type PublishMode = keyof typeof publishModeNames;
 

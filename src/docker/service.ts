@@ -77,6 +77,8 @@ export const service = table("swarm.Service", {
     (row: ServiceRow) => row.updateStatus && encode(updateStatus, row.updateStatus),
     { table: updateStatus },
   ),
+  /** Only Skep has this field. It is true while a move from Docker's swarm mode keeps the tasks from starting. */
+  Held: computed("bool", (row: ServiceRow) => row.imported?.isHeld || undefined),
   /** Only with `?status=true` in a list. */
   ServiceStatus: unused<ServiceStatus>("*swarm.ServiceStatus", serviceStatus),
   JobStatus: computed("*swarm.JobStatus", (row: ServiceRow) => row.jobStatus && encode(jobStatus, row.jobStatus), {

@@ -3,7 +3,7 @@
 
 import type { Clock, Collect, Log, Metrics } from "../base/index.js";
 import { type Service, UpdateState } from "../gen/skep/v1/objects.js";
-import { addedNotes, networkWarnings, nodeName } from "../model/index.js";
+import { addedNotes, dockerConflictsOf, networkWarnings, nodeName } from "../model/index.js";
 import { type LoopModules, type Store, specOf, type View } from "../store/index.js";
 import { countTasks } from "./control/index.js";
 import { convergenceOf } from "./insight/index.js";
@@ -57,6 +57,11 @@ export class ServiceMetrics {
     metrics.collected("skep_node_network_warnings", "Network warnings of a node that has any.", () =>
       (signal.aborted ? [] : [...view.table("node").all()])
         .map((node) => ({ labels: { node: nodeName(node), node_id: node.id }, value: networkWarnings(node).length }))
+        .filter(({ value }) => value > 0),
+    );
+    metrics.collected("skep_node_move_conflicts", "Services that Docker's swarm tried to run beside Skep.", () =>
+      (signal.aborted ? [] : [...view.table("node").all()])
+        .map((node) => ({ labels: { node: nodeName(node), node_id: node.id }, value: dockerConflictsOf(node).length }))
         .filter(({ value }) => value > 0),
     );
     metrics.collected(

@@ -2,7 +2,7 @@
 // computed on demand, and is not stored.
 
 import { millis, wallTime } from "../base/index.js";
-import { type Network, type Node, NodeState, type Task, TaskState } from "../gen/skep/v1/objects.js";
+import { type Network, type Node, NodeState, type Service, type Task, TaskState } from "../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
 import { defaultStopGracePeriod } from "./defaults.js";
 import { requestedDrainMs } from "./drain.js";
@@ -19,8 +19,10 @@ export function stopTimeoutMs(taskSpec: ServiceSpec | undefined): number {
   );
 }
 
+export const heldText = "held by a move from Docker's swarm mode";
+
 export interface WaitReason {
-  readonly stage: "node" | "restart" | "predecessor";
+  readonly stage: "node" | "restart" | "predecessor" | "move";
   readonly reason: string;
   /** Wall time at which the task may start in any case; undefined if it is unknown. */
   readonly untilMs: number | undefined;
@@ -41,12 +43,14 @@ export function waitReasonOf(
   node: Node | undefined,
   predecessor: Predecessor | undefined,
   full?: Network,
+  service?: Service,
 ): WaitReason {
   const reason =
     nodeReason(task, node) ??
     (full && `network ${full.name} has no free address for its node (${full.allocation?.subnet ?? "no subnet"})`);
   if (reason !== undefined) return { stage: "node", reason, untilMs: undefined };
   const isHeld = stateOf(task) === TaskState.READY && task.desiredState < TaskState.RUNNING;
+  if (isHeld && service?.imported?.isHeld) return { stage: "move", reason: heldText, untilMs: undefined };
   return (isHeld ? waitAtReady(task, predecessor) : undefined) ?? waitForNode(task);
 }
 

@@ -236,7 +236,9 @@ export class ClusterState {
     const known = this.#requirements.get(key);
     if (known !== undefined) return known;
     const spec = taskSpecOf(this.#view, task);
-    const requirements = this.#intern(needsWithNetworks(this.#view, spec, task.networkIds), hasLocalMounts(spec));
+    // The slots of an imported service have homes even without mounts, so they take the same path.
+    const hasHomes = hasLocalMounts(spec) || this.#view.table("service").get(task.serviceId)?.imported !== undefined;
+    const requirements = this.#intern(needsWithNetworks(this.#view, spec, task.networkIds), hasHomes);
     this.#requirements.set(key, requirements);
     invariant(this.#requirements.size <= revisionsMax, "revisions that are gone are forgotten", {
       revisions: this.#requirements.size,

@@ -26,6 +26,7 @@ const codes: Readonly<Record<TableName, TableCode>> = {
   attachment: TableCode.ATTACHMENT,
   login: TableCode.LOGIN,
   volume: TableCode.VOLUME,
+  journal: TableCode.JOURNAL,
 };
 const names = new Map(Object.entries(codes).map(([name, code]) => [code, name as TableName]));
 

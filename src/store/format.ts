@@ -20,14 +20,20 @@ export const additions = {
   "cluster.spec.dataPolicy": 3,
   "cluster.spec.rebalance": 3,
   "cluster.rootCa.rotation": 2,
+  "cluster.moveIn": 3,
   "node.spec.allow": 2,
   "node.description.overlay": 2,
+  "node.description.dockerSwarm": 3,
   "node.status.hasLeft": 3,
   "service.endpoint.spec.ports.hostIp": 2,
   "service.endpoint.ports.hostIp": 2,
   "service.notes": 3,
   "service.autoscaledReplicas": 3,
   "service.rebalance": 3,
+  "service.imported": 3,
+  "enum ImportedPorts.IMPORTED_PORTS_HELD": 3,
+  "enum ImportedPorts.IMPORTED_PORTS_RULES": 3,
+  "enum ImportedPorts.IMPORTED_PORTS_OPEN": 3,
   "revision.spec.task.container.shmSize": 2,
   "revision.spec.task.container.hostAccess": 2,
   "revision.spec.task.container.secrets": 2,
@@ -49,6 +55,7 @@ export const additions = {
   volume: 3,
   "enum MovePhase.MOVE_PHASE_COPYING": 3,
   "enum MovePhase.MOVE_PHASE_SWITCHING": 3,
+  journal: 3,
 } as const satisfies Levels;
 
 export type Addition = keyof typeof additions;

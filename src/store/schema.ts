@@ -2,6 +2,7 @@
 // scans.
 
 import type { Login } from "../gen/skep/v1/login.js";
+import type { JournalEntry } from "../gen/skep/v1/move_in.js";
 import type {
   Address,
   Attachment,
@@ -33,6 +34,7 @@ export interface Rows {
   attachment: Attachment;
   login: Login;
   volume: Volume;
+  journal: JournalEntry;
 }
 
 export type TableName = keyof Rows;
@@ -58,6 +60,7 @@ export interface Indexes {
   login: never;
   /** `home`: a node's id. `move`: the id of a move that is under way. */
   volume: "home" | "move";
+  journal: never;
 }
 
 /** One index of a table. */
@@ -111,6 +114,7 @@ export const indexRules: { readonly [T in TableName]: RulesOf<T> } = {
   attachment: { node: byField((attachment) => attachment.nodeId) },
   login: {},
   volume: { home: byField((volume) => volume.home), move: byField((volume) => volume.move?.id ?? "") },
+  journal: {},
 };
 
 function byField<Row>(key: (row: Row) => string): IndexRule<Row> {

@@ -1,7 +1,7 @@
 // The description that a node sends to the leader, made from its engine's own.
 
 import type { EngineInfo } from "../engine/index.js";
-import type { NodeDescription, OverlayAbility, TlsInfo } from "../gen/skep/v1/objects.js";
+import type { DockerConflict, NodeDescription, OverlayAbility, TlsInfo } from "../gen/skep/v1/objects.js";
 import type { GenericResource } from "../gen/skep/v1/specs.js";
 
 /** The daemon's part of the description. */
@@ -16,7 +16,12 @@ export interface DaemonFacts {
   readonly managerError?: string | undefined;
 }
 
-export function describeNode(engine: EngineInfo, daemon: DaemonFacts, overlay: OverlayAbility): NodeDescription {
+export function describeNode(
+  engine: EngineInfo,
+  daemon: DaemonFacts,
+  overlay: OverlayAbility,
+  conflicts: readonly DockerConflict[] = [],
+): NodeDescription {
   return {
     hostname: daemon.name ?? engine.hostname,
     platform: { architecture: engine.architecture, os: engine.os },
@@ -35,6 +40,7 @@ export function describeNode(engine: EngineInfo, daemon: DaemonFacts, overlay: O
     level: daemon.level,
     managerError: daemon.managerError ?? "",
     overlay,
+    dockerSwarm: engine.inSwarm || conflicts.length > 0 ? { isMember: engine.inSwarm, conflicts } : undefined,
   };
 }
 

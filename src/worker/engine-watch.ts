@@ -12,11 +12,14 @@ const pingsMax = 3;
 /** Time between two checks while it is unresponsive. */
 const recheckMs = 500;
 
-const inSwarmError = "this engine is itself a member of a Docker swarm; to leave it, run: docker swarm leave --force";
+const inSwarmError =
+  "this engine is itself a member of a Docker swarm; to take over its services, run: skep move start; to leave it, run: docker swarm leave --force";
 
 export interface EngineWatchModules extends EngineModules {
   /** The engine became unresponsive, recovered, or changed its description. */
   readonly onChange: (watch: EngineWatch) => void;
+  /** Whether services move in from Docker's swarm mode. Only then may the engine be in a Docker swarm. */
+  readonly isMovingIn?: () => boolean;
 }
 
 export class EngineWatch {
@@ -71,9 +74,10 @@ export class EngineWatch {
         this.#pingsLeft -= 1;
         return await this.#modules.engine.ping(signal);
       }
-      this.#pingsLeft = pingsMax;
+      // The end of a move waits until the engine has left Docker's swarm.
+      this.#pingsLeft = this.#info?.inSwarm ? 0 : pingsMax;
       const info = withKnownAmounts(await this.#modules.engine.info(signal), this.#info);
-      if (info.inSwarm) this.#markUnresponsive(startedMs, inSwarmError);
+      if (info.inSwarm && !this.#modules.isMovingIn?.()) this.#markUnresponsive(startedMs, inSwarmError);
       else this.#markResponsive(info);
     } catch (error) {
       signal.throwIfAborted();

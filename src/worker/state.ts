@@ -1,6 +1,6 @@
 // What a node remembers of its tasks: assignments, the last status of each, and the boot in which they ran.
 
-import type { NetworkHead, TaskAssignment } from "../gen/skep/v1/dispatcher.js";
+import type { MoveInState, NetworkHead, TaskAssignment } from "../gen/skep/v1/dispatcher.js";
 import type { TaskStatus } from "../gen/skep/v1/objects.js";
 
 export type LocalChange =
@@ -9,6 +9,7 @@ export type LocalChange =
   | { readonly kind: "interrupted" | "resumed"; readonly taskId: string }
   | { readonly kind: "forget"; readonly taskId: string }
   | { readonly kind: "boot"; readonly bootId: string }
+  | { readonly kind: "move"; readonly move: MoveInState | undefined }
   | {
       readonly kind: "network";
       readonly id: string;
@@ -39,6 +40,8 @@ export interface LocalContent {
   readonly bootId: string | undefined;
   readonly tasks: readonly LocalTask[];
   readonly networks: readonly LocalNetwork[];
+  /** The move from Docker's swarm mode, as a leader last described it. */
+  readonly move?: MoveInState;
 }
 
 /**
@@ -57,6 +60,7 @@ export class MemoryState implements LocalState {
   readonly #interrupted = new Set<string>();
   readonly #networks = new Map<string, { readonly head: NetworkHead; readonly rows: Map<string, Uint8Array> }>();
   #bootId: string | undefined;
+  #move: MoveInState | undefined;
 
   load(): Promise<LocalContent> {
     const tasks = [...this.#assignments.values()].map((assignment) => ({
@@ -65,7 +69,7 @@ export class MemoryState implements LocalState {
       ...(this.#interrupted.has(assignment.id) && { isInterrupted: true }),
     }));
     const networks = [...this.#networks].map(([id, { head, rows }]) => ({ id, head, rows: [...rows.values()] }));
-    return Promise.resolve({ bootId: this.#bootId, tasks, networks });
+    return Promise.resolve({ bootId: this.#bootId, tasks, networks, ...(this.#move && { move: this.#move }) });
   }
 
   write(changes: readonly LocalChange[]): Promise<void> {
@@ -94,6 +98,9 @@ export class MemoryState implements LocalState {
         return;
       case "boot":
         this.#bootId = change.bootId;
+        return;
+      case "move":
+        this.#move = change.move;
         return;
       case "network": {
         const rows = this.#networks.get(change.id)?.rows ?? new Map<string, Uint8Array>();

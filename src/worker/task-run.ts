@@ -392,6 +392,7 @@ export class TaskRun {
 
   async #startUnlessBlocked(signal: AbortSignal): Promise<void> {
     const { gate, clock, log } = this.#modules;
+    await gate.listFor(this, this.#waitAbort.signal);
     const blocker = gate.blockerFor(this);
     if (!deepEqual(blocker, this.#blocker)) {
       const fields = { task: this.#name, reason: blocker?.err || blocker?.message };

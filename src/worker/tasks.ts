@@ -11,6 +11,7 @@ import { ContainerWatch } from "./container-watch.js";
 import type { EngineWatch } from "./engine-watch.js";
 import { Images } from "./images.js";
 import { Journal } from "./journal.js";
+import type { DockerSwarmGuard } from "./move-in/guard.js";
 import { OtherContainers, type OtherContainersModules } from "./other-containers.js";
 import type { PayloadsById } from "./payloads/files.js";
 import { MemoryFolder, type PayloadFolder } from "./payloads/folder.js";
@@ -55,6 +56,7 @@ export interface TasksModules extends World {
   readonly setIdle?: TaskModules["setIdle"];
   readonly askNodes?: OtherContainersModules["askNodes"];
   readonly engineWatch: EngineWatch;
+  readonly dockerGuard?: DockerSwarmGuard;
   readonly state: LocalState;
   /** Absent: the engine has no real containers, so secrets and configs need no real files. */
   readonly payloadFolder?: PayloadFolder | undefined;
@@ -226,7 +228,7 @@ export class Tasks {
       images: new Images(this.#abortFanOut, { engine, clock, log }),
       starts: new Semaphore(() => this.#options.startsMax ?? startConcurrency(engineWatch.info)),
       stops,
-      gate: new WriteGate(this.others, () => this.#taskModules.node()),
+      gate: new WriteGate(this.others, () => this.#taskModules.node(), this.#modules.dockerGuard),
       clock,
       random,
       log,

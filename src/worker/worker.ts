@@ -2,7 +2,7 @@
 
 import type { World } from "../base/index.js";
 import type { Engine } from "../engine/index.js";
-import { GoodbyeReason, type SessionState } from "../gen/skep/v1/dispatcher.js";
+import { GoodbyeReason, type MoveInState, type SessionState } from "../gen/skep/v1/dispatcher.js";
 import type { NodeDescription } from "../gen/skep/v1/objects.js";
 import type { NetworkAttacher } from "../model/index.js";
 import { Agent } from "./agent.js";
@@ -14,6 +14,7 @@ import { EngineWatch } from "./engine-watch.js";
 import { ExecRun } from "./exec.js";
 import { LeaderContact } from "./leader-contact.js";
 import { LogReaders } from "./logs/index.js";
+import { DockerSwarmGuard } from "./move-in/guard.js";
 import type { ContainerHost, DataPath, Kernel, NameHost } from "./network/index.js";
 import {
   Attachments,
@@ -81,6 +82,7 @@ export class Worker {
   readonly #modules: WorkerModules;
   readonly #reporter: Reporter;
   readonly #engineWatch: EngineWatch;
+  readonly #dockerGuard: DockerSwarmGuard;
   readonly #tasks: Tasks;
   readonly #networks: Networks;
   readonly #nodeLocal: NodeLocalNetworks;
@@ -97,7 +99,14 @@ export class Worker {
   constructor(options: WorkerOptions, modules: WorkerModules) {
     this.#modules = modules;
     this.#reporter = new Reporter(modules.clock);
-    this.#engineWatch = new EngineWatch({ ...modules, onChange: () => this.#engineChanged() });
+    const isMovingIn = (): boolean => this.#dockerGuard.move !== undefined;
+    this.#engineWatch = new EngineWatch({ ...modules, isMovingIn, onChange: () => this.#engineChanged() });
+    this.#dockerGuard = new DockerSwarmGuard({
+      ...modules,
+      isOwn: (container) => this.#tasks.others.isOwn(container),
+      isEngineUnresponsive: () => this.#engineWatch.isUnresponsive,
+      changed: () => this.factsChanged(),
+    });
     const name = modules.daemonFacts().name;
     const contact = new LeaderContact(modules.clock, () => this.#agent.probe());
     this.#tasks = new Tasks(
@@ -105,14 +114,16 @@ export class Worker {
       {
         ...modules,
         engineWatch: this.#engineWatch,
+        dockerGuard: this.#dockerGuard,
         reporter: this.#reporter,
         contact,
         askNodes: (nodeIds) => this.#agent.askNodes(nodeIds),
         setIdle: (task, isIdle) => this.#networks.setIdle(task, isIdle),
         publishPorts: (container, signal) => this.#attachments.publishPorts(container, signal),
         joining: async (task, signal) => {
-          if (task.nodeLocalNetworks.length > 0) await this.#nodeLocal.ensure(task.nodeLocalNetworks, signal);
-          return this.#networks.joining(task.addresses, signal, task);
+          if (task.nodeLocalNetworks.length === 0) return this.#networks.joining(task.addresses, signal, task);
+          const localNames = await this.#nodeLocal.ensure(task.nodeLocalNetworks, signal);
+          return { ...(await this.#networks.joining(task.addresses, signal, task)), localNames };
         },
       },
     );
@@ -122,6 +133,7 @@ export class Worker {
       ...modules,
       warnings: this.#warnings,
       kernel: modules.kernel,
+      isMovingIn,
       names: modules.names,
       dnsClients: {
         tasks: () => this.#tasks.assignments,
@@ -133,7 +145,7 @@ export class Worker {
       abilityChanged: () => this.factsChanged(),
       rowsChanged: () => this.#listeners.rowsChanged(),
     });
-    this.#nodeLocal = new NodeLocalNetworks({ ...modules, tasks: () => this.#tasks.assignments });
+    this.#nodeLocal = new NodeLocalNetworks({ ...modules, isMovingIn, tasks: () => this.#tasks.assignments });
     this.#listeners = new PortListeners(this.#networkWatcherModules);
     this.#attachments = new Attachments(options, {
       ...modules,
@@ -165,6 +177,7 @@ export class Worker {
       networks: this.#networks,
       stateChanged: (state) => {
         this.#networks.setLevel(state.level);
+        this.#setMove(state.moveIn);
         modules.stateChanged(state);
       },
       attachments: this.#attachments,
@@ -197,6 +210,11 @@ export class Worker {
     return this.#tasks.others.leftovers;
   }
 
+  /** The tasks of Docker's swarm that came too near to Skep's services, as sentences. */
+  get dockerConflicts(): readonly string[] {
+    return this.#dockerGuard.conflicts.map(({ message }) => message);
+  }
+
   /** The faults of this node's overlay networks. */
   get networkWarnings(): readonly string[] {
     return this.#warnings.shown?.texts ?? [];
@@ -220,10 +238,12 @@ export class Worker {
     this.#runSignal = signal;
     await this.#tasks.payloads.restore();
     const content = await this.#modules.state.load();
+    this.#dockerGuard.setMove(content.move);
     this.#networks.recall(content.networks);
     this.#tasks.restore(content);
     await Promise.all([
       this.#engineWatch.run(signal),
+      this.#dockerGuard.run(signal),
       this.#networks.run(signal),
       this.#nodeLocal.run(signal),
       this.#attachments.run(signal),
@@ -281,7 +301,15 @@ export class Worker {
   #describe(): NodeDescription | undefined {
     const { info } = this.#engineWatch;
     const overlay = { ...this.#networks.ability, warnings: this.#warnings.shown };
-    return info && describeNode(info, this.#modules.daemonFacts(), overlay);
+    return info && describeNode(info, this.#modules.daemonFacts(), overlay, this.#dockerGuard.conflicts);
+  }
+
+  /** The node remembers the move, so that it guards its volumes after a restart without a leader. */
+  #setMove(move: MoveInState | undefined): void {
+    const wasMoving = this.#dockerGuard.move !== undefined;
+    if (!this.#dockerGuard.setMove(move)) return;
+    this.#tasks.journal.write({ kind: "move", move });
+    if (wasMoving !== (move !== undefined)) this.#engineWatch.checkNow();
   }
 
   #engineChanged(): void {

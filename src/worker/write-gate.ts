@@ -3,6 +3,7 @@
 
 import type { TaskAssignment } from "../gen/skep/v1/dispatcher.js";
 import type { NodeFacts } from "./container/facts.js";
+import type { DockerSwarmGuard } from "./move-in/guard.js";
 import type { OtherContainers } from "./other-containers.js";
 import { conflictingData, type Writer, type WriterState, writerOfTask, writesData } from "./write-conflicts.js";
 
@@ -21,10 +22,16 @@ export interface StartBlocker {
 export class WriteGate {
   readonly #others: Pick<OtherContainers, "writers" | "requestRefresh">;
   readonly #node: () => NodeFacts;
+  readonly #docker: DockerSwarmGuard | undefined;
   /** The tasks that keep data. Their writers are computed at the first need, because templates need the engine. */
   readonly #tasks = new Map<GatedTask, Writer | undefined>();
 
-  constructor(others: Pick<OtherContainers, "writers" | "requestRefresh">, node: () => NodeFacts) {
+  constructor(
+    others: Pick<OtherContainers, "writers" | "requestRefresh">,
+    node: () => NodeFacts,
+    docker?: DockerSwarmGuard,
+  ) {
+    this.#docker = docker;
     this.#others = others;
     this.#node = node;
   }
@@ -35,6 +42,11 @@ export class WriteGate {
 
   delete(task: GatedTask): void {
     this.#tasks.delete(task);
+  }
+
+  /** During a move, looks for the containers of Docker's swarm. Undefined: `blockerFor` needs no such list. */
+  listFor(task: GatedTask, signal: AbortSignal): Promise<void> | undefined {
+    return this.#docker?.move && this.#tasks.has(task) ? this.#docker.listWriters(signal) : undefined;
   }
 
   /** Undefined: the task may start. The caller must count as writing before it awaits anything. */
@@ -48,7 +60,7 @@ export class WriteGate {
     }
     const blocker = this.#externalBlocker(task.assignment, own);
     if (blocker) this.#others.requestRefresh();
-    return blocker;
+    return blocker ?? this.#docker?.blockerFor(own);
   }
 
   #externalBlocker(task: TaskAssignment, own: Writer): StartBlocker | undefined {

@@ -3,7 +3,7 @@
 
 import { wallTime } from "../../base/index.js";
 import { type TaskWait as TaskWaitJson, timeText } from "../../docker/index.js";
-import { type Network, type Node, type Task, TaskState, WaitStage } from "../../gen/skep/v1/objects.js";
+import { type Network, type Node, type Service, type Task, TaskState, WaitStage } from "../../gen/skep/v1/objects.js";
 import { isWanted, type Predecessor, stateOf, type WaitReason, waitReasonOf } from "../../model/index.js";
 
 const stageNames: Readonly<Record<number, string>> = {
@@ -20,10 +20,11 @@ export function encodeTaskWait(
   node: Node | undefined,
   predecessor: () => Predecessor | undefined,
   full: () => Network | undefined,
+  service: Service | undefined,
 ): TaskWaitJson | undefined {
   const state = stateOf(task);
   if (state >= TaskState.RUNNING || !isWanted(task)) return undefined;
-  if (state >= TaskState.ASSIGNED) return heldTaskWait(task, waitReasonOf(task, node, predecessor(), full()));
+  if (state >= TaskState.ASSIGNED) return heldTaskWait(task, waitReasonOf(task, node, predecessor(), full(), service));
   const stage = task.wait && stageNames[task.wait.stage];
   return stage === undefined
     ? undefined

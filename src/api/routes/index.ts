@@ -8,6 +8,7 @@ import { execRoutes } from "./exec.js";
 import { historyRoutes } from "./history.js";
 import { insightRoutes } from "./insight.js";
 import { logRoutes } from "./logs.js";
+import { moveInRoutes } from "./move-in.js";
 import { networkRoutes } from "./networks.js";
 import { nodeRoutes } from "./nodes.js";
 import { overviewRoutes } from "./overview.js";
@@ -51,6 +52,7 @@ export const routes: readonly Route[] = [
   ...overviewRoutes,
   ...usageRoutes,
   ...backupRoutes,
+  ...moveInRoutes,
   ...payloadRoutes,
   ...rotationRoutes,
   // The router declares all other requests to the engine as a whole.

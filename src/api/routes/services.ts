@@ -11,7 +11,7 @@ import {
 import type { Service } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { countTasks, findService, specOf, type UpdateOptions, type View } from "../../manager/control/index.js";
-import { attemptsMax, ignoredReplicasWarning, specWarnings } from "../../model/index.js";
+import { attemptsMax, heldWarning, ignoredReplicasWarning, isServiceHeld, specWarnings } from "../../model/index.js";
 import { type Call, type LeaderCall } from "../call.js";
 import { readBody } from "../decode/body.js";
 import type { Query } from "../decode/query.js";
@@ -56,8 +56,8 @@ async function create({ control, request, version }: LeaderCall): Promise<ApiRes
   return jsonText(JSON.stringify({ ID: id, Warnings: collectWarnings(spec) }), 201);
 }
 
-function collectWarnings(spec: ServiceSpec, more?: string): readonly string[] | null {
-  const warnings = [attemptsWarning(spec), ...specWarnings(spec), more].filter((warning) => warning !== undefined);
+function collectWarnings(spec: ServiceSpec, ...more: readonly (string | undefined)[]): readonly string[] | null {
+  const warnings = [attemptsWarning(spec), ...specWarnings(spec), ...more].filter((warning) => warning !== undefined);
   return warnings.length === 0 ? null : warnings;
 }
 
@@ -87,7 +87,8 @@ async function update({ control, id, query, request, version, shared }: LeaderCa
   await control.services.update(request.id, id, query.version("service"), spec, options);
   const updated = options.rollback ? undefined : control.view.table("service").get(service.id);
   const ignored = updated && ignoredReplicasWarning(spec, specOf(control.view, updated));
-  return jsonText(JSON.stringify({ Warnings: collectWarnings(spec, ignored) }));
+  const held = isServiceHeld(service) ? heldWarning(service.name) : undefined;
+  return jsonText(JSON.stringify({ Warnings: collectWarnings(spec, ignored, held) }));
 }
 
 async function remove({ control, id, request }: LeaderCall): Promise<ApiResponse> {
@@ -96,8 +97,12 @@ async function remove({ control, id, request }: LeaderCall): Promise<ApiResponse
 }
 
 /** The credentials come in a header of their own, and are stored with the spec. */
-function specOfRequest(request: LeaderCall["request"], version: string): ServiceSpec {
-  const spec = byNetworkName(withoutIgnoredFields(decodeService(readBody(request, "ServiceSpec")), version), request);
+export function specOfRequest(
+  request: LeaderCall["request"],
+  version: string,
+  body = readBody(request, "ServiceSpec"),
+): ServiceSpec {
+  const spec = byNetworkName(withoutIgnoredFields(decodeService(body), version), request);
   if (!isBelow(version, "1.52")) refuseSwapWithoutLimit(spec);
   const registryAuth = decodeRegistryAuth(request.headers["x-registry-auth"]);
   if (registryAuth === "" || spec.task?.container === undefined) return spec;

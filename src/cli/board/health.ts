@@ -41,7 +41,8 @@ export function serviceHealth({ Explanation }: ServiceOverview): Health {
   const { Verdict, Running, Desired, Waits, Failures, Update, Job, Notes = [] } = Explanation;
   const problem = Running === 0 ? "failed" : "warning";
   const healthy = Notes.some(({ Kind }) => Kind === "warning") ? "warning" : Running === 0 ? "idle" : "ok";
-  if (Failures.length > 0) return problem;
+  if (Failures.length > 0 || Explanation.Move?.Conflicts.length) return problem;
+  if (Verdict?.Reason === "held") return "idle";
   // A leader of an older release gives no verdict, so all that it reports is a warning.
   if (Verdict === undefined) return Waits.length > 0 || Update || (!Job && Running < Desired) ? "warning" : healthy;
   const { State, Reason } = Verdict;

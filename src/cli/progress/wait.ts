@@ -52,6 +52,7 @@ function report(view: ProgressView, name: string, now: Convergence, before: Conv
   const { State: update = "", Message = "" } = now.Update ?? {};
   const isRollback = update.startsWith("rollback");
   const wasVerifying = before?.MonitorLeftMs !== undefined;
+  if (now.Reason === "held") throw new CliError(`service ${name} is held: 'skep move start' releases it`);
   if (now.Reason === "update-paused")
     throw new CliError(`service ${isRollback ? "rollback" : "update"} paused: ${Message}`);
   const isUpdateOver = update.endsWith("completed") && !wasVerifying;

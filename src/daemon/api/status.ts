@@ -6,7 +6,7 @@ import type { SystemStatus } from "../../docker/index.js";
 import type { Engine } from "../../engine/index.js";
 import { NodeState } from "../../gen/skep/v1/objects.js";
 import type { Manager } from "../../manager/index.js";
-import { summarizeData, summarizeTasks } from "../../manager/insight/index.js";
+import { moveInWarnings, summarizeData, summarizeTasks } from "../../manager/insight/index.js";
 import type { View } from "../../store/index.js";
 import type { Member } from "../member.js";
 import { leftoverWarnings, noSessionText } from "./warnings.js";
@@ -46,7 +46,12 @@ export async function systemStatus(modules: StatusModules): Promise<SystemStatus
       ...(member && { CertificateExpiry: new Date(member.identity.notAfterMs).toISOString() }),
       ...(member && member.networkWarnings.length > 0 && { NetworkWarnings: member.networkWarnings }),
     },
-    Warnings: [...warnings(modules, engine.Error), ...workerWarnings, ...(data?.warnings ?? [])],
+    Warnings: [
+      ...warnings(modules, engine.Error),
+      ...(view ? moveInWarnings(view, member?.membership.nodeId) : []),
+      ...workerWarnings,
+      ...(data?.warnings ?? []),
+    ],
   };
 }
 
@@ -129,7 +134,7 @@ function warnings({ state, member, engineAddress }: StatusModules, engineError: 
 
 async function containerWarnings(member: Member | undefined): Promise<readonly string[]> {
   if (member === undefined) return [];
-  const leftovers = [...leftoverWarnings(member.leftovers), ...member.networkWarnings];
+  const leftovers = [...member.dockerConflicts, ...leftoverWarnings(member.leftovers), ...member.networkWarnings];
   if (member.isConnected) return leftovers;
   return [
     noSessionText(await member.taskSummary(AbortSignal.timeout(engineTimeoutMs)).catch(() => undefined)),

@@ -6,6 +6,7 @@ import { type CertificateAuthority, ClusterControl } from "./cluster.js";
 import { History } from "./history.js";
 import { Logins, type LoginsModules } from "./logins/logins.js";
 import type { ManagerStatuses } from "./manager-statuses.js";
+import { MoveIn } from "./move-in/move-in.js";
 import { Networks } from "./networks.js";
 import { Nodes } from "./nodes.js";
 import { Payloads } from "./payloads/payloads.js";
@@ -32,6 +33,7 @@ export class Control {
   readonly services: Services;
   readonly history: History;
   readonly logins: Logins;
+  readonly moveIn: MoveIn;
   readonly nodes: Nodes;
   readonly networks: Networks;
   readonly payloads: Payloads;
@@ -52,6 +54,7 @@ export class Control {
     this.services = new Services(parts);
     this.history = new History(parts);
     this.logins = new Logins(parts);
+    this.moveIn = new MoveIn(parts);
     this.nodes = new Nodes(parts, managerStatuses);
     this.networks = new Networks(parts);
     this.payloads = new Payloads(parts);

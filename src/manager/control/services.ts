@@ -104,7 +104,7 @@ export class Services {
   }
 }
 
-function createService(tx: Transaction, id: string, asked: ServiceSpec, now: WallTime): string {
+export function createService(tx: Transaction, id: string, asked: ServiceSpec, now: WallTime): string {
   const name = asked.annotations?.name ?? "";
   if (isTaken(tx, name)) {
     throw rpcError("AlreadyExists", `name conflicts with an existing object: service ${name} already exists`);

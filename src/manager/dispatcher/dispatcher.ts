@@ -174,7 +174,7 @@ export class Dispatcher {
       this.#sessions.of(nodeId)?.touchNetworks(networkIds);
     }
     this.#detach.note(changes);
-    if (changes.some(({ table }) => table === "node" || table === "cluster")) this.#refreshStates();
+    if (changes.some(concernsSessionState)) this.#refreshStates();
     this.#downCount.set(this.#down.size);
   }
 
@@ -301,6 +301,11 @@ export class Dispatcher {
       await sleep(clock, orphanPeriodMs, signal);
     }
   }
+}
+
+function concernsSessionState(change: RowChange): boolean {
+  if (change.table === "service") return (change.row ?? change.previous)?.imported !== undefined;
+  return change.table === "node" || change.table === "cluster";
 }
 
 function differsForAgent(task: Task | undefined, previous: Task | undefined, nodeId: string): boolean {

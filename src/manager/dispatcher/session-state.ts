@@ -2,7 +2,7 @@
 // send.
 
 import { type WallTime, wallTime } from "../../base/index.js";
-import type { ManagerPeer, SessionState } from "../../gen/skep/v1/dispatcher.js";
+import type { ManagerPeer, MoveInState, SessionState } from "../../gen/skep/v1/dispatcher.js";
 import { deepEqual, heartbeatMsOf, trustedRoots } from "../../model/index.js";
 import { newestLevel, type View } from "../../store/index.js";
 
@@ -57,6 +57,17 @@ function sharedState(view: View, managers: readonly ManagerPeer[]): Shared {
     ...(cluster?.rootCa?.rotation && { renewalSpreadMs: view.table("node").size * renewalGapMs }),
     certificateGeneration: cluster?.spec?.ca?.forceRotate ?? 0,
     heartbeatPeriod,
+    moveIn: cluster?.moveIn && moveInState(view),
     level: cluster?.level || newestLevel,
   };
+}
+
+function moveInState(view: View): MoveInState {
+  const releasedServices: string[] = [];
+  const sharedServices: string[] = [];
+  for (const { name, imported } of view.table("service").all()) {
+    if (imported?.isExclusive === false) sharedServices.push(name);
+    else if (imported?.isHeld === false) releasedServices.push(name);
+  }
+  return { releasedServices, sharedServices };
 }

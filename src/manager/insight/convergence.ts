@@ -17,6 +17,7 @@ import {
   createdAtMs,
   effectiveRestartPolicy,
   isJob,
+  isServiceHeld,
   isWanted,
   ranPastBackoffReset,
   shownSlot,
@@ -47,7 +48,15 @@ export function convergenceOf(view: View, service: Service, nowMs: number): Conv
     if (ms > delayMs && ms < backoffMaxMs) changedAtMs = Math.max(changedAtMs, createdAtMs(oldest) - ms / 2);
   }
   return judgeConvergence(
-    { id: service.id, spec: encodeServiceSpec(spec), update, changedAtMs, nodeCount: desired + completed, tasks },
+    {
+      id: service.id,
+      spec: encodeServiceSpec(spec),
+      update,
+      changedAtMs,
+      isHeld: isServiceHeld(service),
+      nodeCount: desired + completed,
+      tasks,
+    },
     nowMs,
   );
 }

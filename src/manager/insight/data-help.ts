@@ -42,6 +42,7 @@ export function dataHelp(view: View, { cause, volume }: DataWait): readonly stri
       return move;
     case "stale":
       return [`'skep volume rm --node NODE ${volume}' to delete a stale copy`];
+    case "imported":
     case "unavailable":
     case "moving":
     case "asking":

@@ -13,6 +13,7 @@ import { explainData } from "./data.js";
 import { failuresOf } from "./failures.js";
 import { hintsMax, typoHints } from "./help.js";
 import { lackingNodes } from "./lacking.js";
+import { explainMoveIn } from "./move-in.js";
 import { modeName, timeText } from "./names.js";
 import { explainNetworkWarnings } from "./network-warnings.js";
 import { explainNotes } from "./notes.js";
@@ -32,6 +33,7 @@ export function explain(view: View, input: string, nowMs: number): Explanation {
   const update = explainUpdate(service, spec, blocked);
   const { failures, leftOut: failuresLeftOut } = failuresOf(view, service, groupBy(tasks, slotKeyOf).values(), nowMs);
   const { State, Reason } = convergenceOf(view, service, nowMs);
+  const Move = explainMoveIn(view, service);
   const NetworkWarnings = explainNetworkWarnings(view, spec);
   const Notes = explainNotes(view, service);
   return {
@@ -49,6 +51,7 @@ export function explain(view: View, input: string, nowMs: number): Explanation {
     Lacking: spec.mode?.$case === "global" ? lackingNodes(view, service, spec, tasks) : [],
     ...(data && { Data: data }),
     ...(clientAddress && { ClientAddress: clientAddress }),
+    ...(Move && { Move }),
     ...(NetworkWarnings.length > 0 && { NetworkWarnings }),
     ...(Notes.length > 0 && { Notes }),
     LeftOut: { Waits: leftOut, Failures: failuresLeftOut },

@@ -15,5 +15,6 @@ export { convergenceOf } from "./convergence.js";
 export { exposeData, summarizeData } from "./data.js";
 export { explain } from "./explain.js";
 export { createInsight } from "./insight.js";
+export { moveInWarnings } from "./move-in.js";
 export { plan } from "./plan.js";
 export { summarizeTasks } from "./summary.js";

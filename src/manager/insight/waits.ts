@@ -99,7 +99,13 @@ export function waitCauseOf(view: View, task: Task): Cause {
   if (state >= TaskState.ASSIGNED) {
     const node = view.table("node").get(task.nodeId);
     return {
-      ...waitReasonOf(task, node, predecessorOf(view, task), networkLackingNodeAddress(view, task)),
+      ...waitReasonOf(
+        task,
+        node,
+        predecessorOf(view, task),
+        networkLackingNodeAddress(view, task),
+        view.table("service").get(task.serviceId),
+      ),
       sinceMs: reachedMs,
     };
   }

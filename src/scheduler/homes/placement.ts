@@ -3,7 +3,16 @@
 
 import type { Task } from "../../gen/skep/v1/objects.js";
 import { MovePhase, type Volume } from "../../gen/skep/v1/volume.js";
-import { dataName, isBindFolder, isGlobal, isResponsive, type LocalData, predecessorWait } from "../../model/index.js";
+import {
+  dataName,
+  importedHomeOf,
+  isBindFolder,
+  isGlobal,
+  isResponsive,
+  isServiceHeld,
+  type LocalData,
+  predecessorWait,
+} from "../../model/index.js";
 import {
   type DataUser,
   dataUserOf,
@@ -21,7 +30,7 @@ import type { NodeSet } from "../decide/node-set.js";
 import { type Group, mayExceedLimit } from "../decide/place.js";
 import { comparator } from "../decide/scorers.js";
 import { lastPlacedTask, successorNode } from "./history.js";
-import { type DataWait, dataWait, homesText, type Obstacle, obstacleAt, removedHome } from "./waits.js";
+import { type DataWait, dataWait, homesText, type Obstacle, obstacleAt, obstacleFor, removedHome } from "./waits.js";
 
 export function decideDataPlacement(user: DataUser, context: PlacementContext): DataPlacement {
   const decision = new Decision(user, context);
@@ -146,11 +155,48 @@ class Decision {
     const homed = rows.filter(({ home }) => home !== "");
     const forgotten = rows.filter(({ home }) => home === "");
     return (
+      this.#refuseOtherHome(homed) ??
       this.#chooseHome(homed, forgotten) ??
+      this.#chooseImportedHome() ??
       this.#chooseWithoutStaleCopy(forgotten) ??
       this.#choosePreferred() ??
       anywhere
     );
+  }
+
+  get #service() {
+    return this.#context.view.table("service").get(this.#user.serviceId);
+  }
+
+  /** The slot's node in Docker's swarm, until the slot has had a task here, and whenever its service is held. */
+  get #importedHome(): string | undefined {
+    const applies = this.#last === undefined || isServiceHeld(this.#service);
+    return applies ? importedHomeOf(this.#service, this.#user.slot) : undefined;
+  }
+
+  /** In Docker's swarm two services on two nodes have two volumes of one name. Here one would get the other's data. */
+  #refuseOtherHome(homed: readonly Volume[]): Choice | undefined {
+    const nodeId = this.#last === undefined ? this.#importedHome : undefined;
+    const row = homed.find(({ home }) => home !== nodeId);
+    if (nodeId === undefined || row === undefined) return undefined;
+    const { view } = this.#context;
+    const text = `${homesText(view, [row])}, but Docker ran this slot with the copy on ${nodeNameById(view, nodeId)}`;
+    return waiting("imported", row.id, text);
+  }
+
+  /** Only a service that may run twice takes another node. A paused node keeps the slots that it has. */
+  #chooseImportedHome(): Choice | undefined {
+    const info = this.#context.nodes.get(this.#importedHome ?? "");
+    if (info === undefined) return undefined;
+    this.watched.push(info.id);
+    const isPaused = isOnlyPaused(info.node);
+    const failed = this.#failedFilter(info, isPaused ? ["ready"] : []);
+    if (failed === undefined) {
+      if (isPaused) this.inputs.pausedHome = info.id;
+      return { kind: "node", info };
+    }
+    if (!this.#service?.imported?.isExclusive) return undefined;
+    return waiting("imported", "", obstacleFor("the slot last ran", info, failed, this.#context.group).text);
   }
 
   #isHeldByMove(row: Volume): boolean {
@@ -207,7 +253,7 @@ class Decision {
     if (stale !== undefined)
       return { cause: "stale", text: `${homesText(view, [row])}, which has a stale copy of ${dataName(stale.id)}` };
     // A pause keeps the tasks that a node has. A slot that cannot go elsewhere would otherwise end at its next restart.
-    const isResident = this.#last?.nodeId === info.id && isOnlyPaused(info.node);
+    const isResident = (this.#last?.nodeId ?? this.#importedHome) === info.id && isOnlyPaused(info.node);
     if (isResident) this.inputs.pausedHome = info.id;
     const isKept = this.#staysUntilMoved(row, info);
     if (isKept) this.inputs.keptHome = info.id;

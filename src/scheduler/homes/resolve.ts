@@ -7,6 +7,7 @@ import { type Node, NodeState, type Task, TaskState } from "../../gen/skep/v1/ob
 import type { Volume } from "../../gen/skep/v1/volume.js";
 import {
   dataName,
+  importedHomeOf,
   isBindFolder,
   isLocalVolume,
   isOnNode,
@@ -108,7 +109,8 @@ function resolveNewVolume(view: View, { id, task }: HomeQuery, evidence: Evidenc
   const isBriefWaitOver = waitedMs >= surveyTickMs || !silent.some(canListCopies);
   if (!isOnlyCopy && evidence.isMeasured) return resolveForReader(evidence);
   if (!isOnlyCopy || (isBindFolder(id) && nodeCopies.length > 0)) return resolution(evidence, isBriefWaitOver);
-  const own = isBindFolder(id) ? undefined : nodeThatUsed(view, task, id);
+  const imported = isBindFolder(id) ? undefined : nodeInDockerSwarm(view, task);
+  const own = isBindFolder(id) ? undefined : (imported ?? nodeThatUsed(view, task, id));
   const ownCopy = nodeCopies.find(({ node }) => node === own)?.copy;
   const isRunning = stateOf(task) === TaskState.RUNNING;
   const homeAt = (node: Node): HomeResolution => {
@@ -118,6 +120,11 @@ function resolveNewVolume(view: View, { id, task }: HomeQuery, evidence: Evidenc
     const warning = `${dataName(id)} has its home on ${nodeName(node)}, although ${unansweredText(view, unasked)}`;
     return resolution(evidence, true, { row, warning: isGuess ? warning : undefined });
   };
+  // Another node may have a newer copy, but the slot has not used it. Only its node can tell that the volume is local.
+  if (imported !== undefined)
+    return silent.includes(imported) && waitedMs < firstLookupTimeoutMs
+      ? resolution(evidence, false)
+      : homeAt(imported);
   const isOwnCopyInUse = own !== undefined && isRunning && ownCopy !== undefined && isInUse(ownCopy);
   if (isOwnCopyInUse) return isBriefWaitOver ? homeAt(own) : resolution(evidence, false);
   const mayAnswer = (node: Node): boolean =>
@@ -136,6 +143,12 @@ function resolveForReader(evidence: Evidence): HomeResolution {
     { ...evidence, nodeCopies: latest },
     waitedMs >= firstLookupTimeoutMs || !silent.some(canListCopies),
   );
+}
+
+/** The node on which Docker's swarm ran the slot, unless the slot has had a node here. */
+function nodeInDockerSwarm(view: View, task: Task): Node | undefined {
+  if (task.nodeId !== "" || lastPlacedTask(view, task) !== undefined) return undefined;
+  return view.table("node").get(importedHomeOf(view.table("service").get(task.serviceId), task.slot) ?? "");
 }
 
 /** The node on which the task runs, or on which its slot last had a container with this volume. */

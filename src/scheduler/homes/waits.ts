@@ -33,7 +33,9 @@ export type DataCause =
   /** The nodes are being asked for their copies. */
   | "asking"
   /** A node that may have a copy has not answered. */
-  | "unanswered";
+  | "unanswered"
+  /** The node on which Docker's swarm ran the slot does not take it, or is not the home of its volume. */
+  | "imported";
 
 export interface DataWait {
   readonly cause: DataCause;
@@ -55,8 +57,13 @@ export interface Obstacle {
 
 /** `failed`: the first filter that the home fails. */
 export function obstacleAt(row: Volume, info: NodeInfo, failed: Filter, request: PlacementRequest): Obstacle {
+  return obstacleFor(`${dataName(row.id)} is`, info, failed, request);
+}
+
+/** `subject`: the words before the node, such as `volume db is`. */
+export function obstacleFor(subject: string, info: NodeInfo, failed: Filter, request: PlacementRequest): Obstacle {
   const [cause, clause] = failed.name === "ready" ? notReadyCause(info) : filterCause(info, failed, request);
-  return { cause, text: `${dataName(row.id)} is on ${nodeName(info.node)}, ${clause}` };
+  return { cause, text: `${subject} on ${nodeName(info.node)}, ${clause}` };
 }
 
 export function removedHome(row: Volume): Obstacle {

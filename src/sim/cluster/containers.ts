@@ -60,7 +60,8 @@ function containersOn(host: SimHost): readonly SimContainer[] {
   return host.engine.containers.flatMap((machine) => {
     const labels = machine.config.Labels;
     const taskId = labels[taskLabel];
-    if (taskId === undefined) return [];
+    // A task of Docker's own swarm has no cluster.
+    if (taskId === undefined || !("skep.cluster.id" in labels)) return [];
     const isUnhealthy = machine.phase.kind === "running" && machine.phase.health?.status === "unhealthy";
     const places = overlayAddresses(machine.config, bridges);
     if (isUnhealthy || machine.phase.kind === "exited") for (const { ip } of places) down.add(ip);

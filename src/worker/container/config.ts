@@ -26,7 +26,7 @@ export function containerConfig(task: TaskAssignment, node: NodeFacts, joining: 
     throw new SwarmError("InvalidArgument", "dockerexec: image required");
   const spec = expandContainer(containerSpec, templateFacts(task, node));
   const ports = task.endpoint?.ports ?? [];
-  const networks = { ...endpoints(joining.places), ...nodeLocalEndpoints(task) };
+  const networks = { ...endpoints(joining.places), ...nodeLocalEndpoints(task, joining) };
   const grace = stopGraceSeconds(task);
   return {
     Image: spec.image,
@@ -84,19 +84,22 @@ function endpoints(places: readonly Place[]): Readonly<Record<string, EndpointCo
 }
 
 /** A task with overlay networks gets no aliases here. The engine would answer them in place of the virtual address. */
-function nodeLocalEndpoints({ nodeLocalNetworks, spec }: TaskAssignment): Readonly<Record<string, EndpointConfig>> {
+function nodeLocalEndpoints(
+  { nodeLocalNetworks, spec }: TaskAssignment,
+  { localNames }: Joining,
+): Readonly<Record<string, EndpointConfig>> {
   const attachments = new Map(spec?.networks.map((each) => [each.target, each]));
   const hasOverlay = attachments.size > nodeLocalNetworks.length;
   return Object.fromEntries(
     nodeLocalNetworks.map(({ id, name }) => {
       const { aliases = [], driverOptions = {} } = attachments.get(id) ?? {};
-      return [name, { Aliases: hasOverlay ? [] : aliases, DriverOpts: driverOptions }];
+      return [localNames?.get(name) ?? name, { Aliases: hasOverlay ? [] : aliases, DriverOpts: driverOptions }];
     }),
   );
 }
 
-function hostConfig(task: TaskAssignment, spec: ContainerSpec, { places, ...offer }: Joining): HostConfig {
-  const network = places[0]?.bridge ?? task.networks[0];
+function hostConfig(task: TaskAssignment, spec: ContainerSpec, { places, localNames, ...offer }: Joining): HostConfig {
+  const network = places[0]?.bridge ?? localNames?.get(task.networks[0] ?? "") ?? task.networks[0];
   const dns = dnsOf(spec.dns ?? { nameservers: [], search: [], options: [] }, offer);
   const mounts = containerMounts(spec.mounts);
   const resolvConf =

@@ -1,10 +1,10 @@
-// The local state on disk, in LevelDB. Its keys are `format`, `boot`, `assignment/<task id>`, `status/<task id>` and
-// `interrupted/<task id>`. `network/<network id>` holds a network's head, and each of its rows has a key below that.
+// The local state on disk, in LevelDB. Its keys are `format`, `boot`, `move`, `assignment/<task id>`, `status/<task id>`
+// and `interrupted/<task id>`. `network/<network id>` holds a network's head, and each of its rows has a key below that.
 // Registry logins are never stored. `login/<task id>` marks a task whose login was left out.
 
 import { Level } from "level";
 import { SwarmError } from "../../base/index.js";
-import { NetworkHead, TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
+import { MoveInState, NetworkHead, TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { TaskState, TaskStatus } from "../../gen/skep/v1/objects.js";
 import type { LocalChange, LocalContent, LocalState, LocalTask } from "../state.js";
 
@@ -54,6 +54,7 @@ export class LevelState implements LocalState {
       if (kind === "network" && row !== undefined) networks.at(-1)?.rows.push(value);
     }
     const boot = await this.#db.get("boot");
+    const move = await this.#db.get("move");
     const tasks = assignments.map((assignment) => ({
       assignment,
       status: statuses.get(assignment.id),
@@ -63,7 +64,12 @@ export class LevelState implements LocalState {
     const incomplete = new Set(tasks.filter((task) => withoutLogin.has(task.assignment.id) && mayPull(task)));
     // A full disk must not stop the node. The next start tries again.
     await this.#purgeLogins(assignments, [...incomplete]).catch(() => undefined);
-    return { bootId: boot && decodeText(boot), tasks: tasks.filter((task) => !incomplete.has(task)), networks };
+    return {
+      bootId: boot && decodeText(boot),
+      tasks: tasks.filter((task) => !incomplete.has(task)),
+      networks,
+      ...(move && { move: MoveInState.decode(move) }),
+    };
   }
 
   /** Removes the logins that an older release stored, also from replaced and deleted entries in LevelDB's files. */
@@ -136,6 +142,8 @@ function toOperations(change: LocalChange): Operation[] {
       }));
     case "boot":
       return [put("boot", encodeText(change.bootId))];
+    case "move":
+      return [change.move ? put("move", MoveInState.encode(change.move).finish()) : { type: "del", key: "move" }];
     case "network": {
       const key = `network/${change.id}`;
       return [

@@ -64,6 +64,7 @@ export class Bridges {
   readonly #engine: Engine;
   readonly #kernel: Kernel | undefined;
   readonly #log: Log;
+  readonly #isMovingIn: (() => boolean) | undefined;
   /** Overlay network → the engine's id for its bridge. */
   #known = new Map<string, string>();
   readonly #seen = new Map<string, string>();
@@ -73,7 +74,13 @@ export class Bridges {
   #isCurrent = false;
   readonly #errors = new Map<string, string>();
 
-  constructor(modules: { readonly engine: Engine; readonly kernel: Kernel | undefined; readonly log: Log }) {
+  constructor(modules: {
+    readonly engine: Engine;
+    readonly kernel: Kernel | undefined;
+    readonly log: Log;
+    readonly isMovingIn?: () => boolean;
+  }) {
+    this.#isMovingIn = modules.isMovingIn;
     this.#kernel = modules.kernel;
     this.#engine = modules.engine;
     this.#log = modules.log;
@@ -204,14 +211,19 @@ export class Bridges {
     }
   }
 
-  /** This host may have another network of that name. */
+  /**
+   * This host may have another network of that name. During a move it may get that network at any time, and a bridge of
+   * the same name would make the engine reject the tasks of Docker's swarm.
+   */
   async #create(wanted: WantedBridge, isLegacy: boolean, signal: AbortSignal): Promise<string> {
     const config = isLegacy ? asLegacy(bridgeConfig(wanted)) : bridgeConfig(wanted);
+    const withId = { ...config, Name: `${config.Name}.${wanted.id}` };
+    if (this.#isMovingIn?.()) return this.#createAs(withId, signal);
     try {
       return await this.#createAs(config, signal);
     } catch (error) {
       if (!(error instanceof SwarmError && error.kind === "AlreadyExists")) throw error;
-      return await this.#createAs({ ...config, Name: `${config.Name}.${wanted.id}` }, signal);
+      return await this.#createAs(withId, signal);
     }
   }
 

@@ -43,6 +43,8 @@ export interface Place {
 /** How a task's container joins its overlay networks. */
 export interface Joining extends DnsOffer {
   readonly places: readonly Place[];
+  /** The engine's names for the task's node-local networks. */
+  readonly localNames?: ReadonlyMap<string, string>;
 }
 
 export const notJoining: Joining = { places: [], nameservers: [] };

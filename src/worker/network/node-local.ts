@@ -14,6 +14,8 @@ const pruneMs = 5_000;
 
 export interface NodeLocalModules extends EngineModules {
   readonly tasks: () => readonly TaskAssignment[];
+  /** Whether the engine may also have a network of Docker's swarm under the same name. */
+  readonly isMovingIn?: () => boolean;
 }
 
 export class NodeLocalNetworks {
@@ -27,15 +29,23 @@ export class NodeLocalNetworks {
     this.#modules = modules;
   }
 
-  /** Creates the missing networks. Unused networks go first, because a new network may need their name or device. */
-  ensure(networks: readonly Network[], signal: AbortSignal): Promise<void> {
-    const create = async (): Promise<void> => {
-      const present = new Set((await this.#removeUnused(signal)).map(swarmIdOf));
+  /**
+   * Creates the missing networks, and returns the engine's name for each name. Unused networks go first, because a new
+   * network may need their name or device.
+   */
+  ensure(networks: readonly Network[], signal: AbortSignal): Promise<ReadonlyMap<string, string>> {
+    const { engine, isMovingIn } = this.#modules;
+    const create = async (): Promise<ReadonlyMap<string, string>> => {
+      const present = new Map((await this.#removeUnused(signal)).map((each) => [swarmIdOf(each), each.name]));
+      const names = new Map<string, string>();
       this.#mayHaveAny = true;
       this.#wake.notify();
       for (const network of networks) {
-        if (!present.has(network.id)) await this.#modules.engine.createNetwork(networkConfig(network), signal);
+        const name = present.get(network.id) ?? (isMovingIn?.() ? `${network.name}.${network.id}` : network.name);
+        if (!present.has(network.id)) await engine.createNetwork(networkConfig({ ...network, name }), signal);
+        names.set(network.name, name);
       }
+      return names;
     };
     return this.#mutex.run(0, create, signal);
   }

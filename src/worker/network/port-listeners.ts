@@ -81,6 +81,7 @@ export class PortListeners {
 function publishedIn(networks: Iterable<KnownNetwork>): readonly (readonly ListenAt[])[] {
   return [...networks]
     .flatMap((network) => (network.head.ingress ? [...network.services()] : []))
+    .filter(({ hasNoSockets }) => !hasNoSockets)
     .flatMap(({ ports }) => ports.filter(({ protocol }) => protocol !== PortProtocol.SCTP))
     .sort((a, b) => a.published - b.published)
     .map(({ protocol, published: port, hostIp }) =>

@@ -40,6 +40,8 @@ export interface ReconcilerModules extends World {
   readonly publishers: () => readonly Publisher[] | undefined;
   /** Called whenever the engine's bridges were compared with the rows, or could not be. */
   readonly bridgesSeen: () => void;
+  /** Whether the engine may also be in a Docker swarm. */
+  readonly isMovingIn?: () => boolean;
 }
 
 export class Reconciler {

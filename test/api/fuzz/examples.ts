@@ -42,6 +42,26 @@ const addresses = {
 /** The first pattern that matches `METHOD /path` counts. */
 export const examples: readonly (readonly [RegExp, (context: Context) => Example])[] = [
   [/^POST \/services\//, (c) => ({ body: service(c), query: { rollback: "none", registryAuthFrom: "spec" } })],
+  [/\/move\/begin$/, () => ({ body: { DockerClusterID: "docker1" } })],
+  [
+    /\/move\/services$/,
+    (c) => ({
+      body: {
+        Spec: service(c),
+        Exclusive: true,
+        Homes: [{ Slot: 1, NodeID: c.known("nodes").id }],
+        Ports: [{ Protocol: "tcp", TargetPort: 80, PublishedPort: 30001, PublishMode: "ingress" }],
+        Finished: c.random.chance(0.3),
+      },
+    }),
+  ],
+  [
+    /\/move\/switch$/,
+    ({ known }) => ({
+      body: { Services: [{ ID: known("services").id, Held: false, Ports: "rules", Retry: true, Exclusive: true }] },
+    }),
+  ],
+  [/^POST .*\/move\/journal\//, () => ({ body: { a: 1 }, query: { version: "0" } })],
   [/\/services\/plan$/, plan],
   [/\/services\/.*\/rollback$/, () => ({ query: { to: "1" } })],
   [

@@ -21,6 +21,8 @@ export function explanationText(answer: Explanation, paint: Paint): string {
   const { LeftOut, WouldHelp, Update } = explanation;
   const lines = [
     headline(explanation),
+    ...(explanation.Move?.Conflicts ?? []).map((conflict) => `WARNING: ${conflict}`),
+    ...(explanation.Move?.Notes ?? []),
     ...(Update === undefined ? [] : updateLines(Update)),
     ...(explanation.Notes ?? []).map((note) => noteLine(note, nowMs)),
     ...explanation.Waits.flatMap((wait) => waitLines(wait, nowMs, paint)),
@@ -114,6 +116,7 @@ const places: Readonly<Record<ExplainedWait["Stage"], string>> = {
   node: "at its node",
   restart: "to be started again",
   predecessor: "for the task it replaces",
+  move: "to be released",
 };
 
 export function waitLines(wait: ExplainedWait, nowMs: number, paint: Paint): readonly string[] {

@@ -171,6 +171,7 @@ export class Deployment {
 
 /** `2/3 running` */
 function statusText({ State, Reason, Update, Mode, Done, Total, Error }: Convergence): string {
+  if (Reason === "held") return "held, so it does not run in Skep: 'skep move start' releases it";
   if (Reason === "update-paused" || Update?.State === "rollback_started") return Update?.Message ?? "";
   if (State === "failed" && Update?.State === "rollback_completed") return "the update failed and was rolled back";
   if (Reason === "tasks-ended") return State === "failed" ? `failed: ${escapeControls(Error ?? "")}` : "completed";

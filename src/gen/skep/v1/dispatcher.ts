@@ -238,7 +238,20 @@ export interface SessionState {
     | number
     | undefined;
   /** The level of the stored format. Leaders below level 3 send none. */
-  readonly level?: number | undefined;
+  readonly level?:
+    | number
+    | undefined;
+  /** Present while services move in from Docker's swarm mode. The node then accepts an engine in a Docker swarm. */
+  readonly moveIn?: MoveInState | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** The names of imported services. */
+export interface MoveInState {
+  /** Services that run in Skep, and must not run in Docker's swarm. */
+  readonly releasedServices: readonly string[];
+  /** Services that may run in both swarms, even on the same data. */
+  readonly sharedServices: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -517,7 +530,11 @@ export interface NetworkService {
     | string
     | undefined;
   /** Set when the tasks should see the real address of the ports' clients. */
-  readonly keepsClientAddress?: boolean | undefined;
+  readonly keepsClientAddress?:
+    | boolean
+    | undefined;
+  /** Set when the ports have only their rules, because Docker's swarm has the sockets. */
+  readonly hasNoSockets?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1847,6 +1864,7 @@ function createBaseSessionState(): SessionState {
     heartbeatPeriod: undefined,
     renewalSpreadMs: undefined,
     level: undefined,
+    moveIn: undefined,
   };
 }
 
@@ -1872,6 +1890,9 @@ export const SessionState = {
     }
     if (message.level !== undefined) {
       writer.uint32(248).uint32(message.level);
+    }
+    if (message.moveIn !== undefined) {
+      MoveInState.encode(message.moveIn, writer.uint32(402).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -1933,6 +1954,13 @@ export const SessionState = {
 
           message.level = reader.uint32();
           continue;
+        case 50:
+          if (tag !== 402) {
+            break;
+          }
+
+          message.moveIn = MoveInState.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1957,6 +1985,67 @@ export const SessionState = {
       : undefined;
     message.renewalSpreadMs = object.renewalSpreadMs ?? undefined;
     message.level = object.level ?? undefined;
+    message.moveIn = (object.moveIn !== undefined && object.moveIn !== null)
+      ? MoveInState.fromPartial(object.moveIn)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseMoveInState(): MoveInState {
+  return { releasedServices: [], sharedServices: [] };
+}
+
+export const MoveInState = {
+  encode(message: MoveInState, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.releasedServices) {
+      writer.uint32(10).string(v!);
+    }
+    for (const v of message.sharedServices) {
+      writer.uint32(18).string(v!);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): MoveInState {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseMoveInState() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.releasedServices.push(reader.string());
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.sharedServices.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<MoveInState>, I>>(base?: I): MoveInState {
+    return MoveInState.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<MoveInState>, I>>(object: I): MoveInState {
+    const message = createBaseMoveInState() as any;
+    copyUnknown(object, message);
+    message.releasedServices = object.releasedServices?.map((e) => e) || [];
+    message.sharedServices = object.sharedServices?.map((e) => e) || [];
     return message;
   },
 };
@@ -4057,6 +4146,7 @@ function createBaseNetworkService(): NetworkService {
     ports: [],
     stack: undefined,
     keepsClientAddress: undefined,
+    hasNoSockets: undefined,
   };
 }
 
@@ -4082,6 +4172,9 @@ export const NetworkService = {
     }
     if (message.keepsClientAddress !== undefined) {
       writer.uint32(240).bool(message.keepsClientAddress);
+    }
+    if (message.hasNoSockets !== undefined) {
+      writer.uint32(400).bool(message.hasNoSockets);
     }
     writeUnknown(message, writer);
     return writer;
@@ -4143,6 +4236,13 @@ export const NetworkService = {
 
           message.keepsClientAddress = reader.bool();
           continue;
+        case 50:
+          if (tag !== 400) {
+            break;
+          }
+
+          message.hasNoSockets = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4165,6 +4265,7 @@ export const NetworkService = {
     message.ports = object.ports?.map((e) => MeshPort.fromPartial(e)) || [];
     message.stack = object.stack ?? undefined;
     message.keepsClientAddress = object.keepsClientAddress ?? undefined;
+    message.hasNoSockets = object.hasNoSockets ?? undefined;
     return message;
   },
 };

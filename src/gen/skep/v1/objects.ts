@@ -35,6 +35,22 @@ export namespace NodeState {
   export type DISCONNECTED = typeof NodeState.DISCONNECTED;
 }
 
+/** The state of a service's ingress ports. */
+export const ImportedPorts = {
+  HELD: 0,
+  /** RULES - Clients reach the tasks, but the daemons leave the sockets to Docker. */
+  RULES: 1,
+  OPEN: 2,
+} as const;
+
+export type ImportedPorts = typeof ImportedPorts[keyof typeof ImportedPorts];
+
+export namespace ImportedPorts {
+  export type HELD = typeof ImportedPorts.HELD;
+  export type RULES = typeof ImportedPorts.RULES;
+  export type OPEN = typeof ImportedPorts.OPEN;
+}
+
 export const UpdateState = {
   UNKNOWN: 0,
   UPDATING: 1,
@@ -161,7 +177,26 @@ export interface NodeDescription {
   /** Why this node's manager does not run although it should; empty: it runs, or the node is a worker. */
   readonly managerError: string;
   /** The node's part in overlay networks. Absent: its release does not know them. */
-  readonly overlay?: OverlayAbility | undefined;
+  readonly overlay?:
+    | OverlayAbility
+    | undefined;
+  /** Absent: the engine is in no Docker swarm, and there is no conflict to report. */
+  readonly dockerSwarm?: DockerSwarmReport | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface DockerSwarmReport {
+  /** The engine is a member of a Docker swarm. */
+  readonly isMember: boolean;
+  readonly conflicts: readonly DockerConflict[];
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** Docker's swarm has run, or has tried to run, a task beside a service that Skep has taken over. */
+export interface DockerConflict {
+  /** The name of Skep's service. */
+  readonly service: string;
+  readonly message: string;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -275,7 +310,11 @@ export interface Service {
   readonly notes: readonly ServiceNote[];
   /** The count that the autoscaler has set. It replaces the count of the current revision. */
   readonly autoscaledReplicas?: number | undefined;
-  readonly rebalance?: Rebalance | undefined;
+  readonly rebalance?:
+    | Rebalance
+    | undefined;
+  /** Present from the service's import until the end of the move. */
+  readonly imported?: ImportedService | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -315,6 +354,24 @@ export interface ServiceNote {
   readonly reason: string;
   readonly message: string;
   readonly at: Timestamp | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** The state of a service that moves in from Docker's swarm mode. No deploy changes it. */
+export interface ImportedService {
+  /** The tasks get nodes and containers, but do not start. */
+  readonly isHeld: boolean;
+  readonly ports: ImportedPorts;
+  /** The service must never run in both swarms. */
+  readonly isExclusive: boolean;
+  readonly homes: readonly SlotHome[];
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** The node on which a slot's task is prepared. */
+export interface SlotHome {
+  readonly slot: number;
+  readonly nodeId: string;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -585,7 +642,17 @@ export interface Cluster {
   /** Raft ids that were members and can never be again, oldest first; bounded. */
   readonly removedRaftIds: readonly number[];
   /** The key that encrypts managers' keys on disk; absent: they were never locked. */
-  readonly unlockKey: UnlockKey | undefined;
+  readonly unlockKey:
+    | UnlockKey
+    | undefined;
+  /** Present while services move in from Docker's swarm mode. */
+  readonly moveIn?: MoveIn | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface MoveIn {
+  readonly dockerClusterId: string;
+  readonly startedAt: Timestamp | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -956,6 +1023,7 @@ function createBaseNodeDescription(): NodeDescription {
     level: 0,
     managerError: "",
     overlay: undefined,
+    dockerSwarm: undefined,
   };
 }
 
@@ -987,6 +1055,9 @@ export const NodeDescription = {
     }
     if (message.overlay !== undefined) {
       OverlayAbility.encode(message.overlay, writer.uint32(74).fork()).ldelim();
+    }
+    if (message.dockerSwarm !== undefined) {
+      DockerSwarmReport.encode(message.dockerSwarm, writer.uint32(402).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -1062,6 +1133,13 @@ export const NodeDescription = {
 
           message.overlay = OverlayAbility.decode(reader, reader.uint32());
           continue;
+        case 50:
+          if (tag !== 402) {
+            break;
+          }
+
+          message.dockerSwarm = DockerSwarmReport.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1096,6 +1174,125 @@ export const NodeDescription = {
     message.overlay = (object.overlay !== undefined && object.overlay !== null)
       ? OverlayAbility.fromPartial(object.overlay)
       : undefined;
+    message.dockerSwarm = (object.dockerSwarm !== undefined && object.dockerSwarm !== null)
+      ? DockerSwarmReport.fromPartial(object.dockerSwarm)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseDockerSwarmReport(): DockerSwarmReport {
+  return { isMember: false, conflicts: [] };
+}
+
+export const DockerSwarmReport = {
+  encode(message: DockerSwarmReport, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.isMember !== false) {
+      writer.uint32(8).bool(message.isMember);
+    }
+    for (const v of message.conflicts) {
+      DockerConflict.encode(v!, writer.uint32(18).fork()).ldelim();
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): DockerSwarmReport {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseDockerSwarmReport() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.isMember = reader.bool();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.conflicts.push(DockerConflict.decode(reader, reader.uint32()));
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<DockerSwarmReport>, I>>(base?: I): DockerSwarmReport {
+    return DockerSwarmReport.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<DockerSwarmReport>, I>>(object: I): DockerSwarmReport {
+    const message = createBaseDockerSwarmReport() as any;
+    copyUnknown(object, message);
+    message.isMember = object.isMember ?? false;
+    message.conflicts = object.conflicts?.map((e) => DockerConflict.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseDockerConflict(): DockerConflict {
+  return { service: "", message: "" };
+}
+
+export const DockerConflict = {
+  encode(message: DockerConflict, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.service !== "") {
+      writer.uint32(10).string(message.service);
+    }
+    if (message.message !== "") {
+      writer.uint32(18).string(message.message);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): DockerConflict {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseDockerConflict() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.service = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.message = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<DockerConflict>, I>>(base?: I): DockerConflict {
+    return DockerConflict.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<DockerConflict>, I>>(object: I): DockerConflict {
+    const message = createBaseDockerConflict() as any;
+    copyUnknown(object, message);
+    message.service = object.service ?? "";
+    message.message = object.message ?? "";
     return message;
   },
 };
@@ -1796,6 +1993,7 @@ function createBaseService(): Service {
     notes: [],
     autoscaledReplicas: undefined,
     rebalance: undefined,
+    imported: undefined,
   };
 }
 
@@ -1839,6 +2037,9 @@ export const Service = {
     }
     if (message.rebalance !== undefined) {
       Rebalance.encode(message.rebalance, writer.uint32(162).fork()).ldelim();
+    }
+    if (message.imported !== undefined) {
+      ImportedService.encode(message.imported, writer.uint32(402).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -1942,6 +2143,13 @@ export const Service = {
 
           message.rebalance = Rebalance.decode(reader, reader.uint32());
           continue;
+        case 50:
+          if (tag !== 402) {
+            break;
+          }
+
+          message.imported = ImportedService.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1977,6 +2185,9 @@ export const Service = {
     message.autoscaledReplicas = object.autoscaledReplicas ?? undefined;
     message.rebalance = (object.rebalance !== undefined && object.rebalance !== null)
       ? Rebalance.fromPartial(object.rebalance)
+      : undefined;
+    message.imported = (object.imported !== undefined && object.imported !== null)
+      ? ImportedService.fromPartial(object.imported)
       : undefined;
     return message;
   },
@@ -2269,6 +2480,144 @@ export const ServiceNote = {
     message.reason = object.reason ?? "";
     message.message = object.message ?? "";
     message.at = (object.at !== undefined && object.at !== null) ? Timestamp.fromPartial(object.at) : undefined;
+    return message;
+  },
+};
+
+function createBaseImportedService(): ImportedService {
+  return { isHeld: false, ports: 0, isExclusive: false, homes: [] };
+}
+
+export const ImportedService = {
+  encode(message: ImportedService, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.isHeld !== false) {
+      writer.uint32(8).bool(message.isHeld);
+    }
+    if (message.ports !== 0) {
+      writer.uint32(16).int32(message.ports);
+    }
+    if (message.isExclusive !== false) {
+      writer.uint32(24).bool(message.isExclusive);
+    }
+    for (const v of message.homes) {
+      SlotHome.encode(v!, writer.uint32(34).fork()).ldelim();
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ImportedService {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseImportedService() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.isHeld = reader.bool();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.ports = reader.int32() as any;
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.isExclusive = reader.bool();
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.homes.push(SlotHome.decode(reader, reader.uint32()));
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<ImportedService>, I>>(base?: I): ImportedService {
+    return ImportedService.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<ImportedService>, I>>(object: I): ImportedService {
+    const message = createBaseImportedService() as any;
+    copyUnknown(object, message);
+    message.isHeld = object.isHeld ?? false;
+    message.ports = object.ports ?? 0;
+    message.isExclusive = object.isExclusive ?? false;
+    message.homes = object.homes?.map((e) => SlotHome.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseSlotHome(): SlotHome {
+  return { slot: 0, nodeId: "" };
+}
+
+export const SlotHome = {
+  encode(message: SlotHome, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.slot !== 0) {
+      writer.uint32(8).uint64(message.slot);
+    }
+    if (message.nodeId !== "") {
+      writer.uint32(18).string(message.nodeId);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): SlotHome {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseSlotHome() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.slot = longToNumber(reader.uint64() as Long);
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.nodeId = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<SlotHome>, I>>(base?: I): SlotHome {
+    return SlotHome.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<SlotHome>, I>>(object: I): SlotHome {
+    const message = createBaseSlotHome() as any;
+    copyUnknown(object, message);
+    message.slot = object.slot ?? 0;
+    message.nodeId = object.nodeId ?? "";
     return message;
   },
 };
@@ -4245,6 +4594,7 @@ function createBaseCluster(): Cluster {
     removedNodes: [],
     removedRaftIds: [],
     unlockKey: undefined,
+    moveIn: undefined,
   };
 }
 
@@ -4284,6 +4634,9 @@ export const Cluster = {
     writer.ldelim();
     if (message.unlockKey !== undefined) {
       UnlockKey.encode(message.unlockKey, writer.uint32(90).fork()).ldelim();
+    }
+    if (message.moveIn !== undefined) {
+      MoveIn.encode(message.moveIn, writer.uint32(402).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -4383,6 +4736,13 @@ export const Cluster = {
 
           message.unlockKey = UnlockKey.decode(reader, reader.uint32());
           continue;
+        case 50:
+          if (tag !== 402) {
+            break;
+          }
+
+          message.moveIn = MoveIn.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4414,6 +4774,69 @@ export const Cluster = {
     message.removedRaftIds = object.removedRaftIds?.map((e) => e) || [];
     message.unlockKey = (object.unlockKey !== undefined && object.unlockKey !== null)
       ? UnlockKey.fromPartial(object.unlockKey)
+      : undefined;
+    message.moveIn = (object.moveIn !== undefined && object.moveIn !== null)
+      ? MoveIn.fromPartial(object.moveIn)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseMoveIn(): MoveIn {
+  return { dockerClusterId: "", startedAt: undefined };
+}
+
+export const MoveIn = {
+  encode(message: MoveIn, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.dockerClusterId !== "") {
+      writer.uint32(10).string(message.dockerClusterId);
+    }
+    if (message.startedAt !== undefined) {
+      Timestamp.encode(message.startedAt, writer.uint32(18).fork()).ldelim();
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): MoveIn {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseMoveIn() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.dockerClusterId = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.startedAt = Timestamp.decode(reader, reader.uint32());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<MoveIn>, I>>(base?: I): MoveIn {
+    return MoveIn.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<MoveIn>, I>>(object: I): MoveIn {
+    const message = createBaseMoveIn() as any;
+    copyUnknown(object, message);
+    message.dockerClusterId = object.dockerClusterId ?? "";
+    message.startedAt = (object.startedAt !== undefined && object.startedAt !== null)
+      ? Timestamp.fromPartial(object.startedAt)
       : undefined;
     return message;
   },

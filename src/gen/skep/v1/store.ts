@@ -8,6 +8,7 @@
 import Long from "long";
 import _m0 from "protobufjs/minimal.js";
 import { Login } from "./login.js";
+import { JournalEntry } from "./move_in.js";
 import {
   Address,
   Attachment,
@@ -40,6 +41,7 @@ export const Table = {
   ATTACHMENT: 20,
   LOGIN: 30,
   VOLUME: 31,
+  JOURNAL: 50,
 } as const;
 
 export type Table = typeof Table[keyof typeof Table];
@@ -59,6 +61,7 @@ export namespace Table {
   export type ATTACHMENT = typeof Table.ATTACHMENT;
   export type LOGIN = typeof Table.LOGIN;
   export type VOLUME = typeof Table.VOLUME;
+  export type JOURNAL = typeof Table.JOURNAL;
 }
 
 export interface Entry {
@@ -99,6 +102,7 @@ export interface Row {
     | { readonly $case: "attachment"; readonly value: Attachment }
     | { readonly $case: "login"; readonly value: Login }
     | { readonly $case: "volume"; readonly value: Volume }
+    | { readonly $case: "journal"; readonly value: JournalEntry }
     | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
@@ -374,6 +378,9 @@ export const Row = {
       case "volume":
         Volume.encode(message.row.value, writer.uint32(250).fork()).ldelim();
         break;
+      case "journal":
+        JournalEntry.encode(message.row.value, writer.uint32(402).fork()).ldelim();
+        break;
     }
     writeUnknown(message, writer);
     return writer;
@@ -477,6 +484,13 @@ export const Row = {
 
           message.row = { $case: "volume", value: Volume.decode(reader, reader.uint32()) };
           continue;
+        case 50:
+          if (tag !== 402) {
+            break;
+          }
+
+          message.row = { $case: "journal", value: JournalEntry.decode(reader, reader.uint32()) };
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -530,6 +544,9 @@ export const Row = {
     }
     if (object.row?.$case === "volume" && object.row?.value !== undefined && object.row?.value !== null) {
       message.row = { $case: "volume", value: Volume.fromPartial(object.row.value) };
+    }
+    if (object.row?.$case === "journal" && object.row?.value !== undefined && object.row?.value !== null) {
+      message.row = { $case: "journal", value: JournalEntry.fromPartial(object.row.value) };
     }
     return message;
   },

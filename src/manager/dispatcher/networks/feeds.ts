@@ -164,6 +164,7 @@ function endpointChanged(task: Task | undefined, previous: Task | undefined): bo
 }
 
 function serviceChanged(service: Service | undefined, previous: Service | undefined): boolean {
+  if (service?.imported?.ports !== previous?.imported?.ports) return true;
   return service?.revision !== previous?.revision || !deepEqual(service?.endpoint, previous?.endpoint);
 }
 

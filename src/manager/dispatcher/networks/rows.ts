@@ -8,6 +8,7 @@ import {
 } from "../../../gen/skep/v1/dispatcher.js";
 import {
   type Address,
+  ImportedPorts,
   type Network,
   type Node,
   NodeState,
@@ -44,14 +45,18 @@ function meshRow(view: View, service: Service, networkId: string): NetworkRow | 
   const { id, name, endpoint } = service;
   const vip = virtualAddress(view, id, networkId);
   if (vip === "" || endpoint === undefined) return undefined;
-  const ports = endpoint.ports.map(({ protocol, publishedPort, targetPort, hostIp }) => ({
-    protocol,
-    published: publishedPort,
-    target: targetPort,
-    hostIp,
-  }));
+  const state = service.imported?.ports;
+  const ports = (state === ImportedPorts.HELD ? [] : endpoint.ports).map(
+    ({ protocol, publishedPort, targetPort, hostIp }) => ({
+      protocol,
+      published: publishedPort,
+      target: targetPort,
+      hostIp,
+    }),
+  );
   const kept = keepsClientAddress(specOf(view, service)) && { keepsClientAddress: true };
-  return { row: { $case: "service", value: { id, name, aliases: [], vip, ports, ...kept } } };
+  const sockets = state === ImportedPorts.RULES && { hasNoSockets: true };
+  return { row: { $case: "service", value: { id, name, aliases: [], vip, ports, ...kept, ...sockets } } };
 }
 
 function isIngress(view: View, networkId: string): boolean {

@@ -1,7 +1,7 @@
 // Scales a service to its number of replicas, with Docker's rules for which slots come and go (R-201 to R-205).
 
 import { TaskState } from "../../../gen/skep/v1/objects.js";
-import { hasSlotData, spreadDescriptors, spreadPath, stateOf } from "../../../model/index.js";
+import { hasSlotData, isServiceHeld, spreadDescriptors, spreadPath, stateOf } from "../../../model/index.js";
 import { removeStep, type Step } from "../action.js";
 import { newSlotTask } from "../restart/supervise.js";
 import type { ServiceContext } from "../service-context.js";
@@ -58,12 +58,22 @@ export function byKeepPriority(slots: readonly Slot[]): readonly Slot[] {
 function* scaleUp(context: ServiceContext, slots: Slots, missing: number): Iterable<Step> {
   const dead = new Map(slots.dead.map(({ slot, tasks }) => [slot, tasks]));
   const reused = new Set<number>();
-  for (const number of freeNumbers(slots.live)) {
+  for (const number of nextNumbers(context, slots.live)) {
     if (reused.size >= missing) break;
+    if (reused.has(number)) continue;
     reused.add(number);
     yield [{ kind: "create", task: newSlotTask(context, numberedSlot(number), dead.get(number) ?? []) }];
   }
   yield* removeDeadSlots(slots, reused);
+}
+
+/** A held service first gets the slots that it had in Docker's swarm. They may have gaps, and data of their own. */
+function* nextNumbers({ service }: ServiceContext, live: readonly Slot[]): Iterable<number> {
+  if (isServiceHeld(service)) {
+    const taken = new Set(live.map(({ slot }) => slot));
+    for (const { slot } of service.imported?.homes ?? []) if (!taken.has(slot)) yield slot;
+  }
+  yield* freeNumbers(live);
 }
 
 /** All numbers from 1 on that no slot has, without end. `live` is sorted by number. */

@@ -10,6 +10,7 @@ import {
   isGlobal,
   isJob,
   isOnTrial,
+  isServiceHeld,
   isTerminal,
   isWanted,
   mayRestart,
@@ -28,6 +29,7 @@ import {
   isLost,
   isRollingBack,
   isStopping,
+  isTaskDirty,
   isUpdating,
   isYounger,
   iterationOf,
@@ -81,6 +83,7 @@ export function newSlotTask(
   restart?: RestartRecord,
 ): Task {
   const isHeld =
+    isServiceHeld(context.service) ||
     remainingDelayMs(context, restart) > 0 ||
     others.some((task) => isStopping(context, task)) ||
     holdsUnplaced(context, others);
@@ -111,11 +114,17 @@ function decide(context: ServiceContext, task: Task, slot: readonly Task[]): Dec
   if (stateOf(task) === TaskState.ORPHANED) return { step: relocate(context, task, slot) };
   if (isTerminal(stateOf(task)))
     return endedInOutage(task) ? { step: relocate(context, task, slot) } : handleExit(context, task, slot);
+  if (mustBePreparedAgain(context, task)) return { step: relocate(context, task, slot) };
   if (isUnreachable(context, task)) return { step: handleUnreachable(context, task, slot) };
   if (context.switchingVolume(task) !== undefined) return { step: relocate(context, task, slot) };
   if (!mayStay(context, task)) return handleDrain(context, task, slot);
   if (task.desiredState === TaskState.READY) return handleHeld(context, task, slot);
   return monitorTask(context, task);
+}
+
+/** A held service has only tasks of its current spec that have not started. It needs no rolling update for that. */
+function mustBePreparedAgain(context: ServiceContext, task: Task): boolean {
+  return isServiceHeld(context.service) && (task.desiredState > TaskState.READY || isTaskDirty(context, task));
 }
 
 /** The task may start, or runs. An update counts it as failed if it makes no progress. */
@@ -203,6 +212,7 @@ function recordOfMove(context: ServiceContext, task: Task): RestartRecord {
 
 /** The task is held at READY. It starts once its delay is over and no other task of its slot still stops. */
 function handleHeld(context: ServiceContext, task: Task, slot: readonly Task[]): Decision {
+  if (isServiceHeld(context.service)) return { step: [] };
   if (awaitsAddresses(context, task, slot)) return monitorTask(context, task, true);
   const stopping = slot.filter((other) => isStopping(context, other));
   // This is called even during the restart delay, so that both waits pass at the same time.

@@ -28,6 +28,7 @@ const owners: Readonly<
       removedNodes: ["control", "ca"],
       removedRaftIds: ["roles", "members"],
       level: ["roles"],
+      moveIn: ["control"],
     },
   },
   node: {
@@ -53,6 +54,7 @@ const owners: Readonly<
       revision: ["control", "orchestrator"],
       previousRevision: ["control", "orchestrator"],
       lastRevision: ["control"],
+      imported: ["control"],
       endpoint: ["allocator"],
       updateStatus: ["orchestrator", "control"],
       rebalance: ["rebalancer", "control"],
@@ -63,13 +65,14 @@ const owners: Readonly<
   },
   revision: { creates: ["control"], deletes: ["control", ...orchestrators], fields: {} },
   task: {
-    creates: [...orchestrators, "rebalancer"],
+    // Control makes the completed tasks of an imported service, and ends restart delays during a move.
+    creates: [...orchestrators, "rebalancer", "control"],
     deletes: [...orchestrators, "rebalancer", "control"],
     fields: {
       nodeId: ["scheduler"],
       status: ["allocator", "scheduler", "dispatcher", "control", "enforcer"],
       desiredState: [...orchestrators, "rebalancer"],
-      restart: orchestrators,
+      restart: [...orchestrators, "control"],
       stopReason: orchestrators,
       outage: orchestrators,
       wait: ["allocator", "scheduler"],
@@ -121,6 +124,7 @@ const owners: Readonly<
       warning: ["scheduler", "mover", "control"],
     },
   },
+  journal: { creates: ["control"], deletes: ["control"], fields: { value: ["control"] } },
   request: { creates: [], deletes: [], fields: {} },
   address: {
     creates: ["allocator"],
@@ -140,7 +144,7 @@ export function foreignWrites(part: string, change: RowChange): readonly string[
   const own = owners[table];
   if (row === undefined) return requireOwner(own.deletes, part, `deleted a ${table}`);
   if (previous === undefined)
-    return [...requireOwner(own.creates, part, `made a ${table}`), ...creationViolations(change)];
+    return [...requireOwner(own.creates, part, `made a ${table}`), ...creationViolations(part, change)];
   const fields = changedFields(row, previous).flatMap((field) =>
     requireOwner(own.fields[field] ?? [], part, `changed ${table}.${field}`),
   );
@@ -159,9 +163,11 @@ function requireOwner(allowed: readonly string[], part: string, what: string): r
   return allowed.includes(part) ? [] : [`${part} ${what}`];
 }
 
-function creationViolations(change: RowChange): readonly string[] {
+function creationViolations(part: string, change: RowChange): readonly string[] {
   if (change.table !== "task" || !change.row) return [];
-  return observedState(change.row) === TaskState.NEW ? [] : [`a task was made ${stateText(observedState(change.row))}`];
+  const state = observedState(change.row);
+  if (part === "control") return state === TaskState.COMPLETE ? [] : ["control made a task"];
+  return state === TaskState.NEW ? [] : [`a task was made ${stateText(state)}`];
 }
 
 /** Rules that depend on more than the field's name. */

@@ -34,6 +34,7 @@ function hasReason(task: Task, stopped: readonly Task[], view: View): boolean {
   const service = view.table("service").get(task.serviceId);
   const node = view.table("node").get(task.nodeId);
   if (!service || service.revision !== task.revision) return true;
+  if (service.imported?.isHeld) return true;
   if (node?.status?.state !== NodeState.READY || node.spec?.availability === NodeAvailability.DRAIN) return true;
   const spec = specOf(view, service);
   if (!satisfiesAll(spec, node)) return true;
