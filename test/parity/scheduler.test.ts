@@ -75,6 +75,7 @@ describe("R-501 the filters, with Docker's messages", () => {
       "allowance",
       "network",
       "encryption",
+      "affinity",
     ]);
   });
 
