@@ -1,7 +1,7 @@
 // Chooses the daemon for a command, also from Docker's contexts. It only reads the files that `docker context` writes.
-import { isRecord, tryParseJson } from "../base/index.js";
+import { isRecord, messageOf, tryParseJson } from "../base/index.js";
 import { Client } from "./client.js";
-import { CliError, ignoreCliError } from "./errors.js";
+import { CliError, ConnectionError, ignoreCliError } from "./errors.js";
 import { defaultHost, namedHost, parseHost, skepSocket } from "./host.js";
 import { fileErrorText, readTextFile } from "./text-file.js";
 import { type TlsFlags, tlsFiles } from "./tls.js";
@@ -31,19 +31,28 @@ export async function chooseClient(flags: HostFlags, world: World): Promise<Clie
   }
   const named = namedHost(flags.host, world.env);
   if (named !== undefined) return plain(named);
+  // Commands that need no daemon must work with a context that is gone.
+  const lazily = (name: string): Promise<Client> =>
+    inContext(name).catch((error: unknown) => failingClient(error, world));
   const chosen = world.env["DOCKER_CONTEXT"] ?? "";
   if (chosen !== "") {
-    const client = await inContext(chosen);
+    const client = await lazily(chosen);
     const isLocal = client.address.kind === "unix" && (await world.exists(skepSocket));
     // The variable may name a second engine of this machine, such as a rootless one.
     return isLocal && (await client.negotiate().catch(ignoreCliError))?.isSkep !== true ? plain(defaultHost) : client;
   }
   const current = await currentContext(world);
-  if (current === "default" || !(await world.exists(skepSocket))) return inContext(current);
+  if (current === "default" || !(await world.exists(skepSocket))) return lazily(current);
   const other = await readContext(current, world).catch(ignoreCliError);
   if (world.stderr.isTerminal && other?.host.startsWith("unix:") === false)
     world.stderr.write(`Using this host's daemon. For Docker's current context, add --context ${current}.\n`);
   return plain(defaultHost);
+}
+
+/** Its address is no socket of this machine, so no command takes this machine for the context's host. */
+function failingClient(error: unknown, world: World): Client {
+  const transport = () => Promise.reject(new ConnectionError(messageOf(error)));
+  return new Client({ host: "", address: { kind: "tcp", host: "", port: 0 } }, { ...world, transport });
 }
 
 function clientOf({ host, tls }: Endpoint, world: World): Client {

@@ -8,6 +8,8 @@ import type { Candidate } from "./place.js";
 
 /** If the daemon has not answered by then, nothing is offered. */
 export const namesWaitMaxMs = 500;
+/** A login needs several round trips. */
+const sshWaitMaxMs = 3_000;
 
 type Get = <T>(path: string) => Promise<T>;
 
@@ -18,7 +20,7 @@ export async function fetchNames(
 ): Promise<readonly Candidate[]> {
   const stop = new AbortController();
   const get: Get = (path) => client.get(path, { signal: stop.signal, isExact: true });
-  const late = world.sleep(namesWaitMaxMs, stop.signal).then(() => []);
+  const late = world.sleep(client.address.kind === "ssh" ? sshWaitMaxMs : namesWaitMaxMs, stop.signal).then(() => []);
   const found = Promise.all(kinds.map((kind) => sources[kind](get)));
   try {
     return (await Promise.race([found, late])).flat().filter(({ word }) => isShellSafe(word));
