@@ -70,6 +70,7 @@ export const programs = {
   setpriv: { debian: "util-linux" },
   ssh: { debian: "openssh-client" },
   sshd: { debian: "openssh-server", units: ["ssh.service"] },
+  sudo: { debian: "sudo" },
   systemd: { debian: "systemd", find: () => ["/lib/systemd/systemd"].find(existsSync) },
   "systemd-analyze": { debian: "systemd" },
   tar: { debian: "tar" },

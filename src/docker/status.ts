@@ -74,6 +74,8 @@ export interface LocalNodeStatus {
   readonly Version: string;
   readonly IsManager: boolean;
   readonly IsWorker: boolean;
+  /** Whether the node has a session with a manager. Absent outside a swarm, and in an earlier release. */
+  readonly IsConnected?: boolean;
   /** Docker's LocalNodeState: inactive, pending, active, error, locked. */
   readonly State: string;
   readonly Engine: {

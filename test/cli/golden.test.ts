@@ -105,7 +105,11 @@ const linesOf = (flags: FlagTable): string[] =>
 
 /** Lines of the help for features that `skep` has and docker lacks. */
 const ours: Readonly<Record<string, readonly string[]>> = {
-  node: ["stats Show the resource usage of all nodes, or of the named nodes' tasks"],
+  swarm: ["upgrade Install a release of Skep on all nodes, one at a time"],
+  node: [
+    "add Check hosts, install Skep on them and join them to the swarm",
+    "stats Show the resource usage of all nodes, or of the named nodes' tasks",
+  ],
   "node update": [
     "--allow list Allow tasks these kinds of host access (privileged, devices, gpus, security-opt, pid, ipc, all)",
     "--disallow list Withdraw kinds of host access, and stop the tasks that use them",

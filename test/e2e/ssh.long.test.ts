@@ -155,6 +155,18 @@ onRealHosts(...needs(["ssh", "sshd", "script", "curl"], "skep -H ssh://"), () =>
     await laptop.docker(["context", "use", "default"]);
   });
 
+  test("node add joins a daemon that runs without systemd, and says why it cannot start one", async () => {
+    const add = ["-H", "ssh://h1", "node", "add", "ssh://h2"];
+    await hosts.host(2).killDaemon("SIGTERM");
+    expect((await laptop.skep(add, { mayFail: true })).stderr).toContain("ssh://h2 has no systemd to start Skep");
+    await hosts.host(2).startDaemon();
+    expect(await out(add)).toBe("ssh://h2: h2 joined the swarm as a worker");
+    const promoting = await laptop.skep([...add, "--role", "manager"], { mayFail: true });
+    expect(promoting.stderr).toContain("is already a worker of this swarm. To change that, run: skep node promote h2");
+    await hosts.host(1).skep(["node", "rm", "--force", "h2"]);
+    expect((await laptop.skep(add, { mayFail: true })).stderr).toContain("is in another swarm, or was removed");
+  });
+
   test("the stock CLI reaches Skep by the socket's path, or by the remote user's context", async () => {
     const h1 = hosts.host(1);
     writeFileSync(join(h1.folder, "home/.bashrc"), "");

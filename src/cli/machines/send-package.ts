@@ -10,6 +10,7 @@ const receive = `
 set -eu
 work=$(mktemp -d /var/tmp/skep-release.XXXXXX)
 trap 'rm -rf "$work"' EXIT
+trap 'exit 1' HUP INT PIPE TERM
 cd "$work"
 cat > "skep.$2"
 echo "$1  skep.$2" | sha256sum -c >/dev/null 2>&1 || { echo "the package arrived damaged" >&2; exit 1; }

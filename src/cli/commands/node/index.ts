@@ -1,5 +1,6 @@
 // `skep node …`
 import type { Noun } from "../../command.js";
+import { add } from "./add.js";
 import { inspect } from "./inspect.js";
 import { ls } from "./ls.js";
 import { ps } from "./ps.js";
@@ -11,5 +12,5 @@ import { update } from "./update.js";
 export const node: Noun = {
   name: "node",
   about: "Manage Swarm nodes",
-  verbs: [demote, inspect, ls, promote, ps, rm, stats, update],
+  verbs: [add, demote, inspect, ls, promote, ps, rm, stats, update],
 };

@@ -1,0 +1,168 @@
+// Adds hosts to the swarm. It changes no host until all hosts have passed the checks, and a second run goes on where the
+// first stopped. The join token travels only in the body of a request.
+import { escapeControls, parseIpv4, splitHostPort } from "../../../base/index.js";
+import type { Info, JoinRequest, Node, Swarm } from "../../../docker/index.js";
+import { type Client, segment } from "../../client.js";
+import type { CommandContext } from "../../command.js";
+import { checkHosts, findingsText, hasFailure } from "../../doctor/index.js";
+import { CliError } from "../../errors.js";
+import { parseAvailability } from "../../flags/swarm.js";
+import { onEachHost } from "../../machines/each-host.js";
+import { type DaemonPlan, planDaemon, startDaemon } from "../../machines/install.js";
+import { type Machine, machineAt, machineOf } from "../../machines/machine.js";
+import { nodeName, nodeObstacle } from "../../machines/node-state.js";
+import { Releases } from "../../machines/releases.js";
+import { waitUntilClear } from "../../machines/wait.js";
+import type { AddFlags } from "./add-flags.js";
+
+interface Candidate {
+  readonly machine: Machine;
+  readonly plan: DaemonPlan;
+  /** Set if the host is in this swarm already. */
+  readonly node: Node | undefined;
+}
+
+/** A new manager first gets a copy of the whole store. */
+const readyMs = 120_000;
+
+export async function addNodes(urls: readonly string[], flags: AddFlags, context: CommandContext): Promise<void> {
+  const { client, world } = context;
+  const machines = [...new Set(urls)].map((url) => machineAt(url, world));
+  checkFlags(flags, machines.length);
+  const swarm = await client.get<Swarm>("/swarm");
+  const releases = new Releases(flags.release, world, machineOf(client, world));
+  const candidates = await onEachHost(machines, async (machine): Promise<Candidate> => {
+    const plan = await planDaemon(machine, flags, releases);
+    return { machine, plan, node: plan.step === "none" ? await memberOn(machine, flags, context) : undefined };
+  });
+  const managerAddress = await addressOf(client);
+  const fresh = candidates.filter(({ node }) => node === undefined).map(({ machine }) => machine);
+  if (fresh.length > 0 && flags["skip-checks"] !== true) await check(fresh, swarm, managerAddress, flags, context);
+
+  // Hosts join one at a time, because Raft adds one manager at a time.
+  await onEachHost(candidates, (candidate) => bringUp(candidate, context), "Run the same command again to go on.");
+  for (const { machine } of candidates) await join(machine, managerAddress, flags, context);
+  if (flags.role !== "manager") return;
+  const managers = (await client.get<readonly Node[]>("/nodes")).filter(({ ManagerStatus }) => ManagerStatus);
+  if (managers.length === 2)
+    world.stderr.write("WARNING: Both managers must now run for the swarm to change. Add a third manager.\n");
+}
+
+function checkFlags(flags: AddFlags, hosts: number): void {
+  if (flags.role !== undefined && flags.role !== "worker" && flags.role !== "manager")
+    throw new CliError(`invalid role ${JSON.stringify(flags.role)}, only worker and manager are supported`);
+  parseAvailability(flags.availability);
+  for (const name of ["advertise-addr", "data-path-addr"] as const) {
+    if (hosts > 1 && parseIpv4(splitHostPort(flags[name] ?? "", 0)?.host ?? "") !== undefined)
+      throw new CliError(`--${name}: several hosts cannot share an address; name an interface, or add one host`);
+  }
+}
+
+/** Where the asked manager listens for nodes. */
+async function addressOf(client: Client): Promise<string> {
+  const { NodeID } = (await client.get<Info>("/info")).Swarm;
+  const address = (await client.get<Node>(`/nodes/${segment(NodeID)}`)).ManagerStatus?.Addr;
+  if (address === undefined) throw new CliError("This node is no longer a manager: ask another manager");
+  return address;
+}
+
+/** The host's node in this swarm, or undefined if the host is in no swarm. Throws if it cannot become such a node. */
+async function memberOn(
+  machine: Machine,
+  flags: AddFlags,
+  { client, world }: CommandContext,
+): Promise<Node | undefined> {
+  // A daemon is pending while it starts or joins.
+  const pending = await waitUntilClear(world, readyMs, async (signal) => {
+    const { Swarm } = await machine.skep().until(signal).get<Info>("/info");
+    return Swarm.LocalNodeState === "pending" ? "it is still joining a swarm" : undefined;
+  });
+  if (pending !== undefined) throw new CliError(`${machine.name}: ${pending}`);
+  const { LocalNodeState: state, NodeID } = (await machine.skep().get<Info>("/info")).Swarm;
+  if (state === "inactive") return undefined;
+  if (state === "locked") throw new CliError(`${machine.name} is a locked manager: run 'skep swarm unlock' there`);
+  const node = (await client.get<readonly Node[]>("/nodes")).find(({ ID }) => ID === NodeID);
+  if (node === undefined)
+    throw new CliError(
+      `${machine.name} is in another swarm, or was removed from this one. ` +
+        `To stop its tasks and free it, run: skep -H ${machine.name} swarm leave --force`,
+    );
+  if (flags.role !== undefined && node.Spec.Role !== flags.role) {
+    const command = `skep node ${flags.role === "manager" ? "promote" : "demote"} ${nodeName(node)}`;
+    throw new CliError(`${machine.name} is already a ${node.Spec.Role} of this swarm. To change that, run: ${command}`);
+  }
+  return node;
+}
+
+/** The asked manager takes part in the probes if it allows that. Its other findings are no reason to refuse a host. */
+async function check(
+  machines: readonly Machine[],
+  swarm: Swarm,
+  managerAddress: string,
+  flags: AddFlags,
+  { client, world }: CommandContext,
+): Promise<void> {
+  const own = machineOf(client, world);
+  const hasRoot = (await own?.run(["true"], { asRoot: true, mayFail: true }))?.code === 0;
+  const { host: address = "", port: tcpPort } = splitHostPort(managerAddress, 0) ?? {};
+  const advertised = splitHostPort(flags["advertise-addr"] ?? "", 0)?.host ?? "";
+  const targets = [
+    ...(own !== undefined && hasRoot ? [{ machine: own, name: own.name, address, isManager: true }] : []),
+    ...machines.map((machine) => ({
+      machine,
+      name: machine.name,
+      ...(parseIpv4(advertised) === undefined ? {} : { address: advertised }),
+      isManager: flags.role === "manager",
+    })),
+  ];
+  const options = { tcpPort, udpPort: swarm.DataPathPort, pools: swarm.DefaultAddrPool ?? undefined };
+  const findings = (await checkHosts(targets, options, world)).filter(
+    ({ Host, Check, Severity }) => Severity !== "ok" && (Host !== own?.name || Check === "ports" || Check === "mtu"),
+  );
+  world.stderr.write(findingsText(findings));
+  if (!hasRoot)
+    world.stderr.write("WARNING: The ports of the manager were not probed, because that needs root there.\n");
+  if (hasFailure(findings))
+    throw new CliError("Nothing was changed. Remove the failures above, or add the hosts with --skip-checks.");
+}
+
+async function bringUp({ machine, plan }: Candidate, { world }: CommandContext): Promise<void> {
+  if (plan.step === "install") world.stdout.write(`${machine.name}: installing ${plan.found.name}\n`);
+  if (plan.step === "start") world.stdout.write(`${machine.name}: starting the daemon\n`);
+  await startDaemon(machine, plan, world);
+}
+
+async function join(machine: Machine, managerAddress: string, flags: AddFlags, context: CommandContext): Promise<void> {
+  const { client, world } = context;
+  // A daemon that has just started may have an earlier membership, and two URLs may name one host.
+  const member = await memberOn(machine, flags, context);
+  if (member === undefined) {
+    const { JoinTokens } = await client.get<Swarm>("/swarm");
+    const body: JoinRequest = {
+      // A swarm that moved in from Docker listens on another port.
+      ListenAddr: `0.0.0.0:${splitHostPort(managerAddress, 0)?.port}`,
+      AdvertiseAddr: flags["advertise-addr"] ?? "",
+      DataPathAddr: flags["data-path-addr"] ?? "",
+      RemoteAddrs: [managerAddress],
+      JoinToken: flags.role === "manager" ? JoinTokens.Manager : JoinTokens.Worker,
+      Availability: parseAvailability(flags.availability),
+    };
+    await machine
+      .skep()
+      .post("/swarm/join", { body })
+      .catch((error: unknown) => {
+        throw error instanceof CliError ? new CliError(`${machine.name} did not join: ${error.message}`) : error;
+      });
+  }
+  const path = `/nodes/${segment((await machine.skep().get<Info>("/info")).Swarm.NodeID)}`;
+  const obstacle = await waitUntilClear(world, readyMs, async (signal) =>
+    nodeObstacle(await client.until(signal).get<Node>(path)),
+  );
+  if (obstacle !== undefined)
+    throw new CliError(
+      `${machine.name} is in the swarm, but ${escapeControls(obstacle)}. Run: skep doctor ${machine.name}`,
+    );
+  const node = await client.get<Node>(path);
+  const what = member === undefined ? "joined the swarm as" : "is already in the swarm as";
+  world.stdout.write(`${machine.name}: ${nodeName(node)} ${what} a ${node.Spec.Role}\n`);
+}

@@ -1,0 +1,15 @@
+// `skep node add`. Its code loads only when it runs.
+import { someArguments, verb } from "../../command.js";
+import { addFlags } from "./add-flags.js";
+
+export const add = verb({
+  name: "add",
+  use: "[OPTIONS] ssh://[USER@]HOST [ssh://[USER@]HOST...]",
+  about: "Check hosts, install Skep on them and join them to the swarm",
+  args: someArguments,
+  flags: addFlags,
+  async run(invocation) {
+    const { addNodes } = await import("./add-nodes.js");
+    await addNodes(invocation.args, invocation.flags, invocation);
+  },
+});

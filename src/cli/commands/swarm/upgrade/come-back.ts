@@ -1,0 +1,56 @@
+// Waits until a restarted node works again. The leader still shows such a node as Ready, so the node is asked too.
+import type { Node, SystemStatus, UnlockKey } from "../../../../docker/index.js";
+import { type Client, segment } from "../../../client.js";
+import type { CommandContext } from "../../../command.js";
+import { readInstallation } from "../../../machines/installation.js";
+import { lacksSession, nodeObstacle } from "../../../machines/node-state.js";
+import { waitUntilClear } from "../../../machines/wait.js";
+import { runsBuild, type Target } from "./survey.js";
+
+/** One process must work for this long. That is longer than the leader takes to notice a silent manager. */
+const steadyMs = 3_000;
+
+/** Undefined when the node is back, or the reason why it is not. It unlocks a locked manager with `key`. */
+export function comeBack(
+  target: Target,
+  key: UnlockKey,
+  timeoutMs: number,
+  { client, world }: CommandContext,
+): Promise<string | undefined> {
+  let steady: { readonly pid: number; readonly sinceMs: number } | undefined;
+  return waitUntilClear(world, timeoutMs + steadyMs, async (signal) => {
+    const before = steady;
+    steady = undefined;
+    const obstacle = await obstacleOf(target, key, client.until(signal), signal);
+    if (obstacle !== undefined) return obstacle;
+    const installation = await readInstallation(target.machine);
+    if (!runsBuild(installation, target.build)) return "skep.service runs another program: see 'systemctl cat skep'";
+    steady = before?.pid === installation.pid ? before : { pid: installation.pid, sinceMs: world.monotonic() };
+    return world.monotonic() - steady.sinceMs >= steadyMs ? undefined : "it does not keep running";
+  });
+}
+
+async function obstacleOf(
+  { node, machine }: Target,
+  key: UnlockKey,
+  manager: Client,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  const daemon = machine.skep().until(signal);
+  // The index is read first. A busy swarm would otherwise always be ahead of the node.
+  const index = node.ManagerStatus && (await manager.get<SystemStatus>("/skep/v1/status").catch(() => undefined));
+  const status = await daemon.get<SystemStatus>("/skep/v1/status");
+  const { Node: local, Swarm, Warnings } = status;
+  if (local.State === "locked") await daemon.post("/swarm/unlock", { body: key });
+  if (local.State !== "active") return [`its daemon is ${local.State}.`, ...Warnings].join(" ");
+  if (local.NodeID !== node.ID) return "it has become another node";
+  if (local.Engine.Error !== undefined) return `its engine does not answer: ${local.Engine.Error}`;
+  if (lacksSession(status)) return "it has no session with a manager";
+  const current = await manager.get<Node>(`/nodes/${segment(node.ID)}`);
+  if (current.ManagerStatus !== undefined) {
+    if (Swarm?.Leader === undefined) return "its manager knows no leader";
+    if ((Swarm.Raft?.AppliedIndex ?? 0) < (index?.Swarm?.Raft?.AppliedIndex ?? 0))
+      return "its manager has not caught up";
+  }
+  return nodeObstacle(current);
+}

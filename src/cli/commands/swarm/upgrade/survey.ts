@@ -1,0 +1,102 @@
+// Logs in to each node, and finds out what it runs and what it would get. This changes nothing.
+import { compareVersions } from "../../../../base/index.js";
+import type { Info, Node, SystemStatus } from "../../../../docker/index.js";
+import type { CommandContext } from "../../../command.js";
+import { CliError } from "../../../errors.js";
+import { onEachHost } from "../../../machines/each-host.js";
+import { type Build, type Installation, isSameBuild, readInstallation } from "../../../machines/installation.js";
+import { type Machine, machineOf } from "../../../machines/machine.js";
+import { lacksSession, nodeName, nodeObstacle } from "../../../machines/node-state.js";
+import { givenUrl, machineOfNode, refuseUnknownNodes } from "../../../machines/nodes.js";
+import { type Package, Releases } from "../../../machines/releases.js";
+import { readBuild } from "../../../machines/send-package.js";
+import type { UpgradeFlags } from "./flags.js";
+import { inUpgradeOrder } from "./order.js";
+
+export interface Target {
+  readonly node: Node;
+  readonly machine: Machine;
+  readonly installation: Installation;
+  /** Of the daemon that runs. */
+  readonly version: string;
+  readonly found: Package;
+  readonly build: Build;
+}
+
+/** The nodes that are not skipped, in the order of their upgrade. */
+export async function surveyNodes(
+  nodes: readonly Node[],
+  flags: UpgradeFlags,
+  { client, world }: CommandContext,
+): Promise<readonly Target[]> {
+  refuseUnknownNodes(nodes, flags);
+  const chosen = inUpgradeOrder(withoutSkipped(nodes, flags.skip ?? []));
+  await onEachHost(chosen, async (node) => {
+    const [name, obstacle] = [nodeName(node), nodeObstacle(node)];
+    if (obstacle !== undefined) throw new CliError(`${name}: ${obstacle}. Repair it, or add --skip ${name}`);
+  });
+  const first = machineOf(client, world);
+  const { NodeID: firstId } = (await client.get<Info>("/info")).Swarm;
+  const releases = new Releases(flags.release, world);
+  const builds = new Map<Package, Promise<Build>>();
+
+  const targets = await onEachHost(chosen, async (node): Promise<Target> => {
+    const isFirst = node.ID === firstId && givenUrl(node, flags) === undefined;
+    const machine = (isFirst ? first : undefined) ?? machineOfNode(node, first, flags, world);
+    const name = nodeName(node);
+    const version = await versionOn(machine, node);
+    const installation = await readInstallation(machine);
+    if (installation.pid === 0)
+      throw new CliError(
+        `${name}: systemd does not run its daemon as skep.service. Upgrade it by hand, and add --skip ${name}`,
+      );
+    const found = await releases.packageFor(name, installation);
+    const reading = builds.get(found) ?? readBuild(machine, found);
+    builds.set(found, reading);
+    const build = await reading;
+    if (compareVersions(build.version, version) < 0 && flags["allow-downgrade"] !== true)
+      throw new CliError(
+        `${name} runs ${version}, which is newer than ${build.version}. Add --allow-downgrade to go back`,
+      );
+    return { node, machine, installation, version, found, build };
+  });
+  if (new Set(targets.map(({ build }) => build.digest)).size > 1)
+    throw new CliError(
+      `The packages are from different builds: ${[...builds.keys()].map(({ name }) => name).join(", ")}`,
+    );
+  return targets;
+}
+
+/** Whether the daemon runs the build. A release that is only installed does not count. */
+export function runsBuild({ release, runsRelease }: Installation, build: Build): boolean {
+  return runsRelease && release !== undefined && isSameBuild(release.build, build);
+}
+
+function withoutSkipped(nodes: readonly Node[], names: readonly string[]): readonly Node[] {
+  const isNamed = ({ ID, Description }: Node, name: string): boolean => name === ID || name === Description.Hostname;
+  const unknown = names.find((name) => !nodes.some((node) => isNamed(node, name)));
+  if (unknown !== undefined) throw new CliError(`--skip: node ${unknown} not found`);
+  return nodes.filter((node) => !names.some((name) => isNamed(node, name)));
+}
+
+/** A node's private address may lead to another host from here, so this also checks the node's id. */
+async function versionOn(machine: Machine, node: Node): Promise<string> {
+  const name = nodeName(node);
+  const remedy = `Name its login with --ssh ${name}=ssh://USER@HOST`;
+  const explain =
+    (advice: string) =>
+    (error: unknown): never => {
+      throw error instanceof CliError ? new CliError(`${name}: ${error.message}\n${advice}`) : error;
+    };
+  await machine.run(["true"]).catch(explain(remedy));
+  // For half a minute after a restart, the leader shows a node as Ready even if the node has failed.
+  const repair = `Repair it, or add --skip ${name}`;
+  const status = await machine.skep().get<SystemStatus>("/skep/v1/status").catch(explain(repair));
+  const local = status.Node;
+  if (local.NodeID !== undefined && local.NodeID !== node.ID)
+    throw new CliError(`${name}: ${machine.name} is another node. ${remedy}`);
+  if (local.State !== "active")
+    throw new CliError(`${name}: the daemon on ${machine.name} is ${local.State}. ${repair}`);
+  if (lacksSession(status)) throw new CliError(`${name}: it has no session with a manager. ${repair}`);
+  return local.Version;
+}

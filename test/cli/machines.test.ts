@@ -1,0 +1,136 @@
+import { spawnSync } from "node:child_process";
+import { createHash } from "node:crypto";
+import fc from "fast-check";
+import { describe, expect, it } from "vitest";
+import { singleChunk } from "../../src/base/index.js";
+import { runProcess } from "../../src/cli/host/process.js";
+import { shellLine } from "../../src/cli/host/ssh/quote.js";
+import { ensureDaemon } from "../../src/cli/machines/install.js";
+import { machineAt, machineBeside } from "../../src/cli/machines/machine.js";
+import { Releases } from "../../src/cli/machines/releases.js";
+import { readBuild } from "../../src/cli/machines/send-package.js";
+import { parseSshUrl, sshUrl } from "../../src/cli/ssh-url.js";
+import { needs, programPath } from "../support/programs.js";
+import { fakeWorld } from "./support/world.js";
+
+const noDaemon = () => Promise.reject(Object.assign(new Error("absent"), { code: "ENOENT" }));
+const here = machineAt(
+  undefined,
+  fakeWorld({ transport: noDaemon, runProgram: (_, command, options) => runProcess(command, options) }),
+);
+const text = fc.string({ unit: fc.constantFrom(..."ab1 \t\n'\"\\$`!*?~;&|<>(){}[]#%=-@:/.ü") });
+
+describe("a program on a host", () => {
+  for (const shell of ["bash", "zsh", "fish"] as const) {
+    it(...needs([shell], `gets its arguments unchanged through ${shell}`), () => {
+      const words = fc.sample(text, { seed: 1, numRuns: 300 });
+      const { stdout } = spawnSync(programPath(shell), ["-c", shellLine(["/usr/bin/printf", "%s\\0", ...words])]);
+      expect(stdout.toString().split("\0").slice(0, -1)).toEqual(words);
+    });
+  }
+
+  it("has input, output and an exit code", async () => {
+    const command = ["sh", "-c", 'cat; echo "$0" >&2; exit 3', "$(id)"];
+    expect(await here.run(command, { input: "in", mayFail: true })).toEqual({
+      code: 3,
+      stdout: "in",
+      stderr: "$(id)\n",
+    });
+    await expect(here.run(command)).rejects.toThrow("sh failed on this host: $(id)");
+    expect((await here.run(["no-such-program"], { mayFail: true })).code).toBe(127);
+  });
+
+  it("may end before it has read its input", async () => {
+    expect((await here.run(["true"], { input: singleChunk(new Uint8Array(8 << 20)) })).code).toBe(0);
+  });
+
+  it("ends at its timeout, and when its input fails", async () => {
+    await expect(here.run(["sleep", "100"], { timeoutMs: 10 })).rejects.toThrow("sleep did not end within 0.01 s");
+    const broken = (async function* () {
+      yield new Uint8Array(1);
+      throw new Error("unreadable");
+    })();
+    await expect(here.run(["cat"], { input: broken })).rejects.toThrow("unreadable");
+  });
+});
+
+describe("an ssh address", () => {
+  it("never gives ssh an option or a character of the shell, and survives being written", () => {
+    let accepted = 0;
+    for (const rest of fc.sample(text, { seed: 2, numRuns: 3000 })) {
+      let target;
+      try {
+        ({ target } = parseSshUrl(`ssh://${rest}`));
+      } catch {
+        continue;
+      }
+      accepted++;
+      for (const word of [target.host, target.user ?? "x"]) expect(word).toMatch(/^(?!-)[\w.:@+-]+$/);
+      expect(parseSshUrl(sshUrl(target)).target).toEqual(target);
+    }
+    expect(accepted).toBeGreaterThan(10);
+  });
+
+  it("is not made from a node's strange name or address", () => {
+    const world = fakeWorld({ transport: noDaemon });
+    expect(() => machineBeside(undefined, "-oProxyCommand=x", world)).toThrow("ssh cannot connect to the address");
+    expect(machineBeside(undefined, "10.0.0.1", world, "$(x)").ssh?.alias).toBe("10.0.0.1");
+  });
+});
+
+describe("choosing a package", () => {
+  const names = ["skep-1.0.0-linux-amd64.tar.gz", "skep-1.0.0-linux-arm64.tar.gz", "skep_1.0.0_amd64.deb"];
+  const sum = (name: string) => createHash("sha256").update(name).digest("hex");
+  const folder = (listed = names, end = "\n") => ({
+    ...Object.fromEntries(listed.map((name) => [`r/${name}`, name])),
+    "r/SHA256SUMS": listed.map((name) => `${sum(name)}  ${name}${end}`).join(""),
+  });
+  const choose = (path: string | undefined, arch: string, kind?: string, files: Record<string, string> = folder()) =>
+    new Releases(path, fakeWorld({ transport: noDaemon, files })).packageFor("h", {
+      arch,
+      release: kind && { kind },
+    } as never);
+
+  it.each([
+    ["r", "amd64", undefined, names[0]],
+    ["r/", "arm64", "tarball", names[1]],
+    ["r", "amd64", "deb", names[2]],
+    [`r/${names[2]}`, "amd64", undefined, names[2]],
+  ])("%s gives a host with %s and %s the file %s", async (path, arch, kind, name) => {
+    expect((await choose(path, arch, kind)).name).toBe(name);
+    expect((await choose(path, arch, kind, folder(names, "\r\n"))).name).toBe(name);
+  });
+
+  it.each([
+    [`r/${names[0]}`, "arm64", undefined, folder(), "h needs skep-VERSION-linux-arm64.tar.gz, which is not in r/"],
+    ["r", "arm64", "deb", folder(), "h needs skep_VERSION_arm64.deb"],
+    [undefined, "amd64", undefined, folder(), "name it or its folder with --release"],
+    ["r", "amd64", undefined, {}, "--release needs the release's checksums: open r/SHA256SUMS"],
+    ["r/other.deb", "amd64", undefined, folder(), "lists no release named other.deb"],
+    ["r", "amd64", undefined, { ...folder(), [`r/${names[0]}`]: "cut" }, "does not match its checksum"],
+    ["r", "amd64", undefined, folder([...names, "skep-1.1.0-linux-amd64.tar.gz"]), "several releases for amd64"],
+  ])("refuses %s for %s and %s", async (path, arch, kind, files, message) => {
+    await expect(choose(path, arch, kind, files)).rejects.toThrow(message);
+  });
+
+  it("is verified again on the host", async () => {
+    const asUser = {
+      ...here,
+      run: (command: readonly string[], options = {}) => here.run(command, { ...options, asRoot: false }),
+    };
+    const found = { name: "x", kind: "tarball", bytes: new Uint8Array(1), sha256: sum("other") } as const;
+    await expect(readBuild(asUser, found)).rejects.toThrow("the package arrived damaged");
+  });
+});
+
+describe("a host without a daemon", () => {
+  it.each([
+    ["system=Linux\n", {}, "has no systemd to start Skep. Install Skep there, start 'skep daemon'"],
+    ["system=Linux\ncommand=yes\n", {}, "has no systemd to start Skep. Start 'skep daemon'"],
+    ["system=Linux\npid=0\n", { "no-install": true }, "Skep is not installed on ssh://h"],
+    ["system=Darwin\n", {}, "runs Darwin, but Skep's daemon needs Linux"],
+  ])("that says %j is refused", async (stdout, flags, message) => {
+    const world = fakeWorld({ transport: noDaemon, runProgram: async () => ({ code: 0, stdout, stderr: "" }) });
+    await expect(ensureDaemon(machineAt("ssh://h", world), flags, world)).rejects.toThrow(message);
+  });
+});

@@ -1,0 +1,149 @@
+// `swarm upgrade` against hosts in memory. test/e2e/node-add.long.test.ts runs it on real hosts.
+import { createHash } from "node:crypto";
+import { describe, expect, it } from "vitest";
+import { runCli } from "../../src/cli/index.js";
+import { answer, fakeWorld } from "./support/world.js";
+
+const tarball = "skep-2.0.0-linux-amd64.tar.gz";
+const files = { [`r/${tarball}`]: "", "r/SHA256SUMS": `${createHash("sha256").digest("hex")}  ${tarball}\n` };
+const build = (version: string) => JSON.stringify({ version, arch: "amd64", node: "v22", digest: version });
+
+function hostOf(name: string) {
+  const flaws = { isDown: false, isConnected: true, crashes: false, isStale: false, lag: 0, id: name };
+  return { name, isManager: name.startsWith("m"), version: "1.0.0", pid: 7, ...flaws };
+}
+type Host = ReturnType<typeof hostOf>;
+
+/** Names that begin with m are managers, and m1 leads. `after` runs after each installation. */
+function swarmOf(names: string, after: (name: string) => void = () => {}) {
+  const hosts: Record<string, Host> = Object.fromEntries(names.split(" ").map((name) => [name, hostOf(name)]));
+  const swarm = { leader: "m1", installed: [] as string[], host: (name: string) => hosts[name] as Host, upgrade };
+  const nodeOf = ({ name, isManager, isDown }: Host) => ({
+    ID: name,
+    Spec: { Role: isManager ? "manager" : "worker" },
+    Description: { Hostname: name },
+    Status: { State: isDown ? "down" : "ready", Addr: name },
+    ManagerStatus: isManager
+      ? { Leader: name === swarm.leader, Reachability: isDown ? "unreachable" : "reachable", Addr: `${name}:2377` }
+      : undefined,
+  });
+  const respond = (host: Host, path: string): unknown => {
+    if (path === "/nodes") return Object.values(hosts).map(nodeOf);
+    if (path.startsWith("/nodes/")) return nodeOf(swarm.host(path.slice(7)));
+    if (path === "/info") return { Swarm: { NodeID: host.id } };
+    if (path !== "/skep/v1/status") return [];
+    const Node = { NodeID: host.id, Version: host.version, State: "active", IsConnected: host.isConnected, Engine: {} };
+    return { Node, Swarm: { Leader: {}, Raft: { AppliedIndex: 9 - host.lag } }, Warnings: [] };
+  };
+  const run = (host: Host, name = ""): string => {
+    if (name.startsWith("unpacking")) return build("2.0.0");
+    if (name.startsWith("installing")) {
+      host.version = "2.0.0";
+      swarm.installed.push(host.name);
+      after(host.name);
+    }
+    if (host.crashes) host.pid++;
+    const program = `/opt/skep/bin/node${host.isStale ? " (deleted)" : ""}`;
+    return `system=Linux\nmachine=x86_64\n/opt/skep=${build(host.version)}\npid=${host.pid}\nprogram=${program}\n`;
+  };
+  async function upgrade(flags = "", stdin = "") {
+    const world = fakeWorld({
+      files,
+      stdin,
+      transport: async (address, { path }) =>
+        answer(
+          200,
+          respond(swarm.host("target" in address ? address.target.host : ""), path.replace(/^\/v[\d.]+|\?.*/g, "")),
+        ),
+      runProgram: async (target, _, options) => ({
+        code: 0,
+        stdout: run(swarm.host(target?.host ?? ""), options?.name),
+        stderr: "",
+      }),
+    });
+    const argv = `-H ssh://m1 swarm upgrade --release r --timeout 5s ${flags}`.trim().split(" ");
+    return { code: await runCli(argv, world), out: world.out(), err: world.err() };
+  }
+  return swarm;
+}
+
+describe("swarm upgrade", () => {
+  it("takes followers, then the leader, then workers, and nothing in a second run", async () => {
+    const workers = Array.from({ length: 11 }, (_, at) => `w${at + 1}`);
+    const swarm = swarmOf(`${workers.toReversed().join(" ")} m1 m3 m2`);
+    expect(await swarm.upgrade()).toMatchObject({ code: 0, err: "" });
+    expect((await swarm.upgrade()).out).toContain("Nothing to upgrade.");
+    expect(swarm.installed).toEqual(["m2", "m3", "m1", ...workers]);
+  });
+
+  it("follows a change of the leader", async () => {
+    const swarm = swarmOf("m1 m2 m3 w1", () => (swarm.leader = "m3"));
+    await swarm.upgrade();
+    expect(swarm.installed).toEqual(["m2", "m1", "m3", "w1"]);
+  });
+
+  it("restarts a daemon that is older than its installed files", async () => {
+    const swarm = swarmOf("m1 w1", () => (swarm.host("w1").isStale = false));
+    for (const name of ["m1", "w1"]) swarm.host(name).version = "2.0.0";
+    swarm.host("w1").isStale = true;
+    await swarm.upgrade();
+    expect(swarm.installed).toEqual(["w1"]);
+  });
+
+  it.each([
+    [{ isDown: true }, "it is down"],
+    [{ isConnected: false }, "it has no session with a manager"],
+    [{ lag: 1 }, "its manager has not caught up"],
+    [{ crashes: true }, "it does not keep running"],
+    [{ isStale: true }, "skep.service runs another program"],
+  ])("stops at a node that is %j afterwards", async (flaw, reason) => {
+    const swarm = swarmOf("m1 m2 m3 w1", (name) => Object.assign(swarm.host(name), flaw));
+    const { code, err } = await swarm.upgrade();
+    expect([code, swarm.installed]).toEqual([1, ["m2"]]);
+    expect(err).toContain(`m2 did not come back: ${reason}`);
+    expect(err).toContain("Unchanged: m3, m1, w1.");
+  });
+
+  it.each([
+    ["m1", "", true],
+    ["m1 m2", "", true],
+    ["m1 m2 m3", "", false],
+    ["m1 m2 m3", "m3", true],
+    ["m1 m2 m3 m4", "m3", true],
+    ["m1 m2 m3 m4 m5", "m3", false],
+  ])("with %s, of which '%s' is down, asks about the quorum: %s", async (names, down, asks) => {
+    const swarm = swarmOf(names);
+    if (down) swarm.host(down).isDown = true;
+    const flags = down && `--skip ${down}`;
+    expect((await swarm.upgrade(flags)).out.includes("no quorum")).toBe(asks);
+    expect(swarm.installed.length === 0).toBe(asks);
+    expect((await swarm.upgrade(flags, "y")).code).toBe(0);
+    expect(swarm.installed).toContain("m1");
+  });
+
+  it.each([
+    ["", "m5: it is down."],
+    ["--skip m5", "The swarm would lose its quorum while m3 restarts."],
+  ])("stops when other managers fail meanwhile, also with --yes %s", async (flags, reason) => {
+    const swarm = swarmOf("m1 m2 m3 m5", () => (swarm.host("m5").isDown = true));
+    expect((await swarm.upgrade(`--yes ${flags}`)).err).toContain(reason);
+    expect(swarm.installed).toEqual(["m2"]);
+  });
+
+  it.each([
+    [{ isDown: true }, "", "w1: it is down. Repair it, or add --skip w1"],
+    [{ isConnected: false }, "", "w1: it has no session with a manager"],
+    [{ id: "other" }, "", "w1: ssh://w1 is another node. Name its login with --ssh w1="],
+    [{ pid: 0 }, "", "w1: systemd does not run its daemon"],
+    [{ version: "10.0.0" }, "", "w1 runs 10.0.0, which is newer than 2.0.0"],
+    [{}, "--skip w9", "--skip: node w9 not found"],
+    [{}, "--ssh w9=ssh://x", "--ssh: node w9 not found"],
+    [{}, "--plan", ""],
+  ])("changes no node if the last is %j, or with '%s'", async (flaw, flags, message) => {
+    const swarm = swarmOf("m1 m2 m3 w1");
+    Object.assign(swarm.host("w1"), flaw);
+    const { code, err } = await swarm.upgrade(flags);
+    expect([code, swarm.installed]).toEqual([message === "" ? 0 : 1, []]);
+    expect(err).toContain(message);
+  });
+});
