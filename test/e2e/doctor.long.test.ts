@@ -151,5 +151,8 @@ onRealHosts(...needs(["ssh", "sshd", "ufw", "libfaketime"], "skep doctor"), () =
     await expect.poll(async () => (await local(h2)).faults, patiently).toEqual(["h2 failure network-warning"]);
     await h2.killDaemon();
     await expect.poll(async () => (await local(h1)).faults, patiently).toContain("h2 failure node-not-ready");
+    expect((await doctor(["--data-dir", h2.daemon.dataFolder, "ssh://root@h2"])).faults).toEqual([
+      "h2 failure daemon-down",
+    ]);
   });
 });

@@ -60,7 +60,7 @@ export async function checkThroughApi(client: Client): Promise<readonly Finding[
   const message = "Over TCP, only the daemon's own knowledge can be checked";
   return [
     { Host, Check: "access", ...warning("no-shell", message, "Use -H ssh://USER@HOST, or add --all") },
-    ...daemon({ skep }).map((verdict) => ({ Host, Check: "swarm" as const, ...verdict })),
+    ...daemon({ skep, hasCertificates: true }).map((verdict) => ({ Host, Check: "swarm" as const, ...verdict })),
     ...nodeFindings([skep]),
   ];
 }

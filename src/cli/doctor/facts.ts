@@ -52,6 +52,8 @@ export interface SystemFacts {
   /** The host's clock is ahead of the caller's by a time between these two. */
   readonly clockAheadMs: readonly [min: number, max: number];
   readonly isClockSynchronized: boolean | undefined;
+  /** The data folder belongs to a node of a swarm. */
+  readonly hasCertificates: boolean;
   readonly disks: readonly Disk[];
 }
 
@@ -121,5 +123,6 @@ export function skepOf({ skep }: HostFacts): SkepFacts | undefined {
 
 /** Whether the host's Skep is in a swarm, and so may hold the ports itself. */
 export function isMember(host: HostFacts): boolean {
-  return (skepOf(host)?.status.Node.State ?? "inactive") !== "inactive";
+  const state = skepOf(host)?.status.Node.State;
+  return state === undefined ? host.hasCertificates : state !== "inactive";
 }

@@ -27,6 +27,8 @@ const noRootCode = 126;
 
 /** Rejects if no shell runs on the host. */
 export async function gather({ machine, name }: Target, dataDir: string, world: World): Promise<HostFacts> {
+  // The login may ask questions or fail. That must not count against a daemon.
+  if (machine.ssh !== undefined) await machine.run(["true"]);
   const skep = await ask(machine.skep(), skepFacts);
   const engine = await engineFacts(machine, skep);
   const engineDir = hasFailed(engine) ? undefined : engine.DockerRootDir;
@@ -44,7 +46,7 @@ export async function gather({ machine, name }: Target, dataDir: string, world: 
 }
 
 export async function skepFacts(client: Client): Promise<SkepFacts> {
-  if (!(await client.negotiate()).isSkep) throw new CliError("this is a Docker Engine, not Skep");
+  if (!(await client.negotiate()).isSkep) throw new CliError("this is a Docker Engine: name Skep's socket with -H");
   const [status, info] = await Promise.all([client.get<SystemStatus>("/skep/v1/status"), client.get<Info>("/info")]);
   if (status.Node.State !== "active") return { status, info, networks: [], nodes: [] };
   // The status says why a manager cannot answer these.

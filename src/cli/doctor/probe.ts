@@ -37,7 +37,8 @@ export async function probe(machines: ReadonlyMap<Host, Machine>, udpPort: numbe
   }
   const able = (): readonly Host[] => all.filter((host) => !skipped.has(host));
   const seconds = listenSeconds.base + listenSeconds.forEachHost * all.length;
-  if (able().length > 1) await inTurns(able(), (host) => run(host, "listen", seconds, udpPort, host.tcpPort));
+  const hasPairs = able().length > 1;
+  if (hasPairs) await inTurns(able(), (host) => run(host, "listen", seconds, udpPort, host.tcpPort));
   const listeners = able();
   const sent = new Map<Host, string>();
   const seen = new Map<Host, string>();
@@ -56,7 +57,7 @@ export async function probe(machines: ReadonlyMap<Host, Machine>, udpPort: numbe
       await run(host, "send", all.indexOf(host), host.address, host.dataPathAddress, ownSizes, ...targets),
     );
   });
-  if (listeners.length > 1) await inTurns(listeners, async (host) => void seen.set(host, await run(host, "collect")));
+  if (hasPairs) await inTurns(listeners, async (host) => void seen.set(host, await run(host, "collect")));
 
   const dialsOf = new Map(able().map((host) => [host, readDials(sent.get(host) ?? "")]));
   const paths = able().flatMap((to) => {

@@ -47,7 +47,7 @@ export function settingOf(
   });
 
   const networks = daemons.flatMap((each) => each.networks).filter(({ Driver }) => Driver === "overlay");
-  const subnets = networks.flatMap(({ Name = "", IPAM }) =>
+  const subnets = networks.flatMap(({ Name, IPAM }) =>
     (IPAM?.Config ?? []).flatMap(({ Subnet = "" }) =>
       parseCidr(Subnet)?.bits === 32 ? [[Subnet, Name] as const] : [],
     ),

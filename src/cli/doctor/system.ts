@@ -5,8 +5,8 @@ import type { Disk, Link, Route, SystemFacts } from "./facts.js";
 const programNames = "ip bridge nft iptables iptables-restore nsenter conntrack rsync perl apt-get dnf";
 
 /**
- * Its arguments are the folders whose disks count. The kernel's parts are tried in a network namespace that ends with
- * the trial. A listing of legacy iptables would create the table, so the script looks for the table first.
+ * Its arguments are the data folder, and other folders whose disks count. The kernel's parts are tried in a network
+ * namespace that ends with the trial. A listing of legacy iptables would create the table, so the script looks first.
  */
 export const systemScript = String.raw`
 part() { name=$1; shift; out=$("$@" 2>/dev/null </dev/null) && printf '@@%s\n%s\n' "$name" "$out"; }
@@ -50,6 +50,7 @@ if [ "$(id -u)" = 0 ]; then
   fi
 fi
 [ ! -d /run/systemd/system ] || part synchronized briefly timedatectl show --property NTPSynchronized --value
+part certificates ls -A -- "$1/certificates"
 number=0
 for path; do
   while [ ! -e "$path" ]; do path=$(dirname "$path"); done
@@ -102,6 +103,7 @@ export function readSystem({ stdout, folders, startedMs, endedMs }: SystemRun): 
     // `date` drops the fraction of a second.
     clockAheadMs: [end * 1_000 - endedMs, (start + 1) * 1_000 - startedMs],
     isClockSynchronized: parts.has("synchronized") ? text("synchronized") === "yes" : undefined,
+    hasCertificates: Boolean(text("certificates")),
     disks: folders.flatMap((path, at) => diskOf(path, text(`disk ${at}`), text(`inodes ${at}`))),
   };
 }

@@ -66,6 +66,7 @@ describe("one host", () => {
     ["a link with the uplink's subnet", routed("169.254.202.0/24"), /failure route-overlaps-reserved/],
     ["a link among the host ports' addresses", routed("169.254.209.0/30"), /warning route-overlaps-reserved/],
     ["a frozen daemon", { skep: { error: "no answer", isAbsent: false } }, /failure daemon-silent/],
+    ["a stopped node", { hasCertificates: true, boundPorts: new Set(["4789/udp"]) }, /failure daemon-down/],
     ["a locked node", { skep: skepWith({}, { State: "locked" }) }, /failure locked.*swarm unlock/],
     ["a broken node", { skep: skepWith({}, { State: "error" }) }, /failure not-active/],
     ["no leader", { skep: skepWith({ Swarm: { Nodes: {}, Managers: {} } }) }, /failure no-leader/],

@@ -38,6 +38,7 @@ export function goodHost(number: number, changes: Partial<Host> = {}): Host {
     guard: undefined,
     clockAheadMs: [-300, 900],
     isClockSynchronized: true,
+    hasCertificates: false,
     disks: [{ path: "/var/lib/skep", mount: "/", freeBytes: 20 * gib, freeInodes: 1e6 }],
     engine: engineWith(),
     skep: { error: "no socket", isAbsent: true },

@@ -6,8 +6,12 @@ import { type Finding, failure, ok, orOk, type Verdict, warning } from "../findi
 
 const readLog = "Read the daemon's log on that host: journalctl -u skep";
 
-export function daemon({ skep }: Pick<Host, "skep">): readonly Verdict[] {
+export function daemon({ skep, hasCertificates }: Pick<Host, "skep" | "hasCertificates">): readonly Verdict[] {
   if (!hasFailed(skep)) return memberVerdicts(skep);
+  if (skep.isAbsent && hasCertificates) {
+    const message = "The host is a node of a swarm, and its daemon does not run";
+    return [failure("daemon-down", message, `Run: systemctl start skep.socket skep. ${readLog}`)];
+  }
   if (skep.isAbsent) return [ok("Skep does not run here")];
   return [failure("daemon-silent", `Skep does not answer: ${skep.error}`, `Run the check as root. ${readLog}`)];
 }
