@@ -11,6 +11,7 @@ export * from "./certificate.js";
 export { childController } from "./child-controller.js";
 export * from "./clock.js";
 export * from "./component.js";
+export * from "./deadlines.js";
 export * from "./decode-text.js";
 export * from "./disk.js";
 export * from "./errors.js";

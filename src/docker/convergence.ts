@@ -24,6 +24,8 @@ export interface Verdict {
 export type ConvergenceReason =
   | WaitCause
   | "update-paused"
+  /** The job has a schedule, so no deploy waits for a run. */
+  | "scheduled"
   /** A move from Docker's swarm mode keeps the tasks from starting. */
   | "held"
   /** Tasks have ended, and the restart policy starts no more. */

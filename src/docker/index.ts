@@ -28,6 +28,7 @@ export * from "./enum-names.js";
 export type { Labels } from "./fields.js";
 export type * from "./host-access.js";
 export type * from "./insight.js";
+export * from "./job.js";
 export { decodeLooseBase64, encodeUrlBase64 } from "./json/base64.js";
 export { objectAt, printJson, withFields } from "./json/edit.js";
 export { type Json, JsonNumber, JsonObject, parseJson } from "./json/parse.js";

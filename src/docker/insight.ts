@@ -2,6 +2,7 @@
 
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
 import type { Verdict } from "./convergence.js";
+import type { ScheduledJob } from "./job.js";
 import type { TaskState } from "./task.js";
 import type { VolumeRecord } from "./volume.js";
 
@@ -159,6 +160,8 @@ export interface JobExplanation {
   /** For replicated jobs. A global job completes once on every node. */
   readonly Total?: number;
   readonly LastStarted?: string;
+  /** Absent: the job has no schedule. */
+  readonly Schedule?: ScheduledJob;
 }
 
 export interface LackingNodes {

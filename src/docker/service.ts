@@ -46,6 +46,12 @@ const updateStatus = table("swarm.UpdateStatus", {
 });
 export type UpdateStatus = JsonOf<typeof updateStatus>;
 
+/** Docker's CLI would otherwise wait for a run after a create or an update. A completed update ends its wait. */
+function scheduledStatus({ meta }: ServiceRow): UpdateStatus {
+  const time = timeText(meta?.createdAt);
+  return { State: "completed", StartedAt: time, CompletedAt: time, Message: "runs on a schedule" };
+}
+
 /** Docker never leaves out the struct, but it leaves out a zero index inside. */
 export function jobIndex(index: number): { readonly Index?: number } {
   return index === 0 ? {} : { Index: index };
@@ -74,7 +80,8 @@ export const service = table("swarm.Service", {
   Endpoint: nested(endpoint, (row: ServiceRow) => row.endpoint ?? noEndpoint),
   UpdateStatus: computed(
     "*swarm.UpdateStatus",
-    (row: ServiceRow) => row.updateStatus && encode(updateStatus, row.updateStatus),
+    (row: ServiceRow) =>
+      row.schedule ? scheduledStatus(row) : row.updateStatus && encode(updateStatus, row.updateStatus),
     { table: updateStatus },
   ),
   /** Only Skep has this field. It is true while a move from Docker's swarm mode keeps the tasks from starting. */

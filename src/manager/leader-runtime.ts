@@ -19,7 +19,7 @@ import {
   RoleManager,
 } from "./members/index.js";
 import { Mover } from "./mover/index.js";
-import { Enforcer, Orchestrator, Reaper } from "./orchestrator/index.js";
+import { Cron, Enforcer, Orchestrator, Reaper } from "./orchestrator/index.js";
 import { Rebalancer } from "./rebalancer/index.js";
 import { ServiceMetrics } from "./service-metrics.js";
 import { Archives, Copier, TransferJobs } from "./transfer/index.js";
@@ -95,6 +95,7 @@ export class LeaderRuntime {
       enforcer: new Enforcer(modulesOf("enforcer")),
       mover: this.mover,
       rebalancer: new Rebalancer(modulesOf("rebalancer")),
+      cron: new Cron(modulesOf("cron")),
       reaper: new Reaper(modulesOf("reaper")),
       versions: new VersionReaper(modulesOf("versions")),
       logins: new LoginRefresher({ ...modulesOf("logins"), logins: this.control.logins }),

@@ -43,6 +43,7 @@ export * from "./resources.js";
 export { backoffMaxMs, mayRestart, ranPastBackoffReset, restartRecordAfterExit } from "./restarts.js";
 export * from "./roles.js";
 export { certificatesIn, trustedRoots } from "./roots.js";
+export * from "./schedule/index.js";
 export type { SessionPeer } from "./session-peer.js";
 export { specWarnings } from "./spec-warnings.js";
 export { spreadDescriptors, spreadPath } from "./spread.js";

@@ -28,6 +28,7 @@ export const additions = {
   "service.endpoint.spec.ports.hostIp": 2,
   "service.endpoint.ports.hostIp": 2,
   "service.notes": 3,
+  "service.schedule": 3,
   "service.autoscaledReplicas": 3,
   "service.rebalance": 3,
   "service.imported": 3,

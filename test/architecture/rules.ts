@@ -66,6 +66,7 @@ const purePackages: Readonly<Record<string, readonly string[]>> = {
   "protobufjs/minimal.js": ["gen"],
   yaml: ["*"],
   "ipaddr.js": ["base"],
+  croner: ["model"],
   tinyqueue: ["base", "sim"],
 };
 

@@ -7,6 +7,8 @@ import { containerRoutes } from "./containers.js";
 import { execRoutes } from "./exec.js";
 import { historyRoutes } from "./history.js";
 import { insightRoutes } from "./insight.js";
+import { jobRoutes } from "./jobs.js";
+import { labelRoutes } from "./labels.js";
 import { logRoutes } from "./logs.js";
 import { moveInRoutes } from "./move-in.js";
 import { networkRoutes } from "./networks.js";
@@ -34,6 +36,8 @@ export const routes: readonly Route[] = [
   ...nodeRoutes,
   ...serviceRoutes,
   ...historyRoutes,
+  ...jobRoutes,
+  ...labelRoutes,
   ...rebalanceRoutes,
   ...taskRoutes,
   ...logRoutes,

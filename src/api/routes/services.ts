@@ -11,7 +11,15 @@ import {
 import type { Service } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { countTasks, findService, specOf, type UpdateOptions, type View } from "../../manager/control/index.js";
-import { attemptsMax, heldWarning, ignoredReplicasWarning, isServiceHeld, specWarnings } from "../../model/index.js";
+import {
+  attemptsMax,
+  heldWarning,
+  ignoredReplicasWarning,
+  isScheduled,
+  isServiceHeld,
+  scheduleText,
+  specWarnings,
+} from "../../model/index.js";
 import { type Call, type LeaderCall } from "../call.js";
 import { readBody } from "../decode/body.js";
 import type { Query } from "../decode/query.js";
@@ -53,12 +61,18 @@ function list({ control, query, shared, version }: LeaderCall): ApiResponse {
 async function create({ control, request, version }: LeaderCall): Promise<ApiResponse> {
   const spec = withoutCleared(specOfRequest(request, version));
   const id = await control.services.create(request.id, spec);
-  return jsonText(JSON.stringify({ ID: id, Warnings: collectWarnings(spec) }), 201);
+  const scheduled = scheduleNotice(control.view.table("service").get(id));
+  return jsonText(JSON.stringify({ ID: id, Warnings: collectWarnings(spec, scheduled) }), 201);
 }
 
 function collectWarnings(spec: ServiceSpec, ...more: readonly (string | undefined)[]): readonly string[] | null {
   const warnings = [attemptsWarning(spec), ...specWarnings(spec), ...more].filter((warning) => warning !== undefined);
   return warnings.length === 0 ? null : warnings;
+}
+
+/** It is sent as a warning, because Docker's CLI prints no other text of an answer. */
+function scheduleNotice(service: Service | undefined): string | undefined {
+  return service && isScheduled(service) ? scheduleText(service) : undefined;
 }
 
 /** Stack files use numbers like 9999 for "always", and Docker accepts them. */
@@ -88,7 +102,7 @@ async function update({ control, id, query, request, version, shared }: LeaderCa
   const updated = options.rollback ? undefined : control.view.table("service").get(service.id);
   const ignored = updated && ignoredReplicasWarning(spec, specOf(control.view, updated));
   const held = isServiceHeld(service) ? heldWarning(service.name) : undefined;
-  return jsonText(JSON.stringify({ Warnings: collectWarnings(spec, ignored, held) }));
+  return jsonText(JSON.stringify({ Warnings: collectWarnings(spec, ignored ?? scheduleNotice(updated), held) }));
 }
 
 async function remove({ control, id, request }: LeaderCall): Promise<ApiResponse> {

@@ -106,7 +106,7 @@ export function nodeProblem(node: NodeOverview, nowMs: number): Problem {
 }
 
 export function serviceProblem(service: ServiceOverview, nowMs: number): Problem {
-  const { Name, Update, Waits, Failures, Lacking, WouldHelp, Notes = [] } = service.Explanation;
+  const { Update, Waits, Failures, Lacking, WouldHelp, Notes = [] } = service.Explanation;
   const isRolling = Update !== undefined && Update.State !== "rollback_completed";
   return {
     kind: "service",
@@ -115,7 +115,7 @@ export function serviceProblem(service: ServiceOverview, nowMs: number): Problem
     title: headline(service.Explanation),
     reasons: [
       ...(isRolling ? [updateLines(Update).join("").replace("  Next", " Next")] : []),
-      ...Failures.map((failure) => failureLine(failure, Name, nowMs)),
+      ...Failures.map((failure) => failureLine(failure, service.Explanation, nowMs)),
       ...Waits.flatMap((wait) => waitLines(wait, nowMs, plain).slice(0, 1)),
       ...Lacking.map(shortageLine),
       ...Notes.filter(({ Kind }) => Kind === "warning").map((note) => noteLine(note, nowMs)),

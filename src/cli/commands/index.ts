@@ -4,6 +4,7 @@ import type { Noun, Verb } from "../command.js";
 import { completion } from "./completion.js";
 import { daemon } from "./daemon.js";
 import { doctor } from "./doctor.js";
+import { job } from "./job/index.js";
 import { move } from "./move/index.js";
 import { network } from "./network/index.js";
 import { node } from "./node/index.js";
@@ -22,6 +23,7 @@ import { volume } from "./volume/index.js";
 export const nouns: readonly Noun[] = [
   completion,
   config,
+  job,
   move,
   network,
   node,

@@ -4,6 +4,7 @@ import { newId, type Random } from "../../base/index.js";
 import type { Batch, View, WriterModules } from "../../store/index.js";
 import { type CertificateAuthority, ClusterControl } from "./cluster.js";
 import { History } from "./history.js";
+import { Jobs } from "./jobs.js";
 import { Logins, type LoginsModules } from "./logins/logins.js";
 import type { ManagerStatuses } from "./manager-statuses.js";
 import { MoveIn } from "./move-in/move-in.js";
@@ -32,6 +33,7 @@ export interface ControlModules extends Pick<LoginsModules, "askCredentialHelper
 export class Control {
   readonly services: Services;
   readonly history: History;
+  readonly jobs: Jobs;
   readonly logins: Logins;
   readonly moveIn: MoveIn;
   readonly nodes: Nodes;
@@ -53,6 +55,7 @@ export class Control {
     this.managerStatuses = managerStatuses;
     this.services = new Services(parts);
     this.history = new History(parts);
+    this.jobs = new Jobs(parts);
     this.logins = new Logins(parts);
     this.moveIn = new MoveIn(parts);
     this.nodes = new Nodes(parts, managerStatuses);

@@ -21,6 +21,7 @@ export { demotionError } from "./demotion.js";
 export { findNetwork, findNode, findService, findTask } from "./find.js";
 export { type HistoryEntry, historyOf } from "./history.js";
 export { defaultIngress } from "./ingress.js";
+export { findScheduledJob } from "./jobs.js";
 export type { LoginRequest } from "./logins/logins.js";
 export { LoginRefresher } from "./logins/refresher.js";
 export type { ManagerStatus, ManagerStatuses } from "./manager-statuses.js";

@@ -1,13 +1,14 @@
 // Services: create, update, remove.
 
-import { newId, rpcError, type WallTime, wallTime } from "../../base/index.js";
+import { millis, newId, rpcError, type WallTime, wallTime } from "../../base/index.js";
 import { Service } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { checkServiceLimits, generatedName, isJob, validateHealthTest, validateService } from "../../model/index.js";
+import { checkServiceLimits, generatedName, validateHealthTest, validateService } from "../../model/index.js";
 import { nameKey, type Transaction, type View } from "../../store/index.js";
 import { checkTaskCapacity } from "./capacity.js";
 import { findService } from "./find.js";
 import { checkPorts } from "./ingress.js";
+import { withJobState } from "./jobs.js";
 import { withNetworkIds } from "./networks.js";
 import { checkPayloadsExist } from "./payloads/users.js";
 import { putRevision } from "./revisions.js";
@@ -116,8 +117,7 @@ export function createService(tx: Transaction, id: string, asked: ServiceSpec, n
   checkPorts(tx, id, spec);
   putRevision(tx, id, 1, spec);
   const row = { id, name, specVersion: tx.version + 1, revision: 1, lastRevision: 1 };
-  const jobStatus = isJob(spec) ? { iteration: 0, lastExecution: now } : undefined;
-  tx.put("service", Service.fromPartial({ ...row, ...(jobStatus && { jobStatus }) }));
+  tx.put("service", withJobState(tx, Service.fromPartial(row), spec, millis(now)));
   return id;
 }
 

@@ -16,6 +16,7 @@ import {
 import { revisionOf, specOf, type Transaction } from "../../store/index.js";
 import { checkTaskCapacity } from "./capacity.js";
 import { checkPorts } from "./ingress.js";
+import { withJobState } from "./jobs.js";
 import { checkNetworksExist, withNetworkIds } from "./networks.js";
 import { withStoredOrder } from "./payloads/order.js";
 import { checkPayloadsExist, checkRollbackPayloads } from "./payloads/users.js";
@@ -50,13 +51,7 @@ export function updateService(
   validateHealthTest(asked, current);
   const spec = withRegistryAuth(tx, service, withNetworkIds(tx, withStoredOrder(asked, current)), options);
   checkPorts(tx, id, spec);
-  putSpec(tx, withNextJobIteration(service, spec, wallTime(options.nowMs)), current, spec);
-}
-
-/** Every update executes a job again, even one that changes nothing: `--force` works that way (R-224). */
-function withNextJobIteration(service: Service, spec: ServiceSpec, now: WallTime): Service {
-  if (!isJob(spec)) return service;
-  return { ...service, jobStatus: { iteration: (service.jobStatus?.iteration ?? 0) + 1, lastExecution: now } };
+  putSpec(tx, withJobState(tx, service, spec, options.nowMs), current, spec);
 }
 
 function checkImmutableFields(current: ServiceSpec, asked: ServiceSpec): void {

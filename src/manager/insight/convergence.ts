@@ -47,7 +47,7 @@ export function convergenceOf(view: View, service: Service, nowMs: number): Conv
     const ms = oldest.restart?.backoffMs ?? 0;
     if (ms > delayMs && ms < backoffMaxMs) changedAtMs = Math.max(changedAtMs, createdAtMs(oldest) - ms / 2);
   }
-  return judgeConvergence(
+  const judged = judgeConvergence(
     {
       id: service.id,
       spec: encodeServiceSpec(spec),
@@ -59,6 +59,7 @@ export function convergenceOf(view: View, service: Service, nowMs: number): Conv
     },
     nowMs,
   );
+  return service.schedule && !isServiceHeld(service) ? { ...judged, State: "converged", Reason: "scheduled" } : judged;
 }
 
 function taskFacts(view: View, task: Task, nowMs: number): TaskFacts {

@@ -1,10 +1,10 @@
 // Explains why a service has not converged. One pass over its rows yields texts and bounded lists.
 
 import { groupBy, millis } from "../../base/index.js";
-import type { Explanation, JobExplanation } from "../../docker/index.js";
+import { type Explanation, encodeScheduledJob, type JobExplanation } from "../../docker/index.js";
 import type { Service } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { isJob, isWanted, placementConstraints, replicasMax, replicasOf } from "../../model/index.js";
+import { isJob, isScheduled, isWanted, placementConstraints, replicasMax, replicasOf } from "../../model/index.js";
 import { slotKeyOf, specOf, type View } from "../../store/index.js";
 import { countTasks, findService, isTaskRunning } from "../control/index.js";
 import { explainClientAddress } from "./client-address.js";
@@ -24,7 +24,10 @@ import { waitsOf } from "./waits.js";
 export function explain(view: View, input: string, nowMs: number): Explanation {
   const service = findService(view, input);
   const spec = specOf(view, service);
-  const tasks = [...view.table("task").by("service", service.id)];
+  // The history of a scheduled job has its earlier runs.
+  const tasks = [...view.table("task").by("service", service.id)].filter(
+    (task) => !isScheduled(service) || task.jobIteration === service.jobStatus?.iteration,
+  );
   const counts = countTasks(view, service);
   const { waits, leftOut, hints, blocked } = waitsOf(view, service, tasks, nowMs);
   const data = explainData(view, service, tasks);
@@ -84,6 +87,7 @@ function jobOf(service: Service, spec: ServiceSpec, completed: number): JobExpla
   return {
     Iteration: service.jobStatus?.iteration ?? 0,
     Completed: completed,
+    ...(isScheduled(service) && { Schedule: encodeScheduledJob(service) }),
     ...(total === undefined ? {} : { Total: total }),
     ...(service.jobStatus?.lastExecution === undefined
       ? {}

@@ -8,12 +8,14 @@ import { mayWrite, revisionOf, type View } from "../../store/index.js";
 import { autoscaleForecast } from "./autoscale.js";
 import { timeText } from "./names.js";
 import { affinityNote, rebalanceForecast, rebalanceObstacleNote } from "./placement-notes.js";
+import { forecastSchedule } from "./schedule.js";
 
 /** Says what a feature will do with the service. Undefined: the service does not use the feature. */
 type Forecast = (view: View, service: Service, nowMs: number) => Note | undefined;
 
 const forecasts: readonly Forecast[] = [
   // One function for each feature.
+  forecastSchedule,
   affinityNote,
   rebalanceForecast,
   autoscaleForecast,

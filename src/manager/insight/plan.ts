@@ -72,7 +72,7 @@ function* buildPlan(
       ...(rollout === undefined ? {} : { Rollout: rollout }),
       ...places,
       ...(Notes.length > 0 && { Notes }),
-      Warnings: [...warningsOf(previous, spec), ...specWarnings(spec), ...places.Warnings],
+      Warnings: [...warningsOf(previous, service, spec), ...specWarnings(spec), ...places.Warnings],
     },
   };
 }
@@ -100,8 +100,8 @@ function serviceIn(view: View, id: string): Service {
   return service;
 }
 
-function warningsOf(previous: Service | undefined, spec: ServiceSpec): readonly string[] {
-  return previous !== undefined && isJob(spec)
+function warningsOf(previous: Service | undefined, { schedule }: Service, spec: ServiceSpec): readonly string[] {
+  return previous !== undefined && isJob(spec) && schedule === undefined
     ? ["The job starts again. Completions from earlier runs do not count."]
     : [];
 }

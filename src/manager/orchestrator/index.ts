@@ -23,4 +23,5 @@ export { rejections } from "./enforcer/violations.js";
 export { Orchestrator } from "./orchestrator.js";
 export { Reaper } from "./reaper/reaper.js";
 export { recordAfterMove } from "./restart/policy.js";
+export { Cron } from "./schedule/cron.js";
 export { hasUpdate, isRollingBack, isUpdating } from "./service-context.js";

@@ -16,6 +16,7 @@ import {
   type Constraint,
   createdAtMs,
   dataPolicyOf,
+  isBetweenRuns,
   isDirty,
   isJob,
   isOnNode,
@@ -156,9 +157,9 @@ export function isFromEarlierIteration(context: ServiceContext, task: Task): boo
   return isJob(context.spec) && task.jobIteration !== iterationOf(context);
 }
 
-/** The current execution of a job, counted from 0. */
+/** The current execution of a job, counted from 0. Between the runs of a scheduled job, every task is an earlier one. */
 export function iterationOf({ service }: ServiceContext): number {
-  return service.jobStatus?.iteration ?? 0;
+  return isBetweenRuns(service) ? -1 : (service.jobStatus?.iteration ?? 0);
 }
 
 /** The desired state of a task that may start: RUNNING, or COMPLETE for a job. */

@@ -130,6 +130,15 @@ export class User {
     return this.update(name, (spec) => spec, true);
   }
 
+  /** `job run --replace`. */
+  async runJob(name: string): Promise<void> {
+    await this.#request((control, requestId) => control.jobs.run(requestId, name, { replaces: true }));
+  }
+
+  pauseJob(name: string, isPaused: boolean): Promise<void> {
+    return this.#request((control, requestId) => control.jobs.setPaused(requestId, name, isPaused));
+  }
+
   async remove(name: string): Promise<void> {
     await this.#request((control, requestId) => control.services.remove(requestId, name));
   }

@@ -4,6 +4,7 @@ import type { CommandContext } from "../../command.js";
 import { type CreateValues, createSpec } from "./create-spec.js";
 import { environment } from "./env.js";
 import { changedHostAccess } from "./host-access.js";
+import { requireKnownLabels } from "./label-flags.js";
 import { attachments, configReferences, secretReferences } from "./references.js";
 import { withResolvedImage } from "./registry.js";
 import { registryAuth } from "./registry-login.js";
@@ -21,7 +22,7 @@ export async function createRequest(
 ): Promise<CreateRequest> {
   // Errors in the flags alone are reported before the daemon is asked anything.
   const draft = { env: [], networks: [], secrets: [], configs: [] };
-  createSpec(flags, image, args, draft);
+  await requireKnownLabels(client, createSpec(flags, image, args, draft));
   const resolved = {
     env: await environment(flags.env ?? [], flags["env-file"] ?? [], world),
     hostAccess: await changedHostAccess(undefined, flags, world),

@@ -6,6 +6,7 @@ import type {
   ExplainedWait,
   Explanation,
   LackingNodes,
+  ScheduledJob,
   TaskOutput,
   UpdateExplanation,
 } from "../../../docker/index.js";
@@ -27,7 +28,7 @@ export function explanationText(answer: Explanation, paint: Paint): string {
     ...(explanation.Notes ?? []).map((note) => noteLine(note, nowMs)),
     ...explanation.Waits.flatMap((wait) => waitLines(wait, nowMs, paint)),
     ...moreLine(LeftOut.Waits, "task is waiting", "tasks are waiting"),
-    ...explanation.Failures.map((failure) => failureLine(failure, explanation.Name, nowMs)),
+    ...explanation.Failures.map((failure) => failureLine(failure, explanation, nowMs)),
     ...moreLine(LeftOut.Failures, "slot is failing", "slots are failing"),
     ...(explanation.Outputs ?? []).flatMap(outputLines),
     ...explanation.Lacking.map(shortageLine),
@@ -79,10 +80,12 @@ export function headline({
   const restarted = Failures.filter(({ Recovered }) => Recovered).length;
   const failing = Failures.length - restarted + LeftOut.Failures;
   const of = Job?.Total === undefined ? `${Job?.Completed} completed` : `${Job.Completed} of ${Job.Total} completed`;
+  const run = Job?.Schedule?.LastRun;
+  if (Job?.Schedule && run?.State !== "running") return scheduleLine(Job.Schedule);
   const counts =
     Job === undefined
       ? [`${Running} of ${plural(Desired, "task")} running`]
-      : [`run ${Job.Iteration + 1} of the ${Mode}`, of, `${Running} running`];
+      : [`run ${run?.Number ?? Job.Iteration + 1} of the ${Mode}`, of, `${Running} running`];
   const parts = [
     ...counts,
     ...(waiting === 0 ? [] : [`${waiting} waiting`]),
@@ -95,6 +98,12 @@ export function headline({
     Notes.every(({ Kind }) => Kind === "action") &&
     (Job !== undefined || Running >= Desired);
   return `${Name}: ${parts.join(", ")}.${isHealthy ? " Nothing is waiting." : ""}`;
+}
+
+function scheduleLine({ Name, Schedule, TimeZone, LastRun, NextRunAt }: ScheduledJob): string {
+  const last = LastRun === undefined ? "no run yet" : `run ${LastRun.Number} ${LastRun.State}`;
+  const next = NextRunAt === undefined ? "paused" : `next run at ${NextRunAt.replace("T", " ").replace("Z", " UTC")}`;
+  return `${Name}: scheduled "${Schedule}" (${TimeZone}), ${last}, ${next}.`;
 }
 
 export function updateLines({ State, Message, Total, Done, Failed, Next }: UpdateExplanation): readonly string[] {
@@ -129,12 +138,19 @@ export function waitLines(wait: ExplainedWait, nowMs: number, paint: Paint): rea
   ];
 }
 
-export function failureLine(failure: ExplainedFailure, service: string, nowMs: number): string {
+export function failureLine(
+  failure: ExplainedFailure,
+  { Name, Job }: Pick<Explanation, "Name" | "Job">,
+  nowMs: number,
+): string {
   const { Task, Node, State, Error, ExitCode, At, Ended, NextAt, AttemptsLeft, GivenUp } = failure;
   const code = ExitCode === undefined || Error.includes(String(ExitCode)) ? "" : `, exit code ${ExitCode}`;
   const where = Ended === 1 ? `on ${Node}` : `${Ended} times, last on ${Node}`;
+  const givenUp = Job?.Schedule
+    ? `This run does not try it again: 'skep job run ${Name}' starts a new run.`
+    : `Its restart policy allows no more restarts: 'skep service update --force ${Name}' starts it again.`;
   const next = GivenUp
-    ? `Its restart policy allows no more restarts: 'skep service update --force ${service}' starts it again.`
+    ? givenUp
     : NextAt === undefined
       ? "It was started again."
       : `It will be started again at ${timeText(NextAt, nowMs)}.`;

@@ -1,6 +1,8 @@
 // A flag of `service create` and `service update` for each `skep.` label. The daemon checks the values.
 
-import { skepLabels } from "../../../docker/index.js";
+import { type ServiceSpec, skepLabels } from "../../../docker/index.js";
+import type { Client } from "../../client.js";
+import { CliError, hasCode } from "../../errors.js";
 import { type FlagTable, flag } from "../../flags/flag.js";
 
 export const labelFlags: FlagTable = Object.fromEntries(
@@ -9,6 +11,24 @@ export const labelFlags: FlagTable = Object.fromEntries(
     flag({ label: placeholder, parse: (text) => text }, `${help} (label ${name})`, words && { offers: { words } }),
   ]),
 );
+
+/**
+ * Refuses a new label that the leader does not know. A manager of an earlier release would store it and ignore it, so
+ * a scheduled job would run at once. `before`: the spec that is stored.
+ */
+export async function requireKnownLabels(client: Client, spec: ServiceSpec, before?: ServiceSpec): Promise<void> {
+  const added = skepLabels.filter(
+    ({ name, isKnownToOlderManagers }) =>
+      !isKnownToOlderManagers && spec.Labels?.[name] !== undefined && spec.Labels[name] !== before?.Labels?.[name],
+  );
+  if (added.length === 0) return;
+  const known = await client.get<readonly { readonly Name: string }[]>("/skep/v1/labels").catch((error: unknown) => {
+    if (!hasCode(error, "unknown-route")) throw error;
+    return [];
+  });
+  const unknown = added.find(({ name }) => !known.some(({ Name }) => Name === name));
+  if (unknown) throw new CliError(`the label ${unknown.name} needs a newer Skep on every manager`);
+}
 
 /** The labels of the service or of its container after these flags. An empty value removes the label. */
 export function withLabelFlags(

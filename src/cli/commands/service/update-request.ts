@@ -12,6 +12,7 @@ import type { CommandContext } from "../../command.js";
 import { CliError } from "../../errors.js";
 import { parseEnvironment } from "./env.js";
 import { changedHostAccess } from "./host-access.js";
+import { requireKnownLabels } from "./label-flags.js";
 import { attachments, configReferences, networkId, secretReferences, sortedByTarget } from "./references.js";
 import { withResolvedImage } from "./registry.js";
 import { registryAuth } from "./registry-login.js";
@@ -37,6 +38,7 @@ export async function updateRequest(
     given["env-add"] === undefined ? given : { ...given, "env-add": parseEnvironment(given["env-add"], world) };
   const hostAccess = await changedHostAccess(service.Spec.TaskTemplate.ContainerSpec?.HostAccess, flags, world);
   const spec = updatedSpec(service.Spec, flags, { ...(await resolve(service.Spec, flags, client)), hostAccess });
+  await requireKnownLabels(client, spec, service.Spec);
   const image = spec.TaskTemplate.ContainerSpec?.Image ?? "";
   const auth = flags["with-registry-auth"] === true ? await registryAuth(image, world) : undefined;
   if (flags.image === undefined) return { service, spec, auth };

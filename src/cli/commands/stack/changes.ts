@@ -7,6 +7,7 @@ import { CliError } from "../../errors.js";
 import { oneOf, toggle } from "../../flags/basic.js";
 import type { FlagValues } from "../../flags/flag.js";
 import { ConvergencePoller } from "../../progress/convergence.js";
+import { requireKnownLabels } from "../service/label-flags.js";
 import type { ReadStack } from "./files.js";
 import { Images } from "./images.js";
 import { byName, listStackObjects, objectName } from "./members.js";
@@ -142,6 +143,7 @@ function freedPorts(
 
 async function planServiceChange(candidate: Candidate, snapshot: StackSnapshot): Promise<ServiceChange> {
   const { present } = candidate;
+  await requireKnownLabels(snapshot.client, candidate.spec, present?.Spec);
   const restarts = restartCauses(candidate, snapshot);
   const spec = restarts.length > 0 ? withForceUpdate(candidate.spec) : candidate.spec;
   const { trial: dryRun, pending } = dryRunSpec(spec, snapshot);
@@ -210,7 +212,7 @@ function dryRunSpec(
 /** Each update runs a job again. So a job that has completed gets no update for a new login alone. */
 function stateCauses(service: Service, { auth }: Candidate, snapshot: StackSnapshot): readonly string[] {
   const { Spec, ServiceStatus, UpdateStatus } = service;
-  if (isJob(Spec)) {
+  if (isJob(Spec) && snapshot.verdicts.get(service.ID)?.Reason !== "scheduled") {
     const { RunningTasks = 0, DesiredTasks = 0, CompletedTasks = 0 } = ServiceStatus ?? {};
     const total = Spec.Mode.ReplicatedJob?.TotalCompletions ?? Math.max(1, DesiredTasks + CompletedTasks);
     return RunningTasks === 0 && CompletedTasks < total ? ["the job has not completed"] : [];

@@ -52,7 +52,7 @@ export const updateStates: Readonly<Record<string, string>> = {
 };
 
 export function serviceState({ Update, Explanation }: ServiceOverview, health: Health): string {
-  const idle = Explanation.Job ? "Complete" : "No tasks";
+  const idle = Explanation.Job?.Schedule ? "Scheduled" : Explanation.Job ? "Complete" : "No tasks";
   const words = { ok: "Running", idle, busy: "Starting", warning: "Degraded", failed: "Not running" };
   return updateStates[Update?.State ?? ""] ?? words[health];
 }

@@ -8,6 +8,7 @@
 import Long from "long";
 import _m0 from "protobufjs/minimal.js";
 import { Timestamp } from "../../google/protobuf/timestamp.js";
+import { JobSchedule } from "./schedule.js";
 import {
   ClusterSpec,
   EndpointSpec,
@@ -308,6 +309,10 @@ export interface Service {
   readonly updateStatus: UpdateStatus | undefined;
   readonly jobStatus: JobStatus | undefined;
   readonly notes: readonly ServiceNote[];
+  /** Absent: the service is not a scheduled job. */
+  readonly schedule?:
+    | JobSchedule
+    | undefined;
   /** The count that the autoscaler has set. It replaces the count of the current revision. */
   readonly autoscaledReplicas?: number | undefined;
   readonly rebalance?:
@@ -1991,6 +1996,7 @@ function createBaseService(): Service {
     updateStatus: undefined,
     jobStatus: undefined,
     notes: [],
+    schedule: undefined,
     autoscaledReplicas: undefined,
     rebalance: undefined,
     imported: undefined,
@@ -2031,6 +2037,9 @@ export const Service = {
     }
     for (const v of message.notes) {
       ServiceNote.encode(v!, writer.uint32(90).fork()).ldelim();
+    }
+    if (message.schedule !== undefined) {
+      JobSchedule.encode(message.schedule, writer.uint32(98).fork()).ldelim();
     }
     if (message.autoscaledReplicas !== undefined) {
       writer.uint32(320).uint64(message.autoscaledReplicas);
@@ -2129,6 +2138,13 @@ export const Service = {
 
           message.notes.push(ServiceNote.decode(reader, reader.uint32()));
           continue;
+        case 12:
+          if (tag !== 98) {
+            break;
+          }
+
+          message.schedule = JobSchedule.decode(reader, reader.uint32());
+          continue;
         case 40:
           if (tag !== 320) {
             break;
@@ -2182,6 +2198,9 @@ export const Service = {
       ? JobStatus.fromPartial(object.jobStatus)
       : undefined;
     message.notes = object.notes?.map((e) => ServiceNote.fromPartial(e)) || [];
+    message.schedule = (object.schedule !== undefined && object.schedule !== null)
+      ? JobSchedule.fromPartial(object.schedule)
+      : undefined;
     message.autoscaledReplicas = object.autoscaledReplicas ?? undefined;
     message.rebalance = (object.rebalance !== undefined && object.rebalance !== null)
       ? Rebalance.fromPartial(object.rebalance)

@@ -2,7 +2,7 @@
 
 import { type Node, NodeState } from "../../../gen/skep/v1/objects.js";
 import { NodeAvailability } from "../../../gen/skep/v1/specs.js";
-import { isGlobal, isJob } from "../../../model/index.js";
+import { isBetweenRuns, isGlobal, isJob } from "../../../model/index.js";
 import { isDraining, isLost, type ServiceContext } from "../service-context.js";
 
 /** `wanted`: the node should have a task. `kept`: it keeps its task, and gets no new one. `none`: it may have none. */
@@ -10,13 +10,14 @@ export type NodeEligibility = "wanted" | "kept" | "none";
 
 /**
  * Nodes that are gone, drained or unsuitable hold none. A paused or DOWN node keeps its task. So does a node that has
- * never reported: its join may have failed half-way. A job starts on READY nodes only.
+ * never reported: its join may have failed half-way. A job starts on READY nodes only, and a
+ * scheduled job only during a run.
  */
 export function nodeEligibility(context: ServiceContext, node: Node | undefined): NodeEligibility {
   if (node === undefined || isDraining(node)) return "none";
   if (node.spec?.availability === NodeAvailability.PAUSE) return "kept";
   if (!context.fits(node)) return "none";
-  if (isLost(node)) return "kept";
+  if (isLost(node) || isBetweenRuns(context.service)) return "kept";
   const state = node.status?.state ?? NodeState.UNKNOWN;
   const mayBegin = isJob(context.spec) ? state === NodeState.READY : state !== NodeState.UNKNOWN;
   return mayBegin ? "wanted" : "kept";

@@ -3,7 +3,7 @@
 // ends causes a pass.
 
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
-import { endedByItself, isWanted, stateOf } from "../../../model/index.js";
+import { endedByItself, isBetweenRuns, isWanted, stateOf } from "../../../model/index.js";
 import { removeStep, type Step } from "../action.js";
 import { newSlotTask } from "../restart/supervise.js";
 import { isFromEarlierIteration, isStopping, type ServiceContext } from "../service-context.js";
@@ -22,6 +22,7 @@ export function* runJob(
   limits: JobLimits,
   mayGrow = true,
 ): Iterable<Step> {
+  if (isBetweenRuns(context.service)) return;
   const counts = countJobSlots(context, tasks);
   const open = Math.max(0, limits.totalCompletions - counts.finished);
   const surplus = counts.live.size - Math.min(limits.maxConcurrent, open);

@@ -1,6 +1,8 @@
 // Decides which old tasks of a slot are deleted (R-601 to R-603).
 
+import { groupBy } from "../../../base/index.js";
 import type { Cluster, Task } from "../../../gen/skep/v1/objects.js";
+import type { JobSchedule } from "../../../gen/skep/v1/schedule.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import {
   defaultHistoryLimit,
@@ -36,6 +38,15 @@ export function excessHistory(tasks: readonly Task[], limit: number): readonly T
   const kept = finalTaskOf(tasks);
   const over = tasks.filter((task) => isHistory(task) && task !== kept);
   return over.sort(byAge).slice(0, tasks.length - limit);
+}
+
+/** A scheduled job keeps the tasks of the runs in its history, because they hold the logs. `limit` counts for each run. */
+export function excessRunHistory(tasks: readonly Task[], { runs }: JobSchedule, limit: number): readonly Task[] {
+  const kept = new Set(runs.map(({ number }) => number));
+  const perRun = Math.max(1, Math.min(limit, Math.floor(slotTasksMax / kept.size)));
+  return [...groupBy(tasks, ({ jobIteration }) => jobIteration)].flatMap(([number, ofRun]) =>
+    kept.has(number) ? excessHistory(ofRun, perRun) : ofRun.filter(isHistory),
+  );
 }
 
 /** Whether the task has ended or never ran: only such tasks are deleted as history. */

@@ -14,7 +14,7 @@ import {
   type WriterModules,
 } from "../../../store/index.js";
 import { take, takeEntries } from "../take.js";
-import { excessHistory, historyLimit, isHistory } from "./history.js";
+import { excessHistory, excessRunHistory, historyLimit, isHistory } from "./history.js";
 import { unusedRevisions } from "./revisions.js";
 
 /** The maximum number of deletions in one transaction. */
@@ -142,7 +142,9 @@ class ReapBatch {
     const limit = historyLimit(this.#tx.cluster, specOf(this.#tx, service), isFull);
     const tasks = [...this.#tx.table("task").by("slot", key)];
     this.rowsRead += 1 + tasks.length;
-    for (const task of excessHistory(tasks, limit)) this.#delete("task", task.id);
+    const { schedule } = service;
+    const excess = schedule && !isFull ? excessRunHistory(tasks, schedule, limit) : excessHistory(tasks, limit);
+    for (const task of excess) this.#delete("task", task.id);
   }
 
   revisions(serviceId: string): void {

@@ -9,6 +9,7 @@ import {
   endedInOutage,
   isGlobal,
   isJob,
+  isOnNode,
   isOnTrial,
   isServiceHeld,
   isTerminal,
@@ -134,9 +135,12 @@ function monitorTask(context: ServiceContext, task: Task, isUnplaced = false): D
   return { step: recordRunningSince(context, task), requeueAfterMs: lateInMs };
 }
 
-/** A completed task of a job stays as it is. A task of an earlier execution that still runs is removed. */
+/**
+ * A completed task of a job stays as it is. A task of an earlier execution that still runs is removed. A scheduled job
+ * only stops it, to keep its logs.
+ */
 function finishJobRun(context: ServiceContext, task: Task): Step {
-  if (!isTerminal(stateOf(task))) return removeStep(task);
+  if (!isTerminal(stateOf(task))) return context.service.schedule && isOnNode(task) ? stopStep(task) : removeStep(task);
   return isFromEarlierIteration(context, task) && stateOf(task) !== TaskState.COMPLETE ? stopStep(task) : [];
 }
 

@@ -19,6 +19,7 @@ import { foreignWrites } from "./ownership.js";
 import { doublePorts, misplacements } from "./placement.js";
 import { nodesMarkedDown, unjustifiedStops } from "./reasons.js";
 import { RestCheck } from "./rest.js";
+import { runViolations } from "./runs.js";
 import { type Instant, SlotsCheck } from "./slots.js";
 import { SurplusCheck } from "./surplus.js";
 import { WaitingCheck } from "./waiting.js";
@@ -62,6 +63,8 @@ export class Checks {
     for (const what of homeViolations(part, changes, view)) this.add("no task starts away from its home unasked", what);
     for (const what of prematureStops(changes, view)) this.add("a short outage restarts nothing", what);
     for (const what of stopsWithoutAddress(changes, view)) this.add("an update waits for addresses", what);
+    for (const what of runViolations(changes, view))
+      this.add("every due run starts exactly once or is recorded as missed", what);
     for (const what of unjustifiedStops(changes, view)) this.add("nothing is stopped without a reason", what);
   }
 

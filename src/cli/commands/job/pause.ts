@@ -1,0 +1,24 @@
+// `skep job pause` and `skep job resume`
+import { segment } from "../../client.js";
+import { someArguments, type Verb, verb } from "../../command.js";
+import { forEach, needsNewerManagers } from "../../errors.js";
+
+export const pause = switchVerb("pause", "Pause the schedule of one or more jobs. A run that has started continues");
+export const resume = switchVerb("resume", "Resume the schedule of one or more jobs");
+
+function switchVerb(name: "pause" | "resume", about: string): Verb {
+  return verb({
+    name,
+    use: "JOB [JOB...]",
+    about,
+    args: someArguments,
+    offers: { names: ["service"] },
+    flags: {},
+    async run({ args, client, world }) {
+      await forEach(args, async (job) => {
+        await client.post(`/skep/v1/jobs/${segment(job)}/${name}`, {}).catch(needsNewerManagers(`job ${name}`));
+        world.stdout.write(`${job}\n`);
+      });
+    },
+  });
+}

@@ -1,0 +1,50 @@
+// `skep job run`
+import { escapeControls } from "../../../base/index.js";
+import type { JobRun } from "../../../docker/index.js";
+import { segment } from "../../client.js";
+import { type CommandContext, oneArgument, verb } from "../../command.js";
+import { CliError, needsNewerManagers } from "../../errors.js";
+import { toggle } from "../../flags/basic.js";
+import { untilInterrupted } from "../../interrupt.js";
+import { Explainer } from "../../progress/explainer.js";
+import { ProgressView } from "../../progress/render.js";
+import { pollMs, retryDuringOutage } from "../../progress/wait.js";
+import { readHistory } from "./history.js";
+
+export const run = verb({
+  name: "run",
+  use: "[OPTIONS] JOB",
+  about: "Start a run of a job now, and wait for its end",
+  args: oneArgument,
+  offers: { names: ["service"] },
+  flags: {
+    detach: toggle("Exit immediately instead of waiting for the run to end", { short: "d" }),
+    replace: toggle("Stop a run that has not ended"),
+  },
+  async run({ flags, args: [name = ""], client, world }) {
+    const { Number: number } = await client
+      .post<{ readonly Number: number }>(`/skep/v1/jobs/${segment(name)}/run`, { query: { replace: flags.replace } })
+      .catch(needsNewerManagers("job run"));
+    const subject = `run ${number} of ${name}`;
+    world.stdout.write(`${subject} started\n`);
+    if (flags.detach === true) return;
+    const ended = await untilInterrupted(world, (signal) => untilEnded(name, number, signal, { client, world }));
+    if (ended === undefined) return world.stdout.write(`${subject} continues in the background\n`);
+    const message = ended.Message === undefined ? "" : `: ${escapeControls(ended.Message)}`;
+    if (ended.State === "complete") return world.stdout.write(`${subject} completed${message}\n`);
+    const outcome = ended.State === "failed" ? "failed" : "was stopped";
+    throw new CliError(`${subject} ${outcome}${message}\nUse \`skep job logs ${name} ${number}\` to see its output.`);
+  },
+});
+
+async function untilEnded(name: string, number: number, signal: AbortSignal, context: CommandContext): Promise<JobRun> {
+  const { client, world } = context;
+  const explainer = new Explainer(segment(name), { ...context, view: new ProgressView(world.stdout) }, "");
+  for (const startMs = world.monotonic(); ; await world.sleep(pollMs, signal)) {
+    const { Runs } = await retryDuringOutage(() => readHistory(name, client), world, signal);
+    const found = Runs.find((each) => each.Number === number);
+    if (found === undefined) throw new CliError(`run ${number} of ${name} is no longer in the job's history`);
+    if (found.State !== "running") return found;
+    await explainer.explain(world.monotonic() - startMs, signal);
+  }
+}

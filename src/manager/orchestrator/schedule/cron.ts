@@ -1,0 +1,156 @@
+// The loop that starts and ends the runs of scheduled jobs. It writes only the service's row, and the orchestrator
+// makes and stops the tasks. At rest it has one timer and reads no rows.
+
+import { Deadlines, millis, type Timer, Wake } from "../../../base/index.js";
+import type { Service } from "../../../gen/skep/v1/objects.js";
+import { isScheduled, isServiceHeld, runIn, scheduleSettingsOf, withSchedule } from "../../../model/index.js";
+import {
+  type ControlLoop,
+  type LoopModules,
+  mayWrite,
+  type RowChange,
+  runControlLoop,
+  specOf,
+  type View,
+} from "../../../store/index.js";
+import { serviceContextOf } from "../service-context.js";
+import { take } from "../take.js";
+import { exposeSchedules } from "./metrics.js";
+import { runProgress } from "./progress.js";
+import { nextStep, nextStepInMs } from "./step.js";
+
+/** A step of the wall clock is noticed after this time at the latest. */
+const sleepMaxMs = 5_000;
+/** The wall clock was set if it moved this far against the monotonic clock. */
+const clockStepMinMs = 500;
+/** The jobs of one transaction. A row with the longest history has about 40 KB, and an entry of the log holds 1 MiB. */
+const jobsMax = 20;
+
+interface Decision {
+  /** Undefined: the row stays as it is. */
+  readonly row?: Service;
+  readonly againInMs?: number | undefined;
+}
+
+export class Cron implements ControlLoop {
+  readonly tables = ["service", "task", "node", "cluster"] as const;
+  readonly wakeup = new Wake();
+  readonly #modules: LoopModules;
+  readonly #queued = new Set<string>();
+  /** On the monotonic clock. */
+  readonly #deadlines = new Deadlines<string>();
+  /** The present run of each job, with its start on the monotonic clock. */
+  readonly #runs = new Map<string, { readonly number: number | undefined; readonly startedMs: number }>();
+  #timer: Timer | undefined;
+  /** The wall clock minus the monotonic clock, when the deadlines were computed. */
+  #clockOffsetMs = 0;
+
+  constructor(modules: LoopModules) {
+    this.#modules = modules;
+  }
+
+  /** Runs while leading: rejects with the signal's reason, or with NotLeader. */
+  async run(signal: AbortSignal): Promise<void> {
+    exposeSchedules(this.#modules, signal);
+    try {
+      await runControlLoop(this.#modules.store, this.#modules.clock, this, signal);
+    } finally {
+      this.#timer?.cancel();
+    }
+  }
+
+  *rebuild(): Iterable<void> {
+    for (const service of this.#modules.store.table("service").all()) yield this.#queueIfJob(service);
+  }
+
+  onChanges(changes: readonly RowChange[]): void {
+    for (const { table, row, previous } of changes) {
+      if (table === "service") this.#queueIfJob(row ?? previous);
+      else if (table === "task") {
+        const { serviceId = "" } = row ?? previous ?? {};
+        if (this.#runs.has(serviceId)) this.#queued.add(serviceId);
+      } else if (table === "node") for (const id of this.#runs.keys()) this.#queued.add(id);
+      else if (table === "cluster" && row?.level !== previous?.level) for (const _ of this.rebuild());
+    }
+    if (this.#queued.size > 0) this.wakeup.notify();
+  }
+
+  async work(signal: AbortSignal): Promise<void> {
+    const { store, writer, clock } = this.#modules;
+    this.#queueDue();
+    while (this.#queued.size > 0) {
+      const changing = take(this.#queued, jobsMax).filter((id) => {
+        const { row, againInMs } = this.#decide(store, id);
+        this.#deadlines.set(id, againInMs === undefined ? undefined : clock.monotonic() + Math.ceil(againInMs));
+        return row !== undefined;
+      });
+      if (changing.length > 0) {
+        await writer.update((tx) => {
+          for (const { row } of changing.map((id) => this.#decide(tx, id))) if (row) tx.put("service", row);
+        });
+      }
+      for (const id of changing) this.#queued.add(id);
+      if (this.#queued.size > 0) await store.turns.next(signal);
+      this.#queueDue();
+    }
+    this.#setTimer();
+  }
+
+  #queueIfJob(service: Service | undefined): void {
+    if (service?.jobStatus !== undefined) this.#queued.add(service.id);
+  }
+
+  #queueDue(): void {
+    const { clock } = this.#modules;
+    const offsetMs = clock.now() - clock.monotonic();
+    if (Math.abs(offsetMs - this.#clockOffsetMs) >= clockStepMinMs) {
+      this.#clockOffsetMs = offsetMs;
+      for (const id of this.#deadlines.keys()) this.#queued.add(id);
+    }
+    for (const id of this.#deadlines.takeDue(clock.monotonic())) this.#queued.add(id);
+  }
+
+  #setTimer(): void {
+    const { clock } = this.#modules;
+    const { firstMs } = this.#deadlines;
+    this.#timer?.cancel();
+    if (firstMs === undefined) return;
+    this.#timer = clock.after(Math.min(Math.max(1, firstMs - clock.monotonic()), sleepMaxMs), () =>
+      this.wakeup.notify(),
+    );
+  }
+
+  #decide(view: View, id: string): Decision {
+    const service = view.table("service").get(id);
+    const ageMs = this.#runAgeMs(id, service);
+    const settings = service && scheduleSettingsOf(specOf(view, service));
+    if (service === undefined || settings === undefined || !mayWrite(view, "service.schedule")) return {};
+    // Docker's swarm may still use the data of a held service.
+    if (isServiceHeld(service)) return {};
+    const nowMs = this.#modules.clock.now();
+    const tasks = () => view.table("task").by("service", id);
+    // An earlier release stored the label without a schedule.
+    if (!isScheduled(service)) return { row: withSchedule(service, tasks(), { settings, nowMs }) };
+    const context = serviceContextOf(view, service, {
+      nowMs,
+      newId: () => "",
+      stopWaitMs: () => 0,
+      isLate: () => false,
+    });
+    const run = ageMs === undefined ? undefined : { ageMs, progress: runProgress(context, tasks()) };
+    const row = nextStep(service, { settings, nowMs, run });
+    return row === service ? { againInMs: nextStepInMs(service, { settings, nowMs, run }) } : { row };
+  }
+
+  /** A leader reads the wall clock only when it first sees a run, so a later step of that clock ends no run. */
+  #runAgeMs(id: string, service: Service | undefined): number | undefined {
+    const { clock } = this.#modules;
+    const run = service && runIn(service, "running");
+    if (run === undefined) return void this.#runs.delete(id);
+    const known = this.#runs.get(id);
+    if (known !== undefined && known.number === run.number) return clock.monotonic() - known.startedMs;
+    const ageMs = Math.max(0, clock.now() - millis(run.startedAt));
+    this.#runs.set(id, { number: run.number, startedMs: clock.monotonic() - ageMs });
+    return ageMs;
+  }
+}

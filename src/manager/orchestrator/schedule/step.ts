@@ -1,0 +1,91 @@
+// Decides the next step of a scheduled job. A step is one write of the service's row, so a due time is marked as handled
+// in the same write that starts its run or records its omission.
+
+import { humanDuration, millis } from "../../../base/index.js";
+import {
+  dueAfter,
+  endRun,
+  handledUntil,
+  lastDueUntil,
+  omitRuns,
+  queueRun,
+  type RunInputs,
+  restartSchedule,
+  runIn,
+  type ScheduledJob,
+  startRun,
+  timeIn,
+  withCronNote,
+} from "../../../model/index.js";
+import type { RunProgress } from "./progress.js";
+
+/** A clock that is further behind the handled times gets a warning. The clocks of two leaders differ by less. */
+const clockSkewMaxMs = 60_000;
+/** After a larger step back, the earlier clock counts as wrong. Otherwise one wrong date would end all runs. */
+const clockStepMaxMs = 24 * 3_600_000;
+
+export interface StepInputs extends RunInputs {
+  /** The present run. Its age is measured with the monotonic clock. */
+  readonly run: { readonly progress: RunProgress; readonly ageMs: number } | undefined;
+}
+
+/** The row after the step; the same object if there is nothing to do. */
+export function nextStep(job: ScheduledJob, inputs: StepInputs): ScheduledJob {
+  const { run, settings, nowMs } = inputs;
+  if (run?.progress.kind === "ended") return endRun(job, run.progress.result, inputs);
+  if (run !== undefined && settings.timeoutMs !== undefined && run.ageMs >= settings.timeoutMs) {
+    const message = `it reached its time limit of ${humanDuration(settings.timeoutMs).toLowerCase()}`;
+    return endRun(job, { state: "timed-out", message }, inputs);
+  }
+  const queued = runIn(job, "queued");
+  if (queued !== undefined && run === undefined) return startRun(job, millis(queued.dueAt), inputs);
+  if (queued !== undefined && run?.progress.kind === "stalled") return endRun(job, run.progress.result, inputs);
+  if (job.schedule.isPaused) return withPauseNote(job, nowMs);
+  const dueMs = millis(job.schedule.nextRunAt);
+  return dueMs <= nowMs ? handleDue(job, dueMs, inputs) : handleClockStep(job, inputs);
+}
+
+/** The time until the next step if no row changes; undefined: there is none. */
+export function nextStepInMs({ schedule }: ScheduledJob, { run, settings, nowMs }: StepInputs): number | undefined {
+  const waits = [
+    ...(schedule.nextRunAt ? [millis(schedule.nextRunAt) - nowMs] : []),
+    ...(run !== undefined && settings.timeoutMs !== undefined ? [settings.timeoutMs - run.ageMs] : []),
+  ];
+  return waits.length === 0 ? undefined : Math.min(...waits);
+}
+
+/** Of several due times only the last may start a run. */
+function handleDue(job: ScheduledJob, dueMs: number, inputs: StepInputs): ScheduledJob {
+  const { run, settings, nowMs } = inputs;
+  const omit = (state: "missed" | "skipped", lastMs: number, message: string): ScheduledJob =>
+    omitRuns(handledUntil(job, inputs, lastMs), { state, firstMs: dueMs, lastMs, message }, inputs);
+  const latestMs = lastDueUntil(settings, dueMs, nowMs);
+  const cause = "the swarm had no leader, or the clock was set forward";
+  if (nowMs - latestMs > settings.deadlineMs) return omit("missed", latestMs, cause);
+  if (latestMs > dueMs) return omit("missed", lastDueUntil(settings, dueMs, latestMs - 1), cause);
+  const handled = handledUntil(job, inputs, dueMs);
+  // Only a correction of the clock brings a time back.
+  if (job.schedule.runs.some((each) => each.number !== undefined && millis(each.dueAt) === dueMs)) return handled;
+  if (run === undefined) return startRun(handled, dueMs, inputs);
+  if (run.progress.kind === "stalled") return endRun(job, run.progress.result, inputs);
+  if (settings.overlap === "replace")
+    return endRun(job, { state: "replaced", message: "the next run was due" }, inputs);
+  if (settings.overlap === "queue" && runIn(job, "queued") === undefined) return queueRun(handled, dueMs, inputs);
+  return omit("skipped", dueMs, `run ${job.jobStatus?.iteration} had not ended`);
+}
+
+function handleClockStep(job: ScheduledJob, inputs: StepInputs): ScheduledJob {
+  const { settings, nowMs } = inputs;
+  const behindMs = millis(job.schedule.handledUntil) - nowMs;
+  if (behindMs <= clockSkewMaxMs || dueAfter(settings, nowMs) >= millis(job.schedule.nextRunAt)) return job;
+  const after = behindMs > clockStepMaxMs ? restartSchedule(job, inputs) : job;
+  const message = `The leader's clock was set back. The next run is at ${timeIn(job, millis(after.schedule.nextRunAt))}.`;
+  return withCronNote(after, { kind: "warning", reason: "clock-set-back", message }, nowMs);
+}
+
+/** A warning is worth more than this note, because `job ls` shows the pause anyway. */
+function withPauseNote(job: ScheduledJob, nowMs: number): ScheduledJob {
+  if (job.notes.some(({ feature, kind }) => feature === "cron" && kind !== "action")) return job;
+  const message = `The schedule is paused until 'skep job resume ${job.name}'.`;
+  return withCronNote(job, { kind: "waiting", reason: "paused", message }, nowMs);
+}

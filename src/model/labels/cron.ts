@@ -1,0 +1,73 @@
+// The labels of a scheduled job.
+
+import { isTimeZone } from "../schedule/due-times.js";
+import { parsePattern } from "../schedule/pattern.js";
+import { defineLabel } from "./label.js";
+import { durationMs, oneOfWords, wholeNumber } from "./values.js";
+
+export const cronDefaults = { timeZone: "UTC", overlap: "skip", deadlineMs: 3_600_000, history: 5 } as const;
+const runHistoryMax = 100;
+
+const patternValues = 'a cron pattern such as "0 3 * * *"';
+
+export const cronPattern = defineLabel({
+  name: "skep.cron",
+  values: patternValues,
+  placeholder: "string",
+  default: "a job runs when it is created or updated",
+  help: 'Run the job on a schedule, such as "0 3 * * *"',
+  modes: ["replicatedJob", "globalJob"],
+  parse(text) {
+    const pattern = parsePattern(text);
+    return typeof pattern === "string" ? undefined : pattern;
+  },
+  explain(text) {
+    const fault = parsePattern(text);
+    if (typeof fault !== "string") return undefined;
+    return `must be ${patternValues}, not ${JSON.stringify(text.slice(0, 64))}: ${fault}`;
+  },
+});
+
+export const cronTimeZone = defineLabel({
+  name: "skep.cron.timezone",
+  values: "a time zone such as Europe/Berlin",
+  placeholder: "string",
+  default: cronDefaults.timeZone,
+  help: "Time zone of the schedule",
+  needs: cronPattern,
+  parse: (text) => (isTimeZone(text) ? text : undefined),
+});
+
+export const cronOverlap = defineLabel({
+  name: "skep.cron.overlap",
+  ...oneOfWords(["skip", "replace", "queue"]),
+  default: cronDefaults.overlap,
+  help: 'Action when a run is due and the last run has not ended ("skip", "replace", "queue")',
+  needs: cronPattern,
+});
+
+export const cronDeadline = defineLabel({
+  name: "skep.cron.deadline",
+  ...durationMs("1s", "8760h"),
+  default: "1h",
+  help: "Longest delay with which a run still starts",
+  needs: cronPattern,
+});
+
+export const cronTimeout = defineLabel({
+  name: "skep.cron.timeout",
+  ...durationMs("1s", "8760h"),
+  default: "no limit",
+  help: "Time after which a run is stopped",
+  needs: cronPattern,
+});
+
+export const cronHistory = defineLabel({
+  name: "skep.cron.history",
+  ...wholeNumber(1, runHistoryMax),
+  default: String(cronDefaults.history),
+  help: "Number of runs that are kept with their logs",
+  needs: cronPattern,
+});
+
+export const cronLabels = [cronPattern, cronTimeZone, cronOverlap, cronDeadline, cronTimeout, cronHistory];

@@ -1,0 +1,6 @@
+// Scheduled jobs. Start at runs.ts; manager/orchestrator/schedule decides when a run starts and ends.
+
+export * from "./changes.js";
+export { dueAfter, lastDueUntil } from "./due-times.js";
+export * from "./runs.js";
+export * from "./settings.js";

@@ -1,0 +1,27 @@
+// The flags of `skep.` labels, against a daemon of an earlier release.
+import { expect, test } from "vitest";
+import { runCli } from "../../src/cli/index.js";
+import { answer, daemon, fakeWorld } from "./support/world.js";
+
+const stored = {
+  ID: "id",
+  Version: { Index: 1 },
+  Spec: { Labels: { "skep.cron": "old" }, Mode: { GlobalJob: {} }, TaskTemplate: { ContainerSpec: { Image: "app" } } },
+};
+
+test.each([
+  ["service create -d --no-resolve-image --mode global-job --cron @daily app", false],
+  ["service update -d --label-add skep.cron=@daily job", false],
+  ["service update -d --env-add A=1 job", true],
+  ["service update -d --drain 1s --cron= job", true],
+])("a daemon that would ignore a new label is not sent it: %s", async (line, isSent) => {
+  const writes: string[] = [];
+  const transport = daemon(({ method }, path) => {
+    if (method === "POST") writes.push(path);
+    return path.startsWith("/services/") ? answer(200, stored) : answer(404, { message: "page not found" });
+  });
+  const world = fakeWorld({ transport });
+  await runCli(line.split(" "), world);
+  expect(world.err()).toBe(isSent ? "" : "the label skep.cron needs a newer Skep on every manager\n");
+  expect(writes).toHaveLength(Number(isSent));
+});
