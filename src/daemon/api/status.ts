@@ -41,6 +41,7 @@ export async function systemStatus(modules: StatusModules): Promise<SystemStatus
       Version: modules.version,
       IsManager: manager !== undefined,
       IsWorker: member !== undefined,
+      ...(member && { IsConnected: member.isConnected }),
       State: modules.state().local,
       Engine: { Address: modules.engineAddress, ...engine },
       ...(member && { CertificateExpiry: new Date(member.identity.notAfterMs).toISOString() }),
