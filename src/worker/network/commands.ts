@@ -56,9 +56,16 @@ export function planOf(changes: readonly Change[]): Plan {
   const { early, late } = balancerPlans(changes);
   const { before, after } = gatewayPlans(changes);
   const hostPorts = changes.filter((each) => each.kind === "host ports").flatMap(hostPortsPlan);
+  // A published port opens after the balancer knows it, and closes before. Otherwise the balancer refuses clients that
+  // another program could have served.
+  const opened = changes.flatMap((each) => (each.kind === "publish" ? without(each.to, each.from) : []));
   // The firewall comes before a port takes frames.
   const main = parallel([...rules, ...lines("ip", ports), ...parallel(entries, accepts)], early);
-  return [...before, ...parkingPlan(changes), ...main, ...late, ...after, ...hostPorts];
+  return [...before, ...parkingPlan(changes), ...main, ...late, ...after, ...portBatches("add", opened), ...hostPorts];
+}
+
+function portBatches(verb: "add" | "delete", ports: readonly string[]): readonly Batch[] {
+  return ports.length > 0 ? [nft(portsText(verb, ports))] : [];
 }
 
 function portLines({ vni, port }: Of<"add port">): readonly string[] {
@@ -87,10 +94,8 @@ function ruleBatches(change: Change): readonly Batch[] {
       return [nft(peersText("add", change.hosts))];
     case "remove peers":
       return [nft(peersText("delete", change.hosts))];
-    case "publish": {
-      const { from, to } = change;
-      return [nft(portsText("delete", without(from, to)) + portsText("add", without(to, from)))];
-    }
+    case "publish":
+      return portBatches("delete", without(change.from, change.to));
     case "set sysctls":
       return [setSysctls(change.group)];
     case "isolation":

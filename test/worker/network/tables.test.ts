@@ -182,6 +182,10 @@ describe("command lines", () => {
     const endpoint = { kind: "set endpoint", vni: 4097, ip: "10.0.1.12", host: "10.30.0.2" } as const;
     const from = { ...to, frontends: new Map() };
     expect(programs(planOf([endpoint, { kind: "balance", from, to }]))).toBe("(bridge | ip) nft");
+    // A published port closes before the balancer forgets it, and opens after the balancer has it.
+    const publish = { kind: "publish", from: new Set(["tcp/80"]), to: new Set(["tcp/81"]) } as const;
+    const inputs = planOf([publish, { kind: "balance", from, to }]).map((step) => ("input" in step ? step.input : ""));
+    expect(inputs).toEqual([expect.stringMatching(/^delete .*80/), expect.any(String), expect.stringMatching(/^add .*81/)]);
   });
 
   test("no change gives no command", () => expect(planOf([])).toEqual([]));
