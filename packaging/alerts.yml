@@ -89,6 +89,12 @@ groups:
         annotations:
           summary: "The network of {{ $labels.node }} has a fault. Run: skep node inspect --pretty {{ $labels.node }}"
 
+      - alert: SkepMoveConflict
+        expr: max without (instance) (skep_node_move_conflicts) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "Docker's swarm starts a moved service on {{ $labels.node }}. Run: skep system status"
+
       - alert: SkepVolumeProblem
         expr: max without (instance) (skep_volume_problems) > 0
         for: 2m

@@ -34,7 +34,8 @@ let docker: DockerSwarm;
 let [h1, h2] = [] as unknown as [Host, Host];
 const originals = new Map<string, ServiceSpec>();
 
-const soon = <T>(what: string, check: () => T | Promise<T>) => eventually(check, { what, withinMs: 90_000, everyMs: 200 });
+const soon = <T>(what: string, check: () => T | Promise<T>) =>
+  eventually(check, { what, withinMs: 90_000, everyMs: 200 });
 const move = async (path: string, body = {}) =>
   (await h1.daemon.http.ok("POST", `/skep/v1/move/${path}`, { body })).json;
 const state = async () => (await h1.daemon.http.ok("GET", "/skep/v1/move")).json as MoveIn;
@@ -67,7 +68,8 @@ async function updateInDocker(name: string, body: unknown): Promise<void> {
 }
 
 async function park(name: string): Promise<void> {
-  for (const round of [1, 2] as const) await updateInDocker(name, parkedSpec(originals.get(name) as ServiceSpec, round));
+  for (const round of [1, 2] as const)
+    await updateInDocker(name, parkedSpec(originals.get(name) as ServiceSpec, round));
 }
 
 beforeAll(async () => {

@@ -165,6 +165,18 @@ tests:
           - exp_labels: { severity: warning }
             exp_annotations: { summary: "Unreachable managers: 1. Run: skep node ls" }
 
+  - name: a conflict with Docker's swarm raises an alert at once
+    interval: 30s
+    input_series:
+      - series: 'skep_node_move_conflicts{instance="m1",node="w1",node_id="a"}'
+        values: 1 1
+    alert_rule_test:
+      - eval_time: 30s
+        alertname: SkepMoveConflict
+        exp_alerts:
+          - exp_labels: { severity: critical, node: w1, node_id: a }
+            exp_annotations: { summary: "Docker's swarm starts a moved service on w1. Run: skep system status" }
+
   - name: a network warning lasts through a change of the leader, and a short one raises no alert
     interval: 30s
     input_series:

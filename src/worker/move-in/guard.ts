@@ -5,12 +5,11 @@
 import { type Counter, childController, messageOf, Wake, type World } from "../../base/index.js";
 import type { ContainerEvent, ContainerSummary, Engine } from "../../engine/index.js";
 import type { MoveInState } from "../../gen/skep/v1/dispatcher.js";
-import type { DockerConflict } from "../../gen/skep/v1/objects.js";
+import type { DockerConflict, TaskStatus } from "../../gen/skep/v1/objects.js";
 import { dataName, deepEqual } from "../../model/index.js";
 import { taskFromLabels, taskLabel } from "../container/names.js";
 import { ContainerWatch } from "../container-watch.js";
 import { type Writer, writerOfContainer } from "../write-conflicts.js";
-import type { StartBlocker } from "../write-gate.js";
 import { type Intruder, intrudersAmong, isDockerTask, isWriting, sharedData } from "./conflicts.js";
 
 /** A removal that did no harm is reported for this long. Docker's next try renews the report. */
@@ -114,7 +113,7 @@ export class DockerSwarmGuard {
     this.#dockerWriters = containers.filter((each) => isDockerTask(each) && isWriting(each)).map(writerOfContainer);
   }
 
-  blockerFor(own: Writer): StartBlocker | undefined {
+  blockerFor(own: Writer): Pick<TaskStatus, "message" | "err"> | undefined {
     for (const docker of this.#dockerWriters) {
       const data = this.#move && sharedData(this.#move, own, docker);
       if (data === undefined) continue;

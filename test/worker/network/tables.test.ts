@@ -185,7 +185,11 @@ describe("command lines", () => {
     // A published port closes before the balancer forgets it, and opens after the balancer has it.
     const publish = { kind: "publish", from: new Set(["tcp/80"]), to: new Set(["tcp/81"]) } as const;
     const inputs = planOf([publish, { kind: "balance", from, to }]).map((step) => ("input" in step ? step.input : ""));
-    expect(inputs).toEqual([expect.stringMatching(/^delete .*80/), expect.any(String), expect.stringMatching(/^add .*81/)]);
+    expect(inputs).toEqual([
+      expect.stringMatching(/^delete .*80/),
+      expect.any(String),
+      expect.stringMatching(/^add .*81/),
+    ]);
   });
 
   test("no change gives no command", () => expect(planOf([])).toEqual([]));
