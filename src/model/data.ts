@@ -87,6 +87,11 @@ export function dataName(id: string): string {
   return `${isBindFolder(id) ? "folder" : "volume"} ${id}`;
 }
 
+/** Sockets, devices and the kernel's files are made for many users, and hold no data. */
+export function holdsData(source: string): boolean {
+  return source !== "" && !/^\/(dev|proc|sys|run|var\/run)(\/|$)|^\/.*\.sock$/.test(source);
+}
+
 /** Bind folders are never copied. */
 export function isBindFolder(id: string): boolean {
   return id.startsWith("/");

@@ -4,7 +4,7 @@
 import type { ContainerSummary } from "../engine/index.js";
 import type { TaskAssignment } from "../gen/skep/v1/dispatcher.js";
 import { MountType } from "../gen/skep/v1/specs.js";
-import { expandSource } from "../model/index.js";
+import { expandSource, holdsData } from "../model/index.js";
 import type { NodeFacts } from "./container/facts.js";
 import { taskFromLabels, taskName } from "./container/names.js";
 import { templateFacts } from "./container/templates.js";
@@ -58,7 +58,7 @@ export function conflictingData(
 
 /** Whether the task has a mount through which it could keep data. */
 export function writesData(task: TaskAssignment): boolean {
-  return writableSources(task).some(isData);
+  return writableSources(task).some(holdsData);
 }
 
 export function writerOfTask(task: TaskAssignment, node: NodeFacts): Writer {
@@ -88,16 +88,11 @@ function writableSources(task: TaskAssignment): readonly string[] {
 }
 
 function dataSources(sources: readonly string[]): readonly string[] {
-  return sources.map(normalizePath).filter(isData);
+  return sources.map(normalizePath).filter(holdsData);
 }
 
 function normalizePath(source: string): string {
   return source.replace(/\/+/g, "/").replace(/(.)\/$/, "$1");
-}
-
-/** Sockets, devices and the kernel's files are made for many users, and hold no data. */
-function isData(source: string): boolean {
-  return source !== "" && !/^\/(dev|proc|sys|run|var\/run)(\/|$)|^\/.*\.sock$/.test(source);
 }
 
 /** A folder overlaps the folders inside it. */

@@ -26,7 +26,7 @@ test("the plan changes nothing, the command makes its moves, and a second run ha
     "TASK      FROM      TO        REASON    ORDER",
     "web.N     w1        w2        spread    start-first",
     "web.N     w1        w2        spread    start-first",
-    "db stays: its tasks stay with their data, which 'skep volume move' moves.",
+    "db stays: its tasks stay with the data on their nodes.",
     "one stays: its only task would stop first, so it needs --update-order start-first.",
     "",
   ]);

@@ -120,7 +120,7 @@ describe("a request", () => {
     await w.untilOver();
     expect([w.hosts(), w.row().rebalance?.error]).toEqual([
       "w1 w1 w1 w1",
-      expect.stringContaining("stay with their data"),
+      expect.stringContaining("stay with the data"),
     ]);
   });
 

@@ -6,7 +6,7 @@
  * RB2 the old task stops only when the new task is on its target and has run for the update's monitor time. Under
  *     stop-first, it stops when the new task's container is created. A move that fails earlier removes only the new task.
  * RB3 a service has one move at a time, and the swarm has at most `movesMax`.
- * RB4 a task with a home, or with a local volume that it writes, never moves.
+ * RB4 a task with a home, or with a local volume or folder that it writes, never moves.
  * RB5 `service.rebalance` holds the request and the move, so a new leader continues them. Only the waits begin again.
  *
  * Start at rebalancer.ts (the loop). The decisions are pure: subjects.ts (which tasks may move), survey.ts (which task

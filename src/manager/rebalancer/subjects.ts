@@ -4,16 +4,16 @@ import { type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js
 import { type ServiceSpec, UpdateOrder } from "../../gen/skep/v1/specs.js";
 import {
   effectiveUpdateConfig,
-  hasLocalMounts,
-  isBindFolder,
+  holdsData,
   isDirty,
+  isLocalMount,
   isStranded,
   isWanted,
   rebalanceAfter,
   replicasOf,
   stateOf,
 } from "../../model/index.js";
-import { boundVolumesOf, dataUserOf, specOf, taskSpecOf, type View } from "../../store/index.js";
+import { boundVolumesOf, specOf, taskSpecOf, type View } from "../../store/index.js";
 import { hasUpdate } from "../orchestrator/index.js";
 
 export interface Obstacle {
@@ -31,7 +31,7 @@ export function obstacleOf(view: View, service: Service): Obstacle | undefined {
   if (replicas === undefined) return lasting("mode", "only the tasks of a replicated service move");
   const tasks = wantedTasks(view, service);
   if (tasks.length > 0 && tasks.every((task) => keepsData(view, task)))
-    return lasting("data", "its tasks stay with their data, which 'skep volume move' moves");
+    return lasting("data", "its tasks stay with the data on their nodes");
   if (replicas === 1 && !startsFirst(spec))
     return lasting("only-task", "its only task would stop first, so it needs --update-order start-first");
   return rolloutObstacle(view, service, tasks) ?? (runsEachReplica(tasks, replicas) ? undefined : notRunning);
@@ -39,6 +39,8 @@ export function obstacleOf(view: View, service: Service): Obstacle | undefined {
 
 /** An obstacle that also ends a move under way. */
 export function rolloutObstacle(view: View, service: Service, tasks: readonly Task[]): Obstacle | undefined {
+  // Docker's tasks may come back to the nodes that the slots have now.
+  if (service.imported) return { reason: "held", text: "its move from Docker is not finished", isTransient: true };
   const isUpdating = hasUpdate(service) || tasks.some((task) => awaitsUpdate(view, service, task));
   return isUpdating ? { reason: "updating", text: "its update is not over", isTransient: true } : undefined;
 }
@@ -78,13 +80,10 @@ function lasting(reason: Obstacle["reason"], text: string): Obstacle {
   return { reason, text, isTransient: false };
 }
 
-/** A volume that several replicas name has no home. But each node has its own copy, which a move would leave. */
+/** A volume that several replicas name has no home, nor has a folder that existed before. A move would leave both. */
 function keepsData(view: View, task: Task): boolean {
-  if (!hasLocalMounts(taskSpecOf(view, task))) return false;
-  const writes = dataUserOf(view, task).data.some(
-    ({ id, isWritten, isOnlyCopy }) => isOnlyCopy || (isWritten && !isBindFolder(id)),
-  );
-  return writes || boundVolumesOf(view, task).length > 0;
+  const mounts = taskSpecOf(view, task).task?.container?.mounts.filter(isLocalMount) ?? [];
+  return mounts.some(({ source, readOnly }) => !readOnly && holdsData(source)) || boundVolumesOf(view, task).length > 0;
 }
 
 /** The updater may not have seen the new spec yet. */

@@ -1,7 +1,11 @@
 // The plans of a rebalance, on rows alone.
 
 import { expect, test } from "vitest";
+import { wallTime } from "../../../src/base/index.js";
+import { type Service, UpdateState } from "../../../src/gen/skep/v1/objects.js";
+import { MountType } from "../../../src/gen/skep/v1/specs.js";
 import { planRebalance } from "../../../src/manager/rebalancer/index.js";
+import { newUpdateStatus } from "../../../src/model/index.js";
 import { SeededRandom } from "../../../src/sim/random.js";
 import { aNode, aService, aTask, memoryStore, putService, type ServiceOptions } from "../../support/memory.js";
 
@@ -9,6 +13,7 @@ interface Given extends ServiceOptions {
   readonly on: readonly string[];
   readonly labels?: Record<string, string>;
   readonly byZone?: boolean;
+  readonly row?: Partial<Service>;
 }
 
 /** A node's zone is its first letter. Returns the plan, and the services as they are afterwards. */
@@ -16,10 +21,11 @@ async function planned(nodes: readonly string[], services: Record<string, Given>
   const m = memoryStore();
   await m.writer.update((tx) => {
     for (const id of nodes) tx.put("node", aNode({ id, labels: { zone: id.charAt(0) } }));
-    for (const [id, { on, labels = {}, byZone, ...options }] of Object.entries(services)) {
+    for (const [id, { on, labels = {}, byZone, row, ...options }] of Object.entries(services)) {
       const placement = { preferences: [{ spread: "node.labels.zone" }] };
       const spec = { annotations: { name: id, labels }, ...(byZone && { task: { placement } }) };
-      putService(tx, aService({ id, replicas: on.length, spec, ...options }));
+      const built = aService({ id, replicas: on.length, spec, ...options });
+      putService(tx, { ...built, service: { ...built.service, ...row } });
       for (const [at, nodeId] of on.entries())
         tx.put("task", aTask({ id: `${id}.${at}`, serviceId: id, slot: at + 1, nodeId, state: "RUNNING" }));
     }
@@ -77,6 +83,26 @@ test.each<[string, Record<string, Given>, readonly string[]]>([
 test("the only task of a stop-first service stays, and the plan says why", async () => {
   const { moves, reasons } = await planned(three, { x: { on: ["a1"] }, y: { on: ["a1"] } });
   expect([moves, reasons]).toEqual([[], ["only-task", "only-task"]]);
+});
+
+const binding = (source: string, readOnly = false): Partial<Given> => ({
+  spec: { task: { container: { mounts: [{ type: MountType.BIND, source, target: "/a", readOnly }] } } },
+});
+
+test.each<[string, Partial<Given>, readonly string[]]>([
+  ["that writes a folder", binding("/srv/uploads"), ["data"]],
+  ["that reads a folder", binding("/srv/uploads", true), []],
+  ["with the engine's socket", binding("/var/run/docker.sock"), []],
+  [
+    "that comes from Docker",
+    { row: { imported: { isHeld: true, ports: 0, isExclusive: false, homes: [] } } },
+    ["held"],
+  ],
+  ["in an update", { row: { updateStatus: newUpdateStatus(UpdateState.PAUSED, wallTime(0), "") } }, ["updating"]],
+  ["that lacks a replica", { replicas: 3 }, ["not-running"]],
+])("a service %s", async (_, given, reasons) => {
+  const plan = await planned(three, { web: { on: ["a1", "a1"], ...given } });
+  expect([plan.reasons, plan.moves.length]).toEqual([reasons, 1 - reasons.length]);
 });
 
 const draw = (random: SeededRandom, nodes: readonly string[], max: number) =>

@@ -35,10 +35,10 @@ export const rebalance = verb({
     if (isPlan) return;
     const errors = args.length === 0 ? [] : planned.Staying.filter(({ Reason }) => tryLater.includes(Reason));
     const failures = detach ? [] : await untilInterrupted(world, (signal) => follow(planned, invocation, signal));
-    if (failures === undefined)
-      return void world.stderr.write(
-        "Operation continuing in background.\nUse `skep service explain` to check progress.\n",
-      );
+    if (failures === undefined) {
+      world.stderr.write("Operation continuing in background.\nUse `skep service explain` to check progress.\n");
+      return;
+    }
     const lines = [
       ...errors.map(({ Service, Message }) => `${Service}: not rebalanced, because ${Message}`),
       ...failures,
