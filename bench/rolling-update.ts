@@ -1,6 +1,7 @@
 // A rolling update of 25 tasks with parallelism 5, by Docker's own swarm mode and by Skep in turn, on the same hosts.
 // It also finds the fewest tasks that ran at a time, from the states and times in the store.
 //   npm run bench -- rolling-update [--rounds 3] [--workers 4] [--sides docker,skep] [--replicas 25] [--parallelism 5]
+//     [--orders stop-first,start-first]
 // Exits 1 when a bar is missed. Meant for a quiet machine.
 
 import { parseArgs } from "node:util";
@@ -16,6 +17,7 @@ const { values: flags } = parseArgs({
     sides: { type: "string", default: "docker,skep" },
     replicas: { type: "string", default: "25" },
     parallelism: { type: "string", default: "5" },
+    orders: { type: "string", default: "stop-first,start-first" },
   },
 });
 const replicas = Number(flags.replicas);
@@ -24,7 +26,7 @@ const sides = flags.sides
   .split(",")
   .map((name) => [docker, skep].find((side) => side.name === name) ?? fail(`no side ${name}`));
 
-const bars: Bars = { "stop-first": { atMost: 0.6 } };
+const bars: Bars = { "stop-first": { atMost: 0.6 }, "start-first": { atMost: 1 } };
 /** The fewest tasks that may run at any time, for each update order. */
 const floors: Readonly<Record<UpdateConfig["Order"], number>> = {
   "stop-first": replicas - parallelism,
@@ -55,7 +57,7 @@ async function measure(side: Side, { all }: Hosts, round: number): Promise<void>
   try {
     await cluster.form(1);
     const { id } = await cluster.create("bench-roll", replicas);
-    for (const order of ["stop-first", "start-first"] as const) {
+    for (const order of (["stop-first", "start-first"] as const).filter((each) => flags.orders.includes(each))) {
       const config = { Parallelism: parallelism, Order: order };
       const { tookMs, completeMs, leastRunning } = await cluster.update(id, replicas, config);
       note(measured, order, side.name, tookMs);

@@ -102,16 +102,16 @@ export class BenchCluster {
   }
 
   /**
-   * A rolling update with a new environment. Measures when as many tasks as before run with it, and when the update is
+   * A rolling update with a new environment, and optionally a new image. Measures when as many tasks as before run with it, and when the update is
    * complete.
    */
-  async update(id: string, replicas: number, config: UpdateConfig): Promise<Rolled> {
+  async update(id: string, replicas: number, config: UpdateConfig, Image?: string): Promise<Rolled> {
     const { Version, Spec } = (await this.#ok("GET", `/services/${id}`)) as ServiceRow;
     const { TaskTemplate } = Spec;
     const Env = [`ROUND=${Version.Index}`];
     const body = {
       ...Spec,
-      TaskTemplate: { ...TaskTemplate, ContainerSpec: { ...TaskTemplate.ContainerSpec, Env } },
+      TaskTemplate: { ...TaskTemplate, ContainerSpec: { ...TaskTemplate.ContainerSpec, Env, ...(Image && { Image }) } },
       UpdateConfig: config,
     };
     const from = performance.now();

@@ -1,6 +1,6 @@
 // A Docker registry (v2, HTTP, basic auth) with only the calls that engines need; blobs and manifests are files in a folder.
-//   node registry-server.mjs PORT FOLDER USER:PASSWORD
-// The next port accepts connections and never answers.
+//   node registry-server.mjs PORT FOLDER USER:PASSWORD [BYTES_PER_SECOND]
+// Empty credentials allow everybody. The rate limits each download. The next port accepts connections and never answers.
 import { createHash, randomBytes } from "node:crypto";
 import {
   createReadStream,
@@ -17,8 +17,9 @@ import { createServer as createSilentServer } from "node:net";
 import { join } from "node:path";
 import process from "node:process";
 import { pipeline } from "node:stream/promises";
+import { setTimeout as sleep } from "node:timers/promises";
 
-const [port, folder, credentials] = process.argv.slice(2);
+const [port, folder, credentials, rate] = process.argv.slice(2);
 const expected = `Basic ${Buffer.from(credentials).toString("base64")}`;
 mkdirSync(folder, { recursive: true });
 
@@ -36,7 +37,7 @@ const routes = [
 async function answer(request, response) {
   const url = new URL(request.url, "http://registry");
   response.setHeader("Docker-Distribution-Api-Version", "registry/2.0");
-  if (request.headers.authorization !== expected) {
+  if (credentials !== "" && request.headers.authorization !== expected) {
     response.setHeader("WWW-Authenticate", 'Basic realm="test registry"');
     return refuse(response, 401, "UNAUTHORIZED", "the test registry does not know you");
   }
@@ -78,7 +79,16 @@ async function blob(request, response, _, digest) {
   const headers = { "Content-Length": statSync(fileOf(digest)).size, "Docker-Content-Digest": digest };
   response.writeHead(200, { ...headers, "Content-Type": "application/octet-stream" });
   if (request.method === "HEAD") response.end();
-  else await pipeline(createReadStream(fileOf(digest)), response);
+  else await pipeline(createReadStream(fileOf(digest)), throttle, response);
+}
+
+async function* throttle(chunks) {
+  let dueMs = Date.now();
+  for await (const chunk of chunks) {
+    if (rate !== undefined) dueMs += (1000 * chunk.length) / Number(rate);
+    if (dueMs > Date.now()) await sleep(dueMs - Date.now());
+    yield chunk;
+  }
 }
 
 function manifest(request, response, name, reference) {
