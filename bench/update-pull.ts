@@ -64,7 +64,11 @@ async function publishImage(hosts: Hosts): Promise<void> {
       writeFileSync(join(root, "random"), randomBytes(Number(flags.megabytes) * 1e6));
     },
   });
-  for (const command of [["tag", "large:2", image], ["push", image], ["rmi", "large:2", image]])
+  for (const command of [
+    ["tag", "large:2", image],
+    ["push", image],
+    ["rmi", "large:2", image],
+  ])
     await first.docker(command, { to: "engine", timeoutMs: 120_000 });
 }
 

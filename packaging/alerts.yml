@@ -36,14 +36,18 @@ groups:
           summary: "Tasks of {{ $labels.service }} end again and again. Run: skep service explain {{ $labels.service }}"
 
       - alert: SkepUpdatePaused
-        expr: max without (instance) (skep_service_update_state{state=~"paused|rollback_paused"})
+        expr: |
+          max without (instance) (skep_service_update_state{state=~"paused|rollback_paused"})
+          unless ignoring (state) max without (instance, state) (skep_service_canaries)
         for: 1m
         labels: { severity: warning }
         annotations:
           summary: "The update of {{ $labels.service }} is paused. Run: skep service explain {{ $labels.service }}"
 
       - alert: SkepUpdateSlow
-        expr: max without (instance) (skep_service_update_state{state=~"updating|rollback_started"})
+        expr: |
+          max without (instance) (skep_service_update_state{state=~"updating|rollback_started"})
+          unless ignoring (state) max without (instance, state) (skep_service_canaries)
         for: 30m
         labels: { severity: warning }
         annotations:

@@ -15,8 +15,11 @@ const settledMs = 2000;
 const listedTasksMax = 20;
 
 export interface Verdict {
-  /** `verifying`: all tasks run, but not for long yet. `failed`: the service stays as it is until a user acts. */
-  readonly State: "converged" | "verifying" | "progressing" | "stalled" | "failed";
+  /**
+   * `verifying`: all tasks run, but not for long yet. `failed`: the service stays as it is until a user acts. `waiting`:
+   * the same, but as the user asked.
+   */
+  readonly State: "converged" | "verifying" | "progressing" | "waiting" | "stalled" | "failed";
   /** Why tasks do not run. Absent: all tasks have reached their goal. */
   readonly Reason?: ConvergenceReason;
 }
@@ -24,6 +27,8 @@ export interface Verdict {
 export type ConvergenceReason =
   | WaitCause
   | "update-paused"
+  /** Canaries run beside the old tasks. */
+  | "canaries"
   /** The job has a schedule, so no deploy waits for a run. */
   | "scheduled"
   /** A move from Docker's swarm mode keeps the tasks from starting. */
@@ -82,7 +87,7 @@ export interface ServiceFacts {
   readonly isHeld?: boolean;
   /** In a global mode: the nodes that should have a task, whatever its spec is. */
   readonly nodeCount: number;
-  /** The tasks that match the current spec, and the current run of a job. */
+  /** The tasks that match the current spec, and the current run of a job. Beside canaries, the old tasks count. */
   readonly tasks: readonly TaskFacts[];
 }
 
@@ -135,8 +140,11 @@ export function judgeConvergence(service: ServiceFacts, nowMs: number): Converge
   const verdict = (): Verdict => {
     const needsTasks = total > 0 && !(isJob && isComplete) && outcome !== "completed";
     if (service.isHeld && needsTasks) return { State: "failed", Reason: "held" };
+    if (update?.Canary && isComplete && !update.PausedByUser)
+      return { State: isPaused ? "waiting" : "progressing", Reason: "canaries" };
+    if (update?.PausedByUser) return { State: "waiting", Reason: "update-paused" };
     // An update counts a task that exits with 0 as a failure, even if the service is meant to run once.
-    if (isPaused && outcome !== "completed") return { State: "failed", Reason: "update-paused" };
+    if (isPaused && !update?.Canary && outcome !== "completed") return { State: "failed", Reason: "update-paused" };
     if (isComplete) {
       const isStable = isJob || total === 0 || (quietMs >= stableMs && !isUpdating);
       return { State: isStable ? "converged" : "verifying" };
@@ -160,7 +168,7 @@ export function judgeConvergence(service: ServiceFacts, nowMs: number): Converge
     Running: running,
     Started: isComplete || tasks.some(hasStarted),
     IdleMs: idleMs,
-    ...(isComplete && !isJob && { MonitorLeftMs: Math.max(0, monitorMs - quietMs) }),
+    ...(isComplete && !isJob && !update?.Canary && { MonitorLeftMs: Math.max(0, monitorMs - quietMs) }),
     ...(outcome && { Outcome: outcome }),
     ...(error && !isComplete && { Error: error }),
     Tasks:

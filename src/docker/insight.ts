@@ -150,6 +150,8 @@ export interface UpdateExplanation {
   readonly Total: number;
   readonly Done: number;
   readonly Failed: number;
+  /** The number of canaries. Absent: none wait. */
+  readonly Canaries?: number;
   /** What happens next by itself, or what a user has to do. */
   readonly Next: string;
 }

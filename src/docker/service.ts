@@ -1,6 +1,7 @@
 // A service in answers: its spec, its endpoint, and the state of its last update.
 
 import type {
+  CanaryStatus,
   Endpoint as EndpointModel,
   JobStatus,
   Service as ServiceRow,
@@ -34,6 +35,12 @@ const endpoint = table("swarm.Endpoint", {
 export type Endpoint = JsonOf<typeof endpoint>;
 const noEndpoint: EndpointModel = { spec: undefined, ports: [], virtualIps: [] };
 
+const canaryStatus = table("skep.CanaryStatus", {
+  Wanted: computed("int", ({ wanted }: CanaryStatus) => wanted),
+  Running: computed("int", ({ running }: CanaryStatus) => running),
+  PromoteAt: computed("time", ({ promoteAt }: CanaryStatus) => promoteAt && timeText(promoteAt)),
+});
+
 const updateStatus = table("swarm.UpdateStatus", {
   State: computed("string", ({ state }: UpdateModel) => (state === 0 ? undefined : enumName(updateStateNames, state))),
   StartedAt: computed("time", ({ startedAt }: UpdateModel) => startedAt && timeText(startedAt)),
@@ -43,6 +50,11 @@ const updateStatus = table("swarm.UpdateStatus", {
   Total: int("total"),
   Done: int("done"),
   Failed: int("failed"),
+  /** Present until the canaries are promoted or rolled back. */
+  Canary: computed("*skep.CanaryStatus", ({ canary }: UpdateModel) => canary && encode(canaryStatus, canary), {
+    table: canaryStatus,
+  }),
+  PausedByUser: computed("bool", ({ isPausedByUser }: UpdateModel) => isPausedByUser || undefined),
 });
 export type UpdateStatus = JsonOf<typeof updateStatus>;
 

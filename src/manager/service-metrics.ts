@@ -47,6 +47,14 @@ export class ServiceMetrics {
       each(({ updateStatus }) => [[1, { state: updateStateName(updateStatus?.state) }]]),
     );
     metrics.collected(
+      "skep_service_canaries",
+      "Canaries of a service whose update has not been promoted yet.",
+      each(({ updateStatus }) => {
+        const canary = updateStatus?.canary;
+        return canary ? (["wanted", "running"] as const).map((state) => [canary[state], { state }]) : [];
+      }),
+    );
+    metrics.collected(
       "skep_service_convergence",
       "1 for the state of a service's convergence, with the reason why tasks do not run.",
       each((service) => {

@@ -47,6 +47,11 @@ export function isDirty(input: DirtyInput): boolean {
   );
 }
 
+/** Whether no task of one spec fits the other, wherever it runs. */
+export function replacesAllTasks(from: ServiceSpec, to: ServiceSpec): boolean {
+  return differencesOf(from, to).rest;
+}
+
 /** The parts in which two specs differ. Only `rest` replaces every task. */
 interface Differences {
   readonly placement: boolean;

@@ -2,13 +2,14 @@
 // A create, an update and their plans show them.
 
 import { type ServiceSpec, UpdateOrder } from "../gen/skep/v1/specs.js";
+import { canaryWarning } from "./canary.js";
 import { isBindFolder, localDataOf } from "./data.js";
 import { labelWarnings } from "./labels/index.js";
 import { effectiveUpdateConfig, isJob } from "./policy.js";
 import { traefikWarning } from "./traefik.js";
 
 export function specWarnings(spec: ServiceSpec): readonly string[] {
-  return [...labelWarnings(spec), traefikWarning(spec), twoWritersWarning(spec)].filter(
+  return [...labelWarnings(spec), traefikWarning(spec), twoWritersWarning(spec), canaryWarning(spec)].filter(
     (warning) => warning !== undefined,
   );
 }

@@ -10,6 +10,8 @@ import { isWanted, stateOf } from "./task.js";
  */
 export function isOnTrial(service: Service, task: Task, slot: readonly Task[]): boolean {
   if (task.targetNodeId === undefined || !isWanted(task) || task.revision !== service.revision) return false;
+  // Beside canaries the orchestrator passes the old revision, but the update has begun.
+  if (service.updateStatus?.canary) return false;
   const old = slot.find(({ id }) => id === task.restart?.replaces);
   return old !== undefined && isWanted(old) && !isStranded(old) && stateOf(old) === TaskState.RUNNING;
 }

@@ -66,6 +66,21 @@ tests:
       - eval_time: 42m
         alertname: SkepUpdateSlow
 
+  - name: canaries that wait are neither a slow nor a paused update
+    interval: 1m
+    input_series:
+      - series: 'skep_service_update_state{instance="m1", service="web", mode="replicated", state="updating"}'
+        values: 1x35 stale
+      - series: 'skep_service_update_state{instance="m1", service="web", mode="replicated", state="paused"}'
+        values: _x36 1x14
+      - series: 'skep_service_canaries{instance="m1", service="web", mode="replicated", state="running"}'
+        values: 1x50
+    alert_rule_test:
+      - eval_time: 33m
+        alertname: SkepUpdateSlow
+      - eval_time: 45m
+        alertname: SkepUpdatePaused
+
   - name: tasks that end again and again, but not those of an update or a scale
     interval: 1m
     input_series:

@@ -74,6 +74,10 @@ function line(action: Action): string {
     case "updateStatus":
     case "rollback":
       return `${action.kind} ${action.status.message} ${action.status.done}/${action.status.total}`;
+    case "promote":
+    case "promoteTask":
+    case "canaryNote":
+      return action.kind;
     default:
       return action satisfies never;
   }

@@ -17,6 +17,7 @@ import { overviewRoutes } from "./overview.js";
 import { payloadRoutes } from "./payloads.js";
 import { rebalanceRoutes } from "./rebalance.js";
 import { registryRoutes } from "./registries.js";
+import { rolloutRoutes } from "./rollouts.js";
 import { rotationRoutes } from "./rotations.js";
 import { serviceRoutes } from "./services.js";
 import { stackRoutes } from "./stacks.js";
@@ -36,6 +37,7 @@ export const routes: readonly Route[] = [
   ...nodeRoutes,
   ...serviceRoutes,
   ...historyRoutes,
+  ...rolloutRoutes,
   ...jobRoutes,
   ...labelRoutes,
   ...rebalanceRoutes,

@@ -49,7 +49,8 @@ export function serviceHealth({ Explanation }: ServiceOverview): Health {
   if (Reason === "tasks-missing" && Desired === 0) return "idle";
   if (State === "stalled" || State === "failed" || Reason === "unschedulable" || Reason === "data-unavailable")
     return problem;
-  if (Waits.length > 0 || Update?.State === "updating" || Update?.State === "rollback_started") return "busy";
+  if (State === "waiting" || Waits.length > 0 || Update?.State === "updating" || Update?.State === "rollback_started")
+    return "busy";
   return State === "progressing" && !Job ? "warning" : healthy;
 }
 

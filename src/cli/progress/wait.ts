@@ -55,6 +55,11 @@ function report(view: ProgressView, name: string, now: Convergence, before: Conv
   if (now.Reason === "held") throw new CliError(`service ${name} is held: 'skep move start' releases it`);
   if (now.Reason === "update-paused")
     throw new CliError(`service ${isRollback ? "rollback" : "update"} paused: ${Message}`);
+  if (now.Update?.Canary) {
+    const { Running, Wanted } = now.Update.Canary;
+    view.show([`canaries: ${Running} out of ${Wanted} running`], [], [Message]);
+    return update === "paused";
+  }
   const isUpdateOver = update.endsWith("completed") && !wasVerifying;
   if (isRollback && (isUpdateOver || (update === "rollback_started" && before?.Update?.State !== update)))
     view.note(`rollback: ${Message}`);

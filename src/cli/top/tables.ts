@@ -58,7 +58,8 @@ const rollouts: Readonly<Record<string, Line>> = {
 };
 
 export function imageLine({ Update, Image }: ServiceOverview): Line {
-  return [...(rollouts[Update?.State ?? ""] ?? []), span(familiarImage(Image).replace(/@sha256:\w+$/, ""))];
+  const canary = Update?.Canary && [span(`canary ${Update.Canary.Running}/${Update.Canary.Wanted} `, "busy")];
+  return [...(canary ?? rollouts[Update?.State ?? ""] ?? []), span(familiarImage(Image).replace(/@sha256:\w+$/, ""))];
 }
 
 function nodeTable(board: Board): Table {

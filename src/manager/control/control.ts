@@ -13,6 +13,7 @@ import { Nodes } from "./nodes.js";
 import { Payloads } from "./payloads/payloads.js";
 import { Rotations } from "./payloads/rotations.js";
 import { Rebalances } from "./rebalances.js";
+import { Rollouts } from "./rollouts.js";
 import { Services } from "./services.js";
 import { VolumeRecords } from "./volumes/records.js";
 import { confirmLeaderOnError, Writes } from "./write.js";
@@ -33,6 +34,7 @@ export interface ControlModules extends Pick<LoginsModules, "askCredentialHelper
 export class Control {
   readonly services: Services;
   readonly history: History;
+  readonly rollouts: Rollouts;
   readonly jobs: Jobs;
   readonly logins: Logins;
   readonly moveIn: MoveIn;
@@ -56,6 +58,7 @@ export class Control {
     this.services = new Services(parts);
     this.history = new History(parts);
     this.jobs = new Jobs(parts);
+    this.rollouts = new Rollouts(parts);
     this.logins = new Logins(parts);
     this.moveIn = new MoveIn(parts);
     this.nodes = new Nodes(parts, managerStatuses);

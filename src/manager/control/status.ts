@@ -60,7 +60,7 @@ function countTask(counters: TaskCounters, task: Task, doesRun: boolean): void {
   if (doesRun) counters.running += 1;
   if (state === TaskState.COMPLETE) counters.completed += 1;
   else if (task.desiredState === TaskState.COMPLETE) counters.toComplete += 1;
-  if (task.desiredState === TaskState.RUNNING) counters.toRun += 1;
+  if (task.desiredState === TaskState.RUNNING && !task.isCanary) counters.toRun += 1;
 }
 
 /** Whether the task matches the current spec of its service. */

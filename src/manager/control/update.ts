@@ -1,6 +1,6 @@
 // Decides what `service update` writes: a new revision, the old one again, or nothing new.
 
-import { rpcError, SwarmError, type WallTime, wallTime } from "../../base/index.js";
+import { millis, rpcError, SwarmError, type WallTime, wallTime } from "../../base/index.js";
 import { type Service, UpdateState, type UpdateStatus } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import {
@@ -12,8 +12,10 @@ import {
   newUpdateStatus,
   notesAfterUpdate,
   validateHealthTest,
+  withCanariesRolledBack,
 } from "../../model/index.js";
 import { revisionOf, specOf, type Transaction } from "../../store/index.js";
+import { withRollout } from "./canaries.js";
 import { checkTaskCapacity } from "./capacity.js";
 import { checkPorts } from "./ingress.js";
 import { withJobState } from "./jobs.js";
@@ -78,17 +80,12 @@ export function putSpec(
   const spec = keepingStoredReplicas(asked, stored);
   const autoscaledReplicas = autoscalingOf(spec) && service.autoscaledReplicas;
   const touched = { ...service, specVersion: tx.version + 1, updateStatus, autoscaledReplicas };
-  if (deepEqual(stored, spec)) return tx.put("service", touched);
+  if (deepEqual(stored, spec)) return tx.put("service", withRollout(tx, service, touched));
   const revision = service.lastRevision + 1;
   putRevision(tx, service.id, revision, spec);
   const previous = isJob(spec) ? {} : { previousRevision: service.revision };
-  tx.put("service", {
-    ...touched,
-    ...previous,
-    notes: notesAfterUpdate(service, current, spec),
-    revision,
-    lastRevision: revision,
-  });
+  const notes = notesAfterUpdate(service, current, spec);
+  tx.put("service", withRollout(tx, service, { ...touched, ...previous, notes, revision, lastRevision: revision }));
 }
 
 function rollBack(tx: Transaction, service: Service, now: WallTime): void {
@@ -104,14 +101,15 @@ export function returnToRevision(tx: Transaction, service: Service, revision: nu
   checkRollbackPayloads(tx, spec);
   checkNetworksExist(tx, spec);
   checkPorts(tx, service.id, spec);
-  tx.put("service", {
+  const returned = {
     ...service,
     specVersion: tx.version + 1,
     revision,
     previousRevision: service.revision,
     notes: notesAfterUpdate(service, specOf(tx, service), spec),
     updateStatus: rollbackStarted(now),
-  });
+  };
+  tx.put("service", service.updateStatus?.canary ? withCanariesRolledBack(returned, millis(now)) : returned);
 }
 
 /** The status of a rollback that a user asked for. */

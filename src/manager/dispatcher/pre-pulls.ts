@@ -27,7 +27,7 @@ export function prePullsFor(view: View, nodeId: string): readonly PrePull[] {
 
 /** The revision that the service's update rolls out; undefined if none is under way. */
 export function revisionToPull(service: Service | undefined): number | undefined {
-  return service !== undefined && isUpdating(service) ? service.revision : undefined;
+  return service !== undefined && (isUpdating(service) || service.updateStatus?.canary) ? service.revision : undefined;
 }
 
 /** `--force` is the usual way to get the new image of the same tag. */

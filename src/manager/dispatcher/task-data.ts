@@ -24,10 +24,11 @@ export function taskData(view: View, task: Task, spec: ServiceSpec): TaskData | 
   };
 }
 
-/** The order that the orchestrator follows now. */
+/** The order that the orchestrator follows now. A canary and the old task of its slot run side by side. */
 function startsFirst(view: View, { serviceId }: Task): boolean {
   const service = view.table("service").get(serviceId);
   if (service === undefined) return false;
+  if (service.updateStatus?.canary) return true;
   const isRollingBack = service.updateStatus?.state === UpdateState.ROLLBACK_STARTED;
   return effectiveUpdateConfig(specOf(view, service), isRollingBack).order === UpdateOrder.START_FIRST;
 }

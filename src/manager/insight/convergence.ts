@@ -34,8 +34,13 @@ import { waitCauseOf } from "./waits.js";
 export function convergenceOf(view: View, service: Service, nowMs: number): Convergence {
   const spec = specOf(view, service);
   const iteration = isJob(spec) ? (service.jobStatus?.iteration ?? 0) : undefined;
+  // A canary that runs must not hide an old task that fails.
+  const isJudged = (task: Task): boolean =>
+    service.updateStatus?.canary
+      ? !task.isCanary || (isWanted(task) && stateOf(task) < TaskState.RUNNING)
+      : isUpToDate(view, task) && !task.isCanary;
   const own = [...view.table("task").by("service", service.id)]
-    .filter((task) => (iteration === undefined || task.jobIteration === iteration) && isUpToDate(view, task))
+    .filter((task) => (iteration === undefined || task.jobIteration === iteration) && isJudged(task))
     .sort((a, b) => createdAtMs(b) - createdAtMs(a));
   const tasks = own.map((task) => taskFacts(view, task, nowMs)).reverse();
   const { UpdateStatus: update }: Partial<ServiceJson> = encodeService(service)[1];

@@ -6,6 +6,7 @@ import type { Service } from "../../gen/skep/v1/objects.js";
 import { labelWarnings, type Note, newerLabels } from "../../model/index.js";
 import { mayWrite, revisionOf, type View } from "../../store/index.js";
 import { autoscaleForecast } from "./autoscale.js";
+import { canaryForecast } from "./canary.js";
 import { timeText } from "./names.js";
 import { affinityNote, rebalanceForecast, rebalanceObstacleNote } from "./placement-notes.js";
 import { forecastSchedule } from "./schedule.js";
@@ -15,6 +16,7 @@ type Forecast = (view: View, service: Service, nowMs: number) => Note | undefine
 
 const forecasts: readonly Forecast[] = [
   // One function for each feature.
+  canaryForecast,
   forecastSchedule,
   affinityNote,
   rebalanceForecast,

@@ -19,7 +19,8 @@ export function explainUpdate(service: Service, spec: ServiceSpec, blocked?: str
     Total: status.total,
     Done: status.done,
     Failed: status.failed,
-    Next: nextStepText(service, spec, { state: status.state, blocked }),
+    ...(status.canary && { Canaries: status.canary.wanted }),
+    Next: waitingText(service, blocked) ?? nextStepText(service, spec, { state: status.state, blocked }),
   };
 }
 
@@ -31,6 +32,17 @@ const stateNames: Readonly<Record<number, string>> = {
   [UpdateState.ROLLBACK_PAUSED]: "rollback_paused",
   [UpdateState.ROLLBACK_COMPLETED]: "rollback_completed",
 };
+
+/** Undefined: the update has no canaries, and no user has paused it. */
+function waitingText({ name, updateStatus: status }: Service, blocked: string | undefined): string | undefined {
+  if (status?.isPausedByUser) return `it stays paused until 'skep service resume ${name}'`;
+  if (status?.canary === undefined) return undefined;
+  const { wanted, running, promoteAt } = status.canary;
+  if (promoteAt) return `the canaries are promoted at ${timeOf(promoteAt)}, unless one of them fails`;
+  if (status.state === UpdateState.PAUSED) return "the old tasks keep their spec until you decide";
+  if (blocked !== undefined && running < wanted) return `it is blocked: ${blocked}`;
+  return `${running} of ${wanted} canaries run, and a failing canary rolls the update back`;
+}
 
 function nextStepText(
   service: Service,

@@ -10,7 +10,15 @@ import {
   TaskState,
   type UpdateStatus,
 } from "../../gen/skep/v1/objects.js";
-import { advanceDesiredState, isOnNode, isWanted } from "../../model/index.js";
+import {
+  advanceDesiredState,
+  isOnNode,
+  isWanted,
+  type Note,
+  withCanariesPromoted,
+  withNote,
+  withoutNote,
+} from "../../model/index.js";
 import { revisionOf, type Transaction } from "../../store/index.js";
 
 export type Action =
@@ -20,8 +28,14 @@ export type Action =
   | { readonly kind: "record"; readonly taskId: string; readonly restart: RestartRecord }
   | { readonly kind: "outage"; readonly taskId: string; readonly outage: TaskOutage }
   | { readonly kind: "delete"; readonly taskId: string }
-  /** Counts a task of the update that ended too early. */
-  | { readonly kind: "countFailure"; readonly serviceId: string }
+  /** Counts a task of the update that ended too early. The first `cause` is kept. */
+  | { readonly kind: "countFailure"; readonly serviceId: string; readonly cause?: string }
+  /** Ends the wait of a service's canaries. */
+  | { readonly kind: "promote"; readonly serviceId: string; readonly why: string; readonly nowMs: number }
+  /** Makes a canary an ordinary task of its slot. */
+  | { readonly kind: "promoteTask"; readonly taskId: string; readonly replaces: string | undefined }
+  /** Without a note, the canaries no longer wait. */
+  | { readonly kind: "canaryNote"; readonly serviceId: string; readonly note: Note | undefined; readonly nowMs: number }
   | { readonly kind: "updateStatus"; readonly serviceId: string; readonly status: UpdateStatus }
   /** Returns to the previous revision, and sets the status that says so. */
   | { readonly kind: "rollback"; readonly serviceId: string; readonly status: UpdateStatus };
@@ -60,6 +74,8 @@ export function tasksAfter(slot: readonly Task[], step: Step): readonly Task[] {
   return step.reduce<readonly Task[]>((tasks, action) => {
     if (action.kind === "create") return [...tasks, action.task];
     if (action.kind === "delete") return tasks.filter(({ id }) => id !== action.taskId);
+    if (action.kind === "promoteTask")
+      return tasks.map((task) => (task.id === action.taskId ? promoted(task, action.replaces) : task));
     if (action.kind !== "desire" && action.kind !== "outage") return tasks;
     const changed = action.kind === "desire" ? { desiredState: action.desired } : { outage: action.outage };
     return tasks.map((task) => (task.id === action.taskId ? { ...task, ...changed } : task));
@@ -84,8 +100,19 @@ function applyAction(tx: Transaction, action: Action): void {
     case "countFailure": {
       const service = existingService(tx, action.serviceId);
       const status = service.updateStatus;
-      if (status) tx.put("service", { ...service, updateStatus: { ...status, failed: status.failed + 1 } });
-      return;
+      if (status === undefined) return;
+      const cause = status.cause ?? action.cause;
+      const updateStatus = { ...status, failed: status.failed + 1, ...(cause !== undefined && { cause }) };
+      return tx.put("service", { ...service, updateStatus });
+    }
+    case "promote":
+      return tx.put("service", withCanariesPromoted(existingService(tx, action.serviceId), action.why, action.nowMs));
+    case "promoteTask":
+      return tx.put("task", promoted(existing(tx, action.taskId), action.replaces));
+    case "canaryNote": {
+      const service = existingService(tx, action.serviceId);
+      const { note, nowMs } = action;
+      return tx.put("service", note ? withNote(service, note, nowMs) : withoutNote(service, "canary"));
     }
     case "updateStatus":
       return tx.put("service", { ...existingService(tx, action.serviceId), updateStatus: action.status });
@@ -94,6 +121,11 @@ function applyAction(tx: Transaction, action: Action): void {
     default:
       return action satisfies never;
   }
+}
+
+/** The old task may have been restarted since the canary was made, and the canary must count as the younger. */
+function promoted({ isCanary: _, ...task }: Task, replaces: string | undefined): Task {
+  return task.restart && replaces !== undefined ? { ...task, restart: { ...task.restart, replaces } } : task;
 }
 
 function rollBack(tx: Transaction, action: Extract<Action, { kind: "rollback" }>): void {

@@ -138,6 +138,7 @@ function isProgressOnly(row: Service, previous: Service): boolean {
   if (now === undefined || before === undefined || now === before) return false;
   return (
     now.state === before.state &&
+    (now.canary === undefined) === (before.canary === undefined) &&
     millis(now.startedAt) === millis(before.startedAt) &&
     row.revision === previous.revision &&
     row.specVersion === previous.specVersion &&
@@ -154,7 +155,10 @@ function mattersToService(service: Service, row: Task | undefined, previous: Tas
   // The service may have changed while the task was stranded.
   if (previous !== undefined && isStranded(previous) && !isStranded(row) && isWanted(row)) return true;
   const moved =
-    previous === undefined || stateOf(row) !== stateOf(previous) || row.desiredState !== previous.desiredState;
+    previous === undefined ||
+    stateOf(row) !== stateOf(previous) ||
+    row.desiredState !== previous.desiredState ||
+    row.isCanary !== previous.isCanary;
   return moved && hasUpdate(service);
 }
 

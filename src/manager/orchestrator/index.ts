@@ -4,7 +4,7 @@
  *
  * What must stay true:
  * O1  a slot has two wanted tasks only until the new task runs: under start-first, or while the old task's node is DOWN.
- *     Under stop-first it has two only until the new task has its addresses.
+ *     Under stop-first it has two only until the new task has its addresses. A canary comes on top.
  * O2  a stop-first task starts only when no other task of its slot still runs on a host that can be reached. After a
  *     long enough wait, it starts all the same.
  * O3  all facts for a decision are in the rows, so a new leader continues where the old one stopped. Only the wait for

@@ -1,9 +1,10 @@
 // One reconcile: decides and writes what is queued in one transaction, as far as its budget allows.
 
 import type { Task } from "../../gen/skep/v1/objects.js";
-import { isGlobal, isJob, replicasMax, tasksMax } from "../../model/index.js";
+import { isGlobal, isJob, isServiceHeld, replicasMax, tasksMax } from "../../model/index.js";
 import { slotKeyOf, type Transaction } from "../../store/index.js";
 import { applyStep, removeStep, type Step } from "./action.js";
+import { decideCanaries } from "./canary/canaries.js";
 import { awaitsUpdate, reconcileAllNodes, reconcileNode } from "./global/nodes.js";
 import { runJob } from "./jobs/replicated.js";
 import { scale } from "./replicated/scale.js";
@@ -192,7 +193,11 @@ class Reconciliation implements ReconcileResult {
       if (context === undefined || isJob(context.spec)) return true;
       const cache = this.#cache(context);
       if (!this.#prepared(cache)) return false;
-      const { steps, requeueAfterMs } = update(context, cache.slotProgress());
+      const { canary, service } = context;
+      const { steps, requeueAfterMs } =
+        canary && service.updateStatus && !isServiceHeld(service)
+          ? decideCanaries(canary, service.updateStatus, cache.slots().live)
+          : update(context, cache.slotProgress());
       this.serviceRequeues.set(
         id,
         this.#awaitingCapacity.has(id) ? Math.min(requeueAfterMs ?? fullRetryMs, fullRetryMs) : requeueAfterMs,

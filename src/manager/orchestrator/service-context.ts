@@ -16,6 +16,7 @@ import {
   type Constraint,
   createdAtMs,
   dataPolicyOf,
+  deepEqual,
   isBetweenRuns,
   isDirty,
   isJob,
@@ -25,6 +26,7 @@ import {
   placementConstraints,
   replicasOf,
   satisfiesAll,
+  stableRevisionOf,
   statusAtMs,
 } from "../../model/index.js";
 import {
@@ -32,6 +34,7 @@ import {
   boundVolumesOf,
   mayWrite,
   networkIdsOf,
+  revisionOf,
   slotWithHome,
   specOf,
   switchingVolumeOf,
@@ -45,8 +48,10 @@ export { isUpdating };
 
 export interface ServiceContext {
   readonly service: Service;
-  /** The service's current spec. */
+  /** The service's current spec. While canaries wait, this and `service.revision` are those of the old tasks. */
   readonly spec: ServiceSpec;
+  /** While canaries wait: the context with the new spec. */
+  readonly canary?: ServiceContext;
   readonly now: WallTime;
   readonly nowMs: number;
   /** False while a manager of an earlier release could lead. That release stops the tasks of a DOWN node at once. */
@@ -84,9 +89,18 @@ export interface ReconcileInputs {
 
 /** The context of one service, from a view of the store. */
 export function serviceContextOf(view: View, service: Service, inputs: ReconcileInputs): ServiceContext {
+  const context = contextWithSpec(view, service, specOf(view, service), inputs);
+  const revision = stableRevisionOf(service);
+  if (revision === undefined) return context;
+  const { spec } = revisionOf(view, service.id, revision);
+  const { mode } = context.spec;
+  const stable = deepEqual(spec.mode, mode) ? spec : { ...spec, mode };
+  return { ...contextWithSpec(view, { ...service, revision }, stable, inputs), canary: context };
+}
+
+function contextWithSpec(view: View, service: Service, spec: ServiceSpec, inputs: ReconcileInputs): ServiceContext {
   const { nowMs, newId, stopWaitMs } = inputs;
   const nodes = view.table("node");
-  const spec = specOf(view, service);
   let constraints: readonly Constraint[] | undefined;
   let mayLackAddresses: boolean | undefined;
   return {
@@ -184,7 +198,7 @@ export function isRollingBack(service: Service): boolean {
 export function isCreatedByUpdate(context: ServiceContext, task: Task): boolean {
   const { service } = context;
   const restart = task.restart;
-  if (task.revision !== service.revision || !restart?.replaces) return false;
+  if (context.canary || task.isCanary || task.revision !== service.revision || !restart?.replaces) return false;
   if (restart.starts.length > 0 || restart.backoffMs > 0) return false;
   return createdAtMs(task) >= millis(service.updateStatus?.startedAt);
 }

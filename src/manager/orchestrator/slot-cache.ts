@@ -155,5 +155,6 @@ function factsOf(context: ServiceContext, { ref, tasks }: Entry): SlotFacts {
 /** The facts that the states of all slots depend on, besides their tasks and nodes. */
 function serviceFingerprint(context: ServiceContext): string {
   const { revision, updateStatus } = context.service;
-  return [revision, iterationOf(context), updateStatus?.state ?? "", millis(updateStatus?.startedAt)].join(" ");
+  const update = [updateStatus?.state ?? "", millis(updateStatus?.startedAt), context.canary !== undefined];
+  return [revision, iterationOf(context), ...update].join(" ");
 }

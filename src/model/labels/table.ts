@@ -4,6 +4,7 @@ import { clientAddress } from "../client-address.js";
 import { dataPolicy } from "../data.js";
 import { drainTime } from "../drain.js";
 import { autoscaleLabels } from "./autoscale.js";
+import { canaryCount, canaryPromoteAfter } from "./canary.js";
 import { cronLabels } from "./cron.js";
 import type { SkepLabel } from "./label.js";
 import { placementLabels } from "./placement.js";
@@ -13,6 +14,8 @@ export const skepLabels: readonly SkepLabel<unknown>[] = [
   dataPolicy,
   clientAddress,
   drainTime,
+  canaryCount,
+  canaryPromoteAfter,
   ...cronLabels,
   ...placementLabels,
   ...autoscaleLabels,

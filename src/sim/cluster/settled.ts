@@ -15,6 +15,7 @@ import { waitsForData } from "./data-waits.js";
 import type { SimHost } from "./host.js";
 import type { Candidate, DesiredService, Model } from "./model.js";
 import { isAutoscaled, restsAt } from "./policies/autoscale.js";
+import { hasCanaries } from "./policies/canary.js";
 import { isJob, type SimServiceOptions, serviceSpec } from "./spec.js";
 
 const historyMax = 5;
@@ -39,7 +40,9 @@ export function resolveCandidate(name: string, candidates: readonly Candidate[],
   const hasReplicas = ({ options, replicas: wanted }: DesiredService): boolean =>
     isAutoscaled(options) ? (wanted === 0) === (replicas === 0) : wanted === (replicas ?? wanted);
   const isMatch = (candidate: Candidate): boolean =>
-    candidate ? candidate.image === image && hasReplicas(candidate) : !spec;
+    candidate
+      ? (candidate.image === image || (spec && hasCanaries(candidate.options)) === true) && hasReplicas(candidate)
+      : !spec;
   const found = candidates.find(isMatch);
   if (!found && spec) throw new Error(`${name} is ${image} × ${replicas}, and nobody ever asked for that`);
   if (!found && !candidates.includes(undefined)) throw new Error(`${name} is gone, and nobody ever asked for that`);
@@ -183,8 +186,9 @@ function runningProblem(
   if (tasks.some(isStopping)) return "has tasks that still stop";
   const state = service.updateStatus?.state;
   if (state === UpdateState.UPDATING || state === UpdateState.ROLLBACK_STARTED) return "is being updated";
-  const old = running.filter((container) => container.image !== image).length;
-  return old > 0 ? `runs ${old} of another image than ${image}` : undefined;
+  const final = hasCanaries(serviceOptions) ? specOf(cluster.store, service).task?.container?.image : image;
+  const old = running.filter((container) => container.image !== final).length;
+  return old > 0 ? `runs ${old} of another image than ${final}` : undefined;
 }
 
 /** Whether the task was told to stop, and is not known to have stopped. */

@@ -139,6 +139,10 @@ export class User {
     return this.#request((control, requestId) => control.jobs.setPaused(requestId, name, isPaused));
   }
 
+  async steer(action: "promote" | "pause" | "resume", name: string): Promise<void> {
+    await this.#request((control, requestId) => control.rollouts[action](requestId, name));
+  }
+
   async remove(name: string): Promise<void> {
     await this.#request((control, requestId) => control.services.remove(requestId, name));
   }

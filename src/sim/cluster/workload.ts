@@ -8,6 +8,7 @@ import type { SimCluster } from "./cluster.js";
 import type { SimHost } from "./host.js";
 import type { SimManager } from "./manager.js";
 import type { Model } from "./model.js";
+import { hasCanaries, ignoreRefusal } from "./policies/canary.js";
 import { policies, type RequestGenerator, type Workload } from "./policies/index.js";
 import { drawPorts, drawServiceOptions, toDesiredService, zoneLabel, zones } from "./service-options.js";
 import { isJob, serviceSpec } from "./spec.js";
@@ -87,7 +88,7 @@ function update(cluster: SimCluster, model: Model, random: SeededRandom): Promis
 /** Adds, changes or removes ingress ports. The checks read the ports from the stored spec. */
 function publish(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {
   const [name, wanted] = model.pickIdle(random);
-  if (!wanted || wanted.options.isDnsrr) return undefined;
+  if (!wanted || wanted.options.isDnsrr || hasCanaries(wanted.options)) return undefined;
   const { endpoint } = serviceSpec({ ...wanted.options, ports: drawPorts(name, random) });
   return model.trackChange(
     name,
@@ -109,7 +110,9 @@ function rollback(cluster: SimCluster, model: Model, random: SeededRandom): Prom
   if (!previous) return undefined;
   const replicas = previous.mode?.$case === "replicated" ? previous.mode.value.replicas : wanted.replicas;
   const image = previous.task?.container?.image ?? "";
-  return model.trackChange(name, { ...wanted, replicas, image }, cluster.user.rollback(name));
+  const request = model.trackChange(name, { ...wanted, replicas, image }, cluster.user.rollback(name));
+  // A failing canary may roll back first, and then no previous spec is left.
+  return hasCanaries(wanted.options) ? request.catch(ignoreRefusal) : request;
 }
 
 function rotate(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {

@@ -106,7 +106,16 @@ function scheduleLine({ Name, Schedule, TimeZone, LastRun, NextRunAt }: Schedule
   return `${Name}: scheduled "${Schedule}" (${TimeZone}), ${last}, ${next}.`;
 }
 
-export function updateLines({ State, Message, Total, Done, Failed, Next }: UpdateExplanation): readonly string[] {
+export function updateLines({
+  State,
+  Message,
+  Total,
+  Done,
+  Failed,
+  Canaries,
+  Next,
+}: UpdateExplanation): readonly string[] {
+  if (Canaries !== undefined) return [`Canary update: ${Message}.`, `  Next: ${Next}.`];
   const counts = Total === 0 ? "" : ` (${Done} of ${Total} done, ${Failed} failed)`;
   return [`${updateStateTexts[State] ?? State}: ${Message}${counts}.`, `  Next: ${Next}.`];
 }

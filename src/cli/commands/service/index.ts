@@ -12,6 +12,7 @@ import { plan } from "./plan.js";
 import { ps } from "./ps.js";
 import { rebalance } from "./rebalance.js";
 import { rollback } from "./rollback.js";
+import { pause, promote, resume } from "./rollout-verbs.js";
 import { scale } from "./scale.js";
 import { stats } from "./stats.js";
 import { update } from "./update.js";
@@ -27,9 +28,12 @@ export const service: Noun = {
     inspect,
     logs,
     ls,
+    pause,
     plan,
+    promote,
     ps,
     rebalance,
+    resume,
     rm("service"),
     rollback,
     scale,

@@ -218,6 +218,7 @@ function stateCauses(service: Service, { auth }: Candidate, snapshot: StackSnaps
     return RunningTasks === 0 && CompletedTasks < total ? ["the job has not completed"] : [];
   }
   if (snapshot.verdicts.get(service.ID)?.Outcome === "completed") return [];
-  if (UpdateStatus?.State?.endsWith("paused")) return ["the last update is paused"];
+  const isDeliberate = UpdateStatus?.Canary !== undefined || UpdateStatus?.PausedByUser;
+  if (UpdateStatus?.State?.endsWith("paused") && !isDeliberate) return ["the last update is paused"];
   return auth === undefined ? [] : ["the registry login is sent again"];
 }

@@ -71,12 +71,18 @@ export class Deployment {
       this.#record(await retryDuringOutage(() => poller.poll(signal), world, signal));
       await this.#sendReady();
       await this.#show();
-      if (this.#allMembers.every(({ verdict }) => verdict?.State === "converged"))
-        return this.#view.note(`Stack ${this.#options.stack} converged`);
+      if (this.#allMembers.every(({ verdict }) => isDeployed(verdict))) return this.#view.note(this.#successText());
       const reason = this.#abortReason(startMs, world.monotonic());
       if (reason !== undefined) throw this.#failure(reason);
       await world.sleep(pollMs, signal);
     }
+  }
+
+  #successText(): string {
+    const { stack } = this.#options;
+    const names = this.#allMembers.flatMap(({ change, verdict }) => (verdict?.State === "waiting" ? change.name : []));
+    if (names.length === 0) return `Stack ${stack} converged`;
+    return `Stack ${stack} waits for 'skep service promote': ${names.join(", ")}`;
   }
 
   get #allMembers(): readonly Member[] {
@@ -122,6 +128,8 @@ export class Deployment {
       if (update === "rollback_completed" && change.action !== "keep") member.verdict = { ...verdict, State: "failed" };
       else if (update === "rollback_started" && verdict.State === "verifying")
         member.verdict = { ...verdict, State: "progressing" };
+      else if (update === "paused" && verdict.Update?.Canary && !verdict.Update.PausedByUser)
+        member.verdict = { ...verdict, State: "waiting", Reason: "canaries" };
       else member.verdict = verdict;
     }
   }
@@ -146,7 +154,7 @@ export class Deployment {
   #abortReason(startMs: number, nowMs: number): string | undefined {
     const { timeoutMs } = this.#options;
     const verdicts = this.#allMembers.filter(({ sent }) => sent).map(({ verdict }) => verdict);
-    const open = verdicts.filter((verdict) => verdict?.State !== "converged" && verdict?.State !== "failed");
+    const open = verdicts.filter((verdict) => !["converged", "failed", "waiting"].includes(verdict?.State ?? ""));
     if (open.length === 0) return "failed";
     if (timeoutMs !== undefined)
       return nowMs - startMs < timeoutMs ? undefined : `timed out after ${humanDuration(timeoutMs).toLowerCase()}`;
@@ -161,7 +169,7 @@ export class Deployment {
     const lines = [
       `the deploy of ${stack} ${reason}:`,
       ...this.#allMembers
-        .filter(({ verdict }) => verdict?.State !== "converged")
+        .filter(({ verdict }) => !isDeployed(verdict))
         .map((member) => `  ${this.#statusLine(member)}`),
       `The changes so far stay. See 'skep stack logs ${stack}' and 'skep service explain SERVICE', then deploy again.`,
     ];
@@ -169,10 +177,16 @@ export class Deployment {
   }
 }
 
+/** Canaries that wait are the goal of their deploy. */
+function isDeployed(verdict: Convergence | undefined): boolean {
+  return verdict?.State === "converged" || (verdict?.State === "waiting" && verdict.Reason === "canaries");
+}
+
 /** `2/3 running` */
 function statusText({ State, Reason, Update, Mode, Done, Total, Error }: Convergence): string {
   if (Reason === "held") return "held, so it does not run in Skep: 'skep move start' releases it";
-  if (Reason === "update-paused" || Update?.State === "rollback_started") return Update?.Message ?? "";
+  if (Reason === "update-paused" || Update?.Canary || Update?.State === "rollback_started")
+    return Update?.Message ?? "";
   if (State === "failed" && Update?.State === "rollback_completed") return "the update failed and was rolled back";
   if (Reason === "scheduled") return "scheduled";
   if (Reason === "tasks-ended") return State === "failed" ? `failed: ${escapeControls(Error ?? "")}` : "completed";
@@ -190,5 +204,8 @@ function dependencyGate(
   const { State, Started, IdleMs } = verdict;
   const isOrderOnly = condition === "service_started";
   if (State === "converged" || State === "verifying" || (isOrderOnly && Started)) return "open";
-  return (State === "failed" || IdleMs >= startWaitMaxMs) && (isOrderOnly || !isRequired) ? "waived" : "closed";
+  if (isDeployed(verdict)) return "open";
+  return (State === "failed" || State === "waiting" || IdleMs >= startWaitMaxMs) && (isOrderOnly || !isRequired)
+    ? "waived"
+    : "closed";
 }

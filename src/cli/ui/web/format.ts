@@ -54,6 +54,7 @@ export const updateStates: Readonly<Record<string, string>> = {
 export function serviceState({ Update, Explanation }: ServiceOverview, health: Health): string {
   const idle = Explanation.Job?.Schedule ? "Scheduled" : Explanation.Job ? "Complete" : "No tasks";
   const words = { ok: "Running", idle, busy: "Starting", warning: "Degraded", failed: "Not running" };
+  if (Update?.Canary) return "Canary update";
   return updateStates[Update?.State ?? ""] ?? words[health];
 }
 

@@ -414,6 +414,24 @@ export interface UpdateStatus {
   readonly total: number;
   readonly done: number;
   readonly failed: number;
+  /** Present until the canaries are promoted or rolled back. Meanwhile the old tasks keep `previous_revision`. */
+  readonly canary?:
+    | CanaryStatus
+    | undefined;
+  /** `service pause` has paused it, and no failure. */
+  readonly isPausedByUser?:
+    | boolean
+    | undefined;
+  /** Why a canary failed. The rollback keeps it. */
+  readonly cause?: string | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface CanaryStatus {
+  readonly wanted: number;
+  readonly running: number;
+  /** Absent: not all canaries run, or a user promotes them. */
+  readonly promoteAt: Timestamp | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -449,6 +467,10 @@ export interface Task {
   /** The last time that the task's node was DOWN while the task stayed wanted. */
   readonly outage:
     | TaskOutage
+    | undefined;
+  /** The task runs beside the old task of its slot, and does not count as a replica. A promotion clears it. */
+  readonly isCanary?:
+    | boolean
     | undefined;
   /** A rebalance made the task for this node. The scheduler tries that node first. */
   readonly targetNodeId?: string | undefined;
@@ -2872,6 +2894,9 @@ function createBaseUpdateStatus(): UpdateStatus {
     total: 0,
     done: 0,
     failed: 0,
+    canary: undefined,
+    isPausedByUser: undefined,
+    cause: undefined,
   };
 }
 
@@ -2897,6 +2922,15 @@ export const UpdateStatus = {
     }
     if (message.failed !== 0) {
       writer.uint32(56).uint64(message.failed);
+    }
+    if (message.canary !== undefined) {
+      CanaryStatus.encode(message.canary, writer.uint32(242).fork()).ldelim();
+    }
+    if (message.isPausedByUser !== undefined) {
+      writer.uint32(248).bool(message.isPausedByUser);
+    }
+    if (message.cause !== undefined) {
+      writer.uint32(258).string(message.cause);
     }
     writeUnknown(message, writer);
     return writer;
@@ -2958,6 +2992,27 @@ export const UpdateStatus = {
 
           message.failed = longToNumber(reader.uint64() as Long);
           continue;
+        case 30:
+          if (tag !== 242) {
+            break;
+          }
+
+          message.canary = CanaryStatus.decode(reader, reader.uint32());
+          continue;
+        case 31:
+          if (tag !== 248) {
+            break;
+          }
+
+          message.isPausedByUser = reader.bool();
+          continue;
+        case 32:
+          if (tag !== 258) {
+            break;
+          }
+
+          message.cause = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2984,6 +3039,82 @@ export const UpdateStatus = {
     message.total = object.total ?? 0;
     message.done = object.done ?? 0;
     message.failed = object.failed ?? 0;
+    message.canary = (object.canary !== undefined && object.canary !== null)
+      ? CanaryStatus.fromPartial(object.canary)
+      : undefined;
+    message.isPausedByUser = object.isPausedByUser ?? undefined;
+    message.cause = object.cause ?? undefined;
+    return message;
+  },
+};
+
+function createBaseCanaryStatus(): CanaryStatus {
+  return { wanted: 0, running: 0, promoteAt: undefined };
+}
+
+export const CanaryStatus = {
+  encode(message: CanaryStatus, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.wanted !== 0) {
+      writer.uint32(8).uint64(message.wanted);
+    }
+    if (message.running !== 0) {
+      writer.uint32(16).uint64(message.running);
+    }
+    if (message.promoteAt !== undefined) {
+      Timestamp.encode(message.promoteAt, writer.uint32(26).fork()).ldelim();
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): CanaryStatus {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseCanaryStatus() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.wanted = longToNumber(reader.uint64() as Long);
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.running = longToNumber(reader.uint64() as Long);
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.promoteAt = Timestamp.decode(reader, reader.uint32());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<CanaryStatus>, I>>(base?: I): CanaryStatus {
+    return CanaryStatus.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<CanaryStatus>, I>>(object: I): CanaryStatus {
+    const message = createBaseCanaryStatus() as any;
+    copyUnknown(object, message);
+    message.wanted = object.wanted ?? 0;
+    message.running = object.running ?? 0;
+    message.promoteAt = (object.promoteAt !== undefined && object.promoteAt !== null)
+      ? Timestamp.fromPartial(object.promoteAt)
+      : undefined;
     return message;
   },
 };
@@ -3065,6 +3196,7 @@ function createBaseTask(): Task {
     networkIds: [],
     stopReason: undefined,
     outage: undefined,
+    isCanary: undefined,
     targetNodeId: undefined,
   };
 }
@@ -3115,6 +3247,9 @@ export const Task = {
     }
     if (message.outage !== undefined) {
       TaskOutage.encode(message.outage, writer.uint32(122).fork()).ldelim();
+    }
+    if (message.isCanary !== undefined) {
+      writer.uint32(240).bool(message.isCanary);
     }
     if (message.targetNodeId !== undefined) {
       writer.uint32(162).string(message.targetNodeId);
@@ -3235,6 +3370,13 @@ export const Task = {
 
           message.outage = TaskOutage.decode(reader, reader.uint32());
           continue;
+        case 30:
+          if (tag !== 240) {
+            break;
+          }
+
+          message.isCanary = reader.bool();
+          continue;
         case 20:
           if (tag !== 162) {
             break;
@@ -3278,6 +3420,7 @@ export const Task = {
     message.outage = (object.outage !== undefined && object.outage !== null)
       ? TaskOutage.fromPartial(object.outage)
       : undefined;
+    message.isCanary = object.isCanary ?? undefined;
     message.targetNodeId = object.targetNodeId ?? undefined;
     return message;
   },

@@ -7,7 +7,7 @@ import { type PayloadKind, payloadKinds, payloadName, validatePayload } from "..
 import { requireWritable, type Transaction } from "../../../store/index.js";
 import { outOfSequence } from "../version.js";
 import type { PartModules } from "../write.js";
-import { servicesUsing, unusedAmong } from "./users.js";
+import { servicesNeeding, unusedAmong } from "./users.js";
 import { findPayload, versionsOf } from "./versions.js";
 
 /** The data of all secrets and configs together. Every manager holds it in memory. */
@@ -60,7 +60,7 @@ export class Payloads {
       const row = findPayload(tx, kind, input);
       const versions = versionsOf(tx, kind, payloadName(row));
       const removed = versions[0]?.id === row.id ? versions : [row];
-      const users = servicesUsing(tx, kind, removed).map(({ name }) => name);
+      const users = servicesNeeding(tx, kind, removed).map(({ name }) => name);
       if (users.length > 0) {
         const services = `service${users.length > 1 ? "s" : ""}: ${users.join(", ")}`;
         throw rpcError("InvalidArgument", `${kind} '${payloadName(row)}' is in use by the following ${services}`);

@@ -10,15 +10,34 @@ import {
   payloadKinds,
   payloadName,
   referencesOf,
+  stableRevisionOf,
   stateOf,
 } from "../../../model/index.js";
-import { specOf, type View } from "../../../store/index.js";
+import { revisionOf, specOf, type View } from "../../../store/index.js";
 
 /** The services whose present spec names one of these versions, sorted by name. */
 export function servicesUsing(view: View, kind: PayloadKind, versions: readonly Payload[]): readonly Service[] {
+  return servicesNaming(view, kind, versions, (service) => [specOf(view, service)]);
+}
+
+/** The services that cannot lose these versions: also those whose old tasks use one beside canaries. */
+export function servicesNeeding(view: View, kind: PayloadKind, versions: readonly Payload[]): readonly Service[] {
+  return servicesNaming(view, kind, versions, (service) => {
+    const stable = stableRevisionOf(service);
+    return [specOf(view, service), ...(stable === undefined ? [] : [revisionOf(view, service.id, stable).spec])];
+  });
+}
+
+function servicesNaming(
+  view: View,
+  kind: PayloadKind,
+  versions: readonly Payload[],
+  specsOf: (service: Service) => readonly ServiceSpec[],
+): readonly Service[] {
   const ids = new Set(versions.map(({ id }) => id));
+  const names = ({ task }: ServiceSpec): boolean => referencesOf(task?.container, kind).some(({ id }) => ids.has(id));
   return [...view.table("service").all()]
-    .filter((service) => referencesOf(specOf(view, service).task?.container, kind).some(({ id }) => ids.has(id)))
+    .filter((service) => specsOf(service).some(names))
     .sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
@@ -72,7 +91,9 @@ export function unusedAmong(
 function isNeeded(view: View, { id, serviceId, number }: Revision, keepsRollback: boolean): boolean {
   const service = view.table("service").get(serviceId);
   if (number === service?.revision) return true;
-  const mayRollBack = keepsRollback || service?.updateStatus?.state === UpdateState.UPDATING;
+  const status = service?.updateStatus;
+  const mayRollBack =
+    keepsRollback || status?.state === UpdateState.UPDATING || status?.canary || status?.isPausedByUser;
   if (mayRollBack && number === service?.previousRevision) return true;
   for (const task of view.table("task").by("revision", id)) {
     if (isWanted(task) && !isTerminal(stateOf(task))) return true;

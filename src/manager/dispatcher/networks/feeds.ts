@@ -159,6 +159,7 @@ function endpointChanged(task: Task | undefined, previous: Task | undefined): bo
   if ((task ?? previous)?.networkIds.length === 0) return false;
   if (task === undefined || previous === undefined) return true;
   if (isPlaced(task) !== isPlaced(previous) || isServing(task) !== isServing(previous)) return true;
+  if (task.isCanary !== previous.isCanary) return true;
   // The container's id is one of its names.
   return task.status?.container?.containerId !== previous.status?.container?.containerId;
 }

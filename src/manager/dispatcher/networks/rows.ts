@@ -16,8 +16,9 @@ import {
   type Task,
   TaskState,
 } from "../../../gen/skep/v1/objects.js";
-import { EndpointMode } from "../../../gen/skep/v1/specs.js";
+import { EndpointMode, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import {
+  canaryName,
   hasLegacyBridge,
   isEncrypted,
   isWanted,
@@ -100,8 +101,16 @@ function endpointOf(view: View, address: Address): NetworkEndpoint | undefined {
     names:
       task === undefined || endedAt || isIngress(view, address.networkId)
         ? []
-        : containerNames(task, taskSpecOf(view, task), node),
+        : namesOf(task, taskSpecOf(view, task), node, address.networkId),
   };
+}
+
+/** Canaries share a name while they serve. Agents of every release answer it with all its addresses. */
+function namesOf(task: Task, spec: ServiceSpec, node: Node, networkId: string): readonly string[] {
+  const own = containerNames(task, spec, node);
+  if (!task.isCanary || !isServing(task)) return own;
+  const aliases = spec.task?.networks.flatMap(({ target, aliases }) => (target === networkId ? aliases : [])) ?? [];
+  return [...own, ...new Set([spec.annotations?.name ?? "", ...aliases].map(canaryName))];
 }
 
 /** The nodes of an encrypted network find each other's keys in the rows of their balancers. */

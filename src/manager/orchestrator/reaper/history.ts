@@ -35,7 +35,7 @@ export function historyLimit(cluster: Cluster | undefined, spec: ServiceSpec, is
 /** The oldest tasks beyond `limit` that have ended or never ran. The slot's outcome is never among them. */
 export function excessHistory(tasks: readonly Task[], limit: number): readonly Task[] {
   if (limit < 0 || tasks.length <= limit) return [];
-  const kept = finalTaskOf(tasks);
+  const kept = finalTaskOf(tasks.filter((task) => !task.isCanary));
   const over = tasks.filter((task) => isHistory(task) && task !== kept);
   return over.sort(byAge).slice(0, tasks.length - limit);
 }

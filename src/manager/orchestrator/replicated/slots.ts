@@ -17,7 +17,7 @@ import { type SlotId, type SlotRef, slotOf } from "../slot-ref.js";
 export interface Slot extends SlotId {
   /** The tasks that make it count: its wanted tasks, or the one that finished for good. */
   readonly replica: readonly Task[];
-  /** All its tasks, history included. */
+  /** All its tasks, with its history and its canary. */
   readonly tasks: readonly Task[];
 }
 
@@ -72,7 +72,7 @@ export function bySlotId(a: SlotId, b: SlotId): number {
 function replicaOf(context: ServiceContext, members: readonly Task[]): readonly Task[] {
   // Scaling and updates see only the replacement of a stranded task. In a global service there is no replacement.
   const tasks = members.filter(
-    (task) => !isFromEarlierIteration(context, task) && !(task.slot > 0 && isStranded(task)),
+    (task) => !task.isCanary && !isFromEarlierIteration(context, task) && !(task.slot > 0 && isStranded(task)),
   );
   const wanted = tasks.filter(isWanted);
   // Caches keep the result, and a filtered array reserves room for 17 tasks.

@@ -23,6 +23,7 @@ import {
   stopTimeoutMs,
 } from "../../../model/index.js";
 import { type Action, removeStep, type Step, stopStep, stopStepWithReason, tasksAfter } from "../action.js";
+import { superviseCanary } from "../canary/supervise.js";
 import { mayReplaceOn } from "../global/place.js";
 import {
   isCreatedByUpdate,
@@ -62,14 +63,18 @@ export function supervise(context: ServiceContext, tasks: readonly Task[]): Supe
     steps.push(step);
     slot = tasksAfter(slot, step);
   };
-  take(endOutage(context, slot));
-  take(endOverlap(context, slot));
-  for (const task of slot.filter(isWanted).sort((a, b) => (isYounger(a, b) ? -1 : 1))) {
-    const decision = decide(context, task, slot);
+  const follow = (decision: Decision): void => {
     if (decision.requeueAfterMs !== undefined)
       requeueAfterMs = Math.min(decision.requeueAfterMs, requeueAfterMs ?? decision.requeueAfterMs);
     take(decision.step);
-  }
+  };
+  for (const task of tasks) if (task.isCanary && isWanted(task)) follow(superviseCanary(context, task, slot));
+  // No other rule sees a canary.
+  slot = slot.filter((task) => !task.isCanary);
+  take(endOutage(context, slot));
+  take(endOverlap(context, slot));
+  for (const task of slot.filter(isWanted).sort((a, b) => (isYounger(a, b) ? -1 : 1)))
+    follow(decide(context, task, slot));
   return { steps, requeueAfterMs };
 }
 

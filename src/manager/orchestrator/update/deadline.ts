@@ -21,6 +21,11 @@ export function overdueInMs(context: ServiceContext, task: Task, isUnplaced = fa
   if (!isUpdating(context.service) || !isCreatedByUpdate(context, task) || isOverdue(task)) return undefined;
   const isHeld = task.desiredState < TaskState.RUNNING && !isUnplaced;
   if (!isWanted(task) || isHeld || stateOf(task) >= TaskState.RUNNING) return undefined;
+  return deadlineLeftMs(context, task);
+}
+
+/** Milliseconds until a task that does not run has made no progress for too long. */
+export function deadlineLeftMs(context: ServiceContext, task: Task): number {
   const deadlineMs = deadlineOf(context, task);
   // If the clock was set back, the whole wait begins again, so that no task is late because of it.
   return Math.min(deadlineMs, Math.max(0, progressAtMs(task) + deadlineMs - context.nowMs));
@@ -55,7 +60,7 @@ function deadlineOf(context: ServiceContext, task: Task): number {
 }
 
 /** `web.3`, or `web.host2` in a global service. */
-function slotName(context: ServiceContext, task: Task): string {
+export function slotName(context: ServiceContext, task: Task): string {
   const { name } = context.service;
   if (task.slot > 0) return `${name}.${task.slot}`;
   return `${name}.${context.node(task.nodeId)?.description?.hostname || task.nodeId}`;

@@ -94,7 +94,7 @@ export function updateProgressOf(context: ServiceContext, slots: readonly SlotPr
  */
 export function stopSurplusTasks(context: ServiceContext, tasks: readonly Task[]): readonly Step[] {
   const wanted = tasks.filter(
-    (task) => isWanted(task) && !isStranded(task) && !isOnTrial(context.service, task, tasks),
+    (task) => isWanted(task) && !task.isCanary && !isStranded(task) && !isOnTrial(context.service, task, tasks),
   );
   if (wanted.length < 2) return [];
   const running = wanted.find(
@@ -104,6 +104,8 @@ export function stopSurplusTasks(context: ServiceContext, tasks: readonly Task[]
 }
 
 function phaseOf(context: ServiceContext, slot: Slot): Phase {
+  // The canary is about to be promoted or stopped.
+  if (slot.tasks.some((task) => task.isCanary && isWanted(task))) return { kind: "busy" };
   if (slot.replica.every((task) => isTaskDirty(context, task))) return { kind: "todo", isDown: isDown(slot) };
   const attempts = slot.tasks.filter((task) => isCreatedByUpdate(context, task));
   if (attempts.some((task) => isWanted(task) && stateOf(task) < TaskState.RUNNING && !isOverdue(task))) {

@@ -37,7 +37,7 @@ export function update(context: ServiceContext, slots: readonly SlotProgress[]):
   return advance(context, progress);
 }
 
-/** Whether an update or a rollback was paused. It continues only with another `service update` (R-410). */
+/** Whether an update or a rollback was paused. It continues only with `service resume` or an update (R-410). */
 function isPaused({ service }: ServiceContext): boolean {
   const state = service.updateStatus?.state;
   return state === UpdateState.PAUSED || state === UpdateState.ROLLBACK_PAUSED;
@@ -95,7 +95,7 @@ function complete(context: ServiceContext): Step {
       status: {
         ...status,
         state: rollingBack ? UpdateState.ROLLBACK_COMPLETED : UpdateState.COMPLETED,
-        message: rollingBack ? "rollback completed" : "update completed",
+        message: `${rollingBack ? "rollback" : "update"} completed${status.cause ? `: ${status.cause}` : ""}`,
         completedAt: context.now,
         done: status.total,
       },

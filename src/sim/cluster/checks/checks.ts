@@ -12,6 +12,7 @@ import { ConsensusCheck } from "./consensus.js";
 import { ContainersCheck } from "./containers.js";
 import { DetachCheck } from "./detach.js";
 import { backwardTransitions } from "./forward.js";
+import { HealthyCheck } from "./healthy.js";
 import { homeViolations } from "./homes.js";
 import { NetworkCheck, stopsWithoutAddress } from "./network.js";
 import { prematureStops } from "./outages.js";
@@ -39,6 +40,7 @@ export class Checks {
   readonly #atMs: () => number;
   readonly #containers = new ContainersCheck();
   readonly #slots = new SlotsCheck();
+  readonly #healthy = new HealthyCheck();
   readonly #waiting = new WaitingCheck();
   readonly #surplus = new SurplusCheck();
   readonly #consensus = new ConsensusCheck();
@@ -65,6 +67,7 @@ export class Checks {
     for (const what of stopsWithoutAddress(changes, view)) this.add("an update waits for addresses", what);
     for (const what of runViolations(changes, view))
       this.add("every due run starts exactly once or is recorded as missed", what);
+    for (const what of this.#healthy.written(changes, view)) this.add("healthy tasks stay", what);
     for (const what of unjustifiedStops(changes, view)) this.add("nothing is stopped without a reason", what);
   }
 

@@ -76,6 +76,7 @@ const owners: Readonly<
       restart: [...orchestrators, "control"],
       stopReason: orchestrators,
       outage: orchestrators,
+      isCanary: ["orchestrator"],
       wait: ["allocator", "scheduler"],
       assignedGeneric: ["scheduler"],
       networkIds: ["allocator"],
@@ -226,15 +227,24 @@ function serviceTransitions(part: string, row: Service, previous: Service): read
   const isRollback = row.updateStatus?.state === UpdateState.ROLLBACK_STARTED;
   // A rollback that has no task to replace ends in the transaction that starts it.
   const isRolledBack =
-    previous.updateStatus?.state === UpdateState.UPDATING && row.updateStatus?.state === UpdateState.ROLLBACK_COMPLETED;
+    (previous.updateStatus?.state === UpdateState.UPDATING || previous.updateStatus?.canary !== undefined) &&
+    row.updateStatus?.state === UpdateState.ROLLBACK_COMPLETED;
   if (part === "orchestrator" && isSpecChanged && !isRollback && !isRolledBack) {
     return ["orchestrator changed a service's spec outside an automatic rollback"];
   }
   const isStatusChanged = !deepEqual(row.updateStatus, previous.updateStatus);
-  if (part === "control" && isStatusChanged && !(isSpecChanged && (row.updateStatus === undefined || isRollback))) {
+  const isNewRollout = isSpecChanged && (row.updateStatus === undefined || isRollback || row.updateStatus.canary);
+  if (part === "control" && isStatusChanged && !isNewRollout && !isSteered(row, previous)) {
     return ["control wrote an update status that is the updater's"];
   }
   return [];
+}
+
+/** `service promote`, `pause` or `resume`. */
+function isSteered({ updateStatus: now }: Service, { updateStatus: before }: Service): boolean {
+  const wasPaused = before?.state === UpdateState.PAUSED || before?.state === UpdateState.ROLLBACK_PAUSED;
+  const runs = now?.state === UpdateState.UPDATING || now?.state === UpdateState.ROLLBACK_STARTED;
+  return now?.isPausedByUser === true || (runs && (wasPaused || (before?.canary !== undefined && !now.canary)));
 }
 
 function observedState(task: Task): TaskState {

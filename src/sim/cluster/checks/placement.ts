@@ -60,7 +60,8 @@ function problems(task: Task, view: View): readonly string[] {
   // A replacement that is held back may get the node of its stranded task in the moment of that node's return.
   // It may also get the node of the task that stops for it now that it has its addresses. SlotsCheck sees that the two
   // never run together.
-  const isHeld = task.desiredState === TaskState.READY;
+  // A canary may join the task that it is to replace.
+  const isHeld = task.desiredState === TaskState.READY || task.isCanary;
   const givesWay = (each: Task): boolean => isStranded(each) || each.id === task.restart?.replaces;
   const count = same.filter((each) => !(isHeld && each.slot === task.slot && givesWay(each))).length;
   if (max > 0 && count > max) wrong.push(`${count} replicas are more than ${max}`);

@@ -23,11 +23,14 @@ export interface Instant {
 export class SlotsCheck {
   /** Tasks that were on a node when it was given up. */
   readonly #onDownNode = new Set<string>();
+  /** Tasks that were canaries. Each ran beside the old task of its slot, until that task had stopped. */
+  readonly #canaries = new Set<string>();
   /** When each task was made. */
   readonly #createdAt = new Map<string, Instant>();
 
   committed(changes: readonly RowChange[], view: View, instant: Instant): void {
     for (const change of changes) {
+      if (change.table === "task" && change.row?.isCanary) this.#canaries.add(change.id);
       if (change.table === "task" && !change.previous) this.#createdAt.set(change.id, instant);
       if (change.table === "task" && !change.row) this.#createdAt.delete(change.id);
       if (change.table === "node" && change.row?.status?.state !== NodeState.READY) this.#markNodeDown(change.id, view);
@@ -56,7 +59,8 @@ export class SlotsCheck {
       if (count > max) wrong.push(`job ${serviceId} runs ${count} at once, and not ${max}`);
     }
     for (const [key, tasks] of slots) {
-      const max = Math.max(...tasks.map((task) => allowedTaskCount(task, view)));
+      const canaries = tasks.filter(({ id }) => this.#canaries.has(id)).length;
+      const max = Math.max(...tasks.map((task) => allowedTaskCount(task, view))) + Math.min(1, canaries);
       const counted = tasks.filter((task) => !this.#hasStopWaitExpired(task, tasks, instant));
       if (counted.length > max) wrong.push(`slot ${key} runs ${counted.map(({ id }) => id).join(" and ")}`);
     }

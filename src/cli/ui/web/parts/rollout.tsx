@@ -15,14 +15,15 @@ export function activeRollout({ Explanation: { Update } }: ServiceOverview): Upd
 export function Rollout({ service }: { service: ServiceOverview }) {
   const rollout = activeRollout(service);
   if (rollout === undefined) return null;
-  const { State, Message, Total, Done, Failed, Next } = rollout;
-  const health = State.endsWith("paused") ? "warning" : "busy";
+  const { State, Message, Total, Done, Failed, Canaries, Next } = rollout;
+  const health = State.endsWith("paused") && Canaries === undefined ? "warning" : "busy";
+  const title = Canaries === undefined ? updateStates[State]?.toLowerCase() : "canary update";
   return (
     <article class="card tile">
       <div class="row">
         <Mark health={health} />
         <a class="name clamp grow" href={linkTo("service", service.ID)}>
-          {service.Name}: {updateStates[State]?.toLowerCase()} (revision {service.Revision})
+          {service.Name}: {title} (revision {service.Revision})
         </a>
         <span class="muted">
           {Done} of {Total} done{Failed > 0 && `, ${Failed} failed`}

@@ -1,0 +1,46 @@
+// `skep service promote`, `pause` and `resume`: steer an update that is under way.
+import type { Service } from "../../../docker/index.js";
+import { segment } from "../../client.js";
+import { type CommandContext, oneArgument, verb } from "../../command.js";
+import { detach, quietProgress } from "../../flags/shared.js";
+import { waitOnService } from "../../progress/wait.js";
+
+export const promote = continuing("promote", "Accept the canaries of a service, and continue its update");
+export const resume = continuing("resume", "Continue a paused update or rollback");
+
+export const pause = verb({
+  name: "pause",
+  use: "SERVICE",
+  about: "Pause the update or rollback of a service",
+  args: oneArgument,
+  offers: { names: ["service"] },
+  flags: {},
+  async run({ args: [name = ""], client, world }) {
+    await send("pause", name, { client, world });
+    return undefined;
+  },
+});
+
+function continuing(action: "promote" | "resume", about: string) {
+  return verb({
+    name: action,
+    use: "[OPTIONS] SERVICE",
+    about,
+    args: oneArgument,
+    offers: { names: ["service"] },
+    flags: { detach, quiet: quietProgress },
+    async run({ flags, args: [name = ""], client, world }) {
+      const id = await send(action, name, { client, world });
+      if (flags.detach === true) return undefined;
+      return waitOnService({ id, name, quiet: flags.quiet ?? false }, { client, world });
+    },
+  });
+}
+
+/** Returns the service's id. */
+async function send(action: string, name: string, { client, world }: CommandContext): Promise<string> {
+  const { ID } = await client.get<Service>(`/services/${segment(name)}`);
+  await client.post(`/skep/v1/services/${ID}/${action}`);
+  world.stdout.write(`${name}\n`);
+  return ID;
+}

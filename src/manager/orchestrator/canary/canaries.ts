@@ -1,0 +1,140 @@
+// The updater while canaries wait (R-420 to R-423): it keeps their number, and then pauses, promotes or rolls back. It
+// touches no old task.
+
+import { millis, truncate, wallTime } from "../../../base/index.js";
+import { type Task, TaskState, UpdateState, type UpdateStatus } from "../../../gen/skep/v1/objects.js";
+import {
+  canaryCount,
+  canaryName,
+  canaryNote,
+  canaryPromoteAfter,
+  deepEqual,
+  effectiveUpdateConfig,
+  isWanted,
+  type Note,
+  newUpdateStatus,
+  stateOf,
+  statusAtMs,
+} from "../../../model/index.js";
+import { type Action, type Step, stopStep } from "../action.js";
+import { mayUpdate } from "../global/nodes.js";
+import type { Slot } from "../replicated/slots.js";
+import { freshRecord } from "../restart/policy.js";
+import { newSlotTask } from "../restart/supervise.js";
+import { isStopping, isTaskDirty, remainingMs, type ServiceContext } from "../service-context.js";
+import type { UpdateResult } from "../update/update.js";
+
+const causeMax = 400;
+
+/** `context` has the new spec. `slots`: the slots of the old tasks, in order. */
+export function decideCanaries(context: ServiceContext, status: UpdateStatus, slots: readonly Slot[]): UpdateResult {
+  if (status.cause !== undefined) return { steps: [rollBack(context, status.cause)], requeueAfterMs: undefined };
+  const canaries = slots.flatMap(({ tasks }) => tasks.filter(isWantedCanary));
+  const free = slots.filter((slot) => !slot.tasks.some(isWantedCanary) && mayUpdate(context, slot));
+  const wanted = Math.min(canaryCount.of(context.spec) ?? 0, canaries.length + free.length);
+  const current = canaries
+    .filter((task) => !isTaskDirty(context, task))
+    .sort((a, b) => Number(isRunning(b)) - Number(isRunning(a)));
+  const missing = status.isPausedByUser ? 0 : Math.max(0, wanted - canaries.length);
+  const taskSteps = [
+    ...current.slice(wanted).map(stopStep),
+    ...slotsWithRoom(context, free)
+      .slice(0, missing)
+      .map((slot) => start(context, slot)),
+  ];
+  const total = slots.filter(({ replica }) => replica.every((task) => isTaskDirty(context, task))).length;
+  const running = current.slice(0, wanted).filter(isRunning);
+  const { step, requeueAfterMs } = judge(context, { ...status, total }, wanted, running);
+  return { steps: step.length > 0 ? [...taskSteps, step] : taskSteps, requeueAfterMs };
+}
+
+const isWantedCanary = (task: Task): boolean => task.isCanary === true && isWanted(task);
+const isRunning = (task: Task): boolean => stateOf(task) === TaskState.RUNNING;
+
+/** The slots with only one container. Slots that the update will change come first. */
+function slotsWithRoom(context: ServiceContext, free: readonly Slot[]): readonly Slot[] {
+  const isDue = ({ replica }: Slot): boolean => replica.some((task) => isTaskDirty(context, task));
+  const single = free.filter(
+    ({ replica, tasks }) => replica.length === 1 && !tasks.some((task) => isStopping(context, task)),
+  );
+  return [...single.filter(isDue), ...single.filter((slot) => !isDue(slot))];
+}
+
+function start(context: ServiceContext, slot: Slot): Step {
+  const task = newSlotTask(context, slot, [], freshRecord(slot.replica[0]?.id ?? ""));
+  return [{ kind: "create", task: { ...task, isCanary: true } }];
+}
+
+interface Judgement {
+  readonly step: Step;
+  readonly requeueAfterMs: number | undefined;
+}
+
+/**
+ * The update pauses only after the canaries have run for `monitor`. A client that waits for it thus sees an early
+ * failure. The times count from the youngest canary, so a replacement begins the wait again.
+ */
+function judge(context: ServiceContext, status: UpdateStatus, wanted: number, running: readonly Task[]): Judgement {
+  const { id: serviceId, name } = context.service;
+  const canary = { wanted, running: running.length, promoteAt: undefined };
+  const write = (fields: Partial<UpdateStatus>, waiting?: Note, requeueAfterMs?: number): Judgement => ({
+    step: statusStep(context, { ...status, canary, ...fields }, waiting),
+    requeueAfterMs,
+  });
+  if (status.isPausedByUser)
+    return write({}, canaryNote("waiting", "paused", "No canary is started or promoted while the update is paused."));
+  const choice = `'skep service promote ${name}' continues the update, 'skep service rollback ${name}' ends it`;
+  if (wanted === 0) {
+    const note = canaryNote("waiting", "no-slot", "No canary can start, because no task fits the new spec's nodes.");
+    return write({ state: UpdateState.PAUSED, message: `no canary can start: ${choice}` }, note);
+  }
+  const updating = { state: UpdateState.UPDATING };
+  if (running.length < wanted) return write({ ...updating, message: "canaries are starting" });
+  const promoteAfterMs = canaryPromoteAfter.of(context.spec);
+  const waitMs = promoteAfterMs ?? effectiveUpdateConfig(context.spec, false).monitorMs;
+  const dueMs = Math.max(...running.map(statusAtMs)) + waitMs;
+  const leftMs = remainingMs(dueMs, context.nowMs, waitMs);
+  const run = `${canariesText(wanted)} ${wanted === 1 ? "runs" : "run"}`;
+  const asName = `${run} beside the old tasks, as ${canaryName(name)}.`;
+  if (promoteAfterMs === undefined) {
+    if (leftMs > 0) return write({ ...updating, message: run }, undefined, leftMs);
+    const note = canaryNote("waiting", "awaiting-promotion", `${asName} The update waits for a user.`);
+    return write({ state: UpdateState.PAUSED, message: `${run}: ${choice}` }, note);
+  }
+  const healthyFor = `after ${canaryPromoteAfter.textIn(context.spec)} without a failure`;
+  if (leftMs === 0)
+    return { step: [{ kind: "promote", serviceId, why: healthyFor, nowMs: context.nowMs }], requeueAfterMs: undefined };
+  const fields = { ...updating, message: `${run}: the update continues ${healthyFor}` };
+  const note = canaryNote("waiting", "watching", `${asName} The update continues ${healthyFor}.`);
+  return write({ ...fields, canary: { ...canary, promoteAt: wallTime(dueMs) } }, note, leftMs);
+}
+
+/** Empty if the status and the note are stored already. */
+function statusStep(context: ServiceContext, status: UpdateStatus, waiting: Note | undefined): Step {
+  const { service, now } = context;
+  if (deepEqual(status, service.updateStatus) && millis(status.startedAt) > 0) {
+    const stored = service.notes.find(({ feature, kind }) => feature === "canary" && kind === "waiting");
+    if (stored?.message === waiting?.message) return [];
+  }
+  const started = `Started ${canariesText(status.canary?.wanted ?? 0)} of revision ${service.revision}.`;
+  return [
+    { kind: "updateStatus", serviceId: service.id, status: { ...status, startedAt: status.startedAt ?? now } },
+    ...(status.startedAt ? [] : [noteAction(context, canaryNote("action", "started", started))]),
+    noteAction(context, waiting),
+  ];
+}
+
+function rollBack(context: ServiceContext, whole: string): Step {
+  const cause = truncate(whole, causeMax);
+  const status = newUpdateStatus(UpdateState.ROLLBACK_STARTED, context.now, `update rolled back: ${cause}`);
+  return [
+    { kind: "rollback", serviceId: context.service.id, status: { ...status, cause } },
+    noteAction(context, canaryNote("action", "rolled-back", `Rolled back, because ${cause}`)),
+  ];
+}
+
+function noteAction({ service, nowMs }: ServiceContext, note: Note | undefined): Action {
+  return { kind: "canaryNote", serviceId: service.id, note, nowMs };
+}
+
+const canariesText = (count: number): string => (count === 1 ? "1 canary" : `${count} canaries`);

@@ -1,0 +1,42 @@
+// The labels of canary updates.
+
+import { PublishMode, type ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { dataName, localDataOf } from "../data.js";
+import { isGlobal, replicasOf } from "../policy.js";
+import { defineLabel } from "./label.js";
+import { durationMs, wholeNumber } from "./values.js";
+
+const canariesMax = 1_000;
+
+export const canaryCount = defineLabel({
+  name: "skep.canary",
+  ...wholeNumber(1, canariesMax),
+  default: "none",
+  help: "Number of new tasks that an update starts beside the old ones before it waits",
+  modes: ["replicated", "global"],
+  check: (_, spec) => whyNotTwice(spec),
+});
+
+export const canaryPromoteAfter = defineLabel({
+  name: "skep.canary.promote-after",
+  ...durationMs("1s", "168h"),
+  default: "wait for `skep service promote`",
+  help: "Continue the update when the canaries have been healthy for this long",
+  needs: canaryCount,
+});
+
+/** A service without replicas runs nothing, so it may be scaled to 0 with any volume. */
+function whyNotTwice(spec: ServiceSpec): string | undefined {
+  const data = replicasOf(spec) === 0 ? undefined : localDataOf(spec, "", 1).find(({ isOnlyCopy }) => isOnlyCopy);
+  if (data !== undefined) {
+    return `would start a second task that writes to the ${dataName(data.id)}: remove the label and update with stop-first, or mount it read-only`;
+  }
+  const port = isGlobal(spec) ? fixedHostPortOf(spec) : undefined;
+  if (port === undefined) return undefined;
+  return `needs a second task on a node, but this global service holds the host port ${port} on each: remove the label, or publish the port in the mode ingress`;
+}
+
+export function fixedHostPortOf({ endpoint }: ServiceSpec): number | undefined {
+  return endpoint?.ports.find(({ publishMode, publishedPort }) => publishMode === PublishMode.HOST && publishedPort > 0)
+    ?.publishedPort;
+}
