@@ -60,6 +60,7 @@ describe.each([
     expect(notes()).toEqual(["action started", "warning failed"]);
     await until(25);
     expect((await skep("service explain job")).out).toContain("'skep job run job' starts a new run");
+    expect((await skep("top")).out).toMatch(/WARNING: cron, .*: Run \d failed/);
     await skep("service update --container-label-add skep.sim=exit=0 job");
     await cluster.advance(10_000);
     expect(notes()).toEqual(["action complete"]);
@@ -107,6 +108,17 @@ test("a node that joins between two runs of a global job gets no task, and a nod
   expect(cluster.tasks("job")).toHaveLength(2);
   await until(125);
   expect(row().schedule?.runs[1]).toMatchObject({ state: "complete", message: "it did not run on w1 (down)" });
+});
+
+test("more jobs than one transaction holds start in the same second, and a removed job starts nothing", async () => {
+  const { cluster, until } = await start();
+  const names = Array.from({ length: 25 }, (_, at) => `j${at}`);
+  const labels = { "skep.cron": "*/10 * * * * *" };
+  await cluster.do(Promise.all(names.map((name) => cluster.user.create({ ...jobOptions, name, labels }))));
+  await cluster.do(cluster.user.remove("job"));
+  await until(10.9);
+  expect(names.map((name) => cluster.tasks(name).length)).toEqual(names.map(() => 1));
+  expect(cluster.store.table("task").size).toBe(names.length);
 });
 
 describe("a run starts once", () => {

@@ -49,7 +49,7 @@ export interface SkepLabel<T> extends LabelDefinition<T> {
 }
 
 export function defineLabel<T>(definition: LabelDefinition<T>): SkepLabel<T> {
-  const { name, on, needs, parse } = definition;
+  const { name, on, needs } = definition;
   const textIn = (spec: ServiceSpec): string | undefined =>
     (on === "container" ? spec.task?.container : spec.annotations)?.labels[name];
   return {
@@ -59,7 +59,7 @@ export function defineLabel<T>(definition: LabelDefinition<T>): SkepLabel<T> {
     of(spec) {
       const text = textIn(spec);
       if (text === undefined || !fitsMode(definition, spec)) return undefined;
-      return needs !== undefined && needs.of(spec) === undefined ? undefined : parse(text);
+      return needs !== undefined && needs.of(spec) === undefined ? undefined : definition.parse(text);
     },
   };
 }

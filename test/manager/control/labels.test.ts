@@ -65,6 +65,22 @@ test("while an older manager remains, only the labels that it knows are accepted
   await create(labelled({}, { "skep.drain": "1s" }));
 });
 
+test("while an older manager remains, a stored schedule has no effect, and explain says so", async () => {
+  const job = (labels: Labels): ServiceSpec => ({
+    ...labelled(labels),
+    mode: { $case: "globalJob", value: {} },
+    update: undefined,
+  });
+  const id = await create(job({}));
+  await c.writer.update((tx) => putRevision(tx, id, job({ "skep.cron": "@daily" })));
+  await setLevel(2);
+  const iteration = web().jobStatus?.iteration ?? 0;
+  await update(job({ "skep.cron": "@daily" }));
+  expect([web().schedule, web().jobStatus?.iteration]).toEqual([undefined, iteration + 1]);
+  expect(explained()).toContain("The label skep.cron needs a newer Skep on every manager.");
+  await expect(c.control.jobs.run(c.request(), "web")).rejects.toThrow("needs a newer Skep on every manager");
+});
+
 test.each<[Labels, Labels, string | undefined]>([
   [{ "skep.dta": "pin" }, {}, '"skep.dta" is unknown and has no effect. Did you mean skep.data?'],
   [{ "Skep.Data": "pin" }, {}, "Did you mean skep.data?"],

@@ -23,8 +23,8 @@ import { nextStep, nextStepInMs } from "./step.js";
 const sleepMaxMs = 5_000;
 /** The wall clock was set if it moved this far against the monotonic clock. */
 const clockStepMinMs = 500;
-/** The jobs of one transaction. A row with the longest history has about 40 KB, and an entry of the log holds 1 MiB. */
-const jobsMax = 20;
+/** The jobs of one transaction. A row with the longest history has up to 80 KB, and an entry of the log holds 1 MiB. */
+const jobsMax = 10;
 
 interface Decision {
   /** Undefined: the row stays as it is. */
