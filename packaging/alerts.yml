@@ -62,6 +62,12 @@ groups:
         annotations:
           summary: "{{ $labels.service }} was rolled back. Run: skep service explain {{ $labels.service }}"
 
+      - alert: SkepJobFailed
+        expr: max without (instance, feature, kind) (skep_service_note{feature="cron",kind="warning"})
+        labels: { severity: warning }
+        annotations:
+          summary: "A run of {{ $labels.service }} did not complete. Run: skep job history {{ $labels.service }}"
+
   - name: skep-cluster
     rules:
       # Without a leader the services have no metrics, and their alerts are silent.

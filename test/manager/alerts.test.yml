@@ -32,6 +32,20 @@ tests:
       - eval_time: 9m
         alertname: SkepServiceDegraded
 
+  - name: a failed run of a job alerts, and a pause does not
+    interval: 1m
+    input_series:
+      - series: 'skep_service_note{instance="m1",service="backup",feature="cron",kind="warning",reason="failed"}'
+        values: 1x5
+      - series: 'skep_service_note{instance="m1",service="report",feature="cron",kind="waiting",reason="paused"}'
+        values: 1x5
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: SkepJobFailed
+        exp_alerts:
+          - exp_labels: { service: backup, reason: failed, severity: warning }
+            exp_annotations: { summary: "A run of backup did not complete. Run: skep job history backup" }
+
   - name: missing tasks count only after the update
     interval: 1m
     input_series:
