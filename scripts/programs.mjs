@@ -29,6 +29,7 @@ export const programs = {
   "docker-compose-2": { conda: "docker-compose=2", file: "docker-compose" },
   "docker-registry": { debian: "docker-registry", units: ["docker-registry.service"] },
   dockerd: { debian: "docker.io", units: ["docker.service", "docker.socket"] },
+  "dpkg-deb": { debian: "dpkg" },
   etcd: { debian: "etcd-server", units: ["etcd.service"] },
   etcdctl: { debian: "etcd-client" },
   firewalld: { debian: "firewalld", units: ["firewalld.service"] },
@@ -48,6 +49,7 @@ export const programs = {
   nginx: { debian: "nginx", units: ["nginx.service"] },
   nsenter: { debian: "util-linux" },
   openssl: { debian: "openssl" },
+  perl: { debian: "perl-base" },
   // `initdb`, `psql` and `pgbench` are in the same folder.
   postgres: {
     debian: "postgresql",

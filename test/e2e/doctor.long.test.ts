@@ -11,7 +11,7 @@ import { onRealHosts } from "./support/on-real-hosts.js";
 import { type Laptop, startSsh } from "./support/sshd.js";
 import { join as joinSwarm, setHeartbeat } from "./support/swarm.js";
 
-onRealHosts(...needs(["ssh", "sshd", "ufw", "libfaketime"], "skep doctor"), () => {
+onRealHosts(...needs(["ssh", "sshd", "perl", "ufw", "libfaketime"], "skep doctor"), () => {
   let hosts: Hosts;
   let laptop: Laptop;
   let [h1, h2, h3] = [] as unknown as [Host, Host, Host];

@@ -8,7 +8,7 @@ import { type Hosts, startHosts, web } from "./support/index.js";
 import { onRealHosts } from "./support/on-real-hosts.js";
 import { testDeb, testRelease } from "./support/tarball.js";
 
-onRealHosts(...needs(["systemd", "tar"], "a host without Node"), () => {
+onRealHosts(...needs(["systemd", "dpkg-deb", "tar"], "a host without Node"), () => {
   let hosts: Hosts;
   let bare: readonly BareHost[];
   let [deb, tarball] = ["", ""];

@@ -12,7 +12,7 @@ import { testDeb } from "./support/tarball.js";
 
 const quickStart = /^## Quick start$(.+?)^## /ms.exec(readFileSync("README.md", "utf8"))?.[1] ?? "";
 
-onRealHosts(...needs(["systemd"], "the README's quick start"), () => {
+onRealHosts(...needs(["systemd", "dpkg-deb"], "the README's quick start"), () => {
   test("works as written", { timeout: 600_000 }, async () => {
     const { deb } = await testDeb();
     await using hosts = await startHosts(3, { images: [] });
