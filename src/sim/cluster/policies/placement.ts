@@ -2,10 +2,12 @@
 
 import type { SeededRandom } from "../../random.js";
 import { requiredLabels } from "../checks/affinity.js";
+import type { SimCluster } from "../cluster.js";
 import { zoneLabel } from "../service-options.js";
 import type { Policy } from "./policy.js";
 
 const required: readonly string[] = Object.values(requiredLabels);
+const packLabel = "skep.placement";
 const automatic = { "skep.rebalance": "auto", "skep.rebalance.after": "1s" };
 
 export const placement: Policy = {
@@ -16,13 +18,24 @@ export const placement: Policy = {
     const labels = {
       ...service.labels,
       ...(service.mode === "replicated" && random.chance(0.5) && automatic),
-      ...(random.chance(0.1) && { "skep.placement": "pack" }),
+      ...(random.chance(0.4) && { [packLabel]: "pack" }),
       ...(random.chance(0.4) && drawRule([...model.services.keys(), service.name, next], random)),
     };
     return { ...service, labels };
   },
 
   workload: {
+    // A packed service is as uneven as a service can be, so many moves follow.
+    unpack: [
+      8,
+      (cluster, model, random) => {
+        const [name, wanted] = model.pickIdle(random, packLabel);
+        if (wanted === undefined) return undefined;
+        const asks = wanted.options.labels?.["skep.rebalance"] === undefined;
+        const unpacked = removeLabels(cluster, name, [packLabel]);
+        return model.markBusy(name, asks ? unpacked.then(() => cluster.user.rebalance(name)) : unpacked);
+      },
+    ],
     rebalance: [
       3,
       (cluster, model, random) => {
@@ -36,14 +49,17 @@ export const placement: Policy = {
   async settle(cluster, model) {
     for (const [name, { options }] of model.services) {
       if (!required.some((label) => options.labels?.[label] !== undefined)) continue;
-      const request = cluster.user.update(name, (spec) => {
-        const kept = Object.entries(spec.annotations?.labels ?? {}).filter(([label]) => !required.includes(label));
-        return { ...spec, annotations: { name, labels: Object.fromEntries(kept) } };
-      });
-      await cluster.do(request);
+      await cluster.do(removeLabels(cluster, name, required));
     }
   },
 };
+
+function removeLabels({ user }: SimCluster, name: string, labels: readonly string[]): Promise<void> {
+  return user.update(name, (spec) => {
+    const kept = Object.entries(spec.annotations?.labels ?? {}).filter(([label]) => !labels.includes(label));
+    return { ...spec, annotations: { name, labels: Object.fromEntries(kept) } };
+  });
+}
 
 function drawRule(names: readonly string[], random: SeededRandom): Record<string, string> {
   const label = `${random.pick(required)}${random.chance(0.35) ? ".preferred" : ""}`;
