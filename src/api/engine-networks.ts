@@ -42,7 +42,7 @@ export interface PruneReport {
 /** An engine in a Docker swarm is left out, because it would also remove the unused networks of that swarm. */
 export async function pruneEngine(call: Call, query: string): Promise<EngineResult<PruneReport>> {
   const all = await fetchFromEngine<readonly Network[]>(call, "GET", "/networks", "");
-  if ("found" in all && all.found.some(isOfDockerSwarm)) return { found: { NetworksDeleted: null } };
+  if ("found" in all && all.found.some(({ Scope }) => Scope === "swarm")) return { found: { NetworksDeleted: null } };
   return fetchFromEngine(call, "POST", "/networks/prune", query, pruneTimeoutMs);
 }
 

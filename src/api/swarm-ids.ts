@@ -1,6 +1,6 @@
 // Reads the swarm's id and name of a network from the engine's side of that network. Pure.
 
-import type { Network } from "../docker/index.js";
+import { type Network, standInLabel } from "../docker/index.js";
 import { nodeLocalLabel } from "../model/index.js";
 
 /** The label that the worker puts on the bridge of an overlay network; its value is that network's id. */
@@ -21,7 +21,10 @@ export function withoutIdSuffix(name: string, id: string): string {
   return name.endsWith(`.${id}`) ? name.slice(0, -id.length - 1) : name;
 }
 
-/** During a move the engine also has the networks of Docker's swarm, under the same names. Skep does not show them. */
-export function isOfDockerSwarm({ Scope }: Network): boolean {
-  return Scope === "swarm";
+/**
+ * During a move the engine also has the networks of Docker's swarm, and afterwards their stand-ins. They have the names
+ * of Skep's networks, so Skep does not show them.
+ */
+export function isOfDockerSwarm({ Scope, Labels }: Network): boolean {
+  return Scope === "swarm" || Labels?.[standInLabel] !== undefined;
 }

@@ -72,6 +72,9 @@ export interface MoveJournalEntry<Value = unknown> {
   readonly Value: Value;
 }
 
+/** Marks a network of an engine that only keeps the name of a network of Docker's swarm. */
+export const standInLabel = "skep.stand-in";
+
 const parkedConstraint = "node.id==moved-to-skep";
 const parkedLabel = "skep-parked";
 
