@@ -54,7 +54,7 @@ describe.each([
   });
 
   test("records the exit code of a failed run, and warns until a run completes", async () => {
-    const { cluster, until, row, notes, skep } = await start({}, { mode, sim: "exit=3@1s", restart: "NONE" });
+    const { until, row, notes, skep } = await start({}, { mode, sim: "exit=3@1s", restart: "NONE" });
     await until(20.5);
     expect(row().schedule?.runs).toMatchObject([{ state: "failed", exitCode: 3 }, { state: "running" }]);
     expect(notes()).toEqual(["action started", "warning failed"]);
@@ -62,7 +62,7 @@ describe.each([
     expect((await skep("service explain job")).out).toContain("'skep job run job' starts a new run");
     expect((await skep("top")).out).toMatch(/WARNING: cron, .*: Run \d failed/);
     await skep("service update --container-label-add skep.sim=exit=0 job");
-    await cluster.advance(10_000);
+    await until(55);
     expect(notes()).toEqual(["action complete"]);
   });
 
