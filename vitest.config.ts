@@ -19,11 +19,11 @@ const simulation = [
 ];
 
 /** These tests on real hosts build dist/ again or measure short times, so nothing runs beside them. */
-const alone = ["test/e2e/{demo,failover,hosts,pack,systemd,ui}.test.ts"];
+const alone = ["test/e2e/{demo,failover,hosts,pack,systemd}.test.ts"];
 
 /** Only `npm run test:long` runs these tests on real hosts. */
 const long = ["test/e2e/**/*.long.test.ts"];
-const longAlone = ["test/e2e/{compose,demo,passthrough}.long.test.ts"];
+const longAlone = ["test/e2e/{compose,demo,passthrough,ui}.long.test.ts"];
 
 const onHosts = { testTimeout: 180_000, hookTimeout: 180_000 };
 const sideBySide = { ...onHosts, maxWorkers: 2, sequence: { groupOrder: 1 } };
