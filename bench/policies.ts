@@ -43,6 +43,10 @@ const kinds: Readonly<Record<string, Kind>> = {
       "skep.cron.timezone": timeZones[number % timeZones.length] ?? "",
     }),
   },
+  autoscaled: {
+    spec: { TaskTemplate: { ContainerSpec: { Image: "web", Labels: { "skep.sim": "use=0.5,64m" } } } },
+    labels: () => ({ "skep.autoscale.max": "10", "skep.autoscale.cpu": "70%" }),
+  },
 };
 
 if (process.argv[2] === workerRole) runWorkerProcess();
