@@ -16,6 +16,8 @@ export interface CommandOptions {
 }
 
 const commandMaxMs = 30 * 60_000;
+/** A leader answers a repeated request id from memory, so two APIs of one cluster must not count alike. */
+let count = 0;
 
 export function commandLineOf(cluster: SimCluster, { isOlderLeader = false } = {}) {
   const { clock } = cluster;
@@ -43,8 +45,7 @@ export function commandLineOf(cluster: SimCluster, { isOlderLeader = false } = {
   };
 }
 
-function transportOf(cluster: SimCluster, isOlderLeader: boolean): HttpTransport {
-  let count = 0;
+export function transportOf(cluster: SimCluster, isOlderLeader: boolean): HttpTransport {
   const newId = () => `request${++count}`;
   const absent = () => Promise.reject(new SwarmError("Unavailable", "not in this test"));
   const api = new Api(
@@ -54,6 +55,7 @@ function transportOf(cluster: SimCluster, isOlderLeader: boolean): HttpTransport
         control: () => cluster.leading?.control,
         volumes: () => cluster.leading?.dispatcher.volumes,
         logs: () => cluster.leading?.logs,
+        moves: () => cluster.leading?.mover,
       }),
       engine: { address: "none", fetch: absent },
       clock: cluster.clock,

@@ -22,7 +22,7 @@ export async function checkMove(hosts: MoveHosts, flags: Choices & InstallFlags,
 }
 
 /** The survey has reported the hosts that are out of reach. */
-async function installFindings(
+export async function installFindings(
   { nodes }: MovePlan,
   hosts: MoveHosts,
   flags: InstallFlags,

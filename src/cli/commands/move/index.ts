@@ -1,9 +1,12 @@
 // `skep move …`: a running Docker swarm becomes a Skep swarm on the same engines, one group of services at a time.
 import type { Noun } from "../../command.js";
+import { back } from "./back.js";
 import { check } from "./check.js";
+import { start } from "./start.js";
+import { status } from "./status.js";
 
 export const move: Noun = {
   name: "move",
   about: "Move in from a Docker swarm",
-  verbs: [check],
+  verbs: [back, check, start, status],
 };

@@ -1,5 +1,8 @@
 // The journal of a move. It lives in Skep's store, and each record is written before Docker is changed.
-import type { NodeAvailability } from "../../../docker/index.js";
+import type { MoveJournalEntry, NodeAvailability, ServiceSpec } from "../../../docker/index.js";
+import type { Client } from "../../client.js";
+import { CliError } from "../../errors.js";
+import { mapAtMost } from "../../parallel.js";
 import type { Group, PlannedService } from "./plan.js";
 
 export interface Journal {
@@ -11,6 +14,8 @@ export interface SwarmRecord {
   /** The id of Docker's swarm. */
   readonly dockerId: string;
   readonly nodes: readonly NodeRecord[];
+  /** The move has paused or drained nodes in Docker. */
+  readonly hasChangedNodes?: boolean;
 }
 
 export interface NodeRecord {
@@ -18,7 +23,7 @@ export interface NodeRecord {
   readonly skepId: string;
   readonly hostname: string;
   readonly address: string;
-  /** The availability in Docker before the move. */
+  /** The availability in Docker before the move changed it. */
   readonly availability: NodeAvailability;
 }
 
@@ -27,5 +32,75 @@ export type GroupState = "docker" | "moving" | "skep" | "returning";
 
 export interface GroupRecord extends Group {
   readonly state: GroupState;
-  readonly services: readonly PlannedService[];
+  /** Empty until the group moves for the first time. */
+  readonly services: readonly ServiceRecord[];
+}
+
+export interface ServiceRecord extends PlannedService {
+  /** The number of tasks that ran in Docker before the move. */
+  readonly running: number;
+  /** The spec that Skep showed when the group had moved. */
+  readonly skepSpec?: ServiceSpec;
+}
+
+const path = "/skep/v1/move/journal";
+const writesAtOnce = 8;
+
+/** Undefined: no move has got as far as a cluster. */
+export async function readJournal(skep: Client): Promise<Journal | undefined> {
+  const entries = new Map((await skep.get<MoveJournalEntry[]>(path)).map(({ Key, Value }) => [Key, Value]));
+  const swarm = entries.get("swarm") as SwarmRecord | undefined;
+  const groups = [...entries]
+    .flatMap(([key, value]) => (key.startsWith("group.") ? [value as Omit<GroupRecord, "services">] : []))
+    .map((group) => ({
+      ...group,
+      services: group.serviceIds.flatMap((id) => (entries.get(`service.${id}`) as ServiceRecord | undefined) ?? []),
+    }));
+  return swarm && { swarm, groups: groups.sort((a, b) => (a.name < b.name ? -1 : 1)) };
+}
+
+/** Writes the journal for one command. A later command takes over, so a killed command never blocks the next one. */
+export class JournalWriter {
+  readonly #skep: Client;
+  readonly #version: number;
+
+  private constructor(skep: Client, version: number) {
+    this.#skep = skep;
+    this.#version = version;
+  }
+
+  static async takeOver(skep: Client, command: string): Promise<JournalWriter> {
+    const { Version } = await skep.post<{ Version: number }>(`${path}/command`, { body: { command } });
+    return new JournalWriter(skep, Version);
+  }
+
+  /** @throws TakenOver */
+  async check(): Promise<void> {
+    const [entry] = await this.#skep.get<MoveJournalEntry[]>(path, { query: { key: "command" } });
+    if (entry?.Version !== this.#version) throw new TakenOver("another skep move command has taken over");
+  }
+
+  async putSwarm(swarm: SwarmRecord): Promise<void> {
+    await this.#skep.post(`${path}/swarm`, { body: swarm });
+  }
+
+  async putServices(services: readonly ServiceRecord[]): Promise<void> {
+    await mapAtMost(services, writesAtOnce, (body) => this.#skep.post(`${path}/service.${body.id}`, { body }));
+  }
+
+  /** The services have entries of their own, because the size of an entry is bounded. */
+  async putGroup({ services: _, ...body }: GroupRecord): Promise<void> {
+    await this.#skep.post(`${path}/${keyOf(body)}`, { body });
+  }
+
+  async deleteGroup(group: Group): Promise<void> {
+    await this.#skep.delete(`${path}/${keyOf(group)}`);
+  }
+}
+
+export class TakenOver extends CliError {}
+
+/** A group's name can be any text. No two groups have the same service or network. */
+export function keyOf({ serviceIds, networkIds }: Group): string {
+  return `group.${serviceIds[0] ?? networkIds[0]}`;
 }

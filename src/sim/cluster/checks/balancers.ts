@@ -3,7 +3,7 @@
 // container crashed, and that counts as a break for this host.
 
 import { append } from "../../../base/index.js";
-import type { Service } from "../../../gen/skep/v1/objects.js";
+import { ImportedPorts, type Service } from "../../../gen/skep/v1/objects.js";
 import type { RowChange, View } from "../../../store/index.js";
 import type { BalancerRules } from "../../../worker/index.js";
 import { wasDown } from "../containers.js";
@@ -68,12 +68,16 @@ export class BalancersCheck {
 }
 
 /** Each frontend of the service, with each address of its serving tasks. */
-function* backendsOf(view: View, { id, endpoint }: Service): Iterable<readonly [frontend: string, ip: string]> {
+function* backendsOf(
+  view: View,
+  { id, endpoint, imported }: Service,
+): Iterable<readonly [frontend: string, ip: string]> {
   const addresses = view.table("address");
   for (const address of addresses.by("owner", id)) {
     if (address.endedAt) continue;
     const { spec, allocation } = view.table("network").get(address.networkId) ?? {};
-    const ports = endpoint?.ports.map(({ publishedPort }) => `tcp/${publishedPort}`) ?? [];
+    const published = imported?.ports === ImportedPorts.HELD ? [] : (endpoint?.ports ?? []);
+    const ports = published.map(({ publishedPort }) => `tcp/${publishedPort}`);
     const frontends = spec?.ingress ? ports : [`ip/${allocation?.vni}/${ipOf(address)}`];
     const tasks = [...view.table("task").by("service", id)].filter(
       (task) => task.networkIds.includes(address.networkId) && serves(view, task),

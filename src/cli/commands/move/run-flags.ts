@@ -1,0 +1,27 @@
+// The flags that `move start` and `move back` share.
+import { CliError } from "../../errors.js";
+import { toggle, uint } from "../../flags/basic.js";
+import type { FlagValues } from "../../flags/flag.js";
+import { positiveDuration } from "../../flags/quantities.js";
+import { hostFlags } from "./connect.js";
+
+export const groupsAtOnce = 32;
+const stepTimeoutMs = 120_000;
+
+export const runFlags = {
+  ...hostFlags,
+  parallelism: uint("Maximum number of groups that move at the same time", { shown: `${groupsAtOnce}` }),
+  timeout: positiveDuration("Time that a group gets for each step, such as becoming healthy", { shown: "2m0s" }),
+  yes: toggle("Do not ask for confirmation", { short: "y" }),
+};
+
+export type RunFlags = FlagValues<typeof runFlags>;
+
+export function checkRunFlags({ parallelism, timeout }: RunFlags): void {
+  if (parallelism === 0) throw new CliError("--parallelism must be at least 1");
+  if (timeout !== undefined && timeout < 1e9) throw new CliError("--timeout must be at least 1s");
+}
+
+export function timeoutMsOf({ timeout }: RunFlags): number {
+  return timeout === undefined ? stepTimeoutMs : timeout / 1e6;
+}

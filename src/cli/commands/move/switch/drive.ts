@@ -1,0 +1,183 @@
+// Takes one group into Skep or back: looks at both swarms, asks for the next step, and carries it out.
+import { getOrInsert, messageOf } from "../../../../base/index.js";
+import { differences, isParked, type Service, type Task } from "../../../../docker/index.js";
+import { filtersParam } from "../../../client.js";
+import { CliError, ignoreCliError } from "../../../errors.js";
+import { isTemporary, pollMs } from "../../../progress/wait.js";
+import { humanDuration, parseTimeMs } from "../../../words.js";
+import { type GroupRecord, TakenOver } from "../journal.js";
+import { nextStepBack } from "./backward.js";
+import { isReturning } from "./docker-specs.js";
+import { Downtime } from "./downtime.js";
+import { nextStepForward } from "./forward.js";
+import { recordSkepHomes } from "./homes.js";
+import type { Move } from "./move.js";
+import { Observer } from "./observer.js";
+import { type Importer, perform } from "./perform.js";
+import type { MoveProgress } from "./progress.js";
+import type { Action, ServiceView, Step, Wait } from "./steps.js";
+
+type Direction = "forward" | "back";
+
+export interface DriveParts {
+  readonly progress: MoveProgress;
+  readonly importer: Importer;
+  /** The limit of each wait. A service's start period and stop grace period come on top. */
+  readonly timeoutMs: number;
+}
+
+/** A shorter limit would not outlast an election. */
+const outageMinMs = 30_000;
+
+export class Driver {
+  readonly #move: Move;
+  readonly #parts: DriveParts;
+  readonly #observer: Observer;
+
+  constructor(move: Move, parts: DriveParts) {
+    this.#move = move;
+    this.#parts = parts;
+    this.#observer = new Observer(move);
+  }
+
+  /** Whether the group now runs in Skep. Otherwise it has gone back, or the progress says where it is stuck. */
+  async forward(group: GroupRecord): Promise<boolean> {
+    const { journal } = this.#move;
+    const { progress } = this.#parts;
+    await journal.putGroup({ ...group, state: "moving" });
+    const downtime = new Downtime("forward");
+    const failure = await this.#follow(group, "forward", downtime);
+    if (failure !== undefined) {
+      progress.problem(group.name, `did not move: ${failure}`);
+      await this.back(group, downtime);
+      return false;
+    }
+    await this.#recordSkepSpecs(group);
+    await journal.putGroup({ ...group, state: "skep" });
+    progress.done(group.name, `moved${downtime.text()}`);
+    return true;
+  }
+
+  /** Whether the group now runs in Docker. */
+  async back(given: GroupRecord, earlier?: Downtime): Promise<boolean> {
+    const { journal } = this.#move;
+    const { progress } = this.#parts;
+    const group = given.state === "returning" ? given : await recordSkepHomes(this.#move, given);
+    await journal.putGroup({ ...group, state: "returning" });
+    const downtime = new Downtime("back", earlier);
+    const failure = await this.#follow(group, "back", downtime);
+    if (failure !== undefined) {
+      progress.problem(group.name, `is not back in Docker yet: ${failure}`);
+      return false;
+    }
+    await journal.putGroup({ ...group, state: "docker" });
+    progress.done(group.name, `is back in Docker${downtime.text()}`);
+    return true;
+  }
+
+  /** Returns why the group did not arrive. */
+  async #follow(group: GroupRecord, direction: Direction, downtime: Downtime): Promise<string | undefined> {
+    const { world } = this.#move;
+    const { progress, importer, timeoutMs } = this.#parts;
+    const done = new Set<string>();
+    const firstSeenMs = new Map<string, number>();
+    const facts = { stopsFirst: group.stopsFirst, hasContainers: group.containers.length > 0, done };
+    let [last, sinceMs] = ["", world.monotonic()];
+    for (let failingSinceMs: number | undefined; ; ) {
+      try {
+        const view = { ...facts, services: await this.#observer.look(group) };
+        const step = direction === "forward" ? nextStepForward(view) : nextStepBack(view);
+        const nowMs = world.monotonic();
+        const isRepeated = last === nameOf(step);
+        if (!isRepeated) [last, sinceMs] = [nameOf(step), nowMs];
+        downtime.see(view, step, nowMs);
+        if (step.kind === "end") return undefined;
+        if (step.kind === "fail") return step.why;
+        if (step.kind !== "wait") {
+          if (nowMs - sinceMs > Math.max(timeoutMs, outageMinMs)) return `the step "${step.kind}" has no effect`;
+          this.#warnOfRevived(group, step, direction);
+          await perform(step, group, this.#move, importer);
+          for (const key of keysOf(step)) done.add(key);
+        } else if (step.endsAfterMs !== undefined && nowMs - sinceMs >= step.endsAfterMs) {
+          done.add(step.key);
+        } else if (
+          step.endsAfterMs === undefined &&
+          nowMs - getOrInsert(firstSeenMs, step.key, () => nowMs) > this.#limitOf(step)
+        ) {
+          return await this.#explain(step, direction);
+        } else {
+          progress.step(group.name, step.text);
+          await world.sleep(pollMs);
+        }
+        failingSinceMs = undefined;
+      } catch (error) {
+        if (error instanceof TakenOver || !(error instanceof CliError)) throw error;
+        failingSinceMs ??= world.monotonic();
+        if (!isTemporary(error) || world.monotonic() - failingSinceMs > outageMinMs) return messageOf(error);
+        await world.sleep(pollMs);
+      }
+    }
+  }
+
+  #limitOf({ services }: Wait): number {
+    const extraNs = services.map(({ record }) => {
+      const { Healthcheck, StopGracePeriod } = record.spec.TaskTemplate.ContainerSpec ?? {};
+      return Math.max(Healthcheck?.StartPeriod ?? 0, StopGracePeriod ?? 0);
+    });
+    return this.#parts.timeoutMs + Math.max(0, ...extraNs) / 1e6;
+  }
+
+  #warnOfRevived({ name }: GroupRecord, step: Action, direction: Direction): void {
+    if (step.kind !== "park") return;
+    for (const service of step.services.filter((each) => direction === "back" || isRevived(each)))
+      this.#parts.progress.problem(name, revivedText(service.record.name));
+  }
+
+  /** Adds the newest error of the first service that is late. */
+  async #explain(step: Wait, direction: Direction): Promise<string> {
+    const [late] = step.services;
+    const isInSkep = (direction === "forward") !== step.key.startsWith("stop");
+    const client = isInSkep ? this.#move.skep : this.#move.hosts.first.engine;
+    const query = { filters: filtersParam({ service: [late?.record.name ?? ""] }) };
+    const tasks = (await client.get<Task[]>("/tasks", { query }).catch(ignoreCliError)) ?? [];
+    const newestFirst = tasks.sort((a, b) => parseTimeMs(b.UpdatedAt) - parseTimeMs(a.UpdatedAt));
+    const why = [...newestFirst.map(({ Status }) => Status.Err), ...newestFirst.map(({ Wait }) => Wait?.Reason)].find(
+      Boolean,
+    );
+    const limit = humanDuration(this.#limitOf(step)).toLowerCase();
+    return `${step.text} took more than ${limit}${why ? ` (${why})` : ""}`;
+  }
+
+  /** `back` compares these specs with the later ones. */
+  async #recordSkepSpecs({ services }: GroupRecord): Promise<void> {
+    const { skep, journal } = this.#move;
+    const filters = services.length > 20 ? undefined : filtersParam({ name: services.map(({ name }) => name) });
+    const specs = new Map(
+      (await skep.get<Service[]>("/services", { query: { filters } })).map(({ Spec }) => [Spec.Name, Spec]),
+    );
+    await journal.putServices(
+      services.flatMap((record) => {
+        const skepSpec = specs.get(record.name);
+        return skepSpec ? { ...record, skepSpec } : [];
+      }),
+    );
+  }
+}
+
+export function revivedText(name: string): string {
+  return `somebody changed ${name} in Docker, and it is parked again. That change is lost. Stop deploying to Docker's swarm`;
+}
+
+/** Somebody has replaced a parked spec, and it was not `move back`. */
+function isRevived({ docker, record }: ServiceView): boolean {
+  if (docker?.PreviousSpec === undefined || !isParked(docker.PreviousSpec)) return false;
+  return !isParked(docker.Spec) && !isReturning(docker.Spec) && differences(record.spec, docker.Spec).length > 0;
+}
+
+function nameOf(step: Step): string {
+  return step.kind === "wait" ? `wait ${step.key}` : step.kind;
+}
+
+function keysOf(action: Action): readonly string[] {
+  return action.kind === "signal" ? action.tasks.map(({ ID }) => ID) : action.key === undefined ? [] : [action.key];
+}

@@ -1,0 +1,127 @@
+// The next step of a group on its way into Skep. It follows from what both swarms show, so any command can resume. Pure.
+import { differences, isParked } from "../../../../docker/index.js";
+import { isReturning } from "./docker-specs.js";
+import {
+  firstOpen,
+  forAny,
+  type GroupView,
+  hasPorts,
+  headStartMs,
+  isParkedInDocker,
+  needsParking,
+  partsOf,
+  type ServiceView,
+  type Step,
+  stableMs,
+  stopInDocker,
+  switchAll,
+  wait,
+} from "./steps.js";
+
+export function nextStepForward(view: GroupView): Step {
+  const { singles, twice } = partsOf(view);
+  const isSwitched = view.services.some(
+    (service) => service.skep && (service.skep.Ports !== "held" || (!service.skep.Held && !twice.includes(service))),
+  );
+  return (
+    (isSwitched ? undefined : (refuseChanges(view) ?? prepare(view))) ??
+    forAny(singles.filter(needsParking), (services): Step => ({ kind: "park", services })) ??
+    stopInDocker(view, singles) ??
+    takeOver(view) ??
+    verify(view) ??
+    leaveDocker(view) ?? { kind: "end" }
+  );
+}
+
+/** Skep has the spec from the journal. After a deploy to Docker, the move would bring an old version back. */
+function refuseChanges({ services }: GroupView): Step | undefined {
+  for (const { record, docker } of services) {
+    if (docker === undefined) return { kind: "fail", why: `${record.name} was removed in Docker during the move` };
+    if (isParked(docker.Spec) || isReturning(docker.Spec) || differences(record.spec, docker.Spec).length === 0)
+      continue;
+    return { kind: "fail", why: `${record.name} was changed in Docker during the move` };
+  }
+  return undefined;
+}
+
+/** Everything that costs the users of the group nothing. */
+function prepare(view: GroupView): Step | undefined {
+  if (view.stopsFirst) return undefined;
+  const { singles, twice } = partsOf(view);
+  const unprepared = view.services.filter(
+    ({ record, skep }) => (skep?.Prepared ?? 0) + (skep?.Running ?? 0) < record.running && skep?.Held,
+  );
+  const step = importMissing(view) ?? forAny(unprepared, (some) => wait("prepare", some, "preparing % in Skep"));
+  // A parked single service is down, so nothing else is worth waiting for.
+  if (step !== undefined || singles.some(isParkedInDocker)) return step;
+  const limitMs = singles.length > 0 ? headStartMs : undefined;
+  const start = (key: string, wave: readonly ServiceView[]): Step | undefined =>
+    firstOpen(
+      view,
+      forAny(wave.filter(isHeld), (some) => switchAll(some, () => ({ Held: false }))),
+      forAny(wave.filter(isUnhealthy), (some) => wait(key, some, "starting % in Skep", limitMs)),
+    );
+  // Proxies start last. They look for their backends when they start, and Traefik looks again only after 15 s.
+  return (
+    start(
+      "start backends",
+      twice.filter((service) => !hasPorts(service)),
+    ) ??
+    start("start proxies", twice.filter(hasPorts)) ??
+    firstOpen(
+      view,
+      singles.length === 0 && twice.some(hasPorts) && wait("stable", twice, "watching % in Skep", stableMs),
+    )
+  );
+}
+
+function importMissing({ services }: GroupView): Step | undefined {
+  const missing = services.filter(({ skep }) => skep === undefined);
+  return forAny(missing, (some): Step => ({ kind: "import", services: some }));
+}
+
+/** Docker's single services have stopped. Skep's rules take new connections, while Docker still has the sockets. */
+function takeOver(view: GroupView): Step | undefined {
+  const waiting = view.services.filter(({ skep }) => skep?.Held || skep?.Ports === "held");
+  return firstOpen(
+    view,
+    view.hasContainers && { kind: "disconnect", side: "docker", key: "disconnect" },
+    importMissing(view),
+    forAny(waiting, (some) => switchAll(some, () => ({ Held: false, Ports: "rules" }))),
+    view.hasContainers && { kind: "connect", side: "skep", key: "connect" },
+  );
+}
+
+function verify(view: GroupView): Step | undefined {
+  const unhealthy = view.services.filter(isUnhealthy);
+  const upSingles = partsOf(view).singles.filter((service) => !isUnhealthy(service)).length;
+  if (unhealthy.length === 0) return firstOpen(view, wait("verify", view.services, "watching % in Skep", stableMs));
+  return firstOpen(
+    view,
+    // A service may have failed for lack of its database. Each database that comes up ends the restart delays.
+    upSingles > 0 && { ...switchAll(unhealthy, () => ({ Retry: true })), key: `retry ${upSingles}` },
+    wait("start", unhealthy, "starting % in Skep"),
+  );
+}
+
+/** The second write of a parked spec makes it the target of `docker service rollback`, too. */
+function leaveDocker(view: GroupView): Step | undefined {
+  const { singles, twice } = partsOf(view);
+  const unparked = [...singles, ...twice].filter(
+    ({ docker }) => docker && !(isParked(docker.Spec) && docker.PreviousSpec && isParked(docker.PreviousSpec)),
+  );
+  const unopened = view.services.filter(({ skep }) => skep?.Ports !== "open");
+  return (
+    forAny(unparked, (services): Step => ({ kind: "park", services })) ??
+    forAny(unopened, (some) => switchAll(some, () => ({ Ports: "open" })))
+  );
+}
+
+function isHeld({ skep }: ServiceView): boolean {
+  return skep?.Held === true;
+}
+
+/** Skep must run as many tasks as Docker did. A service that was broken before does not stop its group. */
+export function isUnhealthy({ record, skep }: ServiceView): boolean {
+  return (skep?.Running ?? 0) < record.running;
+}

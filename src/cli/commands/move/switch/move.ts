@@ -1,0 +1,88 @@
+// What one run of `move start` or `move back` shares between its groups.
+import type { Node, NodeAvailability } from "../../../../docker/index.js";
+import { type Client, segment } from "../../../client.js";
+import { CliError } from "../../../errors.js";
+import { mapAtMost } from "../../../parallel.js";
+import type { World } from "../../../world.js";
+import type { MoveHost, MoveHosts } from "../hosts.js";
+import type { JournalWriter, SwarmRecord } from "../journal.js";
+import { retryIfStale } from "./docker-writes.js";
+
+/** The calls of one step that run at the same time. */
+export const callsAtOnce = 8;
+
+export class Move {
+  readonly hosts: MoveHosts;
+  /** A manager of Skep's swarm. */
+  readonly skep: Client;
+  readonly journal: JournalWriter;
+  readonly world: World;
+  #swarm: SwarmRecord;
+  #lastTurn: Promise<unknown> = Promise.resolve();
+
+  constructor(swarm: SwarmRecord, parts: Pick<Move, "hosts" | "skep" | "journal" | "world">) {
+    this.#swarm = swarm;
+    this.hosts = parts.hosts;
+    this.skep = parts.skep;
+    this.journal = parts.journal;
+    this.world = parts.world;
+  }
+
+  get swarm(): SwarmRecord {
+    return this.#swarm;
+  }
+
+  async hostOf(dockerId: string): Promise<MoveHost> {
+    const node = this.#swarm.nodes.find((each) => each.dockerId === dockerId);
+    if (node === undefined) throw new CliError(`Docker's node ${dockerId} is not part of the move`);
+    return this.hosts.of({ ...node, id: dockerId });
+  }
+
+  /** Runs `work` after all earlier calls. While one service has paused Docker's nodes, no other may get tasks. */
+  inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const turn = this.#lastTurn.then(work);
+    this.#lastTurn = turn.catch(() => undefined);
+    return turn;
+  }
+
+  /** Sets the availability of Docker's nodes. The journal first gets what the user had set. */
+  async changeNodes(wanted: (dockerId: string, original: NodeAvailability) => NodeAvailability): Promise<void> {
+    if (!this.#swarm.hasChangedNodes) {
+      const current = new Map((await this.#dockerNodes()).map(({ ID, Spec }) => [ID, Spec.Availability]));
+      const nodes = this.#swarm.nodes.map((node) => ({
+        ...node,
+        availability: current.get(node.dockerId) ?? node.availability,
+      }));
+      await this.#record({ ...this.#swarm, nodes, hasChangedNodes: true });
+    }
+    await this.#setNodes(wanted);
+  }
+
+  async restoreNodes(): Promise<void> {
+    if (!this.#swarm.hasChangedNodes) return;
+    await this.#setNodes((_, original) => original);
+    await this.#record({ ...this.#swarm, hasChangedNodes: false });
+  }
+
+  async #record(swarm: SwarmRecord): Promise<void> {
+    await this.journal.putSwarm(swarm);
+    this.#swarm = swarm;
+  }
+
+  #setNodes(wanted: (dockerId: string, original: NodeAvailability) => NodeAvailability): Promise<void> {
+    const originals = new Map(this.#swarm.nodes.map(({ dockerId, availability }) => [dockerId, availability]));
+    return retryIfStale(async () => {
+      await mapAtMost(await this.#dockerNodes(), callsAtOnce, async ({ ID, Spec, Version }) => {
+        const original = originals.get(ID);
+        const Availability = original && wanted(ID, original);
+        if (Availability === undefined || Availability === Spec.Availability) return;
+        const options = { query: { version: Version.Index }, body: { ...Spec, Availability } };
+        await this.hosts.first.engine.post(`/nodes/${segment(ID)}/update`, options);
+      });
+    });
+  }
+
+  #dockerNodes(): Promise<readonly Node[]> {
+    return this.hosts.first.engine.get("/nodes");
+  }
+}

@@ -1,0 +1,108 @@
+// Carries out one step of a group. Each step is safe to repeat.
+import { isParked, type Network, type Task } from "../../../../docker/index.js";
+import { segment, unlessNotFound } from "../../../client.js";
+import { CliError, ignoreCliError } from "../../../errors.js";
+import { mapAtMost } from "../../../parallel.js";
+import { pollMs } from "../../../progress/wait.js";
+import type { GroupRecord, ServiceRecord } from "../journal.js";
+import type { PlainContainer } from "../plan.js";
+import { isReturning, tidySpec } from "./docker-specs.js";
+import { park, updateService } from "./docker-writes.js";
+import { callsAtOnce, type Move } from "./move.js";
+import { containerOf } from "./observer.js";
+import { restore } from "./restore.js";
+import type { Action, ServiceView } from "./steps.js";
+
+/** Creates services in Skep, held. */
+export type Importer = (services: readonly ServiceRecord[]) => Promise<unknown>;
+
+/** Skep removes a bridge soon after its last container. */
+const bridgeMaxMs = 60_000;
+
+export async function perform(action: Action, group: GroupRecord, move: Move, importer: Importer): Promise<unknown> {
+  const { engine } = move.hosts.first;
+  const each = <T>(items: readonly T[], work: (item: T) => Promise<unknown> | undefined) =>
+    mapAtMost(items, callsAtOnce, async (item) => work(item));
+  switch (action.kind) {
+    case "import":
+      return importer(action.services.map(({ record }) => record));
+    case "switch":
+      return move.skep.post("/skep/v1/move/switch", { body: { Services: action.changes } });
+    case "park":
+      return each(action.services, ({ docker, record }) => docker && park(engine, docker, record));
+    case "signal":
+      return each(action.tasks, (task) => signal(move, task).catch(ignoreCliError));
+    case "restore":
+      return each(action.services, (service) => restore(move, service));
+    case "tidy":
+      return each(action.services, (service) => tidy(move, service));
+    case "remove":
+      await each(action.services, ({ skep }) => skep && unlessNotFound(move.skep.delete(`/services/${skep.ID}`)));
+      return each(move.swarm.nodes, ({ dockerId }) => untilBridgesAreGone(move, group, dockerId));
+    case "connect":
+    case "disconnect":
+      return each(group.containers, (container) => setConnection(move, container, action.side, action.kind));
+  }
+}
+
+/**
+ * A call to stop would hold one of the few connections to the engine until the container has ended. Docker stops the
+ * container 2 s later in any case, and enforces its grace period. So a failure here does no harm.
+ */
+async function signal(move: Move, task: Task): Promise<void> {
+  const { engine } = await move.hostOf(task.NodeID ?? "");
+  const path = `/containers/${segment(containerOf(task))}`;
+  const { Config } = await engine.get<{ Config: { StopSignal?: string } }>(`${path}/json`);
+  await engine.post(`${path}/kill`, { query: { signal: Config.StopSignal || "SIGTERM" } });
+}
+
+/** The second write of the same spec replaces the target of a rollback. Neither write replaces a task. */
+async function tidy({ hosts }: Move, { docker, record }: ServiceView): Promise<void> {
+  if (docker === undefined) return;
+  const isOurs = isParked(docker.Spec) || isReturning(docker.Spec);
+  await updateService(hosts.first.engine, docker, isOurs ? tidySpec(record.spec, docker.Spec) : docker.Spec);
+}
+
+async function untilBridgesAreGone(move: Move, { networkIds }: GroupRecord, nodeId: string): Promise<void> {
+  const { hosts, world } = move;
+  const networks = await Promise.all(networkIds.map((id) => hosts.first.engine.get<Network>(`/networks/${id}`)));
+  const subnetsOf = ({ IPAM }: Network) => (IPAM.Config ?? []).map(({ Subnet }) => Subnet);
+  const subnets = new Set(networks.flatMap(subnetsOf));
+  const { engine, machine } = await move.hostOf(nodeId);
+  for (const endMs = world.monotonic() + bridgeMaxMs; ; await world.sleep(pollMs)) {
+    const bridge = (await engine.get<Network[]>("/networks")).find(
+      (each) => each.Driver === "bridge" && each.Scope === "local" && subnetsOf(each).some((one) => subnets.has(one)),
+    );
+    if (bridge === undefined) return;
+    if (world.monotonic() > endMs) throw new CliError(`the network ${bridge.Name} on ${machine.name} is still in use`);
+  }
+}
+
+interface Inspected {
+  readonly NetworkSettings: { readonly Networks?: Readonly<Record<string, { readonly NetworkID?: string }>> };
+}
+
+/** A container that was removed meanwhile needs no network. */
+async function setConnection(
+  move: Move,
+  { id, nodeId, networkId, aliases }: PlainContainer,
+  side: "docker" | "skep",
+  verb: "connect" | "disconnect",
+): Promise<void> {
+  const host = await move.hostOf(nodeId);
+  const client = side === "docker" ? host.engine : host.skep;
+  const network = side === "docker" ? networkId : await skepNetworkId(move, networkId);
+  const container = await unlessNotFound(client.get<Inspected>(`/containers/${segment(id)}/json`));
+  if (container === undefined) return;
+  const isConnected = Object.values(container.NetworkSettings.Networks ?? {}).some(
+    (each) => each.NetworkID === network,
+  );
+  if (isConnected === (verb === "connect")) return;
+  const body = { Container: id, ...(verb === "connect" && { EndpointConfig: { Aliases: aliases } }) };
+  await client.post(`/networks/${segment(network)}/${verb}`, { body });
+}
+
+async function skepNetworkId({ hosts, skep }: Move, dockerId: string): Promise<string> {
+  const { Name } = await hosts.first.engine.get<Network>(`/networks/${segment(dockerId)}`);
+  return (await skep.get<Network>(`/networks/${segment(Name)}`, { query: { scope: "swarm" } })).Id;
+}
