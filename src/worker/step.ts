@@ -53,6 +53,8 @@ const wait: Step = { kind: "wait" };
 const inspect: Step = { kind: "look" };
 const stop: Step = { kind: "stop", isUnhealthy: false };
 
+export const unhealthyError = "dockerexec: unhealthy container";
+
 /** Docker's messages for the states that a node sets. */
 export const messages = {
   [TaskState.ACCEPTED]: "accepted",
@@ -218,7 +220,7 @@ function failedStep(input: StepInput, state: ExitedState): Step {
 
 /** Docker's text: `task: non-zero exit (137): <cause>`. An unknown cause is left out. */
 function exitText(state: ExitedState, wasUnhealthy: boolean): string {
-  const cause = wasUnhealthy ? "dockerexec: unhealthy container" : state.error || (state.oomKilled ? "OOM killed" : "");
+  const cause = wasUnhealthy ? unhealthyError : state.error || (state.oomKilled ? "OOM killed" : "");
   if (state.exitCode === 0) return cause;
   return cause === "" ? `task: non-zero exit (${state.exitCode})` : `task: non-zero exit (${state.exitCode}): ${cause}`;
 }

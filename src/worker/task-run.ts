@@ -10,6 +10,7 @@ import { containerConfig } from "./container/config.js";
 import { slotName, taskName } from "./container/names.js";
 import { hasOverlayHostPorts } from "./container/ports.js";
 import { drain } from "./drain/drain.js";
+import { awaitOrderToStop } from "./drain/unhealthy-canary.js";
 import { localRestartOf } from "./local-restart.js";
 import type { PayloadsById } from "./payloads/files.js";
 import type { TaskPayloads } from "./payloads/task-payloads.js";
@@ -22,9 +23,7 @@ import type { DesiredTask } from "./task-summary.js";
 import { type WriterState, writesData } from "./write-conflicts.js";
 import type { StartBlocker } from "./write-gate.js";
 
-/**
- * Time between two tries of a step that must succeed in the end, such as a refused stop, or any with a silent engine.
- */
+/** Time between two tries of a step that must succeed in the end: a refused stop, or any with a silent engine. */
 const backoff = { firstMs: 200, maxMs: 5_000 };
 /** When the task is told to stop, a create or start under way may still take this long. */
 const abortGraceMs = 2_000;
@@ -440,6 +439,7 @@ export class TaskRun {
   }
 
   async #stop(isUnhealthy: boolean, signal: AbortSignal): Promise<void> {
+    if (isUnhealthy) await awaitOrderToStop(this.#assignment, this.#status, this.#modules, this.#waitAbort.signal);
     this.#wasUnhealthy ||= isUnhealthy;
     if (this.#mayHaveClients) await this.#drain(signal);
     await this.#container.stop(this.#assignment, signal);

@@ -64,7 +64,7 @@ onRealHosts("canaries lose no request", () => {
     await eventually(async () => (await fromClient("web")) === canary, { what: "it gets traffic", ...patiently });
     const host = await hostOf(canary);
     await host.docker(["exec", canary, "touch", "/tmp/bad"], { to: "engine" });
-    expect(await untilRolledBack()).toMatch(/^rollback completed: canary web\.\d ended: .*unhealthy container/);
+    expect(await untilRolledBack()).toMatch(/^rollback completed: canary web\.\d failed: .*unhealthy container/);
     expect(await untilRun(3)).toEqual(old);
     await load.reportWithoutFailures("an unhealthy canary");
   });

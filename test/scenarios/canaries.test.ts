@@ -226,7 +226,7 @@ describe("R-422 a failing canary rolls back, and touches no old task", () => {
   test.each([
     ["exits", "app:2", "exit=3@200ms", "canary web.1 ended: task: non-zero exit (3)"],
     ["exits long after the monitor time", "app:2", "exit=0@20s", "canary web.1 ended: exit code 0"],
-    ["becomes unhealthy", "app:2", "health=bad@2s", "unhealthy container"],
+    ["becomes unhealthy", "app:2", "health=bad@2s", "canary web.1 failed: dockerexec: unhealthy container"],
     ["has no image", "missing/app:2", undefined, "manifest unknown"],
   ])("that %s", async (_, image, sim, words) => {
     const web = await running({ labels: { "skep.canary": "2" } });

@@ -48,7 +48,7 @@ function promoted(view: View, service: Service, nowMs: number): Service {
   const canaries = [...view.table("task").by("service", service.id)].filter(
     (task) => task.isCanary && isWanted(task) && isUpToDate(view, task),
   );
-  const running = canaries.filter((task) => isTaskRunning(view, task)).length;
+  const running = canaries.filter((task) => isTaskRunning(view, task) && !task.status?.err).length;
   // The updater has not counted the canaries before it has set the time.
   const wanted = Math.max(status.canary.wanted, canaries.length, status.startedAt ? 0 : 1);
   if (running >= wanted) return withCanariesPromoted(service, "by a user", nowMs);

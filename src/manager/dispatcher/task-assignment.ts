@@ -47,6 +47,7 @@ export function taskAssignment(view: View, task: Task): TaskAssignment {
       .filter(({ nodeLocal }) => nodeLocal),
     restart: task.restart?.backoffMs ? task.restart : undefined,
     data: taskData(view, task, spec),
+    ...(task.isCanary && { isCanary: true }),
     ...(mayStopLate(view, task, spec) && { mayStopLate: true }),
   };
 }

@@ -158,7 +158,8 @@ function mattersToService(service: Service, row: Task | undefined, previous: Tas
     previous === undefined ||
     stateOf(row) !== stateOf(previous) ||
     row.desiredState !== previous.desiredState ||
-    row.isCanary !== previous.isCanary;
+    row.isCanary !== previous.isCanary ||
+    (row.isCanary === true && row.status?.err !== previous.status?.err);
   return moved && hasUpdate(service);
 }
 

@@ -325,7 +325,11 @@ export interface TaskAssignment {
     | TaskData
     | undefined;
   /** The task should stop, its replacement runs, and nothing waits for the stop. So the node's starts go first. */
-  readonly mayStopLate?: boolean | undefined;
+  readonly mayStopLate?:
+    | boolean
+    | undefined;
+  /** The task was a canary when it was assigned. */
+  readonly isCanary?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -2348,6 +2352,7 @@ function createBaseTaskAssignment(): TaskAssignment {
     restart: undefined,
     data: undefined,
     mayStopLate: undefined,
+    isCanary: undefined,
   };
 }
 
@@ -2406,6 +2411,9 @@ export const TaskAssignment = {
     }
     if (message.mayStopLate !== undefined) {
       writer.uint32(480).bool(message.mayStopLate);
+    }
+    if (message.isCanary !== undefined) {
+      writer.uint32(488).bool(message.isCanary);
     }
     writeUnknown(message, writer);
     return writer;
@@ -2547,6 +2555,13 @@ export const TaskAssignment = {
 
           message.mayStopLate = reader.bool();
           continue;
+        case 61:
+          if (tag !== 488) {
+            break;
+          }
+
+          message.isCanary = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2596,6 +2611,7 @@ export const TaskAssignment = {
       : undefined;
     message.data = (object.data !== undefined && object.data !== null) ? TaskData.fromPartial(object.data) : undefined;
     message.mayStopLate = object.mayStopLate ?? undefined;
+    message.isCanary = object.isCanary ?? undefined;
     return message;
   },
 };

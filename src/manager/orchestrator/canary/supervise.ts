@@ -24,7 +24,11 @@ export function superviseCanary(context: ServiceContext, task: Task, slot: reado
     return { step: failStep(next, task, `canary ${slotName(next, task)} ended: ${endText(task)}`) };
   const node = next.node(task.nodeId);
   if (task.nodeId !== "" && (isLost(node) || isDraining(node))) return { step: stopStep(task) };
-  if (state === TaskState.RUNNING) return { step: [] };
+  if (state === TaskState.RUNNING) {
+    // The node reports that the canary is unhealthy, and waits for the order to stop it.
+    const error = task.status?.err;
+    return { step: error ? failStep(next, task, `canary ${slotName(next, task)} failed: ${error}`) : [] };
+  }
   const leftMs = deadlineLeftMs(next, task);
   if (leftMs > 0) return { step: [], requeueAfterMs: leftMs };
   return { step: failStep(next, task, `canary ${overdueText(next, task)}`) };
