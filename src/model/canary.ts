@@ -26,7 +26,8 @@ export function withCanariesPromoted(service: Service, why: string, nowMs: numbe
 }
 
 /** The service keeps no previous spec. Otherwise a second rollback would roll the canaries' spec out to all tasks. */
-export function withCanariesRolledBack({ previousRevision: _, ...service }: Service, nowMs: number): Service {
+export function withCanariesRolledBack(updated: Service, nowMs: number): Service {
+  const { previousRevision: _, ...service } = updated;
   return withNote(service, canaryNote("action", "rolled-back", "A user rolled the canaries back."), nowMs);
 }
 

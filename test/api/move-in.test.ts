@@ -68,9 +68,9 @@ test("the hold is outside the spec, a switch is all or nothing, and the end leav
   const plain = await fixture.ask("POST", "/services/create", { ...Spec, Name: "plain" });
   const db = await fixture.ask("GET", "/services/db");
   expect({ ...(db.at("Spec") as object), Name: "plain" }).toEqual(
-    (await fixture.ask("GET", `/services/${plain.at("ID")}`)).at("Spec"),
+    (await fixture.ask("GET", `/services/${String(plain.at("ID"))}`)).at("Spec"),
   );
-  const updated = await fixture.ask("POST", `/services/db/update?version=${db.at("Version.Index")}`, Spec);
+  const updated = await fixture.ask("POST", `/services/db/update?version=${String(db.at("Version.Index"))}`, Spec);
   expect(updated.at("Warnings.0")).toContain("service db is held");
 
   const release = (...names: string[]) => post("switch", { Services: names.map((ID) => ({ ID, Held: false })) });
@@ -94,7 +94,7 @@ test("the journal keeps JSON by key, compares versions, and is bounded", async (
   await post("journal/b", [1]);
   const listed = await fixture.ask("GET", "/skep/v1/move/journal?key=a");
   expect(listed.json).toEqual([{ Key: "a", Version, Value: { n: 1 } }]);
-  expect((await post(`journal/a?version=${Version}`, { n: 2 })).status).toBe(200);
+  expect((await post(`journal/a?version=${String(Version)}`, { n: 2 })).status).toBe(200);
   expect((await post("journal/a%20b")).status).toBe(400);
   expect((await post("journal/big", { text: "ü".repeat(300_000) })).text).toContain("may have 524288");
   await fixture.ask("DELETE", "/skep/v1/move/journal/a");

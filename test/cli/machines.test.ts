@@ -18,7 +18,7 @@ const here = machineAt(
   undefined,
   fakeWorld({ transport: noDaemon, runProgram: (_, command, options) => runProcess(command, options) }),
 );
-const text = fc.string({ unit: fc.constantFrom(..."ab1 \t\n'\"\\$`!*?~;&|<>(){}[]#%=-@:/.ü") });
+const text = fc.string({ unit: fc.constantFrom(..."ab1 \t\n'\"\\$`!*?~;&|<>(){}[]#%=-@:/.ü".split("")) });
 
 describe("a program on a host", () => {
   for (const shell of ["bash", "zsh", "fish"] as const) {

@@ -2,7 +2,7 @@
 // then becomes a test with a name.
 
 import { describe, expect, test } from "vitest";
-import { drawPlan, runPlan, Totals } from "../../src/sim/cluster/index.js";
+import { drawPlan, drawPolicyPlan, runPlan, Totals } from "../../src/sim/cluster/index.js";
 import { drawSeeds } from "../support/seeds.js";
 
 const transcriptTail = 40;
@@ -17,6 +17,10 @@ describe("seeds", () => {
     const [first, second] = [await runPlan(plan, true), await runPlan(plan, true)];
     expect(first.failure).toBeUndefined();
     expect(second.transcript).toEqual(first.transcript);
+  });
+
+  test.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10])("all checks pass for seed %i with policies", async (seed) => {
+    expect((await runPlan(drawPolicyPlan(seed))).failure).toBeUndefined();
   });
 
   const { first, all } = drawSeeds(8);

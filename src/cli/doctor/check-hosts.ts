@@ -49,7 +49,8 @@ export async function checkHosts(
     .flat()
     .filter(({ facts }, at, all) => !all.slice(0, at).some((it) => isSame(it.facts, facts)));
   const setting = settingOf(reached, options);
-  const machines = new Map(setting.hosts.map((host, at) => [host, (reached[at]?.target as Target).machine]));
+  const targets = reached.map(({ target }) => target);
+  const machines = new Map(setting.hosts.map((host, at) => [host, (targets[at] as Target).machine]));
   return [...judge({ ...setting, probes: await probe(machines, setting.udpPort) }), ...unreachable];
 }
 

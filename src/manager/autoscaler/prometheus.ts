@@ -60,7 +60,7 @@ export class QueryResults {
 }
 
 function urlOf({ server, text }: Query): string {
-  return `${server.replace(/\/$/, "")}/api/v1/query?${new URLSearchParams({ query: text })}`;
+  return `${server.replace(/\/$/, "")}/api/v1/query?${new URLSearchParams({ query: text }).toString()}`;
 }
 
 /** Accepts a scalar, or a vector of one series. An empty vector is no zero: the metric may be misspelt or missing. */

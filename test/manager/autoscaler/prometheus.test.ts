@@ -60,9 +60,9 @@ test("a server that hangs gets eight requests, delays no other server, and its o
 });
 
 test("a request keeps the query as text, follows no redirect, and bounds the answer", async () => {
-  const asked: (string | null)[] = [];
+  const asked: string[] = [];
   const server = createServer(({ url = "" }, response) => {
-    const query = new URL(url, "http://test").searchParams.get("query");
+    const query = new URL(url, "http://test").searchParams.get("query") ?? "";
     asked.push(query);
     if (query === "moved") response.writeHead(302, { location: "/api/v1/query?query=followed" }).end();
     else response.end(query === "long" ? "x".repeat(300_000) : answer("scalar", [1, "7"]));
