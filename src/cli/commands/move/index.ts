@@ -2,11 +2,13 @@
 import type { Noun } from "../../command.js";
 import { back } from "./back.js";
 import { check } from "./check.js";
+import { finish } from "./finish/finish.js";
+import { reopen } from "./finish/reopen.js";
 import { start } from "./start.js";
 import { status } from "./status.js";
 
 export const move: Noun = {
   name: "move",
   about: "Move in from a Docker swarm",
-  verbs: [back, check, start, status],
+  verbs: [back, check, finish, reopen, start, status],
 };

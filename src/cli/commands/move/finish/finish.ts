@@ -1,0 +1,127 @@
+// `skep move finish`: Docker's swarm is dissolved, after a copy of its state has been made on each node.
+import { escapeControls, listSome, plural } from "../../../../base/index.js";
+import { isParked, type MoveIn, type MoveJournalEntry, type Service } from "../../../../docker/index.js";
+import type { Client } from "../../../client.js";
+import { verb } from "../../../command.js";
+import { CliError } from "../../../errors.js";
+import { toggle } from "../../../flags/basic.js";
+import { mapAtMost } from "../../../parallel.js";
+import type { World } from "../../../world.js";
+import { confirm } from "../../confirm.js";
+import { connect, hostFlags, swarmInfo } from "../connect.js";
+import { type Journal, JournalWriter, readJournal } from "../journal.js";
+import { copyFolderOf, copySwarmFolder, type SavedMove } from "./copies.js";
+import { type NodeHost, reachNodes } from "./nodes.js";
+import { reconnectPlainContainers } from "./plain-containers.js";
+import { createStandIns } from "./stand-ins.js";
+
+const movePath = "/skep/v1/move";
+/** This entry of the journal says that all copies exist. A later copy would show a swarm that is falling apart. */
+const copiedKey = "copied";
+const hostsAtOnce = 8;
+const namesMax = 10;
+/** A node looks at its engine every 5 s. */
+const noticeMs = 60_000;
+const pollMs = 500;
+
+export const finish = verb({
+  name: "finish",
+  use: "[OPTIONS] [ssh://USER@HOST]",
+  about: "Dissolve the Docker swarm once everything runs in Skep",
+  args: { min: 0, max: 1 },
+  anyEngine: true,
+  flags: {
+    force: toggle("Finish even if services lack tasks in Skep, or Docker's swarm has services that did not move"),
+    yes: toggle("Do not ask for confirmation", { short: "y" }),
+    ...hostFlags,
+  },
+  async run(invocation) {
+    const { args, flags, world } = invocation;
+    const say = (line: string): void => void world.stdout.write(`${escapeControls(line)}\n`);
+    const { first } = await connect(args[0], flags, invocation);
+    const { skep } = first;
+    const move = await skep.get<MoveIn>(movePath);
+    if (!move.Active) return say("No move is under way.");
+    const journal = await readJournal(skep);
+    refuseUnmoved(move, journal);
+    if (journal !== undefined) {
+      const hosts = await reachNodes(journal.swarm, first, flags, world);
+      const entries = await skep.get<MoveJournalEntry[]>(`${movePath}/journal`);
+      const isCopied = entries.some(({ Key }) => Key === copiedKey);
+      if (!isCopied) await refuseLosses(move, hosts, flags.force ?? false);
+      const question = `${plural(hosts.length, "engine")} will leave Docker's swarm. That deletes its stopped tasks and their logs, and ends 'skep move back'. Continue?`;
+      if (!isCopied && !flags.yes && !(await confirm(question, world))) throw new CliError("Nothing was changed.");
+      const writer = await JournalWriter.takeOver(skep, "finish");
+      if (!isCopied) {
+        // The answer may have taken long.
+        const current = await skep.get<MoveIn>(movePath);
+        refuseUnmoved(current, await readJournal(skep));
+        await refuseLosses(current, hosts, flags.force ?? false);
+        const saved: SavedMove = { move: current, entries: entries.filter(({ Key }) => Key !== "command") };
+        await mapAtMost(hosts, hostsAtOnce, (host) => copySwarmFolder(host, saved));
+        await writer.check();
+        await skep.post(`${movePath}/journal/${copiedKey}`, { body: true });
+      }
+      await dissolve(hosts, skep, say);
+      await untilNoticed(skep, world);
+      const folders = new Set(await mapAtMost(hosts, hostsAtOnce, ({ engine }) => copyFolderOf(engine)));
+      say(`Each node has a copy of Docker's swarm in ${[...folders].join(" or ")}, for 'skep move reopen'.`);
+      say("The copies hold keys, secrets and logins. Delete them when you no longer need a way back.");
+    }
+    await skep.post(`${movePath}/end`, { body: {} });
+    say("The move is finished.");
+  },
+});
+
+function refuseUnmoved({ Services }: MoveIn, journal: Journal | undefined): void {
+  const groups = journal?.groups.filter(({ state }) => state !== "skep").map(({ name }) => name) ?? [];
+  refuse("these groups have not moved", groups, "run 'skep move start'");
+  const held = Services.filter(({ Held }) => Held).map(({ Name }) => Name);
+  refuse("these services are held", held, "run 'skep move start', or remove them with 'skep service rm'");
+}
+
+/** Leaving ends whatever still runs in Docker, and removes the easy way back for a service that fails in Skep. */
+async function refuseLosses(move: MoveIn, hosts: readonly NodeHost[], isForced: boolean): Promise<void> {
+  if (isForced) return;
+  const lacking = move.Services.filter(({ Running, Desired }) => Running < Desired).map(({ Name }) => Name);
+  refuse("these services lack tasks in Skep", lacking, "see 'skep service explain SERVICE', or add --force");
+  const manager = hosts.findLast(({ swarm }) => swarm.ControlAvailable);
+  if (manager === undefined)
+    throw new CliError("no engine manages Docker's swarm: add --force to leave it all the same");
+  const moved = new Set(move.Services.map(({ Name }) => Name));
+  // A job is never parked, because each update runs it again.
+  const isLeft = ({ Spec }: Service): boolean =>
+    (Spec.Mode.ReplicatedJob ?? Spec.Mode.GlobalJob) ? !moved.has(Spec.Name ?? "") : !isParked(Spec);
+  const left = (await manager.engine.get<readonly Service[]>("/services")).filter(isLeft);
+  const names = left.map(({ Spec }) => Spec.Name ?? "");
+  refuse(
+    "Docker's swarm has services that are not parked",
+    names,
+    "run 'skep move start', or add --force to lose them",
+  );
+}
+
+function refuse(what: string, names: readonly string[], remedy: string): void {
+  if (names.length > 0) throw new CliError(escapeControls(`${what}: ${listSome(names, namesMax)}: ${remedy}`));
+}
+
+/** Workers leave first, so that each engine still has a manager for its plain containers. */
+async function dissolve(hosts: readonly NodeHost[], skep: Client, say: (line: string) => void): Promise<void> {
+  await mapAtMost(hosts, hostsAtOnce, (host) => reconnectPlainContainers(host, skep, say));
+  for (const isManager of [false, true]) {
+    const some = hosts.filter(({ swarm }) => swarm.ControlAvailable === isManager);
+    await mapAtMost(some, hostsAtOnce, async ({ engine, name }) => {
+      if ((await swarmInfo(engine)).LocalNodeState !== "inactive")
+        await engine.post("/swarm/leave", { query: { force: true } });
+      await createStandIns(engine);
+      say(`${name} has left Docker's swarm.`);
+    });
+  }
+}
+
+/** After the wait, the end of the move names the nodes that have not noticed. */
+async function untilNoticed(skep: Client, world: World): Promise<void> {
+  const endMs = world.monotonic() + noticeMs;
+  while (world.monotonic() < endMs && (await skep.get<MoveIn>(movePath)).Nodes.some((node) => node.InDockerSwarm))
+    await world.sleep(pollMs);
+}
