@@ -20,7 +20,7 @@ const conflictsMax = 20;
 const removedMax = 1_000;
 
 const taskContainers = { [taskLabel]: "" };
-const remedy = "Stop deploying to the old swarm, and run 'skep move start' to park the service again.";
+const remedy = "Stop deploying to the old swarm, and stop that service there.";
 
 export interface GuardModules extends World {
   readonly engine: Engine;

@@ -5,7 +5,7 @@ import { CliError } from "../../../errors.js";
 import type { NodeHost } from "./nodes.js";
 
 interface Endpoint {
-  readonly Aliases?: readonly string[] | null;
+  readonly Aliases?: readonly string[] | null | undefined;
   readonly IPAMConfig?: { readonly IPv4Address?: string } | null;
 }
 
