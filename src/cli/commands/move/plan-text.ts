@@ -55,8 +55,7 @@ function interruptionOf(
 ): string {
   if (service.job) return service.job === "finished" ? "none; has finished, and does not run again" : "a running job";
   if (service.spec.Mode.Replicated?.Replicas === 0) return "none; has no tasks";
-  if (stopsFirst)
-    return `the whole group stops first, because its subnet cannot exist twice${dataText(service, hostnames)}`;
+  if (stopsFirst) return `the group stops first, for its fixed subnet${dataText(service, hostnames)}`;
   if (service.single) return `one restart${dataText(service, hostnames) || `; ${reasons[service.single]}`}`;
   if (restarting.length === 0) return "none";
   return `while ${listSome(restarting, 3)} ${restarting.length === 1 ? "restarts" : "restart"}`;
