@@ -66,5 +66,3 @@ export interface DnsSettings {
   readonly search: readonly string[];
   readonly options: readonly string[];
 }
-
-export * from "./validation/attached-networks.js";

@@ -57,6 +57,7 @@ export { expandContainer, expandSource, type TemplateFacts } from "./templates.j
 export * from "./trial.js";
 export * from "./underlay.js";
 export { usagePeriodMs, usageTasksMax } from "./usage.js";
+export * from "./validation/attached-networks.js";
 export { clusterName, validateCluster } from "./validation/cluster.js";
 export { splitSecurityOption } from "./validation/host-access.js";
 export { attemptsMax, checkServiceLimits, portsMax, replicasMax, tasksMax } from "./validation/limits.js";

@@ -1,4 +1,6 @@
 // The steps of `skep move check`: the survey of `start`, and whether Skep could be made to run on each host.
+import { groupBy } from "../../../base/index.js";
+import type { Task } from "../../../docker/index.js";
 import { CliError, ignoreCliError } from "../../errors.js";
 import { type InstallFlags, planDaemon } from "../../machines/install.js";
 import { Releases } from "../../machines/releases.js";
@@ -7,16 +9,25 @@ import type { World } from "../../world.js";
 import type { MoveHosts } from "./hosts.js";
 import type { Finding, MovePlan } from "./plan.js";
 import { blocking, planText, summaryOf } from "./plan-text.js";
+import { recordsOf, startFindings } from "./records.js";
+import { findMove } from "./session.js";
 import type { Choices } from "./survey/choices.js";
 import { blocks } from "./survey/findings.js";
 import { surveySwarm } from "./survey/survey.js";
 
 export async function checkMove(hosts: MoveHosts, flags: Choices & InstallFlags, world: World): Promise<number> {
-  const surveyed = (await surveySwarm(hosts, { choices: flags }, world)).plan;
-  const plan = {
-    ...surveyed,
-    findings: [...surveyed.findings, ...(await installFindings(surveyed, hosts, flags, world))],
-  };
+  const begun = await findMove(hosts);
+  const moved = (begun?.journal?.groups ?? []).filter(({ state }) => state !== "docker");
+  const skip = new Set(moved.flatMap(({ serviceIds }) => serviceIds));
+  const options = { choices: flags, skip, skep: begun?.journal && hosts.first.skep };
+  const surveyed = (await surveySwarm(hosts, options, world)).plan;
+  const tasks = groupBy(await hosts.first.engine.get<readonly Task[]>("/tasks"), ({ ServiceID }) => ServiceID);
+  const findings = [
+    ...surveyed.findings,
+    ...startFindings(recordsOf(surveyed, surveyed.groups, tasks), moved, begun?.moveIn.Services ?? []),
+    ...(await installFindings(surveyed, hosts, flags, world)),
+  ];
+  const plan = { ...surveyed, findings };
   world.stdout.write(`Docker swarm: ${summaryOf(plan)}. Nothing was changed.\n${planText(plan)}`);
   return blocking(plan).length > 0 ? 1 : 0;
 }

@@ -1,26 +1,21 @@
 // Creates the services of a plan in Skep, held: their containers are prepared, and nothing runs or listens.
 import type { MoveIn, ServiceImport } from "../../../docker/index.js";
-import { type Client, segment } from "../../client.js";
+import type { Client } from "../../client.js";
 import { mapAtMost } from "../../parallel.js";
 import { explain } from "./objects.js";
 import type { PlannedService, SkepIds } from "./plan.js";
 import { translateService } from "./translate.js";
 
-/**
- * Returns Skep's ids by name. A service of an earlier run stays. With `replaces` it is created again if it is still
- * held, because its spec and its nodes may have changed in Docker.
- */
+/** Returns Skep's ids by name. A service of an earlier run stays as it is. */
 export async function createHeld(
   services: readonly PlannedService[],
   ids: SkepIds,
   skep: Client,
-  { replaces = false } = {},
 ): Promise<ReadonlyMap<string, string>> {
   const imported = new Map((await skep.get<MoveIn>("/skep/v1/move")).Services.map((each) => [each.Name, each]));
   const create = async (service: PlannedService): Promise<string> => {
     const present = imported.get(service.name);
-    if (present && !(replaces && present.Held && present.Stopping === 0)) return present.ID;
-    if (present) await skep.delete(`/services/${segment(present.ID)}`);
+    if (present) return present.ID;
     return (await skep.post<{ ID: string }>("/skep/v1/move/services", { body: importOf(service, ids) })).ID;
   };
   return new Map(
