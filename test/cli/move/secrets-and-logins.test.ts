@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { frameOf, singleChunk } from "../../../src/base/index.js";
 import { Client } from "../../../src/cli/client.js";
+import { createHeld } from "../../../src/cli/commands/move/held-services.js";
 import type { MoveHosts } from "../../../src/cli/commands/move/hosts.js";
 import { findLogins, storeLogins } from "../../../src/cli/commands/move/logins.js";
 import { createObjects } from "../../../src/cli/commands/move/objects.js";
@@ -109,6 +110,19 @@ describe("copying a secret", () => {
     await expect(result).rejects.toThrow("Skep has a secret pw with other content");
     expect(called("POST /skep/").map(({ call }) => call)).toEqual(["POST /skep/v1/secrets/pw/rotate?dryRun=true"]);
   });
+});
+
+test.each([
+  ["is sent again", 2, [], "second"],
+  ["is found if the leader stored it all the same", 1, [{ Name: "a", ID: "first" }], "first"],
+])("an import that missed its deadline %s", async (_, count, stored, id) => {
+  let posts = 0;
+  const { client } = daemon((call) => {
+    if (call === "GET /skep/v1/move") return [200, { Services: posts > 0 ? stored : [] }];
+    return ++posts === 1 ? [500, { message: "context deadline exceeded" }] : [201, { ID: "second" }];
+  });
+  const ids = await createHeld(planOf({ services: [service("a")] }).services, new Map(), client);
+  expect([ids.get("a"), posts]).toEqual([id, count]);
 });
 
 describe("logins", () => {

@@ -1,10 +1,13 @@
 // Creates the services of a plan in Skep, held: their containers are prepared, and nothing runs or listens.
 import type { MoveIn, ServiceImport } from "../../../docker/index.js";
 import type { Client } from "../../client.js";
+import { DaemonError, ignoreCliError } from "../../errors.js";
 import { mapAtMost } from "../../parallel.js";
 import { explain } from "./objects.js";
 import type { PlannedService, SkepIds } from "./plan.js";
 import { translateService } from "./translate.js";
+
+const triesMax = 4;
 
 /** Returns Skep's ids by name. A service of an earlier run stays as it is. */
 export async function createHeld(
@@ -12,12 +15,9 @@ export async function createHeld(
   ids: SkepIds,
   skep: Client,
 ): Promise<ReadonlyMap<string, string>> {
-  const imported = new Map((await skep.get<MoveIn>("/skep/v1/move")).Services.map((each) => [each.Name, each]));
-  const create = async (service: PlannedService): Promise<string> => {
-    const present = imported.get(service.name);
-    if (present) return present.ID;
-    return (await skep.post<{ ID: string }>("/skep/v1/move/services", { body: importOf(service, ids) })).ID;
-  };
+  const imported = await importedIds(skep);
+  const create = async (service: PlannedService): Promise<string> =>
+    imported.get(service.name) ?? importService(service.name, importOf(service, ids), skep);
   return new Map(
     await mapAtMost(
       services,
@@ -25,6 +25,25 @@ export async function createHeld(
       async (service) => [service.name, await create(service).catch(explain("service", service.name))] as const,
     ),
   );
+}
+
+/** A busy leader can miss its deadline, and store the service all the same. So each further try looks first. */
+async function importService(name: string, body: ServiceImport, skep: Client): Promise<string> {
+  for (let tries = 1; ; tries++) {
+    try {
+      return (await skep.post<{ ID: string }>("/skep/v1/move/services", { body })).ID;
+    } catch (error) {
+      const mayPass = error instanceof DaemonError && (error.status >= 500 || (error.status === 409 && tries > 1));
+      if (!mayPass) throw error;
+      const id = (await importedIds(skep).catch(ignoreCliError))?.get(name);
+      if (id !== undefined) return id;
+      if (tries === triesMax) throw error;
+    }
+  }
+}
+
+async function importedIds(skep: Client): Promise<ReadonlyMap<string, string>> {
+  return new Map((await skep.get<MoveIn>("/skep/v1/move")).Services.map(({ Name, ID }) => [Name, ID]));
 }
 
 function importOf({ spec, single, homes, ports, job }: PlannedService, ids: SkepIds): ServiceImport {
