@@ -250,6 +250,14 @@ describe("findings", () => {
     expect(textsOf(parts, "differs")).toContainEqual(expect.stringContaining(text));
   });
 
+  test("a group with an ingress port is told that its switch is unproven", () => {
+    const withPort = (name: string, PublishMode: string) =>
+      service(name, { row: { Endpoint: { Ports: [{ PublishMode }] } } });
+    expect(textsOf({ services: [withPort("a", "ingress"), withPort("b", "host")] }, "warns")).toEqual([
+      expect.stringMatching(/^group a: .* unproven/),
+    ]);
+  });
+
   test("a finding blocks only its own group", () => {
     const plan = planOf({ services: [service("a", { mounts: [bind("x")] }), service("b")] });
     expect([["a"], ["b"]].map((groups) => blocking(plan, groups).length)).toEqual([1, 0]);

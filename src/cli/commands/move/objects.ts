@@ -53,12 +53,12 @@ class Payloads {
 
   /** Docker never changes a value. So Skep's copy is outdated only if Docker's object was created again after it. */
   toCopy(payloads: readonly Payload[]): readonly Payload[] {
-    return payloads.filter(({ ID, Spec, CreatedAt = "" }) => {
+    return payloads.filter(({ ID, Spec, CreatedAt }) => {
       const present = this.#present.get(Spec.Name);
       if (present === undefined) return true;
       this.#ids.set(ID, present.ID);
       if (this.#isCopy) return true;
-      return Date.parse(present.CreatedAt ?? "") < Date.parse(CreatedAt);
+      return Date.parse(present.CreatedAt) < Date.parse(CreatedAt);
     });
   }
 

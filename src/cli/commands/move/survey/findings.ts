@@ -114,6 +114,13 @@ function* besideDockerFindings({ plan, swarm, hosts }: Survey): Generator<Findin
         yield blocks(`service ${name} publishes ${port}/${Protocol}, which Skep's nodes need: publish another port`);
     }
   }
+  const routed = new Set(
+    plan.services.filter(({ ports }) => ports.some(({ PublishMode }) => PublishMode !== "host")).map(({ id }) => id),
+  );
+  for (const { name: group } of plan.groups.filter(({ serviceIds }) => serviceIds.some((id) => routed.has(id)))) {
+    const text = `group ${group}: the switch from Docker's own ingress (IPVS) is unproven, so watch its ports`;
+    yield { level: "warns", group, text };
+  }
   if (swarm.cluster.DataPathPort === movePorts.dataPath)
     yield blocks(`Docker's overlay networks use ${movePorts.dataPath}/udp, which Skep needs: use skep move copy`);
   const stopped = hosts.flatMap(({ containers }) => containers).filter(({ isRunning }) => !isRunning);

@@ -40,9 +40,9 @@ export function planGroups(
   });
   const names = uniqueNames(found.toSorted(byName));
   return found
-    .map(({ group, isInterrupted }) => ({ ...group, name: names.get(group) ?? "", isInterrupted }))
+    .map(({ group, isInterrupted }) => ({ group, isInterrupted, name: names.get(group) ?? "" }))
     .toSorted((a, b) => Number(a.isInterrupted) - Number(b.isInterrupted) || byName(a, b))
-    .map(({ isInterrupted: _, ...group }) => group);
+    .map(({ group, name }) => ({ ...group, name }));
 }
 
 /** Volumes with different names can still be one folder or one export. */
