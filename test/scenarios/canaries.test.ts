@@ -141,6 +141,18 @@ describe("R-420 an update starts its canaries beside the old tasks and waits", (
     expect(named()).toEqual([]);
   });
 
+  test("they start although an earlier update has left a task that finds no node", async () => {
+    const web = await running({ replicas: 1, labels: {}, order: "START_FIRST" });
+    const placement = serviceSpec({ name: "web", constraints: ["node.hostname==none"] }).task?.placement;
+    const { task } = specOf(web.cluster.store, web.service());
+    await web.change((spec) => withImage({ ...spec, task: task && { ...task, placement } }, "app:2"));
+    await web.until("UPDATING", "1");
+    await web.cluster.advance(5_000);
+    await web.change((spec) => withLabels(one)(withImage({ ...spec, task }, "app:3")));
+    await web.until("PAUSED", "1 3");
+    expect(web.containers("app:1")).toEqual(web.old);
+  });
+
   test("promote is refused while a canary does not run", async () => {
     const web = await running();
     await web.deploy("app:2", "start=20s");

@@ -1,6 +1,6 @@
 // One reconcile: decides and writes what is queued in one transaction, as far as its budget allows.
 
-import type { Task } from "../../gen/skep/v1/objects.js";
+import type { Task, UpdateStatus } from "../../gen/skep/v1/objects.js";
 import { isGlobal, isJob, isServiceHeld, replicasMax, tasksMax } from "../../model/index.js";
 import { slotKeyOf, type Transaction } from "../../store/index.js";
 import { applyStep, removeStep, type Step } from "./action.js";
@@ -14,7 +14,7 @@ import type { SlotCache, SlotScan } from "./slot-cache.js";
 import type { SlotCaches } from "./slot-caches.js";
 import type { SlotRef } from "./slot-ref.js";
 import { stopSurplusTasks } from "./update/progress.js";
-import { update } from "./update/update.js";
+import { type UpdateResult, update } from "./update/update.js";
 import { WorkQueue } from "./work-queue.js";
 
 /**
@@ -196,7 +196,7 @@ class Reconciliation implements ReconcileResult {
       const { canary, service } = context;
       const { steps, requeueAfterMs } =
         canary && service.updateStatus && !isServiceHeld(service)
-          ? decideCanaries(canary, service.updateStatus, cache.slots().live)
+          ? besideCanaries(canary, service.updateStatus, cache)
           : update(context, cache.slotProgress());
       this.serviceRequeues.set(
         id,
@@ -273,6 +273,13 @@ function scaleSteps(context: ServiceContext, cache: SlotCache, hasRoom: boolean)
     default:
       return mode satisfies never;
   }
+}
+
+/** An earlier update or a move may have left a second task in a slot. No canary starts there until it has stopped. */
+function besideCanaries(canary: ServiceContext, status: UpdateStatus, cache: SlotCache): UpdateResult {
+  const surplus = cache.slotProgress().flatMap(({ surplusSteps }) => surplusSteps);
+  const { steps, requeueAfterMs } = decideCanaries(canary, status, cache.slots().live);
+  return { steps: [...surplus, ...steps], requeueAfterMs };
 }
 
 function hasAllReplicas({ spec: { mode } }: ServiceContext, cache: SlotCache): boolean {
