@@ -10,6 +10,8 @@ import { isWanted, stateOf } from "./task.js";
  */
 export function isOnTrial(service: Service, task: Task, slot: readonly Task[]): boolean {
   if (task.targetNodeId === undefined || !isWanted(task) || task.revision !== service.revision) return false;
+  // A rollback may bring the revision of a cancelled move back.
+  if (service.rebalance?.move?.taskId !== task.id) return false;
   // Beside canaries the orchestrator passes the old revision, but the update has begun.
   if (service.updateStatus?.canary) return false;
   const old = slot.find(({ id }) => id === task.restart?.replaces);

@@ -113,6 +113,19 @@ describe("a request", () => {
     expect(w.fewest()).toBe(4);
   });
 
+  test("leaves no second task behind if an update cancels the move and is rolled back", async () => {
+    const w = await lopsided({ sim: "start=20s" });
+    await w.open();
+    await w.request();
+    // The update fails in slot 1, so it never reaches the slot that moves.
+    await w.until("another slot moves", () => (w.row().rebalance?.move?.slot ?? 0) > 1);
+    await w.cluster.do(w.cluster.user.setImage("web", "missing/app:2"));
+    await w.untilOver();
+    await w.cluster.do(w.cluster.user.rollback("web"));
+    await w.cluster.advance(60_000);
+    expect([w.ids().length, w.cluster.tasks("web").filter(isWanted).length]).toEqual([4, 4]);
+  });
+
   test("moves no task with a home", async () => {
     const w = await lopsided({ volume: "data-{{.Task.Slot}}", dataPolicy: "prefer" });
     await w.open();
