@@ -36,6 +36,13 @@ async function start(cron: object = {}, service: Partial<SimServiceOptions> = {}
   };
 }
 
+test.each([{ replicas: 0 }, { maxConcurrent: 0 }])("a run that can start no task fails: %j", async (limits) => {
+  const { until, runs, row } = await start({}, limits);
+  await until(11);
+  expect(runs()).toEqual(["10 failed"]);
+  expect(row().schedule?.lastSuccessAt).toBeUndefined();
+});
+
 describe.each([
   ["replicated-job", 3],
   ["global-job", 2],

@@ -27,6 +27,10 @@ export function runProgress(context: ServiceContext, all: Iterable<Task>): RunPr
   const { mode } = context.spec;
   if (mode?.$case !== "replicatedJob") return globalProgress(context, tasks, open);
   const { totalCompletions, maxConcurrent } = mode.value;
+  if (live.length === 0 && Math.min(totalCompletions, maxConcurrent) === 0) {
+    const message = "the job starts no task, because its replicas or its concurrent tasks are set to 0";
+    return { kind: "ended", result: { state: "failed", message } };
+  }
   const liveSlots = new Set(live.map(({ slot }) => slot)).size;
   const isOver = (slot: readonly Task[]): boolean => slot.some((task) => endedByItself(stateOf(task)));
   // The orchestrator is about to start further tasks.
