@@ -14,6 +14,7 @@ import {
   checkServiceLimits,
   type PortHolder,
   validateHealthTest,
+  validateLabels,
   validateNetwork,
   validatePayload,
   validateService,
@@ -35,6 +36,7 @@ export function checkStack({ networks, payloads, services }: Stack): void {
       const model = toModelSpec(withNamesAsIds(spec));
       validateService(model);
       validateHealthTest(model);
+      validateLabels(model);
       checkServiceLimits(model);
       const ports = model.endpoint?.ports ?? [];
       checkPortConflicts(ports, holders);

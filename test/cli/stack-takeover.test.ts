@@ -176,6 +176,7 @@ describe("config --quiet", () => {
     [web("volumes: [data:/d]"), 1, 'undefined volume "data"'],
     [web("deploy: {placement: {constraints: [ssd]}}"), 1, "compose.yaml:2: services.web: "],
     [web("ports: [80], deploy: {endpoint_mode: dnsrr}"), 1, "can't be used with dnsrr"],
+    [web("labels: {skep.drain: soon}"), 1, "the label skep.drain must be a duration"],
     [`${web("")}networks: {default: {ipam: {config: [{subnet: 10.0.0.0/30}]}}}`, 1, "networks.default: "],
     [`${web("secrets: [s], cpuset: '1'")}secrets: {s: {content: a}}`, 0, "WARNING: "],
   ])("%s exits with %i", async (file, exit, text) => {
