@@ -27,6 +27,7 @@ export {
 } from "./format.js";
 export { boundVolumesOf, type DataUser, dataUserForSpec, dataUserOf, isBoundToHome, slotWithHome } from "./homes.js";
 export {
+  autoscaledReplicasAfterRollback,
   networkLackingNodeAddress,
   nodeNameById,
   predecessorOf,

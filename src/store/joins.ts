@@ -3,7 +3,7 @@
 import { invariant } from "../base/index.js";
 import { type Network, type Node, type Revision, type Service, type Task, TaskState } from "../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
-import { isOnNode, isWanted, nodeName, withAutoscaledReplicas } from "../model/index.js";
+import { autoscalingOf, isOnNode, isWanted, nodeName, replicasOf, withAutoscaledReplicas } from "../model/index.js";
 import { mayWrite } from "./format.js";
 import { revisionId, slotKey } from "./schema.js";
 import type { View } from "./view.js";
@@ -17,6 +17,12 @@ export function specOf(view: View, service: Service): ServiceSpec {
 export function scaledSpecOf(view: View, service: Service, stored: ServiceSpec): ServiceSpec {
   const scaled = withAutoscaledReplicas(stored, service);
   return scaled === stored || mayWrite(view, "service.autoscaledReplicas") ? scaled : stored;
+}
+
+/** The autoscaler's count after a rollback. A spec that scales automatically continues with the present replicas. */
+export function autoscaledReplicasAfterRollback(view: View, service: Service, target: ServiceSpec): number | undefined {
+  if (autoscalingOf(target) === undefined || !mayWrite(view, "service.autoscaledReplicas")) return undefined;
+  return replicasOf(specOf(view, service)) || undefined;
 }
 
 /** The spec a task was made from; its annotations are the service's name and labels of that time. */

@@ -1,7 +1,7 @@
 // Autoscaling in a whole simulated swarm.
 
 import { expect, test } from "vitest";
-import type { ServiceSpec } from "../../src/gen/skep/v1/specs.js";
+import { type ServiceSpec, UpdateConfig, UpdateFailureAction } from "../../src/gen/skep/v1/specs.js";
 import { findService } from "../../src/manager/control/index.js";
 import { replicasOf } from "../../src/model/index.js";
 import { SimCluster, type SimClusterOptions, type SimServiceOptions } from "../../src/sim/cluster/index.js";
@@ -79,6 +79,22 @@ test("a redeploy, an update and a rollback keep the count, and scaling keeps the
   expect(cluster.previousSpec("web")?.task?.container?.image).toBe("app:1");
   await cluster.do(cluster.user.rollback("web"));
   expect(replicas()).toBe(6);
+});
+
+test.each(["a user", "a failed update"])("a rollback by %s that brings the labels back keeps the count", async (by) => {
+  const { cluster, service, replicas, runs, setLoad, deploy } = await withWeb();
+  setLoad(40);
+  await runs(4);
+  if (by === "a user") {
+    await deploy({ replicas: 4, labels: {} });
+    await cluster.do(cluster.user.rollback("web"));
+  } else {
+    const broken = serviceSpec({ name: "web", replicas: 4, image: "missing/app:2" });
+    const update = UpdateConfig.fromPartial({ parallelism: 1, failureAction: UpdateFailureAction.ROLLBACK });
+    await cluster.do(cluster.user.update("web", () => ({ ...broken, update })));
+    await cluster.eventually("it rolls back", () => service().revision === 1);
+  }
+  expect(replicas()).toBe(4);
 });
 
 test("new bounds hold at once, 0 stops the service, and without the labels the last count stays", async () => {

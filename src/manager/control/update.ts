@@ -14,7 +14,7 @@ import {
   validateHealthTest,
   withCanariesRolledBack,
 } from "../../model/index.js";
-import { revisionOf, specOf, type Transaction } from "../../store/index.js";
+import { autoscaledReplicasAfterRollback, revisionOf, specOf, type Transaction } from "../../store/index.js";
 import { withRollout } from "./canaries.js";
 import { checkTaskCapacity } from "./capacity.js";
 import { checkPorts } from "./ingress.js";
@@ -108,6 +108,7 @@ export function returnToRevision(tx: Transaction, service: Service, revision: nu
     previousRevision: service.revision,
     notes: notesAfterUpdate(service, specOf(tx, service), spec),
     updateStatus: rollbackStarted(now),
+    autoscaledReplicas: autoscaledReplicasAfterRollback(tx, service, spec),
   };
   tx.put("service", service.updateStatus?.canary ? withCanariesRolledBack(returned, millis(now)) : returned);
 }

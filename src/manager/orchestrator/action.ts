@@ -19,7 +19,7 @@ import {
   withNote,
   withoutNote,
 } from "../../model/index.js";
-import { revisionOf, type Transaction } from "../../store/index.js";
+import { autoscaledReplicasAfterRollback, revisionOf, type Transaction } from "../../store/index.js";
 
 export type Action =
   | { readonly kind: "create"; readonly task: Task }
@@ -138,6 +138,7 @@ function rollBack(tx: Transaction, action: Extract<Action, { kind: "rollback" }>
     revision: previousRevision,
     specVersion: tx.version + 1,
     updateStatus: action.status,
+    autoscaledReplicas: autoscaledReplicasAfterRollback(tx, service, spec),
   });
 }
 

@@ -61,7 +61,7 @@ const owners: Readonly<
       jobStatus: ["control", "orchestrator", "cron"],
       schedule: ["control", "cron"],
       notes: ["cron", "rebalancer", "control", "orchestrator", "autoscaler"],
-      autoscaledReplicas: ["autoscaler", "control"],
+      autoscaledReplicas: ["autoscaler", "control", "orchestrator"],
     },
   },
   revision: { creates: ["control"], deletes: ["control", ...orchestrators], fields: {} },
