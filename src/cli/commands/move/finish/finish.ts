@@ -37,7 +37,9 @@ export const finish = verb({
   },
   async run(invocation) {
     const { args, flags, world } = invocation;
-    const say = (line: string): void => void world.stdout.write(`${escapeControls(line)}\n`);
+    const say = (line: string): void => {
+      world.stdout.write(`${escapeControls(line)}\n`);
+    };
     const { first } = await connect(args[0], flags, invocation);
     const { skep } = first;
     const move = await skep.get<MoveIn>(movePath);
