@@ -124,7 +124,8 @@ function applyAction(tx: Transaction, action: Action): void {
 }
 
 /** The old task may have been restarted since the canary was made, and the canary must count as the younger. */
-function promoted({ isCanary: _, ...task }: Task, replaces: string | undefined): Task {
+function promoted(canary: Task, replaces: string | undefined): Task {
+  const { isCanary: _, ...task } = canary;
   return task.restart && replaces !== undefined ? { ...task, restart: { ...task.restart, replaces } } : task;
 }
 
