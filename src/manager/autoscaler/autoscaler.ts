@@ -30,7 +30,8 @@ import { roomFor } from "./room.js";
 
 /** A round waits this long for Prometheus. A later result counts in the next round. */
 const queryWaitMs = 2_000;
-const writesPerTransactionMax = 200;
+/** Each change is a transaction of its own, because a service with many ports has a large row. */
+const openWritesMax = 50;
 
 export interface AutoscalerModules extends WriterModules {
   /** The fresh samples of all running tasks, by the task's id. */
@@ -106,10 +107,8 @@ export class Autoscaler implements ControlLoop {
     const changes: Change[] = [];
     await store.turns.run(this.#decideAll(await this.#modules.samples(signal), changes), signal);
     while (changes.length > 0) {
-      const batch = changes.splice(0, writesPerTransactionMax);
-      await writer.update((tx) => {
-        for (const change of batch) write(tx, change, clock.now());
-      });
+      const batch = changes.splice(0, openWritesMax);
+      await Promise.all(batch.map((change) => writer.update((tx) => write(tx, change, clock.now()))));
     }
   }
 
