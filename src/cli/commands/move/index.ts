@@ -2,6 +2,7 @@
 import type { Noun } from "../../command.js";
 import { back } from "./back.js";
 import { check } from "./check.js";
+import { copy } from "./copy.js";
 import { finish } from "./finish/finish.js";
 import { reopen } from "./finish/reopen.js";
 import { start } from "./start.js";
@@ -10,5 +11,5 @@ import { status } from "./status.js";
 export const move: Noun = {
   name: "move",
   about: "Move in from a Docker swarm",
-  verbs: [back, check, finish, reopen, start, status],
+  verbs: [back, check, copy, finish, reopen, start, status],
 };
