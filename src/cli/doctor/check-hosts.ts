@@ -49,8 +49,8 @@ export async function checkHosts(
     .flat()
     .filter(({ facts }, at, all) => !all.slice(0, at).some((it) => isSame(it.facts, facts)));
   const setting = settingOf(reached, options);
-  const targets = reached.map(({ target }) => target);
-  const machines = new Map(setting.hosts.map((host, at) => [host, (targets[at] as Target).machine]));
+  const reachedTargets = reached.map(({ target }) => target);
+  const machines = new Map(setting.hosts.map((host, at) => [host, (reachedTargets[at] as Target).machine]));
   return [...judge({ ...setting, probes: await probe(machines, setting.udpPort) }), ...unreachable];
 }
 
