@@ -1,14 +1,23 @@
 // The steps of `skep move back`: list what stays behind, ask, and return the groups.
 import { plural } from "../../../base/index.js";
-import { isParked, type Network, type Service } from "../../../docker/index.js";
-import { filtersParam } from "../../client.js";
+import {
+  isParked,
+  type MoveIn,
+  type MoveJournalEntry,
+  type MoveSwitch,
+  type Network,
+  type Node,
+  type Service,
+} from "../../../docker/index.js";
+import { type Client, filtersParam } from "../../client.js";
 import { CliError } from "../../errors.js";
 import { mapAtMost } from "../../parallel.js";
 import type { World } from "../../world.js";
 import { backFindings } from "./back-findings.js";
 import { swarmInfo } from "./connect.js";
+import { copiedKey } from "./finish/copies.js";
 import type { MoveHosts } from "./hosts.js";
-import { type GroupRecord, type Journal, JournalWriter, readJournal } from "./journal.js";
+import { type GroupRecord, type Journal, JournalWriter, readJournal, type ServiceRecord } from "./journal.js";
 import type { Finding } from "./plan.js";
 import { findingLines } from "./plan-text.js";
 import type { RunFlags } from "./run-flags.js";
@@ -23,6 +32,7 @@ import {
   selectGroups,
   type Trip,
 } from "./session.js";
+import { dataNodes } from "./switch/docker-specs.js";
 import { withSkepHomes } from "./switch/homes.js";
 import { callsAtOnce, Move } from "./switch/move.js";
 
@@ -40,6 +50,11 @@ export async function goBack(hosts: MoveHosts, names: readonly string[], flags: 
       );
     return void world.stdout.write("No group has moved.\n");
   }
+  const copied = await skep.get<MoveJournalEntry[]>("/skep/v1/move/journal", { query: { key: copiedKey } });
+  if (copied.length > 0)
+    throw new CliError(
+      "skep move finish has begun to dissolve Docker's swarm: run it again, and then skep move reopen",
+    );
   const chosen = selectGroups(before.groups, names).filter(({ state }) => state !== "docker");
   const findings = await findingsFor(chosen, before, hosts);
   world.stdout.write(findingLines(findings));
@@ -58,6 +73,7 @@ export async function goBack(hosts: MoveHosts, names: readonly string[], flags: 
   await parkAgain(revivedIn(journal.groups, services), move);
   await removeReader(hosts);
   if (trips.length > 0 || journal.groups.some(({ state }) => state === "docker")) await move.restoreNodes();
+  await adoptRecreated(trips, skep);
   if (!(await runTrips(trips, move, async () => undefined, flags)))
     throw new CliError("Not all groups are back. See skep move status, and run skep move back again.");
   const left = journal.groups.filter((group) => group.state === "skep" && !trips.some((trip) => trip.group === group));
@@ -66,6 +82,43 @@ export async function goBack(hosts: MoveHosts, names: readonly string[], flags: 
       ? "Docker's swarm runs all services. Deploy to Docker from now on. Move again: skep move start.\n"
       : `Skep still has ${plural(left.length, "group")}. Deploy the others to Docker from now on.\n`,
   );
+}
+
+/** A service that was removed and created again is no part of the move, so nothing would stop it in Skep. */
+async function adoptRecreated(trips: readonly Trip[], skep: Client): Promise<void> {
+  const [all, moveIn] = await Promise.all([skep.get<Service[]>("/services"), skep.get<MoveIn>("/skep/v1/move")]);
+  const imported = new Set(moveIn.Services.map(({ ID }) => ID));
+  const records = new Map(trips.flatMap(({ group }) => group.services).map((record) => [record.name, record]));
+  const body: MoveSwitch = {
+    Services: all.flatMap(({ ID, Spec }) => {
+      const record = records.get(Spec.Name ?? "");
+      return record && !imported.has(ID) ? [{ ID, Exclusive: record.single !== undefined }] : [];
+    }),
+  };
+  if (body.Services.length > 0) await skep.post("/skep/v1/move/switch", { body });
+}
+
+/** The group would stop in Skep, and could not start in Docker. */
+async function downFindings(
+  services: readonly ServiceRecord[],
+  { swarm }: Journal,
+  hosts: MoveHosts,
+): Promise<readonly Finding[]> {
+  const { engine, skep } = hosts.first;
+  const nodes = (await Promise.all([engine.get<Node[]>("/nodes"), skep.get<Node[]>("/nodes")])).flat();
+  const down = new Set(nodes.filter(({ Status }) => Status.State !== "ready").map(({ ID }) => ID));
+  return swarm.nodes
+    .filter(({ dockerId, skepId }) => down.has(dockerId) || down.has(skepId))
+    .flatMap(({ dockerId, hostname }) =>
+      services
+        .filter((service) => dataNodes(service).includes(dockerId))
+        .map(
+          ({ name }): Finding => ({
+            level: "blocks",
+            text: `${name} has data on ${hostname}, which is down in ${down.has(dockerId) ? "Docker" : "Skep"}: bring the node back`,
+          }),
+        ),
+    );
 }
 
 async function findingsFor(
@@ -81,7 +134,16 @@ async function findingsFor(
     skep.get<Network[]>("/networks"),
   ]);
   const services = groups.flatMap((group) => group.services);
-  await mapAtMost(services, callsAtOnce, (service) => withSkepHomes({ skep, swarm: journal.swarm }, service));
+  const homed = await mapAtMost(services, callsAtOnce, (service) =>
+    withSkepHomes({ skep, swarm: journal.swarm }, service),
+  );
+  // A group on its way may be down already, so it goes as far as it can.
+  const settled = new Set(groups.filter((group) => !isUnderway(group)).flatMap(({ serviceIds }) => serviceIds));
+  const down = await downFindings(
+    homed.filter(({ id }) => settled.has(id)),
+    journal,
+    hosts,
+  );
   const present = new Set(inSkep.map(({ Spec }) => Spec.Name));
   const removed = services.filter(({ name, single }) => single && !present.has(name));
   // Skep's API has forgotten a removed service, while its containers may still be stopping.
@@ -104,6 +166,7 @@ async function findingsFor(
   return [
     ...backFindings(groups, journal, { inDocker, inSkep, networks: [...networks, ...dockerNetworks] }),
     ...stopping.flat(),
+    ...down,
   ];
 }
 

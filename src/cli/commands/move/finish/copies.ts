@@ -10,6 +10,8 @@ export interface SavedMove {
   readonly entries: readonly MoveJournalEntry[];
 }
 
+/** This entry of the journal says that all copies exist. A later copy would show a swarm that is falling apart. */
+export const copiedKey = "copied";
 const suffix = "swarm.before-skep";
 
 /**

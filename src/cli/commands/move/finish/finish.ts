@@ -10,14 +10,12 @@ import type { World } from "../../../world.js";
 import { confirm } from "../../confirm.js";
 import { connect, hostFlags, swarmInfo } from "../connect.js";
 import { type Journal, JournalWriter, readJournal } from "../journal.js";
-import { copyFolderOf, copySwarmFolder, type SavedMove } from "./copies.js";
+import { copiedKey, copyFolderOf, copySwarmFolder, type SavedMove } from "./copies.js";
 import { type NodeHost, reachNodes } from "./nodes.js";
 import { reconnectPlainContainers } from "./plain-containers.js";
 import { createStandIns } from "./stand-ins.js";
 
 const movePath = "/skep/v1/move";
-/** This entry of the journal says that all copies exist. A later copy would show a swarm that is falling apart. */
-const copiedKey = "copied";
 const hostsAtOnce = 8;
 const namesMax = 10;
 /** A node looks at its engine every 5 s. */
@@ -50,7 +48,7 @@ export const finish = verb({
       const hosts = await reachNodes(journal.swarm, first, flags, world);
       const entries = await skep.get<MoveJournalEntry[]>(`${movePath}/journal`);
       const isCopied = entries.some(({ Key }) => Key === copiedKey);
-      if (!isCopied) await refuseLosses(move, hosts, flags.force ?? false);
+      if (!isCopied) await refuseLosses(move, journal, hosts, flags.force ?? false);
       const question = `${plural(hosts.length, "engine")} will leave Docker's swarm. That deletes its stopped tasks and their logs, and ends 'skep move back'. Continue?`;
       if (!isCopied && !flags.yes && !(await confirm(question, world))) throw new CliError("Nothing was changed.");
       const writer = await JournalWriter.takeOver(skep, "finish");
@@ -58,7 +56,7 @@ export const finish = verb({
         // The answer may have taken long.
         const current = await skep.get<MoveIn>(movePath);
         refuseUnmoved(current, await readJournal(skep));
-        await refuseLosses(current, hosts, flags.force ?? false);
+        await refuseLosses(current, journal, hosts, flags.force ?? false);
         const saved: SavedMove = { move: current, entries: entries.filter(({ Key }) => Key !== "command") };
         await mapAtMost(hosts, hostsAtOnce, (host) => copySwarmFolder(host, saved));
         await writer.check();
@@ -83,24 +81,31 @@ function refuseUnmoved({ Services }: MoveIn, journal: Journal | undefined): void
 }
 
 /** Leaving ends whatever still runs in Docker, and removes the easy way back for a service that fails in Skep. */
-async function refuseLosses(move: MoveIn, hosts: readonly NodeHost[], isForced: boolean): Promise<void> {
+async function refuseLosses(
+  move: MoveIn,
+  journal: Journal,
+  hosts: readonly NodeHost[],
+  isForced: boolean,
+): Promise<void> {
   if (isForced) return;
   const lacking = move.Services.filter(({ Running, Desired }) => Running < Desired).map(({ Name }) => Name);
   refuse("these services lack tasks in Skep", lacking, "see 'skep service explain SERVICE', or add --force");
   const manager = hosts.findLast(({ swarm }) => swarm.ControlAvailable);
   if (manager === undefined)
     throw new CliError("no engine manages Docker's swarm: add --force to leave it all the same");
-  const moved = new Set(move.Services.map(({ Name }) => Name));
-  // A job is never parked, because each update runs it again.
-  const isLeft = ({ Spec }: Service): boolean =>
-    (Spec.Mode.ReplicatedJob ?? Spec.Mode.GlobalJob) ? !moved.has(Spec.Name ?? "") : !isParked(Spec);
-  const left = (await manager.engine.get<readonly Service[]>("/services")).filter(isLeft);
+  const left = leftInDocker(await manager.engine.get<readonly Service[]>("/services"), journal);
   const names = left.map(({ Spec }) => Spec.Name ?? "");
   refuse(
     "Docker's swarm has services that are not parked",
     names,
     "run 'skep move start', or add --force to lose them",
   );
+}
+
+/** A job is never parked, because each update runs it again. Nor is a service whose tasks had all completed. */
+export function leftInDocker(services: readonly Service[], { groups }: Journal): readonly Service[] {
+  const jobs = new Set(groups.flatMap((group) => group.services).flatMap(({ id, job }) => (job ? [id] : [])));
+  return services.filter(({ ID, Spec }) => !jobs.has(ID) && !isParked(Spec));
 }
 
 function refuse(what: string, names: readonly string[], remedy: string): void {

@@ -5,7 +5,7 @@ import { CliError } from "../../../errors.js";
 import { mapAtMost } from "../../../parallel.js";
 import { connect, hostFlags } from "../connect.js";
 import { readJournal } from "../journal.js";
-import { copyFolderOf, readSavedMove } from "./copies.js";
+import { copiedKey, copyFolderOf, readSavedMove } from "./copies.js";
 import { reachNodes } from "./nodes.js";
 import { removeStandIns } from "./stand-ins.js";
 
@@ -23,7 +23,7 @@ export const reopen = verb({
     const { skep } = first;
     const { move, entries } = await readSavedMove(first);
     const keys = (await skep.get<readonly { Key: string }[]>("/skep/v1/move/journal")).map(({ Key }) => Key);
-    if (keys.includes("copied")) throw new CliError("'skep move finish' was interrupted: run it again first");
+    if (keys.includes(copiedKey)) throw new CliError("'skep move finish' was interrupted: run it again first");
     // The entry `swarm` is written last, so a journal with that entry is whole, and may be newer than the copy.
     if (!keys.includes("swarm")) {
       await skep.post("/skep/v1/move/begin", { body: { DockerClusterID: move.DockerClusterID } });

@@ -1,6 +1,6 @@
 // Finds what blocks a move, and what will differ after it. Each text that blocks names its remedy.
 import { groupBy, isAddress, listSome, plural } from "../../../../base/index.js";
-import type { Task } from "../../../../docker/index.js";
+import { isParked, type Task } from "../../../../docker/index.js";
 import { type Finding, type MovePlan, movePorts, type PlannedNetwork, type PlannedService } from "../plan.js";
 import { constrainedNodeIds } from "../translate.js";
 import type { PlanOptions } from "./choices.js";
@@ -41,6 +41,7 @@ export function findingsOf(survey: Survey): readonly Finding[] {
     ({ serviceId }) => serviceId,
   );
   return [
+    ...parkedFindings(survey),
     ...settingsFindings(survey),
     ...(options.isCopy ? [] : [...nodeFindings(survey), ...besideDockerFindings(survey)]),
     ...payloadFindings(survey),
@@ -64,6 +65,15 @@ export function findingsOf(survey: Survey): readonly Finding[] {
 
 function refused(refusal: string | undefined): readonly Finding[] {
   return refusal === undefined ? [] : [blocks(`Skep refuses it: ${refusal}`)];
+}
+
+/** The plan leaves out the services that the journal knows as moved. Without the journal, Docker's state is misleading. */
+function* parkedFindings({ plan }: Survey): Generator<Finding> {
+  const parked = plan.services.filter(({ spec }) => isParked(spec));
+  if (parked.length > 0)
+    yield blocks(
+      `an earlier move has parked ${names(parked)}, but no Skep manager with its journal answers here: start Skep, or name another manager`,
+    );
 }
 
 function* settingsFindings({ plan, swarm, options }: Survey): Generator<Finding> {
