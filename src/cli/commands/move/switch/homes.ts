@@ -1,12 +1,14 @@
 // Finds the nodes on which a group's slots are in Skep. Their data may have moved since the group left Docker.
 import { groupBy } from "../../../../base/index.js";
-import type { Task } from "../../../../docker/index.js";
-import { filtersParam, unlessNotFound } from "../../../client.js";
+import type { SwarmVolumeList, Task } from "../../../../docker/index.js";
+import { type Client, filtersParam, unlessNotFound } from "../../../client.js";
 import { CliError } from "../../../errors.js";
 import { mapAtMost } from "../../../parallel.js";
 import { parseTimeMs } from "../../../words.js";
 import type { GroupRecord, ServiceRecord } from "../journal.js";
-import { dataNodes } from "./docker-specs.js";
+import { writtenMounts } from "../survey/services.js";
+import { isOnNode, sourceIn } from "../survey/volumes.js";
+import { dataNodes, replicasOf } from "./docker-specs.js";
 import { callsAtOnce, type Move } from "./move.js";
 
 export async function recordSkepHomes(move: Move, group: GroupRecord): Promise<GroupRecord> {
@@ -25,8 +27,9 @@ export async function withSkepHomes(
   const tasks = (await unlessNotFound(skep.get<Task[]>("/tasks", { query }))) ?? [];
   const started = tasks.filter(hasRun).sort((a, b) => parseTimeMs(b.CreatedAt) - parseTimeMs(a.CreatedAt));
   const slots = groupBy(started, ({ Slot }) => Slot);
-  const homes = service.homes.map((home) => {
-    const skepId = slots.get(home.slot)?.[0]?.NodeID;
+  const ofVolumes = await mapAtMost(service.homes, callsAtOnce, ({ slot }) => volumeHomeOf(skep, service, slot));
+  const homes = service.homes.map((home, at) => {
+    const skepId = ofVolumes[at] ?? slots.get(home.slot)?.[0]?.NodeID;
     const nodeId = skepId === undefined ? home.nodeId : swarm.nodes.find((node) => node.skepId === skepId)?.dockerId;
     if (nodeId !== undefined) return nodeId === home.nodeId ? home : { ...home, nodeId };
     throw new CliError(
@@ -34,6 +37,21 @@ export async function withSkepHomes(
     );
   });
   return homes.every((home, at) => home === service.homes[at]) ? service : { ...service, homes };
+}
+
+/** A volume may have moved although no task has run on its new node. Before the group has moved, a home may be old. */
+async function volumeHomeOf(skep: Client, service: ServiceRecord, slot: number): Promise<string | undefined> {
+  const nameOf = (source: string, number: number): string => sourceIn(source, service, number);
+  const own = writtenMounts(service.spec)
+    .filter(isOnNode)
+    .map(({ Source = "" }) => Source)
+    .find((source) => replicasOf(service.spec) === 1 || nameOf(source, slot) !== nameOf(source, slot + 1));
+  if (own === undefined || service.skepSpec === undefined) return undefined;
+  const name = nameOf(own, slot);
+  // An inspect would measure the volume.
+  const query = { filters: filtersParam({ name: [name] }) };
+  const { Volumes } = await skep.get<SwarmVolumeList>("/skep/v1/volumes", { query });
+  return Volumes.find(({ Name }) => Name === name)?.Home?.ID;
 }
 
 function hasRun({ Status }: Task): boolean {
