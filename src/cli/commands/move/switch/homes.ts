@@ -1,6 +1,6 @@
 // Finds the nodes on which a group's slots are in Skep. Their data may have moved since the group left Docker.
 import { groupBy } from "../../../../base/index.js";
-import type { SwarmVolumeList, Task } from "../../../../docker/index.js";
+import type { Task, VolumeRecord } from "../../../../docker/index.js";
 import { type Client, filtersParam, unlessNotFound } from "../../../client.js";
 import { CliError } from "../../../errors.js";
 import { mapAtMost } from "../../../parallel.js";
@@ -48,10 +48,8 @@ async function volumeHomeOf(skep: Client, service: ServiceRecord, slot: number):
     .find((source) => replicasOf(service.spec) === 1 || nameOf(source, slot) !== nameOf(source, slot + 1));
   if (own === undefined || service.skepSpec === undefined) return undefined;
   const name = nameOf(own, slot);
-  // An inspect would measure the volume.
-  const query = { filters: filtersParam({ name: [name] }) };
-  const { Volumes } = await skep.get<SwarmVolumeList>("/skep/v1/volumes", { query });
-  return Volumes.find(({ Name }) => Name === name)?.Home?.ID;
+  const records = await skep.get<readonly VolumeRecord[]>("/skep/v1/volume-records");
+  return records.find(({ Name }) => Name === name)?.Home?.ID;
 }
 
 function hasRun({ Status }: Task): boolean {
