@@ -54,7 +54,10 @@ const connectionFailures: readonly FailurePattern[] = [
     /wrong version number|EPROTO|packet length|unexpected message|ssl3_|http2/i,
     (addr) => `${addr} is not the port of a swarm manager: it does not speak gRPC over TLS`,
   ],
-  [/Deadline exceeded|ETIMEDOUT/i, (addr) => `${addr} did not answer in time; is port 2377/tcp open to this machine?`],
+  [
+    /Deadline exceeded|ETIMEDOUT/i,
+    (addr) => `${addr} did not answer in time; is port ${addr.split(":").at(-1)}/tcp open to this machine?`,
+  ],
   [
     /ECONNRESET|EPIPE|disconnected|Connection dropped|closed|hang up|ECONNABORTED/i,
     (addr) => `${addr} closed the connection`,

@@ -20,6 +20,8 @@ export class FakeDocker {
   exitMs = 200;
   /** The names of the services whose tasks never start. */
   readonly broken = new Set<string>();
+  /** The hosts that have no room for a replica. */
+  readonly full = new Set<string>();
   /** The number of tasks that each service has started. */
   readonly starts = new Map<string, number>();
   readonly #clock: Clock;
@@ -96,7 +98,7 @@ export class FakeDocker {
       { nodes: this.nodes, services: this.services, networks: this.networks, tasks: this.tasks }[kind] ?? [];
     if (id === undefined) {
       const isAsked = (row: Json) =>
-        !filters.label &&
+        Object.keys(filters.label ?? {}).every((key) => row.Spec?.Labels?.[key] !== undefined) &&
         (!filters.id || filters.id[row.ID]) &&
         (!filters.service || filters.service[row.ServiceID] || filters.service[row.name]);
       return answer(200, rows.filter(isAsked));
@@ -137,7 +139,10 @@ export class FakeDocker {
         task.removedAtMs ??= nowMs;
         if (nowMs >= task.removedAtMs + stopDelayMs) task.signalledAtMs ??= nowMs;
       } else if (!task.NodeID) {
-        const fitting = this.nodes.filter((node) => node.Spec.Availability === "active" && fits(Spec, node));
+        const fitting = this.nodes.filter(
+          (node) =>
+            node.Spec.Availability === "active" && fits(Spec, node) && !this.full.has(node.Description.Hostname),
+        );
         Object.assign(task, { NodeID: fitting[this.#turn++ % fitting.length]?.ID, assignedAtMs: nowMs });
       } else if (
         task.Status.State === "pending" &&

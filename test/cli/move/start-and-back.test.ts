@@ -1,6 +1,7 @@
 // `skep move start`, `status` and `back` between a fake Docker swarm and a whole cluster in memory.
 import { describe, expect, test } from "vitest";
 import type { FakeDocker } from "./fake-docker.js";
+import { availabilities, describeKills, expectAllIn, specsOf } from "./kills.js";
 import { port, replicas, service, TwoSwarms, volume } from "./two-swarms.js";
 
 function shop(docker: FakeDocker): void {
@@ -25,19 +26,6 @@ const database =
   (container = {}) =>
   (docker: FakeDocker) =>
     docker.addService(service("db", { container: { ...volume("data"), ...container } }));
-
-const specsOf = ({ docker }: TwoSwarms) => structuredClone(docker.services.map(({ Spec }) => Spec));
-const availabilities = ({ docker }: TwoSwarms) => docker.nodes.map(({ Spec }) => Spec.Availability);
-
-/** Everything but the job runs on that side alone, no data was ever in danger, and the job has run once. */
-async function expectAllIn(swarms: TwoSwarms, side: string): Promise<void> {
-  await swarms.cluster.advance(3000);
-  const { shop_job: _, ...sides } = swarms.sides();
-  expect(sides).toEqual(Object.fromEntries(Object.keys(sides).map((name) => [name, side])));
-  expect([...swarms.harms]).toEqual([]);
-  expect(swarms.docker.starts.get("shop_job") ?? 1).toBe(1);
-  expect(swarms.cluster.containers().filter((each) => each.serviceName === "shop_job" && each.hasStarted)).toEqual([]);
-}
 
 test("a swarm moves and goes back, and each command does nothing the second time", async () => {
   const swarms = await TwoSwarms.start(both);
@@ -90,48 +78,8 @@ test("a swarm moves and goes back, and each command does nothing the second time
   expect([...swarms.interrupted].sort()).toEqual(["shop_agent", "shop_db", "shop_job", "shop_shard"]);
 });
 
-describe("a command that is killed", () => {
-  const small = (docker: FakeDocker): void => {
-    const task = { Networks: [{ Target: docker.addNetwork("shop_back") }] };
-    docker.addService(service("shop_web", { task, ...replicas(2), ...port(8080) }));
-    docker.addService(service("shop_db", { task, container: volume("shop_data") }));
-    docker.addService(service("shop_shard", { task, container: volume("shard{{.Task.Slot}}"), ...replicas(2) }));
-  };
-  /** With SKEP_MOVE_KILLS=all, a test kills after each write. Otherwise it takes every seventh. */
-  const stride = process.env["SKEP_MOVE_KILLS"] === "all" ? 1 : 7;
-  const pairs = [
-    ["start", "start"],
-    ["start", "back"],
-    ["back", "back"],
-    ["back", "start"],
-  ] as const;
-
-  test.each(pairs.map((pair, at) => [...pair, at] as const))(
-    "after any write of %s, %s succeeds",
-    { timeout: 600_000 },
-    async (first, second, at) => {
-      let kills = 0;
-      for (let write = 1 + (at % stride); ; write += stride, kills++) {
-        const swarms = await TwoSwarms.start(small);
-        const original = specsOf(swarms);
-        if (first === "back") await swarms.run("start");
-        let left = write;
-        const killed = await swarms.run(first, { onWrite: () => (--left === 0 ? "kill" : undefined) });
-        if (killed.exit !== "killed") break;
-        await swarms.cluster.advance(write % 2 === 0 ? 0 : 3000);
-        const where = `after write ${write}: ${killed.writes.at(-1)}`;
-        expect(await swarms.run(second), where).toMatchObject({ exit: 0, err: "" });
-        await expectAllIn(swarms, second === "start" ? "skep" : "docker").catch((error) =>
-          expect.fail(`${where}\n${error}`),
-        );
-        expect(swarms.interrupted.has("shop_web"), where).toBe(false);
-        if (second === "start") continue;
-        expect([specsOf(swarms), availabilities(swarms)], where).toEqual([original, ["active", "active", "active"]]);
-      }
-      expect(kills * stride).toBeGreaterThan(20);
-    },
-  );
-});
+// The long run kills after every write.
+describeKills(41);
 
 describe("a group that does not become healthy", () => {
   const flags = { yes: true, timeout: 10e9, parallelism: 1 };
@@ -217,6 +165,14 @@ describe("a deploy to Docker's swarm", () => {
     await expectAllIn(swarms, "docker");
   });
 
+  test("of a new service during the move keeps Docker's nodes active", async () => {
+    const swarms = await TwoSwarms.start(database());
+    const onWrite = (write: string) => void (write.includes("/kill") && swarms.docker.addService(service("late")));
+    expect((await swarms.run("start", { onWrite })).out).toContain("late came to Docker meanwhile, and did not move");
+    await swarms.cluster.advance(3000);
+    expect(swarms.sides()).toEqual({ db: "skep", late: "docker" });
+  });
+
   test("of a new service into a moved group blocks that service", async () => {
     const swarms = await TwoSwarms.start(both);
     await swarms.run("start", { names: ["shop"] });
@@ -248,6 +204,22 @@ describe("the way back", () => {
     const { exit, out, writes } = await swarms.run("back");
     expect([exit, writes]).toEqual([1, []]);
     expect(out).toContain("Blocks   backup writes data in Skep");
+  });
+
+  test("never starts a slot on another node while its own node has no room, also after a kill", async () => {
+    const swarms = await TwoSwarms.start((docker) =>
+      docker.addService(service("shard", { container: volume("shard{{.Task.Slot}}"), ...replicas(2) })),
+    );
+    await swarms.run("start");
+    swarms.docker.full.add(swarms.dataHosts.get("shard.2") ?? "");
+    const onWrite = (write: string) =>
+      write.includes('"placing"') && write.includes('"Replicas":2') ? "kill" : undefined;
+    expect((await swarms.run("back", { onWrite })).exit).toBe("killed");
+    await swarms.cluster.advance(500);
+    expect((await swarms.run("back")).err).toContain("Docker did not place shard.2");
+    swarms.docker.full.clear();
+    expect((await swarms.run("back")).exit).toBe(0);
+    await expectAllIn(swarms, "docker");
   });
 
   test("stops a service that was removed and created again in Skep", async () => {

@@ -6,7 +6,7 @@ import { positiveDuration } from "../../flags/quantities.js";
 import { hostFlags } from "./connect.js";
 
 export const groupsAtOnce = 32;
-const stepTimeoutMs = 120_000;
+export const stepTimeoutMs = 120_000;
 
 export const runFlags = {
   ...hostFlags,

@@ -1,5 +1,5 @@
 // The steps of `skep move start`: resume, survey, ask, form the cluster, copy the objects, and move the groups.
-import { groupBy, plural } from "../../../base/index.js";
+import { groupBy, listSome, plural } from "../../../base/index.js";
 import type { MoveIn, Service, Task } from "../../../docker/index.js";
 import { unlessNotFound } from "../../client.js";
 import { CliError } from "../../errors.js";
@@ -16,7 +16,8 @@ import { type GroupRecord, type Journal, JournalWriter, keyOf, readJournal, type
 import { storeLogins } from "./logins.js";
 import { createObjects } from "./objects.js";
 import type { Group, MovePlan, SkepIds } from "./plan.js";
-import { blocking, planText, summaryOf } from "./plan-text.js";
+import { blocking, planText, shown, summaryOf } from "./plan-text.js";
+import { readerLabel } from "./reader-spec.js";
 import { recordsOf, startFindings } from "./records.js";
 import type { RunFlags } from "./run-flags.js";
 import {
@@ -148,12 +149,23 @@ async function conclude(isComplete: boolean, run: Run): Promise<number> {
   const move = await openMove(journal.swarm, run);
   const paused = journal.swarm.nodes.filter(({ availability }) => availability === "pause");
   await mapAtMost(paused, callsAtOnce, ({ skepId }) => updateNode(move.skep, skepId, { Availability: "pause" }));
-  await parkAgain(revivedIn(journal.groups, await dockerServices(run)), move);
+  const inDocker = await dockerServices(run);
+  await parkAgain(revivedIn(journal.groups, inDocker), move);
   const left = journal.groups.filter(({ state }) => state !== "skep").length;
   if (!isComplete)
     throw new CliError(
       `${plural(left, "group")} did not move. See skep move status. Try again: skep move start. Undo: skep move back.`,
     );
+  const known = new Set(journal.groups.flatMap(({ serviceIds }) => serviceIds));
+  const added = [...inDocker.values()].flatMap(({ ID, Spec }) =>
+    known.has(ID) || Spec.Labels?.[readerLabel] !== undefined ? [] : (Spec.Name ?? ID),
+  );
+  if (added.length > 0) {
+    world.stdout.write(
+      `${shown(listSome(added, 5))} came to Docker meanwhile, and did not move: run skep move start again.\n`,
+    );
+    return 0;
+  }
   // A deploy to a drained swarm starts no container.
   if (left === 0) await move.changeNodes(() => "drain");
   world.stdout.write(

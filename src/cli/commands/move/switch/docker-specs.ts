@@ -3,7 +3,7 @@ import type { ServiceSpec } from "../../../../docker/index.js";
 import type { PlannedService } from "../plan.js";
 
 /** Marks a spec that still differs from the original one. */
-const returningLabel = "skep.move.returning";
+export const returningLabel = "skep.move.returning";
 
 export function isReturning({ Labels }: ServiceSpec): boolean {
   return Labels?.[returningLabel] !== undefined;

@@ -3,9 +3,10 @@ import { getOrInsert, messageOf } from "../../../../base/index.js";
 import { differences, isParked, type Service, type Task } from "../../../../docker/index.js";
 import { filtersParam } from "../../../client.js";
 import { CliError, ignoreCliError } from "../../../errors.js";
-import { isTemporary, pollMs } from "../../../progress/wait.js";
+import { isTemporary, pollMs, retryDuringOutage } from "../../../progress/wait.js";
 import { humanDuration, parseTimeMs } from "../../../words.js";
-import { type GroupRecord, TakenOver } from "../journal.js";
+import { type GroupRecord, type GroupState, TakenOver } from "../journal.js";
+import { stepTimeoutMs } from "../run-flags.js";
 import { nextStepBack } from "./backward.js";
 import { isReturning } from "./docker-specs.js";
 import { Downtime } from "./downtime.js";
@@ -42,43 +43,55 @@ export class Driver {
 
   /** Whether the group now runs in Skep. Otherwise it has gone back, or the progress says where it is stuck. */
   async forward(group: GroupRecord): Promise<boolean> {
-    const { journal } = this.#move;
     const { progress } = this.#parts;
-    await journal.putGroup({ ...group, state: "moving" });
+    await this.#record(group, "moving");
     const downtime = new Downtime("forward");
-    const failure = await this.#follow(group, "forward", downtime);
+    const failure = await this.#follow(group, "forward", downtime, this.#parts.timeoutMs);
     if (failure !== undefined) {
       progress.problem(group.name, `did not move: ${failure}`);
       await this.back(group, downtime);
       return false;
     }
-    await this.#recordSkepSpecs(group);
-    await journal.putGroup({ ...group, state: "skep" });
+    await retryDuringOutage(() => this.#recordSkepSpecs(group), this.#move.world);
+    await this.#record(group, "skep");
     progress.done(group.name, `moved${downtime.text()}`);
     return true;
   }
 
   /** Whether the group now runs in Docker. */
   async back(given: GroupRecord, earlier?: Downtime): Promise<boolean> {
-    const { journal } = this.#move;
     const { progress } = this.#parts;
-    const group = given.state === "returning" ? given : await recordSkepHomes(this.#move, given);
-    await journal.putGroup({ ...group, state: "returning" });
+    const group =
+      given.state === "returning"
+        ? given
+        : await retryDuringOutage(() => recordSkepHomes(this.#move, given), this.#move.world);
+    await this.#record(group, "returning");
     const downtime = new Downtime("back", earlier);
-    const failure = await this.#follow(group, "back", downtime);
+    // A short limit makes a move give up early. It must not cut short the way back from there.
+    const timeoutMs = Math.max(this.#parts.timeoutMs, earlier ? stepTimeoutMs : 0);
+    const failure = await this.#follow(group, "back", downtime, timeoutMs);
     if (failure !== undefined) {
       progress.problem(group.name, `is not back in Docker yet: ${failure}`);
       return false;
     }
-    await journal.putGroup({ ...group, state: "docker" });
+    await this.#record(group, "docker");
     progress.done(group.name, `is back in Docker${downtime.text()}`);
     return true;
   }
 
+  #record(group: GroupRecord, state: GroupState): Promise<void> {
+    return retryDuringOutage(() => this.#move.journal.putGroup({ ...group, state }), this.#move.world);
+  }
+
   /** Returns why the group did not arrive. */
-  async #follow(group: GroupRecord, direction: Direction, downtime: Downtime): Promise<string | undefined> {
+  async #follow(
+    group: GroupRecord,
+    direction: Direction,
+    downtime: Downtime,
+    timeoutMs: number,
+  ): Promise<string | undefined> {
     const { world } = this.#move;
-    const { progress, importer, timeoutMs } = this.#parts;
+    const { progress, importer } = this.#parts;
     const done = new Set<string>();
     const firstSeenMs = new Map<string, number>();
     const facts = { stopsFirst: group.stopsFirst, hasContainers: group.containers.length > 0, done };
@@ -102,9 +115,9 @@ export class Driver {
           done.add(step.key);
         } else if (
           step.endsAfterMs === undefined &&
-          nowMs - getOrInsert(firstSeenMs, step.key, () => nowMs) > this.#limitOf(step)
+          nowMs - getOrInsert(firstSeenMs, step.key, () => nowMs) > limitOf(step, timeoutMs)
         ) {
-          return await this.#explain(step, direction);
+          return await this.#explain(step, direction, limitOf(step, timeoutMs));
         } else {
           progress.step(group.name, step.text);
           await world.sleep(pollMs);
@@ -119,14 +132,6 @@ export class Driver {
     }
   }
 
-  #limitOf({ services }: Wait): number {
-    const extraNs = services.map(({ record }) => {
-      const { Healthcheck, StopGracePeriod } = record.spec.TaskTemplate.ContainerSpec ?? {};
-      return Math.max(Healthcheck?.StartPeriod ?? 0, StopGracePeriod ?? 0);
-    });
-    return this.#parts.timeoutMs + Math.max(0, ...extraNs) / 1e6;
-  }
-
   #warnOfRevived({ name }: GroupRecord, step: Action, direction: Direction): void {
     if (step.kind !== "park") return;
     for (const service of step.services.filter((each) => direction === "back" || isRevived(each)))
@@ -134,7 +139,7 @@ export class Driver {
   }
 
   /** Adds the newest error of the first service that is late. */
-  async #explain(step: Wait, direction: Direction): Promise<string> {
+  async #explain(step: Wait, direction: Direction, limitMs: number): Promise<string> {
     const [late] = step.services;
     const isInSkep = (direction === "forward") !== step.key.startsWith("stop");
     const client = isInSkep ? this.#move.skep : this.#move.hosts.first.engine;
@@ -144,7 +149,7 @@ export class Driver {
     const why = [...newestFirst.map(({ Status }) => Status.Err), ...newestFirst.map(({ Wait }) => Wait?.Reason)].find(
       Boolean,
     );
-    const limit = humanDuration(this.#limitOf(step)).toLowerCase();
+    const limit = humanDuration(limitMs).toLowerCase();
     return `${step.text} took more than ${limit}${why ? ` (${why})` : ""}`;
   }
 
@@ -172,6 +177,14 @@ export function revivedText(name: string): string {
 function isRevived({ docker, record }: ServiceView): boolean {
   if (docker?.PreviousSpec === undefined || !isParked(docker.PreviousSpec)) return false;
   return !isParked(docker.Spec) && !isReturning(docker.Spec) && differences(record.spec, docker.Spec).length > 0;
+}
+
+function limitOf({ services }: Wait, timeoutMs: number): number {
+  const extraNs = services.map(({ record }) => {
+    const { Healthcheck, StopGracePeriod } = record.spec.TaskTemplate.ContainerSpec ?? {};
+    return Math.max(Healthcheck?.StartPeriod ?? 0, StopGracePeriod ?? 0);
+  });
+  return timeoutMs + Math.max(0, ...extraNs) / 1e6;
 }
 
 function nameOf(step: Step): string {

@@ -1,15 +1,19 @@
 // What one run of `move start` or `move back` shares between its groups.
-import type { Node, NodeAvailability } from "../../../../docker/index.js";
-import { type Client, segment } from "../../../client.js";
+import type { Node, NodeAvailability, Service, Task } from "../../../../docker/index.js";
+import { type Client, filtersParam, segment } from "../../../client.js";
 import { CliError } from "../../../errors.js";
 import { mapAtMost } from "../../../parallel.js";
+import { pollMs } from "../../../progress/wait.js";
 import type { World } from "../../../world.js";
 import type { MoveHost, MoveHosts } from "../hosts.js";
 import type { JournalWriter, SwarmRecord } from "../journal.js";
-import { retryIfStale } from "./docker-writes.js";
+import { isUnplaced, returningLabel, scaledSpec } from "./docker-specs.js";
+import { overwriteService, retryIfStale } from "./docker-writes.js";
+import { isWanted } from "./steps.js";
 
 /** The calls of one step that run at the same time. */
 export const callsAtOnce = 8;
+const withdrawMaxMs = 30_000;
 
 export class Move {
   readonly hosts: MoveHosts;
@@ -60,8 +64,28 @@ export class Move {
 
   async restoreNodes(): Promise<void> {
     if (!this.#swarm.hasChangedNodes) return;
+    await this.#withdrawUnplaced();
     await this.#setNodes((_, original) => original);
     await this.#record({ ...this.#swarm, hasChangedNodes: false });
+  }
+
+  /** A slot that still waits for its node would start on any node that becomes active, with an empty volume. */
+  async #withdrawUnplaced(): Promise<void> {
+    const { engine } = this.hosts.first;
+    const query = { filters: filtersParam({ label: [returningLabel] }) };
+    const services = await engine.get<readonly Service[]>("/services", { query });
+    for (const { ID, Spec } of services.filter((service) => isUnplaced(service.Spec))) {
+      const waiting = async (): Promise<Task | undefined> => {
+        const tasks = await engine.get<Task[]>("/tasks", { query: { filters: filtersParam({ service: [ID] }) } });
+        return tasks.find((task) => isWanted(task) && !task.NodeID);
+      };
+      const slot = (await waiting())?.Slot;
+      if (slot === undefined) continue;
+      await overwriteService(engine, ID, scaledSpec(Spec, slot - 1));
+      for (const endMs = this.world.monotonic() + withdrawMaxMs; await waiting(); await this.world.sleep(pollMs))
+        if (this.world.monotonic() > endMs)
+          throw new CliError(`Docker does not scale ${Spec.Name} down, so its nodes stay paused`);
+    }
   }
 
   async #record(swarm: SwarmRecord): Promise<void> {

@@ -38,6 +38,7 @@ export async function perform(action: Action, group: GroupRecord, move: Move, im
       return each(action.services, (service) => tidy(move, service));
     case "remove":
       await each(action.services, ({ skep }) => skep && unlessNotFound(move.skep.delete(`/services/${skep.ID}`)));
+      await each(group.networkIds, (id) => removeSkepNetwork(move, id));
       return each(move.swarm.nodes, ({ dockerId }) => untilBridgesAreGone(move, group, dockerId));
     case "connect":
     case "disconnect":
@@ -61,6 +62,12 @@ async function tidy({ hosts }: Move, { docker, record }: ServiceView): Promise<v
   if (docker === undefined) return;
   const isOurs = isParked(docker.Spec) || isReturning(docker.Spec);
   await updateService(hosts.first.engine, docker, isOurs ? tidySpec(record.spec, docker.Spec) : docker.Spec);
+}
+
+/** A node keeps an unused bridge for a while, unless its network is removed. The next move creates the network again. */
+async function removeSkepNetwork(move: Move, dockerId: string): Promise<void> {
+  const id = await skepNetworkId(move, dockerId);
+  if (id !== undefined) await move.skep.delete(`/networks/${segment(id)}`).catch(ignoreCliError);
 }
 
 async function untilBridgesAreGone(move: Move, { networkIds }: GroupRecord, nodeId: string): Promise<void> {
@@ -92,6 +99,8 @@ async function setConnection(
   const host = await move.hostOf(nodeId);
   const client = side === "docker" ? host.engine : host.skep;
   const network = side === "docker" ? networkId : await skepNetworkId(move, networkId);
+  if (network === undefined && verb === "disconnect") return;
+  if (network === undefined) throw new CliError(`Skep has no copy of the network ${networkId}`);
   const container = await unlessNotFound(client.get<Inspected>(`/containers/${segment(id)}/json`));
   if (container === undefined) return;
   const isConnected = Object.values(container.NetworkSettings.Networks ?? {}).some(
@@ -102,7 +111,8 @@ async function setConnection(
   await client.post(`/networks/${segment(network)}/${verb}`, { body });
 }
 
-async function skepNetworkId({ hosts, skep }: Move, dockerId: string): Promise<string> {
+async function skepNetworkId({ hosts, skep }: Move, dockerId: string): Promise<string | undefined> {
   const { Name } = await hosts.first.engine.get<Network>(`/networks/${segment(dockerId)}`);
-  return (await skep.get<Network>(`/networks/${segment(Name)}`, { query: { scope: "swarm" } })).Id;
+  const network = await unlessNotFound(skep.get<Network>(`/networks/${segment(Name)}`, { query: { scope: "swarm" } }));
+  return network?.Id === dockerId ? undefined : network?.Id;
 }

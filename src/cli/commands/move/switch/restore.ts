@@ -64,8 +64,7 @@ async function placeSlot(move: Move, record: ServiceRecord, slot: number, nodeId
     const task = (await wantedTasks(move, record)).find((each) => each.Slot === slot);
     if (task?.NodeID === nodeId) return;
     if (!task?.NodeID && world.monotonic() < endMs) continue;
-    // Once the other nodes are active again, Docker would start the slot on one of them, with an empty volume.
-    await overwriteService(engine, record.id, scaledSpec(record.spec, slot - 1));
+    if (task?.NodeID) await overwriteService(engine, record.id, scaledSpec(record.spec, slot - 1));
     const hostname = move.swarm.nodes.find(({ dockerId }) => dockerId === nodeId)?.hostname;
     const why = task?.Status.Err ? `: ${task.Status.Err}` : "";
     throw new CliError(`Docker did not place ${record.name}.${slot} on ${hostname}, which has its data${why}`);

@@ -1,0 +1,4 @@
+// A move is killed after each of its writes. It needs no real hosts, but takes too long for CI.
+import { describeKills } from "../cli/move/kills.js";
+
+describeKills(1);
