@@ -231,6 +231,7 @@ onRealHosts("before a move", () => {
       const { code, stdout, stderr } = await move(copy, login);
       expect([code, stderr], stdout).toEqual([0, ""]);
       expect(stdout).toContain("Copied and verified 105 secrets. Skep holds 4 services.\n");
+      expect(stdout).toMatch(/^Differs +service db has no node yet: /m);
       expect(stdout).toMatch(/^shop +volume shop +h2 +h3$/m);
       const { http } = hosts.host(3).daemon;
       for (const name of values.keys()) {
@@ -266,7 +267,8 @@ onRealHosts("before a move", () => {
     });
 
     test("after start, the services run with their files, ports and login, and the job does not run again", async () => {
-      const { code, stdout, stderr } = await move("start --yes ssh://root@h3");
+      await skep("service update --detach --no-resolve-image --constraint-rm node.hostname==h2 db");
+      const { code, stdout, stderr } = await move("start --yes --timeout 90s ssh://root@h3");
       expect([code, stderr], stdout).toEqual([0, ""]);
       const get = async (path: string) =>
         (await hosts.host(3).exec(["sh", "-c", `busybox wget -Y off -qO- http://10.30.0.3:${port}${path} | sha256sum`]))
