@@ -81,7 +81,7 @@ interface VolumeUse {
 
 function volumeUse(task: Task, view: View): VolumeUse | undefined {
   const mount = taskSpecOf(view, task).task?.container?.mounts[0];
-  if (mount === undefined) return undefined;
+  if (!mount?.source) return undefined;
   const spec = currentSpec(task, view);
   const { mode } = spec;
   const hasSlot = mount.source.includes(slotTemplate);
