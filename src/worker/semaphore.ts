@@ -9,7 +9,6 @@ export class Semaphore {
   readonly #max: () => number;
   readonly #waiting: Waiter[] = [];
   #active = 0;
-  #finished = 0;
 
   /** At most `max()` calls run at once. It is evaluated for each call that wants to start. */
   constructor(max: () => number) {
@@ -21,22 +20,12 @@ export class Semaphore {
     return this.#waiting.length > 0;
   }
 
-  get isIdle(): boolean {
-    return this.#active === 0;
-  }
-
-  /** The number of calls that have ended. */
-  get finished(): number {
-    return this.#finished;
-  }
-
   /** Runs `fn` when there is room; the lowest `order` goes first. `signal` ends only the wait, not a running call. */
   async run<T>(order: number, fn: () => Promise<T>, signal: AbortSignal): Promise<T> {
     await this.#acquire(order, signal);
     try {
       return await fn();
     } finally {
-      this.#finished += 1;
       this.#release();
     }
   }

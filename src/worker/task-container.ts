@@ -2,13 +2,10 @@
 
 import { isKind, SwarmError } from "../base/index.js";
 import type { Container, ContainerSummary, CreateContainer } from "../engine/index.js";
-import type { TaskAssignment } from "../gen/skep/v1/dispatcher.js";
 import { macOf } from "../model/index.js";
-import { stopGraceSeconds } from "./container/config.js";
 import { taskLabel } from "./container/names.js";
 import type { ObservedContainer } from "./step.js";
 import type { TaskModules } from "./task-modules.js";
-import { yieldToStarts } from "./yield-to-starts.js";
 
 const unknown: ObservedContainer = { kind: "unknown" };
 const absent: ObservedContainer = { kind: "absent" };
@@ -102,10 +99,8 @@ export class TaskContainer {
   }
 
   /** A container that no longer exists counts as stopped. */
-  async stop(task: TaskAssignment, signal: AbortSignal): Promise<void> {
-    const { engine, starts, stops, clock } = this.#modules;
-    const graceSeconds = stopGraceSeconds(task);
-    if (task.mayStopLate) await yieldToStarts(starts, clock, signal);
+  async stop(graceSeconds: number | undefined, signal: AbortSignal): Promise<void> {
+    const { engine, stops } = this.#modules;
     try {
       await stops.run(this.#options.order, () => engine.stop(this.#ref, graceSeconds, signal), signal);
     } catch (error) {

@@ -6,7 +6,7 @@ import type { TaskAssignment } from "../gen/skep/v1/dispatcher.js";
 import { TaskState, type TaskStatus } from "../gen/skep/v1/objects.js";
 import { deepEqual, engineCrashedTwiceError, isTerminal, stateText, withoutPayloads } from "../model/index.js";
 import { hasStaleSocket, withApiSocket } from "./container/api-socket.js";
-import { containerConfig } from "./container/config.js";
+import { containerConfig, stopGraceSeconds } from "./container/config.js";
 import { slotName, taskName } from "./container/names.js";
 import { hasOverlayHostPorts } from "./container/ports.js";
 import { drain } from "./drain/drain.js";
@@ -442,14 +442,14 @@ export class TaskRun {
     if (isUnhealthy) await awaitOrderToStop(this.#assignment, this.#status, this.#modules, this.#waitAbort.signal);
     this.#wasUnhealthy ||= isUnhealthy;
     if (this.#mayHaveClients) await this.#drain(signal);
-    await this.#container.stop(this.#assignment, signal);
+    await this.#container.stop(stopGraceSeconds(this.#assignment), signal);
     await this.#container.inspect(signal);
   }
 
   async #interrupt(signal: AbortSignal): Promise<void> {
     this.#modules.log.info("restarting task with the new API socket", { task: this.#name });
     this.#setInterrupted(true);
-    await this.#container.stop(this.#assignment, signal);
+    await this.#container.stop(stopGraceSeconds(this.#assignment), signal);
     await this.#container.inspect(signal);
   }
 

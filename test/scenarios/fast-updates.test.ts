@@ -1,4 +1,4 @@
-// Updates that wait for no pull and no stop: whole clusters on virtual time.
+// Updates that wait for no pull: whole clusters on virtual time.
 
 import { describe, expect, test, vi } from "vitest";
 import { UpdateState } from "../../src/gen/skep/v1/objects.js";
@@ -68,32 +68,5 @@ describe("R-418 an update pulls its image on all its nodes at the start", () => 
     await cluster.do(cluster.user.create({ name: "web", image: pinned(9) }));
     await cluster.advance(1_000);
     expect(pulled()).toEqual([[pinned(2), pinned(3), pinned(9)]]);
-  });
-});
-
-describe("R-419 the starts of a start-first update go before its stops", () => {
-  /** The time between the order to stop the first old task and the end of its container. */
-  async function firstStopMs(service: Partial<SimServiceOptions>): Promise<number> {
-    const engine = { pullMs: 0, startMs: 400, stopMs: 0 };
-    const { cluster } = await running([{ order: "START_FIRST", ...service }], { hosts: 1, engine });
-    const old = cluster.tasks("web").find(({ slot }) => slot === 1);
-    await cluster.do(cluster.user.force("web"));
-    const desired = () => cluster.tasks("web").find(({ id }) => id === old?.id)?.desiredState;
-    await cluster.eventually("it should stop", () => desired() !== old?.desiredState);
-    return cluster.eventually("it stops", () => cluster.running("web").every(({ taskId }) => taskId !== old?.id));
-  }
-
-  test("a stop waits for the node's starts, and for at most 2 s", async () => {
-    expect(await firstStopMs({ replicas: 12 })).toBeCloseTo(2_000, -3);
-    expect(await firstStopMs({ replicas: 2 })).toBeLessThan(1_000);
-  });
-
-  test.each<[string, Partial<SimServiceOptions>]>([
-    ["the last task", { replicas: 1 }],
-    ["a stop-first task", { order: "STOP_FIRST" }],
-    ["a task that writes to a volume", { volume: "data" }],
-    ["a task with a reservation", { nanoCpus: 1e8 }],
-  ])("%s stops at once", async (_, service) => {
-    expect(await firstStopMs(service)).toBeLessThan(200);
   });
 });

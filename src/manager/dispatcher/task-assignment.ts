@@ -2,9 +2,9 @@
 
 import type { TaskAddress, TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { type Task, TaskState } from "../../gen/skep/v1/objects.js";
-import { PublishMode, type ServiceSpec, type TaskSpec } from "../../gen/skep/v1/specs.js";
-import { isUpdating, isWanted, loginAuthFor, shownSlot, stateOf } from "../../model/index.js";
-import { slotKeyOf, taskSpecOf, type View } from "../../store/index.js";
+import type { TaskSpec } from "../../gen/skep/v1/specs.js";
+import { isWanted, loginAuthFor, shownSlot, stateOf } from "../../model/index.js";
+import { taskSpecOf, type View } from "../../store/index.js";
 import { ipOf } from "./networks/rows.js";
 import { taskData } from "./task-data.js";
 
@@ -48,28 +48,7 @@ export function taskAssignment(view: View, task: Task): TaskAssignment {
     restart: task.restart?.backoffMs ? task.restart : undefined,
     data: taskData(view, task, spec),
     ...(task.isCanary && { isCanary: true }),
-    ...(mayStopLate(view, task, spec) && { mayStopLate: true }),
   };
-}
-
-/** Whether a start-first update has replaced the task and has more tasks to start. */
-function mayStopLate(view: View, task: Task, spec: ServiceSpec): boolean {
-  if (task.desiredState !== TaskState.SHUTDOWN || stateOf(task) !== TaskState.RUNNING) return false;
-  const service = view.table("service").get(task.serviceId);
-  const { done = 0, total = 0 } = service?.updateStatus ?? {};
-  if (service === undefined || !isUpdating(service) || done >= total || holdsResources(spec)) return false;
-  const slot = [...view.table("task").by("slot", slotKeyOf(task))];
-  return slot.some((other) => isWanted(other) && stateOf(other) === TaskState.RUNNING);
-}
-
-/** Whether the task has something that another task may wait for. */
-function holdsResources({ task, endpoint }: ServiceSpec): boolean {
-  const { nanoCpus = 0, memoryBytes = 0, generic = [] } = task?.resources?.reservations ?? {};
-  return (
-    nanoCpus + memoryBytes + generic.length > 0 ||
-    Boolean(task?.container?.mounts.some(({ readOnly }) => !readOnly)) ||
-    Boolean(endpoint?.ports.some(({ publishMode }) => publishMode === PublishMode.HOST))
-  );
 }
 
 function mayPull(task: Task): boolean {

@@ -324,10 +324,6 @@ export interface TaskAssignment {
   readonly data?:
     | TaskData
     | undefined;
-  /** The task should stop, its replacement runs, and nothing waits for the stop. So the node's starts go first. */
-  readonly mayStopLate?:
-    | boolean
-    | undefined;
   /** The task was a canary when it was assigned. */
   readonly isCanary?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
@@ -2351,7 +2347,6 @@ function createBaseTaskAssignment(): TaskAssignment {
     nodeLocalNetworks: [],
     restart: undefined,
     data: undefined,
-    mayStopLate: undefined,
     isCanary: undefined,
   };
 }
@@ -2408,9 +2403,6 @@ export const TaskAssignment = {
     }
     if (message.data !== undefined) {
       TaskData.encode(message.data, writer.uint32(330).fork()).ldelim();
-    }
-    if (message.mayStopLate !== undefined) {
-      writer.uint32(480).bool(message.mayStopLate);
     }
     if (message.isCanary !== undefined) {
       writer.uint32(488).bool(message.isCanary);
@@ -2548,13 +2540,6 @@ export const TaskAssignment = {
 
           message.data = TaskData.decode(reader, reader.uint32());
           continue;
-        case 60:
-          if (tag !== 480) {
-            break;
-          }
-
-          message.mayStopLate = reader.bool();
-          continue;
         case 61:
           if (tag !== 488) {
             break;
@@ -2610,7 +2595,6 @@ export const TaskAssignment = {
       ? RestartRecord.fromPartial(object.restart)
       : undefined;
     message.data = (object.data !== undefined && object.data !== null) ? TaskData.fromPartial(object.data) : undefined;
-    message.mayStopLate = object.mayStopLate ?? undefined;
     message.isCanary = object.isCanary ?? undefined;
     return message;
   },
