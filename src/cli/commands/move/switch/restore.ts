@@ -18,6 +18,8 @@ export function restore(move: Move, { record, docker }: ServiceView): Promise<vo
   const [first] = nodes;
   const isActive = move.swarm.nodes.some((node) => node.dockerId === first && node.availability === "active");
   return move.inTurn(async () => {
+    // The turn before may have failed with a slot that still waits. It would start on the next node that is active.
+    await move.restoreNodes();
     if (record.spec.Mode.Global && move.swarm.nodes.some(({ availability }) => availability === "pause"))
       return restoreOnPausedNodes(move, record);
     if (first === undefined) return overwriteService(engine, record.id, record.spec);

@@ -1,0 +1,28 @@
+// A move neither starts a service away from its data, nor hides that data had two writers.
+import { expect, test } from "vitest";
+import { answer } from "../support/world.js";
+import { expectAllIn } from "./kills.js";
+import { replicas, service, TwoSwarms, volume } from "./two-swarms.js";
+
+test("a slot that could not be withdrawn does not start on the node of the next service", async () => {
+  const swarms = await TwoSwarms.start((docker) => {
+    for (const name of ["shop_a", "shop_b"])
+      docker.addService(service(name, { container: volume(`${name}{{.Task.Slot}}`), ...replicas(2) }));
+  });
+  const { docker } = swarms;
+  await swarms.run("start");
+  docker.full.add(swarms.dataHosts.get("shop_a.2") ?? "");
+  const handle = docker.handle.bind(docker);
+  let failures = 0;
+  docker.handle = (node, request) => {
+    const isWithdrawal =
+      request.path.includes("returning") && docker.service("shop_a").Spec.Mode.Replicated.Replicas > 1;
+    return isWithdrawal && failures++ === 0 ? answer(400, { message: "no answer" }) : handle(node, request);
+  };
+  expect((await swarms.run("back")).err).toContain("no answer");
+  await swarms.cluster.advance(3000);
+  expect([...swarms.harms]).toEqual([]);
+  docker.full.clear();
+  expect((await swarms.run("back")).exit).toBe(0);
+  await expectAllIn(swarms, "docker");
+});
