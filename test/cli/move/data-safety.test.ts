@@ -26,3 +26,17 @@ test("a slot that could not be withdrawn does not start on the node of the next 
   expect((await swarms.run("back")).exit).toBe(0);
   await expectAllIn(swarms, "docker");
 });
+
+test("a task that Docker reschedules after the plan keeps its group in Docker, and the next start follows it", async () => {
+  const swarms = await TwoSwarms.start((docker) => docker.addService(service("db", { container: volume("data") })));
+  const onWrite = (write: string): void => {
+    if (!write.includes("/swarm/init")) return;
+    swarms.docker.tasks[0].NodeID = swarms.docker.nodes[2].ID;
+    swarms.dataHosts.set("db.1", "w2");
+  };
+  const { exit, err, writes } = await swarms.run("start", { onWrite });
+  expect([exit, writes.filter((write) => write.startsWith("docker"))]).toEqual([1, []]);
+  expect(err).toContain("Docker has started db.1 on another node since the plan was made");
+  expect((await swarms.run("start")).exit).toBe(0);
+  await expectAllIn(swarms, "skep");
+});

@@ -47,6 +47,11 @@ export function writtenMounts(spec: ServiceSpec): readonly Mount[] {
   );
 }
 
+/** The volumes and folders that the service writes. */
+export function dataOf(spec: ServiceSpec): readonly string[] {
+  return writtenMounts(spec).flatMap((mount) => (isDockerSocket(mount) ? [] : (mount.Source ?? [])));
+}
+
 /** The reasons that no user can override come first. */
 function singleReason(spec: ServiceSpec, hostNetworks: ReadonlySet<string>, isJob: boolean): SingleReason | undefined {
   if (isJob) return "job";

@@ -1,5 +1,6 @@
 // The next step of a group on its way into Skep. It follows from what both swarms show, so any command can resume. Pure.
 import { differences, isParked } from "../../../../docker/index.js";
+import { dataOf } from "../survey/services.js";
 import { isReturning } from "./docker-specs.js";
 import {
   firstOpen,
@@ -8,6 +9,7 @@ import {
   hasPorts,
   headStartMs,
   isParkedInDocker,
+  isWanted,
   needsParking,
   partsOf,
   type ServiceView,
@@ -24,7 +26,7 @@ export function nextStepForward(view: GroupView): Step {
     (service) => service.skep && (service.skep.Ports !== "held" || (!service.skep.Held && !twice.includes(service))),
   );
   return (
-    (isSwitched ? undefined : (refuseChanges(view) ?? prepare(view))) ??
+    (isSwitched ? undefined : (refuseChanges(view) ?? refuseRescheduled(view) ?? prepare(view))) ??
     forAny(singles.filter(needsParking), (services): Step => ({ kind: "park", services })) ??
     stopInDocker(view, singles) ??
     takeOver(view) ??
@@ -40,6 +42,21 @@ function refuseChanges({ services }: GroupView): Step | undefined {
     if (isParked(docker.Spec) || isReturning(docker.Spec) || differences(record.spec, docker.Spec).length === 0)
       continue;
     return { kind: "fail", why: `${record.name} was changed in Docker during the move` };
+  }
+  return undefined;
+}
+
+/** Skep has the homes from the journal. A slot that has run elsewhere since has its newest data there. */
+function refuseRescheduled({ services }: GroupView): Step | undefined {
+  for (const { record, tasks } of services.filter(needsParking)) {
+    if (record.single === undefined || !record.spec.Mode.Replicated || dataOf(record.spec).length === 0) continue;
+    const homes = new Map(record.homes.map(({ slot, nodeId }) => [slot, nodeId]));
+    const away = tasks.find(
+      (task) => isWanted(task) && task.Status.State === "running" && task.NodeID !== homes.get(task.Slot ?? 0),
+    );
+    if (away === undefined) continue;
+    const slot = `${record.name}.${away.Slot}`;
+    return { kind: "fail", why: `Docker has started ${slot} on another node since the plan was made` };
   }
   return undefined;
 }
