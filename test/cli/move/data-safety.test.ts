@@ -1,5 +1,6 @@
 // A move neither starts a service away from its data, nor hides that data had two writers.
 import { expect, test } from "vitest";
+import { refuseLosses } from "../../../src/cli/commands/move/finish/finish.js";
 import { answer } from "../support/world.js";
 import { expectAllIn } from "./kills.js";
 import { replicas, service, TwoSwarms, volume } from "./two-swarms.js";
@@ -39,4 +40,15 @@ test("a task that Docker reschedules after the plan keeps its group in Docker, a
   expect(err).toContain("Docker has started db.1 on another node since the plan was made");
   expect((await swarms.run("start")).exit).toBe(0);
   await expectAllIn(swarms, "skep");
+});
+
+test("finish refuses while a node reports a conflict, unless it is forced", async () => {
+  const hosts = [{ swarm: { ControlAvailable: true }, engine: { get: async () => [] } }];
+  const check = (Conflicts: string[], isForced: boolean) =>
+    refuseLosses({ Services: [], Nodes: [{ Conflicts }] } as never, { groups: [] } as never, hosts as never, isForced);
+  await expect(check(["On w1, both may have written."], false)).rejects.toThrow(
+    /^On w1, both may have written\.\n.*--force/,
+  );
+  await expect(check(["On w1, both may have written."], true)).resolves.toBeUndefined();
+  await expect(check([], false)).resolves.toBeUndefined();
 });

@@ -29,7 +29,7 @@ export const finish = verb({
   args: { min: 0, max: 1 },
   anyEngine: true,
   flags: {
-    force: toggle("Finish even if services lack tasks in Skep, or Docker's swarm has services that did not move"),
+    force: toggle("Finish even if services lack tasks in Skep, did not move, or have conflicts with Docker's swarm"),
     yes: toggle("Do not ask for confirmation", { short: "y" }),
     ...hostFlags,
   },
@@ -68,6 +68,8 @@ export const finish = verb({
       say(`Each node has a copy of Docker's swarm in ${[...folders].join(" or ")}, for 'skep move reopen'.`);
       say("The copies hold keys, secrets and logins. Delete them when you no longer need a way back.");
     }
+    // The end of the move erases the conflicts, also those that came after the checks.
+    for (const text of conflictsOf(await skep.get<MoveIn>(movePath))) world.stderr.write(`WARNING: ${text}\n`);
     await skep.post(`${movePath}/end`, { body: {} });
     say("The move is finished.");
   },
@@ -81,7 +83,7 @@ function refuseUnmoved({ Services }: MoveIn, journal: Journal | undefined): void
 }
 
 /** Leaving ends whatever still runs in Docker, and removes the easy way back for a service that fails in Skep. */
-async function refuseLosses(
+export async function refuseLosses(
   move: MoveIn,
   journal: Journal,
   hosts: readonly NodeHost[],
@@ -100,6 +102,14 @@ async function refuseLosses(
     names,
     "run 'skep move start', or add --force to lose them",
   );
+  // This comes last, because --force also skips the refusals above.
+  const conflicts = conflictsOf(move).slice(0, namesMax);
+  if (conflicts.length > 0)
+    throw new CliError(`${conflicts.join("\n")}\nFinishing erases these reports: check the data, then add --force.`);
+}
+
+function conflictsOf({ Nodes }: MoveIn): readonly string[] {
+  return Nodes.flatMap(({ Conflicts }) => Conflicts.map((text) => escapeControls(text)));
 }
 
 /** A job is never parked, because each update runs it again. Nor is a service whose tasks had all completed. */
