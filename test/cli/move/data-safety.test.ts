@@ -52,3 +52,20 @@ test("finish refuses while a node reports a conflict, unless it is forced", asyn
   await expect(check(["On w1, both may have written."], true)).resolves.toBeUndefined();
   await expect(check([], false)).resolves.toBeUndefined();
 });
+
+test("back is blocked while a moved service has gained the group's volume in Skep", async () => {
+  const swarms = await TwoSwarms.start((docker) => {
+    docker.addService(service("db", { container: volume("data") }));
+    docker.addService(service("backup"));
+  });
+  await swarms.run("start");
+  await swarms.skep("service update -d --mount-add src=data,dst=/data backup");
+  for (const names of [["db"], []]) {
+    const { exit, out, writes } = await swarms.run("back", { names });
+    expect([exit, writes]).toEqual([1, []]);
+    expect(out).toContain("Blocks   backup now writes data in Skep");
+  }
+  await swarms.skep("service update -d --mount-rm /data backup");
+  await swarms.cluster.advance(15_000);
+  expect((await swarms.run("back", { names: ["db"] })).exit).toBe(0);
+});

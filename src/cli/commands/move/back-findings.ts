@@ -1,9 +1,9 @@
 // What the user has changed since the move. Docker gets the old specs back, so these changes stay behind. Pure.
 import { listSome } from "../../../base/index.js";
 import { differences, type Network, type Service, type ServiceSpec, stackLabel } from "../../../docker/index.js";
-import type { GroupRecord, Journal } from "./journal.js";
+import type { GroupRecord, Journal, ServiceRecord } from "./journal.js";
 import type { Finding } from "./plan.js";
-import { isDockerSocket, networkTargets, writtenMounts } from "./survey/services.js";
+import { dataOf, networkTargets } from "./survey/services.js";
 
 export interface Sides {
   readonly inDocker: readonly Service[];
@@ -12,12 +12,18 @@ export interface Sides {
   readonly networks: readonly Network[];
 }
 
+interface Gain {
+  readonly service: ServiceRecord;
+  readonly source: string;
+}
+
 export function backFindings(groups: readonly GroupRecord[], journal: Journal, sides: Sides): readonly Finding[] {
   const dockerIds = new Set(sides.inDocker.map(({ ID }) => ID));
   const skepSpecs = new Map(sides.inSkep.map(({ Spec }) => [Spec.Name, Spec]));
   const networkNames = new Map(sides.networks.map(({ Id, Name }) => [Id, Name]));
   const moved = new Set(journal.groups.flatMap(({ services }) => services.map(({ name }) => name)));
   const added = sides.inSkep.map(({ Spec }) => Spec).filter(({ Name = "" }) => !moved.has(Name));
+  const gains = gainedData(journal, skepSpecs);
   return groups.flatMap((group) => [
     ...group.services.flatMap(({ id, name, skepSpec }): Finding[] => {
       const now = skepSpecs.get(name);
@@ -32,6 +38,7 @@ export function backFindings(groups: readonly GroupRecord[], journal: Journal, s
       return fields.length === 0 ? [] : [differs(`${name} loses its changes in Skep: ${listSome(fields, 8)}`)];
     }),
     ...added.flatMap((spec) => addedFindings(spec, group, networkNames)),
+    ...gainedFindings(gains, group),
   ]);
 }
 
@@ -52,8 +59,26 @@ function addedFindings(spec: ServiceSpec, group: GroupRecord, networkNames: Read
     : [];
 }
 
-function dataOf(spec: ServiceSpec): readonly string[] {
-  return writtenMounts(spec).flatMap((mount) => (isDockerSocket(mount) ? [] : (mount.Source ?? [])));
+/** The data that moved services write in Skep, and did not write in Docker. */
+function gainedData({ groups }: Journal, skepSpecs: ReadonlyMap<string | undefined, ServiceSpec>): readonly Gain[] {
+  return groups
+    .flatMap(({ state, services }) => (state === "docker" ? [] : services))
+    .flatMap((service) => {
+      const now = skepSpecs.get(service.name);
+      const before = dataOf(service.spec);
+      return (now ? dataOf(now) : []).flatMap((source) => (before.includes(source) ? [] : [{ service, source }]));
+    });
+}
+
+/** Only the group's own single services are sure to stop in Skep before Docker starts its writers. */
+function gainedFindings(gains: readonly Gain[], group: GroupRecord): Finding[] {
+  const data = new Set(group.services.flatMap((service) => dataOf(service.spec)));
+  return gains
+    .filter(({ source }) => data.has(source))
+    .filter(({ service }) => !(group.serviceIds.includes(service.id) && (group.stopsFirst || service.single)))
+    .map(({ service, source }) =>
+      blocks(`${service.name} now writes ${source} in Skep, and Docker would write it, too: remove that mount`),
+    );
 }
 
 function blocks(text: string): Finding {
