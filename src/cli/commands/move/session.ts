@@ -79,13 +79,17 @@ export async function runTrips(
     isStopping = true;
     progress.warn("Finishing the groups that are on their way. Press Ctrl-C again to stop now, and resume later.");
   });
-  try {
-    const results = await mapAtMost(trips, flags.parallelism ?? groupsAtOnce, async ({ group, direction }) => {
+  const run = (some: readonly Trip[]): Promise<boolean[]> =>
+    mapAtMost(some, flags.parallelism ?? groupsAtOnce, async ({ group, direction }) => {
       if (isStopping && !isUnderway(group)) return false;
       const hasArrived = await driver[direction](group);
       isStopping ||= !hasArrived && direction === "forward";
       return hasArrived;
     });
+  // A group that stops first is down while Skep prepares it, so it must not wait behind the other groups.
+  const isLast = ({ group, direction }: Trip) => direction === "forward" && group.stopsFirst && !isUnderway(group);
+  try {
+    const results = [...(await run(trips.filter((trip) => !isLast(trip)))), ...(await run(trips.filter(isLast)))];
     return results.every(Boolean);
   } finally {
     forget();
