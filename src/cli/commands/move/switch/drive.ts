@@ -126,7 +126,8 @@ export class Driver {
       } catch (error) {
         if (error instanceof TakenOver || !(error instanceof CliError)) throw error;
         failingSinceMs ??= world.monotonic();
-        if (!isTemporary(error) || world.monotonic() - failingSinceMs > outageMinMs) return messageOf(error);
+        const isOver = world.monotonic() - failingSinceMs > Math.max(timeoutMs, outageMinMs);
+        if (!isTemporary(error) || isOver) return messageOf(error).replaceAll("\n", " ");
         await world.sleep(pollMs);
       }
     }
