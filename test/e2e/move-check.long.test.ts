@@ -102,7 +102,8 @@ onRealHosts("before a move", () => {
       await idle("on-host", { Networks: [{ Target: "host" }] }, { EndpointSpec: { Ports: [{ TargetPort: 80 }] } });
       await idle("mixed", { Networks: [{ Target: "bridge" }, { Target: "plain" }] });
       await idle("relative", mounting("bind", "$(touch /run/ran)\x1b[2J"));
-      await idle("csi", mounting("cluster", "disk"));
+      const hasClusterVolumes = Number.parseInt((await old.get<{ Version: string }>("/version")).Version) >= 23;
+      await idle("csi", hasClusterVolumes ? mounting("cluster", "disk") : {});
       await idle("by-id", mounting("volume", "data-{{.Node.ID}}"));
       const PluginSpec = { Name: "none", Remote: `${registry}/none` };
       const Placement = { Constraints: ["node.labels.none==1"] };
@@ -124,7 +125,7 @@ onRealHosts("before a move", () => {
         /service on-host: .* can't be used with network host/,
         /service mixed: .* both user-defined and non-user-defined/,
         /service relative: .* absolute path: \$\(touch \/run\/ran\)\\x1b\[2J$/,
-        /service csi: .* cluster volumes/,
+        ...(hasClusterVolumes ? [/service csi: .* cluster volumes/] : []),
         /service plugin: .* plugin services/,
         /secret vaulted: .* secret drivers/,
         /network two: .* one subnet for each IP version/,
