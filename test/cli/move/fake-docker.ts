@@ -5,6 +5,7 @@ import type { HttpRequest, HttpResponse } from "../../../src/cli/index.js";
 import { answer } from "../support/world.js";
 
 // Docker's JSON is read and written freely here.
+// oxlint-disable-next-line typescript/no-explicit-any
 type Json = any;
 
 const tickMs = 100;

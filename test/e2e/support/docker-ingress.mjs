@@ -11,13 +11,11 @@ const [socketPath, service, port] = process.argv.slice(2);
 let backends = [];
 let server;
 
-function ask(path) {
-  return new Promise((resolve, reject) => {
-    get({ socketPath, path }, async (answer) => resolve(JSON.parse(Buffer.concat(await answer.toArray())))).on(
-      "error",
-      reject,
-    );
+async function ask(path) {
+  const answer = await new Promise((resolve, reject) => {
+    get({ socketPath, path }, resolve).on("error", reject);
   });
+  return JSON.parse(Buffer.concat(await answer.toArray()));
 }
 
 function forward(client) {

@@ -48,7 +48,8 @@ export async function goBack(hosts: MoveHosts, names: readonly string[], flags: 
       throw new CliError(
         `Docker has ${plural(parked.length, "parked service")}, but no Skep manager with their journal answers here: start Skep, or name another manager`,
       );
-    return void world.stdout.write("No group has moved.\n");
+    world.stdout.write("No group has moved.\n");
+    return;
   }
   const copied = await skep.get<MoveJournalEntry[]>("/skep/v1/move/journal", { query: { key: copiedKey } });
   if (copied.length > 0)

@@ -89,7 +89,8 @@ export class JournalWriter {
   }
 
   /** The services have entries of their own, because the size of an entry is bounded. */
-  async putGroup({ services: _, ...body }: GroupRecord): Promise<void> {
+  async putGroup(group: GroupRecord): Promise<void> {
+    const { services: _, ...body } = group;
     await this.#skep.post(`${path}/${keyOf(body)}`, { body });
   }
 

@@ -25,7 +25,8 @@ export async function showStatus(hosts: MoveHosts, world: World): Promise<void> 
   if (begun === undefined) {
     if (services.some(({ Spec }) => isParked(Spec)))
       throw new CliError("Docker has parked services, but no Skep manager with their journal answers here");
-    return void world.stdout.write("No move is in progress.\n");
+    world.stdout.write("No move is in progress.\n");
+    return;
   }
   const tasks = ControlAvailable ? await engine.get<Task[]>("/tasks") : [];
   const groups = begun.journal?.groups ?? [];
