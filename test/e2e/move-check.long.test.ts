@@ -280,7 +280,7 @@ onRealHosts("before a move", () => {
       const sum = (value: Buffer | string = "") => `${createHash("sha256").update(value).digest("hex")}  -\n`;
       await expect.poll(() => get("/page"), poll).toBe(sum("hello"));
       for (const name of ["binary", "large"]) expect(await get(`/run/secrets/${name}`)).toBe(sum(values.get(name)));
-      expect(await get("/run/secrets/url")).toBe(sum(`${marker}://${values.get("lines")}@shop`));
+      expect(await get("/run/secrets/url")).toBe(sum(`${marker}://${String(values.get("lines"))}@shop`));
       expect(await skep("service ls --filter name=private --format {{.Replicas}}")).toBe("2/2\n");
       expect((await hosts.host(3).docker(["ps", "-aq", "--filter", "name=seed"], { to: "engine" })).stdout).toBe("");
     });
