@@ -33,9 +33,12 @@ export class HealthyCheck {
     if (config?.order === UpdateOrder.START_FIRST) return `lost task ${first.id} before its replacement ran`;
     const update = `${service.revision} ${millis(status?.startedAt)}`;
     const earlier = this.#filling.get(service.id);
+    // A write that a crash lost is made again, so a task may come twice.
     const taskIds = [
-      ...(earlier?.update === update ? earlier.taskIds.filter((id) => isOnItsWay(view.table("task").get(id))) : []),
-      ...replaced.map((task) => slotOf(task, view).find(isWanted)?.id ?? task.id),
+      ...new Set([
+        ...(earlier?.update === update ? earlier.taskIds.filter((id) => isOnItsWay(view.table("task").get(id))) : []),
+        ...replaced.map((task) => slotOf(task, view).find(isWanted)?.id ?? task.id),
+      ]),
     ];
     this.#filling.set(service.id, { update, taskIds });
     const parallelism = config?.parallelism ?? 1;
