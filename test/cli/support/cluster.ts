@@ -29,7 +29,8 @@ export function commandLineOf(cluster: SimCluster, { isOlderLeader = false } = {
     const world: World = {
       ...fake,
       openFile: (path) => {
-        opened.notify();
+        // Docker's configuration is read before any import.
+        if (!path.includes(".docker/")) opened.notify();
         return fake.openFile(path);
       },
       now: () => clock.now(),
