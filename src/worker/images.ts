@@ -34,6 +34,8 @@ interface Pull {
   idleTimer: Timer | undefined;
   readonly stop: AbortController;
   hasAnswered: boolean;
+  /** It began ahead of the tasks. Its failure may have a cause that has passed, so each task gets a second try. */
+  isAhead: boolean;
   endedMs: number | undefined;
 }
 
@@ -88,6 +90,7 @@ export class Images {
     if (isImageId(image) || this.#isUnresponsive(image)) return;
     if (image.includes("@sha256:") && (await orAborted(this.#hasImage(image), signal))) return;
     const pull = this.#getOrStartPull(wanted, Number.POSITIVE_INFINITY, reuseMs);
+    pull.isAhead ||= pull.waiterCount === 0;
     await this.#withWaiter(pull, image, { onProgress: () => {} }, () => orAborted(pull.ended, signal));
   }
 
@@ -101,6 +104,7 @@ export class Images {
     if (failure) throw failure;
     const pull = this.#getOrStartPull(pullOf(user.task), user.order, 0);
     const error = await this.#withWaiter(pull, image, user, () => orAborted(pull.ended, user.signal));
+    if (error && pull.isAhead) return this.#pullIfMissing(image, user);
     if (error) throw error;
   }
 
@@ -111,7 +115,10 @@ export class Images {
   async #refresh(image: string, user: ImageUser): Promise<Error | undefined> {
     const pull = this.#getOrStartPull(pullOf(user.task), user.order, reuseMs);
     if (pull.endedMs !== undefined) return undefined;
-    return this.#withWaiter(pull, image, user, () => this.#waitUnlessUnresponsive(pull, image, user.signal));
+    const error = await this.#withWaiter(pull, image, user, () =>
+      this.#waitUnlessUnresponsive(pull, image, user.signal),
+    );
+    return pull.isAhead && !isKind(error, "Unavailable") ? undefined : error;
   }
 
   /** Tasks that ask at the same time share one call of the engine. */
@@ -221,6 +228,7 @@ export class Images {
       idleTimer: undefined,
       stop: new AbortController(),
       hasAnswered: false,
+      isAhead: false,
       endedMs: undefined,
     };
     const settle = (error: Error | undefined): void => {

@@ -46,6 +46,18 @@ describe("R-418 an update pulls its image on all its nodes at the start", () => 
     expect(pulled()).toEqual([[pinned(2)], [pinned(2)], []]);
   });
 
+  test.each([pinned(2), "app:2"])("a task that has waited for a stalled pull of %s tries again", async (image) => {
+    const { cluster, untilCompleted } = await running([{ replicas: 3, updateDelayMs: 1_000 }]);
+    const lastId = cluster.tasks("web").find(({ slot }) => slot === 3)?.nodeId;
+    const last = cluster.hosts.find(({ nodeId }) => nodeId === lastId);
+    last?.engine.failPull(image, { hangs: true });
+    await cluster.do(cluster.user.setImage("web", image));
+    await cluster.advance(1_000);
+    last?.engine.failPull(image, undefined);
+    await untilCompleted();
+    expect(findService(cluster.store, "web").updateStatus?.failed).toBe(0);
+  });
+
   test("a task pulls again after a failed pull", async () => {
     const { cluster, untilCompleted } = await running([{ updateDelayMs: pullMs }]);
     const lastId = cluster.tasks("web").find(({ slot }) => slot === 3)?.nodeId;
