@@ -96,7 +96,7 @@ onRealHosts("the health of overlay networks in a mixed swarm", () => {
     await soon("node ls warns", async () => {
       const listed = await skep(manager, "node ls");
       expect(listed).toMatch(/network of h2: cannot read .*: bridge -j fdb show: ended by SIGSEGV/);
-      expect(listed).toMatch(/network of h3: cannot change .*: nft: Error: No buffer space available/);
+      expect(listed).toMatch(/network of h3: cannot change .*[:;] nft: Error: No buffer space available/);
     });
     expect(await metrics(worker)).toContain('skep_worker_network_warnings{kind="kernel"} 1');
     await soon("changes go on without reading", async () => expect(await answering(manager, 8081)).toEqual(["h2"]));
