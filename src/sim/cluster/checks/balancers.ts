@@ -60,6 +60,8 @@ export class BalancersCheck {
 
   #servedWithoutGap(host: SimHost, frontend: string, backends: readonly string[]): boolean {
     if (this.#serving.get(frontend)?.some((ip) => wasDown(host, ip))) return false;
+    // The store may have given up the host's last backends before they ended, while the daemon was away.
+    if (backends.length > 0 && backends.every((each) => wasDown(host, each.split(":")[0] ?? ""))) return false;
     const known = Math.max(...backends.map((each) => this.#firstServed.get(`${frontend} ${each.split(":")[0]}`) ?? 0));
     const since = this.#servedSince.get(frontend);
     const brokenAt = Math.max(this.#leftAt.get(host.nodeId) ?? 0, this.#crashed.get(`${host.name} ${frontend}`) ?? 0);
