@@ -13,6 +13,7 @@
  */
 
 export { addressCapacity, usesAtLeastAddresses } from "./addresses.js";
+export { type AgentFeature, agentCan } from "./agent-features.js";
 export { type ControlLoop, type LoopModules, runControlLoop, type WriterModules } from "./control-loop.js";
 export type { Transaction } from "./draft.js";
 export { ChangeTooLarge } from "./entry.js";

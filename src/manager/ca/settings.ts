@@ -4,7 +4,7 @@ import { invariant, listSome, rpcError } from "../../base/index.js";
 import type { RootCa } from "../../gen/skep/v1/objects.js";
 import { CaConfig, type ExternalCa } from "../../gen/skep/v1/specs.js";
 import { certificatesIn, deepEqual, trustedRoots } from "../../model/index.js";
-import { nodeLevel, requireWritable, type View } from "../../store/index.js";
+import { agentCan, nodeLevel, requireWritable, type View } from "../../store/index.js";
 import type { Pki, SigningRoot } from "./pki.js";
 import { rootValidity } from "./profile.js";
 import { withWantedRoot } from "./rotation.js";
@@ -16,8 +16,6 @@ import { type VerifyModules, verifyAuthority } from "./verify-authority.js";
  * @limit Nodes: roots in overlapping rotations
  */
 const trustedRootsMax = 5;
-/** A release of a lower level trusts only the root with which it joined. */
-const rotationLevel = 2;
 const namedNodesMax = 10;
 
 export interface CaSettings {
@@ -93,7 +91,7 @@ function authorityIn({ rootCa, config }: CaSettings, which: "current" | "next"):
 
 /** A node that has never reported has level 0. The rotation waits for that node. */
 function checkNodeLevels(view: View): void {
-  const old = [...view.table("node").all()].filter((node) => nodeLevel(node) > 0 && nodeLevel(node) < rotationLevel);
+  const old = [...view.table("node").all()].filter((node) => nodeLevel(node) > 0 && !agentCan(node, "rotateRoot"));
   if (old.length === 0) return;
   const names = old.map(({ id, description }) => description?.hostname || id).sort();
   throw rpcError(

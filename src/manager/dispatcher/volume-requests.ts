@@ -6,7 +6,7 @@ import type { CopiesAnswer } from "../../gen/skep/v1/copies.js";
 import type { ManagerMessage, VolumePrune, VolumesPruned } from "../../gen/skep/v1/dispatcher.js";
 import type { Node } from "../../gen/skep/v1/objects.js";
 import type { CopiesQuery, NodeCopies, NodeVolumes, PrunedNode, Removal, Unanswered } from "../../model/index.js";
-import { nodeLevel, type View } from "../../store/index.js";
+import { type AgentFeature, agentCan, type View } from "../../store/index.js";
 
 /**
  * Shorter than the time for a forwarded call.
@@ -15,9 +15,6 @@ import { nodeLevel, type View } from "../../store/index.js";
 const volumesTimeoutMs = 20_000;
 /** A request notices this soon that its session has ended. */
 const sessionCheckMs = 250;
-/** An agent of a lower level ignores the request. */
-const pruneLevel = 2;
-const byNameLevel = 3;
 
 type Request = NonNullable<ManagerMessage["message"]>;
 type VolumeRequest = Extract<Request, { readonly $case: "listCopies" | "pruneVolumes" }>;
@@ -54,7 +51,7 @@ export class VolumeRequests implements NodeVolumes {
     return Promise.all(
       nodes.map(async (node): Promise<NodeCopies> => {
         if (names?.length === 0) return { node, copies: [] };
-        const outcome = await this.#sendRequest(node, byNameLevel, { $case: "listCopies", value }, withinMs);
+        const outcome = await this.#sendRequest(node, "listVolumes", { $case: "listCopies", value }, withinMs);
         if ("kind" in outcome) return { node, unanswered: outcome };
         if ("copies" in outcome && outcome.error === "") return { node, copies: outcome.copies };
         return { node, unanswered: { kind: "failed", message: "error" in outcome ? outcome.error : "a wrong answer" } };
@@ -65,13 +62,13 @@ export class VolumeRequests implements NodeVolumes {
   async remove(nodeId: string, names: readonly string[]): Promise<Removal> {
     const node = this.#modules.store.table("node").get(nodeId);
     if (node === undefined) return { removed: [], errors: [`node ${nodeId} not found`] };
-    return this.#remove(node, byNameLevel, { number: ++this.#number, label: "", value: "", names: [...names] });
+    return this.#remove(node, "listVolumes", { number: ++this.#number, label: "", value: "", names: [...names] });
   }
 
   prune(label: string, value: string): Promise<readonly PrunedNode[]> {
     const request = { number: ++this.#number, label, value, names: [] };
     const nodes = [...this.#modules.store.table("node").all()];
-    return Promise.all(nodes.map(async (node) => ({ ...(await this.#remove(node, pruneLevel, request)), node })));
+    return Promise.all(nodes.map(async (node) => ({ ...(await this.#remove(node, "pruneVolumes", request)), node })));
   }
 
   answered(nodeId: string, answer: Answer): void {
@@ -84,22 +81,22 @@ export class VolumeRequests implements NodeVolumes {
       settle({ kind: "silent", message: "the leader changed before the node answered" });
   }
 
-  async #remove(node: Node, level: number, value: VolumePrune): Promise<Removal> {
-    const outcome = await this.#sendRequest(node, level, { $case: "pruneVolumes", value });
+  async #remove(node: Node, feature: AgentFeature, value: VolumePrune): Promise<Removal> {
+    const outcome = await this.#sendRequest(node, feature, { $case: "pruneVolumes", value });
     if ("removed" in outcome) return { removed: outcome.removed, errors: outcome.errors };
     return { removed: [], errors: ["kind" in outcome ? outcome.message : "a wrong answer"] };
   }
 
   async #sendRequest(
     node: Node,
-    level: number,
+    feature: AgentFeature,
     request: VolumeRequest,
     withinMs = volumesTimeoutMs,
   ): Promise<Answer | Unanswered> {
     const { clock, sessionOf } = this.#modules;
     const session = sessionOf(node.id);
     if (session === undefined) return notConnected;
-    if (nodeLevel(node) < level) return { kind: "old", message: "its Skep is too old: upgrade that node" };
+    if (!agentCan(node, feature)) return { kind: "old", message: "its Skep is too old: upgrade that node" };
     if (!session.request(request)) return notConnected;
     const untilMs = clock.monotonic() + withinMs;
     return new Promise((resolve) => {

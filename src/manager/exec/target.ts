@@ -3,10 +3,7 @@
 import { SwarmError } from "../../base/index.js";
 import { type Node, NodeState, type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import { isWanted, shownSlot, stateOf, taskName } from "../../model/index.js";
-import { nodeLevel, type View } from "../../store/index.js";
-
-/** An agent of a lower level ignores the offer of a command. */
-const execLevel = 2;
+import { agentCan, type View } from "../../store/index.js";
 
 export interface ExecTarget {
   readonly taskId: string;
@@ -60,5 +57,5 @@ function rankOf(task: Task, node: Node): number {
 
 function unusableReason(node: Node): string | undefined {
   if (node.status?.state === NodeState.DOWN) return "which is down";
-  return nodeLevel(node) < execLevel ? "whose Skep is too old for exec: upgrade that node" : undefined;
+  return agentCan(node, "exec") ? undefined : "whose Skep is too old for exec: upgrade that node";
 }

@@ -5,11 +5,9 @@ import { NodeAvailability } from "../../gen/skep/v1/specs.js";
 import type { Volume } from "../../gen/skep/v1/volume.js";
 import { dataLabel, dataPolicyOf, isBindFolder, nodeName } from "../../model/index.js";
 import { firstFilterFailure, nodeInfoOf, placementRequest, replacingOn } from "../../scheduler/index.js";
-import { networkIdsOf, nodeLevel, type View } from "../../store/index.js";
+import { agentCan, networkIdsOf, type View } from "../../store/index.js";
 import { type Group, isLive, moveGroupOf } from "./group.js";
 
-/** An agent of a lower level cannot copy volumes. */
-const copyLevel = 3;
 /** The most nodes whose reasons a refusal lists. */
 const reasonsMax = 3;
 
@@ -43,7 +41,7 @@ function groupObstacle(view: View, { home, volumes, users }: Group): string | un
   const node = view.table("node").get(home);
   if (node === undefined) return `its node ${home} was removed`;
   if (node.status?.state === NodeState.DOWN) return `its node ${nodeName(node)} is down`;
-  if (nodeLevel(node) < copyLevel) return `Skep on its node ${nodeName(node)} is too old: upgrade that node`;
+  if (!agentCan(node, "copyVolumes")) return `Skep on its node ${nodeName(node)} is too old: upgrade that node`;
   if (volumes.some(({ isUnverified }) => isUnverified)) return "the nodes have not yet said which copy is the newest";
   const folder = volumes.find(({ id }) => isBindFolder(id));
   if (folder) return `a task uses it together with the bind folder ${folder.id}, and bind folders are never copied`;
@@ -60,7 +58,7 @@ function pinObstacle(view: View, { users }: Group): string | undefined {
 function nodeObstacle(view: View, { users }: Group, node: Node): string | undefined {
   if (node.status?.state === NodeState.DOWN) return "it is down";
   if (node.spec?.availability === NodeAvailability.DRAIN) return "it is drained";
-  if (nodeLevel(node) < copyLevel) return "its Skep is too old";
+  if (!agentCan(node, "copyVolumes")) return "its Skep is too old";
   const info = nodeInfoOf(view, node);
   for (const { service, spec, slot, task } of users) {
     if (task === undefined || slot === 0) continue;

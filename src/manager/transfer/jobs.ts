@@ -9,7 +9,7 @@ import {
   type TransferResult,
   TransferStep,
 } from "../../gen/skep/v1/transfer.js";
-import type { View } from "../../store/index.js";
+import { agentCan, type View } from "../../store/index.js";
 import type { Bytes, PipeEnd } from "./pipes.js";
 
 const resendMs = 1_000;
@@ -23,8 +23,6 @@ const responseTimeoutMs = 20_000;
  * @limit Volumes: listing, verifying or flushing a volume
  */
 const stepTimeoutMs = 60 * 60_000;
-/** The first format level whose agents know these orders. */
-const levelMin = 3;
 
 export type Order = Pick<TransferOrder, "step" | "volume" | "moveId"> & Partial<Omit<TransferOrder, "jobId">>;
 
@@ -122,7 +120,7 @@ export class TransferJobs {
   #checkNodeSupport(nodeId: string): void {
     const node = this.#modules.store.table("node").get(nodeId);
     if (node === undefined) throw new SwarmError("FailedPrecondition", `node ${nodeId} is no longer in the swarm`);
-    if ((node.description?.level ?? 0) >= levelMin) return;
+    if (agentCan(node, "copyVolumes")) return;
     const text = `node ${this.nameOf(nodeId)} runs an older Skep that cannot copy volumes: upgrade it`;
     throw new SwarmError("FailedPrecondition", text);
   }

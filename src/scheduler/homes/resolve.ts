@@ -16,7 +16,7 @@ import {
   nodeName,
   stateOf,
 } from "../../model/index.js";
-import { boundVolumesOf, dataUserOf, nodeLevel, nodeNameById, type View } from "../../store/index.js";
+import { agentCan, boundVolumesOf, dataUserOf, nodeNameById, type View } from "../../store/index.js";
 import { lastPlacedTask } from "./history.js";
 import type { Finding } from "./placement.js";
 import { newVolumeRow, type RowUpdate, unansweredText, withHome, withStale } from "./record.js";
@@ -40,8 +40,6 @@ const restoreLookupTimeoutMs = 60_000;
 const longDownMs = 300_000;
 /** A node may rejoin this long before the leader marks its former self Down. */
 const rejoinSlackMs = 60_000;
-/** An agent of a lower level cannot list its copies. */
-const listLevel = 3;
 
 export interface HomeQuery {
   readonly id: string;
@@ -261,12 +259,12 @@ function isInUse({ containers }: VolumeCopy): boolean {
 }
 
 function canListCopies(node: Node): boolean {
-  return isResponsive(node) && nodeLevel(node) >= listLevel;
+  return isResponsive(node) && agentCan(node, "listVolumes");
 }
 
 function mayReturn(node: Node, { nowMs }: Evidence): boolean {
   const isLongDown = node.status?.state === NodeState.DOWN && nowMs - millis(node.status.since) > longDownMs;
-  return nodeLevel(node) >= listLevel && !isLongDown;
+  return agentCan(node, "listVolumes") && !isLongDown;
 }
 
 function nodeIdsOf(nodeCopies: readonly NodeCopy[]): readonly string[] {

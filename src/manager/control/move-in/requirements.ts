@@ -2,10 +2,7 @@
 
 import { listSome, SwarmError } from "../../../base/index.js";
 import { nodeName } from "../../../model/index.js";
-import { nodeLevel, type View } from "../../../store/index.js";
-
-/** An agent of a lower level keeps its sockets on a port that has only rules, and does not guard its volumes. */
-const moveInLevel = 3;
+import { agentCan, type View } from "../../../store/index.js";
 
 export function requireMove({ cluster }: View): void {
   if (cluster?.moveIn) return;
@@ -14,7 +11,7 @@ export function requireMove({ cluster }: View): void {
 
 /** A node without an engine has never had a session, and has no containers. */
 export function requireNewAgents(view: View): void {
-  const old = [...view.table("node").all()].filter((node) => node.description?.engine && nodeLevel(node) < moveInLevel);
+  const old = [...view.table("node").all()].filter((node) => node.description?.engine && !agentCan(node, "migrate"));
   if (old.length === 0) return;
   throw new SwarmError(
     "FailedPrecondition",
