@@ -6,8 +6,11 @@ import { eventually } from "./eventually.js";
 import { DockerHttp } from "./http.js";
 import type { Namespaces, Resident } from "./namespaces.js";
 
-/** The program of the checkout in which tests and benchmarks run, with the node flags from its first line. */
-export const skepProgram: readonly string[] = [process.execPath, ...nodeFlags("bin/skep.js"), resolve("bin/skep.js")];
+/** SKEP_CHECKOUT names another built checkout, to show that a test fails on an earlier release. */
+const programFile = resolve(process.env["SKEP_CHECKOUT"] ?? ".", "bin/skep.js");
+
+/** The program that tests and benchmarks run, with the node flags from its first line. */
+export const skepProgram: readonly string[] = [process.execPath, ...nodeFlags(programFile), programFile];
 
 /** Turns `#!/usr/bin/env -S node --flag --` into `--flag --`. */
 export function nodeFlags(path: string): readonly string[] {

@@ -11,6 +11,8 @@ import { realHosts } from "./detect.js";
 export const firstRelease = "c909d5f";
 /** The release with stored format 2. */
 export const secondRelease = "68fccad";
+/** The release with stored format 3. */
+export const thirdRelease = "9bc249d5";
 
 const folder = resolve(".cache/releases");
 
