@@ -62,6 +62,7 @@ export type { SessionPeer } from "./session-peer.js";
 export { SocketLoad, taskRequestsMax } from "./socket-load.js";
 export { specWarnings } from "./spec-warnings.js";
 export { spreadDescriptors, spreadPath } from "./spread.js";
+export * from "./staging.js";
 export * from "./subnet.js";
 export * from "./subnet6.js";
 export type { LogPart, LogSelector, SwarmLine } from "./swarm-logs.js";

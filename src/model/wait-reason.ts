@@ -6,6 +6,7 @@ import { type Network, type Node, NodeState, type Service, type Task, TaskState 
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
 import { defaultStopGracePeriod } from "./defaults.js";
 import { requestedDrainMs } from "./drain.js";
+import { isStaged } from "./staging.js";
 import { createdAtMs, isOnNode, isWanted, stateOf } from "./task.js";
 
 /** The extra time that a replacement waits, after the drain time and the stop grace period of the old task. */
@@ -50,7 +51,7 @@ export function waitReasonOf(
     (full && `network ${full.name} has no free address for its node (${full.allocation?.subnet ?? "no subnet"})`);
   if (reason !== undefined) return { stage: "node", reason, untilMs: undefined };
   const isHeld = stateOf(task) === TaskState.READY && task.desiredState < TaskState.RUNNING;
-  if (isHeld && service?.imported?.isHeld) return { stage: "move", reason: heldText, untilMs: undefined };
+  if (isHeld && isStaged(service)) return { stage: "move", reason: heldText, untilMs: undefined };
   return (isHeld ? waitAtReady(task, predecessor) : undefined) ?? waitForNode(task);
 }
 

@@ -3,7 +3,7 @@
 
 import { invariant } from "../base/index.js";
 import { type Service, type Task, TaskState } from "../gen/skep/v1/objects.js";
-import { hasLocalMounts, isOnNode, isTerminal, isWanted, stateOf, statusAtMs } from "../model/index.js";
+import { hasLocalMounts, hasStaging, isOnNode, isTerminal, isWanted, stateOf, statusAtMs } from "../model/index.js";
 import { type RowChange, revisionId, taskSpecOf, type View } from "../store/index.js";
 import { homesOf } from "./affinity/census.js";
 import { RuleIndex } from "./affinity/rule-index.js";
@@ -240,8 +240,8 @@ export class ClusterState {
     const known = this.#requirements.get(key);
     if (known !== undefined) return known;
     const spec = taskSpecOf(this.#view, task);
-    // The slots of an imported service have homes even without mounts, so they take the same path.
-    const hasHomes = hasLocalMounts(spec) || this.#view.table("service").get(task.serviceId)?.imported !== undefined;
+    // A slot may require a node even without mounts, so it takes the same path.
+    const hasHomes = hasLocalMounts(spec) || hasStaging(this.#view.table("service").get(task.serviceId));
     const requirements = this.#intern(needsWithNetworks(this.#view, spec, task.networkIds), hasHomes);
     this.#requirements.set(key, requirements);
     invariant(this.#requirements.size <= revisionsMax, "revisions that are gone are forgotten", {

@@ -16,7 +16,7 @@ import {
   heldWarning,
   ignoredReplicasWarning,
   isScheduled,
-  isServiceHeld,
+  isStaged,
   scheduleText,
   specWarnings,
 } from "../../model/index.js";
@@ -111,7 +111,7 @@ async function update(call: LeaderCall): Promise<ApiResponse> {
   await control.services.update(request.id, id, query.version("service"), spec, options);
   const updated = options.rollback ? undefined : control.view.table("service").get(service.id);
   const ignored = updated && ignoredReplicasWarning(spec, specOf(control.view, updated));
-  const held = isServiceHeld(service) ? heldWarning(service.name) : undefined;
+  const held = isStaged(service) ? heldWarning(service.name) : undefined;
   return jsonText(JSON.stringify({ Warnings: collectWarnings(spec, ignored ?? scheduleNotice(updated), held) }));
 }
 

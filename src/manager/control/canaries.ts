@@ -8,7 +8,7 @@ import {
   canaryCount,
   deepEqual,
   ingressPortsOf,
-  isServiceHeld,
+  isStaged,
   isWanted,
   placementConstraints,
   replacesAllTasks,
@@ -53,7 +53,7 @@ const canariesStarting: UpdateStatus = {
 function stableRevisionFor(view: View, before: Service, after: Service): number | undefined {
   const spec = specOf(view, after);
   if (canaryCount.of(spec) === undefined || !mayWrite(view, "service.updateStatus.canary")) return undefined;
-  if (isServiceHeld(before)) return undefined;
+  if (isStaged(before)) return undefined;
   const waiting = stableRevisionOf(before);
   if (waiting !== undefined) {
     const stable = revisionOf(view, before.id, waiting).spec;

@@ -7,7 +7,7 @@ import {
   endRun,
   isJob,
   isScheduled,
-  isServiceHeld,
+  isStaged,
   pauseSchedule,
   type RunInputs,
   resumeSchedule,
@@ -31,7 +31,7 @@ export class Jobs {
   /** Starts a run, also while the schedule is paused. Returns the run's number. */
   async run(requestId: string, input: string, { replaces = false } = {}): Promise<number> {
     const number = await this.#change(requestId, input, (job, inputs) => {
-      if (isServiceHeld(job)) throw rpcError("FailedPrecondition", `${job.name} is held until its move has started`);
+      if (isStaged(job)) throw rpcError("FailedPrecondition", `${job.name} is held until its move has started`);
       const running = runIn(job, "running");
       if (running !== undefined && !replaces) {
         throw rpcError("AlreadyExists", `run ${running.number} of ${job.name} has not ended: wait, or use --replace`);

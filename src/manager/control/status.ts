@@ -1,7 +1,7 @@
 // Counts a service's running, wanted and completed tasks: Docker's ServiceStatus.
 
 import { NodeState, type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
-import { isDirty, isJob, isServiceHeld, isStranded, isTerminal, stateOf } from "../../model/index.js";
+import { isDirty, isJob, isStaged, isStranded, isTerminal, stateOf } from "../../model/index.js";
 import { revisionId, specOf, type View } from "../../store/index.js";
 
 export interface ServiceCounts {
@@ -19,7 +19,7 @@ export function countTasks(view: View, service: Service): ServiceCounts {
   for (const task of view.table("task").by("service", service.id)) {
     if (iteration === undefined || task.jobIteration === iteration)
       countTask(counters, task, isTaskRunning(view, task));
-    if (isServiceHeld(service) && task.desiredState === TaskState.READY && !isTerminal(stateOf(task))) {
+    if (isStaged(service) && task.desiredState === TaskState.READY && !isTerminal(stateOf(task))) {
       counters.toRun += 1;
       counters.toComplete += 1;
     }

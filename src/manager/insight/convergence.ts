@@ -17,7 +17,7 @@ import {
   createdAtMs,
   effectiveRestartPolicy,
   isJob,
-  isServiceHeld,
+  isStaged,
   isWanted,
   ranPastBackoffReset,
   shownSlot,
@@ -58,13 +58,13 @@ export function convergenceOf(view: View, service: Service, nowMs: number): Conv
       spec: encodeServiceSpec(spec),
       update,
       changedAtMs,
-      isHeld: isServiceHeld(service),
+      isHeld: isStaged(service),
       nodeCount: desired + completed,
       tasks,
     },
     nowMs,
   );
-  return service.schedule && !isServiceHeld(service) ? { ...judged, State: "converged", Reason: "scheduled" } : judged;
+  return service.schedule && !isStaged(service) ? { ...judged, State: "converged", Reason: "scheduled" } : judged;
 }
 
 function taskFacts(view: View, task: Task, nowMs: number): TaskFacts {

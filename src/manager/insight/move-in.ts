@@ -3,7 +3,7 @@
 import { listSome } from "../../base/index.js";
 import type { Explanation } from "../../docker/index.js";
 import { ImportedPorts, type Service } from "../../gen/skep/v1/objects.js";
-import { conflictText, dockerConflictsOf, heldText, isServiceHeld } from "../../model/index.js";
+import { conflictText, dockerConflictsOf, heldText, isStaged } from "../../model/index.js";
 import type { View } from "../../store/index.js";
 
 const listedMax = 10;
@@ -18,7 +18,7 @@ export function explainMoveIn(view: View, service: Service): Explanation["Move"]
   if (view.cluster?.moveIn === undefined) return undefined;
   const { imported, endpoint, name } = service;
   const Notes = [
-    isServiceHeld(service) && `It is ${heldText}, and no deploy starts it: 'skep move start' releases it.`,
+    isStaged(service) && `It is ${heldText}, and no deploy starts it: 'skep move start' releases it.`,
     imported && endpoint?.ports.length && portNotes[imported.ports],
   ].filter((note) => typeof note === "string");
   const Conflicts = conflicts(view, (_, service) => service === name);
@@ -28,7 +28,7 @@ export function explainMoveIn(view: View, service: Service): Explanation["Move"]
 /** For `system status`. The asked node reports its own conflicts, which are newer than its row. */
 export function moveInWarnings(view: View, ownNodeId: string | undefined): readonly string[] {
   if (view.cluster?.moveIn === undefined) return [];
-  const held = [...view.table("service").all()].filter(isServiceHeld).map(({ name }) => name);
+  const held = [...view.table("service").all()].filter(isStaged).map(({ name }) => name);
   return [
     "Services are moving in from Docker's swarm mode: see 'skep move status', and end the move with 'skep move finish'.",
     ...(held.length > 0 ? [`Held services do not run in Skep: ${listSome(held.sort(), listedMax)}.`] : []),

@@ -1,7 +1,7 @@
 // One reconcile: decides and writes what is queued in one transaction, as far as its budget allows.
 
 import type { Task, UpdateStatus } from "../../gen/skep/v1/objects.js";
-import { isGlobal, isJob, isServiceHeld, replicasMax, tasksMax } from "../../model/index.js";
+import { isGlobal, isJob, isStaged, replicasMax, tasksMax } from "../../model/index.js";
 import { slotKeyOf, type Transaction } from "../../store/index.js";
 import { applyStep, removeStep, type Step } from "./action.js";
 import { decideCanaries } from "./canary/canaries.js";
@@ -195,7 +195,7 @@ class Reconciliation implements ReconcileResult {
       if (!this.#prepared(cache)) return false;
       const { canary, service } = context;
       const { steps, requeueAfterMs } =
-        canary && service.updateStatus && !isServiceHeld(service)
+        canary && service.updateStatus && !isStaged(service)
           ? besideCanaries(canary, service.updateStatus, cache)
           : update(context, cache.slotProgress());
       this.serviceRequeues.set(

@@ -4,6 +4,7 @@ import { NodeState, type Service, type Task, TaskState } from "../../gen/skep/v1
 import { type ServiceSpec, UpdateOrder } from "../../gen/skep/v1/specs.js";
 import {
   effectiveUpdateConfig,
+  hasStaging,
   holdsData,
   isDirty,
   isLocalMount,
@@ -41,7 +42,7 @@ export function obstacleOf(view: View, service: Service): Obstacle | undefined {
 /** An obstacle that also ends a move under way. */
 export function rolloutObstacle(view: View, service: Service, tasks: readonly Task[]): Obstacle | undefined {
   // Docker's tasks may come back to the nodes that the slots have now.
-  if (service.imported) return { reason: "held", text: "its move from Docker is not finished", isTransient: true };
+  if (hasStaging(service)) return { reason: "held", text: "its move from Docker is not finished", isTransient: true };
   const isUpdating = hasUpdate(service) || tasks.some((task) => awaitsUpdate(view, service, task));
   return isUpdating ? { reason: "updating", text: "its update is not over", isTransient: true } : undefined;
 }

@@ -5,13 +5,14 @@ import type { Task } from "../../gen/skep/v1/objects.js";
 import { MovePhase, type Volume } from "../../gen/skep/v1/volume.js";
 import {
   dataName,
-  importedHomeOf,
   isBindFolder,
   isGlobal,
   isResponsive,
-  isServiceHeld,
+  isStaged,
   type LocalData,
   predecessorWait,
+  type RequiredNode,
+  requiredNodeOf,
 } from "../../model/index.js";
 import {
   type DataUser,
@@ -144,7 +145,7 @@ class Decision {
   choose(): Choice {
     const { view } = this.#context;
     const named = this.#user.data.map((data) => ({ data, row: view.table("volume").get(data.id) }));
-    const moving = named.find(({ row }) => row !== undefined && this.#isHeldByMove(row))?.row;
+    const moving = named.find(({ row }) => row !== undefined && this.#waitsForMove(row))?.row;
     if (moving?.move)
       return waiting("moving", moving.id, `${dataName(moving.id)} is moving to ${nodeNameById(view, moving.move.to)}`);
     if (isGlobal(this.#user.spec)) return anywhere;
@@ -157,7 +158,7 @@ class Decision {
     return (
       this.#refuseOtherHome(homed) ??
       this.#chooseHome(homed, forgotten) ??
-      this.#chooseImportedHome() ??
+      this.#chooseRequiredNode() ??
       this.#chooseWithoutStaleCopy(forgotten) ??
       this.#choosePreferred() ??
       anywhere
@@ -168,15 +169,15 @@ class Decision {
     return this.#context.view.table("service").get(this.#user.serviceId);
   }
 
-  /** The slot's node in Docker's swarm, until the slot has had a task here, and whenever its service is held. */
-  get #importedHome(): string | undefined {
-    const applies = this.#last === undefined || isServiceHeld(this.#service);
-    return applies ? importedHomeOf(this.#service, this.#user.slot) : undefined;
+  /** A required node binds until the slot has had a task, and whenever its service is staged. */
+  get #required(): RequiredNode | undefined {
+    const applies = this.#last === undefined || isStaged(this.#service);
+    return applies ? requiredNodeOf(this.#service, this.#user.slot) : undefined;
   }
 
-  /** In Docker's swarm two services on two nodes have two volumes of one name. Here one would get the other's data. */
+  /** Two required nodes may have two volumes of one name. With one home, a slot would get the other slot's data. */
   #refuseOtherHome(homed: readonly Volume[]): Choice | undefined {
-    const nodeId = this.#last === undefined ? this.#importedHome : undefined;
+    const nodeId = this.#last === undefined ? this.#required?.nodeId : undefined;
     const row = homed.find(({ home }) => home !== nodeId);
     if (nodeId === undefined || row === undefined) return undefined;
     const { view } = this.#context;
@@ -184,9 +185,9 @@ class Decision {
     return waiting("imported", row.id, text);
   }
 
-  /** Only a service that may run twice takes another node. A paused node keeps the slots that it has. */
-  #chooseImportedHome(): Choice | undefined {
-    const info = this.#context.nodes.get(this.#importedHome ?? "");
+  /** A paused node keeps the slots that it has. */
+  #chooseRequiredNode(): Choice | undefined {
+    const info = this.#context.nodes.get(this.#required?.nodeId ?? "");
     if (info === undefined) return undefined;
     this.watched.push(info.id);
     const isPaused = isOnlyPaused(info.node);
@@ -195,11 +196,11 @@ class Decision {
       if (isPaused) this.inputs.pausedHome = info.id;
       return { kind: "node", info };
     }
-    if (!this.#service?.imported?.isExclusive) return undefined;
+    if (!this.#required?.isStrict) return undefined;
     return waiting("imported", "", obstacleFor("the slot last ran", info, failed, this.#context.group).text);
   }
 
-  #isHeldByMove(row: Volume): boolean {
+  #waitsForMove(row: Volume): boolean {
     const given = this.#context.task?.nodeId ?? "";
     return isSwitching(row) && (given === "" || given === row.home || given === row.move?.to);
   }
@@ -253,7 +254,7 @@ class Decision {
     if (stale !== undefined)
       return { cause: "stale", text: `${homesText(view, [row])}, which has a stale copy of ${dataName(stale.id)}` };
     // A pause keeps the tasks that a node has. A slot that cannot go elsewhere would otherwise end at its next restart.
-    const isResident = (this.#last?.nodeId ?? this.#importedHome) === info.id && isOnlyPaused(info.node);
+    const isResident = (this.#last?.nodeId ?? this.#required?.nodeId) === info.id && isOnlyPaused(info.node);
     if (isResident) this.inputs.pausedHome = info.id;
     const isKept = this.#staysUntilMoved(row, info);
     if (isKept) this.inputs.keptHome = info.id;

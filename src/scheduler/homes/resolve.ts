@@ -7,13 +7,13 @@ import { type Node, NodeState, type Task, TaskState } from "../../gen/skep/v1/ob
 import type { Volume } from "../../gen/skep/v1/volume.js";
 import {
   dataName,
-  importedHomeOf,
   isBindFolder,
   isLocalVolume,
   isOnNode,
   isResponsive,
   isWanted,
   nodeName,
+  requiredNodeOf,
   stateOf,
 } from "../../model/index.js";
 import { agentCan, boundVolumesOf, dataUserOf, nodeNameById, type View } from "../../store/index.js";
@@ -116,8 +116,8 @@ function resolveNewVolume(view: View, { id, task }: HomeQuery, evidence: Evidenc
   const isBriefWaitOver = waitedMs >= surveyTickMs || !silent.some(canListCopies);
   if (!isOnlyCopy && evidence.isMeasured) return resolveForReader(evidence);
   if (!isOnlyCopy || (isBindFolder(id) && nodeCopies.length > 0)) return resolution(evidence, isBriefWaitOver);
-  const imported = isBindFolder(id) ? undefined : nodeInDockerSwarm(view, task);
-  const own = isBindFolder(id) ? undefined : (imported ?? nodeThatUsed(view, task, id));
+  const required = isBindFolder(id) ? undefined : firstRequiredNode(view, task);
+  const own = isBindFolder(id) ? undefined : (required ?? nodeThatUsed(view, task, id));
   const ownCopy = nodeCopies.find(({ node }) => node === own)?.copy;
   const isRunning = stateOf(task) === TaskState.RUNNING;
   const homeAt = (node: Node): HomeResolution => {
@@ -128,10 +128,10 @@ function resolveNewVolume(view: View, { id, task }: HomeQuery, evidence: Evidenc
     return resolution(evidence, true, { row, warning: isGuess ? warning : undefined });
   };
   // Another node may have a newer copy, but the slot has not used it. Only its node can tell that the volume is local.
-  if (imported !== undefined)
-    return silent.includes(imported) && waitedMs < firstLookupTimeoutMs
+  if (required !== undefined)
+    return silent.includes(required) && waitedMs < firstLookupTimeoutMs
       ? resolution(evidence, false)
-      : homeAt(imported);
+      : homeAt(required);
   const isOwnCopyInUse = own !== undefined && isRunning && ownCopy !== undefined && isInUse(ownCopy);
   if (isOwnCopyInUse) return isBriefWaitOver ? homeAt(own) : resolution(evidence, false);
   const mayAnswer = (node: Node): boolean =>
@@ -152,10 +152,10 @@ function resolveForReader(evidence: Evidence): HomeResolution {
   );
 }
 
-/** The node on which Docker's swarm ran the slot, unless the slot has had a node here. */
-function nodeInDockerSwarm(view: View, task: Task): Node | undefined {
+/** The slot's required node, unless the slot has had a node. */
+function firstRequiredNode(view: View, task: Task): Node | undefined {
   if (task.nodeId !== "" || lastPlacedTask(view, task) !== undefined) return undefined;
-  return view.table("node").get(importedHomeOf(view.table("service").get(task.serviceId), task.slot) ?? "");
+  return view.table("node").get(requiredNodeOf(view.table("service").get(task.serviceId), task.slot)?.nodeId ?? "");
 }
 
 /** The node on which the task runs, or on which its slot last had a container with this volume. */

@@ -6,7 +6,7 @@
 
 import { listSome, newId, SwarmError, wallTime } from "../../../base/index.js";
 import type { Cluster } from "../../../gen/skep/v1/objects.js";
-import { isServiceHeld, nodeName, validateHealthTest, validateService } from "../../../model/index.js";
+import { isStaged, nodeName, validateHealthTest, validateService } from "../../../model/index.js";
 import { requireWritable, type Transaction, type View } from "../../../store/index.js";
 import type { PartModules } from "../write.js";
 import { type ImportRequest, importService } from "./import.js";
@@ -111,7 +111,7 @@ function requireEndable(view: View): void {
     if (names.length === 0) return;
     throw new SwarmError("FailedPrecondition", `the move cannot end while ${text}: ${listSome(names, namesMax)}`);
   };
-  const held = [...view.table("service").all()].filter(isServiceHeld).map(({ name }) => name);
+  const held = [...view.table("service").all()].filter(isStaged).map(({ name }) => name);
   refuse(held, "services are held");
   const members = [...view.table("node").all()].filter(({ description }) => description?.dockerSwarm?.isMember);
   refuse(members.map(nodeName), "engines are in a Docker swarm");

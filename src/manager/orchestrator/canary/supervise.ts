@@ -5,7 +5,7 @@
 // context with the previous revision, so restarts and scaling make old tasks.
 
 import { type Task, TaskState, UpdateState } from "../../../gen/skep/v1/objects.js";
-import { endedInOutage, isServiceHeld, isStranded, isTerminal, isWanted, stateOf } from "../../../model/index.js";
+import { endedInOutage, isStaged, isStranded, isTerminal, isWanted, stateOf } from "../../../model/index.js";
 import { type Step, stopStep } from "../action.js";
 import { isDraining, isLost, isTaskDirty, type ServiceContext } from "../service-context.js";
 import { deadlineLeftMs, overdueText, slotName } from "../update/deadline.js";
@@ -18,8 +18,7 @@ export interface CanaryDecision {
 /** For a wanted canary. `slot`: all tasks of its slot. */
 export function superviseCanary(context: ServiceContext, task: Task, slot: readonly Task[]): CanaryDecision {
   const next = context.canary ?? context;
-  if (isTaskDirty(next, task) || wasRolledBack(context) || isServiceHeld(context.service))
-    return { step: stopStep(task) };
+  if (isTaskDirty(next, task) || wasRolledBack(context) || isStaged(context.service)) return { step: stopStep(task) };
   const state = stateOf(task);
   if (context.canary === undefined) return { step: isTerminal(state) ? stopStep(task) : promoteStep(task, slot) };
   if (state === TaskState.ORPHANED || endedInOutage(task)) return { step: stopStep(task) };

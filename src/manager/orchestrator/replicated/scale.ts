@@ -1,7 +1,14 @@
 // Scales a service to its number of replicas, with Docker's rules for which slots come and go.
 
 import { TaskState } from "../../../gen/skep/v1/objects.js";
-import { hasSlotData, isServiceHeld, spreadDescriptors, spreadPath, stateOf } from "../../../model/index.js";
+import {
+  hasSlotData,
+  isStaged,
+  slotsWithRequiredNodes,
+  spreadDescriptors,
+  spreadPath,
+  stateOf,
+} from "../../../model/index.js";
 import { removeStep, type Step } from "../action.js";
 import { newSlotTask } from "../restart/supervise.js";
 import type { ServiceContext } from "../service-context.js";
@@ -67,11 +74,11 @@ function* scaleUp(context: ServiceContext, slots: Slots, missing: number): Itera
   yield* removeDeadSlots(slots, reused);
 }
 
-/** A held service first gets the slots that it had in Docker's swarm. They may have gaps, and data of their own. */
+/** A staged service first gets the slots that have required nodes. They may have gaps, and data of their own. */
 function* nextNumbers({ service }: ServiceContext, live: readonly Slot[]): Iterable<number> {
-  if (isServiceHeld(service)) {
+  if (isStaged(service)) {
     const taken = new Set(live.map(({ slot }) => slot));
-    for (const { slot } of service.imported?.homes ?? []) if (!taken.has(slot)) yield slot;
+    for (const slot of slotsWithRequiredNodes(service)) if (!taken.has(slot)) yield slot;
   }
   yield* freeNumbers(live);
 }

@@ -11,7 +11,7 @@ import {
   isJob,
   isOnNode,
   isOnTrial,
-  isServiceHeld,
+  isStaged,
   isTerminal,
   isWanted,
   mayRestart,
@@ -89,7 +89,7 @@ export function newSlotTask(
   restart?: RestartRecord,
 ): Task {
   const isHeld =
-    isServiceHeld(context.service) ||
+    isStaged(context.service) ||
     remainingDelayMs(context, restart) > 0 ||
     others.some((task) => isStopping(context, task)) ||
     holdsUnplaced(context, others);
@@ -128,9 +128,9 @@ function decide(context: ServiceContext, task: Task, slot: readonly Task[]): Dec
   return monitorTask(context, task);
 }
 
-/** A held service has only tasks of its current spec that have not started. It needs no rolling update for that. */
+/** A staged service has only tasks of its current spec that have not started. It needs no rolling update for that. */
 function mustBePreparedAgain(context: ServiceContext, task: Task): boolean {
-  return isServiceHeld(context.service) && (task.desiredState > TaskState.READY || isTaskDirty(context, task));
+  return isStaged(context.service) && (task.desiredState > TaskState.READY || isTaskDirty(context, task));
 }
 
 /** The task may start, or runs. An update counts it as failed if it makes no progress. */
@@ -221,7 +221,7 @@ function recordOfMove(context: ServiceContext, task: Task): RestartRecord {
 
 /** The task is held at READY. It starts once its delay is over and no other task of its slot still stops. */
 function handleHeld(context: ServiceContext, task: Task, slot: readonly Task[]): Decision {
-  if (isServiceHeld(context.service)) return { step: [] };
+  if (isStaged(context.service)) return { step: [] };
   if (awaitsAddresses(context, task, slot)) return monitorTask(context, task, true);
   const stopping = slot.filter((other) => isStopping(context, other));
   // This is called even during the restart delay, so that both waits pass at the same time.

@@ -3,7 +3,7 @@
 
 import { Deadlines, millis, type Timer, Wake } from "../../../base/index.js";
 import type { Service } from "../../../gen/skep/v1/objects.js";
-import { isScheduled, isServiceHeld, runIn, scheduleSettingsOf, withSchedule } from "../../../model/index.js";
+import { isScheduled, isStaged, runIn, scheduleSettingsOf, withSchedule } from "../../../model/index.js";
 import {
   type ControlLoop,
   type LoopModules,
@@ -125,8 +125,8 @@ export class Cron implements ControlLoop {
     const ageMs = this.#runAgeMs(id, service);
     const settings = service && scheduleSettingsOf(specOf(view, service));
     if (service === undefined || settings === undefined || !mayWrite(view, "service.schedule")) return {};
-    // Docker's swarm may still use the data of a held service.
-    if (isServiceHeld(service)) return {};
+    // Another program may still use the data of a staged service.
+    if (isStaged(service)) return {};
     const nowMs = this.#modules.clock.now();
     const tasks = () => view.table("task").by("service", id);
     // An earlier release stored the label without a schedule.

@@ -4,7 +4,7 @@
 import { millis } from "../../../base/index.js";
 import { UpdateState, type UpdateStatus } from "../../../gen/skep/v1/objects.js";
 import { UpdateFailureAction } from "../../../gen/skep/v1/specs.js";
-import { effectiveUpdateConfig, isServiceHeld, newUpdateStatus } from "../../../model/index.js";
+import { effectiveUpdateConfig, isStaged, newUpdateStatus } from "../../../model/index.js";
 import type { Step } from "../action.js";
 import type { Slot } from "../replicated/slots.js";
 import { isRollingBack, isUpdating, type ServiceContext } from "../service-context.js";
@@ -24,7 +24,7 @@ const nothing: UpdateResult = { steps: [], requeueAfterMs: undefined };
 
 /** Decides about the slots of a service, in order. */
 export function update(context: ServiceContext, slots: readonly SlotProgress[]): UpdateResult {
-  if (isServiceHeld(context.service)) return nothing;
+  if (isStaged(context.service)) return nothing;
   const progress = updateProgressOf(context, slots);
   const settled = progress.surplusSteps;
   if (isPaused(context)) return { ...nothing, steps: settled };
