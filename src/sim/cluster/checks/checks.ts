@@ -67,7 +67,7 @@ export class Checks {
     for (const what of stopsWithoutAddress(changes, view)) this.add("an update waits for addresses", what);
     for (const what of runViolations(changes, view))
       this.add("every due run starts exactly once or is recorded as missed", what);
-    for (const what of this.#healthy.written(changes, view)) this.add("healthy tasks stay", what);
+    for (const what of this.#healthy.written(part, changes, view)) this.add("healthy tasks stay", what);
     for (const what of unjustifiedStops(changes, view)) this.add("nothing is stopped without a reason", what);
   }
 

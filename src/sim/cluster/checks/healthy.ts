@@ -1,25 +1,42 @@
 // Checks that no feature lowers a service's healthy tasks below what its update rules allow. It looks at each order to
-// stop the last healthy task of a slot on a sound node. Faults, drains and moves of data are not its concern.
+// stop the last healthy task of a slot on a sound node. Faults, drains and the last pass of a copy are not its concern.
 
 import { millis } from "../../../base/index.js";
 import { NodeState, type Service, type Task, TaskState, UpdateState } from "../../../gen/skep/v1/objects.js";
-import { NodeAvailability, type ServiceSpec, UpdateOrder } from "../../../gen/skep/v1/specs.js";
+import { NodeAvailability, UpdateOrder } from "../../../gen/skep/v1/specs.js";
+import { deepEqual } from "../../../model/index.js";
 import { type RowChange, slotKeyOf, specOf, taskSpecOf, type View } from "../../../store/index.js";
+import { hasOneWriter, isSwitching } from "./homes.js";
 import { satisfiesAll } from "./placement.js";
 
 export class HealthyCheck {
   /** By service: the tasks that are to fill the slots which the present update, or a feature, has emptied. */
   readonly #filling = new Map<string, { readonly update: string; readonly taskIds: readonly string[] }>();
+  /** By service: the version of the spec under which the autoscaler last changed the replicas. */
+  readonly #autoscaledAt = new Map<string, number>();
 
-  /** `view` includes the changes. */
-  written(changes: readonly RowChange[], view: View): readonly string[] {
+  /** `part` wrote `changes`; `view` includes them. */
+  written(part: string, changes: readonly RowChange[], view: View): readonly string[] {
+    if (part === "autoscaler") return changes.flatMap((change) => this.#autoscaled(change, view) ?? []);
     const stops = changes.flatMap((change) => emptiedBy(change, view) ?? []);
     return [...new Set(stops.map(({ serviceId }) => serviceId))].flatMap((id) => {
       const service = view.table("service").get(id);
       const own = stops.filter(({ serviceId }) => serviceId === id);
-      const wrong = service && (scaleViolation(service, own, view) ?? this.#replaceViolation(service, own, view));
+      if (service === undefined) return [];
+      const isAutoscaled = this.#autoscaledAt.get(id) === service.specVersion;
+      const wrong = scaleViolation(service, own, isAutoscaled, view) ?? this.#replaceViolation(service, own, view);
       return wrong ? [`${service.name} ${wrong}`] : [];
     });
+  }
+
+  #autoscaled(change: RowChange, view: View): string | undefined {
+    if (change.table !== "service" || !change.row || !change.previous) return undefined;
+    const { row, previous } = change;
+    if (deepEqual(specOf(view, row).mode, specOf(view, previous).mode)) return undefined;
+    this.#autoscaledAt.set(row.id, row.specVersion);
+    const state = row.updateStatus?.state;
+    const isUpdating = state === UpdateState.UPDATING || state === UpdateState.ROLLBACK_STARTED;
+    return isUpdating ? `${row.name} was autoscaled during an update` : undefined;
   }
 
   #replaceViolation(service: Service, stops: readonly Task[], view: View): string | undefined {
@@ -30,7 +47,8 @@ export class HealthyCheck {
     if (status?.canary) return `lost the old task ${first.id} while canaries wait`;
     const spec = specOf(view, service);
     const config = status?.state === UpdateState.ROLLBACK_STARTED ? spec.rollback : spec.update;
-    if (config?.order === UpdateOrder.START_FIRST) return `lost task ${first.id} before its replacement ran`;
+    if (config?.order === UpdateOrder.START_FIRST && !hasOneWriter(first, view))
+      return `lost task ${first.id} before its replacement ran`;
     const update = `${service.revision} ${millis(status?.startedAt)}`;
     const earlier = this.#filling.get(service.id);
     // A write that a crash lost is made again, so a task may come twice.
@@ -48,16 +66,16 @@ export class HealthyCheck {
 }
 
 /** A user may scale to any number, and Docker's rules choose the slots. The autoscaler must keep its healthy tasks. */
-function scaleViolation(service: Service, stops: readonly Task[], view: View): string | undefined {
+function scaleViolation(
+  service: Service,
+  stops: readonly Task[],
+  isAutoscaled: boolean,
+  view: View,
+): string | undefined {
   const { mode } = specOf(view, service);
   if (mode?.$case !== "replicated" || !stops.some(isScaledAway)) return undefined;
   const tasks = [...view.table("task").by("service", service.id)].filter((task) => isWanted(task) && !task.isCanary);
-  // The autoscaler holds still during an update. So a user has scaled if an update's new task is on its way.
-  const isDuringUpdate = tasks.some((task) => {
-    const old = view.table("task").get(task.restart?.replaces ?? "");
-    return isOnItsWay(task) && old !== undefined && old.revision !== task.revision;
-  });
-  const kept = service.autoscaledReplicas === undefined || isDuringUpdate ? tasks : tasks.filter(isHealthy);
+  const kept = isAutoscaled ? tasks.filter(isHealthy) : tasks;
   // An update in the same write may stop a task that the scale-down kept. The update's rules judge that.
   const replaced = stops.filter((task) => !isScaledAway(task));
   const slots = new Set([...kept, ...replaced].map(({ slot }) => slot)).size;
@@ -75,12 +93,11 @@ function emptiedBy(change: RowChange, view: View): Task | undefined {
   const node = view.table("node").get(row.nodeId);
   if (node?.status?.state !== NodeState.READY || node.spec?.availability === NodeAvailability.DRAIN) return undefined;
   const specs = [taskSpecOf(view, row), specOf(view, service)];
-  if (specs.some((spec) => hasMounts(spec) || !satisfiesAll(spec, node))) return undefined;
+  if (isSwitching(row, view) || specs.some((spec) => !satisfiesAll(spec, node))) return undefined;
   return slotOf(row, view).some(isHealthy) ? undefined : row;
 }
 
 const slotOf = (task: Task, view: View): readonly Task[] => [...view.table("task").by("slot", slotKeyOf(task))];
-const hasMounts = ({ task }: ServiceSpec): boolean => Boolean(task?.container?.mounts.length);
 const isWanted = (task: Task): boolean => task.desiredState <= TaskState.COMPLETE;
 const isScaledAway = (task: Task): boolean => task.desiredState === TaskState.REMOVE;
 const isSilent = ({ outage }: Task): boolean => outage !== undefined && outage.endedAt === undefined;

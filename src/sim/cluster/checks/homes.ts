@@ -39,6 +39,18 @@ export function staysUntilMoved(task: Task, view: View): boolean {
   return homeOf(task, view) === task.nodeId && policyOf(task, view) === "follow";
 }
 
+/** Whether the task's volume is in the last pass of a copy, for which its tasks stop. */
+export function isSwitching(task: Task, view: View): boolean {
+  const row = view.table("volume").get(volumeUse(task, view)?.name ?? "");
+  return row?.home === task.nodeId && row.move?.phase === MovePhase.SWITCHING;
+}
+
+/** Whether the task has an only copy, and its service does not allow several writers. */
+export function hasOneWriter(task: Task, view: View): boolean {
+  const use = volumeUse(task, view);
+  return use?.isOnlyCopy === true && use.spec.annotations?.labels["skep.data.writers"] !== "many";
+}
+
 /** A home changes only in the last phase of a move, when no task can write to the old copy any more. */
 function earlyMove(change: RowChange, view: View): string | undefined {
   if (change.table !== "volume" || !change.previous || change.row?.home === change.previous.home) return undefined;

@@ -1,11 +1,11 @@
 // Checks how many containers run at once in a slot or, for a global service, on a node. It is one, or two while
 // start-first overlaps them. A job's execution may run no more than max-concurrent in total. Containers on a node that
-// was given up do not count until it is back, because nobody can reach them.
+// was given up do not count, because nobody can reach them. A task counts again once its node is back and keeps it.
 
 import { append, millis } from "../../../base/index.js";
 import { NodeState, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { type ServiceSpec, UpdateOrder } from "../../../gen/skep/v1/specs.js";
-import { type RowChange, revisionId, type View } from "../../../store/index.js";
+import { type RowChange, revisionId, slotKeyOf, type View } from "../../../store/index.js";
 import type { SimContainer } from "../containers.js";
 
 /** The leader waits no longer than this for a task to stop (orchestrator O2). */
@@ -21,8 +21,10 @@ export interface Instant {
 }
 
 export class SlotsCheck {
-  /** Tasks that were on a node when it was given up. */
+  /** Tasks that were on a node when it was given up, and that were not kept since. */
   readonly #onDownNode = new Set<string>();
+  /** Tasks that the leader no longer waits for. Each may run until its node learns that it must stop. */
+  readonly #writtenOff = new Set<string>();
   /** Tasks that were canaries. Each ran beside the old task of its slot, until that task had stopped. */
   readonly #canaries = new Set<string>();
   /** When each task was made. */
@@ -34,7 +36,11 @@ export class SlotsCheck {
       if (change.table === "task" && !change.previous) this.#createdAt.set(change.id, instant);
       if (change.table === "task" && !change.row) this.#createdAt.delete(change.id);
       if (change.table === "node" && change.row?.status?.state !== NodeState.READY) this.#markNodeDown(change.id, view);
-      if (change.table === "task" && isPresumedEnded(change.row)) this.#onDownNode.add(change.id);
+      if (change.table === "task" && isPresumedEnded(change.row)) this.#writtenOff.add(change.id);
+    }
+    for (const id of this.#onDownNode) {
+      const task = view.table("task").get(id);
+      if (task && isKept(task, view)) this.#countAgain(task, view);
     }
   }
 
@@ -43,11 +49,11 @@ export class SlotsCheck {
     const slots = new Map<string, Task[]>();
     const jobs = new Map<string, number>();
     for (const { taskId, host, isRunning } of containers) {
-      if (!isRunning || this.#onDownNode.has(taskId)) continue;
+      if (!isRunning || this.#onDownNode.has(taskId) || this.#writtenOff.has(taskId)) continue;
       const task = view.table("task").get(taskId);
       if (task === undefined) {
         wrong.push(`a container runs on ${host} for task ${taskId}, which is gone`);
-        this.#onDownNode.add(taskId);
+        this.#writtenOff.add(taskId);
         continue;
       }
       const key = slotOf(task, view);
@@ -85,6 +91,19 @@ export class SlotsCheck {
   #markNodeDown(nodeId: string, view: View): void {
     for (const task of view.table("task").by("node", nodeId)) this.#onDownNode.add(task.id);
   }
+
+  /** The replacements that the outage began are dismissed now, but their nodes may have started them already. */
+  #countAgain(task: Task, view: View): void {
+    this.#onDownNode.delete(task.id);
+    for (const other of view.table("task").by("slot", slotKeyOf(task)))
+      if (other.desiredState > TaskState.COMPLETE) this.#writtenOff.add(other.id);
+  }
+}
+
+/** Whether the task's node is back, and the task is to go on there. */
+function isKept({ nodeId, desiredState, outage }: Task, view: View): boolean {
+  const isBack = view.table("node").get(nodeId)?.status?.state === NodeState.READY;
+  return isBack && desiredState <= TaskState.COMPLETE && (outage === undefined || outage.endedAt !== undefined);
 }
 
 /** In a global service each node is a slot. Executions of a job are counted separately. */

@@ -1,0 +1,31 @@
+// Plants bugs into the parts of a simulated manager.
+
+import type { SimClusterOptions } from "../../src/sim/cluster/index.js";
+import type { Rows, TableName, Transaction } from "../../src/store/index.js";
+
+export type Plant = NonNullable<SimClusterOptions["plant"]>;
+
+/** `faultyPart` calls `write` in place of each write to `faultyTable`. */
+export function planted<T extends TableName>(
+  faultyPart: string,
+  faultyTable: T,
+  write: (row: Rows[T], tx: Transaction) => void,
+): Plant {
+  return (part, tx) => {
+    if (part !== faultyPart) return tx;
+    const put: Transaction["put"] = (table, row) =>
+      (table as TableName) === faultyTable ? write(row as unknown as Rows[T], tx) : tx.put(table, row);
+    return {
+      cluster: tx.cluster,
+      version: tx.version,
+      put,
+      table: (name) => tx.table(name),
+      delete: (table, id) => tx.delete(table, id),
+      setStatus: (id, status) => {
+        const task = faultyTable === "task" && tx.table("task").get(id);
+        if (task) put("task", { ...task, status });
+        else tx.setStatus(id, status);
+      },
+    };
+  };
+}
