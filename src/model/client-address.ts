@@ -9,6 +9,7 @@ export const clientAddressLabel = "skep.client-address";
 
 export const clientAddress = defineLabel({
   name: clientAddressLabel,
+  grant: "none",
   ...oneOfWords(["keep"]),
   values: "keep or absent",
   default: "tasks see the address of a node",

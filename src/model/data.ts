@@ -14,6 +14,7 @@ export type DataPolicy = (typeof dataPolicies)[number];
 
 export const dataPolicy = defineLabel({
   name: dataLabel,
+  grant: "none",
   flag: "data-policy",
   ...oneOfWords(dataPolicies),
   default: "the swarm's data policy",

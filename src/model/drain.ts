@@ -10,6 +10,7 @@ const drainDefaultMs = 2_000;
 
 export const drainTime = defineLabel({
   name: "skep.drain",
+  grant: "none",
   on: "container",
   values: "a duration from 0s to the stop grace period",
   placeholder: "duration",

@@ -60,6 +60,7 @@ export { certificatesIn, trustedRoots } from "./roots.js";
 export * from "./schedule/index.js";
 export type { SessionPeer } from "./session-peer.js";
 export { SocketLoad, taskRequestsMax } from "./socket-load.js";
+export { dockerSocketPaths } from "./socket-paths.js";
 export { specWarnings } from "./spec-warnings.js";
 export { spreadDescriptors, spreadPath } from "./spread.js";
 export * from "./staging.js";

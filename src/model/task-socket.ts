@@ -5,9 +5,8 @@ import { Mount, MountType, type ServiceSpec, type TaskSocket, type TaskSpec } fr
 import { stackOf } from "./confinement/stacks.js";
 import { defineLabel } from "./labels/label.js";
 import { oneOfWords } from "./labels/values.js";
+import { dockerSocketPath, dockerSocketPaths } from "./socket-paths.js";
 
-const dockerSocketPath = "/var/run/docker.sock";
-export const dockerSocketPaths: readonly string[] = [dockerSocketPath, "/run/docker.sock"];
 /** The usual places of the engine's socket and of Skep's socket. */
 const adminSockets: readonly string[] = [...dockerSocketPaths, "/run/skep/skep.sock", "/var/run/skep/skep.sock"];
 /** No host has this file. So an agent that does not know `TaskSpec.socket` rejects the task, with this path as the reason. */
@@ -18,6 +17,10 @@ export const adminSocketPhrase = "hold an admin socket";
 
 export const socketRole = defineLabel({
   name: "skep.socket",
+  grant: (role) => ({
+    what: "the task's socket",
+    grant: `socket=${/^(viewer|deployer)$/.test(role) ? role : "admin"}`,
+  }),
   ...oneOfWords(["viewer", "deployer", "admin"] as const),
   default: `admin with a mount of ${dockerSocketPath}, otherwise no socket`,
   help: `Give the tasks a socket with this role at ${dockerSocketPath}`,

@@ -1,7 +1,7 @@
 // The grants of a deployer. Each grant allows one kind of access that the role lacks.
 
 import { portMax, SwarmError, truncate } from "../../base/index.js";
-import { dockerSocketPaths } from "../task-socket.js";
+import { dockerSocketPaths } from "../socket-paths.js";
 
 interface GrantKind {
   /** As a user writes it. */
@@ -19,7 +19,6 @@ const never = (): boolean => false;
 const matching = (pattern: RegExp) => (value: string) => pattern.test(value);
 const isName = matching(/^[a-zA-Z0-9][\w.-]*$/);
 
-/** The sockets whose bind mount gives a task the swarm's API. */
 /** Each role includes the roles before it. */
 const socketRoles = ["viewer", "deployer", "admin"];
 /** They act only on the container's own processes and namespaces. */

@@ -21,7 +21,8 @@ import {
   type VolumeOptions,
 } from "../../gen/skep/v1/specs.js";
 import { type Allowance, allowancesOf } from "../allowances.js";
-import { dockerSocketPaths, isReplacedBySocket } from "../task-socket.js";
+import { dockerSocketPaths } from "../socket-paths.js";
+import { isReplacedBySocket } from "../task-socket.js";
 import { mtuOption, type NetworkRequest } from "../validation/network.js";
 import { type Grant, isCleanPath } from "./grants.js";
 import { containerLabelNeeds, reservedLabelNeeds, serviceLabelNeeds } from "./labels.js";

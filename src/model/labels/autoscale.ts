@@ -15,6 +15,7 @@ const memoryBytesMin = 1024 ** 2;
 
 const max: SkepLabel<number> = defineLabel({
   name: "skep.autoscale.max",
+  grant: "none",
   ...wholeNumber(1, replicasMax),
   default: "none",
   help: "Scale automatically, up to this number of replicas",
@@ -24,6 +25,7 @@ const max: SkepLabel<number> = defineLabel({
 
 const min = defineLabel({
   name: "skep.autoscale.min",
+  grant: "none",
   ...wholeNumber(1, replicasMax),
   default: "1",
   help: "Lowest number of replicas when scaling automatically",
@@ -33,6 +35,7 @@ const min = defineLabel({
 
 const cpu = defineLabel({
   name: "skep.autoscale.cpu",
+  grant: "none",
   values: "a percentage from 1% to 9999%, such as 70%",
   placeholder: "string",
   parse: parsePercent,
@@ -44,6 +47,7 @@ const cpu = defineLabel({
 
 const memory = defineLabel<{ readonly percent: number } | { readonly bytes: number }>({
   name: "skep.autoscale.memory",
+  grant: "none",
   values: "a percentage such as 80%, or a size of 1M or more",
   placeholder: "string",
   parse(text) {
@@ -63,6 +67,7 @@ const memory = defineLabel<{ readonly percent: number } | { readonly bytes: numb
 
 const query: SkepLabel<string> = defineLabel({
   name: "skep.autoscale.query",
+  grant: "none",
   values: `a Prometheus query of at most ${queryLengthMax} characters`,
   placeholder: "string",
   parse: (text) => (text.trim() !== "" && text.length <= queryLengthMax ? text : undefined),
@@ -77,6 +82,7 @@ const query: SkepLabel<string> = defineLabel({
 
 const queryTarget = defineLabel({
   name: "skep.autoscale.target",
+  grant: "none",
   values: "a number above 0",
   placeholder: "float",
   parse: (text) => (/^\d{1,15}(\.\d{1,9})?$/.test(text) && Number(text) > 0 ? Number(text) : undefined),
@@ -87,6 +93,8 @@ const queryTarget = defineLabel({
 
 const prometheus = defineLabel({
   name: "skep.autoscale.prometheus",
+  // The leader calls this address from its host. An earlier release stored any text, also with a login.
+  grant: (url) => ({ what: "a Prometheus server", grant: url.includes("@") ? undefined : `prometheus=${url}` }),
   values: "an http or https URL without a login or a query, such as http://127.0.0.1:9090",
   placeholder: "string",
   parse: (text) => (/^https?:\/\/[^\s@?#]{1,500}$/.test(text) && URL.canParse(text) ? text : undefined),
@@ -100,6 +108,7 @@ const prometheus = defineLabel({
 
 const downAfter = defineLabel({
   name: "skep.autoscale.down-after",
+  grant: "none",
   ...durationMs("10s", "1h"),
   default: "5m",
   help: "How long the load must stay low before replicas are removed",

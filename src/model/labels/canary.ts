@@ -11,6 +11,7 @@ const canariesMax = 1_000;
 
 export const canaryCount = defineLabel({
   name: "skep.canary",
+  grant: "none",
   ...wholeNumber(1, canariesMax),
   default: "none",
   help: "Number of new tasks that an update starts beside the old ones before it waits",
@@ -20,6 +21,7 @@ export const canaryCount = defineLabel({
 
 export const canaryPromoteAfter = defineLabel({
   name: "skep.canary.promote-after",
+  grant: "none",
   ...durationMs("1s", "168h"),
   default: "wait for `skep service promote`",
   help: "Continue the update when the canaries have been healthy for this long",

@@ -13,6 +13,7 @@ const patternValues = 'a cron pattern such as "0 3 * * *"';
 
 export const cronPattern = defineLabel({
   name: "skep.cron",
+  grant: "none",
   values: patternValues,
   placeholder: "string",
   default: "a job runs when it is created or updated",
@@ -31,6 +32,7 @@ export const cronPattern = defineLabel({
 
 export const cronTimeZone = defineLabel({
   name: "skep.cron.timezone",
+  grant: "none",
   values: "a time zone such as Europe/Berlin",
   placeholder: "string",
   default: cronDefaults.timeZone,
@@ -41,6 +43,7 @@ export const cronTimeZone = defineLabel({
 
 export const cronOverlap = defineLabel({
   name: "skep.cron.overlap",
+  grant: "none",
   ...oneOfWords(["skip", "replace", "queue"]),
   default: cronDefaults.overlap,
   help: 'Action when a run is due and the last run has not ended ("skip", "replace", "queue")',
@@ -49,6 +52,7 @@ export const cronOverlap = defineLabel({
 
 export const cronDeadline = defineLabel({
   name: "skep.cron.deadline",
+  grant: "none",
   ...durationMs("1s", "8760h"),
   default: "1h",
   help: "Longest delay with which a run still starts",
@@ -57,6 +61,7 @@ export const cronDeadline = defineLabel({
 
 export const cronTimeout = defineLabel({
   name: "skep.cron.timeout",
+  grant: "none",
   ...durationMs("1s", "8760h"),
   default: "no limit",
   help: "Time after which a run is stopped",
@@ -65,6 +70,7 @@ export const cronTimeout = defineLabel({
 
 export const cronHistory = defineLabel({
   name: "skep.cron.history",
+  grant: "none",
   ...wholeNumber(1, runHistoryMax),
   default: String(cronDefaults.history),
   help: "Number of runs that are kept with their logs",

@@ -1,6 +1,7 @@
 // One row of the table of `skep.` labels.
 
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
+import type { Need } from "../confinement/need.js";
 
 export type LabelMode = NonNullable<ServiceSpec["mode"]>["$case"];
 
@@ -18,6 +19,11 @@ export interface LabelValues<T> {
 
 export interface LabelDefinition<T> extends LabelValues<T> {
   readonly name: `skep.${string}`;
+  /**
+   * What a deployer needs to set the label. `none`: the label acts only on the service's own tasks. The function gets
+   * any text, also one that `parse` refuses.
+   */
+  readonly grant: "none" | ((text: string) => Need);
   /** What holds without the label, in words. */
   readonly default: string;
   /** One line without a full stop, for the flag and the reference. */

@@ -32,6 +32,7 @@ const placed = { default: "none", modes: ["replicated", "replicatedJob"] } as co
 
 export const affinity = defineLabel({
   name: "skep.affinity",
+  grant: "none",
   ...terms,
   ...placed,
   help: "Run only with these services (NAME or NAME@node.labels.KEY)",
@@ -39,6 +40,8 @@ export const affinity = defineLabel({
 
 export const antiAffinity = defineLabel({
   name: "skep.anti-affinity",
+  // Control checks the services that the label names.
+  grant: "none",
   ...terms,
   ...placed,
   help: "Never run with these services (NAME or NAME@node.labels.KEY)",
@@ -53,6 +56,7 @@ export const antiAffinity = defineLabel({
 
 export const preferredAffinity = defineLabel({
   name: "skep.affinity.preferred",
+  grant: "none",
   ...terms,
   ...placed,
   help: "Run with these services if possible",
@@ -60,6 +64,7 @@ export const preferredAffinity = defineLabel({
 
 export const preferredAntiAffinity = defineLabel({
   name: "skep.anti-affinity.preferred",
+  grant: "none",
   ...terms,
   ...placed,
   help: "Run away from these services if possible",
@@ -67,6 +72,7 @@ export const preferredAntiAffinity = defineLabel({
 
 export const placementStrategy = defineLabel({
   name: "skep.placement",
+  grant: "none",
   ...oneOfWords(["spread", "pack"] as const),
   ...placed,
   default: "spread",
@@ -75,6 +81,7 @@ export const placementStrategy = defineLabel({
 
 export const rebalanceMode = defineLabel({
   name: "skep.rebalance",
+  grant: "none",
   ...oneOfWords(["auto", "manual"] as const),
   modes: ["replicated"],
   default: "the swarm's setting",
@@ -83,6 +90,7 @@ export const rebalanceMode = defineLabel({
 
 export const rebalanceAfter = defineLabel({
   name: "skep.rebalance.after",
+  grant: "none",
   ...durationMs("1s", "24h"),
   modes: ["replicated"],
   default: "1m",

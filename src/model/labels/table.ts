@@ -1,4 +1,4 @@
-// All `skep.` labels that users set. Errors, warnings, flags and the reference follow from this table.
+// All `skep.` labels that users set. Errors, warnings, grants, flags and the reference follow from this table.
 
 import { clientAddress } from "../client-address.js";
 import { dataPolicy } from "../data.js";
@@ -23,5 +23,5 @@ export const skepLabels: readonly SkepLabel<unknown>[] = [
   ...autoscaleLabels,
 ];
 
-/** Labels of a spec that Skep's own programs set. They get no warning. */
+/** Labels of a spec that Skep's own programs set. They get no warning, and need no grant. */
 export const internalLabels: readonly string[] = ["skep.stack.client", "skep.sim"];

@@ -4,9 +4,7 @@ import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { Node } from "../../../src/gen/skep/v1/objects.js";
 import { ServiceSpec } from "../../../src/gen/skep/v1/specs.js";
-import { decidedLabels } from "../../../src/model/confinement/labels.js";
 import { decidedFields } from "../../../src/model/confinement/needs.js";
-import { skepLabels } from "../../../src/model/index.js";
 import { revisionOf } from "../../../src/store/index.js";
 import { workerId } from "../fixture.js";
 import { accepted, inStack, privileged, refused, service, twoStacks, volume } from "./swarm.js";
@@ -239,9 +237,5 @@ describe("each new thing needs a decision", () => {
 
   test.each(Object.entries(decidedFields))("a field of %s", (message, decisions) => {
     expect(Object.keys(decisions).sort()).toEqual(fieldsOf(message).toSorted());
-  });
-
-  test("a label", () => {
-    expect(skepLabels.map(({ name }) => name).filter((name) => !decidedLabels.has(name))).toEqual([]);
   });
 });
