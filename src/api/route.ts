@@ -1,6 +1,7 @@
 // A route of the API: where it is answered, and what it declares about itself.
 
 import type { Permission } from "../model/index.js";
+import type { DeployerRule } from "./access/deployer-rules.js";
 import type { Call, HandlerResult, LeaderCall } from "./call.js";
 import type { ApiResponse } from "./http.js";
 import type { Rule } from "./redact/json-rules.js";
@@ -84,6 +85,8 @@ interface Declared extends Declaration {
   readonly path: string;
   /** Replaces the declaration for an admin, whose answer has keys that the other roles do not get. */
   readonly forAdmins?: Declaration;
+  /** Absent: every role may call the route, or only an admin. */
+  readonly deployerRule?: DeployerRule | undefined;
 }
 
 /**
@@ -120,27 +123,29 @@ export interface EngineRoute extends Declared {
 
 export type Route = LocalRoute | LeaderRoute | EngineRoute;
 
-type Declares = readonly [Action, ObjectKind, Permission];
+/** A deployer has every other permission only for its own stacks, so such a route must name its rule. */
+type Unconfined = readonly [Action, ObjectKind, "view" | "admin"];
+type Declares = Unconfined | readonly [Action, ObjectKind, Exclude<Permission, Unconfined[2]>, DeployerRule];
 
 export function here(
   method: string,
   path: string,
-  [action, object, permission]: Declares,
+  [action, object, permission, deployerRule]: Declares,
   handle: LocalRoute["handle"],
 ): LocalRoute {
-  return { where: "here", method, path, action, object, permission, handle };
+  return { where: "here", method, path, action, object, permission, deployerRule, handle };
 }
 
 export function atLeader(
   method: string,
   path: string,
-  [action, object, permission]: Declares,
+  [action, object, permission, deployerRule]: Declares,
   handle: LeaderRoute["handle"],
 ): LeaderRoute {
-  return { where: "leader", method, path, action, object, permission, handle };
+  return { where: "leader", method, path, action, object, permission, deployerRule, handle };
 }
 
-export function atEngine(method: string, path: string, [action, object, permission]: Declares): EngineRoute {
+export function atEngine(method: string, path: string, [action, object, permission]: Unconfined): EngineRoute {
   return { where: "engine", method, path, action, object, permission };
 }
 

@@ -5,7 +5,7 @@ import { Deployer } from "../../manager/control/index.js";
 import { hasPermission, permissionDenied } from "../../model/index.js";
 import type { HandlerResult, LeaderCall } from "../call.js";
 import type { LeaderRoute, Route } from "../route.js";
-import { type DeployerRule, deployerRules } from "./deployer-rules.js";
+import type { DeployerRule } from "./deployer-rules.js";
 import { requireExistingVolumes } from "./existing-volumes.js";
 
 export function handleConfined(route: LeaderRoute, call: LeaderCall): HandlerResult | Promise<HandlerResult> {
@@ -14,9 +14,11 @@ export function handleConfined(route: LeaderRoute, call: LeaderCall): HandlerRes
 }
 
 /** Undefined: the request needs no rule. A route without a rule needs an admin. */
-export function requireRule({ method, path, permission }: Route, rights: Rights): DeployerRule | undefined {
+export function requireRule(
+  { method, path, permission, deployerRule: rule }: Route,
+  rights: Rights,
+): DeployerRule | undefined {
   if (permission === "view" || hasPermission(rights, "admin")) return undefined;
-  const rule = deployerRules.get(`${method} ${path}`);
   if (rule === undefined) throw permissionDenied(`${method} ${path} needs the role admin`, "needs-role-admin");
   return rule;
 }

@@ -1,5 +1,5 @@
-// The rule for a deployer on each route with the permission deploy, logs or exec. Control checks each write again. A
-// rule also covers requests that write nothing, and answers that would tell something about an object of others.
+// The rules for deployers. A route with the permission deploy, logs or exec names one. Control checks each write again.
+// A rule also covers requests that write nothing, and answers that would tell about an object of others.
 
 import { isKind } from "../../base/index.js";
 import { decodeService } from "../../docker/index.js";
@@ -18,7 +18,7 @@ import {
   type View,
   versionsOf,
 } from "../../manager/control/index.js";
-import { isOnNode, type PayloadKind, payloadKinds, payloadName, requestedSocket, stackOf } from "../../model/index.js";
+import { isOnNode, type PayloadKind, payloadName, requestedSocket, stackOf } from "../../model/index.js";
 import type { LeaderCall } from "../call.js";
 import { readBody } from "../decode/body.js";
 import type { MountingSpecs } from "./existing-volumes.js";
@@ -31,24 +31,26 @@ export interface DeployerRule {
 }
 
 /** Control checks the new row. */
-const checkedInWrite: DeployerRule = {};
+export const checkedInWrite: DeployerRule = {};
 /** The handler leaves out the objects of others. */
-const filteredByHandler: DeployerRule = {};
+export const filteredByHandler: DeployerRule = {};
 /** The handler asks a route of the leader that has a rule. It asks the engine only for an admin. */
-const delegated: DeployerRule = {};
+export const delegated: DeployerRule = {};
 /** The handler accepts only the caller that created the exec. */
-const ownExec: DeployerRule = {};
+export const ownExecOnly: DeployerRule = {};
 
-const changesService: DeployerRule = { check: (deployer, { id }) => requireService(deployer, id) };
+export const createsService: DeployerRule = { specs: (call) => ({ stored: [], asked: specInBody(call) }) };
 
-const readsService: DeployerRule = {
+export const changesService: DeployerRule = { check: (deployer, { id }) => requireService(deployer, id) };
+
+export const readsService: DeployerRule = {
   check(deployer, { id }) {
     const service = serviceNamed(deployer.view, id);
     if (service) deployer.requireStack(`service ${service.name}`, stackOf(specOf(deployer.view, service)));
   },
 };
 
-const readsTask: DeployerRule = {
+export const readsTask: DeployerRule = {
   check(deployer, { id }) {
     const { view } = deployer;
     const task = ifFound(() => findTask(view, id));
@@ -61,7 +63,7 @@ const readsTask: DeployerRule = {
 /** The name of a service has no dot, so the rest of `{id}` is the slot. */
 const execService = ({ control, id }: LeaderCall) => serviceNamed(control.view, id.split(".", 1)[0] ?? "");
 
-const runsCommand: DeployerRule = {
+export const runsCommand: DeployerRule = {
   check(deployer, call) {
     const service = execService(call);
     if (service === undefined) return;
@@ -74,7 +76,7 @@ const runsCommand: DeployerRule = {
   },
 };
 
-const updatesService: DeployerRule = {
+export const updatesService: DeployerRule = {
   ...changesService,
   specs(call) {
     const service = serviceNamed(call.control.view, call.id);
@@ -84,7 +86,7 @@ const updatesService: DeployerRule = {
   },
 };
 
-const rollsServiceBack: DeployerRule = {
+export const rollsServiceBack: DeployerRule = {
   ...changesService,
   specs(call) {
     const service = serviceNamed(call.control.view, call.id);
@@ -93,7 +95,7 @@ const rollsServiceBack: DeployerRule = {
 };
 
 /** `FinalSpec`: the spec with the networks that do not exist yet. So a deploy is refused before it makes them. */
-const plansService: DeployerRule = {
+export const plansService: DeployerRule = {
   check(deployer, { request }) {
     const body = readBody(request, "PlanRequest");
     const service = requireService(deployer, body.text("Service"));
@@ -108,13 +110,13 @@ const plansService: DeployerRule = {
   },
 };
 
-const rebalances: DeployerRule = {
+export const rebalances: DeployerRule = {
   check(deployer, { request }) {
     for (const name of readBody(request, "RebalanceRequest").texts("Services")) requireService(deployer, name);
   },
 };
 
-const removesNetwork: DeployerRule = {
+export const removesNetwork: DeployerRule = {
   check(deployer, { id }) {
     const network = ifFound(() => findNetwork(deployer.view, id));
     if (network) deployer.requireNetwork(network, false);
@@ -122,7 +124,7 @@ const removesNetwork: DeployerRule = {
 };
 
 /** Without this rule, the answer to an update or a rotation would tell whether a guess is the content. */
-function changesPayload(kind: PayloadKind): DeployerRule {
+export function changesPayload(kind: PayloadKind): DeployerRule {
   return {
     check(deployer, { id }) {
       const row = ifFound(() => findCurrent(deployer.view, kind, id));
@@ -132,7 +134,7 @@ function changesPayload(kind: PayloadKind): DeployerRule {
 }
 
 /** New content reaches the services that use it, and so their volumes. */
-function rotatesPayload(kind: PayloadKind): DeployerRule {
+export function rotatesPayload(kind: PayloadKind): DeployerRule {
   return {
     ...changesPayload(kind),
     specs({ control: { view }, id, query, request }) {
@@ -144,49 +146,12 @@ function rotatesPayload(kind: PayloadKind): DeployerRule {
   };
 }
 
-const changesVolume: DeployerRule = { check: (deployer, { id }) => deployer.requireVolume(id) };
-const movesVolume: DeployerRule = { check: (deployer, { id }) => deployer.requireVolumeGroup(id) };
+export const changesVolume: DeployerRule = { check: (deployer, { id }) => deployer.requireVolume(id) };
+export const movesVolume: DeployerRule = { check: (deployer, { id }) => deployer.requireVolumeGroup(id) };
 
-/** By method and path. */
-export const deployerRules: ReadonlyMap<string, DeployerRule> = new Map([
-  ["POST /services/create", { specs: (call) => ({ stored: [], asked: specInBody(call) }) }],
-  ["POST /services/{id}/update", updatesService],
-  ["DELETE /services/{id}", changesService],
-  ["POST /skep/v1/services/plan", plansService],
-  ["POST /skep/v1/services/{id}/rollback", rollsServiceBack],
-  ...["promote", "pause", "resume"].map((verb) => [`POST /skep/v1/services/{id}/${verb}`, changesService] as const),
-  ...["run", "pause", "resume"].map((verb) => [`POST /skep/v1/jobs/{id}/${verb}`, changesService] as const),
-  ["POST /skep/v1/rebalance", rebalances],
-  ["GET /services/{id}/logs", readsService],
-  ["GET /tasks/{id}/logs", readsTask],
-  ["POST /skep/v1/services/{id}/exec", runsCommand],
-  ...["start", "input", "close", "resize"].map((verb) => [`POST /skep/v1/exec/{id}/${verb}`, ownExec] as const),
-  ["POST /networks/create", delegated],
-  ["POST /networks/prune", delegated],
-  ["DELETE /networks/{id}", delegated],
-  ["POST /skep/v1/networks/create", checkedInWrite],
-  ["POST /skep/v1/networks/prune", filteredByHandler],
-  ["DELETE /skep/v1/networks/{id}", removesNetwork],
-  ...payloadKinds.flatMap((kind): (readonly [string, DeployerRule])[] => [
-    [`POST /${kind}s/create`, checkedInWrite],
-    [`POST /${kind}s/{id}/update`, changesPayload(kind)],
-    [`DELETE /${kind}s/{id}`, changesPayload(kind)],
-    [`POST /skep/v1/${kind}s/{id}/rotate`, rotatesPayload(kind)],
-    [`POST /skep/v1/${kind}s/{id}/rollback`, rotatesPayload(kind)],
-    [`POST /skep/v1/${kind}s/{id}/prune`, changesPayload(kind)],
-  ]),
-  ["PUT /volumes/{id}", changesVolume],
-  ["POST /skep/v1/volumes/prune", filteredByHandler],
-  ["DELETE /skep/v1/volumes/{id}", changesVolume],
-  ["POST /skep/v1/volumes/{id}/forget", changesVolume],
-  ["POST /skep/v1/volumes/{id}/dismiss", changesVolume],
-  ["POST /skep/v1/volumes/{id}/move", movesVolume],
-  ["POST /skep/v1/volumes/{id}/move/cancel", movesVolume],
-  [
-    "POST /skep/v1/stacks/{id}/volumes/prune",
-    { check: (deployer, { id }) => deployer.requireStack("each such volume", id) },
-  ],
-] satisfies (readonly [string, DeployerRule])[]);
+export const prunesStackVolumes: DeployerRule = {
+  check: (deployer, { id }) => deployer.requireStack("each such volume", id),
+};
 
 function requireService(deployer: Deployer, input: string): Service | undefined {
   const service = serviceNamed(deployer.view, input);

@@ -4,6 +4,7 @@
 import { frameOf, messageOf } from "../../base/index.js";
 import { findService } from "../../manager/control/index.js";
 import { type ExecHandle, type ExecOutput, type Execs, permissionDenied } from "../../model/index.js";
+import { ownExecOnly, runsCommand } from "../access/deployer-rules.js";
 import { type LeaderCall } from "../call.js";
 import type { Caller } from "../caller.js";
 import { callerFields } from "../changes.js";
@@ -14,11 +15,11 @@ import { atLeader, type Route, streamAtLeader } from "../route.js";
 import { whileLeading } from "../to-leader.js";
 
 export const execRoutes: readonly Route[] = [
-  atLeader("POST", "/skep/v1/services/{id}/exec", ["exec", "service", "exec"], create),
-  streamAtLeader("POST", "/skep/v1/exec/{id}/start", ["stream", "task", "exec"], start),
-  atLeader("POST", "/skep/v1/exec/{id}/input", ["stream", "task", "exec"], input),
-  atLeader("POST", "/skep/v1/exec/{id}/close", ["stream", "task", "exec"], close),
-  atLeader("POST", "/skep/v1/exec/{id}/resize", ["stream", "task", "exec"], resize),
+  atLeader("POST", "/skep/v1/services/{id}/exec", ["exec", "service", "exec", runsCommand], create),
+  streamAtLeader("POST", "/skep/v1/exec/{id}/start", ["stream", "task", "exec", ownExecOnly], start),
+  atLeader("POST", "/skep/v1/exec/{id}/input", ["stream", "task", "exec", ownExecOnly], input),
+  atLeader("POST", "/skep/v1/exec/{id}/close", ["stream", "task", "exec", ownExecOnly], close),
+  atLeader("POST", "/skep/v1/exec/{id}/resize", ["stream", "task", "exec", ownExecOnly], resize),
 ];
 
 /** The first three kinds are Docker's. */

@@ -4,6 +4,7 @@
 import { toJson } from "../../docker/index.js";
 import { findService, type HistoryEntry, historyOf } from "../../manager/control/index.js";
 import { redactSpec } from "../../model/index.js";
+import { rollsServiceBack } from "../access/deployer-rules.js";
 import { type LeaderCall } from "../call.js";
 import { printable } from "../decode/body.js";
 import { encodeHistory } from "../encode/history.js";
@@ -14,7 +15,7 @@ import { invalid } from "../texts.js";
 
 export const historyRoutes: readonly Route[] = [
   atLeader("GET", "/skep/v1/services/{id}/history", ["read", "service", "view"], history),
-  atLeader("POST", "/skep/v1/services/{id}/rollback", ["rollback", "service", "deploy"], rollback),
+  atLeader("POST", "/skep/v1/services/{id}/rollback", ["rollback", "service", "deploy", rollsServiceBack], rollback),
 ];
 
 function history({ control, id, rights }: LeaderCall): ApiResponse {

@@ -16,6 +16,7 @@ import {
 import { NodeAvailability, NodeSpec, type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { findNode, findService, type ServiceRequest, specOf } from "../../manager/control/index.js";
 import { withDefaults } from "../../model/index.js";
+import { plansService } from "../access/deployer-rules.js";
 import { type LeaderCall } from "../call.js";
 import { readBody } from "../decode/body.js";
 import { type ApiResponse, jsonText } from "../http.js";
@@ -25,7 +26,7 @@ import { atLeader, type Route } from "../route.js";
 export const insightRoutes: readonly Route[] = [
   atLeader("GET", "/skep/v1/convergence", ["read", "service", "view"], convergence),
   atLeader("GET", "/skep/v1/services/{id}/explain", ["read", "service", "view"], explain),
-  atLeader("POST", "/skep/v1/services/plan", ["plan", "service", "deploy"], plan),
+  atLeader("POST", "/skep/v1/services/plan", ["plan", "service", "deploy", plansService], plan),
   atLeader("GET", "/skep/v1/nodes/{id}/drain-plan", ["plan", "node", "view"], planDrain),
   atLeader("POST", "/skep/v1/nodes/{id}/plan", ["plan", "node", "view"], (call) =>
     planNode(call, decodeNodeSpec(readBody(call.request, "NodeSpec"))),

@@ -3,6 +3,7 @@
 import { encodeJobHistory, encodeScheduledJob } from "../../docker/index.js";
 import { findScheduledJob } from "../../manager/control/index.js";
 import { isScheduled } from "../../model/index.js";
+import { changesService } from "../access/deployer-rules.js";
 import type { LeaderCall } from "../call.js";
 import { type ApiResponse, jsonText } from "../http.js";
 import { viewWithPublicErrors } from "../redact/sight.js";
@@ -11,11 +12,11 @@ import { atLeader, type Route } from "../route.js";
 export const jobRoutes: readonly Route[] = [
   atLeader("GET", "/skep/v1/jobs", ["read", "service", "view"], list),
   atLeader("GET", "/skep/v1/jobs/{id}", ["read", "service", "view"], history),
-  atLeader("POST", "/skep/v1/jobs/{id}/run", ["run-job", "service", "deploy"], run),
-  atLeader("POST", "/skep/v1/jobs/{id}/pause", ["pause-schedule", "service", "deploy"], (call) =>
+  atLeader("POST", "/skep/v1/jobs/{id}/run", ["run-job", "service", "deploy", changesService], run),
+  atLeader("POST", "/skep/v1/jobs/{id}/pause", ["pause-schedule", "service", "deploy", changesService], (call) =>
     setPaused(call, true),
   ),
-  atLeader("POST", "/skep/v1/jobs/{id}/resume", ["resume-schedule", "service", "deploy"], (call) =>
+  atLeader("POST", "/skep/v1/jobs/{id}/resume", ["resume-schedule", "service", "deploy", changesService], (call) =>
     setPaused(call, false),
   ),
 ];

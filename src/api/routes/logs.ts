@@ -3,6 +3,7 @@
 import { isBelow } from "../../docker/index.js";
 import { findService, findTask, revisionId, specOf } from "../../manager/control/index.js";
 import type { LogPart, LogSelector } from "../../model/index.js";
+import { readsService, readsTask } from "../access/deployer-rules.js";
 import { type LeaderCall } from "../call.js";
 import { decodeLogQuery } from "../decode/log-query.js";
 import { encodeErrorFrame, encodeLogLine, type LogFormat } from "../encode/log-lines.js";
@@ -31,7 +32,11 @@ const framedHeader = "Skep-Log-Framed";
 const interruptedText = "the connection to the leader was lost: request the logs again to get newer lines";
 
 function logRoute(object: "service" | "task", handle: (call: LeaderCall) => ApiResponse): Route {
-  return { ...atLeader("GET", `/${object}s/{id}/logs`, ["read", object, "logs"], handle), finish: endingWithError };
+  const rule = object === "service" ? readsService : readsTask;
+  return {
+    ...atLeader("GET", `/${object}s/{id}/logs`, ["read", object, "logs", rule], handle),
+    finish: endingWithError,
+  };
 }
 
 /** If another manager serves the stream and disconnects, the stream still ends with an error for the client. */

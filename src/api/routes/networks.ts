@@ -4,6 +4,7 @@
 import { SwarmError } from "../../base/index.js";
 import { decodeNetwork, isBelow, type Network, toJson } from "../../docker/index.js";
 import { hasPermission, nodeLocalLabel, permissionDenied } from "../../model/index.js";
+import { delegated } from "../access/deployer-rules.js";
 import { waitForDetachReports } from "../attach/departures.js";
 import { type Call, type HandlerResult, passToEngine } from "../call.js";
 import { collect } from "../collect.js";
@@ -36,9 +37,9 @@ import { swarmNetworks } from "./swarm-networks.js";
 export const networkRoutes: readonly Route[] = [
   here("GET", "/networks", ["read", "network", "view"], list),
   { ...here("GET", "/networks/{id}", ["read", "network", "view"], inspect), redact: networkRule },
-  delegating("POST", "/networks/create", ["create", "network", "deploy"], create),
-  delegating("POST", "/networks/prune", ["prune", "network", "deploy"], prune),
-  delegating("DELETE", "/networks/{id}", ["remove", "network", "deploy"], remove),
+  delegating("POST", "/networks/create", ["create", "network", "deploy", delegated], create),
+  delegating("POST", "/networks/prune", ["prune", "network", "deploy", delegated], prune),
+  delegating("DELETE", "/networks/{id}", ["remove", "network", "deploy", delegated], remove),
 ];
 
 /** The swarm's networks come first, as in Docker. */

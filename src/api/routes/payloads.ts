@@ -5,6 +5,7 @@ import type { Rights } from "../../gen/skep/v1/access.js";
 import type { Payload } from "../../gen/skep/v1/objects.js";
 import { currentPayloads, findPayload } from "../../manager/control/index.js";
 import { type PayloadKind, payloadKinds, payloadName, redactPayload } from "../../model/index.js";
+import { changesPayload, checkedInWrite } from "../access/deployer-rules.js";
 import { type LeaderCall } from "../call.js";
 import { readBody } from "../decode/body.js";
 import { Filters } from "../filters.js";
@@ -18,10 +19,12 @@ const filterKeys = { secret: ["id", "label", "name", "names"], config: ["id", "l
 
 export const payloadRoutes: readonly Route[] = payloadKinds.flatMap((kind) => [
   atLeader("GET", `/${kind}s`, ["read", kind, "view"], (call) => list(kind, call)),
-  atLeader("POST", `/${kind}s/create`, ["create", kind, "deploy"], (call) => create(kind, call)),
+  atLeader("POST", `/${kind}s/create`, ["create", kind, "deploy", checkedInWrite], (call) => create(kind, call)),
   atLeader("GET", `/${kind}s/{id}`, ["read", kind, "view"], (call) => inspect(kind, call)),
-  atLeader("POST", `/${kind}s/{id}/update`, ["update", kind, "deploy"], (call) => update(kind, call)),
-  atLeader("DELETE", `/${kind}s/{id}`, ["remove", kind, "deploy"], (call) => remove(kind, call)),
+  atLeader("POST", `/${kind}s/{id}/update`, ["update", kind, "deploy", changesPayload(kind)], (call) =>
+    update(kind, call),
+  ),
+  atLeader("DELETE", `/${kind}s/{id}`, ["remove", kind, "deploy", changesPayload(kind)], (call) => remove(kind, call)),
 ]);
 
 function list(kind: PayloadKind, { control, query, rights }: LeaderCall): ApiResponse {

@@ -3,6 +3,7 @@
 import { type PlannedRebalance, type RebalanceStatus, toJson } from "../../docker/index.js";
 import type { Service } from "../../gen/skep/v1/objects.js";
 import { findService } from "../../manager/control/index.js";
+import { rebalances } from "../access/deployer-rules.js";
 import { permits } from "../access/permits.js";
 import type { LeaderCall } from "../call.js";
 import { readBody } from "../decode/body.js";
@@ -15,7 +16,7 @@ export const rebalanceRoutes: readonly Route[] = [
   atLeader("POST", "/skep/v1/rebalance/plan", ["plan", "service", "view"], async (call) =>
     jsonText(toJson(await plan(call))),
   ),
-  atLeader("POST", "/skep/v1/rebalance", ["rebalance", "swarm", "deploy"], request),
+  atLeader("POST", "/skep/v1/rebalance", ["rebalance", "swarm", "deploy", rebalances], request),
 ];
 
 /** The body is `{"Services": [NAME…]}`. No names mean all services, and for a deployer all that it may change. */

@@ -3,6 +3,7 @@
 import { decodePayloadSpec, type PayloadVersion, type Rotation, timeText, toJson } from "../../docker/index.js";
 import { findPayload, type RotationResult, servicesUsing, versionsOf } from "../../manager/control/index.js";
 import { type PayloadKind, payloadKinds, payloadName } from "../../model/index.js";
+import { changesPayload, rotatesPayload } from "../access/deployer-rules.js";
 import { type LeaderCall } from "../call.js";
 import { type ApiResponse, jsonText } from "../http.js";
 import { atLeader, type Route } from "../route.js";
@@ -10,9 +11,15 @@ import { specBody } from "./payloads.js";
 
 export const rotationRoutes: readonly Route[] = payloadKinds.flatMap((kind) => [
   atLeader("GET", `/skep/v1/${kind}s/{id}/history`, ["read", kind, "view"], (call) => history(kind, call)),
-  atLeader("POST", `/skep/v1/${kind}s/{id}/rotate`, ["rotate", kind, "deploy"], (call) => rotate(kind, call)),
-  atLeader("POST", `/skep/v1/${kind}s/{id}/rollback`, ["rollback", kind, "deploy"], (call) => rollback(kind, call)),
-  atLeader("POST", `/skep/v1/${kind}s/{id}/prune`, ["prune", kind, "deploy"], (call) => prune(kind, call)),
+  atLeader("POST", `/skep/v1/${kind}s/{id}/rotate`, ["rotate", kind, "deploy", rotatesPayload(kind)], (call) =>
+    rotate(kind, call),
+  ),
+  atLeader("POST", `/skep/v1/${kind}s/{id}/rollback`, ["rollback", kind, "deploy", rotatesPayload(kind)], (call) =>
+    rollback(kind, call),
+  ),
+  atLeader("POST", `/skep/v1/${kind}s/{id}/prune`, ["prune", kind, "deploy", changesPayload(kind)], (call) =>
+    prune(kind, call),
+  ),
 ]);
 
 function history(kind: PayloadKind, { control: { view }, id }: LeaderCall): ApiResponse {

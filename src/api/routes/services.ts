@@ -20,6 +20,7 @@ import {
   scheduleText,
   specWarnings,
 } from "../../model/index.js";
+import { changesService, createsService, updatesService } from "../access/deployer-rules.js";
 import { isDeployer } from "../access/permits.js";
 import { type Call, type LeaderCall } from "../call.js";
 import { readBody } from "../decode/body.js";
@@ -40,10 +41,10 @@ const filterKeys = ["id", "label", "mode", "name", "runtime"];
 
 export const serviceRoutes: readonly Route[] = [
   atLeader("GET", "/services", ["read", "service", "view"], list),
-  { ...atLeader("POST", "/services/create", ["create", "service", "deploy"], create), prepare },
+  { ...atLeader("POST", "/services/create", ["create", "service", "deploy", createsService], create), prepare },
   atLeader("GET", "/services/{id}", ["read", "service", "view"], inspect),
-  { ...atLeader("POST", "/services/{id}/update", ["update", "service", "deploy"], update), prepare },
-  atLeader("DELETE", "/services/{id}", ["remove", "service", "deploy"], remove),
+  { ...atLeader("POST", "/services/{id}/update", ["update", "service", "deploy", updatesService], update), prepare },
+  atLeader("DELETE", "/services/{id}", ["remove", "service", "deploy", changesService], remove),
 ];
 
 function prepare(call: Call): Promise<Call> {

@@ -3,13 +3,19 @@
 import { SwarmError } from "../../base/index.js";
 import { type NodeVolumesReport, stackLabel, toJson } from "../../docker/index.js";
 import { specOf, volumeUsers } from "../../manager/control/index.js";
+import { prunesStackVolumes } from "../access/deployer-rules.js";
 import { type LeaderCall } from "../call.js";
 import { type ApiResponse, jsonText } from "../http.js";
 import { atLeader, type Route } from "../route.js";
 import { requireNodeVolumes } from "../volumes/nodes.js";
 
 export const stackRoutes: readonly Route[] = [
-  atLeader("POST", "/skep/v1/stacks/{id}/volumes/prune", ["prune-volumes", "stack", "deploy"], pruneVolumes),
+  atLeader(
+    "POST",
+    "/skep/v1/stacks/{id}/volumes/prune",
+    ["prune-volumes", "stack", "deploy", prunesStackVolumes],
+    pruneVolumes,
+  ),
 ];
 
 async function pruneVolumes(call: LeaderCall): Promise<ApiResponse> {

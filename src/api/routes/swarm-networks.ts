@@ -6,6 +6,7 @@ import type { Rights } from "../../gen/skep/v1/access.js";
 import type { Network } from "../../gen/skep/v1/objects.js";
 import { findNetwork, type View } from "../../manager/control/index.js";
 import { type NetworkRequest, redactNetwork } from "../../model/index.js";
+import { checkedInWrite, filteredByHandler, removesNetwork } from "../access/deployer-rules.js";
 import { permits } from "../access/permits.js";
 import { type LeaderCall } from "../call.js";
 import { readBody } from "../decode/body.js";
@@ -23,9 +24,9 @@ import { invalid } from "../texts.js";
 export const swarmNetworks = {
   list: atLeader("GET", "/skep/v1/networks", ["read", "network", "view"], list),
   inspect: atLeader("GET", "/skep/v1/networks/{id}", ["read", "network", "view"], inspect),
-  create: atLeader("POST", "/skep/v1/networks/create", ["create", "network", "deploy"], create),
-  prune: atLeader("POST", "/skep/v1/networks/prune", ["prune", "network", "deploy"], prune),
-  remove: atLeader("DELETE", "/skep/v1/networks/{id}", ["remove", "network", "deploy"], remove),
+  create: atLeader("POST", "/skep/v1/networks/create", ["create", "network", "deploy", checkedInWrite], create),
+  prune: atLeader("POST", "/skep/v1/networks/prune", ["prune", "network", "deploy", filteredByHandler], prune),
+  remove: atLeader("DELETE", "/skep/v1/networks/{id}", ["remove", "network", "deploy", removesNetwork], remove),
 };
 
 function list({ control: { view }, query, rights }: LeaderCall): ApiResponse {

@@ -10,6 +10,7 @@ import {
 } from "../../docker/index.js";
 import { Deployer, findNode, requireForgettable, volumeUsers } from "../../manager/control/index.js";
 import { stackIn } from "../../model/index.js";
+import { changesVolume, filteredByHandler } from "../access/deployer-rules.js";
 import { isDeployer, permits } from "../access/permits.js";
 import { type LeaderCall } from "../call.js";
 import { printable, readBody } from "../decode/body.js";
@@ -23,11 +24,11 @@ import { copiesToPrune, copiesToRemove } from "../volumes/removable.js";
 export const swarmVolumeRoutes: readonly Route[] = [
   atLeader("GET", "/skep/v1/volumes", ["read", "volume", "view"], list),
   atLeader("GET", "/skep/v1/volume-records", ["read", "volume", "view"], records),
-  atLeader("POST", "/skep/v1/volumes/prune", ["remove-copies", "volume", "deploy"], prune),
+  atLeader("POST", "/skep/v1/volumes/prune", ["remove-copies", "volume", "deploy", filteredByHandler], prune),
   atLeader("GET", "/skep/v1/volumes/{id}", ["read", "volume", "view"], inspect),
-  atLeader("DELETE", "/skep/v1/volumes/{id}", ["remove-copies", "volume", "deploy"], remove),
-  atLeader("POST", "/skep/v1/volumes/{id}/forget", ["forget", "volume", "deploy"], forget),
-  atLeader("POST", "/skep/v1/volumes/{id}/dismiss", ["dismiss", "volume", "deploy"], dismiss),
+  atLeader("DELETE", "/skep/v1/volumes/{id}", ["remove-copies", "volume", "deploy", changesVolume], remove),
+  atLeader("POST", "/skep/v1/volumes/{id}/forget", ["forget", "volume", "deploy", changesVolume], forget),
+  atLeader("POST", "/skep/v1/volumes/{id}/dismiss", ["dismiss", "volume", "deploy", changesVolume], dismiss),
 ];
 
 async function list(call: LeaderCall): Promise<ApiResponse> {

@@ -4,6 +4,7 @@ import { type MoveStarted, type MoveStatus, toJson } from "../../docker/index.js
 import { MovePhase } from "../../gen/skep/v1/volume.js";
 import { findNode } from "../../manager/control/index.js";
 import { nodeName, type VolumeMoves } from "../../model/index.js";
+import { movesVolume } from "../access/deployer-rules.js";
 import { type LeaderCall } from "../call.js";
 import { type ApiResponse, jsonText } from "../http.js";
 import { atLeader, type Route } from "../route.js";
@@ -11,9 +12,9 @@ import { invalid } from "../texts.js";
 import { whileLeading } from "../to-leader.js";
 
 export const volumeMoveRoutes: readonly Route[] = [
-  atLeader("POST", "/skep/v1/volumes/{id}/move", ["move", "volume", "deploy"], begin),
+  atLeader("POST", "/skep/v1/volumes/{id}/move", ["move", "volume", "deploy", movesVolume], begin),
   atLeader("GET", "/skep/v1/volumes/{id}/move", ["read", "volume", "view"], status),
-  atLeader("POST", "/skep/v1/volumes/{id}/move/cancel", ["cancel-move", "volume", "deploy"], cancel),
+  atLeader("POST", "/skep/v1/volumes/{id}/move/cancel", ["cancel-move", "volume", "deploy", movesVolume], cancel),
 ];
 
 async function begin(call: LeaderCall): Promise<ApiResponse> {

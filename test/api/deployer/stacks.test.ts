@@ -2,7 +2,6 @@
 
 import { describe, expect, test } from "vitest";
 import { requireRule } from "../../../src/api/access/confine.js";
-import { deployerRules } from "../../../src/api/access/deployer-rules.js";
 import { atLeader } from "../../../src/api/route.js";
 import { routes } from "../../../src/api/routes/index.js";
 import { systemClock, systemRandom } from "../../../src/base/host/index.js";
@@ -40,10 +39,11 @@ async function serveExecs({ node, store, writer }: Swarm): Promise<void> {
 
 describe("routes", () => {
   test("each route that a deployer may call has a rule", () => {
-    expect([...deployerRules.keys()].sort()).toEqual(confined.map(({ method, path }) => `${method} ${path}`).sort());
+    expect(routes.filter(({ deployerRule }) => deployerRule)).toEqual(confined);
   });
 
   test("a route without a rule needs an admin", () => {
+    // @ts-expect-error The permission deploy needs a rule.
     const route = atLeader("POST", "/new", ["update", "service", "deploy"], () => expect.unreachable());
     expect(() => requireRule(route, shopRights)).toThrow("POST /new needs the role admin");
   });
