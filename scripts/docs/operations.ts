@@ -4,6 +4,7 @@
 // request, `answer` the JSON of a success, and `lines` the JSON of each line of a stream. `status` is 200 if absent.
 
 import type * as api from "../../src/docker/index.js";
+import type * as migration from "../../src/migration/docker/index.js";
 import type { backupModes } from "../../src/model/index.js";
 
 /** Stands for a body that is no JSON. */
@@ -303,17 +304,17 @@ export interface Operations {
   "POST /restores/{id}/close": { query: AtOffset };
 
   /** Shows the state of a move from Docker Swarm. */
-  "GET /move": { answer: api.MoveIn };
+  "GET /move": { answer: migration.MigrationStatus };
   /** Begins a move from Docker Swarm. */
-  "POST /move/begin": { body: Pick<api.MoveIn, "DockerClusterID">; answer: Empty };
+  "POST /move/begin": { body: Pick<migration.MigrationStatus, "DockerClusterID">; answer: Empty };
   /** Ends the move. */
   "POST /move/end": { answer: Empty };
   /** Imports a service of Docker's swarm, and holds its tasks. */
-  "POST /move/services": { body: api.ServiceImport; answer: { ID: string }; status: 201 };
+  "POST /move/services": { body: migration.ServiceImport; answer: { ID: string }; status: 201 };
   /** Releases or holds imported services and their ports. */
-  "POST /move/switch": { body: api.MoveSwitch; answer: Empty };
+  "POST /move/switch": { body: migration.MigrationSwitch; answer: Empty };
   /** Lists the journal of the move, or one entry. */
-  "GET /move/journal": { query: { key?: string }; answer: api.MoveJournalEntry[] };
+  "GET /move/journal": { query: { key?: string }; answer: migration.JournalEntry[] };
   /** Writes an entry of the journal. */
   "POST /move/journal/{id}": {
     query: {
@@ -321,7 +322,7 @@ export interface Operations {
       version?: number;
     };
     body: unknown;
-    answer: Pick<api.MoveJournalEntry, "Version">;
+    answer: Pick<migration.JournalEntry, "Version">;
   };
   /** Removes an entry of the journal. */
   "DELETE /move/journal/{id}": { answer: Empty };

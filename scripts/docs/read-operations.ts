@@ -34,7 +34,8 @@ export function readOperations(): Operations {
     const { checker } = project;
     const table = checker.getMemberInModuleExports(moduleAt(project, "scripts/docs/operations.ts"), "Operations");
     const entries = table ? checker.getPropertiesOfType(checker.getDeclaredTypeOfSymbol(table)) : [];
-    return join(checker, entries, namedTypes(checker, moduleAt(project, "src/docker/index.ts")));
+    const modules = ["src/docker/index.ts", "src/migration/docker/index.ts"].map((path) => moduleAt(project, path));
+    return join(checker, entries, new Map(modules.flatMap((module) => [...namedTypes(checker, module)])));
   } finally {
     compiler.close();
   }

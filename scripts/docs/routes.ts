@@ -1,6 +1,6 @@
 // The page of all routes, from their declarations.
 
-import { actions, type Declaration, type Route } from "../../src/api/route.js";
+import { logTextOf, type Route } from "../../src/api/route.js";
 import { routes } from "../../src/api/routes/index.js";
 import { lowestRoleWith, roleName } from "../../src/model/index.js";
 import { code, compareText, page, table } from "./markdown.js";
@@ -12,7 +12,7 @@ export const sortedRoutes = routes.toSorted((a, b) => compareText(a.path, b.path
 export function routesPage(): string {
   const rows = sortedRoutes.map((route) => {
     const { method, path, where, action, object, permission } = route;
-    const line = route.forAdmins ? `for an admin: ${logLine(route.forAdmins)}` : logLine(route);
+    const line = route.forAdmins ? `for an admin: ${logTextOf(route.forAdmins)}` : logTextOf(route);
     return [code(`${method} ${path}`), answerers[where], action, object, permission, lowestRole(route), line];
   });
   return page(
@@ -21,10 +21,6 @@ export function routesPage(): string {
       "administrators. A successful request leaves the log line of its row. [Access](../guides/access.md) explains the roles.",
     table(["route", "answered by", "action", "object", "permission", "lowest role", "log line"], rows),
   );
-}
-
-function logLine({ action, object }: Declaration): string {
-  return actions[action] === undefined ? "" : `${object} ${actions[action]}`;
 }
 
 export function lowestRole({ permission }: Route): string {

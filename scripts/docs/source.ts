@@ -34,5 +34,5 @@ export function findTags(name: string, source: string): readonly Tag[] {
 
 /** The daemon has the metrics and the log. */
 export function isDaemon({ path }: Source): boolean {
-  return !/^src\/(?:cli|compose)\//.test(path);
+  return !/^src\/(?:cli|compose|migration\/cli)\//.test(path);
 }

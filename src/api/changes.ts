@@ -17,7 +17,7 @@ import { payloadName } from "../model/index.js";
 import type { Call, HandlerResult, SharedState } from "./call.js";
 import { type Caller, callerText } from "./caller.js";
 import type { ApiResponse } from "./http.js";
-import { actions, type Declaration, type ObjectKind } from "./route.js";
+import { actions, type Declaration, logTextOf, type ObjectKind } from "./route.js";
 
 /** Runs a handler, and logs its success as the route declares. `view` shows the object before and after. */
 export async function withChangeLog(
@@ -47,8 +47,8 @@ export function logAction(
   caller: Caller,
   shared: SharedState,
 ): void {
-  const words = actions[action];
-  if (words) shared.modules.log.info(`${object} ${words}`, { ...fields, ...callerFields(caller, shared) });
+  const text = logTextOf({ action, object });
+  if (text) shared.modules.log.info(text, { ...fields, ...callerFields(caller, shared) });
 }
 
 /** The client, and the node that got its request. */

@@ -33,7 +33,7 @@ export const actions = {
   stream: undefined,
   /** The engine gets the request, and Skep does not know its effect. */
   pass: undefined,
-  /** Writes the journal of a move. */
+  /** Writes the journal of a migration. */
   record: undefined,
   begin: "from Docker's swarm begun",
   end: "from Docker's swarm ended",
@@ -72,6 +72,12 @@ export const actions = {
 } as const;
 
 export type Action = keyof typeof actions;
+
+/** Empty: the action is not logged. The audit trail stores a migration under the name of its command. */
+export function logTextOf({ action, object }: Omit<Declaration, "permission">): string {
+  const words = actions[action];
+  return words === undefined ? "" : `${object === "move" ? "migration" : object} ${words}`;
+}
 
 export interface Declaration {
   readonly action: Action;

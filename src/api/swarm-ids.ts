@@ -22,7 +22,7 @@ export function withoutIdSuffix(name: string, id: string): string {
 }
 
 /**
- * During a move the engine also has the networks of Docker's swarm, and afterwards their stand-ins. They have the names
+ * During a migration the engine also has the networks of Docker's swarm, and afterwards their stand-ins. They have the names
  * of Skep's networks, so Skep does not show them.
  */
 export function isOfDockerSwarm({ Scope, Labels }: Network): boolean {

@@ -34,7 +34,7 @@ export type ConvergenceReason =
   | "canaries"
   /** The job has a schedule, so no deploy waits for a run. */
   | "scheduled"
-  /** A move from Docker's swarm mode keeps the tasks from starting. */
+  /** The service is staged, so its tasks do not start. */
   | "held"
   /** Tasks have ended, and the restart policy starts no more. */
   | "tasks-ended"
@@ -87,7 +87,7 @@ export interface ServiceFacts {
   readonly spec: ServiceSpec;
   readonly update: UpdateStatus | undefined;
   readonly changedAtMs: number;
-  readonly isHeld?: boolean;
+  readonly isStaged?: boolean;
   /** In a global mode: the nodes that should have a task, whatever its spec is. */
   readonly nodeCount: number;
   /** The tasks that match the current spec, and the current run of a job. Beside canaries, the old tasks count. */
@@ -142,7 +142,7 @@ export function judgeConvergence(service: ServiceFacts, nowMs: number): Converge
 
   const verdict = (): Verdict => {
     const needsTasks = total > 0 && !(isJob && isComplete) && outcome !== "completed";
-    if (service.isHeld && needsTasks) return { State: "failed", Reason: "held" };
+    if (service.isStaged && needsTasks) return { State: "failed", Reason: "held" };
     if (update?.Canary && isComplete && !update.PausedByUser)
       return { State: isPaused ? "waiting" : "progressing", Reason: "canaries" };
     if (update?.PausedByUser) return { State: "waiting", Reason: "update-paused" };

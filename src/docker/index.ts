@@ -38,7 +38,6 @@ export { Reader } from "./json/reader.js";
 export { timeText, toJson } from "./json/write.js";
 export type * from "./login.js";
 export type * from "./mount.js";
-export * from "./move-in.js";
 export * from "./network.js";
 export * from "./node.js";
 export type * from "./overview.js";

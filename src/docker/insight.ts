@@ -33,7 +33,7 @@ export interface Explanation {
   /** Whether tasks see the real client, in whole sentences. Absent: the service does not ask for that. */
   readonly ClientAddress?: string;
   /** Absent: no node in the overlay networks of the service has a warning. */
-  /** Sentences about a move from Docker's swarm mode: the hold, the ports, and conflicts with that swarm. */
+  /** Sentences about a migration from Docker's swarm mode: the staging, the ports, and conflicts with that swarm. */
   readonly Move?: { readonly Notes: readonly string[]; readonly Conflicts: readonly string[] };
   readonly NetworkWarnings?: readonly ExplainedNetworkWarning[];
   /** What features did last, and why they do not act. Absent: there are no notes. */

@@ -254,3 +254,6 @@ export const networkAttached = table("swarm.NetworkAttachment", {
 export type NetworkAttachment = JsonOf<typeof networkAttached>;
 export const encodeAttached = (attached: AttachedNetwork): NetworkAttachment =>
   encode(networkAttached, withSpec(attached));
+
+/** Marks a network of an engine that only keeps the name of a network of Docker's swarm. */
+export const standInLabel = "skep.stand-in";

@@ -7,6 +7,7 @@ import type {
   Service as ServiceRow,
   UpdateStatus as UpdateModel,
 } from "../gen/skep/v1/objects.js";
+import { isStaged } from "../model/index.js";
 import { enumName, updateStateNames } from "./enum-names.js";
 import { computed, encodedSeparately, int, nested, objects, text, unused } from "./fields.js";
 import { timeText } from "./json/write.js";
@@ -96,8 +97,8 @@ export const service = table("swarm.Service", {
       row.schedule ? scheduledStatus(row) : row.updateStatus && encode(updateStatus, row.updateStatus),
     { table: updateStatus },
   ),
-  /** Only Skep has this field. It is true while a move from Docker's swarm mode keeps the tasks from starting. */
-  Held: computed("bool", (row: ServiceRow) => row.imported?.isHeld || undefined),
+  /** Only Skep has this field. It is true while the service is staged. */
+  Held: computed("bool", (row: ServiceRow) => isStaged(row) || undefined),
   /** Only with `?status=true` in a list. */
   ServiceStatus: unused<ServiceStatus>("*swarm.ServiceStatus", serviceStatus),
   JobStatus: computed("*swarm.JobStatus", (row: ServiceRow) => row.jobStatus && encode(jobStatus, row.jobStatus), {

@@ -3,7 +3,8 @@
 
 import type { Clock, Collect, Log, Metrics } from "../base/index.js";
 import { type Service, UpdateState } from "../gen/skep/v1/objects.js";
-import { addedNotes, dockerConflictsOf, networkWarnings, nodeName } from "../model/index.js";
+import { dockerConflictsOf } from "../migration/model/index.js";
+import { addedNotes, networkWarnings, nodeName } from "../model/index.js";
 import { type LoopModules, type Store, specOf, type View } from "../store/index.js";
 import { countTasks } from "./control/index.js";
 import { convergenceOf } from "./insight/index.js";

@@ -38,7 +38,6 @@ export * from "./labels/index.js";
 export { type LevelRequirement, levelRequirementOf, nodeLocalRequirement } from "./level-needs.js";
 export { loginAuthFor, loginId, loginServer } from "./login.js";
 export { validateMount } from "./mounts.js";
-export * from "./move-in.js";
 export { generatedName, validateName } from "./names.js";
 export { networkDigest, networkRowHash, networkRowKey } from "./network-rows.js";
 export { networkWarnings } from "./network-warnings.js";

@@ -6,7 +6,7 @@ import { type Network, type Node, NodeState, type Service, type Task, TaskState 
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
 import { defaultStopGracePeriod } from "./defaults.js";
 import { requestedDrainMs } from "./drain.js";
-import { isStaged } from "./staging.js";
+import { isStaged, stagedText } from "./staging.js";
 import { createdAtMs, isOnNode, isWanted, stateOf } from "./task.js";
 
 /** The extra time that a replacement waits, after the drain time and the stop grace period of the old task. */
@@ -19,8 +19,6 @@ export function stopTimeoutMs(taskSpec: ServiceSpec | undefined): number {
     stopWaitMaxMs + (requestedDrainMs(container) ?? 0) + millis(container?.stopGracePeriod ?? defaultStopGracePeriod)
   );
 }
-
-export const heldText = "held by a move from Docker's swarm mode";
 
 export interface WaitReason {
   readonly stage: "node" | "restart" | "predecessor" | "move";
@@ -51,7 +49,7 @@ export function waitReasonOf(
     (full && `network ${full.name} has no free address for its node (${full.allocation?.subnet ?? "no subnet"})`);
   if (reason !== undefined) return { stage: "node", reason, untilMs: undefined };
   const isHeld = stateOf(task) === TaskState.READY && task.desiredState < TaskState.RUNNING;
-  if (isHeld && isStaged(service)) return { stage: "move", reason: heldText, untilMs: undefined };
+  if (isHeld && isStaged(service)) return { stage: "move", reason: stagedText, untilMs: undefined };
   return (isHeld ? waitAtReady(task, predecessor) : undefined) ?? waitForNode(task);
 }
 

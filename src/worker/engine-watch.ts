@@ -18,8 +18,8 @@ const inSwarmError =
 export interface EngineWatchModules extends EngineModules {
   /** The engine became unresponsive, recovered, or changed its description. */
   readonly onChange: (watch: EngineWatch) => void;
-  /** Whether services move in from Docker's swarm mode. Only then may the engine be in a Docker swarm. */
-  readonly isMovingIn?: () => boolean;
+  /** Whether the engine may also be in a Docker swarm. */
+  readonly isEngineShared?: () => boolean;
 }
 
 export class EngineWatch {
@@ -74,10 +74,10 @@ export class EngineWatch {
         this.#pingsLeft -= 1;
         return await this.#modules.engine.ping(signal);
       }
-      // The end of a move waits until the engine has left Docker's swarm.
+      // The engine stays shared until it has left Docker's swarm.
       this.#pingsLeft = this.#info?.inSwarm ? 0 : pingsMax;
       const info = withKnownAmounts(await this.#modules.engine.info(signal), this.#info);
-      if (info.inSwarm && !this.#modules.isMovingIn?.()) this.#markUnresponsive(startedMs, inSwarmError);
+      if (info.inSwarm && !this.#modules.isEngineShared?.()) this.#markUnresponsive(startedMs, inSwarmError);
       else this.#markResponsive(info);
     } catch (error) {
       signal.throwIfAborted();

@@ -9,7 +9,7 @@ export type LocalChange =
   | { readonly kind: "interrupted" | "resumed"; readonly taskId: string }
   | { readonly kind: "forget"; readonly taskId: string }
   | { readonly kind: "boot"; readonly bootId: string }
-  | { readonly kind: "move"; readonly move: MoveInState | undefined }
+  | { readonly kind: "migration"; readonly migration: MoveInState | undefined }
   | {
       readonly kind: "network";
       readonly id: string;
@@ -40,8 +40,8 @@ export interface LocalContent {
   readonly bootId: string | undefined;
   readonly tasks: readonly LocalTask[];
   readonly networks: readonly LocalNetwork[];
-  /** The move from Docker's swarm mode, as a leader last described it. */
-  readonly move?: MoveInState;
+  /** The migration from Docker's swarm mode, as a leader last described it. */
+  readonly migration?: MoveInState;
 }
 
 /**
@@ -60,7 +60,7 @@ export class MemoryState implements LocalState {
   readonly #interrupted = new Set<string>();
   readonly #networks = new Map<string, { readonly head: NetworkHead; readonly rows: Map<string, Uint8Array> }>();
   #bootId: string | undefined;
-  #move: MoveInState | undefined;
+  #migration: MoveInState | undefined;
 
   load(): Promise<LocalContent> {
     const tasks = [...this.#assignments.values()].map((assignment) => ({
@@ -69,7 +69,12 @@ export class MemoryState implements LocalState {
       ...(this.#interrupted.has(assignment.id) && { isInterrupted: true }),
     }));
     const networks = [...this.#networks].map(([id, { head, rows }]) => ({ id, head, rows: [...rows.values()] }));
-    return Promise.resolve({ bootId: this.#bootId, tasks, networks, ...(this.#move && { move: this.#move }) });
+    return Promise.resolve({
+      bootId: this.#bootId,
+      tasks,
+      networks,
+      ...(this.#migration && { migration: this.#migration }),
+    });
   }
 
   write(changes: readonly LocalChange[]): Promise<void> {
@@ -99,8 +104,8 @@ export class MemoryState implements LocalState {
       case "boot":
         this.#bootId = change.bootId;
         return;
-      case "move":
-        this.#move = change.move;
+      case "migration":
+        this.#migration = change.migration;
         return;
       case "network": {
         const rows = this.#networks.get(change.id)?.rows ?? new Map<string, Uint8Array>();

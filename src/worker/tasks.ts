@@ -11,7 +11,6 @@ import { ContainerWatch } from "./container-watch.js";
 import type { EngineWatch } from "./engine-watch.js";
 import { Images } from "./images.js";
 import { Journal } from "./journal.js";
-import type { DockerSwarmGuard } from "./move-in/guard.js";
 import { OtherContainers, type OtherContainersModules } from "./other-containers.js";
 import type { PayloadsById } from "./payloads/files.js";
 import { MemoryFolder, type PayloadFolder } from "./payloads/folder.js";
@@ -24,7 +23,7 @@ import type { TaskModules } from "./task-modules.js";
 import { TaskRun } from "./task-run.js";
 import { summarizeTasks, type TaskSummary } from "./task-summary.js";
 import type { RunningTask } from "./usage/sampler.js";
-import { WriteGate } from "./write-gate.js";
+import { type OutsideWriters, WriteGate } from "./write-gate.js";
 
 /**
  * The fewest creates and starts at once; otherwise there are as many as the engine has processors. The engine does the
@@ -57,7 +56,7 @@ export interface TasksModules extends World {
   readonly setIdle?: TaskModules["setIdle"];
   readonly askNodes?: OtherContainersModules["askNodes"];
   readonly engineWatch: EngineWatch;
-  readonly dockerGuard?: DockerSwarmGuard;
+  readonly outsideWriters?: OutsideWriters;
   readonly state: LocalState;
   /** Absent: the engine has no real containers, so secrets and configs need no real files. */
   readonly payloadFolder?: PayloadFolder | undefined;
@@ -231,7 +230,7 @@ export class Tasks {
       images: new Images(this.#abortFanOut, { engine, clock, log }),
       starts: new Semaphore(() => this.#options.startsMax ?? startConcurrency(engineWatch.info)),
       stops,
-      gate: new WriteGate(this.others, () => this.#taskModules.node(), this.#modules.dockerGuard),
+      gate: new WriteGate(this.others, () => this.#taskModules.node(), this.#modules.outsideWriters),
       clock,
       random,
       log,

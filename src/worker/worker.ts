@@ -4,6 +4,7 @@ import type { World } from "../base/index.js";
 import type { Engine } from "../engine/index.js";
 import { GoodbyeReason, type MoveInState, type SessionState } from "../gen/skep/v1/dispatcher.js";
 import type { NodeDescription } from "../gen/skep/v1/objects.js";
+import { DockerSwarmGuard } from "../migration/worker/index.js";
 import type { NetworkAttacher } from "../model/index.js";
 import { Agent } from "./agent.js";
 import type { ApiSocket } from "./container/api-socket.js";
@@ -15,7 +16,6 @@ import { EngineWatch } from "./engine-watch.js";
 import { ExecRun } from "./exec.js";
 import { LeaderContact } from "./leader-contact.js";
 import { LogReaders } from "./logs/index.js";
-import { DockerSwarmGuard } from "./move-in/guard.js";
 import type { ContainerHost, DataPath, Kernel, NameHost } from "./network/index.js";
 import {
   Attachments,
@@ -101,8 +101,8 @@ export class Worker {
   constructor(options: WorkerOptions, modules: WorkerModules) {
     this.#modules = modules;
     this.#reporter = new Reporter(modules.clock);
-    const isMovingIn = (): boolean => this.#dockerGuard.move !== undefined;
-    this.#engineWatch = new EngineWatch({ ...modules, isMovingIn, onChange: () => this.#engineChanged() });
+    const isEngineShared = (): boolean => this.#dockerGuard.migration !== undefined;
+    this.#engineWatch = new EngineWatch({ ...modules, isEngineShared, onChange: () => this.#engineChanged() });
     this.#dockerGuard = new DockerSwarmGuard({
       ...modules,
       isOwn: (container) => this.#tasks.others.isOwn(container),
@@ -116,7 +116,7 @@ export class Worker {
       {
         ...modules,
         engineWatch: this.#engineWatch,
-        dockerGuard: this.#dockerGuard,
+        outsideWriters: this.#dockerGuard,
         reporter: this.#reporter,
         contact,
         askNodes: (nodeIds) => this.#agent.askNodes(nodeIds),
@@ -135,7 +135,7 @@ export class Worker {
       ...modules,
       warnings: this.#warnings,
       kernel: modules.kernel,
-      isMovingIn,
+      isEngineShared,
       names: modules.names,
       dnsClients: {
         tasks: () => this.#tasks.assignments,
@@ -147,7 +147,7 @@ export class Worker {
       abilityChanged: () => this.factsChanged(),
       rowsChanged: () => this.#listeners.rowsChanged(),
     });
-    this.#nodeLocal = new NodeLocalNetworks({ ...modules, isMovingIn, tasks: () => this.#tasks.assignments });
+    this.#nodeLocal = new NodeLocalNetworks({ ...modules, isEngineShared, tasks: () => this.#tasks.assignments });
     this.#listeners = new PortListeners(this.#networkWatcherModules);
     this.#attachments = new Attachments(options, {
       ...modules,
@@ -179,7 +179,7 @@ export class Worker {
       networks: this.#networks,
       stateChanged: (state) => {
         this.#networks.setLevel(state.level);
-        this.#setMove(state.moveIn);
+        this.#setMigration(state.moveIn);
         modules.stateChanged(state);
       },
       attachments: this.#attachments,
@@ -240,7 +240,7 @@ export class Worker {
     this.#runSignal = signal;
     await this.#tasks.payloads.restore();
     const content = await this.#modules.state.load();
-    this.#dockerGuard.setMove(content.move);
+    this.#dockerGuard.setMigration(content.migration);
     this.#networks.recall(content.networks);
     this.#tasks.restore(content);
     await Promise.all([
@@ -306,12 +306,12 @@ export class Worker {
     return info && describeNode(info, this.#modules.daemonFacts(), overlay, this.#dockerGuard.conflicts);
   }
 
-  /** The node remembers the move, so that it guards its volumes after a restart without a leader. */
-  #setMove(move: MoveInState | undefined): void {
-    const wasMoving = this.#dockerGuard.move !== undefined;
-    if (!this.#dockerGuard.setMove(move)) return;
-    this.#tasks.journal.write({ kind: "move", move });
-    if (wasMoving !== (move !== undefined)) this.#engineWatch.checkNow();
+  /** The node remembers the migration, so that it guards its volumes after a restart without a leader. */
+  #setMigration(migration: MoveInState | undefined): void {
+    const wasMigrating = this.#dockerGuard.migration !== undefined;
+    if (!this.#dockerGuard.setMigration(migration)) return;
+    this.#tasks.journal.write({ kind: "migration", migration });
+    if (wasMigrating !== (migration !== undefined)) this.#engineWatch.checkNow();
   }
 
   #engineChanged(): void {

@@ -3,7 +3,6 @@
 
 import type { TaskAssignment } from "../gen/skep/v1/dispatcher.js";
 import type { NodeFacts } from "./container/facts.js";
-import type { DockerSwarmGuard } from "./move-in/guard.js";
 import type { OtherContainers } from "./other-containers.js";
 import { conflictingData, type Writer, type WriterState, writerOfTask, writesData } from "./write-conflicts.js";
 
@@ -19,19 +18,26 @@ export interface StartBlocker {
   readonly err: string;
 }
 
+/** The containers of another orchestrator on the same engine, which starts them without asking. */
+export interface OutsideWriters {
+  /** Call it before `blockerFor`. Undefined: the engine is not shared, so no list is needed. */
+  list(signal: AbortSignal): Promise<void> | undefined;
+  blockerFor(own: Writer): StartBlocker | undefined;
+}
+
 export class WriteGate {
   readonly #others: Pick<OtherContainers, "writers" | "requestRefresh">;
   readonly #node: () => NodeFacts;
-  readonly #docker: DockerSwarmGuard | undefined;
+  readonly #outside: OutsideWriters | undefined;
   /** The tasks that keep data. Their writers are computed at the first need, because templates need the engine. */
   readonly #tasks = new Map<GatedTask, Writer | undefined>();
 
   constructor(
     others: Pick<OtherContainers, "writers" | "requestRefresh">,
     node: () => NodeFacts,
-    docker?: DockerSwarmGuard,
+    outside?: OutsideWriters,
   ) {
-    this.#docker = docker;
+    this.#outside = outside;
     this.#others = others;
     this.#node = node;
   }
@@ -44,9 +50,9 @@ export class WriteGate {
     this.#tasks.delete(task);
   }
 
-  /** During a move, looks for the containers of Docker's swarm. Undefined: `blockerFor` needs no such list. */
+  /** Looks for the containers of another orchestrator. Undefined: `blockerFor` needs no such list. */
   listFor(task: GatedTask, signal: AbortSignal): Promise<void> | undefined {
-    return this.#docker?.move && this.#tasks.has(task) ? this.#docker.listWriters(signal) : undefined;
+    return this.#tasks.has(task) ? this.#outside?.list(signal) : undefined;
   }
 
   /** Undefined: the task may start. The caller must count as writing before it awaits anything. */
@@ -60,7 +66,7 @@ export class WriteGate {
     }
     const blocker = this.#externalBlocker(task.assignment, own);
     if (blocker) this.#others.requestRefresh();
-    return blocker ?? this.#docker?.blockerFor(own);
+    return blocker ?? this.#outside?.blockerFor(own);
   }
 
   #externalBlocker(task: TaskAssignment, own: Writer): StartBlocker | undefined {

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
-import { areaOf, mayImport, type Violation, violations } from "./rules.js";
+import { areaOf, mayImport, migrationEntries, type Violation, violations } from "./rules.js";
 import { fromsSeen, readSources, sourceFile } from "./source.js";
 
 const root = fileURLToPath(new URL("../../src", import.meta.url));
@@ -10,6 +10,11 @@ const files = readSources(root);
 describe("the source tree", () => {
   test("follows the import rules", () => {
     expect(violations(files)).toEqual([]);
+  });
+
+  test("lists no entry of the migration that is not used", () => {
+    const users = files.filter(({ imports }) => imports.some(({ target }) => target.startsWith("migration/")));
+    expect(users.map(({ path }) => path)).toEqual(expect.arrayContaining(Object.keys(migrationEntries)));
   });
 
   test("was fully scanned: files, areas and every import statement", () => {
@@ -94,6 +99,26 @@ describe("a planted violation is found", () => {
         "base/b.ts": 'import { y } from "../model/index.js";',
       },
       says: /base imports itself over other areas/,
+    },
+    {
+      title: "the core importing the migration",
+      tree: { "scheduler/a.ts": 'import { x } from "../migration/model/index.js";' },
+      says: /scheduler\/a\.ts imports migration\/model\/index\.ts: the migration plugs in only/,
+    },
+    {
+      title: "an entry of the migration importing past its part's index",
+      tree: { "worker/worker.ts": 'import { x } from "../migration/worker/guard.js";' },
+      says: /the migration plugs in only/,
+    },
+    {
+      title: "the core reading a stored field of the migration",
+      tree: { "scheduler/a.ts": "const x = service.imported?.homes;" },
+      says: /scheduler\/a\.ts reads \.imported/,
+    },
+    {
+      title: "a part of the migration breaking the rule of its area",
+      tree: { "migration/cli/a.ts": 'import { x } from "../control/index.js";' },
+      says: /cli may not import manager\/control/,
     },
     {
       title: "an index without its paragraph",

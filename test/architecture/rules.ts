@@ -60,6 +60,32 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
   sim: ["*"],
 };
 
+/** Each part of `migration` plugs into one area, and follows the rules of that area. */
+const migrationParts: Readonly<Record<string, string>> = {
+  api: "api",
+  cli: "cli",
+  control: "manager/control",
+  docker: "docker",
+  insight: "manager/insight",
+  model: "model",
+  worker: "worker",
+};
+
+/** The only files of the core that may import `migration`, each with its part. */
+export const migrationEntries: Readonly<Record<string, string>> = {
+  "api/routes/index.ts": "api",
+  "cli/commands/index.ts": "cli",
+  "manager/control/control.ts": "control",
+  "manager/dispatcher/session-state.ts": "model",
+  "manager/insight/explain.ts": "insight",
+  "manager/insight/index.ts": "insight",
+  "manager/service-metrics.ts": "model",
+  "worker/worker.ts": "worker",
+};
+
+/** A read of the stored fields of a migration, also by destructuring. */
+const MIGRATION_FIELDS = /\.(?:imported|moveIn)\b|[{,]\s*(?:imported|moveIn)\s*[,}]|\bImportedPorts\b/;
+
 /** Packages without any contact to the outside, and the areas that may use them. "*" stands for all areas. */
 const purePackages: Readonly<Record<string, readonly string[]>> = {
   long: ["gen"],
@@ -86,17 +112,19 @@ const rules: readonly ((file: SourceFile) => Violation[])[] = [
   touchesOutsideAtTheEdge,
   usesGrpcInRpc,
   indexExplains,
+  keepsMigrationOut,
 ];
 
 /** `store/log.ts` → `store`; a folder of manager is an area of its own. */
 export function areaOf(path: string): string {
   const [first = "", second = "", third] = path.split("/");
+  if (first === "migration") return migrationParts[second] ?? first;
   return first === "manager" && third !== undefined ? `${first}/${second}` : first;
 }
 
 /** Folders that may touch the outside world. */
 export function isEdge(path: string): boolean {
-  return /(^|\/)host\//.test(path) || /^(engine\/docker|rpc|daemon|cli)\//.test(path);
+  return /(^|\/)host\//.test(path) || /^(engine\/docker|rpc|daemon|cli|migration\/cli)\//.test(path);
 }
 
 function importsAllowedAreas(file: SourceFile): Violation[] {
@@ -159,6 +187,19 @@ function indexExplains(file: SourceFile): Violation[] {
   return isAreaIndex && !file.opensWithComment
     ? [`${file.path} opens without the paragraph that says what this is, what must stay true, where to start`]
     : [];
+}
+
+/** The core knows a staged service and a slot's required node. The simulator checks the stored fields themselves. */
+function keepsMigrationOut({ path, imports, code }: SourceFile): Violation[] {
+  if (/^(migration|gen|sim)\//.test(path)) return [];
+  const part = migrationEntries[path];
+  const entered = imports
+    .filter(
+      ({ target, isOurs }) => isOurs && target.startsWith("migration/") && target !== `migration/${part}/index.ts`,
+    )
+    .map(({ target }) => `${path} imports ${target}: the migration plugs in only at the files of migrationEntries`);
+  const read = part !== undefined || path === "model/staging.ts" ? null : MIGRATION_FIELDS.exec(code);
+  return read === null ? entered : [...entered, `${path} reads ${read[0]}: the core asks model/staging.ts`];
 }
 
 function isService(path: string): boolean {

@@ -5,7 +5,8 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type MoveIn, type MoveInService, parkedSpec, type Service, type ServiceSpec } from "../../src/docker/index.js";
+import { type Service, type ServiceSpec } from "../../src/docker/index.js";
+import { type MigrationService, type MigrationStatus, parkedSpec } from "../../src/migration/docker/index.js";
 import { type DockerSwarm, startDockerSwarm } from "./support/docker-swarm.js";
 import { eventually, type Host, type Hosts, startHosts } from "./support/index.js";
 import { startRequests } from "./support/requests.js";
@@ -36,11 +37,11 @@ const originals = new Map<string, ServiceSpec>();
 
 const soon = <T>(what: string, check: () => T | Promise<T>) =>
   eventually(check, { what, withinMs: 90_000, everyMs: 200 });
-const move = async (path: string, body = {}) =>
+const migration = async (path: string, body = {}) =>
   (await h1.daemon.http.ok("POST", `/skep/v1/move/${path}`, { body })).json;
-const state = async () => (await h1.daemon.http.ok("GET", "/skep/v1/move")).json as MoveIn;
-const switchTo = (ID: string, change: object) => move("switch", { Services: [{ ID, ...change }] });
-const until = (name: string, field: keyof MoveInService, count: number) =>
+const state = async () => (await h1.daemon.http.ok("GET", "/skep/v1/move")).json as MigrationStatus;
+const switchTo = (ID: string, change: object) => migration("switch", { Services: [{ ID, ...change }] });
+const until = (name: string, field: keyof MigrationService, count: number) =>
   soon(`${name} has ${field} ${count}`, async () => {
     return (await state()).Services.find(({ Name }) => Name === name)?.[field] === count;
   });
@@ -84,12 +85,12 @@ beforeAll(async () => {
 }, 300_000);
 afterAll(() => hosts?.end());
 
-test("nodes accept engines in a Docker swarm only once the move has begun", async () => {
+test("nodes accept engines in a Docker swarm only once the migration has begun", async () => {
   const init = `swarm init --advertise-addr ${h1.address}:2378 --listen-addr 0.0.0.0:2378 --data-path-port 4791`;
   await h1.skep([...init.split(" "), "--default-addr-pool", "10.128.0.0/9"]);
   await setHeartbeat(h1, "4s");
   await soon("h1 names the cause", async () => (await h1.daemon.http.get("/nodes")).text.includes("skep move start"));
-  await move("begin", { DockerClusterID: (await docker.get<{ ID: string }>("/swarm")).ID });
+  await migration("begin", { DockerClusterID: (await docker.get<{ ID: string }>("/swarm")).ID });
   const token = (await h1.skep(["swarm", "join-token", "-q", "worker"])).stdout.trim();
   await h2.skep(["swarm", "join", "--listen-addr", "0.0.0.0:2378", "--token", token, `${h1.address}:2378`]);
   await soon("both are ready", async () => {
@@ -98,7 +99,7 @@ test("nodes accept engines in a Docker swarm only once the move has begun", asyn
   });
 }, 180_000);
 
-test("held services get containers beside Docker's, and both swarms keep a network of the same name", async () => {
+test("staged services get containers beside Docker's, and both swarms keep a network of the same name", async () => {
   await h1.skep(["network", "create", "-d", "overlay", "shop_default"]);
   for (const [name, original] of originals) {
     const isDb = name === "shop_db";
@@ -107,7 +108,7 @@ test("held services get containers beside Docker's, and both swarms keep a netwo
       TaskTemplate: { ...original.TaskTemplate, Networks: [{ Target: "shop_default" }] },
       ...(!isDb && { EndpointSpec: { Ports: [{ TargetPort: 80, PublishedPort: 8080 }] } }),
     };
-    await move("services", { Spec, Exclusive: isDb, Homes: isDb ? [{ Slot: 1, NodeID: "h2" }] : [] });
+    await migration("services", { Spec, Exclusive: isDb, Homes: isDb ? [{ Slot: 1, NodeID: "h2" }] : [] });
   }
   await until("shop_web", "Prepared", 2);
   await until("shop_db", "Prepared", 1);

@@ -1,5 +1,6 @@
 // All routes of the cluster's API.
 
+import { migrationRoutes } from "../../migration/api/index.js";
 import { attachRoutes } from "../attach/routes.js";
 import { container, images, volume, volumes } from "../redact/engine-rules.js";
 import { atEngine, engineRead, type Route } from "../route.js";
@@ -13,7 +14,6 @@ import { insightRoutes } from "./insight.js";
 import { jobRoutes } from "./jobs.js";
 import { labelRoutes } from "./labels.js";
 import { logRoutes } from "./logs.js";
-import { moveInRoutes } from "./move-in.js";
 import { networkRoutes } from "./networks.js";
 import { nodeRoutes } from "./nodes.js";
 import { overviewRoutes } from "./overview.js";
@@ -63,7 +63,7 @@ export const routes: readonly Route[] = [
   ...usageRoutes,
   ...auditRoutes,
   ...backupRoutes,
-  ...moveInRoutes,
+  ...migrationRoutes,
   ...payloadRoutes,
   ...rotationRoutes,
   // The router declares all other requests to the engine as a whole.

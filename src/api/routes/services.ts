@@ -13,12 +13,12 @@ import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { countTasks, findService, specOf, type UpdateOptions, type View } from "../../manager/control/index.js";
 import {
   attemptsMax,
-  heldWarning,
   ignoredReplicasWarning,
   isScheduled,
   isStaged,
   scheduleText,
   specWarnings,
+  stagedWarning,
 } from "../../model/index.js";
 import { changesService, createsService, updatesService } from "../access/deployer-rules.js";
 import { isDeployer } from "../access/permits.js";
@@ -112,8 +112,8 @@ async function update(call: LeaderCall): Promise<ApiResponse> {
   await control.services.update(request.id, id, query.version("service"), spec, options);
   const updated = options.rollback ? undefined : control.view.table("service").get(service.id);
   const ignored = updated && ignoredReplicasWarning(spec, specOf(control.view, updated));
-  const held = isStaged(service) ? heldWarning(service.name) : undefined;
-  return jsonText(JSON.stringify({ Warnings: collectWarnings(spec, ignored ?? scheduleNotice(updated), held) }));
+  const staged = isStaged(service) ? stagedWarning(service.name) : undefined;
+  return jsonText(JSON.stringify({ Warnings: collectWarnings(spec, ignored ?? scheduleNotice(updated), staged) }));
 }
 
 async function remove({ control, id, request }: LeaderCall): Promise<ApiResponse> {

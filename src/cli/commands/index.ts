@@ -1,5 +1,6 @@
 // All nouns, and the verbs without a noun.
 
+import { migration } from "../../migration/cli/index.js";
 import type { Noun, Verb } from "../command.js";
 import { access } from "./access/index.js";
 import { audit } from "./audit.js";
@@ -7,7 +8,6 @@ import { completion } from "./completion.js";
 import { daemon } from "./daemon.js";
 import { doctor } from "./doctor.js";
 import { job } from "./job/index.js";
-import { move } from "./move/index.js";
 import { network } from "./network/index.js";
 import { node } from "./node/index.js";
 import { config, secret } from "./payload/index.js";
@@ -27,7 +27,7 @@ export const nouns: readonly Noun[] = [
   completion,
   config,
   job,
-  move,
+  migration,
   network,
   node,
   registry,

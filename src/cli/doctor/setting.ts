@@ -9,7 +9,7 @@ export interface SettingOptions {
   readonly udpPort?: number | undefined;
   /** The address pools of the swarm's overlay networks. */
   readonly pools?: readonly string[] | undefined;
-  /** The engines may be in a Docker swarm, as during a move. */
+  /** The engines may be in a Docker swarm, as during a migration. */
   readonly besideDockerSwarm?: boolean | undefined;
 }
 

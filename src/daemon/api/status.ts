@@ -6,7 +6,7 @@ import type { SystemStatus } from "../../docker/index.js";
 import type { Engine } from "../../engine/index.js";
 import { NodeState } from "../../gen/skep/v1/objects.js";
 import type { Manager } from "../../manager/index.js";
-import { adminSockets, moveInWarnings, summarizeData, summarizeTasks } from "../../manager/insight/index.js";
+import { adminSockets, migrationWarnings, summarizeData, summarizeTasks } from "../../manager/insight/index.js";
 import type { View } from "../../store/index.js";
 import type { Member } from "../member.js";
 import { leftoverWarnings, noSessionText } from "./warnings.js";
@@ -51,7 +51,7 @@ export async function systemStatus(modules: StatusModules): Promise<SystemStatus
     },
     Warnings: [
       ...warnings(modules, engine.Error),
-      ...(view ? moveInWarnings(view, member?.membership.nodeId) : []),
+      ...(view ? migrationWarnings(view, member?.membership.nodeId) : []),
       ...workerWarnings,
       ...(data?.warnings ?? []),
     ],

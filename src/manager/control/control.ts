@@ -2,6 +2,7 @@
 
 import { newId, type Random } from "../../base/index.js";
 import type { Rights } from "../../gen/skep/v1/access.js";
+import { MigrationControl } from "../../migration/control/index.js";
 import type { Batch, View, WriterModules } from "../../store/index.js";
 import { Trail } from "./audit/trail.js";
 import { type CertificateAuthority, ClusterControl } from "./cluster.js";
@@ -12,7 +13,6 @@ import { RequestHooks } from "./hooks.js";
 import { Jobs } from "./jobs.js";
 import { Logins, type LoginsModules } from "./logins/logins.js";
 import type { ManagerStatuses } from "./manager-statuses.js";
-import { MoveIn } from "./move-in/move-in.js";
 import { Networks } from "./networks.js";
 import { Nodes } from "./nodes.js";
 import { Payloads } from "./payloads/payloads.js";
@@ -50,7 +50,7 @@ export class Control {
   readonly rollouts: Rollouts;
   readonly jobs: Jobs;
   readonly logins: Logins;
-  readonly moveIn: MoveIn;
+  readonly migration: MigrationControl;
   readonly nodes: Nodes;
   readonly networks: Networks;
   readonly payloads: Payloads;
@@ -76,7 +76,7 @@ export class Control {
     this.jobs = new Jobs(parts);
     this.rollouts = new Rollouts(parts);
     this.logins = new Logins(parts);
-    this.moveIn = new MoveIn(parts);
+    this.migration = new MigrationControl(parts);
     this.nodes = new Nodes(parts, managerStatuses);
     this.networks = new Networks(parts);
     this.payloads = new Payloads(parts);

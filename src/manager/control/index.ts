@@ -40,7 +40,6 @@ export { findScheduledJob } from "./jobs.js";
 export type { LoginRequest } from "./logins/logins.js";
 export { LoginRefresher } from "./logins/refresher.js";
 export type { ManagerStatus, ManagerStatuses } from "./manager-statuses.js";
-export type { SwitchRequest } from "./move-in/switch.js";
 export { predefinedNetworks } from "./networks.js";
 export { VersionReaper } from "./payloads/reaper.js";
 export type { RotationResult } from "./payloads/rotations.js";

@@ -5,7 +5,7 @@ import { childController, type Gauge, type Random, sleep, Wake, wallTime } from 
 import type { AgentMessage, ManagerMessage, ManagerPeer, UsageReport } from "../../gen/skep/v1/dispatcher.js";
 import { type Attachment, type Node, NodeState, type Service, type Task } from "../../gen/skep/v1/objects.js";
 import type { TransferOrder, TransferReport } from "../../gen/skep/v1/transfer.js";
-import type { SessionPeer } from "../../model/index.js";
+import { hasStaging, type SessionPeer } from "../../model/index.js";
 import { type LoopModules, type RowChange, runControlLoop, type TableName } from "../../store/index.js";
 import { Liveness } from "./liveness.js";
 import { type LogRequests, noLogs } from "./log-requests.js";
@@ -306,7 +306,7 @@ export class Dispatcher {
 }
 
 function concernsSessionState(change: RowChange): boolean {
-  if (change.table === "service") return (change.row ?? change.previous)?.imported !== undefined;
+  if (change.table === "service") return hasStaging(change.row ?? change.previous);
   return change.table === "node" || change.table === "cluster";
 }
 

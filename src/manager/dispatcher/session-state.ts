@@ -2,7 +2,8 @@
 // send.
 
 import { type WallTime, wallTime } from "../../base/index.js";
-import type { ManagerPeer, MoveInState, SessionState } from "../../gen/skep/v1/dispatcher.js";
+import type { ManagerPeer, SessionState } from "../../gen/skep/v1/dispatcher.js";
+import { stateForNodes } from "../../migration/model/index.js";
 import { deepEqual, heartbeatMsOf, trustedRoots } from "../../model/index.js";
 import { newestLevel, type View } from "../../store/index.js";
 
@@ -57,17 +58,7 @@ function sharedState(view: View, managers: readonly ManagerPeer[]): Shared {
     ...(cluster?.rootCa?.rotation && { renewalSpreadMs: view.table("node").size * renewalGapMs }),
     certificateGeneration: cluster?.spec?.ca?.forceRotate ?? 0,
     heartbeatPeriod,
-    moveIn: cluster?.moveIn && moveInState(view),
+    moveIn: cluster?.moveIn && stateForNodes(view.table("service").all()),
     level: cluster?.level || newestLevel,
   };
-}
-
-function moveInState(view: View): MoveInState {
-  const releasedServices: string[] = [];
-  const sharedServices: string[] = [];
-  for (const { name, imported } of view.table("service").all()) {
-    if (imported?.isExclusive === false) sharedServices.push(name);
-    else if (imported?.isHeld === false) releasedServices.push(name);
-  }
-  return { releasedServices, sharedServices };
 }

@@ -58,7 +58,7 @@ export function convergenceOf(view: View, service: Service, nowMs: number): Conv
       spec: encodeServiceSpec(spec),
       update,
       changedAtMs,
-      isHeld: isStaged(service),
+      isStaged: isStaged(service),
       nodeCount: desired + completed,
       tasks,
     },

@@ -4,6 +4,7 @@ import { groupBy, millis } from "../../base/index.js";
 import { type Explanation, encodeScheduledJob, type JobExplanation } from "../../docker/index.js";
 import type { Service, Task } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { explainMigration } from "../../migration/insight/index.js";
 import {
   isJob,
   isScheduled,
@@ -21,7 +22,6 @@ import { explainData } from "./data.js";
 import { failuresOf } from "./failures.js";
 import { hintsMax, typoHints } from "./help.js";
 import { lackingNodes } from "./lacking.js";
-import { explainMoveIn } from "./move-in.js";
 import { modeName, timeText } from "./names.js";
 import { explainNetworkWarnings } from "./network-warnings.js";
 import { explainNotes } from "./notes.js";
@@ -44,7 +44,7 @@ export function explain(view: View, input: string, nowMs: number): Explanation {
   const update = explainUpdate(service, spec, blocked);
   const { failures, leftOut: failuresLeftOut } = failuresOf(view, service, groupBy(tasks, slotKeyOf).values(), nowMs);
   const { State, Reason } = convergenceOf(view, service, nowMs);
-  const Move = explainMoveIn(view, service);
+  const Move = explainMigration(view, service);
   const NetworkWarnings = explainNetworkWarnings(view, spec);
   const Notes = explainNotes(view, service);
   return {

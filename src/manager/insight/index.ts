@@ -12,11 +12,11 @@
  * Start at explain.ts and plan.ts.
  */
 
+export { migrationWarnings } from "../../migration/insight/index.js";
 export { adminSockets } from "./admin-sockets.js";
 export { convergenceOf } from "./convergence.js";
 export { exposeData, summarizeData } from "./data.js";
 export { explain } from "./explain.js";
 export { createInsight } from "./insight.js";
-export { moveInWarnings } from "./move-in.js";
 export { plan } from "./plan.js";
 export { summarizeTasks } from "./summary.js";

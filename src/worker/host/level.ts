@@ -54,7 +54,7 @@ export class LevelState implements LocalState {
       if (kind === "network" && row !== undefined) networks.at(-1)?.rows.push(value);
     }
     const boot = await this.#db.get("boot");
-    const move = await this.#db.get("move");
+    const migration = await this.#db.get("move");
     const tasks = assignments.map((assignment) => ({
       assignment,
       status: statuses.get(assignment.id),
@@ -68,7 +68,7 @@ export class LevelState implements LocalState {
       bootId: boot && decodeText(boot),
       tasks: tasks.filter((task) => !incomplete.has(task)),
       networks,
-      ...(move && { move: MoveInState.decode(move) }),
+      ...(migration && { migration: MoveInState.decode(migration) }),
     };
   }
 
@@ -142,8 +142,10 @@ function toOperations(change: LocalChange): Operation[] {
       }));
     case "boot":
       return [put("boot", encodeText(change.bootId))];
-    case "move":
-      return [change.move ? put("move", MoveInState.encode(change.move).finish()) : { type: "del", key: "move" }];
+    case "migration":
+      return [
+        change.migration ? put("move", MoveInState.encode(change.migration).finish()) : { type: "del", key: "move" },
+      ];
     case "network": {
       const key = `network/${change.id}`;
       return [

@@ -67,7 +67,7 @@ export class Bridges {
   readonly #engine: Engine;
   readonly #kernel: Kernel | undefined;
   readonly #log: Log;
-  readonly #isMovingIn: (() => boolean) | undefined;
+  readonly #isEngineShared: (() => boolean) | undefined;
   /** Overlay network → the engine's id for its bridge. */
   #known = new Map<string, string>();
   readonly #seen = new Map<string, string>();
@@ -81,9 +81,9 @@ export class Bridges {
     readonly engine: Engine;
     readonly kernel: Kernel | undefined;
     readonly log: Log;
-    readonly isMovingIn?: () => boolean;
+    readonly isEngineShared?: () => boolean;
   }) {
-    this.#isMovingIn = modules.isMovingIn;
+    this.#isEngineShared = modules.isEngineShared;
     this.#kernel = modules.kernel;
     this.#engine = modules.engine;
     this.#log = modules.log;
@@ -217,13 +217,13 @@ export class Bridges {
   }
 
   /**
-   * This host may have another network of that name. During a move it may get that network at any time, and a bridge of
+   * This host may have another network of that name. A shared engine may get that network at any time, and a bridge of
    * the same name would make the engine reject the tasks of Docker's swarm.
    */
   async #create(wanted: WantedBridge, isLegacy: boolean, signal: AbortSignal): Promise<string> {
     const config = isLegacy ? asLegacy(bridgeConfig(wanted)) : bridgeConfig(wanted);
     const withId = { ...config, Name: `${config.Name}.${wanted.id}` };
-    if (this.#isMovingIn?.()) return this.#createAs(withId, signal);
+    if (this.#isEngineShared?.()) return this.#createAs(withId, signal);
     try {
       return await this.#createAs(config, signal);
     } catch (error) {

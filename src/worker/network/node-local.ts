@@ -15,7 +15,7 @@ const pruneMs = 5_000;
 export interface NodeLocalModules extends EngineModules {
   readonly tasks: () => readonly TaskAssignment[];
   /** Whether the engine may also have a network of Docker's swarm under the same name. */
-  readonly isMovingIn?: () => boolean;
+  readonly isEngineShared?: () => boolean;
 }
 
 export class NodeLocalNetworks {
@@ -34,14 +34,14 @@ export class NodeLocalNetworks {
    * network may need their name or device.
    */
   ensure(networks: readonly Network[], signal: AbortSignal): Promise<ReadonlyMap<string, string>> {
-    const { engine, isMovingIn } = this.#modules;
+    const { engine, isEngineShared } = this.#modules;
     const create = async (): Promise<ReadonlyMap<string, string>> => {
       const present = new Map((await this.#removeUnused(signal)).map((each) => [swarmIdOf(each), each.name]));
       const names = new Map<string, string>();
       this.#mayHaveAny = true;
       this.#wake.notify();
       for (const network of networks) {
-        const name = present.get(network.id) ?? (isMovingIn?.() ? `${network.name}.${network.id}` : network.name);
+        const name = present.get(network.id) ?? (isEngineShared?.() ? `${network.name}.${network.id}` : network.name);
         if (!present.has(network.id)) await engine.createNetwork(networkConfig({ ...network, name }), signal);
         names.set(network.name, name);
       }

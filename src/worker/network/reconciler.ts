@@ -41,7 +41,7 @@ export interface ReconcilerModules extends World {
   /** Called whenever the engine's bridges were compared with the rows, or could not be. */
   readonly bridgesSeen: () => void;
   /** Whether the engine may also be in a Docker swarm. */
-  readonly isMovingIn?: () => boolean;
+  readonly isEngineShared?: () => boolean;
 }
 
 export class Reconciler {

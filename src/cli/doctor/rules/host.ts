@@ -24,7 +24,7 @@ export function engine(host: Host, { besideDockerSwarm }: Context): readonly Ver
   if (Array.isArray(security) && security.includes("name=rootless")) {
     problems.push(failure("engine-rootless", "The engine is rootless", "Use an engine that runs as root"));
   }
-  // A node of Skep that shares its engine with Docker's swarm is either moving in, or reported as Down.
+  // A node of Skep that shares its engine with Docker's swarm is either migrating, or reported as Down.
   const isExpected = skepOf(host)?.status.Node.State === "active";
   if (!["", "inactive"].includes(Swarm?.LocalNodeState ?? "") && !besideDockerSwarm) {
     const remedy = "Move its services with 'skep move', or end its tasks with: docker swarm leave --force";

@@ -1,7 +1,7 @@
 // The feeds of all networks. Each is made when the first node needs it, then committed changes keep it up to date.
 
 import { type Address, type Network, type Node, type Service, type Task } from "../../../gen/skep/v1/objects.js";
-import { deepEqual } from "../../../model/index.js";
+import { deepEqual, portStateOf } from "../../../model/index.js";
 import { type RowChange, specOf, type View } from "../../../store/index.js";
 import { NetworkFeed } from "./feed.js";
 import { endpointRow, ipOf, isPlaced, isServing, serviceRow } from "./rows.js";
@@ -165,7 +165,7 @@ function endpointChanged(task: Task | undefined, previous: Task | undefined): bo
 }
 
 function serviceChanged(service: Service | undefined, previous: Service | undefined): boolean {
-  if (service?.imported?.ports !== previous?.imported?.ports) return true;
+  if (portStateOf(service) !== portStateOf(previous)) return true;
   return service?.revision !== previous?.revision || !deepEqual(service?.endpoint, previous?.endpoint);
 }
 

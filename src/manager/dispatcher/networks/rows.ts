@@ -8,7 +8,6 @@ import {
 } from "../../../gen/skep/v1/dispatcher.js";
 import {
   type Address,
-  ImportedPorts,
   type Network,
   type Node,
   NodeState,
@@ -24,6 +23,7 @@ import {
   isWanted,
   keepsClientAddress,
   parseIpv4,
+  portStateOf,
   stateOf,
 } from "../../../model/index.js";
 import { specOf, taskSpecOf, type View } from "../../../store/index.js";
@@ -46,17 +46,15 @@ function meshRow(view: View, service: Service, networkId: string): NetworkRow | 
   const { id, name, endpoint } = service;
   const vip = virtualAddress(view, id, networkId);
   if (vip === "" || endpoint === undefined) return undefined;
-  const state = service.imported?.ports;
-  const ports = (state === ImportedPorts.HELD ? [] : endpoint.ports).map(
-    ({ protocol, publishedPort, targetPort, hostIp }) => ({
-      protocol,
-      published: publishedPort,
-      target: targetPort,
-      hostIp,
-    }),
-  );
+  const state = portStateOf(service);
+  const ports = (state === "closed" ? [] : endpoint.ports).map(({ protocol, publishedPort, targetPort, hostIp }) => ({
+    protocol,
+    published: publishedPort,
+    target: targetPort,
+    hostIp,
+  }));
   const kept = keepsClientAddress(specOf(view, service)) && { keepsClientAddress: true };
-  const sockets = state === ImportedPorts.RULES && { hasNoSockets: true };
+  const sockets = state === "rules" && { hasNoSockets: true };
   return { row: { $case: "service", value: { id, name, aliases: [], vip, ports, ...kept, ...sockets } } };
 }
 

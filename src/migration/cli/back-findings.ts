@@ -1,0 +1,90 @@
+// What the user has changed since the migration. Docker gets the old specs back, so these changes stay behind. Pure.
+import { listSome } from "../../base/index.js";
+import { differences, type Network, type Service, type ServiceSpec, stackLabel } from "../../docker/index.js";
+import type { GroupRecord, Journal, ServiceRecord } from "./journal.js";
+import type { Finding } from "./plan.js";
+import { dataOf, networkTargets } from "./survey/services.js";
+
+export interface Sides {
+  readonly inDocker: readonly Service[];
+  readonly inSkep: readonly Service[];
+  /** Those of both swarms. */
+  readonly networks: readonly Network[];
+}
+
+interface Gain {
+  readonly service: ServiceRecord;
+  readonly source: string;
+}
+
+export function backFindings(groups: readonly GroupRecord[], journal: Journal, sides: Sides): readonly Finding[] {
+  const dockerIds = new Set(sides.inDocker.map(({ ID }) => ID));
+  const skepSpecs = new Map(sides.inSkep.map(({ Spec }) => [Spec.Name, Spec]));
+  const networkNames = new Map(sides.networks.map(({ Id, Name }) => [Id, Name]));
+  const migrated = new Set(journal.groups.flatMap(({ services }) => services.map(({ name }) => name)));
+  const added = sides.inSkep.map(({ Spec }) => Spec).filter(({ Name = "" }) => !migrated.has(Name));
+  const gains = gainedData(journal, skepSpecs);
+  return groups.flatMap((group) => [
+    ...group.services.flatMap(({ id, name, skepSpec }): Finding[] => {
+      const now = skepSpecs.get(name);
+      if (!dockerIds.has(id) && now && group.state === "skep")
+        return [blocks(`${name} was removed in Docker, and would run nowhere: remove it in Skep, too`)];
+      if (group.state !== "skep" || skepSpec === undefined || !dockerIds.has(id)) return [];
+      if (now === undefined) return [differs(`${name} was removed in Skep, and runs again in Docker`)];
+      // The values may be passwords.
+      const fields = differences(skepSpec, now).map(({ Field }) =>
+        Field.replace(/^TaskTemplate\.(ContainerSpec\.)?/, ""),
+      );
+      return fields.length === 0 ? [] : [differs(`${name} loses its changes in Skep: ${listSome(fields, 8)}`)];
+    }),
+    ...added.flatMap((spec) => addedFindings(spec, group, networkNames)),
+    ...gainedFindings(gains, group),
+  ]);
+}
+
+function addedFindings(spec: ServiceSpec, group: GroupRecord, networkNames: ReadonlyMap<string, string>): Finding[] {
+  const data = new Set(group.services.flatMap((service) => dataOf(service.spec)));
+  const shared = dataOf(spec).find((source) => data.has(source));
+  if (shared !== undefined)
+    return [blocks(`${spec.Name} writes ${shared} in Skep, and Docker would write it, too: remove ${spec.Name}`)];
+  const networks = new Set(group.networkIds.map((id) => networkNames.get(id)));
+  const isConnected = networkTargets(spec).some((id) => networks.has(networkNames.get(id) ?? id));
+  if (isConnected && group.stopsFirst)
+    return [blocks(`${spec.Name} keeps a fixed subnet of ${group.name} in Skep: remove ${spec.Name}`)];
+  const stack = spec.Labels?.[stackLabel];
+  const isInStack =
+    stack !== undefined && group.services.some((service) => service.spec.Labels?.[stackLabel] === stack);
+  return isConnected || isInStack
+    ? [differs(`${spec.Name} is new. It stays in Skep, and no longer reaches ${group.name}`)]
+    : [];
+}
+
+/** The data that migrated services write in Skep, and did not write in Docker. */
+function gainedData({ groups }: Journal, skepSpecs: ReadonlyMap<string | undefined, ServiceSpec>): readonly Gain[] {
+  return groups
+    .flatMap(({ state, services }) => (state === "docker" ? [] : services))
+    .flatMap((service) => {
+      const now = skepSpecs.get(service.name);
+      const before = dataOf(service.spec);
+      return (now ? dataOf(now) : []).flatMap((source) => (before.includes(source) ? [] : [{ service, source }]));
+    });
+}
+
+/** Only the group's own exclusive services are sure to stop in Skep before Docker starts its writers. */
+function gainedFindings(gains: readonly Gain[], group: GroupRecord): Finding[] {
+  const data = new Set(group.services.flatMap((service) => dataOf(service.spec)));
+  return gains
+    .filter(({ source }) => data.has(source))
+    .filter(({ service }) => !(group.serviceIds.includes(service.id) && (group.stopsFirst || service.single)))
+    .map(({ service, source }) =>
+      blocks(`${service.name} now writes ${source} in Skep, and Docker would write it, too: remove that mount`),
+    );
+}
+
+function blocks(text: string): Finding {
+  return { level: "blocks", text };
+}
+
+function differs(text: string): Finding {
+  return { level: "differs", text };
+}

@@ -1,0 +1,20 @@
+// `skep move back`: returns groups to Docker's swarm, from any point of a migration. Skep keeps their services, staged.
+import { anyArguments, verb } from "../../cli/command.js";
+import { connect, splitArguments } from "./connect.js";
+import { checkRunFlags, runFlags } from "./run-flags.js";
+
+export const back = verb({
+  name: "back",
+  use: "[OPTIONS] [ssh://MANAGER] [GROUP...]",
+  about: "Return moved services to Docker's swarm",
+  args: anyArguments,
+  anyEngine: true,
+  flags: runFlags,
+  async run(invocation) {
+    const { args, flags, world } = invocation;
+    checkRunFlags(flags);
+    const { url, names } = splitArguments(args);
+    const { goBack } = await import("./go-back.js");
+    await goBack(await connect(url, flags, invocation), names, flags, world);
+  },
+});

@@ -1,0 +1,63 @@
+// The steps of `skep move check`: the survey of `start`, and whether Skep could be made to run on each host.
+import { groupBy } from "../../base/index.js";
+import { CliError, ignoreCliError } from "../../cli/errors.js";
+import { type InstallFlags, planDaemon } from "../../cli/machines/install.js";
+import { Releases } from "../../cli/machines/releases.js";
+import { mapAtMost } from "../../cli/parallel.js";
+import type { World } from "../../cli/world.js";
+import type { Task } from "../../docker/index.js";
+import type { MigrationHosts } from "./hosts.js";
+import type { Finding, MigrationPlan } from "./plan.js";
+import { blocking, planText, summaryOf } from "./plan-text.js";
+import { recordsOf, startFindings } from "./records.js";
+import { findMigration } from "./session.js";
+import type { Choices } from "./survey/choices.js";
+import { blocks } from "./survey/findings.js";
+import { surveySwarm } from "./survey/survey.js";
+
+export async function checkMigration(
+  hosts: MigrationHosts,
+  flags: Choices & InstallFlags,
+  world: World,
+): Promise<number> {
+  const begun = await findMigration(hosts);
+  const migrated = (begun?.journal?.groups ?? []).filter(({ state }) => state !== "docker");
+  const skip = new Set(migrated.flatMap(({ serviceIds }) => serviceIds));
+  const options = { choices: flags, skip, skep: begun?.journal && hosts.first.skep };
+  const surveyed = (await surveySwarm(hosts, options, world)).plan;
+  const tasks = groupBy(await hosts.first.engine.get<readonly Task[]>("/tasks"), ({ ServiceID }) => ServiceID);
+  const findings = [
+    ...surveyed.findings,
+    ...startFindings(recordsOf(surveyed, surveyed.groups, tasks), migrated, begun?.status.Services ?? []),
+    ...(await installFindings(surveyed, hosts, flags, world)),
+  ];
+  const plan = { ...surveyed, findings };
+  world.stdout.write(`Docker swarm: ${summaryOf(plan)}. Nothing was changed.\n${planText(plan)}`);
+  return blocking(plan).length > 0 ? 1 : 0;
+}
+
+/** The survey has reported the hosts that are out of reach. */
+export async function installFindings(
+  { nodes }: MigrationPlan,
+  hosts: MigrationHosts,
+  flags: InstallFlags,
+  world: World,
+): Promise<readonly Finding[]> {
+  const releases = new Releases(flags.release, world);
+  const obstacles = await mapAtMost(
+    nodes.filter(({ isReady }) => isReady),
+    16,
+    async (node) => {
+      const host = await hosts.of(node).catch(ignoreCliError);
+      if (host === undefined || (await host.skep.negotiate().catch(ignoreCliError))?.isSkep) return [];
+      try {
+        await planDaemon(host.machine, flags, releases);
+        return [];
+      } catch (error) {
+        if (!(error instanceof CliError)) throw error;
+        return [error.message.replaceAll("\n", " ")];
+      }
+    },
+  );
+  return [...new Set(obstacles.flat())].map(blocks);
+}

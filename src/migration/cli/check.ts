@@ -1,0 +1,19 @@
+// `skep move check`: says what a migration would do, and changes nothing.
+import { verb } from "../../cli/command.js";
+import { installFlags } from "../../cli/machines/install.js";
+import { connect, hostFlags } from "./connect.js";
+import { choiceFlags } from "./survey/choices.js";
+
+export const check = verb({
+  name: "check",
+  use: "[OPTIONS] [ssh://MANAGER]",
+  about: "List what blocks a move, what will differ and what will restart",
+  args: { min: 0, max: 1 },
+  anyEngine: true,
+  flags: { ...hostFlags, ...choiceFlags, ...installFlags },
+  async run(invocation) {
+    const { flags, args, world } = invocation;
+    const { checkMigration } = await import("./check-migration.js");
+    return checkMigration(await connect(args[0], flags, invocation), flags, world);
+  },
+});

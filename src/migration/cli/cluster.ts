@@ -1,0 +1,175 @@
+// Starts Skep's cluster beside Docker's, on the same hosts. A second run does only what is missing.
+
+import { plural } from "../../base/index.js";
+import { type Client, segment } from "../../cli/client.js";
+import { CliError } from "../../cli/errors.js";
+import { ensureDaemon, type InstallFlags } from "../../cli/machines/install.js";
+import { mapAtMost } from "../../cli/parallel.js";
+import { pollMs, retryDuringOutage } from "../../cli/progress/wait.js";
+import type { World } from "../../cli/world.js";
+import type { InitRequest, JoinRequest, Node, NodeSpec, Swarm, SwarmInfo } from "../../docker/index.js";
+import { swarmInfo } from "./connect.js";
+import type { MigrationHost, MigrationHosts } from "./hosts.js";
+import type { NodeRecord, SwarmRecord } from "./journal.js";
+import { type MigrationPlan, migrationPorts, type PlannedNode } from "./plan.js";
+import { shown } from "./plan-text.js";
+import { pollUntil } from "./poll.js";
+import { retryIfStale } from "./switch/docker-writes.js";
+
+interface Member {
+  readonly node: PlannedNode;
+  readonly host: MigrationHost;
+  readonly info: SwarmInfo;
+}
+
+const hostsAtOnce = 8;
+const readyMaxMs = 120_000;
+
+/** `known`: the record of an earlier run. Its nodes keep what the user has set in Skep since. */
+export async function startCluster(
+  plan: MigrationPlan,
+  known: SwarmRecord | undefined,
+  { hosts, flags, world }: { readonly hosts: MigrationHosts; readonly flags: InstallFlags; readonly world: World },
+): Promise<SwarmRecord> {
+  let installs = 0;
+  const members = await mapAtMost(
+    plan.nodes.filter(({ isReady }) => isReady),
+    hostsAtOnce,
+    async (node): Promise<Member> => {
+      const host = await hosts.of(node);
+      const answers = await host.skep.negotiate().then(
+        ({ isSkep }) => isSkep,
+        () => false,
+      );
+      if (!answers && (await ensureDaemon(host.machine, flags, world)).installed) installs++;
+      return { node, host, info: await swarmInfo(host.skep) };
+    },
+  );
+  if (installs > 0) world.stdout.write(`Installed Skep on ${plural(installs, "node")}.\n`);
+  const sponsor = await findOrInit(plan, members, hosts.first);
+  const { skep } = sponsor.host;
+  await retryDuringOutage(() => skep.post("/skep/v1/move/begin", { body: { DockerClusterID: plan.swarmId } }), world);
+  const waiting = members.filter((member) => member !== sponsor && member.info.LocalNodeState === "inactive");
+  const { JoinTokens } = await skep.get<Swarm>("/swarm");
+  // The consensus takes one new member at a time.
+  for (const member of waiting.filter(isManager)) await join(member, sponsor, JoinTokens.Manager, world);
+  const workers = waiting.filter((member) => !isManager(member));
+  await mapAtMost(workers, hostsAtOnce, (member) => join(member, sponsor, JoinTokens.Worker, world));
+  const ids = await untilReady(members, skep, world);
+  const earlier = known?.nodes ?? [];
+  const added = members.filter(({ node }) => !earlier.some((each) => each.skepId === ids.get(node.id)));
+  const records = await mapAtMost(added, hostsAtOnce, async ({ node }): Promise<NodeRecord> => {
+    const { id: dockerId, hostname, address, availability, labels } = node;
+    const skepId = ids.get(dockerId) ?? "";
+    await updateNode(skep, skepId, { Labels: labels, Availability: availability });
+    return { dockerId, skepId, hostname, address, availability };
+  });
+  if (records.length > 0)
+    world.stdout.write(`Skep runs on ${plural(members.length, "node")}, beside Docker's swarm.\n`);
+  const kept = earlier.filter(({ dockerId }) => !records.some((record) => record.dockerId === dockerId));
+  return { ...known, dockerId: plan.swarmId, nodes: [...kept, ...records] };
+}
+
+export function updateNode(skep: Client, id: string, change: Partial<NodeSpec>): Promise<void> {
+  return retryIfStale(async () => {
+    const { Spec, Version } = await skep.get<Node>(`/nodes/${segment(id)}`);
+    await skep.post(`/nodes/${segment(id)}/update`, {
+      query: { version: Version.Index },
+      body: { ...Spec, ...change },
+    });
+  });
+}
+
+/** An earlier run may have begun on another host. */
+async function findOrInit(
+  { cluster }: MigrationPlan,
+  members: readonly Member[],
+  first: MigrationHost,
+): Promise<Member> {
+  const own = members.find(({ host }) => host === first);
+  if (own === undefined) throw new CliError("this manager is not a ready node of Docker's swarm");
+  const locked = members.find(({ info }) => info.LocalNodeState === "locked");
+  if (locked) throw new CliError(`Skep is locked on ${nameOf(locked)}: run skep swarm unlock there`);
+  const sponsor = [own, ...members].find(({ info }) => info.ControlAvailable);
+  const skepIds = new Set((await sponsor?.host.skep.get<Node[]>("/nodes"))?.map(({ ID }) => ID));
+  const isForMigration = sponsor?.info.Cluster?.DataPathPort === cluster.DataPathPort;
+  const stranger = members.find(
+    ({ info }) =>
+      info.LocalNodeState !== "inactive" && !(isForMigration && (info.NodeID === "" || skepIds.has(info.NodeID))),
+  );
+  if (stranger)
+    throw new CliError(
+      `${nameOf(stranger)} is in another Skep swarm: run skep swarm leave --force there, or use skep move copy`,
+    );
+  if (sponsor) return sponsor;
+  const body: InitRequest = {
+    ...cluster,
+    ...addressesOf(own.node),
+    ForceNewCluster: false,
+    AutoLockManagers: false,
+  };
+  await first.skep.post("/swarm/init", { body });
+  return own;
+}
+
+/** After 20 s the daemon answers with an error, and goes on joining. */
+async function join(member: Member, sponsor: Member, JoinToken: string, world: World): Promise<void> {
+  const { skep } = member.host;
+  const body: JoinRequest = { ...addressesOf(member.node), RemoteAddrs: [managerAddress(sponsor.node)], JoinToken };
+  const endMs = world.monotonic() + readyMaxMs;
+  try {
+    await skep.post("/swarm/join", { body });
+  } catch (error) {
+    if (!(error instanceof CliError)) throw error;
+    const info = await pollUntil(
+      () => swarmInfo(skep),
+      ({ LocalNodeState }) => LocalNodeState !== "pending",
+      { world, timeoutMs: endMs - world.monotonic(), everyMs: 5 * pollMs },
+    );
+    if (info.LocalNodeState !== "active")
+      throw new CliError(`${nameOf(member)} did not join: ${shown(info.Error || error.message)}`);
+  }
+}
+
+function addressesOf(node: PlannedNode) {
+  const ListenAddr = `${node.address.includes(":") ? "[::]" : "0.0.0.0"}:${migrationPorts.manager}`;
+  return { ListenAddr, AdvertiseAddr: managerAddress(node), DataPathAddr: "", Availability: node.availability };
+}
+
+function managerAddress({ address }: PlannedNode): string {
+  return `${address.includes(":") ? `[${address}]` : address}:${migrationPorts.manager}`;
+}
+
+/** Returns Skep's id of each node. */
+async function untilReady(
+  members: readonly Member[],
+  skep: Client,
+  world: World,
+): Promise<ReadonlyMap<string, string>> {
+  const ids = new Map<string, string>();
+  const firstLate = async () => {
+    const unnamed = members.filter(({ node }) => !ids.get(node.id));
+    await mapAtMost(unnamed, hostsAtOnce, async ({ node, host }) =>
+      ids.set(node.id, (await swarmInfo(host.skep)).NodeID),
+    );
+    const nodes = new Map(
+      (await retryDuringOutage(() => skep.get<Node[]>("/nodes"), world)).map((node) => [node.ID, node]),
+    );
+    const inSkep = ({ node }: Member) => nodes.get(ids.get(node.id) ?? "");
+    const late = members.find((member) => inSkep(member)?.Status.State !== "ready");
+    return late && { name: nameOf(late), why: shown(inSkep(late)?.Status.Message ?? "it has not joined") };
+  };
+  const late = await pollUntil(firstLate, (found) => !found, { world, timeoutMs: readyMaxMs });
+  if (late === undefined) return ids;
+  throw new CliError(
+    `${late.name} did not become ready in Skep: ${late.why}\nRun skep doctor, and then this command again.`,
+  );
+}
+
+function isManager({ node }: Member): boolean {
+  return node.role === "manager";
+}
+
+function nameOf({ node }: Member): string {
+  return `node ${shown(node.hostname)}`;
+}

@@ -1,0 +1,82 @@
+// Connects to the hosts of a migration: the one that the user names, and the other nodes of its Docker swarm.
+import { escapeControls, getOrInsert } from "../../base/index.js";
+import type { Client } from "../../cli/client.js";
+import type { CommandContext } from "../../cli/command.js";
+import { CliError, ignoreCliError } from "../../cli/errors.js";
+import { skepSocket } from "../../cli/host.js";
+import { type Machine, machineAt, machineOf } from "../../cli/machines/machine.js";
+import { machineOfNode, refuseUnknownNodes, type SshFlags, sshFlags } from "../../cli/machines/nodes.js";
+import type { Info, Node, SwarmInfo, SystemStatus } from "../../docker/index.js";
+import type { MigrationHost, MigrationHosts } from "./hosts.js";
+
+export const hostFlags = sshFlags;
+
+/** `[ssh://HOST] [GROUP...]`. No group's name has a scheme, unless a stack's label has one. */
+export function splitArguments(args: readonly string[]): { url: string | undefined; names: readonly string[] } {
+  const hasUrl = /^[a-z+]+:\/\//.test(args[0] ?? "");
+  return { url: hasUrl ? args[0] : undefined, names: args.slice(hasUrl ? 1 : 0) };
+}
+
+/** Without `url`, the first host is that of `-H`, or this machine. */
+export async function connect(
+  url: string | undefined,
+  flags: SshFlags,
+  context: CommandContext,
+): Promise<MigrationHosts> {
+  const { client, world } = context;
+  const machine = url === undefined ? machineOf(client, world) : machineAt(url, world);
+  if (machine === undefined)
+    throw new CliError("a move cannot use a tcp:// address: name a manager as ssh://USER@HOST");
+  // DOCKER_HOST usually names the old swarm's engine.
+  const given = url === undefined ? await client.negotiate().catch(ignoreCliError) : undefined;
+  const first = await hostOf(machine, given?.isSkep === false ? { engine: client } : given && { skep: client });
+  let nodes: Promise<readonly Node[]> | undefined;
+  let firstId: Promise<string | undefined> | undefined;
+  const hosts = new Map<string, Promise<MigrationHost>>();
+  const reach = async (id: string, hostname: string): Promise<MigrationHost> => {
+    nodes ??= first.engine.get<readonly Node[]>("/nodes");
+    firstId ??= swarmInfo(first.engine).then(({ NodeID }) => NodeID);
+    const [all, own] = await Promise.all([nodes, firstId]);
+    refuseUnknownNodes(all, flags);
+    if (id === own) return first;
+    const name = escapeControls(hostname);
+    const node = all.find(({ ID }) => ID === id);
+    if (node === undefined) throw new CliError(`node ${name} is no longer in Docker's swarm`);
+    const host = await hostOf(machineOfNode(node, machine, flags, world));
+    if ((await swarmInfo(host.engine)).NodeID === id) return host;
+    throw new CliError(`${host.machine.name} is not the node ${name}: name its host with --ssh ${id}=ssh://USER@HOST`);
+  };
+  return {
+    first,
+    of: ({ id, hostname }) =>
+      getOrInsert(hosts, id, () =>
+        reach(id, hostname).catch((error: unknown) => {
+          hosts.delete(id);
+          nodes = firstId = undefined;
+          throw error;
+        }),
+      ),
+  };
+}
+
+/** The place of an engine in Docker's swarm, or of a daemon in Skep's. */
+export async function swarmInfo(client: Client): Promise<SwarmInfo> {
+  return (await client.get<Info>("/info")).Swarm;
+}
+
+async function hostOf(machine: Machine, given: { engine?: Client; skep?: Client } = {}): Promise<MigrationHost> {
+  const skep = given.skep ?? machine.skep(given.engine && skepSocket);
+  return {
+    address: machine.ssh && machine.name,
+    machine,
+    engine: given.engine ?? machine.engine(given.skep && (await enginePathOf(skep))),
+    skep,
+    run: (argv) => machine.run(argv, { mayFail: true }),
+  };
+}
+
+/** A daemon on another socket than the usual one may also use another engine. */
+async function enginePathOf(skep: Client): Promise<string | undefined> {
+  const status = await skep.get<SystemStatus>("/skep/v1/status").catch(ignoreCliError);
+  return /^unix:\/\/(.+)$/s.exec(status?.Node.Engine.Address ?? "")?.[1];
+}

@@ -1,0 +1,61 @@
+// `skep move start` on a cluster that `move copy` has filled: starts the services that wait for their volumes.
+
+import { listSome, plural } from "../../base/index.js";
+import { CliError } from "../../cli/errors.js";
+import { retryDuringOutage } from "../../cli/progress/wait.js";
+import type { World } from "../../cli/world.js";
+import { type Service, stackLabel } from "../../docker/index.js";
+import { type MigrationStatus, type MigrationSwitch } from "../docker/index.js";
+import type { MigrationHosts } from "./hosts.js";
+import { shown } from "./plan-text.js";
+import { pollUntil } from "./poll.js";
+import { type RunFlags, timeoutMsOf } from "./run-flags.js";
+import { requireConsent } from "./session.js";
+
+/** `names` are stacks or services. The old swarm is on other hosts, so this command neither stops nor restores it. */
+export async function startCopied(
+  { Services }: MigrationStatus,
+  run: {
+    readonly hosts: MigrationHosts;
+    readonly names: readonly string[];
+    readonly flags: RunFlags;
+    readonly world: World;
+  },
+): Promise<number> {
+  const { names, flags, world } = run;
+  const { skep } = run.hosts.first;
+  const stacks = new Map(
+    (await skep.get<Service[]>("/services")).map(({ ID, Spec }) => [ID, Spec.Labels?.[stackLabel]]),
+  );
+  const isNamed = (name: string, { ID, Name }: MigrationStatus["Services"][number]) =>
+    name === Name || name === stacks.get(ID);
+  const unknown = names.find((name) => !Services.some((service) => isNamed(name, service)));
+  if (unknown !== undefined) throw new CliError(shown(`no such stack or service: ${unknown}`));
+  const chosen = Services.filter((service) => names.length === 0 || names.some((name) => isNamed(name, service)));
+  const staged = chosen.filter(({ Held, Ports }) => Held || Ports !== "open");
+  if (staged.length > 0) {
+    world.stdout.write(
+      `${shown(
+        listSome(
+          staged.map(({ Name }) => Name),
+          20,
+        ),
+      )}\nStop these in the old swarm and copy their volumes first.\n`,
+    );
+    await requireConsent(`Start ${plural(staged.length, "service")}?`, flags, world);
+    const body: MigrationSwitch = { Services: staged.map(({ ID }) => ({ ID, Held: false, Ports: "open" })) };
+    await skep.post("/skep/v1/move/switch", { body });
+  }
+  const ids = new Set(chosen.map(({ ID }) => ID));
+  const lateNames = async (): Promise<readonly string[]> => {
+    const now = await retryDuringOutage(() => skep.get<MigrationStatus>("/skep/v1/move"), world);
+    return now.Services.filter(({ ID, Running, Desired }) => ids.has(ID) && Running < Desired).map(({ Name }) => Name);
+  };
+  const late = await pollUntil(lateNames, (names) => names.length === 0, { world, timeoutMs: timeoutMsOf(flags) });
+  if (late.length > 0) throw new CliError(shown(`${listSome(late, 5)} did not start: run skep service explain`));
+  const isAll = Services.every(({ ID, Held }) => !Held || ids.has(ID));
+  world.stdout.write(
+    `Skep runs ${plural(chosen.length, "service")}.${isAll ? " End the move: skep move finish." : ""}\n`,
+  );
+  return 0;
+}

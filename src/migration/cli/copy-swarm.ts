@@ -1,0 +1,96 @@
+// The steps of `skep move copy`. Nothing is created until nothing blocks, and a second run creates only what is missing.
+
+import { plural } from "../../base/index.js";
+import type { Client } from "../../cli/client.js";
+import { CliError } from "../../cli/errors.js";
+import { alignTable } from "../../cli/table.js";
+import type { World } from "../../cli/world.js";
+import type { Node, Service, Task } from "../../docker/index.js";
+import { type MigrationStatus } from "../docker/index.js";
+import { copyFindings, dataRows, type NodePairs, pairNodes, unplaced } from "./copy-plan.js";
+import type { MigrationHosts } from "./hosts.js";
+import { storeLogins } from "./logins.js";
+import { createObjects } from "./objects.js";
+import type { MigrationPlan } from "./plan.js";
+import { findingLines, shown, summaryOf } from "./plan-text.js";
+import { pollUntil } from "./poll.js";
+import { createStaged } from "./staged-services.js";
+import type { Choices } from "./survey/choices.js";
+import { surveySwarm } from "./survey/survey.js";
+
+const placementMaxMs = 30_000;
+
+export async function copySwarm(
+  hosts: MigrationHosts,
+  skep: Client,
+  flags: Choices & { readonly node?: readonly (readonly [string, string])[] },
+  world: World,
+): Promise<number> {
+  const [nodes, services, migration] = await Promise.all([
+    skep.get<readonly Node[]>("/nodes"),
+    skep.get<readonly Service[]>("/services"),
+    skep.get<MigrationStatus>("/skep/v1/move"),
+  ]);
+  if (migration.Nodes.some(({ InDockerSwarm }) => InDockerSwarm))
+    throw new CliError("the new swarm shares hosts with a Docker swarm: use skep move start");
+  const { plan, logins } = await surveySwarm(hosts, { choices: flags, skep, asks: true, isCopy: true }, world);
+  const pairs = pairNodes(plan.nodes, nodes, flags.node ?? []);
+  const imported = new Set(migration.Services.map(({ ID }) => ID));
+  const findings = [
+    ...plan.findings,
+    ...copyFindings(
+      plan,
+      pairs,
+      services.filter(({ ID }) => !imported.has(ID)),
+    ),
+  ];
+  const isBlocked = findings.some(({ level }) => level === "blocks");
+  world.stdout.write(
+    `Docker swarm: ${summaryOf(plan)}.${isBlocked ? " Nothing was changed." : ""}\n${findingLines(findings)}`,
+  );
+  if (isBlocked) return 1;
+
+  await skep.post("/skep/v1/move/begin", { body: { DockerClusterID: plan.swarmId } });
+  await copyLabels(plan, pairs, skep);
+  await storeLogins(logins, skep);
+  const nodeIds = new Map([...pairs].map(([id, { ID }]) => [id, ID]));
+  const ids = await createObjects(plan, hosts, skep, nodeIds, world, { isCopy: true });
+  const serviceIds = await createStaged(plan.services, ids, skep);
+  const tasks = await placedTasks(skep, new Set(serviceIds.values()), world);
+  const rows = dataRows(plan, pairs, nodes, serviceIds, tasks).map((cells) => cells.map(shown).join("\t"));
+  world.stdout.write(
+    `Copied and verified ${plural(plan.secrets.length, "secret")}. Skep holds ${plural(plan.services.length, "service")}.\n` +
+      findingLines(unplaced(serviceIds, tasks)) +
+      (rows.length > 0
+        ? `Stop these services in Docker, then copy their data:\n${alignTable(["SERVICE\tDATA\tFROM\tTO", ...rows])}`
+        : "") +
+      "To start the services, run skep move start on the new swarm.\n",
+  );
+  return 0;
+}
+
+/** A label that the new node has already keeps its value. */
+async function copyLabels(plan: MigrationPlan, pairs: NodePairs, skep: Client): Promise<void> {
+  for (const { id, labels } of plan.nodes) {
+    const paired = pairs.get(id);
+    if (paired === undefined || Object.keys(labels).length === 0) continue;
+    const { ID, Spec, Version } = await skep.get<Node>(`/nodes/${paired.ID}`);
+    const body = { ...Spec, Labels: { ...labels, ...Spec.Labels } };
+    await skep.post(`/nodes/${ID}/update`, { query: { version: Version.Index }, body });
+  }
+}
+
+/** Waits until the scheduler has seen each task, so that the list of data can name the new nodes. */
+async function placedTasks(skep: Client, serviceIds: ReadonlySet<string>, world: World): Promise<readonly Task[]> {
+  const look = async () => {
+    const { Services } = await skep.get<MigrationStatus>("/skep/v1/move");
+    const desired = Services.filter(({ ID }) => serviceIds.has(ID)).reduce((sum, { Desired }) => sum + Desired, 0);
+    const tasks = (await skep.get<readonly Task[]>("/tasks")).filter(
+      ({ ServiceID = "", DesiredState }) => serviceIds.has(ServiceID) && ["ready", "running"].includes(DesiredState),
+    );
+    const isSettled = tasks.length >= desired && tasks.every(({ NodeID, Status }) => NodeID || Status.Err);
+    return { tasks, isSettled };
+  };
+  return (await pollUntil(look, ({ isSettled }) => isSettled, { world, timeoutMs: placementMaxMs, everyMs: 250 }))
+    .tasks;
+}

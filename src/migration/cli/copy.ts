@@ -1,0 +1,33 @@
+// `skep move copy`: copies a Docker swarm to a Skep swarm on other hosts. Docker keeps running its services.
+import { verb } from "../../cli/command.js";
+import { CliError } from "../../cli/errors.js";
+import { listOf } from "../../cli/flags/basic.js";
+import { flag } from "../../cli/flags/flag.js";
+import { machineAt } from "../../cli/machines/machine.js";
+import { connect, hostFlags } from "./connect.js";
+import { choiceFlags } from "./survey/choices.js";
+
+export const copy = verb({
+  name: "copy",
+  use: "[OPTIONS] ssh://OLD [ssh://NEW]",
+  about: "Copy a Docker swarm to a Skep swarm on other hosts, with its services held",
+  args: { min: 1, max: 2 },
+  anyEngine: true,
+  flags: {
+    ...hostFlags,
+    "no-login": choiceFlags["no-login"],
+    node: flag(listOf("list", parsePair), 'The new node that replaces an old node (format: "OLD=NEW")'),
+  },
+  async run({ flags, args: [from, to], ...context }) {
+    const skep = to === undefined ? context.client : machineAt(to, context.world).skep();
+    if (!(await skep.negotiate()).isSkep) throw new CliError("name a manager of the new Skep swarm as ssh://NEW");
+    const { copySwarm } = await import("./copy-swarm.js");
+    return copySwarm(await connect(from, flags, context), skep, flags, context.world);
+  },
+});
+
+function parsePair(text: string): readonly [string, string] {
+  const [, old, replacement] = /^([^=]+)=(.+)$/s.exec(text) ?? [];
+  if (old === undefined || replacement === undefined) throw new Error("wanted OLD=NEW, with hostnames or ids");
+  return [old, replacement];
+}

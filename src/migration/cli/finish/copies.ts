@@ -1,0 +1,59 @@
+// The copy of Docker's swarm folder on a node. A manager's copy also has the journal of the migration.
+
+import type { Client } from "../../../cli/client.js";
+import { CliError } from "../../../cli/errors.js";
+import { toJson } from "../../../docker/index.js";
+import { type JournalEntry, type MigrationStatus } from "../../docker/index.js";
+import type { MigrationHost } from "../hosts.js";
+import type { NodeHost } from "./nodes.js";
+
+export interface SavedMigration {
+  /** The copies on the hosts have this key. */
+  readonly move: MigrationStatus;
+  readonly entries: readonly JournalEntry[];
+}
+
+/** This entry of the journal says that all copies exist. A later copy would show a swarm that is falling apart. */
+export const copiedKey = "copied";
+const suffix = "swarm.before-skep";
+
+/**
+ * The engine replaces files while they are copied, so a copy that fails is made again. An earlier copy stays until the
+ * new copy is complete.
+ */
+const copyScript = `set -e; umask 077; cd "\${1%/*}"
+for try in 1 2 3; do
+  rm -rf "$1.new"; mkdir "$1.new"
+  if cp -aL swarm "$1.new/swarm"; then break; fi
+  [ "$try" != 3 ]
+done
+cat > "$1.new/move.json"
+sync -f "$1.new"; rm -rf "$1"; mv "$1.new" "$1"; sync -f "$1"`;
+
+export async function copyFolderOf(engine: Client): Promise<string> {
+  const { DockerRootDir = "" } = await engine.get<{ readonly DockerRootDir?: string }>("/info");
+  if (!DockerRootDir.startsWith("/")) throw new CliError("the engine does not name its data folder");
+  return `${DockerRootDir}/${suffix}`;
+}
+
+/** An engine that has left has nothing to copy. The journal has the services' environments, so workers do not get it. */
+export async function copySwarmFolder({ machine, engine, swarm }: NodeHost, saved: SavedMigration): Promise<void> {
+  if (swarm.LocalNodeState === "inactive") return;
+  await machine.run(["sh", "-c", copyScript, "sh", await copyFolderOf(engine)], {
+    name: "copying Docker's swarm folder",
+    asRoot: true,
+    input: swarm.ControlAvailable ? toJson(saved) : "{}",
+  });
+}
+
+export async function readSavedMigration({ machine, engine }: MigrationHost): Promise<SavedMigration> {
+  const path = `${await copyFolderOf(engine)}/move.json`;
+  const { stdout } = await machine.run(["cat", path], { name: "reading the copy of Docker's swarm", asRoot: true });
+  try {
+    const saved = JSON.parse(stdout) as Partial<SavedMigration>;
+    if (saved.move?.Services && saved.entries) return saved as SavedMigration;
+  } catch {
+    throw new CliError(`${path} on ${machine.name} is damaged: name another manager of the old swarm`);
+  }
+  throw new CliError(`${machine.name} was no manager of the old swarm: name a manager`);
+}

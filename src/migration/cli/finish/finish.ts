@@ -1,0 +1,151 @@
+// `skep move finish`: Docker's swarm is dissolved, after a copy of its state has been made on each node.
+
+import { escapeControls, listSome, plural } from "../../../base/index.js";
+import type { Client } from "../../../cli/client.js";
+import { verb } from "../../../cli/command.js";
+import { confirm } from "../../../cli/commands/confirm.js";
+import { CliError } from "../../../cli/errors.js";
+import { toggle } from "../../../cli/flags/basic.js";
+import { mapAtMost } from "../../../cli/parallel.js";
+import type { World } from "../../../cli/world.js";
+import { type Service } from "../../../docker/index.js";
+import { isParked, type JournalEntry, type MigrationStatus } from "../../docker/index.js";
+import { connect, hostFlags, swarmInfo } from "../connect.js";
+import { type Journal, JournalWriter, readJournal } from "../journal.js";
+import { pollUntil } from "../poll.js";
+import { copiedKey, copyFolderOf, copySwarmFolder, type SavedMigration } from "./copies.js";
+import { type NodeHost, reachNodes } from "./nodes.js";
+import { reconnectPlainContainers } from "./plain-containers.js";
+import { createStandIns } from "./stand-ins.js";
+
+const migrationPath = "/skep/v1/move";
+const hostsAtOnce = 8;
+const namesMax = 10;
+/** A node looks at its engine every 5 s. */
+const noticeMs = 60_000;
+const pollMs = 500;
+
+export const finish = verb({
+  name: "finish",
+  use: "[OPTIONS] [ssh://USER@HOST]",
+  about: "Dissolve the Docker swarm once everything runs in Skep",
+  args: { min: 0, max: 1 },
+  anyEngine: true,
+  flags: {
+    force: toggle("Finish even if services lack tasks in Skep, did not move, or have conflicts with Docker's swarm"),
+    yes: toggle("Do not ask for confirmation", { short: "y" }),
+    ...hostFlags,
+  },
+  async run(invocation) {
+    const { args, flags, world } = invocation;
+    const say = (line: string): void => {
+      world.stdout.write(`${escapeControls(line)}\n`);
+    };
+    const { first } = await connect(args[0], flags, invocation);
+    const { skep } = first;
+    const migration = await skep.get<MigrationStatus>(migrationPath);
+    if (!migration.Active) return say("No move is under way.");
+    const journal = await readJournal(skep);
+    refuseUnmigrated(migration, journal);
+    if (journal !== undefined) {
+      const hosts = await reachNodes(journal.swarm, first, flags, world);
+      const entries = await skep.get<JournalEntry[]>(`${migrationPath}/journal`);
+      const isCopied = entries.some(({ Key }) => Key === copiedKey);
+      if (!isCopied) await refuseLosses(migration, journal, hosts, flags.force ?? false);
+      const question = `${plural(hosts.length, "engine")} will leave Docker's swarm. That deletes its stopped tasks and their logs, and ends 'skep move back'. Continue?`;
+      if (!isCopied && !flags.yes && !(await confirm(question, world))) throw new CliError("Nothing was changed.");
+      const writer = await JournalWriter.takeOver(skep, "finish");
+      if (!isCopied) {
+        // The answer may have taken long.
+        const current = await skep.get<MigrationStatus>(migrationPath);
+        refuseUnmigrated(current, await readJournal(skep));
+        await refuseLosses(current, journal, hosts, flags.force ?? false);
+        const saved: SavedMigration = { move: current, entries: entries.filter(({ Key }) => Key !== "command") };
+        await mapAtMost(hosts, hostsAtOnce, (host) => copySwarmFolder(host, saved));
+        await writer.check();
+        await skep.post(`${migrationPath}/journal/${copiedKey}`, { body: true });
+      }
+      await dissolve(hosts, skep, say);
+      await untilNoticed(skep, world);
+      const folders = new Set(await mapAtMost(hosts, hostsAtOnce, ({ engine }) => copyFolderOf(engine)));
+      say(`Each node has a copy of Docker's swarm in ${[...folders].join(" or ")}, for 'skep move reopen'.`);
+      say("The copies hold keys, secrets and logins. Delete them when you no longer need a way back.");
+    }
+    // The end of the migration erases the conflicts, also those that came after the checks.
+    for (const text of conflictsOf(await skep.get<MigrationStatus>(migrationPath)))
+      world.stderr.write(`WARNING: ${text}\n`);
+    await skep.post(`${migrationPath}/end`, { body: {} });
+    say("The move is finished.");
+  },
+});
+
+function refuseUnmigrated({ Services }: MigrationStatus, journal: Journal | undefined): void {
+  const groups = journal?.groups.filter(({ state }) => state !== "skep").map(({ name }) => name) ?? [];
+  refuse("these groups have not moved", groups, "run 'skep move start'");
+  const staged = Services.filter(({ Held }) => Held).map(({ Name }) => Name);
+  refuse("these services are held", staged, "run 'skep move start', or remove them with 'skep service rm'");
+}
+
+/** Leaving ends whatever still runs in Docker, and removes the easy way back for a service that fails in Skep. */
+export async function refuseLosses(
+  migration: MigrationStatus,
+  journal: Journal,
+  hosts: readonly NodeHost[],
+  isForced: boolean,
+): Promise<void> {
+  if (isForced) return;
+  const lacking = migration.Services.filter(({ Running, Desired }) => Running < Desired).map(({ Name }) => Name);
+  refuse("these services lack tasks in Skep", lacking, "see 'skep service explain SERVICE', or add --force");
+  const manager = hosts.findLast(({ swarm }) => swarm.ControlAvailable);
+  if (manager === undefined)
+    throw new CliError("no engine manages Docker's swarm: add --force to leave it all the same");
+  const left = leftInDocker(await manager.engine.get<readonly Service[]>("/services"), journal);
+  const names = left.map(({ Spec }) => Spec.Name ?? "");
+  refuse(
+    "Docker's swarm has services that are not parked",
+    names,
+    "run 'skep move start', or add --force to lose them",
+  );
+  // This comes last, because --force also skips the refusals above.
+  const conflicts = conflictsOf(migration).slice(0, namesMax);
+  if (conflicts.length > 0)
+    throw new CliError(`${conflicts.join("\n")}\nFinishing erases these reports: check the data, then add --force.`);
+}
+
+function conflictsOf({ Nodes }: MigrationStatus): readonly string[] {
+  return Nodes.flatMap(({ Conflicts }) => Conflicts.map((text) => escapeControls(text)));
+}
+
+/** A job is never parked, because each update runs it again. Nor is a service whose tasks had all completed. */
+export function leftInDocker(services: readonly Service[], { groups }: Journal): readonly Service[] {
+  const jobs = new Set(groups.flatMap((group) => group.services).flatMap(({ id, job }) => (job ? [id] : [])));
+  return services.filter(({ ID, Spec }) => !jobs.has(ID) && !isParked(Spec));
+}
+
+function refuse(what: string, names: readonly string[], remedy: string): void {
+  if (names.length > 0) throw new CliError(escapeControls(`${what}: ${listSome(names, namesMax)}: ${remedy}`));
+}
+
+/** Workers leave first, so that each engine still has a manager for its plain containers. */
+async function dissolve(hosts: readonly NodeHost[], skep: Client, say: (line: string) => void): Promise<void> {
+  await mapAtMost(hosts, hostsAtOnce, (host) => reconnectPlainContainers(host, skep, say));
+  for (const isManager of [false, true]) {
+    const some = hosts.filter(({ swarm }) => swarm.ControlAvailable === isManager);
+    await mapAtMost(some, hostsAtOnce, async ({ engine, name }) => {
+      if ((await swarmInfo(engine)).LocalNodeState !== "inactive")
+        await engine.post("/swarm/leave", { query: { force: true } });
+      await createStandIns(engine);
+      say(`${name} has left Docker's swarm.`);
+    });
+  }
+}
+
+/** After the wait, the end of the migration names the nodes that have not noticed. */
+async function untilNoticed(skep: Client, world: World): Promise<void> {
+  const hasNoticed = ({ Nodes }: MigrationStatus): boolean => !Nodes.some((node) => node.InDockerSwarm);
+  await pollUntil(() => skep.get<MigrationStatus>(migrationPath), hasNoticed, {
+    world,
+    timeoutMs: noticeMs,
+    everyMs: pollMs,
+  });
+}

@@ -1,0 +1,53 @@
+// Reaches the hosts of a migration through Skep's list of nodes, because Docker's list ends with its quorum.
+import { escapeControls } from "../../../base/index.js";
+import type { Client } from "../../../cli/client.js";
+import { CliError } from "../../../cli/errors.js";
+import type { Machine } from "../../../cli/machines/machine.js";
+import { machineOfNode, type SshFlags } from "../../../cli/machines/nodes.js";
+import { mapAtMost } from "../../../cli/parallel.js";
+import type { World } from "../../../cli/world.js";
+import type { Node, SwarmInfo } from "../../../docker/index.js";
+import { swarmInfo } from "../connect.js";
+import type { MigrationHost } from "../hosts.js";
+import type { SwarmRecord } from "../journal.js";
+
+const hostsAtOnce = 8;
+
+export interface NodeHost {
+  readonly name: string;
+  readonly machine: Machine;
+  readonly engine: Client;
+  readonly skep: Client;
+  /** The engine's place in Docker's swarm when the command began. */
+  readonly swarm: SwarmInfo;
+}
+
+/** The hosts of the nodes that Skep still has. Rejects if one is out of reach, or its engine is in another swarm. */
+export async function reachNodes(
+  { nodes: records }: SwarmRecord,
+  first: MigrationHost,
+  flags: SshFlags,
+  world: World,
+): Promise<readonly NodeHost[]> {
+  const nodes = new Map((await first.skep.get<readonly Node[]>("/nodes")).map((node) => [node.ID, node]));
+  const firstId = (await swarmInfo(first.skep)).NodeID;
+  const known = records.flatMap((record) => {
+    const node = nodes.get(record.skepId);
+    return node ? [{ ...record, node }] : [];
+  });
+  return mapAtMost(known, hostsAtOnce, async ({ node, dockerId, hostname }) => {
+    // --ssh may name the node by its id in either swarm.
+    const ssh = (flags.ssh ?? []).map((login) => (login.node === dockerId ? { ...login, node: node.ID } : login));
+    const machine = node.ID === firstId ? first.machine : machineOfNode(node, first.machine, { ssh }, world);
+    const { engine, skep } = node.ID === firstId ? first : { engine: machine.engine(), skep: machine.skep() };
+    const name = escapeControls(hostname);
+    if ((await swarmInfo(skep)).NodeID !== node.ID)
+      throw new CliError(
+        `${machine.name} is not the node ${name}: name its host with --ssh ${node.ID}=ssh://USER@HOST`,
+      );
+    const swarm = await swarmInfo(engine);
+    if (swarm.NodeID && swarm.NodeID !== dockerId)
+      throw new CliError(`the engine of ${name} has joined a Docker swarm again: run 'docker swarm leave' there`);
+    return { name, machine, engine, skep, swarm };
+  });
+}

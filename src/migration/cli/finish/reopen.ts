@@ -1,0 +1,67 @@
+// `skep move reopen`: takes back `finish` on Skep's side, so that the engines can return to Docker's swarm.
+
+import { verb } from "../../../cli/command.js";
+import { CliError } from "../../../cli/errors.js";
+import { mapAtMost } from "../../../cli/parallel.js";
+import type { Service } from "../../../docker/index.js";
+import { type MigrationStatus, type MigrationSwitch } from "../../docker/index.js";
+import { connect, hostFlags } from "../connect.js";
+import { readJournal } from "../journal.js";
+import { copiedKey, copyFolderOf, readSavedMigration } from "./copies.js";
+import { reachNodes } from "./nodes.js";
+import { removeStandIns } from "./stand-ins.js";
+
+const writesAtOnce = 8;
+
+export const reopen = verb({
+  name: "reopen",
+  use: "[OPTIONS] [ssh://USER@HOST]",
+  about: "Prepare the return to the Docker swarm after a move was finished",
+  args: { min: 0, max: 1 },
+  anyEngine: true,
+  flags: hostFlags,
+  async run(invocation) {
+    const { first } = await connect(invocation.args[0], invocation.flags, invocation);
+    const { skep } = first;
+    const { move: migration, entries } = await readSavedMigration(first);
+    const keys = (await skep.get<readonly { Key: string }[]>("/skep/v1/move/journal")).map(({ Key }) => Key);
+    if (keys.includes(copiedKey)) throw new CliError("'skep move finish' was interrupted: run it again first");
+    // The entry `swarm` is written last, so a journal with that entry is whole, and may be newer than the copy.
+    if (!keys.includes("swarm")) {
+      await skep.post("/skep/v1/move/begin", { body: { DockerClusterID: migration.DockerClusterID } });
+      await skep.post("/skep/v1/move/switch", { body: adoption(migration, await skep.get<Service[]>("/services")) });
+      for (const isLast of [false, true]) {
+        const some = entries.filter(({ Key }) => (Key === "swarm") === isLast);
+        await mapAtMost(some, writesAtOnce, ({ Key, Value }) =>
+          skep.post(`/skep/v1/move/journal/${encodeURIComponent(Key)}`, { body: Value }),
+        );
+      }
+    }
+    const journal = await readJournal(skep);
+    const hosts = journal ? await reachNodes(journal.swarm, first, invocation.flags, invocation.world) : [];
+    await mapAtMost(hosts, writesAtOnce, ({ engine }) => removeStandIns(engine));
+    invocation.world.stdout.write(instructions(await copyFolderOf(first.engine)));
+  },
+});
+
+/** A service that was removed and created again has only its name left. */
+function adoption({ Services }: MigrationStatus, present: readonly Service[]): MigrationSwitch {
+  const ids = new Map(present.map(({ ID, Spec }) => [Spec.Name, ID]));
+  return {
+    Services: Services.flatMap(({ Name, Exclusive }) => {
+      const ID = ids.get(Name);
+      return ID === undefined ? [] : [{ ID, Exclusive }];
+    }),
+  };
+}
+
+function instructions(copy: string): string {
+  const quoted = (path: string): string => (/^[\w./-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`);
+  const swarm = quoted(copy.replace(/[^/]+$/, "swarm"));
+  return `The move is open again. Run this as root on each node, managers first. It restarts the node's containers:
+  systemctl stop docker.socket docker
+  rm -rf ${swarm} && cp -a ${quoted(`${copy}/swarm`)} ${swarm}
+  systemctl start docker
+Then run 'skep move back'.
+`;
+}

@@ -1,0 +1,30 @@
+// An engine starts a container only if it has the network that the container was created with, even if the container
+// has left that network. Skep's bridge has another name, so a network without a driver takes the old name.
+
+import type { Client } from "../../../cli/client.js";
+import { type Network, standInLabel } from "../../../docker/index.js";
+
+interface Container {
+  readonly Labels?: Readonly<Record<string, string>> | null;
+  readonly HostConfig?: { readonly NetworkMode?: string };
+  readonly NetworkSettings?: { readonly Networks?: Readonly<Record<string, unknown>> | null };
+}
+
+/** Call it after the engine has left Docker's swarm. */
+export async function createStandIns(engine: Client): Promise<void> {
+  const networks = await engine.get<readonly Network[]>("/networks");
+  const bridges = networks.filter(({ Labels }) => Labels?.["skep.network"]);
+  const isOnBridge = ({ Labels, NetworkSettings }: Container): boolean =>
+    !Labels?.["com.docker.swarm.task.id"] && bridges.some(({ Name }) => NetworkSettings?.Networks?.[Name]);
+  const containers = await engine.get<readonly Container[]>("/containers/json", { query: { all: true } });
+  for (const Name of new Set(containers.filter(isOnBridge).map(({ HostConfig }) => HostConfig?.NetworkMode ?? ""))) {
+    if (Name === "default" || networks.some((each) => each.Name === Name || each.Id.startsWith(Name))) continue;
+    await engine.post("/networks/create", { body: { Name, ConfigOnly: true, Labels: { [standInLabel]: "" } } });
+  }
+}
+
+/** The engine would reject the tasks of Docker's swarm beside a network with their overlay network's name. */
+export async function removeStandIns(engine: Client): Promise<void> {
+  for (const { Id, Labels } of await engine.get<readonly Network[]>("/networks"))
+    if (Labels?.[standInLabel] !== undefined) await engine.delete(`/networks/${Id}`);
+}

@@ -1,0 +1,214 @@
+// Finds the registries that need a login, and takes it from the user. Docker's API shows none of the logins that it has.
+import { authConfigOf, encodeAuthConfig, groupBy, listSome, parseImage, registryServer } from "../../base/index.js";
+import { type Client, segment } from "../../cli/client.js";
+import { registryAuth } from "../../cli/commands/service/registry-login.js";
+import { DaemonError } from "../../cli/errors.js";
+import { mapAtMost } from "../../cli/parallel.js";
+import type { World } from "../../cli/world.js";
+import type { AuthConfig, RegistryLogin } from "../../docker/index.js";
+import { explain } from "./objects.js";
+import type { Finding, MigrationPlan } from "./plan.js";
+import { shown } from "./plan-text.js";
+
+/** By registry. Secret: they stay in memory until `storeLogins`. */
+export type Logins = ReadonlyMap<string, AuthConfig>;
+
+export interface LoginOptions {
+  /** The engine that asks the registries. */
+  readonly engine: Client;
+  /** Skep's manager, if it runs already. Its logins count. */
+  readonly skep?: Client | undefined;
+  /** May ask on the terminal. */
+  readonly asks?: boolean | undefined;
+  /** The registries of `--no-login`. */
+  readonly without: readonly string[];
+}
+
+interface Repository {
+  readonly domain: string;
+  /** With the domain. */
+  readonly name: string;
+  readonly image: string;
+  /** Docker once got its digest from the registry. */
+  readonly isPinned: boolean;
+  readonly groups: readonly string[];
+}
+
+type Access = "granted" | "denied" | "missing" | "silent";
+
+/** @limit Migration: a registry's answer in `move check` */
+const answerMaxMs = 20_000;
+const triesMax = 3;
+
+export async function findLogins(
+  plan: MigrationPlan,
+  options: LoginOptions,
+  world: World,
+): Promise<{ readonly logins: Logins; readonly findings: readonly Finding[] }> {
+  const stored = (await options.skep?.get<readonly RegistryLogin[]>("/skep/v1/registries")) ?? [];
+  const open = repositoriesOf(plan).filter(
+    ({ name, domain }) =>
+      !options.without.includes(domain) && !stored.some(({ Registry }) => `${name}/`.startsWith(`${Registry}/`)),
+  );
+  const registries = await mapAtMost([...groupBy(open, ({ domain }) => domain)], 8, async ([domain, all]) => ({
+    domain,
+    answers: await askRegistry(all, undefined, options.engine, world),
+  }));
+  const logins = new Map<string, AuthConfig>();
+  const findings: Finding[] = [];
+  for (const { domain, answers } of registries) {
+    const having = (...kinds: readonly Access[]) =>
+      answers.flatMap(({ access, repository }) => (kinds.includes(access) ? repository : []));
+    const { login, denied } = await chooseLogin(domain, having("denied"), options, world);
+    if (login) logins.set(domain, login);
+    findings.push(...findingsFor(domain, denied, having("missing", "silent")));
+  }
+  return { logins, findings };
+}
+
+/** The engine has verified each login already. */
+export async function storeLogins(logins: Logins, skep: Client): Promise<void> {
+  for (const [Registry, { username, password, identitytoken }] of logins) {
+    const body = {
+      Registry,
+      Username: identitytoken ? "<token>" : username,
+      Password: identitytoken ?? password,
+      NoVerify: true,
+    };
+    await skep.post("/skep/v1/registries/login", { body }).catch(explain("registry", Registry));
+  }
+}
+
+/** Docker Hub's official images are public, and each request counts against the hosts' pull limit. */
+function repositoriesOf({ services, groups }: MigrationPlan): readonly Repository[] {
+  const groupOf = new Map(groups.flatMap(({ name, serviceIds }) => serviceIds.map((id) => [id, name])));
+  const uses = services.flatMap(({ id, spec }) => {
+    const image = spec.TaskTemplate.ContainerSpec?.Image ?? "";
+    const reference = parseImage(image);
+    if (!reference || (reference.domain === "docker.io" && reference.path.startsWith("library/"))) return [];
+    const { domain, path, digest } = reference;
+    return { domain, name: `${domain}/${path}`, image, isPinned: Boolean(digest), group: groupOf.get(id) ?? "" };
+  });
+  return [...groupBy(uses, ({ name }) => name).values()].flatMap((all) => {
+    const use = all.find(({ isPinned }) => isPinned) ?? all[0];
+    return use ? { ...use, groups: all.map(({ group }) => group) } : [];
+  });
+}
+
+/** A registry that stays silent is not asked about its other repositories. */
+async function askRegistry(
+  repositories: readonly Repository[],
+  login: AuthConfig | undefined,
+  engine: Client,
+  world: World,
+) {
+  let isSilent = false;
+  return mapAtMost(repositories, 4, async (repository) => {
+    const access: Access = isSilent ? "silent" : await accessTo(repository, login, engine, world);
+    isSilent ||= access === "silent";
+    return { repository, access };
+  });
+}
+
+async function accessTo(
+  { image }: Repository,
+  login: AuthConfig | undefined,
+  engine: Client,
+  world: World,
+): Promise<Access> {
+  const stop = new AbortController();
+  world.sleep(answerMaxMs, stop.signal).then(
+    () => stop.abort(),
+    () => undefined,
+  );
+  const headers = login ? { "X-Registry-Auth": encodeAuthConfig(login) } : {};
+  try {
+    await engine.get(`/distribution/${image.split("/").map(segment).join("/")}/json`, { headers, signal: stop.signal });
+    return "granted";
+  } catch (error) {
+    if (stop.signal.aborted) return "silent";
+    if (!(error instanceof DaemonError)) throw error;
+    // Engines pass on some refusals of a registry with status 500.
+    const isDenied =
+      [401, 403].includes(error.status) || /no basic auth credentials|unauthorized|denied/i.test(error.message);
+    return isDenied ? "denied" : "missing";
+  } finally {
+    stop.abort();
+  }
+}
+
+/** Tries the user's `docker login`, then asks. `denied`: the repositories that the login does not open. */
+async function chooseLogin(
+  domain: string,
+  closed: readonly Repository[],
+  { engine, asks }: LoginOptions,
+  world: World,
+): Promise<{ readonly login?: AuthConfig; readonly denied: readonly Repository[] }> {
+  let best: Awaited<ReturnType<typeof chooseLogin>> = { denied: closed };
+  const attempt = async (login: AuthConfig | undefined): Promise<void> => {
+    if (!login?.password && !login?.identitytoken) return;
+    const answers = await askRegistry(closed, login, engine, world);
+    const denied = answers.flatMap(({ access, repository }) =>
+      access === "denied" || access === "silent" ? repository : [],
+    );
+    if (denied.length < best.denied.length) best = { login, denied };
+  };
+  const header = closed[0] && (await registryAuth(closed[0].name, world));
+  if (header) await attempt(JSON.parse(Buffer.from(header, "base64url").toString()) as AuthConfig);
+  for (let tries = 0; asks && world.stdin.isTerminal && tries < triesMax && best.denied.some(needsLogin); tries++) {
+    world.stderr.write(
+      `${shown(
+        listSome(
+          best.denied.map(({ name }) => name),
+          3,
+        ),
+      )} needs a login.\nUsername for ${shown(domain)}: `,
+    );
+    const username = (await world.stdin.readLine()).trim();
+    if (username === "") break;
+    await attempt(
+      authConfigOf({ username, secret: await world.stdin.readSecret("Password: ") }, registryServer(domain)),
+    );
+  }
+  return best;
+}
+
+/** Docker Hub also denies a name that it does not have, such as that of an image that was built on the nodes. */
+function needsLogin({ domain, isPinned }: Repository): boolean {
+  return isPinned || domain !== "docker.io";
+}
+
+function findingsFor(
+  domain: string,
+  denied: readonly Repository[],
+  missing: readonly Repository[],
+): readonly Finding[] {
+  const blocked = denied.filter(needsLogin);
+  const local = [...missing, ...denied.filter((repository) => !needsLogin(repository))];
+  const names = (repositories: readonly Repository[]) =>
+    listSome(
+      repositories.map(({ name }) => name),
+      5,
+    );
+  const [group, ...others] = new Set(blocked.flatMap(({ groups }) => groups));
+  const remedy = `run docker login ${domain}, or pass --no-login ${domain}`;
+  return [
+    ...(local.length > 0
+      ? [
+          {
+            level: "differs",
+            text: `${names(local)} cannot be pulled now, and runs only on nodes that have it`,
+          } as const,
+        ]
+      : []),
+    ...(group === undefined
+      ? []
+      : [
+          {
+            level: "blocks",
+            text: `${names(blocked)} needs a login: ${remedy}`,
+            ...(others.length === 0 && { group }),
+          } as const,
+        ]),
+  ];
+}

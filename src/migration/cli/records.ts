@@ -1,0 +1,66 @@
+// Turns the chosen groups of a plan into records for the journal, and finds what only the journal can tell. Pure.
+
+import { listSome } from "../../base/index.js";
+import type { Task } from "../../docker/index.js";
+import { type MigrationService } from "../docker/index.js";
+import type { GroupRecord, ServiceRecord } from "./journal.js";
+import type { Finding, Group, MigrationPlan } from "./plan.js";
+import { runningIn } from "./switch/steps.js";
+
+/** `tasks`: Docker's tasks by service. */
+export function recordsOf(
+  plan: MigrationPlan,
+  groups: readonly Group[],
+  tasks: ReadonlyMap<string | undefined, readonly Task[]>,
+): readonly GroupRecord[] {
+  const ready = new Set(plan.nodes.flatMap(({ id, isReady }) => (isReady ? id : [])));
+  const services = new Map(
+    plan.services.map((service): [string, ServiceRecord] => {
+      const count = runningIn((tasks.get(service.id) ?? []).filter(({ NodeID = "" }) => ready.has(NodeID)));
+      const running = service.job ? 0 : Math.min(count, service.spec.Mode.Replicated?.Replicas ?? count);
+      return [service.id, { ...service, running }];
+    }),
+  );
+  return groups.map((group) => ({
+    ...group,
+    state: "docker",
+    services: group.serviceIds.flatMap((id) => services.get(id) ?? []),
+  }));
+}
+
+export function startFindings(
+  chosen: readonly GroupRecord[],
+  migrated: readonly GroupRecord[],
+  inSkep: readonly MigrationService[],
+): readonly Finding[] {
+  const free = new Set(inSkep.flatMap(({ Name, Held }) => (Held ? [] : Name)));
+  const migratedNetworks = new Map(migrated.flatMap(({ name, networkIds }) => networkIds.map((id) => [id, name])));
+  return chosen.flatMap(({ name: group, services, networkIds }) => {
+    const blocks = (text: string): Finding => ({ level: "blocks", group, text });
+    const parent =
+      networkIds.map((id) => migratedNetworks.get(id)).find(Boolean) ??
+      migrated.find(({ name }) => name === group)?.name;
+    const names =
+      listSome(
+        services.map(({ name }) => name),
+        3,
+      ) || group;
+    return [
+      ...(parent === undefined
+        ? []
+        : [
+            blocks(
+              `${names} came to Docker after the group ${parent} had moved: remove it there, and deploy it to Skep`,
+            ),
+          ]),
+      ...services
+        .filter(({ name }) => free.has(name))
+        .map(({ name }) => blocks(`Skep runs a service ${name} already: remove it from one of the swarms`)),
+      ...services.flatMap(({ name, job, running, spec }): Finding[] => {
+        const replicas = spec.Mode.Replicated?.Replicas ?? 0;
+        const text = `${name} runs only ${running} of ${replicas} tasks in Docker: the move waits for no more`;
+        return job === undefined && running < replicas ? [{ level: "differs", group, text }] : [];
+      }),
+    ];
+  });
+}

@@ -1,0 +1,32 @@
+// The flags that `move start` and `move back` share.
+import { CliError } from "../../cli/errors.js";
+import { toggle, uint } from "../../cli/flags/basic.js";
+import type { FlagValues } from "../../cli/flags/flag.js";
+import { positiveDuration } from "../../cli/flags/quantities.js";
+import { hostFlags } from "./connect.js";
+
+/** @limit Migration: groups that migrate at once, by default */
+export const groupsAtOnce = 32;
+/** @limit Migration: a step of a group, by default; start period or stop grace period come on top */
+export const stepTimeoutMs = 120_000;
+
+export const runFlags = {
+  ...hostFlags,
+  "keep-active": toggle(
+    "Let Docker start tasks for the groups that stay, at the risk of a second writer on moved data",
+  ),
+  parallelism: uint("Maximum number of groups that move at the same time", { shown: `${groupsAtOnce}` }),
+  timeout: positiveDuration("Time that a group gets for each step, such as becoming healthy", { shown: "2m0s" }),
+  yes: toggle("Do not ask for confirmation", { short: "y" }),
+};
+
+export type RunFlags = FlagValues<typeof runFlags>;
+
+export function checkRunFlags({ parallelism, timeout }: RunFlags): void {
+  if (parallelism === 0) throw new CliError("--parallelism must be at least 1");
+  if (timeout !== undefined && timeout < 1e9) throw new CliError("--timeout must be at least 1s");
+}
+
+export function timeoutMsOf({ timeout }: RunFlags): number {
+  return timeout === undefined ? stepTimeoutMs : timeout / 1e6;
+}

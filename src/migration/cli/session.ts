@@ -1,0 +1,136 @@
+// What `move start`, `back` and `status` share: the migration that has begun, and the run over many groups.
+
+import { listSome } from "../../base/index.js";
+import { confirm } from "../../cli/commands/confirm.js";
+import { CliError, ConnectionError, needsNewerManagers } from "../../cli/errors.js";
+import { mapAtMost } from "../../cli/parallel.js";
+import type { World } from "../../cli/world.js";
+import { isParked, type MigrationStatus } from "../docker/index.js";
+import { swarmInfo } from "./connect.js";
+import type { MigrationHosts } from "./hosts.js";
+import { type GroupRecord, type Journal, readJournal, type ServiceRecord } from "./journal.js";
+import { shown } from "./plan-text.js";
+import { groupsAtOnce, type RunFlags, timeoutMsOf } from "./run-flags.js";
+import { Driver } from "./switch/drive.js";
+import type { Migration } from "./switch/migration.js";
+import type { Importer } from "./switch/perform.js";
+import { MigrationProgress } from "./switch/progress.js";
+
+export interface Begun {
+  readonly status: MigrationStatus;
+  /** Undefined: the cluster is not complete yet, or `move copy` has filled it. */
+  readonly journal: Journal | undefined;
+}
+
+/** Undefined: the first host is not a manager of a Skep swarm with a migration. */
+export async function findMigration({ first: { skep } }: MigrationHosts): Promise<Begun | undefined> {
+  const info = await swarmInfo(skep).catch((error: unknown) => {
+    if (!(error instanceof ConnectionError)) throw error;
+  });
+  if (info?.LocalNodeState === "locked") throw new CliError("Skep is locked on this manager: run skep swarm unlock");
+  if (!info?.ControlAvailable) return undefined;
+  const status = await skep.get<MigrationStatus>("/skep/v1/move").catch(needsNewerManagers("a move"));
+  return status.Active ? { status, journal: await readJournal(skep) } : undefined;
+}
+
+export async function requireConsent(question: string, { yes }: RunFlags, world: World): Promise<void> {
+  if (yes !== true && !(await confirm(question, world)))
+    throw new CliError(`${world.stdin.isTerminal ? "" : "\n"}Cancelled. In a script, pass --yes.`);
+}
+
+/** All groups without names. */
+export function selectGroups<G extends { readonly name: string }>(
+  groups: readonly G[],
+  names: readonly string[],
+): readonly G[] {
+  const unknown = names.find((name) => !groups.some((group) => group.name === name));
+  if (unknown === undefined) return groups.filter(({ name }) => names.length === 0 || names.includes(name));
+  const known = listSome(
+    groups.map(({ name }) => name),
+    20,
+  );
+  throw new CliError(shown(`no such group: ${unknown}${known && ` (the groups are ${known})`}`));
+}
+
+export interface GroupSwitch {
+  readonly group: GroupRecord;
+  readonly direction: "forward" | "back";
+}
+
+/**
+ * Returns whether all groups have arrived. After a failed migration or Ctrl-C, no further group leaves. The groups on their
+ * way go on, because their services may be down.
+ */
+export async function runSwitches(
+  switches: readonly GroupSwitch[],
+  migration: Migration,
+  importer: Importer,
+  flags: RunFlags,
+): Promise<boolean> {
+  const { world } = migration;
+  const progress = new MigrationProgress(
+    switches.map(({ group }) => group),
+    world,
+  );
+  const driver = new Driver(migration, { progress, importer, timeoutMs: timeoutMsOf(flags) });
+  let isStopping = false;
+  const forget = world.onInterrupt(() => {
+    forget();
+    isStopping = true;
+    progress.warn("Finishing the groups that are on their way. Press Ctrl-C again to stop now, and resume later.");
+  });
+  const switchGroup = async ({ group, direction }: GroupSwitch, onWatch: () => void): Promise<boolean> => {
+    if (isStopping && !isUnderway(group)) return false;
+    try {
+      const hasArrived = await (direction === "forward" ? driver.forward(group, onWatch) : driver.back(group));
+      isStopping ||= !hasArrived && direction === "forward";
+      return hasArrived;
+    } catch (error) {
+      isStopping = true;
+      throw error;
+    }
+  };
+  // A healthy group that is only watched costs the hosts nothing, so the next group may leave. The user's limit is strict.
+  const run = async (some: readonly GroupSwitch[]): Promise<boolean[]> => {
+    const arrivals: Promise<boolean>[] = [];
+    const leave = (groupSwitch: GroupSwitch) =>
+      new Promise<unknown>((makeRoom, fail) => {
+        const arrival = switchGroup(groupSwitch, () => flags.parallelism === undefined && makeRoom(undefined));
+        arrivals.push(arrival);
+        arrival.then(makeRoom, fail);
+      });
+    await Promise.allSettled([mapAtMost(some, flags.parallelism ?? groupsAtOnce, leave)]);
+    await Promise.allSettled(arrivals);
+    return Promise.all(arrivals);
+  };
+  // A group that stops first is down while Skep prepares it, so it must not wait behind the other groups.
+  const isLast = ({ group, direction }: GroupSwitch) =>
+    direction === "forward" && group.stopsFirst && !isUnderway(group);
+  try {
+    const results = [
+      ...(await run(switches.filter((groupSwitch) => !isLast(groupSwitch)))),
+      ...(await run(switches.filter(isLast))),
+    ];
+    return results.every(Boolean);
+  } finally {
+    forget();
+    progress.close();
+  }
+}
+
+export function isUnderway({ state }: GroupRecord): boolean {
+  return state === "moving" || state === "returning";
+}
+
+/** The services that run in Skep, and that somebody has brought back to life in Docker. */
+export function revivedIn(
+  groups: readonly GroupRecord[],
+  docker: ReadonlyMap<string, { Spec: ServiceRecord["spec"] }>,
+) {
+  return groups
+    .flatMap(({ state, services }) => (state === "skep" ? services : []))
+    .filter(({ id, job }) => {
+      const spec = docker.get(id)?.Spec;
+      return job === undefined && spec !== undefined && !isParked(spec);
+    });
+}

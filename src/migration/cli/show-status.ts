@@ -1,0 +1,110 @@
+// Prints both sides of a migration as one table.
+
+import { groupBy, listSome } from "../../base/index.js";
+import { CliError } from "../../cli/errors.js";
+import { alignTable } from "../../cli/table.js";
+import type { World } from "../../cli/world.js";
+import { type Node, type Service, type Task } from "../../docker/index.js";
+import { isParked, type MigrationService, type MigrationStatus } from "../docker/index.js";
+import { swarmInfo } from "./connect.js";
+import type { MigrationHosts } from "./hosts.js";
+import type { GroupRecord, GroupState } from "./journal.js";
+import { shown } from "./plan-text.js";
+import { findMigration, isUnderway, revivedIn } from "./session.js";
+import { needsPause, pausedText } from "./switch/pause.js";
+import { runningIn } from "./switch/steps.js";
+
+const stateTexts: Readonly<Record<GroupState, string>> = {
+  docker: "in Docker",
+  moving: "moving",
+  skep: "in Skep",
+  returning: "going back",
+};
+
+export async function showStatus(hosts: MigrationHosts, world: World): Promise<void> {
+  const { engine } = hosts.first;
+  const [begun, { ControlAvailable }] = await Promise.all([findMigration(hosts), swarmInfo(engine)]);
+  const services = ControlAvailable ? await engine.get<Service[]>("/services") : [];
+  if (begun === undefined) {
+    if (services.some(({ Spec }) => isParked(Spec)))
+      throw new CliError("Docker has parked services, but no Skep manager with their journal answers here");
+    world.stdout.write("No move is in progress.\n");
+    return;
+  }
+  const tasks = ControlAvailable ? await engine.get<Task[]>("/tasks") : [];
+  const groups = begun.journal?.groups ?? [];
+  const docker = new Map(services.map((service) => [service.ID, service]));
+  world.stdout.write(tableOf(groups, begun.status, docker, tasks));
+  const nodes = ControlAvailable && needsPause(groups) ? await engine.get<Node[]>("/nodes") : [];
+  const active = nodes.flatMap(({ ID, Spec, Description }) =>
+    Spec.Availability === "active" ? (Description?.Hostname ?? ID) : [],
+  );
+  if (nodes.length > 0 && active.length === 0 && groups.some(({ state }) => state === "docker"))
+    world.stdout.write(`${pausedText}\n`);
+  const warnings = [
+    ...(active.length > 0
+      ? [`Docker starts tasks on ${listSome(active, 5)}, so a service that is created again there can write moved data`]
+      : []),
+    ...revivedIn(groups, docker).map(
+      ({ name }) => `${name} runs in Skep, but is not parked in Docker: run skep move start`,
+    ),
+    ...begun.status.Nodes.flatMap(({ Hostname, Conflicts }) => Conflicts.map((text) => `${Hostname}: ${text}`)),
+  ];
+  for (const warning of warnings) world.stderr.write(`WARNING: ${shown(warning)}\n`);
+  world.stdout.write(`${adviceFor(groups, begun.status)}\n`);
+}
+
+function tableOf(
+  groups: readonly GroupRecord[],
+  { Services }: MigrationStatus,
+  docker: ReadonlyMap<string, Service>,
+  all: readonly Task[],
+) {
+  const tasks = groupBy(all, ({ ServiceID }) => ServiceID);
+  const inSkep = new Map(Services.map((service) => [service.Name, service]));
+  const listed = new Set<string>();
+  const row = (id: string, name: string): string[] => {
+    listed.add(id).add(name);
+    return [name, dockerText(docker.get(id), tasks.get(id) ?? []), skepText(inSkep.get(name))];
+  };
+  const rows = groups.flatMap(({ name, state, serviceIds, services, containers }) =>
+    [
+      ...serviceIds.flatMap((id) => {
+        const service = docker.get(id)?.Spec.Name ?? services.find((each) => each.id === id)?.name;
+        return service === undefined ? [] : [row(id, service)];
+      }),
+      ...[...new Set(containers.map((container) => container.name))].map((container) => [container, "container", ""]),
+    ].map((cells, at) => [...(at === 0 ? [name, stateTexts[state]] : ["", ""]), ...cells]),
+  );
+  for (const { ID, Spec } of docker.values())
+    if (!listed.has(ID)) rows.push(["-", "in Docker", ...row(ID, Spec.Name ?? "")]);
+  for (const { Name } of Services) if (!listed.has(Name)) rows.push(["-", "in Skep", ...row("", Name)]);
+  return alignTable(["GROUP\tSTATE\tSERVICE\tDOCKER\tSKEP", ...rows.map((cells) => cells.map(shown).join("\t"))]);
+}
+
+function dockerText(service: Service | undefined, tasks: readonly Task[]): string {
+  if (service === undefined) return "-";
+  if (isParked(service.Spec)) return tasks.some(({ Status }) => Status.State === "running") ? "stopping" : "parked";
+  const { Replicated, Global } = service.Spec.Mode;
+  if (!Replicated && !Global) return "job";
+  return `${runningIn(tasks)}/${Replicated?.Replicas ?? tasks.filter(({ DesiredState }) => DesiredState === "running").length}`;
+}
+
+function skepText(service: MigrationService | undefined): string {
+  if (service === undefined) return "-";
+  if (service.Held) return service.Stopping > 0 ? "stopping" : "held";
+  return `${service.Running}/${service.Desired}`;
+}
+
+function adviceFor(groups: readonly GroupRecord[], { Services }: MigrationStatus): string {
+  if (groups.some(isUnderway))
+    return "If no command is running, services may be down. Resume: skep move start. Undo: skep move back.";
+  if (groups.length === 0)
+    return Services.length === 0 || Services.some(({ Held }) => Held)
+      ? "Go on: skep move start."
+      : "End the move: skep move finish.";
+  if (groups.every(({ state }) => state === "skep")) return "Undo: skep move back. Keep: skep move finish.";
+  return groups.some(({ state }) => state === "skep")
+    ? "Go on: skep move start. Undo: skep move back."
+    : "Go on: skep move start.";
+}

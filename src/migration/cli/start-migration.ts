@@ -1,0 +1,224 @@
+// The steps of `skep move start`: resume, survey, ask, form the cluster, copy the objects, and move the groups.
+
+import { groupBy, listSome, plural } from "../../base/index.js";
+import { unlessNotFound } from "../../cli/client.js";
+import { CliError } from "../../cli/errors.js";
+import type { InstallFlags } from "../../cli/machines/install.js";
+import { mapAtMost } from "../../cli/parallel.js";
+import type { World } from "../../cli/world.js";
+import type { Service, Task } from "../../docker/index.js";
+import { type MigrationStatus } from "../docker/index.js";
+import { installFindings } from "./check-migration.js";
+import { startCluster, updateNode } from "./cluster.js";
+import { swarmInfo } from "./connect.js";
+import { startCopied } from "./copied.js";
+import type { MigrationHosts } from "./hosts.js";
+import { type GroupRecord, type Journal, JournalWriter, keyOf, readJournal, type SwarmRecord } from "./journal.js";
+import { storeLogins } from "./logins.js";
+import { createObjects } from "./objects.js";
+import type { Group, MigrationPlan, SkepIds } from "./plan.js";
+import { blocking, planText, shown, summaryOf } from "./plan-text.js";
+import { readerLabel } from "./reader-spec.js";
+import { recordsOf, startFindings } from "./records.js";
+import type { RunFlags } from "./run-flags.js";
+import {
+  findMigration,
+  type GroupSwitch,
+  isUnderway,
+  requireConsent,
+  revivedIn,
+  runSwitches,
+  selectGroups,
+} from "./session.js";
+import { createStaged } from "./staged-services.js";
+import type { Choices } from "./survey/choices.js";
+import { surveySwarm } from "./survey/survey.js";
+import { callsAtOnce, Migration } from "./switch/migration.js";
+import { parkAgain, pauseNodes, settleNodes, withActiveNodes } from "./switch/pause.js";
+import type { Importer } from "./switch/perform.js";
+
+interface Run {
+  readonly hosts: MigrationHosts;
+  readonly names: readonly string[];
+  readonly flags: RunFlags & Choices & InstallFlags;
+  readonly world: World;
+  /** Replaces the survey of the hosts. */
+  readonly survey?: typeof surveySwarm;
+}
+
+export async function startMigration(run: Run): Promise<number> {
+  const { hosts } = run;
+  const [begun, docker] = await Promise.all([findMigration(hosts), swarmInfo(hosts.first.engine)]);
+  if (begun && !begun.journal && docker.LocalNodeState === "inactive") return startCopied(begun.status, run);
+  if (begun && docker.Cluster && docker.Cluster.ID !== begun.status.DockerClusterID)
+    throw new CliError("Skep has begun to move another Docker swarm than the one that this engine is in now");
+  const isComplete = (await resume(begun?.journal, run)) && (await migrateFurther(run));
+  return conclude(isComplete, run);
+}
+
+/** Their services may be down, so the groups that a killed command has left go first, without a question. */
+async function resume(journal: Journal | undefined, run: Run): Promise<boolean> {
+  if (journal === undefined) return true;
+  const migration = await openMigration(journal.swarm, run);
+  await parkAgain(revivedIn(journal.groups, await dockerServices(run)), migration);
+  const switches = journal.groups.filter(isUnderway).map((group): GroupSwitch => {
+    const isWanted = run.names.length === 0 || run.names.includes(group.name);
+    return { group, direction: group.state === "moving" || isWanted ? "forward" : "back" };
+  });
+  if (switches.length === 0) return true;
+  let ids: Promise<SkepIds> | undefined;
+  const importer: Importer = async (services) => {
+    ids ??= survey(journal, run).then(({ plan }) => copyObjects(plan, migration));
+    return createStaged(services, await ids, migration.skep);
+  };
+  return withPausedNodesActive(migration, () => runSwitches(switches, migration, importer, run.flags));
+}
+
+/** Migrates the groups that are still in Docker, as they are now. */
+async function migrateFurther(run: Run): Promise<boolean> {
+  const { hosts, names, world } = run;
+  const begun = await findMigration(hosts);
+  const migrated = migratedGroups(begun?.journal);
+  const migratedIds = new Set(migrated.flatMap(({ serviceIds }) => serviceIds));
+  const hasAll = migrated.length > 0 && migrated.length === begun?.journal?.groups.length;
+  if (names.length > 0 && names.every((name) => migrated.some((group) => group.name === name))) return true;
+  if (hasAll && names.length === 0 && [...(await dockerServices(run)).keys()].every((id) => migratedIds.has(id)))
+    return true;
+  const surveyed = await survey(begun?.journal, run);
+  const groups = selectGroups<Group>([...surveyed.plan.groups, ...migrated], names).filter(
+    (each) => !("state" in each),
+  );
+  const tasks = await hosts.first.engine.get<readonly Task[]>("/tasks");
+  const records = recordsOf(
+    surveyed.plan,
+    groups,
+    groupBy(tasks, ({ ServiceID }) => ServiceID),
+  );
+  const findings = [
+    ...surveyed.plan.findings,
+    ...(await installFindings(surveyed.plan, hosts, run.flags, world)),
+    ...startFindings(records, migrated, begun?.status.Services ?? []),
+  ];
+  const chosen = groups.map(({ name }) => name);
+  const plan = { ...surveyed.plan, findings: findings.filter(({ group }) => !group || chosen.includes(group)) };
+  world.stdout.write(`Docker swarm: ${summaryOf(plan)}.\n${planText({ ...plan, groups })}`);
+  if (blocking(plan).length > 0) throw new CliError("The move is blocked. Nothing was changed.");
+  await requireConsent(`Move ${plural(groups.length, "group")} into Skep?`, run.flags, world);
+  const swarm = await startCluster(plan, begun?.journal?.swarm, run);
+  const migration = await openMigration(swarm, run);
+  // The question may have been open for long, and another command may have run meanwhile.
+  const journal = await readJournal(migration.skep);
+  if (migratedGroups(journal).length !== migrated.length)
+    throw new CliError("another command has moved groups meanwhile: run this command again");
+  await migration.journal.putSwarm(swarm);
+  await storeLogins(surveyed.logins, migration.skep);
+  const ids = await copyObjects(plan, migration);
+  if (plan.secrets.length > 0) world.stdout.write(`Copied and verified ${plural(plan.secrets.length, "secret")}.\n`);
+  await recordGroups(plan, records, journal, migration);
+  const switches = records.map((group): GroupSwitch => ({ group, direction: "forward" }));
+  const importer: Importer = (services) => createStaged(services, ids, migration.skep);
+  return withPausedNodesActive(migration, () => runSwitches(switches, migration, importer, run.flags));
+}
+
+/** Lists all groups in the journal, so that `finish` knows of those that stay in Docker. */
+async function recordGroups(
+  plan: MigrationPlan,
+  chosen: readonly GroupRecord[],
+  journal: Journal | undefined,
+  migration: Migration,
+) {
+  const keys = new Set(plan.groups.map(keyOf));
+  const outdated = (journal?.groups ?? []).filter((group) => group.state === "docker" && !keys.has(keyOf(group)));
+  await mapAtMost(plan.groups, callsAtOnce, (group) =>
+    migration.journal.putGroup({ ...group, state: "docker", services: [] }),
+  );
+  await mapAtMost(outdated, callsAtOnce, (group) => migration.journal.deleteGroup(group));
+  const services = chosen.flatMap((group) => group.services);
+  await migration.journal.putServices(services);
+  // A group that went back has left its services in Skep, with the specs and the nodes of that time.
+  const names = new Set(services.map(({ name }) => name));
+  const { Services } = await migration.skep.get<MigrationStatus>("/skep/v1/move");
+  const leftovers = Services.filter(({ Name, Held }) => Held && names.has(Name));
+  await mapAtMost(leftovers, callsAtOnce, ({ ID }) => unlessNotFound(migration.skep.delete(`/services/${ID}`)));
+}
+
+/** A paused node keeps its tasks but takes no new ones, so it must be active until its tasks have migrated. */
+async function withPausedNodesActive<T>({ swarm, skep }: Migration, work: () => Promise<T>): Promise<T> {
+  const paused = swarm.nodes.filter(({ availability }) => availability === "pause");
+  await mapAtMost(paused, callsAtOnce, ({ skepId }) => updateNode(skep, skepId, { Availability: "active" }));
+  return work();
+}
+
+async function conclude(isComplete: boolean, run: Run): Promise<number> {
+  const { hosts, world } = run;
+  const journal = await readJournal(hosts.first.skep);
+  if (journal === undefined) throw new CliError("the journal of the move is gone");
+  const migration = await openMigration(journal.swarm, run);
+  const paused = journal.swarm.nodes.filter(({ availability }) => availability === "pause");
+  await mapAtMost(paused, callsAtOnce, ({ skepId }) => updateNode(migration.skep, skepId, { Availability: "pause" }));
+  const inDocker = await dockerServices(run);
+  await parkAgain(revivedIn(journal.groups, inDocker), migration);
+  const left = journal.groups.filter(({ state }) => state !== "skep").length;
+  const known = new Set(journal.groups.flatMap(({ serviceIds }) => serviceIds));
+  const added = [...inDocker.values()].flatMap(({ ID, Spec }) =>
+    known.has(ID) || Spec.Labels?.[readerLabel] !== undefined ? [] : (Spec.Name ?? ID),
+  );
+  // A deploy to a drained swarm starts no container.
+  await (left + added.length === 0 ? migration.changeNodes(() => "drain") : settleNodes(migration, run.flags));
+  if (!isComplete)
+    throw new CliError(
+      `${plural(left, "group")} did not move. See skep move status. Try again: skep move start. Undo: skep move back.`,
+    );
+  if (added.length > 0) {
+    world.stdout.write(
+      `${shown(listSome(added, 5))} came to Docker meanwhile, and did not move: run skep move start again.\n`,
+    );
+    return 0;
+  }
+  world.stdout.write(
+    left === 0
+      ? "Deploy to Skep from now on. Undo: skep move back. Keep: skep move finish.\n"
+      : `Deploy the moved groups to Skep from now on. Docker still has ${plural(left, "group")}. Undo: skep move back.\n`,
+  );
+  return 0;
+}
+
+async function openMigration(swarm: SwarmRecord, { hosts, world }: Run): Promise<Migration> {
+  const { skep } = hosts.first;
+  return new Migration(swarm, { hosts, skep, world, journal: await JournalWriter.takeOver(skep, "start") });
+}
+
+function survey(journal: Journal | undefined, run: Run) {
+  const { hosts, flags: choices, world } = run;
+  const skip = new Set(migratedGroups(journal).flatMap(({ serviceIds }) => serviceIds));
+  return (run.survey ?? surveySwarm)(
+    hosts,
+    { choices, skip, skep: journal && hosts.first.skep, asks: choices.yes !== true },
+    world,
+  );
+}
+
+/** An earlier run may have paused Docker's nodes. They then take tasks only while new secrets are read. */
+function copyObjects(plan: MigrationPlan, migration: Migration): Promise<SkepIds> {
+  const { hosts, skep, swarm, world } = migration;
+  const ids = new Map(swarm.nodes.map(({ dockerId, skepId }) => [dockerId, skepId]));
+  if (!swarm.hasChangedNodes) return createObjects(plan, hosts, skep, ids, world);
+  const originals = new Map(swarm.nodes.map(({ dockerId, availability }) => [dockerId, availability]));
+  const nodes = plan.nodes.map((node) => ({ ...node, availability: originals.get(node.id) ?? node.availability }));
+  const withTask = async (read: () => Promise<void>): Promise<void> => {
+    try {
+      await withActiveNodes(migration, read);
+    } finally {
+      await pauseNodes(migration);
+    }
+  };
+  return createObjects({ ...plan, nodes }, hosts, skep, ids, world, { withTask });
+}
+
+function migratedGroups(journal: Journal | undefined): readonly GroupRecord[] {
+  return (journal?.groups ?? []).filter(({ state }) => state !== "docker");
+}
+
+async function dockerServices({ hosts }: Run): Promise<ReadonlyMap<string, Service>> {
+  return new Map((await hosts.first.engine.get<Service[]>("/services")).map((service) => [service.ID, service]));
+}

@@ -1,0 +1,24 @@
+// `skep move start`: starts Skep beside Docker's swarm, and migrates groups of services into it. A second run resumes.
+import { anyArguments, verb } from "../../cli/command.js";
+import { installFlags } from "../../cli/machines/install.js";
+import { connect, splitArguments } from "./connect.js";
+import { checkRunFlags, runFlags } from "./run-flags.js";
+import { choiceFlags } from "./survey/choices.js";
+
+const flags = { ...runFlags, ...choiceFlags, ...installFlags };
+
+export const start = verb({
+  name: "start",
+  use: "[OPTIONS] [ssh://MANAGER] [GROUP...]",
+  about: "Move the services of a Docker swarm into Skep",
+  args: anyArguments,
+  anyEngine: true,
+  flags,
+  async run(invocation) {
+    const { args, flags: given, world } = invocation;
+    checkRunFlags(given);
+    const { url, names } = splitArguments(args);
+    const { startMigration } = await import("./start-migration.js");
+    return startMigration({ hosts: await connect(url, given, invocation), names, flags: given, world });
+  },
+});

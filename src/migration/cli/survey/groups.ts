@@ -1,0 +1,118 @@
+// Finds the groups: services that reach each other through a network, or that share data, must migrate together.
+import { groupBy } from "../../../base/index.js";
+import { type Mount, stackLabel } from "../../../docker/index.js";
+import type { Group, PlainContainer, PlannedNetwork, PlannedService } from "../plan.js";
+import { isBind, isDockerSocket, mountsOf, networkTargets } from "./services.js";
+import { sourcesOf } from "./volumes.js";
+
+export function planGroups(
+  services: readonly PlannedService[],
+  networks: readonly PlannedNetwork[],
+  containers: readonly PlainContainer[],
+): readonly Group[] {
+  const shared = networks.filter(({ request }) => request && !request.Ingress);
+  const sharedIds = new Set(shared.map(({ id }) => id));
+  const sets = new DisjointSets();
+  for (const service of services) {
+    for (const id of networkTargets(service.spec)) if (sharedIds.has(id)) sets.join(service.id, id);
+    for (const key of dataKeys(service)) sets.join(service.id, key);
+  }
+  joinNestedFolders(services, sets);
+  for (const { id, networkId } of containers) sets.join(id, networkId);
+  const servicesIn = groupBy(services, ({ id }) => sets.find(id));
+  const networksIn = groupBy(shared, ({ id }) => sets.find(id));
+  const containersIn = groupBy(containers, ({ id }) => sets.find(id));
+  const found = [...new Set([...servicesIn.keys(), ...containersIn.keys()])].map((root) => {
+    const members = (servicesIn.get(root) ?? []).toSorted(byName);
+    const used = networksIn.get(root) ?? [];
+    const stopsFirst = used.some(
+      ({ fixedSubnets, request }) => fixedSubnets.length > 0 || request?.Driver !== "overlay",
+    );
+    const group: Group = {
+      name: largestStack(members) ?? members[0]?.name ?? used[0]?.name ?? "",
+      serviceIds: members.map(({ id }) => id),
+      networkIds: used.map(({ id }) => id),
+      stopsFirst,
+      containers: containersIn.get(root) ?? [],
+    };
+    const isInterrupted = stopsFirst || members.some(({ single, job }) => single && !job);
+    return { group, isInterrupted, name: members[0]?.name ?? group.name };
+  });
+  const names = uniqueNames(found.toSorted(byName));
+  return found
+    .map(({ group, isInterrupted }) => ({ group, isInterrupted, name: names.get(group) ?? "" }))
+    .toSorted((a, b) => Number(a.isInterrupted) - Number(b.isInterrupted) || byName(a, b))
+    .map(({ group, name }) => ({ ...group, name }));
+}
+
+/** Volumes with different names can still be one folder or one export. */
+function dataKeys(service: PlannedService): readonly string[] {
+  return mountsOf(service.spec)
+    .filter(({ Type }) => Type === "volume")
+    .flatMap((mount) => {
+      const { device, type } = mount.VolumeOptions?.DriverConfig?.Options ?? {};
+      const names = sourcesOf(mount, service).map((name) => `volume ${name}`);
+      return device && type !== "tmpfs" ? [...names, `device ${device}`] : names;
+    });
+}
+
+/** Only writers count, because monitoring tools read `/` on every node. */
+function joinNestedFolders(services: readonly PlannedService[], sets: DisjointSets): void {
+  const isWritten = (mount: Mount) => isBind(mount) && !mount.ReadOnly && !isDockerSocket(mount);
+  const folders = services.flatMap((service) =>
+    mountsOf(service.spec)
+      .filter(isWritten)
+      .flatMap((mount) => sourcesOf(mount, service))
+      .map((path) => ({ id: service.id, parts: path.split("/").filter(Boolean) })),
+  );
+  const writers = new Map(folders.map(({ id, parts }) => [parts.join("/"), id]));
+  for (const { id, parts } of folders) {
+    for (let depth = 0; depth <= parts.length; depth++)
+      sets.join(id, writers.get(parts.slice(0, depth).join("/")) ?? id);
+  }
+}
+
+function largestStack(services: readonly PlannedService[]): string | undefined {
+  const stacks = groupBy(services, ({ spec }) => spec.Labels?.[stackLabel] ?? "");
+  stacks.delete("");
+  return [...stacks].toSorted(([, a], [, b]) => b.length - a.length)[0]?.[0];
+}
+
+/** The parts of a stack that share nothing are named after their first services. */
+function uniqueNames(found: readonly { readonly group: Group; readonly name: string }[]): ReadonlyMap<Group, string> {
+  const sharing = groupBy(found, ({ group }) => group.name);
+  const taken = new Set<string>();
+  return new Map(
+    found.map(({ group, name: first }) => {
+      const wanted = sharing.get(group.name)?.length === 1 ? group.name : first;
+      let name = wanted;
+      for (let number = 2; taken.has(name); number++) name = `${wanted}-${number}`;
+      taken.add(name);
+      return [group, name];
+    }),
+  );
+}
+
+function byName(a: { readonly name: string }, b: { readonly name: string }): number {
+  return a.name < b.name ? -1 : Number(a.name > b.name);
+}
+
+class DisjointSets {
+  readonly #parents = new Map<string, string>();
+
+  find(key: string): string {
+    const path: string[] = [];
+    let root = key;
+    for (let parent = this.#parents.get(root); parent !== undefined; parent = this.#parents.get(root)) {
+      path.push(root);
+      root = parent;
+    }
+    for (const each of path) this.#parents.set(each, root);
+    return root;
+  }
+
+  join(a: string, b: string): void {
+    const [rootA, rootB] = [this.find(a), this.find(b)];
+    if (rootA !== rootB) this.#parents.set(rootA, rootB);
+  }
+}

@@ -1,0 +1,98 @@
+// Turns what was read of a Docker swarm into the plan of its migration. This is a pure function.
+import { groupBy, splitHostPort } from "../../../base/index.js";
+import { CliError } from "../../../cli/errors.js";
+import type { ClusterInfo, Node, SwarmSpec } from "../../../docker/index.js";
+import { defaultSubnetSize } from "../../../model/index.js";
+import { type MigrationPlan, migrationPorts, type PlannedNode } from "../plan.js";
+import { shown } from "../plan-text.js";
+import type { Choices, PlanOptions } from "./choices.js";
+import { findingsOf } from "./findings.js";
+import { planGroups } from "./groups.js";
+import type { HostFacts } from "./hosts.js";
+import { planNetworks, poolsOf } from "./networks.js";
+import { choosePool } from "./pool.js";
+import type { DockerSwarm } from "./read.js";
+import { planService } from "./services.js";
+
+const dockerHeartbeatNs = 5_000_000_000;
+
+export function makePlan(swarm: DockerSwarm, hosts: readonly HostFacts[], options: PlanOptions): MigrationPlan {
+  const { cluster, secrets, configs } = swarm;
+  checkChoices(swarm, options.choices);
+  const nodes = planNodes(swarm.nodes);
+  const networks = planNetworks(swarm);
+  const hostNetworks = new Set(networks.filter(({ name }) => name === "host").map(({ id }) => id));
+  const tasks = groupBy(swarm.tasks, ({ ServiceID }) => ServiceID);
+  const services = swarm.services
+    .filter(({ ID }) => !options.skip?.has(ID))
+    .map((service) => planService(service, tasks.get(service.ID) ?? [], hostNetworks, options.choices));
+  const containers = hosts
+    .flatMap((host) => host.containers)
+    .flatMap(({ isRunning, ...each }) => (isRunning ? each : []));
+  const SubnetSize = cluster.SubnetSize || defaultSubnetSize;
+  const pool = choosePool({
+    preferred: poolsOf(cluster),
+    taken: [
+      ...swarm.networks.flatMap(({ IPAM }) => IPAM.Config ?? []).map(({ Subnet = "" }) => Subnet),
+      ...hosts.flatMap(({ routes }) => routes),
+      ...nodes.map(({ address }) => `${address}/32`),
+    ],
+    networkCount: networks.length,
+    subnetPrefix: SubnetSize,
+  });
+  const plan = {
+    swarmId: cluster.ID,
+    cluster: {
+      Spec: settingsOf(cluster),
+      DefaultAddrPool: pool ? [pool] : [],
+      SubnetSize,
+      DataPathPort: migrationPorts.dataPath,
+    },
+    nodes,
+    networks,
+    secrets,
+    configs,
+    services,
+    groups: planGroups(services, networks, containers),
+  };
+  return { ...plan, findings: findingsOf({ plan, swarm, hosts, options }) };
+}
+
+export function planNodes(nodes: readonly Node[]): readonly PlannedNode[] {
+  const rank = ({ ManagerStatus, Spec }: Node) => (ManagerStatus?.Leader ? 0 : Spec.Role === "manager" ? 1 : 2);
+  const nameOf = ({ Description, ID }: Node) => Description?.Hostname || ID;
+  return nodes
+    .toSorted((a, b) => rank(a) - rank(b) || nameOf(a).localeCompare(nameOf(b), "en", { numeric: true }))
+    .map((node) => ({
+      id: node.ID,
+      hostname: nameOf(node),
+      // The status of a manager can show 0.0.0.0 or 127.0.0.1.
+      address:
+        (node.ManagerStatus?.Addr && splitHostPort(node.ManagerStatus.Addr, 0)?.host) || (node.Status.Addr ?? ""),
+      role: node.Spec.Role,
+      availability: node.Spec.Availability,
+      labels: node.Spec.Labels ?? {},
+      isReady: node.Status.State === "ready",
+    }));
+}
+
+/** Skep gets a CA of its own, and starts unlocked. Its default heartbeat grows with the swarm, so that stays unset. */
+function settingsOf({ Spec }: ClusterInfo): SwarmSpec {
+  const { NodeCertExpiry } = Spec.CAConfig;
+  return {
+    ...Spec,
+    Dispatcher: Spec.Dispatcher.HeartbeatPeriod === dockerHeartbeatNs ? {} : Spec.Dispatcher,
+    CAConfig: NodeCertExpiry ? { NodeCertExpiry } : {},
+    EncryptionConfig: { AutoLockManagers: false },
+  };
+}
+
+function checkChoices({ services }: DockerSwarm, choices: Choices): void {
+  const names = new Set(services.map(({ Spec }) => Spec.Name));
+  for (const flag of ["single", "twice", "drop-anonymous"] as const) {
+    const unknown = choices[flag]?.find((name) => !names.has(name));
+    if (unknown !== undefined) throw new CliError(`--${flag}: the Docker swarm has no service ${shown(unknown)}`);
+  }
+  const both = choices.single?.find((name) => choices.twice?.includes(name));
+  if (both !== undefined) throw new CliError(`--single and --twice both name ${shown(both)}`);
+}

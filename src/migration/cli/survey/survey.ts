@@ -1,0 +1,37 @@
+// Reads a Docker swarm, its hosts and its registries, and makes the plan with all findings. It changes nothing.
+import type { Client } from "../../../cli/client.js";
+import type { World } from "../../../cli/world.js";
+import type { MigrationHosts } from "../hosts.js";
+import { findLogins, type Logins } from "../logins.js";
+import type { MigrationPlan } from "../plan.js";
+import type { PlanOptions } from "./choices.js";
+import { doctorFindings } from "./doctor.js";
+import { readHosts } from "./hosts.js";
+import { makePlan, planNodes } from "./make-plan.js";
+import { readSwarm } from "./read.js";
+
+export interface SurveyOptions extends PlanOptions {
+  /** Skep's manager, if it runs already. */
+  readonly skep?: Client | undefined;
+  /** May ask for registry logins on the terminal. */
+  readonly asks?: boolean | undefined;
+}
+
+export async function surveySwarm(
+  hosts: MigrationHosts,
+  options: SurveyOptions,
+  world: World,
+): Promise<{ readonly plan: MigrationPlan; readonly logins: Logins }> {
+  const { engine } = hosts.first;
+  const swarm = await readSwarm(engine);
+  const ready = planNodes(swarm.nodes).filter(({ isReady }) => isReady);
+  const attachable = new Set(swarm.networks.filter(({ Attachable }) => Attachable).map(({ Id }) => Id));
+  const facts = await readHosts(ready, attachable, hosts);
+  const plan = makePlan(swarm, facts, options);
+  const reached = ready.filter((_, at) => facts[at]?.failure === undefined);
+  const without = options.choices["no-login"] ?? [];
+  // A cluster that runs already reports its own problems.
+  const ofHosts = options.skep ? [] : await doctorFindings(reached, plan, hosts, world);
+  const { logins, findings } = await findLogins(plan, { ...options, engine, without }, world);
+  return { plan: { ...plan, findings: [...plan.findings, ...ofHosts, ...findings] }, logins };
+}

@@ -1,0 +1,70 @@
+// The names that the mounts of a service have on the nodes. A source may be a template.
+import { groupBy } from "../../../base/index.js";
+import type { Mount } from "../../../docker/index.js";
+import { expandSource, isLocalVolume, type TemplateFacts } from "../../../model/index.js";
+import type { PlannedService } from "../plan.js";
+import { mountsOf } from "./services.js";
+
+/** The source for each slot. Parts that depend on the node or the task stay as placeholders. */
+export function sourcesOf({ Source }: Mount, service: PlannedService): readonly string[] {
+  if (!Source) return [];
+  const slots = service.homes.length > 0 ? service.homes.map(({ slot }) => slot) : [1];
+  return [...new Set(slots.map((slot) => sourceIn(Source, service, slot)))];
+}
+
+export function sourceIn(source: string, service: PlannedService, slot: number, hostname = "NODE"): string {
+  const facts = factsOf(service, slot);
+  return expandSource(source, { ...facts, node: { ...facts.node, hostname } }) ?? source;
+}
+
+/** Whether the mount is a named volume on the node's own disk. */
+export function isOnNode({ Type, Source, VolumeOptions }: Mount): boolean {
+  const { Name = "", Options } = VolumeOptions?.DriverConfig ?? {};
+  return Type === "volume" && Boolean(Source) && isLocalVolume(Name, Options ?? {});
+}
+
+/** The volumes that get a home in Skep, although another service has its own copy on another node. */
+export function splitVolumes(services: readonly PlannedService[]) {
+  const uses = services.flatMap((service) =>
+    mountsOf(service.spec)
+      .filter(isOnNode)
+      .flatMap((mount) => {
+        const isOwn = service.homes.length === 1 || sourcesOf(mount, service).length > 1;
+        return service.homes.map(({ slot, nodeId }) => {
+          const volume = sourceIn(mount.Source ?? "", service, slot);
+          // A name with the node in it differs from node to node.
+          const key = sourceIn(mount.Source ?? "", service, slot, nodeId);
+          return { key, volume, service, nodeId, givesHome: isOwn && !mount.ReadOnly };
+        });
+      }),
+  );
+  return [...groupBy(uses, ({ key }) => key).values()].flatMap((all) => {
+    const home = all.find(({ givesHome }) => givesHome);
+    const away = all.filter(({ nodeId }) => nodeId !== home?.nodeId).map(({ service }) => service);
+    return home && away.length > 0 ? [{ volume: home.volume, services: [...new Set([home.service, ...away])] }] : [];
+  });
+}
+
+/** Which of Docker's ids decides where the mount's data is. Skep has other ids. */
+export function idIn(mount: Mount, service: PlannedService): "service" | "node" | "task" | undefined {
+  const facts = factsOf(service, 1);
+  // A global task has its node's id as its slot.
+  const slot = service.spec.Mode.Global || service.spec.Mode.GlobalJob ? "other" : facts.task.slot;
+  const changed = {
+    service: { ...facts, service: { ...facts.service, id: "other" } },
+    node: { ...facts, node: { ...facts.node, id: "other" }, task: { ...facts.task, slot } },
+    task: { ...facts, task: { ...facts.task, id: "other", name: "other" } },
+  };
+  const texts = [mount.Source ?? "", ...Object.values(mount.VolumeOptions?.DriverConfig?.Options ?? {})];
+  return (["service", "node", "task"] as const).find((kind) =>
+    texts.some((text) => expandSource(text, facts) !== expandSource(text, changed[kind])),
+  );
+}
+
+function factsOf({ id, name, spec }: PlannedService, slot: number): TemplateFacts {
+  return {
+    service: { id, name, labels: spec.Labels ?? {} },
+    node: { id: "NODE", hostname: "NODE", architecture: "ARCHITECTURE", os: "linux" },
+    task: { id: "TASK", name: "TASK", slot: String(slot) },
+  };
+}

@@ -1,0 +1,112 @@
+// The next step of a group on its way back to Docker, from any point of a migration. Pure.
+import { isParked } from "../../docker/index.js";
+import { isReturning, isUnplaced, replicasOf } from "./docker-specs.js";
+import {
+  firstOpen,
+  forAny,
+  type GroupView,
+  hasPorts,
+  headStartMs,
+  isParkedInDocker,
+  partsOf,
+  runningIn,
+  type ServiceView,
+  type Step,
+  spreadMs,
+  stopInDocker,
+  switchAll,
+  wait,
+} from "./steps.js";
+
+export function nextStepBack(view: GroupView): Step {
+  return (
+    restoreOverlapping(view) ?? stopExclusive(view) ?? restoreExclusive(view) ?? leaveSkep(view) ?? { kind: "end" }
+  );
+}
+
+/** Skep serves until Docker's tasks run. It closes its sockets first, because Docker needs them. */
+function restoreOverlapping(view: GroupView): Step | undefined {
+  const { exclusive, overlapping } = partsOf(view);
+  const open = view.services.filter(({ skep }) => skep?.Ports === "open");
+  const parked = overlapping.filter(needsRestoring);
+  const isServing = view.services.some(({ skep }) => skep && skep.Ports !== "held");
+  const limitMs = exclusive.length > 0 ? headStartMs : undefined;
+  return firstOpen(
+    view,
+    forAny(open, (some) => switchAll(some, () => ({ Ports: "rules" }))),
+    isServing && parked.some(hasPorts) && wait("close sockets", parked, "closing Skep's sockets", spreadMs),
+    forAny(parked, (services): Step => ({ kind: "restore", services })),
+    isServing &&
+      forAny(overlapping.filter(isUnhealthy), (some) =>
+        wait("start overlapping", some, "starting % in Docker", limitMs),
+      ),
+    isServing &&
+      exclusive.length === 0 &&
+      overlapping.some(hasPorts) &&
+      wait("balance", overlapping, "waiting for Docker's load balancers", spreadMs),
+  );
+}
+
+function stopExclusive(view: GroupView): Step | undefined {
+  const { exclusive, jobs } = partsOf(view);
+  const exclusiveOrJobs = [...exclusive, ...jobs];
+  const active = view.services.filter(
+    (service) =>
+      service.skep && (service.skep.Ports !== "held" || (!service.skep.Held && exclusiveOrJobs.includes(service))),
+  );
+  const stopping = exclusiveOrJobs.filter(({ skep }) => (skep?.Stopping ?? 0) > 0);
+  // Somebody has revived or scaled these services. Their tasks would start on any node.
+  const revived = exclusive.filter(({ docker, skep }) =>
+    docker && isParked(docker.Spec) ? replicasOf(docker.Spec) > 0 : docker && skep?.Held === false,
+  );
+  const imported = view.services.filter(({ skep }) => skep !== undefined);
+  return firstOpen(
+    view,
+    forAny(revived, (services): Step => ({ kind: "park", services })),
+    forAny(active, (some) =>
+      switchAll(some, (service) => ({ Ports: "held", ...(exclusiveOrJobs.includes(service) && { Held: true }) })),
+    ),
+    forAny(stopping, (some) => wait("stop in Skep", some, "stopping % in Skep")),
+    view.hasContainers && { kind: "disconnect", side: "skep", key: "disconnect" },
+    // Prepared containers keep their bridges, and a host cannot have a fixed subnet twice.
+    view.stopsFirst && { kind: "remove", services: imported, key: "remove" },
+  );
+}
+
+function restoreExclusive(view: GroupView): Step | undefined {
+  const { exclusive } = partsOf(view);
+  return firstOpen(
+    view,
+    // After a short migration, the old container may still be stopping. The new one would share its volume.
+    stopInDocker(view, exclusive.filter(isParkedInDocker)),
+    forAny(exclusive.filter(needsRestoring), (services): Step => ({ kind: "restore", services })),
+    view.hasContainers && { kind: "connect", side: "docker", key: "connect" },
+  );
+}
+
+function leaveSkep(view: GroupView): Step | undefined {
+  const { exclusive, overlapping } = partsOf(view);
+  const lasting = [...exclusive, ...overlapping];
+  const free = view.services.filter(({ skep }) => skep?.Held === false);
+  // A service is not tidy while `docker service rollback` would park or pin it.
+  const untidy = lasting.filter(({ docker }) =>
+    [docker?.Spec, docker?.PreviousSpec].some((spec) => spec && (isParked(spec) || isReturning(spec))),
+  );
+  return firstOpen(
+    view,
+    free.some(hasPorts) && wait("drain", free, "waiting for the last requests to Skep", spreadMs),
+    forAny(free, (some) => switchAll(some, () => ({ Held: true }))),
+    forAny(lasting.filter(isUnhealthy), (some) => wait("start", some, "starting % in Docker")),
+    forAny(untidy, (services): Step => ({ kind: "tidy", services })),
+  );
+}
+
+function needsRestoring({ docker }: ServiceView): boolean {
+  return docker !== undefined && (isParked(docker.Spec) || isUnplaced(docker.Spec));
+}
+
+/** The user may have scaled the service down in Docker. */
+function isUnhealthy({ record, docker, tasks }: ServiceView): boolean {
+  if (docker === undefined) return false;
+  return runningIn(tasks) < Math.min(record.running, docker.Spec.Mode.Replicated?.Replicas ?? record.running);
+}

@@ -1,0 +1,210 @@
+// Takes one group into Skep or back: looks at both swarms, asks for the next step, and carries it out.
+
+import { getOrInsert, messageOf } from "../../../base/index.js";
+import { filtersParam } from "../../../cli/client.js";
+import { CliError, ignoreCliError } from "../../../cli/errors.js";
+import { isTemporary, pollMs, retryDuringOutage } from "../../../cli/progress/wait.js";
+import { humanDuration, parseTimeMs } from "../../../cli/words.js";
+import { differences, type Service, type Task } from "../../../docker/index.js";
+import { isParked } from "../../docker/index.js";
+import { type GroupRecord, type GroupState, TakenOver } from "../journal.js";
+import { stepTimeoutMs } from "../run-flags.js";
+import { nextStepBack } from "./backward.js";
+import { isReturning } from "./docker-specs.js";
+import { Downtime } from "./downtime.js";
+import { nextStepForward, watchKey } from "./forward.js";
+import { recordSkepHomes } from "./homes.js";
+import type { Migration } from "./migration.js";
+import { Observer } from "./observer.js";
+import { revivedText, withActiveNodes } from "./pause.js";
+import { type Importer, perform } from "./perform.js";
+import type { MigrationProgress } from "./progress.js";
+import type { Action, ServiceView, Step, Wait } from "./steps.js";
+
+type Direction = "forward" | "back";
+
+export interface DriveParts {
+  readonly progress: MigrationProgress;
+  readonly importer: Importer;
+  /** The limit of each wait. A service's start period and stop grace period come on top. */
+  readonly timeoutMs: number;
+}
+
+/** A shorter limit would not outlast an election. */
+const outageMinMs = 30_000;
+
+export class Driver {
+  readonly #migration: Migration;
+  readonly #parts: DriveParts;
+  readonly #observer: Observer;
+
+  constructor(migration: Migration, parts: DriveParts) {
+    this.#migration = migration;
+    this.#parts = parts;
+    this.#observer = new Observer(migration);
+  }
+
+  /**
+   * Whether the group now runs in Skep. Otherwise it has gone back, or the progress says where it is stuck. `onWatch` is
+   * called when all its tasks run in Skep, and must only keep running.
+   */
+  async forward(group: GroupRecord, onWatch: () => void): Promise<boolean> {
+    const { progress } = this.#parts;
+    await this.#record(group, "moving");
+    const downtime = new Downtime("forward");
+    const failure = await this.#follow(group, "forward", downtime, this.#parts.timeoutMs, onWatch);
+    if (failure !== undefined) {
+      progress.problem(group.name, `did not move: ${failure}`);
+      await this.back(group, downtime);
+      return false;
+    }
+    await retryDuringOutage(() => this.#recordSkepSpecs(group), this.#migration.world);
+    await this.#record(group, "skep");
+    progress.done(group.name, `moved${downtime.text()}`);
+    return true;
+  }
+
+  /** Whether the group now runs in Docker. */
+  async back(given: GroupRecord, earlier?: Downtime): Promise<boolean> {
+    const { progress } = this.#parts;
+    const group =
+      given.state === "returning"
+        ? given
+        : await retryDuringOutage(() => recordSkepHomes(this.#migration, given), this.#migration.world);
+    await this.#record(group, "returning");
+    const downtime = new Downtime("back", earlier);
+    // A short limit makes a migration give up early. It must not cut short the way back from there.
+    const timeoutMs = Math.max(this.#parts.timeoutMs, earlier ? stepTimeoutMs : 0);
+    const failure = await withActiveNodes(this.#migration, () =>
+      this.#follow(group, "back", downtime, timeoutMs),
+    ).catch((error: unknown) => {
+      if (error instanceof TakenOver || !(error instanceof CliError)) throw error;
+      return error.message;
+    });
+    if (failure !== undefined) {
+      progress.problem(group.name, `is not back in Docker yet: ${failure}`);
+      return false;
+    }
+    await this.#record(group, "docker");
+    progress.done(group.name, `is back in Docker${downtime.text()}`);
+    return true;
+  }
+
+  #record(group: GroupRecord, state: GroupState): Promise<void> {
+    return retryDuringOutage(() => this.#migration.journal.putGroup({ ...group, state }), this.#migration.world);
+  }
+
+  /** Returns why the group did not arrive. */
+  async #follow(
+    group: GroupRecord,
+    direction: Direction,
+    downtime: Downtime,
+    timeoutMs: number,
+    onWatch?: () => void,
+  ): Promise<string | undefined> {
+    const { world } = this.#migration;
+    const { progress, importer } = this.#parts;
+    const done = new Set<string>();
+    const firstSeenMs = new Map<string, number>();
+    const facts = { stopsFirst: group.stopsFirst, hasContainers: group.containers.length > 0, done };
+    let [last, sinceMs] = ["", world.monotonic()];
+    for (let failingSinceMs: number | undefined; ; ) {
+      try {
+        const view = {
+          ...facts,
+          ...(await this.#observer.look(group)),
+          needsActiveNodes: this.#migration.needsActiveNodes,
+        };
+        const step = direction === "forward" ? nextStepForward(view) : nextStepBack(view);
+        const nowMs = world.monotonic();
+        const isRepeated = last === nameOf(step);
+        if (!isRepeated) [last, sinceMs] = [nameOf(step), nowMs];
+        downtime.see(view, step, nowMs);
+        if (step.kind === "end") return undefined;
+        if (step.kind === "fail") return step.why;
+        if (step.kind !== "wait") {
+          if (nowMs - sinceMs > Math.max(timeoutMs, outageMinMs)) return `the step "${step.kind}" has no effect`;
+          this.#warnOfRevived(group, step, direction);
+          await perform(step, group, this.#migration, importer);
+          for (const key of keysOf(step)) done.add(key);
+        } else if (step.endsAfterMs !== undefined && nowMs - sinceMs >= step.endsAfterMs) {
+          done.add(step.key);
+        } else if (
+          step.endsAfterMs === undefined &&
+          nowMs - getOrInsert(firstSeenMs, step.key, () => nowMs) > limitOf(step, timeoutMs)
+        ) {
+          return await this.#explain(step, direction, limitOf(step, timeoutMs));
+        } else {
+          if (step.key === watchKey) onWatch?.();
+          progress.step(group.name, step.text);
+          await world.sleep(pollMs);
+        }
+        failingSinceMs = undefined;
+      } catch (error) {
+        if (error instanceof TakenOver || !(error instanceof CliError)) throw error;
+        failingSinceMs ??= world.monotonic();
+        const isOver = world.monotonic() - failingSinceMs > Math.max(timeoutMs, outageMinMs);
+        if (!isTemporary(error) || isOver) return messageOf(error).replaceAll("\n", " ");
+        await world.sleep(pollMs);
+      }
+    }
+  }
+
+  #warnOfRevived({ name }: GroupRecord, step: Action, direction: Direction): void {
+    if (step.kind !== "park") return;
+    for (const service of step.services.filter((each) => direction === "back" || isRevived(each)))
+      this.#parts.progress.problem(name, revivedText(service.record.name));
+  }
+
+  /** Adds the newest error of the first service that is late. */
+  async #explain(step: Wait, direction: Direction, limitMs: number): Promise<string> {
+    const [late] = step.services;
+    const isInSkep = (direction === "forward") !== step.key.startsWith("stop");
+    const client = isInSkep ? this.#migration.skep : this.#migration.hosts.first.engine;
+    const query = { filters: filtersParam({ service: [late?.record.name ?? ""] }) };
+    const tasks = (await client.get<Task[]>("/tasks", { query }).catch(ignoreCliError)) ?? [];
+    const newestFirst = tasks.sort((a, b) => parseTimeMs(b.UpdatedAt) - parseTimeMs(a.UpdatedAt));
+    const why = [...newestFirst.map(({ Status }) => Status.Err), ...newestFirst.map(({ Wait }) => Wait?.Reason)].find(
+      Boolean,
+    );
+    const limit = humanDuration(limitMs).toLowerCase();
+    return `${step.text} took more than ${limit}${why ? ` (${why})` : ""}`;
+  }
+
+  /** `back` compares these specs with the later ones. */
+  async #recordSkepSpecs({ services }: GroupRecord): Promise<void> {
+    const { skep, journal } = this.#migration;
+    const filters = services.length > 20 ? undefined : filtersParam({ name: services.map(({ name }) => name) });
+    const specs = new Map(
+      (await skep.get<Service[]>("/services", { query: { filters } })).map(({ Spec }) => [Spec.Name, Spec]),
+    );
+    await journal.putServices(
+      services.flatMap((record) => {
+        const skepSpec = specs.get(record.name);
+        return skepSpec ? { ...record, skepSpec } : [];
+      }),
+    );
+  }
+}
+
+/** Somebody has replaced a parked spec, and it was not `move back`. */
+function isRevived({ docker, record }: ServiceView): boolean {
+  if (docker?.PreviousSpec === undefined || !isParked(docker.PreviousSpec)) return false;
+  return !isParked(docker.Spec) && !isReturning(docker.Spec) && differences(record.spec, docker.Spec).length > 0;
+}
+
+function limitOf({ services }: Wait, timeoutMs: number): number {
+  const extraNs = services.map(({ record }) => {
+    const { Healthcheck, StopGracePeriod } = record.spec.TaskTemplate.ContainerSpec ?? {};
+    return Math.max(Healthcheck?.StartPeriod ?? 0, StopGracePeriod ?? 0);
+  });
+  return timeoutMs + Math.max(0, ...extraNs) / 1e6;
+}
+
+function nameOf(step: Step): string {
+  return step.kind === "wait" ? `wait ${step.key}` : step.kind;
+}
+
+function keysOf(action: Action): readonly string[] {
+  return action.kind === "signal" ? action.tasks.map(({ ID }) => ID) : action.key === undefined ? [] : [action.key];
+}

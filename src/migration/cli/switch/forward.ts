@@ -1,0 +1,168 @@
+// The next step of a group on its way into Skep. It follows from what both swarms show, so any command can resume. Pure.
+
+import { differences } from "../../../docker/index.js";
+import { isParked } from "../../docker/index.js";
+import { hasExclusiveData } from "../survey/services.js";
+import { isReturning } from "./docker-specs.js";
+import {
+  firstOpen,
+  forAny,
+  type GroupView,
+  hasPorts,
+  headStartMs,
+  isParkedInDocker,
+  needsParking,
+  partsOf,
+  type ServiceView,
+  type Step,
+  stableMs,
+  stopInDocker,
+  switchAll,
+  wait,
+} from "./steps.js";
+
+/** The key of the last wait. The group is healthy in Skep by then. */
+export const watchKey = "watch";
+
+export function nextStepForward(view: GroupView): Step {
+  const { exclusive, overlapping } = partsOf(view);
+  const isSwitched = view.services.some(
+    (service) =>
+      service.skep && (service.skep.Ports !== "held" || (!service.skep.Held && !overlapping.includes(service))),
+  );
+  return (
+    (isSwitched ? undefined : (refuseChanges(view) ?? refuseRescheduled(view) ?? prepare(view))) ??
+    pauseDocker(view) ??
+    forAny(exclusive.filter(needsParking), (services): Step => ({ kind: "park", services })) ??
+    stopInDocker(view, exclusive) ??
+    takeOver(view) ??
+    verify(view) ??
+    leaveDocker(view) ?? { kind: "end" }
+  );
+}
+
+/** Skep has the spec from the journal. After a deploy to Docker, the migration would bring an old version back. */
+function refuseChanges({ services }: GroupView): Step | undefined {
+  for (const { record, docker } of services) {
+    if (docker === undefined) return { kind: "fail", why: `${record.name} was removed in Docker during the move` };
+    if (isParked(docker.Spec) || isReturning(docker.Spec) || differences(record.spec, docker.Spec).length === 0)
+      continue;
+    return { kind: "fail", why: `${record.name} was changed in Docker during the move` };
+  }
+  return undefined;
+}
+
+/**
+ * Skep has the homes from the journal. A slot that has run elsewhere since has its newest data there. A parked service
+ * counts, too, because a task that Docker had placed before the pause can start after the last look.
+ */
+function refuseRescheduled({ services }: GroupView): Step | undefined {
+  for (const { record, tasks } of services) {
+    if (!hasExclusiveData(record) || !record.spec.Mode.Replicated) continue;
+    const homes = new Map(record.homes.map(({ slot, nodeId }) => [slot, nodeId]));
+    const away = tasks.find(
+      ({ Status, NodeID, Slot = 0 }) => ["starting", "running"].includes(Status.State) && NodeID !== homes.get(Slot),
+    );
+    if (away === undefined) continue;
+    const slot = `${record.name}.${away.Slot}`;
+    return { kind: "fail", why: `Docker has started ${slot} on another node since the plan was made` };
+  }
+  return undefined;
+}
+
+/** Everything that costs the users of the group nothing. */
+function prepare(view: GroupView): Step | undefined {
+  if (view.stopsFirst) return undefined;
+  const { exclusive, overlapping } = partsOf(view);
+  const unprepared = view.services.filter(
+    ({ record, skep }) => (skep?.Prepared ?? 0) + (skep?.Running ?? 0) < record.running && skep?.Held,
+  );
+  const step = importMissing(view) ?? forAny(unprepared, (some) => wait("prepare", some, "preparing % in Skep"));
+  // A parked exclusive service is down, so nothing else is worth waiting for.
+  if (step !== undefined || exclusive.some(isParkedInDocker)) return step;
+  const limitMs = exclusive.length > 0 ? headStartMs : undefined;
+  const start = (key: string, wave: readonly ServiceView[]): Step | undefined =>
+    firstOpen(
+      view,
+      forAny(wave.filter(isHeld), (some) => switchAll(some, () => ({ Held: false }))),
+      forAny(wave.filter(isUnhealthy), (some) => wait(key, some, "starting % in Skep", limitMs)),
+    );
+  // Proxies start last. They look for their backends when they start, and Traefik looks again only after 15 s.
+  return (
+    start(
+      "start backends",
+      overlapping.filter((service) => !hasPorts(service)),
+    ) ??
+    start("start proxies", overlapping.filter(hasPorts)) ??
+    firstOpen(
+      view,
+      exclusive.length === 0 &&
+        overlapping.some(hasPorts) &&
+        wait("stable", overlapping, "watching % in Skep", stableMs),
+    )
+  );
+}
+
+/** From here on Docker places no task, so it neither reschedules a slot nor starts a second writer. */
+function pauseDocker(view: GroupView): Step | undefined {
+  const withData = view.services.filter(({ record }) => hasExclusiveData(record));
+  if (!view.hasActiveNode || withData.length === 0) return undefined;
+  if (!view.needsActiveNodes) return { kind: "pause" };
+  // A parked exclusive service is down, so it cannot wait.
+  if (partsOf(view).exclusive.some(isParkedInDocker)) return undefined;
+  return wait("pause", withData, "holding % while another group goes back");
+}
+
+function importMissing({ services }: GroupView): Step | undefined {
+  const missing = services.filter(({ skep }) => skep === undefined);
+  return forAny(missing, (some): Step => ({ kind: "import", services: some }));
+}
+
+/** Docker's exclusive services have stopped. Skep's rules take new connections, while Docker still has the sockets. */
+function takeOver(view: GroupView): Step | undefined {
+  const waiting = view.services.filter(({ skep }) => skep?.Held || skep?.Ports === "held");
+  const disconnect: Step | false = view.hasContainers && { kind: "disconnect", side: "docker", key: "disconnect" };
+  return firstOpen(
+    view,
+    view.stopsFirst && disconnect,
+    importMissing(view),
+    forAny(waiting, (some) => switchAll(some, () => ({ Held: false, Ports: "rules" }))),
+    view.hasContainers && { kind: "connect", side: "skep", key: "connect" },
+    // A node loses Docker's network with its last container. A newer engine then connects none that was created with it.
+    disconnect,
+  );
+}
+
+function verify(view: GroupView): Step | undefined {
+  const unhealthy = view.services.filter(isUnhealthy);
+  const upExclusive = partsOf(view).exclusive.filter((service) => !isUnhealthy(service)).length;
+  if (unhealthy.length === 0) return firstOpen(view, wait(watchKey, view.services, "watching % in Skep", stableMs));
+  return firstOpen(
+    view,
+    // A service may have failed for lack of its database. Each database that comes up ends the restart delays.
+    upExclusive > 0 && { ...switchAll(unhealthy, () => ({ Retry: true })), key: `retry ${upExclusive}` },
+    wait("start", unhealthy, "starting % in Skep"),
+  );
+}
+
+/** The second write of a parked spec makes it the target of `docker service rollback`, too. */
+function leaveDocker(view: GroupView): Step | undefined {
+  const { exclusive, overlapping } = partsOf(view);
+  const unparked = [...exclusive, ...overlapping].filter(
+    ({ docker }) => docker && !(isParked(docker.Spec) && docker.PreviousSpec && isParked(docker.PreviousSpec)),
+  );
+  const unopened = view.services.filter(({ skep }) => skep?.Ports !== "open");
+  return (
+    forAny(unparked, (services): Step => ({ kind: "park", services })) ??
+    forAny(unopened, (some) => switchAll(some, () => ({ Ports: "open" })))
+  );
+}
+
+function isHeld({ skep }: ServiceView): boolean {
+  return skep?.Held === true;
+}
+
+/** Skep must run as many tasks as Docker did. A service that was broken before does not stop its group. */
+export function isUnhealthy({ record, skep }: ServiceView): boolean {
+  return (skep?.Running ?? 0) < record.running;
+}

@@ -1,0 +1,57 @@
+// Finds the nodes on which a group's slots are in Skep. Their data may have migrated since the group left Docker.
+import { groupBy } from "../../../base/index.js";
+import { type Client, filtersParam, unlessNotFound } from "../../../cli/client.js";
+import { CliError } from "../../../cli/errors.js";
+import { mapAtMost } from "../../../cli/parallel.js";
+import { parseTimeMs } from "../../../cli/words.js";
+import type { Task, VolumeRecord } from "../../../docker/index.js";
+import type { GroupRecord, ServiceRecord } from "../journal.js";
+import { writtenMounts } from "../survey/services.js";
+import { isOnNode, sourceIn } from "../survey/volumes.js";
+import { dataNodes, replicasOf } from "./docker-specs.js";
+import { callsAtOnce, type Migration } from "./migration.js";
+
+export async function recordSkepHomes(migration: Migration, group: GroupRecord): Promise<GroupRecord> {
+  const services = await mapAtMost(group.services, callsAtOnce, (service) => withSkepHomes(migration, service));
+  await migration.journal.putServices(services.filter((service, at) => service !== group.services[at]));
+  return { ...group, services };
+}
+
+/** @throws CliError if a slot is on a node that Docker's swarm does not have */
+export async function withSkepHomes(
+  { skep, swarm }: Pick<Migration, "skep" | "swarm">,
+  service: ServiceRecord,
+): Promise<ServiceRecord> {
+  if (dataNodes(service).length === 0) return service;
+  const query = { filters: filtersParam({ service: [service.name] }) };
+  const tasks = (await unlessNotFound(skep.get<Task[]>("/tasks", { query }))) ?? [];
+  const started = tasks.filter(hasRun).sort((a, b) => parseTimeMs(b.CreatedAt) - parseTimeMs(a.CreatedAt));
+  const slots = groupBy(started, ({ Slot }) => Slot);
+  const ofVolumes = await mapAtMost(service.homes, callsAtOnce, ({ slot }) => volumeHomeOf(skep, service, slot));
+  const homes = service.homes.map((home, at) => {
+    const skepId = ofVolumes[at] ?? slots.get(home.slot)?.[0]?.NodeID;
+    const nodeId = skepId === undefined ? home.nodeId : swarm.nodes.find((node) => node.skepId === skepId)?.dockerId;
+    if (nodeId !== undefined) return nodeId === home.nodeId ? home : { ...home, nodeId };
+    throw new CliError(
+      `${service.name}.${home.slot} has its data on node ${skepId}, which is not in Docker's swarm: run skep volume move first`,
+    );
+  });
+  return homes.every((home, at) => home === service.homes[at]) ? service : { ...service, homes };
+}
+
+/** A volume may have migrated although no task has run on its new node. Before the group has migrated, a home may be old. */
+async function volumeHomeOf(skep: Client, service: ServiceRecord, slot: number): Promise<string | undefined> {
+  const nameOf = (source: string, number: number): string => sourceIn(source, service, number);
+  const own = writtenMounts(service.spec)
+    .filter(isOnNode)
+    .map(({ Source = "" }) => Source)
+    .find((source) => replicasOf(service.spec) === 1 || nameOf(source, slot) !== nameOf(source, slot + 1));
+  if (own === undefined || service.skepSpec === undefined) return undefined;
+  const name = nameOf(own, slot);
+  const records = await skep.get<readonly VolumeRecord[]>("/skep/v1/volume-records");
+  return records.find(({ Name }) => Name === name)?.Home?.ID;
+}
+
+function hasRun({ Status }: Task): boolean {
+  return Boolean(Status.ContainerStatus?.ContainerID) && Status.State !== "ready" && Status.State !== "rejected";
+}

@@ -1,0 +1,134 @@
+// What one run of `move start` or `move back` shares between its groups.
+
+import { type Client, filtersParam, segment } from "../../../cli/client.js";
+import { CliError } from "../../../cli/errors.js";
+import { mapAtMost } from "../../../cli/parallel.js";
+import type { World } from "../../../cli/world.js";
+import type { Node, NodeAvailability, Service, Task } from "../../../docker/index.js";
+import type { MigrationHost, MigrationHosts } from "../hosts.js";
+import type { JournalWriter, SwarmRecord } from "../journal.js";
+import { pollUntil } from "../poll.js";
+import { isUnplaced, returningLabel, scaledSpec } from "./docker-specs.js";
+import { overwriteService, retryIfStale } from "./docker-writes.js";
+import { isWanted } from "./steps.js";
+
+/** The calls of one step that run at the same time. */
+export const callsAtOnce = 8;
+const withdrawMaxMs = 30_000;
+
+type Wanted = (dockerId: string, original: NodeAvailability, current: NodeAvailability) => NodeAvailability;
+
+export class Migration {
+  readonly hosts: MigrationHosts;
+  /** A manager of Skep's swarm. */
+  readonly skep: Client;
+  readonly journal: JournalWriter;
+  readonly world: World;
+  #swarm: SwarmRecord;
+  #activeNodesUsers = 0;
+  #lastTurn: Promise<unknown> = Promise.resolve();
+
+  constructor(swarm: SwarmRecord, parts: Pick<Migration, "hosts" | "skep" | "journal" | "world">) {
+    this.#swarm = swarm;
+    this.hosts = parts.hosts;
+    this.skep = parts.skep;
+    this.journal = parts.journal;
+    this.world = parts.world;
+  }
+
+  get swarm(): SwarmRecord {
+    return this.#swarm;
+  }
+
+  /** Whether this command waits for Docker to place tasks, so that it must not pause the nodes. */
+  get needsActiveNodes(): boolean {
+    return this.#activeNodesUsers > 0;
+  }
+
+  async needingActiveNodes<T>(work: () => Promise<T>): Promise<T> {
+    this.#activeNodesUsers++;
+    try {
+      return await work();
+    } finally {
+      this.#activeNodesUsers--;
+    }
+  }
+
+  async hostOf(dockerId: string): Promise<MigrationHost> {
+    const node = this.#swarm.nodes.find((each) => each.dockerId === dockerId);
+    if (node === undefined) throw new CliError(`Docker's node ${dockerId} is not part of the move`);
+    return this.hosts.of({ ...node, id: dockerId });
+  }
+
+  /** Runs `work` after all earlier calls. While one service has paused Docker's nodes, no other may get tasks. */
+  inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const turn = this.#lastTurn.then(work);
+    this.#lastTurn = turn.catch(() => undefined);
+    return turn;
+  }
+
+  /** Sets the availability of Docker's nodes. The journal first gets what the user had set. */
+  async changeNodes(wanted: Wanted): Promise<void> {
+    if (!this.#swarm.hasChangedNodes) {
+      const current = new Map((await this.#dockerNodes()).map(({ ID, Spec }) => [ID, Spec.Availability]));
+      const nodes = this.#swarm.nodes.map((node) => ({
+        ...node,
+        availability: current.get(node.dockerId) ?? node.availability,
+      }));
+      await this.#record({ ...this.#swarm, nodes, hasChangedNodes: true });
+    }
+    await this.#setNodes(wanted);
+  }
+
+  async hasActiveNode(): Promise<boolean> {
+    const known = new Set(this.#swarm.nodes.map(({ dockerId }) => dockerId));
+    return (await this.#dockerNodes()).some(({ ID, Spec }) => known.has(ID) && Spec.Availability === "active");
+  }
+
+  async restoreNodes(): Promise<void> {
+    if (!this.#swarm.hasChangedNodes) return;
+    await this.#withdrawUnplaced();
+    await this.#setNodes((_, original) => original);
+    await this.#record({ ...this.#swarm, hasChangedNodes: false });
+  }
+
+  /** A slot that still waits for its node would start on any node that becomes active, with an empty volume. */
+  async #withdrawUnplaced(): Promise<void> {
+    const { engine } = this.hosts.first;
+    const query = { filters: filtersParam({ label: [returningLabel] }) };
+    const services = await engine.get<readonly Service[]>("/services", { query });
+    for (const { ID, Spec } of services.filter((service) => isUnplaced(service.Spec))) {
+      const waiting = async (): Promise<Task | undefined> => {
+        const tasks = await engine.get<Task[]>("/tasks", { query: { filters: filtersParam({ service: [ID] }) } });
+        return tasks.find((task) => isWanted(task) && !task.NodeID);
+      };
+      const slot = (await waiting())?.Slot;
+      if (slot === undefined) continue;
+      await overwriteService(engine, ID, scaledSpec(Spec, slot - 1));
+      if (await pollUntil(waiting, (task) => !task, { world: this.world, timeoutMs: withdrawMaxMs }))
+        throw new CliError(`Docker does not scale ${Spec.Name} down, so its nodes stay paused`);
+    }
+  }
+
+  async #record(swarm: SwarmRecord): Promise<void> {
+    await this.journal.putSwarm(swarm);
+    this.#swarm = swarm;
+  }
+
+  #setNodes(wanted: Wanted): Promise<void> {
+    const originals = new Map(this.#swarm.nodes.map(({ dockerId, availability }) => [dockerId, availability]));
+    return retryIfStale(async () => {
+      await mapAtMost(await this.#dockerNodes(), callsAtOnce, async ({ ID, Spec, Version }) => {
+        const original = originals.get(ID);
+        const Availability = original && wanted(ID, original, Spec.Availability);
+        if (Availability === undefined || Availability === Spec.Availability) return;
+        const options = { query: { version: Version.Index }, body: { ...Spec, Availability } };
+        await this.hosts.first.engine.post(`/nodes/${segment(ID)}/update`, options);
+      });
+    });
+  }
+
+  #dockerNodes(): Promise<readonly Node[]> {
+    return this.hosts.first.engine.get("/nodes");
+  }
+}

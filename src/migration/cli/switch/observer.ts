@@ -1,0 +1,128 @@
+// Reads both swarms for the groups that are on their way. The groups share each reading, so more groups cost no more calls.
+
+import { groupBy } from "../../../base/index.js";
+import { type Client, filtersParam } from "../../../cli/client.js";
+import { ignoreCliError } from "../../../cli/errors.js";
+import { mapAtMost } from "../../../cli/parallel.js";
+import { type Service, type Task, type TaskState } from "../../../docker/index.js";
+import { isParked, type MigrationStatus } from "../../docker/index.js";
+import type { GroupRecord, ServiceRecord } from "../journal.js";
+import { hasExclusiveData } from "../survey/services.js";
+import { callsAtOnce, type Migration } from "./migration.js";
+import { type GroupView, isWanted, type ServiceView } from "./steps.js";
+
+/** More ids would make the URL too long. Docker then lists everything. */
+const filterIdsMax = 100;
+const pauseMinMs = 50;
+
+const endedStates: readonly TaskState[] = ["complete", "shutdown", "failed", "rejected", "orphaned"];
+
+interface Reading {
+  readonly hasActiveNode: boolean;
+  readonly services: ReadonlyMap<string, ServiceView>;
+}
+
+export class Observer {
+  readonly #migration: Migration;
+  #next: { readonly groups: GroupRecord[]; readonly views: Promise<Reading> } | undefined;
+  #isRested: Promise<unknown> = Promise.resolve();
+
+  constructor(migration: Migration) {
+    this.#migration = migration;
+  }
+
+  /** The reading starts after this call, so it shows the caller's last step. */
+  async look(group: GroupRecord): Promise<Pick<GroupView, "services" | "hasActiveNode">> {
+    this.#next ??= this.#schedule();
+    this.#next.groups.push(group);
+    const { services, hasActiveNode } = await this.#next.views;
+    return { hasActiveNode, services: group.services.flatMap(({ id }) => services.get(id) ?? []) };
+  }
+
+  #schedule() {
+    const { world } = this.#migration;
+    const groups: GroupRecord[] = [];
+    let startMs = 0;
+    const views = this.#isRested.then(() => {
+      this.#next = undefined;
+      startMs = world.monotonic();
+      return this.#read(groups);
+    });
+    // A swarm that answers slowly is busy with the migration, so it gets half as long to itself.
+    const rest = () => world.sleep(Math.min(1000, Math.max(pauseMinMs, (world.monotonic() - startMs) / 2)));
+    this.#isRested = views.then(rest, rest);
+    return { groups, views };
+  }
+
+  async #read(groups: readonly GroupRecord[]): Promise<Reading> {
+    const { hosts, skep, journal, swarm } = this.#migration;
+    const records = groups.flatMap(({ services }) => services);
+    // The nodes are read first. So if they show as paused, no placed task is missing below.
+    const hasActiveNode = records.some(hasExclusiveData) && (await this.#migration.hasActiveNode());
+    const [docker, status] = await Promise.all([
+      readDocker(hosts.first.engine, records),
+      skep.get<MigrationStatus>("/skep/v1/move"),
+      journal.check(),
+    ]);
+    const nodeIds = new Set(swarm.nodes.map(({ dockerId }) => dockerId));
+    const open = docker.tasks.filter(({ Status, NodeID, ServiceID = "" }) => {
+      const spec = docker.services.get(ServiceID)?.Spec;
+      return !endedStates.includes(Status.State) && (NodeID ? nodeIds.has(NodeID) : spec && !isParked(spec));
+    });
+    const exclusive = new Set(
+      groups.flatMap(({ services, stopsFirst }) =>
+        services.flatMap(({ id, single }) => (stopsFirst || single ? id : [])),
+      ),
+    );
+    const exited = await this.#exited(open.filter(({ ServiceID = "" }) => exclusive.has(ServiceID)));
+    const tasks = groupBy(
+      open.filter((task) => !exited.has(task)),
+      ({ ServiceID }) => ServiceID,
+    );
+    const inSkep = new Map(status.Services.map((service) => [service.Name, service]));
+    const services = new Map(
+      records.map((record) => [
+        record.id,
+        {
+          record,
+          docker: docker.services.get(record.id),
+          tasks: tasks.get(record.id) ?? [],
+          skep: inSkep.get(record.name),
+        },
+      ]),
+    );
+    return { hasActiveNode, services };
+  }
+
+  /** Docker reports the end of a task 2 s late, so the engines are asked. A silent engine has stopped nothing. */
+  async #exited(tasks: readonly Task[]): Promise<ReadonlySet<Task>> {
+    const stopping = tasks.filter((task) => task.Status.State === "running" && !isWanted(task) && containerOf(task));
+    const lists = await mapAtMost([...groupBy(stopping, ({ NodeID = "" }) => NodeID)], callsAtOnce, ([nodeId, own]) =>
+      this.#migration
+        .hostOf(nodeId)
+        .then(({ engine }) => engine.get<{ Id: string }[]>("/containers/json", only("id", own.map(containerOf))))
+        .then((running) => {
+          const ids = new Set(running.map(({ Id }) => Id));
+          return own.filter((task) => !ids.has(containerOf(task)));
+        }, ignoreCliError),
+    );
+    return new Set(lists.flatMap((list) => list ?? []));
+  }
+}
+
+/** The tasks are read last. So a service that shows as parked has no task that is missing here. */
+export async function readDocker(engine: Client, wanted: readonly Pick<ServiceRecord, "id">[]) {
+  const ids = wanted.map(({ id }) => id);
+  const listed = ids.length === 0 ? [] : await engine.get<Service[]>("/services", only("id", ids));
+  const services = new Map(listed.map((service) => [service.ID, service]));
+  const tasks = services.size === 0 ? [] : await engine.get<Task[]>("/tasks", only("service", [...services.keys()]));
+  return { services, tasks };
+}
+
+export function containerOf({ Status }: Task): string {
+  return Status.ContainerStatus?.ContainerID ?? "";
+}
+
+function only(key: string, ids: readonly string[]) {
+  return { query: { filters: ids.length > filterIdsMax ? undefined : filtersParam({ [key]: ids }) } };
+}

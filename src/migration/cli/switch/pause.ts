@@ -1,0 +1,105 @@
+// Keeps Docker's nodes paused while Skep has migrated data. Running tasks stay, and no deploy can start a second writer.
+// All nodes are paused, because data can be on shared storage or migrate Skep. Also, Docker would restart a task of a
+// paused node on an active node, with an empty volume.
+
+import { listSome } from "../../../base/index.js";
+import { filtersParam } from "../../../cli/client.js";
+import { CliError } from "../../../cli/errors.js";
+import { mapAtMost } from "../../../cli/parallel.js";
+import { retryDuringOutage } from "../../../cli/progress/wait.js";
+import { type Service, type Task } from "../../../docker/index.js";
+import { type MigrationStatus, parkedSpec } from "../../docker/index.js";
+import { type GroupRecord, readJournal, type ServiceRecord } from "../journal.js";
+import { shown } from "../plan-text.js";
+import { pollUntil } from "../poll.js";
+import type { RunFlags } from "../run-flags.js";
+import { hasExclusiveData } from "../survey/services.js";
+import { overwriteService } from "./docker-writes.js";
+import { callsAtOnce, type Migration } from "./migration.js";
+import { secondWriters } from "./second-writers.js";
+import { isWanted } from "./steps.js";
+
+/** Docker's orchestrator needs a fraction of a second to give up the tasks of a parked service. */
+const giveUpMaxMs = 30_000;
+
+export function pauseNodes(migration: Migration): Promise<void> {
+  return migration.inTurn(async () => {
+    if (!migration.needsActiveNodes)
+      await migration.changeNodes((_, __, current) => (current === "active" ? "pause" : current));
+  });
+}
+
+/**
+ * Runs `work` while Docker's nodes take tasks. They stay active until `pauseNodes` or `settleNodes`.
+ * @throws CliError if a service in Docker would then write Skep's data
+ */
+export function withActiveNodes<T>(migration: Migration, work: () => Promise<T>): Promise<T> {
+  return migration.needingActiveNodes(async () => {
+    await activateNodes(migration);
+    return work();
+  });
+}
+
+/** Leaves the nodes as the journal's groups need them, and says so if they are paused. */
+export async function settleNodes(migration: Migration, flags: RunFlags): Promise<void> {
+  const groups = (await readJournal(migration.skep))?.groups ?? [];
+  // A group that is not back yet waits for Docker to start its tasks.
+  if (groups.some(({ state }) => state === "returning")) return;
+  if (flags["keep-active"] || !needsPause(groups)) return activateNodes(migration);
+  await pauseNodes(migration);
+  migration.world.stdout.write(`${pausedText}\n`);
+}
+
+export function activateNodes(migration: Migration): Promise<void> {
+  const activate = async (): Promise<void> => {
+    if (!migration.swarm.hasChangedNodes) return;
+    await migration.journal.check();
+    const { revived, others } = await findSecondWriters(migration);
+    const texts = others.map(({ name, owner }) => `${name} in Docker would write the data of ${owner} in Skep`);
+    if (texts.length > 0)
+      throw new CliError(shown(`${listSome(texts, 5)}, so Docker may start no task: run docker service rm`));
+    await parkAgain(revived, migration);
+    await migration.restoreNodes();
+  };
+  return migration.inTurn(() => retryDuringOutage(activate, migration.world));
+}
+
+export function needsPause(groups: readonly GroupRecord[]): boolean {
+  return groups.some(({ state, services }) => state !== "docker" && services.some(hasExclusiveData));
+}
+
+export const pausedText =
+  "Docker's nodes are paused, so that no deploy writes the moved data. Docker restarts and updates no task meanwhile. To allow that, pass --keep-active to start or back.";
+
+/** Returns when Docker has given up the tasks, because a waiting task would start on the next active node. */
+export async function parkAgain(revived: readonly ServiceRecord[], { hosts, world }: Migration): Promise<void> {
+  const { engine } = hosts.first;
+  await mapAtMost(revived, callsAtOnce, async ({ id, name, spec }) => {
+    for (const round of [1, 2] as const) await overwriteService(engine, id, parkedSpec(spec, round));
+    world.stderr.write(`WARNING: ${shown(revivedText(name))}.\n`);
+    const query = { filters: filtersParam({ service: [id] }) };
+    const hasGivenUp = async () => !(await engine.get<Task[]>("/tasks", { query })).some(isWanted);
+    if (!(await pollUntil(hasGivenUp, Boolean, { world, timeoutMs: giveUpMaxMs })))
+      throw new CliError(shown(`Docker does not give up the tasks of ${name}`));
+  });
+}
+
+export function revivedText(name: string): string {
+  return `somebody changed ${name} in Docker, and it is parked again. That change is lost. Stop deploying to Docker's swarm`;
+}
+
+async function findSecondWriters({ hosts, skep }: Migration) {
+  const { engine } = hosts.first;
+  const [journal, status, inSkep, services, tasks] = await Promise.all([
+    readJournal(skep),
+    skep.get<MigrationStatus>("/skep/v1/move"),
+    skep.get<Service[]>("/services"),
+    engine.get<Service[]>("/services"),
+    engine.get<Task[]>("/tasks"),
+  ]);
+  const isIdle = ({ Held, Desired, Running, Stopping }: MigrationStatus["Services"][number]) =>
+    (Held || Desired === 0) && Running + Stopping === 0;
+  const idle = new Set(status.Services.filter(isIdle).map(({ ID }) => ID));
+  const writing = new Set(inSkep.flatMap(({ ID, Spec }) => (idle.has(ID) ? [] : (Spec.Name ?? []))));
+  return secondWriters(journal?.groups ?? [], writing, { services, tasks });
+}

@@ -1,0 +1,81 @@
+// Gives a parked service its spec back in Docker, and brings each slot to the node that has its data.
+
+import { filtersParam } from "../../../cli/client.js";
+import { CliError } from "../../../cli/errors.js";
+import { pollMs } from "../../../cli/progress/wait.js";
+import type { Task } from "../../../docker/index.js";
+import type { ServiceRecord } from "../journal.js";
+import { pollUntil } from "../poll.js";
+import { dataNodes, isUnplaced, pinnedSpec, replicasOf, scaledSpec } from "./docker-specs.js";
+import { overwriteService } from "./docker-writes.js";
+import type { Migration } from "./migration.js";
+import { isWanted, type ServiceView } from "./steps.js";
+
+/** Docker's scheduler needs a fraction of a second. All other nodes are paused meanwhile. */
+const placeMaxMs = 30_000;
+
+export function restore(migration: Migration, { record, docker }: ServiceView): Promise<void> {
+  const { engine } = migration.hosts.first;
+  const nodes = dataNodes(record);
+  const [first] = nodes;
+  const isActive = migration.swarm.nodes.some((node) => node.dockerId === first && node.availability === "active");
+  return migration.inTurn(async () => {
+    // The turn before may have failed with a slot that still waits. It would start on the next node that is active.
+    await migration.restoreNodes();
+    if (record.spec.Mode.Global && migration.swarm.nodes.some(({ availability }) => availability === "pause"))
+      return restoreOnPausedNodes(migration, record);
+    if (first === undefined) return overwriteService(engine, record.id, record.spec);
+    if (isActive && nodes.length === replicasOf(record.spec) && nodes.every((node) => node === first))
+      return overwriteService(engine, record.id, pinnedSpec(record.spec, first));
+    const begun = docker && isUnplaced(docker.Spec) ? replicasOf(docker.Spec) : 1;
+    try {
+      for (const [at, node] of nodes.entries()) if (at + 1 >= begun) await placeSlot(migration, record, at + 1, node);
+    } finally {
+      await migration.restoreNodes();
+    }
+    await overwriteService(engine, record.id, record.spec);
+  });
+}
+
+/** A paused node had kept its task of a global service, but would not get a new one. */
+async function restoreOnPausedNodes(migration: Migration, record: ServiceRecord): Promise<void> {
+  const { hosts, world } = migration;
+  await migration.changeNodes((_, original) => (original === "pause" ? "active" : original));
+  try {
+    await overwriteService(hosts.first.engine, record.id, record.spec);
+    const isPlaced = (task: Task) => task.NodeID && task.Status.State !== "new" && task.Status.State !== "pending";
+    const arePlaced = (tasks: readonly Task[]) => tasks.filter(isPlaced).length >= record.running;
+    await pollUntil(() => wantedTasks(migration, record), arePlaced, {
+      world,
+      timeoutMs: placeMaxMs,
+      everyMs: pollMs / 2,
+    });
+  } finally {
+    await migration.restoreNodes();
+  }
+}
+
+async function wantedTasks({ hosts }: Migration, { id }: ServiceRecord): Promise<readonly Task[]> {
+  const query = { filters: filtersParam({ service: [id] }) };
+  return (await hosts.first.engine.get<Task[]>("/tasks", { query })).filter(isWanted);
+}
+
+/** A constraint holds for all slots of a service. So the other nodes are paused, and the service grows by one slot. */
+async function placeSlot(migration: Migration, record: ServiceRecord, slot: number, nodeId: string): Promise<void> {
+  const { hosts, world } = migration;
+  const { engine } = hosts.first;
+  await migration.journal.check();
+  await migration.changeNodes((id, original) => (id === nodeId ? "active" : original === "drain" ? original : "pause"));
+  await overwriteService(engine, record.id, scaledSpec(record.spec, slot));
+  const findTask = async () => (await wantedTasks(migration, record)).find((each) => each.Slot === slot);
+  const task = await pollUntil(findTask, (found) => !!found?.NodeID, {
+    world,
+    timeoutMs: placeMaxMs,
+    everyMs: pollMs / 2,
+  });
+  if (task?.NodeID === nodeId) return;
+  if (task?.NodeID) await overwriteService(engine, record.id, scaledSpec(record.spec, slot - 1));
+  const hostname = migration.swarm.nodes.find(({ dockerId }) => dockerId === nodeId)?.hostname;
+  const why = task?.Status.Err ? `: ${task.Status.Err}` : "";
+  throw new CliError(`Docker did not place ${record.name}.${slot} on ${hostname}, which has its data${why}`);
+}

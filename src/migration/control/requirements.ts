@@ -1,0 +1,20 @@
+// The conditions that the writes of a migration share.
+
+import { listSome, SwarmError } from "../../base/index.js";
+import { nodeName } from "../../model/index.js";
+import { agentCan, type View } from "../../store/index.js";
+
+export function requireMigration({ cluster }: View): void {
+  if (cluster?.moveIn) return;
+  throw new SwarmError("FailedPrecondition", "no move from Docker's swarm mode is under way: run 'skep move start'");
+}
+
+/** A node without an engine has never had a session, and has no containers. */
+export function requireNewAgents(view: View): void {
+  const old = [...view.table("node").all()].filter((node) => node.description?.engine && !agentCan(node, "migrate"));
+  if (old.length === 0) return;
+  throw new SwarmError(
+    "FailedPrecondition",
+    `a move from Docker's swarm mode needs a newer Skep on every node: upgrade ${listSome(old.map(nodeName), 10)} first`,
+  );
+}

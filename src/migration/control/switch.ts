@@ -1,0 +1,83 @@
+// Stages and releases imported services, and switches their ports.
+//
+// `service.imported` is outside the spec, so no deploy changes it. The tasks of a staged service have the desired state
+// READY. With the ports in the state `rules`, a node has the DNAT rule, which comes before Docker's rule, and leaves
+// the socket to Docker.
+
+import { groupBy, SwarmError } from "../../base/index.js";
+import {
+  ImportedPorts,
+  type ImportedService,
+  type Service,
+  type SlotHome,
+  type Task,
+  TaskState,
+} from "../../gen/skep/v1/objects.js";
+import { findService } from "../../manager/control/find.js";
+import { createdAtMs, isOnNode, isTerminal, isWanted, stateOf } from "../../model/index.js";
+import { slotKeyOf, type Transaction } from "../../store/index.js";
+import { requireNewAgents } from "./requirements.js";
+
+/** Further tasks keep their restart delay, so that the switch fits into one entry of the store. */
+const retriedTasksMax = 500;
+
+export interface SwitchRequest {
+  /** Id, name or id prefix. */
+  readonly service: string;
+  readonly isStaged: boolean | undefined;
+  readonly ports: ImportedPorts | undefined;
+  readonly retries: boolean;
+  /** Makes an ordinary service an imported one again, when a finished migration is reopened. */
+  readonly isExclusive?: boolean | undefined;
+}
+
+export function switchServices(tx: Transaction, requests: readonly SwitchRequest[]): void {
+  // The way back stays open, whatever has joined the swarm.
+  if (requests.some(({ isStaged }) => isStaged === false)) requireNewAgents(tx);
+  let budget = retriedTasksMax;
+  for (const request of requests) {
+    const service = findService(tx, request.service);
+    const before = importedOf(service, request);
+    const { isStaged = before.isHeld, ports = before.ports } = request;
+    const tasks = [...tx.table("task").by("service", service.id)];
+    const homes = isStaged && !before.isHeld ? presentHomes(before.homes, tasks) : before.homes;
+    // This write also makes the orchestrator look at all slots.
+    tx.put("service", { ...service, imported: { ...before, isHeld: isStaged, ports, homes } });
+    if (!request.retries && request.isStaged !== false) continue;
+    for (const slot of groupBy(tasks, slotKeyOf).values()) if (budget > 0) budget -= retry(tx, slot);
+  }
+}
+
+function importedOf({ name, imported }: Service, { isExclusive }: SwitchRequest): ImportedService {
+  if (imported) return { ...imported, isExclusive: isExclusive ?? imported.isExclusive };
+  if (isExclusive !== undefined) return { isHeld: false, ports: ImportedPorts.OPEN, isExclusive, homes: [] };
+  throw new SwarmError("FailedPrecondition", `service ${name} was not imported from Docker's swarm`);
+}
+
+function presentHomes(homes: readonly SlotHome[], tasks: readonly Task[]): readonly SlotHome[] {
+  const nodes = new Map(homes.map(({ slot, nodeId }) => [slot, nodeId]));
+  for (const task of tasks)
+    if (nodes.has(task.slot) && isWanted(task) && isOnNode(task)) nodes.set(task.slot, task.nodeId);
+  return [...nodes].map(([slot, nodeId]) => ({ slot, nodeId }));
+}
+
+/** Ends the slot's restart delay. A slot that has failed for good loses its tasks, and so gets a new task. */
+function retry(tx: Transaction, slot: readonly Task[]): number {
+  const wanted = slot.filter(isWanted);
+  if (wanted.length === 0 && hasFailedForGood(slot)) {
+    for (const { id } of slot) tx.delete("task", id);
+    return slot.length;
+  }
+  let written = 0;
+  for (const { restart, ...task } of wanted) {
+    if (task.desiredState !== TaskState.READY || restart?.notBefore === undefined) continue;
+    tx.put("task", { ...task, restart: { ...restart, notBefore: undefined, backoffMs: 0, starts: [] } });
+    written += 1;
+  }
+  return written;
+}
+
+function hasFailedForGood(slot: readonly Task[]): boolean {
+  const state = stateOf(slot.reduce((a, b) => (createdAtMs(b) > createdAtMs(a) ? b : a)));
+  return (state === TaskState.FAILED || state === TaskState.REJECTED) && slot.map(stateOf).every(isTerminal);
+}

@@ -1,0 +1,48 @@
+// Says what a migration from Docker's swarm mode means for a service, and for the swarm.
+
+import { listSome } from "../../base/index.js";
+import type { Explanation } from "../../docker/index.js";
+import { ImportedPorts, type Service } from "../../gen/skep/v1/objects.js";
+import { isStaged, stagedText } from "../../model/index.js";
+import type { View } from "../../store/index.js";
+import { conflictText, dockerConflictsOf } from "../model/index.js";
+
+const listedMax = 10;
+
+const portNotes: Readonly<Partial<Record<ImportedPorts, string>>> = {
+  [ImportedPorts.HELD]: "Its published ports do not lead to Skep's tasks.",
+  [ImportedPorts.RULES]: "Its published ports lead IPv4 clients to Skep's tasks, and Skep holds no socket on them.",
+};
+
+/** Undefined: there is nothing to say. A service that was never imported may have conflicts, too. */
+export function explainMigration(view: View, service: Service): Explanation["Move"] {
+  if (view.cluster?.moveIn === undefined) return undefined;
+  const { imported, endpoint, name } = service;
+  const Notes = [
+    isStaged(service) && `It is ${stagedText}, and no deploy starts it: 'skep move start' releases it.`,
+    imported && endpoint?.ports.length && portNotes[imported.ports],
+  ].filter((note) => typeof note === "string");
+  const Conflicts = conflicts(view, (_, service) => service === name);
+  return Notes.length + Conflicts.length > 0 ? { Notes, Conflicts } : undefined;
+}
+
+/** For `system status`. The asked node reports its own conflicts, which are newer than its row. */
+export function migrationWarnings(view: View, ownNodeId: string | undefined): readonly string[] {
+  if (view.cluster?.moveIn === undefined) return [];
+  const staged = [...view.table("service").all()].filter(isStaged).map(({ name }) => name);
+  return [
+    "Services are moving in from Docker's swarm mode: see 'skep move status', and end the move with 'skep move finish'.",
+    ...(staged.length > 0 ? [`Held services do not run in Skep: ${listSome(staged.sort(), listedMax)}.`] : []),
+    ...conflicts(view, (nodeId) => nodeId !== ownNodeId),
+  ];
+}
+
+function conflicts(view: View, isShown: (nodeId: string, service: string) => boolean): readonly string[] {
+  return [...view.table("node").all()]
+    .flatMap((node) =>
+      dockerConflictsOf(node)
+        .filter(({ service }) => isShown(node.id, service))
+        .map((conflict) => conflictText(node, conflict)),
+    )
+    .slice(0, listedMax);
+}

@@ -1,0 +1,25 @@
+// Services that come from Docker's swarm mode, while both swarms share their engines.
+
+import type { MoveInState } from "../../gen/skep/v1/dispatcher.js";
+import type { DockerConflict, Node, Service } from "../../gen/skep/v1/objects.js";
+import { isStaged, nodeName } from "../../model/index.js";
+
+export function dockerConflictsOf(node: Node): readonly DockerConflict[] {
+  return node.description?.dockerSwarm?.conflicts ?? [];
+}
+
+/** The conflict as a sentence that names its node. */
+export function conflictText(node: Node, { message }: DockerConflict): string {
+  return `On ${nodeName(node)}, ${message}`;
+}
+
+/** What the nodes must know to keep the two swarms from writing the same data. */
+export function stateForNodes(services: Iterable<Service>): MoveInState {
+  const releasedServices: string[] = [];
+  const sharedServices: string[] = [];
+  for (const service of services) {
+    if (service.imported?.isExclusive === false) sharedServices.push(service.name);
+    else if (service.imported && !isStaged(service)) releasedServices.push(service.name);
+  }
+  return { releasedServices, sharedServices };
+}

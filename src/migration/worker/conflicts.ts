@@ -1,0 +1,54 @@
+// Finds the containers of Docker's swarm that would write the data of a service that Skep runs. Pure.
+//
+// A bind folder counts only within one service, because unrelated services mount folders such as /etc/localtime.
+
+import type { ContainerSummary } from "../../engine/index.js";
+import type { MoveInState } from "../../gen/skep/v1/dispatcher.js";
+import { clusterLabel, hasTaskName } from "../../worker/container/names.js";
+import { type Writer, writerOfContainer } from "../../worker/write-conflicts.js";
+
+/** A container of Docker's swarm that should not be there. */
+export interface Intruder {
+  readonly container: ContainerSummary;
+  /** The service in Skep. */
+  readonly service: string;
+  /** The volume or folder that a running task of Skep writes, too. */
+  readonly data: string | undefined;
+}
+
+export function isDockerTask(container: Pick<ContainerSummary, "name" | "labels">): boolean {
+  return hasTaskName(container) && !(clusterLabel in container.labels);
+}
+
+export function isWriting({ state }: ContainerSummary): boolean {
+  return state === "running" || state === "paused" || state === "restarting";
+}
+
+/**
+ * The data that both would write. A folder counts only within one service, because unrelated services mount folders
+ * such as /etc/localtime without `readonly`.
+ */
+export function sharedData(migration: MoveInState, skep: Writer, docker: Writer): string | undefined {
+  if (migration.sharedServices.includes(skep.serviceName)) return undefined;
+  const isSameService = skep.serviceName === docker.serviceName;
+  return skep.data.find((id) => docker.data.includes(id) && (isSameService || !id.startsWith("/")));
+}
+
+/** `own`: this node's containers. */
+export function intrudersAmong(
+  migration: MoveInState,
+  own: readonly ContainerSummary[],
+  all: readonly ContainerSummary[],
+): readonly Intruder[] {
+  const writers = own.filter(isWriting).map(writerOfContainer);
+  const live = all.filter((each) => isDockerTask(each) && (isWriting(each) || each.state === "created"));
+  return live.flatMap((container): Intruder[] => {
+    const docker = writerOfContainer(container);
+    for (const skep of writers) {
+      const data = sharedData(migration, skep, docker);
+      if (data !== undefined) return [{ container, service: skep.serviceName, data }];
+    }
+    const service = docker.serviceName;
+    return migration.releasedServices.includes(service) ? [{ container, service, data: undefined }] : [];
+  });
+}

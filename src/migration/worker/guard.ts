@@ -1,0 +1,233 @@
+// Keeps Docker's swarm and Skep from writing the same data while they share an engine. The first writer stays. A task
+// of Skep waits for a container of Docker, and a container of Docker that comes second is removed. Docker starts its
+// containers without asking, so such a container may run for a moment. The guard reports that.
+
+import { type Counter, childController, messageOf, Wake, type World } from "../../base/index.js";
+import type { ContainerEvent, ContainerSummary, Engine } from "../../engine/index.js";
+import type { MoveInState } from "../../gen/skep/v1/dispatcher.js";
+import type { DockerConflict } from "../../gen/skep/v1/objects.js";
+import { dataName, deepEqual } from "../../model/index.js";
+import { taskFromLabels, taskLabel } from "../../worker/container/names.js";
+import { ContainerWatch } from "../../worker/container-watch.js";
+import { type Writer, writerOfContainer } from "../../worker/write-conflicts.js";
+import { type OutsideWriters, type StartBlocker } from "../../worker/write-gate.js";
+import { type Intruder, intrudersAmong, isDockerTask, isWriting, sharedData } from "./conflicts.js";
+
+/** A removal that did no harm is reported for this long. Docker's next try renews the report. */
+const reportMs = 10 * 60_000;
+/** Bounds the node's description. */
+const conflictsMax = 20;
+/** The removed containers that are remembered, in case their start is reported late. */
+const removedMax = 1_000;
+
+const taskContainers = { [taskLabel]: "" };
+const remedy = "Stop deploying to the old swarm, and stop that service there.";
+
+export interface GuardModules extends World {
+  readonly engine: Engine;
+  readonly isOwn: (container: ContainerSummary) => boolean;
+  readonly isEngineUnresponsive: () => boolean;
+  /** The conflicts have changed. */
+  readonly changed: () => void;
+}
+
+interface Removal extends Omit<Intruder, "container"> {
+  readonly name: string;
+  hasRun: boolean;
+}
+
+export class DockerSwarmGuard implements OutsideWriters {
+  readonly #modules: GuardModules;
+  readonly #watch: ContainerWatch;
+  readonly #migrationChanged = new Wake();
+  #removedCounter: Counter | undefined;
+  #overlapCounter: Counter | undefined;
+  #migration: MoveInState | undefined;
+  #signal: AbortSignal | undefined;
+  /** Docker's running containers, from the last list before a start. */
+  #dockerWriters: readonly Writer[] = [];
+  /** By the container's id. */
+  readonly #removals = new Map<string, Removal>();
+  readonly #removing = new Set<string>();
+  /** By service: when a container was last removed. */
+  readonly #removedAtMs = new Map<string, number>();
+  /** By service: the sentence about a container that ran. It stays while the service is released. */
+  readonly #overlaps = new Map<string, string>();
+  /** Services whose containers Docker ran first. */
+  #stillRunning: readonly string[] = [];
+  #conflicts: readonly DockerConflict[] = [];
+
+  constructor(modules: GuardModules) {
+    this.#modules = modules;
+    this.#watch = new ContainerWatch(taskContainers, {
+      ...modules,
+      onEvent: (event) => this.#onEvent(event),
+      onList: (containers) => this.#onList(containers),
+      onUnresponsive: () => {},
+      isUnresponsive: modules.isEngineUnresponsive,
+    });
+  }
+
+  /** Undefined: no migration is under way. */
+  get migration(): MoveInState | undefined {
+    return this.#migration;
+  }
+
+  get conflicts(): readonly DockerConflict[] {
+    return this.#conflicts;
+  }
+
+  /** Returns whether the state differs from the last state. */
+  setMigration(migration: MoveInState | undefined): boolean {
+    if (deepEqual(migration, this.#migration)) return false;
+    const wasReleased = this.#migration?.releasedServices ?? [];
+    const ended = migration ? wasReleased.filter((name) => !migration.releasedServices.includes(name)) : undefined;
+    for (const reports of [this.#overlaps, this.#removedAtMs])
+      for (const service of ended ?? [...reports.keys()]) reports.delete(service);
+    this.#stillRunning = [];
+    this.#migration = migration;
+    this.#migrationChanged.notify();
+    this.#watch.refresh();
+    this.#publish();
+    return true;
+  }
+
+  /** Watches the engine whenever a migration is under way. */
+  async run(signal: AbortSignal): Promise<void> {
+    this.#signal = signal;
+    for (;;) {
+      while (!this.#migration) await this.#migrationChanged.wait(signal);
+      this.#makeCounters();
+      const own = childController(signal);
+      const untilEnded = async (): Promise<void> => {
+        while (this.#migration) await this.#migrationChanged.wait(own.signal);
+      };
+      await Promise.race([this.#watch.run(own.signal), untilEnded()]).finally(() =>
+        own.abort(new Error("the migration has ended")),
+      );
+    }
+  }
+
+  /** An older list may lack a container that Docker has just started. */
+  list(signal: AbortSignal): Promise<void> | undefined {
+    return this.#migration && this.#listWriters(signal);
+  }
+
+  async #listWriters(signal: AbortSignal): Promise<void> {
+    const containers = await this.#modules.engine.list(taskContainers, signal);
+    this.#dockerWriters = containers.filter((each) => isDockerTask(each) && isWriting(each)).map(writerOfContainer);
+  }
+
+  blockerFor(own: Writer): StartBlocker | undefined {
+    for (const docker of this.#dockerWriters) {
+      const data = this.#migration && sharedData(this.#migration, own, docker);
+      if (data === undefined) continue;
+      return {
+        message: `waiting for ${docker.name} to stop, because it still writes to ${data}`,
+        err: `container ${docker.name} of Docker's swarm still writes to ${data}: stop its service in Docker`,
+      };
+    }
+    return undefined;
+  }
+
+  #makeCounters(): void {
+    const { metrics } = this.#modules;
+    const removedHelp = "Containers of Docker's swarm that this node removed, because Skep runs their service.";
+    const overlapHelp = "Containers of Docker's swarm that ran before this node removed them.";
+    this.#removedCounter = metrics.counter("skep_move_docker_containers_removed_total", removedHelp);
+    this.#overlapCounter = metrics.counter("skep_move_docker_containers_started_total", overlapHelp);
+    this.#removedCounter.add(0);
+    this.#overlapCounter.add(0);
+  }
+
+  /** Docker starts a container milliseconds after it has created it, so a known name does not wait for a list. */
+  #onEvent({ action, containerId, labels }: ContainerEvent): void {
+    const name = labels["name"] ?? "";
+    const service = taskFromLabels(labels).serviceName;
+    if (action === "create" && isDockerTask({ name, labels }) && this.#migration?.releasedServices.includes(service))
+      void this.#remove(containerId, { name, service, data: undefined, hasRun: false });
+    const removal = this.#removals.get(containerId);
+    if (action === "start" && removal) this.#noteRun(removal);
+    if (action === "create" || action === "start" || action === "die") this.#watch.refresh();
+  }
+
+  #onList(containers: readonly ContainerSummary[]): void {
+    const own = containers.filter(this.#modules.isOwn);
+    const stillRunning = new Set<string>();
+    for (const { container, service, data } of this.#migration
+      ? intrudersAmong(this.#migration, own, containers)
+      : []) {
+      const { id, name } = container;
+      const hasRun = isWriting(container);
+      if (hasRun && data === undefined && !this.#removals.has(id)) stillRunning.add(service);
+      else void this.#remove(id, { name, service, data, hasRun });
+    }
+    this.#stillRunning = [...stillRunning];
+    this.#publish();
+  }
+
+  /** Kills the container, because a database that shuts down in order writes to its files. Never rejects. */
+  async #remove(id: string, found: Removal): Promise<void> {
+    const { engine, log } = this.#modules;
+    const signal = this.#signal;
+    if (signal === undefined || this.#removing.has(id)) return;
+    this.#removing.add(id);
+    const removed = engine.remove(id, signal);
+    this.#noteRemoval(id, found);
+    try {
+      await removed;
+    } catch (error) {
+      const fields = { container: found.name, error: messageOf(error) };
+      // @log A volume may have two writers now. Remove the service in Docker.
+      if (!signal.aborted) log.error("cannot remove a container of Docker's swarm", fields);
+    } finally {
+      this.#removing.delete(id);
+    }
+  }
+
+  #noteRemoval(id: string, found: Removal): void {
+    const { log, clock } = this.#modules;
+    const removal = this.#removals.get(id) ?? { ...found, hasRun: false };
+    if (!this.#removals.has(id)) {
+      this.#removals.set(id, removal);
+      const [oldest = ""] = this.#removals.keys();
+      if (this.#removals.size > removedMax) this.#removals.delete(oldest);
+      this.#removedCounter?.add();
+      // @log Somebody revived a migrated service in the old swarm. `skep move start` parks it again. Remove a service that
+      // was newly created there.
+      log.warn("removing a container of Docker's swarm", { container: found.name, service: found.service });
+    }
+    this.#removedAtMs.set(found.service, clock.monotonic());
+    if (found.hasRun) this.#noteRun(removal);
+    this.#publish();
+  }
+
+  #noteRun(removal: Removal): void {
+    if (removal.hasRun) return;
+    removal.hasRun = true;
+    const { name, service, data } = removal;
+    this.#overlapCounter?.add();
+    // @log Somebody revived a migrated service in the old swarm, and its container had started. Check the service's data.
+    this.#modules.log.error("a container of Docker's swarm ran beside Skep's service", { container: name, service });
+    const written = data === undefined ? "the service's data" : dataName(data);
+    const text = `Docker's container ${name} ran beside ${service} until Skep killed it. Both may have written to ${written}: check it. ${remedy}`;
+    if (!this.#overlaps.has(service)) this.#overlaps.set(service, text);
+    this.#publish();
+  }
+
+  /** The worst conflict of each service. */
+  #publish(): void {
+    const messages = new Map(this.#overlaps);
+    const add = (service: string, text: string): unknown => messages.has(service) || messages.set(service, text);
+    for (const service of this.#stillRunning)
+      add(service, `Docker's swarm still runs ${service}, which must run in only one swarm. ${remedy}`);
+    for (const [service, atMs] of this.#removedAtMs) {
+      if (this.#modules.clock.monotonic() - atMs > reportMs) this.#removedAtMs.delete(service);
+      else add(service, `Docker's swarm tried to start a task beside ${service}, and Skep removed it. ${remedy}`);
+    }
+    const conflicts = [...messages].slice(0, conflictsMax).map(([service, message]) => ({ service, message }));
+    if (deepEqual(conflicts, this.#conflicts)) return;
+    this.#conflicts = conflicts;
+    this.#modules.changed();
+  }
+}
