@@ -29,11 +29,24 @@ sub open_socket {
 # The kernel passes on only datagrams that start with "skep", and SYN packets to the TCP port.
 sub filtered {
   my ($socket, $tcp) = @_;
+  # The opcodes of classic BPF. A "payload" load counts from the end of the IP header.
+  my ($find_payload, $load_ip_byte, $return) = (0xb1, 0x30, 0x06);
+  my ($load_payload_byte, $load_payload_short, $load_payload_word) = (0x50, 0x48, 0x40);
+  my ($if_equal, $if_any_bit) = (0x15, 0x45);
+  # Each row: the opcode, the rows to skip if true, the rows to skip if false, the operand.
   my $code = pack("(SCCL)*",
-    0xb1, 0, 0, 0,    0x30, 0, 0, 9,
-    0x15, 0, 2, 17,   0x40, 0, 0, 8,   0x15, 5, 6, unpack("N", "skep"),
-    0x15, 0, 5, 6,    0x48, 0, 0, 2,   0x15, 0, 3, $tcp,   0x50, 0, 0, 13,   0x45, 0, 1, 2,
-    0x06, 0, 0, 200,  0x06, 0, 0, 0);
+    $find_payload,       0, 0, 0,
+    $load_ip_byte,       0, 0, 9,                     # the protocol
+    $if_equal,           0, 2, 17,                    # UDP, or go to "TCP"
+    $load_payload_word,  0, 0, 8,                     # the first bytes of the data
+    $if_equal,           5, 6, unpack("N", "skep"),   # accept, or drop
+    $if_equal,           0, 5, 6,                     # TCP, or drop
+    $load_payload_short, 0, 0, 2,                     # the destination port
+    $if_equal,           0, 3, $tcp,                  # our port, or drop
+    $load_payload_byte,  0, 0, 13,                    # the flags
+    $if_any_bit,         0, 1, 2,                     # SYN, or drop
+    $return,             0, 0, 200,                   # accept 200 bytes
+    $return,             0, 0, 0);                    # drop
   my ($attach_filter, $force_buffer) = (26, 33);
   setsockopt($socket, SOL_SOCKET, $attach_filter, pack('S x![P] P', length($code) / 8, $code)) or die "no filter: $!\n";
   setsockopt($socket, SOL_SOCKET, $force_buffer, 4 << 20);
