@@ -92,3 +92,9 @@ export function inBinaryUnit(bytes: number): readonly [value: number, unit: stri
   const power = binaryUnits.findLastIndex((_, at) => at === 0 || Math.abs(bytes) >= 1024 ** at);
   return [bytes / 1024 ** power, binaryUnits[power] ?? ""];
 }
+
+/** A size in Skep's own texts: `1.5 KiB`. `round` gets the number in its unit. */
+export function formatBytes(bytes: number, round: (value: number) => number): string {
+  const [value, unit] = inBinaryUnit(bytes);
+  return `${round(value)} ${unit}`;
+}

@@ -1,6 +1,6 @@
 // Why one node refuses a task: the first filter it fails, with the figures the node has and the task needs.
 
-import { inBinaryUnit, plural } from "../../base/index.js";
+import { formatBytes, plural } from "../../base/index.js";
 import { type Node, NodeState } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability } from "../../gen/skep/v1/specs.js";
 import {
@@ -144,6 +144,5 @@ function cpus(nanoCpus: number): string {
 }
 
 function bytes(amount: number): string {
-  const [value, unit] = inBinaryUnit(amount);
-  return `${Math.round(value * 100) / 100} ${unit}`;
+  return formatBytes(amount, (value) => Math.round(value * 100) / 100);
 }

@@ -1,5 +1,5 @@
 // The rules for a host by itself: its engine, programs, kernel, clock and disks.
-import { compareVersions, humanDuration, inBinaryUnit } from "../../../base/index.js";
+import { compareVersions, formatBytes, humanDuration } from "../../../base/index.js";
 import { type Context, type Host, hasFailed, skepOf } from "../facts.js";
 import { failure, ok, orOk, type Verdict, warning } from "../finding.js";
 
@@ -119,10 +119,8 @@ const free = { failureBytes: 256 * mib, warningBytes: 2048 * mib, inodes: 1_000 
 export function disk({ disks }: Host): readonly Verdict[] {
   if (disks.length === 0) return [warning("not-checked", "df did not report the free space", "Run 'df' on the host")];
   const distinct = disks.filter(({ mount }, at) => disks.findIndex((each) => each.mount === mount) === at);
-  const room = ({ path, freeBytes }: Host["disks"][number]): string => {
-    const [value, unit] = inBinaryUnit(freeBytes);
-    return `${Math.floor(value)} ${unit} free for ${path}`;
-  };
+  const room = ({ path, freeBytes }: Host["disks"][number]): string =>
+    `${formatBytes(freeBytes, Math.floor)} free for ${path}`;
   const problems = distinct.flatMap((each) => {
     const remedy = `Free some space on ${each.mount}. 'docker system df' shows what the engine uses`;
     if ((each.freeInodes ?? free.inodes) < free.inodes)

@@ -1,13 +1,12 @@
 // Numbers, times and states as the pages show them.
 
-import { inBinaryUnit, plural } from "../../../base/index.js";
+import { formatBytes, plural } from "../../../base/index.js";
 import type { NodeOverview, ServiceOverview } from "../../../docker/index.js";
 import type { Health } from "../../board/board.js";
 import { capitalize, humanDuration } from "../../words.js";
 
 export function bytes(size: number): string {
-  const [value, unit] = inBinaryUnit(size);
-  return `${Number(value.toFixed(value < 100 ? 1 : 0))} ${unit}`;
+  return formatBytes(size, (value) => Number(value.toFixed(value < 100 ? 1 : 0)));
 }
 
 export function rate(bytesPerSecond: number): string {
