@@ -24,3 +24,6 @@ export async function mapAtMost<T, R>(
   if (failures.length > 0) throw failures[0];
   return results;
 }
+
+/** By default, sshd refuses logins when ten others are under way. */
+export const hostsAtOnce = 8;

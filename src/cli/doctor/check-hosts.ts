@@ -1,11 +1,11 @@
 // Gathers the facts of some hosts, probes the ways between them, and applies the rules.
 import type { Client } from "../client.js";
 import { CliError } from "../errors.js";
+import { hostsAtOnce, mapAtMost } from "../parallel.js";
 import type { World } from "../world.js";
 import { type HostFacts, skepOf } from "./facts.js";
 import { type Finding, failure, warning } from "./finding.js";
 import { gather, skepFacts, type Target } from "./gather.js";
-import { inTurns } from "./in-turns.js";
 import { probe } from "./probe.js";
 import { judge } from "./rules/judge.js";
 import { daemon, nodeFindings } from "./rules/swarm.js";
@@ -30,23 +30,27 @@ export async function checkHosts(
 ): Promise<readonly Finding[]> {
   if (targets.length > hostsMax) throw new CliError(`at most ${hostsMax} hosts can be checked together: name fewer`);
   const unreachable: Finding[] = [];
-  const answers = await inTurns(targets, async (target): Promise<{ target: Target; facts: HostFacts }[]> => {
-    try {
-      const facts = await gather(target, options.dataDir ?? "/var/lib/skep", world);
-      const found = skepOf(facts)?.status.Node.NodeID;
-      if (target.nodeId === undefined || found === undefined || found === target.nodeId) return [{ target, facts }];
-      throw new CliError(`${target.machine.name} is another node, ${found}`);
-    } catch (error) {
-      if (!(error instanceof CliError)) throw error;
-      const verdict = failure(
-        "no-shell",
-        error.message,
-        "Check that ssh logs in there. With --all, --ssh NODE=URL names another login",
-      );
-      unreachable.push({ Host: target.name ?? target.machine.name, Check: "access", ...verdict });
-      return [];
-    }
-  });
+  const answers = await mapAtMost(
+    targets,
+    hostsAtOnce,
+    async (target): Promise<{ target: Target; facts: HostFacts }[]> => {
+      try {
+        const facts = await gather(target, options.dataDir ?? "/var/lib/skep", world);
+        const found = skepOf(facts)?.status.Node.NodeID;
+        if (target.nodeId === undefined || found === undefined || found === target.nodeId) return [{ target, facts }];
+        throw new CliError(`${target.machine.name} is another node, ${found}`);
+      } catch (error) {
+        if (!(error instanceof CliError)) throw error;
+        const verdict = failure(
+          "no-shell",
+          error.message,
+          "Check that ssh logs in there. With --all, --ssh NODE=URL names another login",
+        );
+        unreachable.push({ Host: target.name ?? target.machine.name, Check: "access", ...verdict });
+        return [];
+      }
+    },
+  );
   // Two targets may name the same host, which would then probe itself.
   const reached = answers
     .flat()

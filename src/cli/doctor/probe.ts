@@ -3,9 +3,9 @@ import { randomBytes } from "node:crypto";
 import { parseIpv4, splitHostPort } from "../../base/index.js";
 import { CliError } from "../errors.js";
 import type { Machine } from "../machines/machine.js";
+import { hostsAtOnce, mapAtMost } from "../parallel.js";
 import { mtuOf } from "./addresses.js";
 import { type Host, type Path, type Probes, skepOf } from "./facts.js";
-import { inTurns } from "./in-turns.js";
 import { probeProgram } from "./probe-program.js";
 
 /** The smallest size tells an open port from a closed one. The others are usual MTUs. */
@@ -38,13 +38,13 @@ export async function probe(machines: ReadonlyMap<Host, Machine>, udpPort: numbe
   const able = (): readonly Host[] => all.filter((host) => !skipped.has(host));
   const seconds = listenSeconds.base + listenSeconds.forEachHost * all.length;
   const hasPairs = able().length > 1;
-  if (hasPairs) await inTurns(able(), (host) => run(host, "listen", seconds, udpPort, host.tcpPort));
+  if (hasPairs) await mapAtMost(able(), hostsAtOnce, (host) => run(host, "listen", seconds, udpPort, host.tcpPort));
   const listeners = able();
   const sent = new Map<Host, string>();
   const seen = new Map<Host, string>();
   const size = Math.min(sizeMax, ...all.map(mtuOf).filter((mtu) => mtu > 0));
   const ownSizes = [...sizes.filter((each) => each < size), size === sizeMax ? 1500 : size].join(",");
-  await inTurns(listeners, async (host) => {
+  await mapAtMost(listeners, hostsAtOnce, async (host) => {
     const peers = listeners.filter((peer) => peer !== host);
     const targets = [
       ...peers.map(({ dataPathAddress }) => `udp:${dataPathAddress}:${udpPort}`),
@@ -57,7 +57,8 @@ export async function probe(machines: ReadonlyMap<Host, Machine>, udpPort: numbe
       await run(host, "send", all.indexOf(host), host.address, host.dataPathAddress, ownSizes, ...targets),
     );
   });
-  if (hasPairs) await inTurns(listeners, async (host) => void seen.set(host, await run(host, "collect")));
+  if (hasPairs)
+    await mapAtMost(listeners, hostsAtOnce, async (host) => void seen.set(host, await run(host, "collect")));
 
   const dialsOf = new Map(able().map((host) => [host, readDials(sent.get(host) ?? "")]));
   const paths = able().flatMap((to) => {

@@ -1,6 +1,7 @@
 // Works on several hosts at a time, and reports the failures of all hosts together.
-import { inTurns } from "../doctor/in-turns.js";
+
 import { CliError } from "../errors.js";
+import { hostsAtOnce, mapAtMost } from "../parallel.js";
 
 /** The results have the order of `items`. `outcome` is the last line of the error. */
 export async function onEachHost<T, R>(
@@ -8,7 +9,7 @@ export async function onEachHost<T, R>(
   work: (item: T) => Promise<R>,
   outcome = "Nothing was changed.",
 ): Promise<readonly R[]> {
-  const results = await inTurns(items, (item) =>
+  const results = await mapAtMost(items, hostsAtOnce, (item) =>
     work(item).then(
       (value) => ({ value }),
       (error: unknown) => (error instanceof CliError ? error : Promise.reject(error)),
