@@ -14,7 +14,7 @@
  *     shutdown.
  * R6  Raft gets only messages that come from the named member, are meant for this one, and are possible in Raft
  *     (raft/messages.ts).
- * R7  while a peer is slow, only a bounded amount is held for it. Links drop messages and report the loss. Snapshots
+ * R7  while a peer is slow, only a bounded amount is kept for it. Links drop messages and report the loss. Snapshots
  *     wait for the other side.
  * R8  a client of the API is verified by another authority than a node, and no connection is served as both.
  *

@@ -40,10 +40,10 @@ export interface AgentModules extends Omit<World, "metrics"> {
    */
   readonly connect: (signal: AbortSignal, timeoutFactor: number) => Promise<Connection>;
   /** The tasks that this node has, and its description, for a new session. */
-  readonly held: () => readonly HeldAssignment[];
+  readonly known: () => readonly HeldAssignment[];
   readonly describe: () => NodeDescription | undefined;
   readonly engineHealth: () => EngineHealth;
-  readonly networks: Pick<Networks, "held" | "apply">;
+  readonly networks: Pick<Networks, "known" | "apply">;
   readonly attachments: Pick<Attachments, "report" | "refused">;
   readonly assigned: (assignments: Assignments) => void;
   readonly stateChanged: (state: SessionState) => void;
@@ -222,10 +222,10 @@ export class Agent {
     return {
       format: agentFormat,
       description: this.#modules.describe(),
-      tasks: this.#modules.held(),
+      tasks: this.#modules.known(),
       advertiseAddr: this.#options.advertiseAddr,
       engine: this.#modules.engineHealth(),
-      networks: this.#modules.networks.held,
+      networks: this.#modules.networks.known,
     };
   }
 

@@ -126,12 +126,12 @@ export class Tasks {
   }
 
   /** The tasks that this node has, for a new session. */
-  get held(): readonly HeldAssignment[] {
-    const held: HeldAssignment[] = [];
+  get known(): readonly HeldAssignment[] {
+    const known: HeldAssignment[] = [];
     for (const run of this.#runs.values()) {
-      if (!run.isRemoved) held.push({ id: run.id, version: run.heldVersion });
+      if (!run.isRemoved) known.push({ id: run.id, version: run.heldVersion });
     }
-    return held;
+    return known;
   }
 
   /** The tasks whose usage is sampled. New tasks are left out while starts wait for the engine. */

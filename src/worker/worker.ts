@@ -173,7 +173,7 @@ export class Worker {
         if (this.#runSignal) void new ExecRun(execId, modules).run(attach, this.#runSignal);
       },
       reporter: this.#reporter,
-      held: () => this.#tasks.held,
+      known: () => this.#tasks.known,
       describe: () => this.#describe(),
       engineHealth: () => this.#engineWatch.health,
       networks: this.#networks,

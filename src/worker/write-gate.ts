@@ -1,4 +1,4 @@
-// Holds a task back while another container writes its data (W7). It knows the node's own tasks directly, and all other
+// Makes a task wait while another container writes its data (W7). It knows the node's own tasks directly, and all other
 // containers from the last list.
 
 import type { TaskAssignment } from "../gen/skep/v1/dispatcher.js";

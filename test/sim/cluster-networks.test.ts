@@ -181,7 +181,7 @@ describe("a bug in overlay networks is found", () => {
   });
 
   test("a leader that does not wait for the balancers", async () => {
-    vi.spyOn(Detach.prototype, "holds").mockReturnValue(false);
+    vi.spyOn(Detach.prototype, "delaysStop").mockReturnValue(false);
     const cluster = await networked();
     for (const { kernel } of cluster.hosts) kernel.slowDown(400);
     await expect(cluster.do(cluster.user.scale("web", 1)).then(() => cluster.advance(1_000))).rejects.toThrow(

@@ -5,7 +5,7 @@
  * What must stay true:
  * DP1 a node becomes DOWN only if it said that it leaves, or if it or its engine was silent for its grace period. This
  *     leader's clock measures that period. A broken stream, a new leader or a stall of this process is no reason.
- * DP2 an agent is sent the difference between what it holds and the store, worked out when the stream can take it. So a
+ * DP2 an agent is sent the difference between what it knows and the store, worked out when the stream can take it. So a
  *     reconnect, a new leader and a lost memory work the same way, and a slow agent queues nothing here.
  * DP3 a status is stored only if it belongs to the node's own task and does not go back. It is acknowledged once it is
  *     committed.

@@ -83,7 +83,7 @@ export class Session implements Sender {
       context.view,
       (task) =>
         taskAddresses(context.view, task).every(({ networkId, ip }) => this.#networks.knows(networkId, ip, task.id)),
-      (task) => context.detach.holds(task),
+      (task) => context.detach.delaysStop(task),
     );
   }
 

@@ -151,7 +151,7 @@ export class Sessions {
     try {
       await this.#welcome(session, peer, open);
       void this.#read(session, messages);
-      log.info("session opened", { node: peer.nodeId, address: peer.address, held: open.tasks.length });
+      log.info("session opened", { node: peer.nodeId, address: peer.address, known: open.tasks.length });
       yield* session.messages(signal);
       log.info("session closed", { node: peer.nodeId });
     } catch (error) {

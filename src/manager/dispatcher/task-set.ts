@@ -1,4 +1,4 @@
-// Compares the tasks that one agent holds with those it should hold, and makes the difference part by part.
+// Compares the tasks that one agent knows with those it should know, and makes the difference part by part.
 // Synchronous; it does not touch the stream.
 
 import { type Assignments, type HeldAssignment, TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
@@ -42,7 +42,7 @@ export class TaskSet {
 
   constructor(
     nodeId: string,
-    held: readonly HeldAssignment[],
+    known: readonly HeldAssignment[],
     view: View,
     isReady: (task: Task) => boolean = () => true,
     isStopDelayed: (task: Task) => boolean = () => false,
@@ -50,7 +50,7 @@ export class TaskSet {
     this.#nodeId = nodeId;
     this.#isReady = isReady;
     this.#isStopDelayed = isStopDelayed;
-    this.#agentVersions = new Map(held.map(({ id, version }) => [id, version]));
+    this.#agentVersions = new Map(known.map(({ id, version }) => [id, version]));
     this.touchAll(view);
     this.#initialSetLeft = this.#touched.size;
   }
@@ -120,13 +120,13 @@ export class TaskSet {
 
   #diffTask(view: View, taskId: string): TaskDiff {
     const task = view.table("task").get(taskId);
-    const heldVersion = this.#agentVersions.get(taskId);
+    const knownVersion = this.#agentVersions.get(taskId);
     if (task === undefined || !isAssigned(task, this.#nodeId)) {
-      return heldVersion === undefined ? { kind: "same" } : { kind: "remove" };
+      return knownVersion === undefined ? { kind: "same" } : { kind: "remove" };
     }
-    if (heldVersion === assignmentVersion(task)) return { kind: "same" };
-    if (heldVersion !== undefined && this.#isStopDelayed(task)) return { kind: "same" };
-    if (heldVersion === undefined && isWanted(task) && !this.#isReady(task)) return { kind: "keep" };
+    if (knownVersion === assignmentVersion(task)) return { kind: "same" };
+    if (knownVersion !== undefined && this.#isStopDelayed(task)) return { kind: "same" };
+    if (knownVersion === undefined && isWanted(task) && !this.#isReady(task)) return { kind: "keep" };
     return { kind: "update", assignment: taskAssignment(view, task) };
   }
 }

@@ -13,7 +13,7 @@ import { itemBytes, type LogItem, toBatches } from "./batches.js";
  */
 const windowMs = 50;
 /** The maximum number of bytes of lines that wait for their order. */
-const heldBytesMax = 1024 * 1024;
+const bufferedBytesMax = 1024 * 1024;
 /**
  * The maximum number of containers read at once, for all subscriptions. Other work needs connections to the engine,
  * too.
@@ -52,7 +52,7 @@ export class LogReader {
     this.#subscription = subscription;
     this.#modules = modules;
     this.#stream = new MergedStream<LogItem>(
-      { windowMs, expectMs: 0, bytesMax: heldBytesMax, bytesOf: itemBytes },
+      { windowMs, expectMs: 0, bytesMax: bufferedBytesMax, bytesOf: itemBytes },
       modules.clock,
     );
   }

@@ -97,7 +97,7 @@ export class Networks {
   }
 
   /** The networks that this node has, for a new session. */
-  get held(): readonly HeldNetwork[] {
+  get known(): readonly HeldNetwork[] {
     return this.#set.digests;
   }
 

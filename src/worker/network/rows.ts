@@ -25,7 +25,7 @@ export interface KnownNetwork {
   services(): Iterable<NetworkService>;
 }
 
-interface HeldRow {
+interface KnownRow {
   /** The row as the leader sent it. */
   readonly sent: NetworkRow;
   /** The row as this node uses it. */
@@ -40,7 +40,7 @@ export class NetworkRows {
   #digest = 0;
   /** False once the digest differed from the manager's: then all rows are needed again. */
   #matchesManager = true;
-  readonly #rows = new Map<string, HeldRow>();
+  readonly #rows = new Map<string, KnownRow>();
   readonly #services = new Map<string, NetworkService>();
   /** The number of each task's addresses in this network. */
   readonly #addresses = new Map<string, number>();
@@ -102,10 +102,10 @@ export class NetworkRows {
 
   /** The task with this address entered or left the idle tasks. True if that changed its endpoint. */
   reconsider(ip: string): boolean {
-    const held = this.#rows.get(ip);
-    if (!held) return false;
-    const after = { ...held, row: this.#used(held.sent) };
-    if (endpointOf(after)?.state === endpointOf(held)?.state) return false;
+    const known = this.#rows.get(ip);
+    if (!known) return false;
+    const after = { ...known, row: this.#used(known.sent) };
+    if (endpointOf(after)?.state === endpointOf(known)?.state) return false;
     this.#replace(ip, after);
     return true;
   }
@@ -128,7 +128,7 @@ export class NetworkRows {
     return [...this.#rows.keys()];
   }
 
-  #replace(key: string, after: HeldRow | undefined): void {
+  #replace(key: string, after: KnownRow | undefined): void {
     const before = this.#rows.get(key);
     this.#version += 1;
     this.#digest = networkDigest(this.#digest, after?.hash ?? 0, before?.hash);
@@ -149,6 +149,6 @@ export class NetworkRows {
   }
 }
 
-function endpointOf(held: HeldRow | undefined): NetworkEndpoint | undefined {
-  return held?.row.row?.$case === "endpoint" ? held.row.row.value : undefined;
+function endpointOf(known: KnownRow | undefined): NetworkEndpoint | undefined {
+  return known?.row.row?.$case === "endpoint" ? known.row.row.value : undefined;
 }

@@ -9,7 +9,7 @@ import { aCluster, aService, aTask, memoryStore, putService, type TaskOptions } 
 
 async function partsFor(
   tasks: readonly TaskOptions[],
-  held: readonly HeldAssignment[],
+  known: readonly HeldAssignment[],
   sizes = [10],
 ): Promise<readonly Assignments[]> {
   const { store, writer } = memoryStore();
@@ -26,7 +26,7 @@ async function partsFor(
     );
     for (const task of tasks) tx.put("task", aTask({ serviceId: "s", nodeId: "n", state: "ASSIGNED", ...task }));
   });
-  const set = new TaskSet("n", held, store);
+  const set = new TaskSet("n", known, store);
   const parts: Assignments[] = [];
   for (let part = set.next(store); part; part = set.next(store)) parts.push(part);
   return parts;
@@ -46,8 +46,8 @@ test.each<[string, TaskOptions, HeldAssignment[], string[]]>([
   ["a task that is not placed yet brings nothing", { state: "PENDING" }, lost, []],
   ["a task that has ended brings nothing", { state: "FAILED" }, lost, []],
   ["a task that is to stop brings nothing", { state: "RUNNING", desired: "SHUTDOWN" }, lost, []],
-])("%s", async (_, task, held, expected) => {
-  expect(sent(await partsFor([{ id: "t", ...task }], held))).toEqual(expected);
+])("%s", async (_, task, known, expected) => {
+  expect(sent(await partsFor([{ id: "t", ...task }], known))).toEqual(expected);
 });
 
 test("large secrets travel once for all tasks, in bounded parts, before the first task", async () => {

@@ -30,51 +30,51 @@ function drain(set: TaskSet, view: Parameters<TaskSet["next"]>[0]): string[] {
 }
 
 describe("the first set", () => {
-  const table: readonly { name: string; tasks: TaskOptions[]; held: [string, number][]; parts: string[] }[] = [
-    { name: "is empty and marked complete", tasks: [], held: [], parts: ["1: complete"] },
+  const table: readonly { name: string; tasks: TaskOptions[]; known: [string, number][]; parts: string[] }[] = [
+    { name: "is empty and marked complete", tasks: [], known: [], parts: ["1: complete"] },
     {
       name: "has all tasks for an agent that holds none",
       tasks: [{ id: "a" }, { id: "b" }],
-      held: [],
+      known: [],
       parts: ["1: +a@512 +b@512 complete"],
     },
     {
       name: "is empty for an agent that is up to date",
       tasks: [{ id: "a" }],
-      held: [["a", running]],
+      known: [["a", running]],
       parts: ["1: complete"],
     },
     {
       name: "has the tasks with a newer version",
       tasks: [{ id: "a", desired: "SHUTDOWN" }],
-      held: [["a", running]],
+      known: [["a", running]],
       parts: ["1: +a@640 complete"],
     },
-    { name: "removes deleted tasks", tasks: [], held: [["a", running]], parts: ["1: -a complete"] },
+    { name: "removes deleted tasks", tasks: [], known: [["a", running]], parts: ["1: -a complete"] },
     {
       name: "removes tasks of another node",
       tasks: [{ id: "a", nodeId: "m" }],
-      held: [["a", running]],
+      known: [["a", running]],
       parts: ["1: -a complete"],
     },
     {
       name: "has no task that is not assigned yet",
       tasks: [{ id: "a", state: "PENDING" }],
-      held: [],
+      known: [],
       parts: ["1: complete"],
     },
     {
       name: "has ended tasks until they are deleted",
       tasks: [{ id: "a", state: "FAILED", desired: "SHUTDOWN" }],
-      held: [],
+      known: [],
       parts: ["1: +a@640 complete"],
     },
   ];
-  test.each(table)("$name", async ({ tasks, held, parts }) => {
+  test.each(table)("$name", async ({ tasks, known, parts }) => {
     const { store } = await storeWith(tasks);
     const set = new TaskSet(
       "n",
-      held.map(([id, version]) => ({ id, version })),
+      known.map(([id, version]) => ({ id, version })),
       store,
     );
     expect(drain(set, store)).toEqual(parts);

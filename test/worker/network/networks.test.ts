@@ -141,7 +141,7 @@ describe("a network that the leader assigns", () => {
     const part = { ...whole, head: undefined, whole: false };
     await node.tell({ ...part, rows: [aRow("10.0.1.13", "10.30.0.3")], removed: ["10.0.1.12"], digest });
     expect(node.remote).toEqual({ "10.0.1.13": "10.30.0.3" });
-    expect(node.networks.held).toEqual([{ id: "n1", digest }]);
+    expect(node.networks.known).toEqual([{ id: "n1", digest }]);
     await node.tell({ ...part, rows: [], gone: true, digest: 0 });
     expect([node.kernel.networks.size, node.kernel.firewall, node.bridges]).toEqual([0, undefined, []]);
     expect((await node.state.load()).networks).toEqual([]);
@@ -151,9 +151,9 @@ describe("a network that the leader assigns", () => {
     const node = await Node.start();
     const wrong = { ...aWhole("n1", aHead(), rows), digest: 7 };
     expect(() => node.networks.apply({ number: 1, parts: [wrong], wantsAnswer: false }, () => {})).toThrow("n1");
-    expect(node.networks.held).toEqual([{ id: "n1", digest: 0 }]);
+    expect(node.networks.known).toEqual([{ id: "n1", digest: 0 }]);
     await node.tell(aWhole("n1", aHead(), rows));
-    expect(node.networks.held[0]?.digest).toBe(aWhole("n1", aHead(), rows).digest);
+    expect(node.networks.known[0]?.digest).toBe(aWhole("n1", aHead(), rows).digest);
   });
 
   test("has another name in the engine where this host has a network of that name", async () => {

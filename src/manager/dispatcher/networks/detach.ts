@@ -35,7 +35,7 @@ export class Detach {
   /** The open rounds by number, oldest first. */
   readonly #rounds = new Map<number, Round>();
   /** Leaving tasks by id, until they have ended. */
-  readonly #tasks = new Map<string, "held" | "released">();
+  readonly #tasks = new Map<string, "waiting" | "released">();
   #lastRound = 0;
 
   constructor(modules: DetachModules) {
@@ -46,7 +46,7 @@ export class Detach {
   }
 
   /** Whether the task's node must not get the order to stop it yet. */
-  holds(task: Task): boolean {
+  delaysStop(task: Task): boolean {
     return this.#isLeaving(task) && this.#tasks.get(task.id) !== "released";
   }
 
@@ -103,7 +103,7 @@ export class Detach {
   #begin(leaving: readonly Task[]): void {
     const tasks = leaving.filter(({ id }) => !this.#tasks.has(id));
     if (tasks.length === 0) return;
-    for (const { id } of tasks) this.#tasks.set(id, "held");
+    for (const { id } of tasks) this.#tasks.set(id, "waiting");
     this.#lastRound += 1;
     const number = this.#lastRound;
     const timer = this.#modules.clock.after(detachMs, () => this.#onTimeout(number, round));
@@ -139,7 +139,7 @@ export class Detach {
     this.#end(number, round);
   }
 
-  /** held → released. */
+  /** waiting → released. */
   #end(number: number, { tasks, timer }: Round): void {
     timer.cancel();
     this.#rounds.delete(number);

@@ -42,10 +42,10 @@ export class NetworkSet {
   /** The messages that asked for an answer, oldest first. */
   #pendingAcks: readonly { readonly number: number; readonly round: number }[] = [];
 
-  constructor(nodeId: string, held: readonly HeldNetwork[], feeds: NetworkFeeds) {
+  constructor(nodeId: string, known: readonly HeldNetwork[], feeds: NetworkFeeds) {
     this.#nodeId = nodeId;
     this.#feeds = feeds;
-    this.#sent = new Map(held.map(({ id, digest }) => [id, { from: undefined, digest }]));
+    this.#sent = new Map(known.map(({ id, digest }) => [id, { from: undefined, digest }]));
     this.#touched = new Set([...this.#sent.keys(), ...feeds.ofNode(nodeId)]);
   }
 

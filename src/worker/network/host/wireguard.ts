@@ -26,11 +26,11 @@ export class WireGuard {
   /** Keeps the key of an existing device, so a restart of the daemon interrupts no traffic. Never rejects. */
   async probe(): Promise<Pick<OverlayAbility, "wireguardKey" | "encryptionMissing">> {
     try {
-      const held = await execute({ command: ["wg", "show", tunnelName, "private-key"] });
-      if (held.code < 0) throw new Error(`the program wg (wireguard-tools) does not work here: ${held.stderr}`);
-      if (held.code > 0) await tryDevice();
-      this.#isOurs = held.code > 0 || (await isInKernel());
-      const key = isKey(held.stdout.trim()) ? held.stdout : await output({ command: ["wg", "genkey"] });
+      const current = await execute({ command: ["wg", "show", tunnelName, "private-key"] });
+      if (current.code < 0) throw new Error(`the program wg (wireguard-tools) does not work here: ${current.stderr}`);
+      if (current.code > 0) await tryDevice();
+      this.#isOurs = current.code > 0 || (await isInKernel());
+      const key = isKey(current.stdout.trim()) ? current.stdout : await output({ command: ["wg", "genkey"] });
       this.#keys = { private: key.trim(), public: (await output({ command: ["wg", "pubkey"], input: key })).trim() };
       return { wireguardKey: this.#keys.public };
     } catch (error) {

@@ -10,13 +10,13 @@ export function framed(message: Uint8Array): Buffer {
 
 /** Calls `onMessage` for each whole message that comes. */
 export function messagesOf(socket: Socket, onMessage: (message: Uint8Array) => void): void {
-  let held = Buffer.alloc(0);
+  let unread = Buffer.alloc(0);
   socket.on("data", (chunk: Buffer) => {
-    held = Buffer.concat([held, chunk]);
-    while (!socket.destroyed && held.length >= 2 && held.length >= 2 + held.readUInt16BE()) {
-      const end = 2 + held.readUInt16BE();
-      onMessage(held.subarray(2, end));
-      held = held.subarray(end);
+    unread = Buffer.concat([unread, chunk]);
+    while (!socket.destroyed && unread.length >= 2 && unread.length >= 2 + unread.readUInt16BE()) {
+      const end = 2 + unread.readUInt16BE();
+      onMessage(unread.subarray(2, end));
+      unread = unread.subarray(end);
     }
   });
 }
