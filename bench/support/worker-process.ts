@@ -26,7 +26,7 @@ const joinMs = 60_000;
 const joinsMax = 2;
 /** How often each node tries to join. While many join at once, the manager may have no time for it. */
 const joinTriesMax = 5;
-const level = 1;
+const level = 2;
 /** How many simulated nodes open their session at once. */
 const connectingMax = 20;
 const world = { clock: systemClock, random: systemRandom, log: silentLog };

@@ -8,6 +8,7 @@ import { limitsPage } from "./limits.js";
 import { logLinesPage } from "./log-lines.js";
 import { metricsPage } from "./metrics.js";
 import { readOperations } from "./read-operations.js";
+import { releasesPage } from "./releases.js";
 import { routesPage } from "./routes.js";
 import { readSources } from "./source.js";
 
@@ -24,6 +25,7 @@ export const generatedPages: Readonly<Record<string, () => string>> = {
   "docs/reference/log-lines.md": () => logLinesPage(sources()),
   "docs/reference/metrics.md": () => metricsPage(sources()),
   "docs/reference/openapi.json": () => openApiDocument(operations()),
+  "docs/reference/releases.md": releasesPage,
   "docs/reference/routes.md": routesPage,
 };
 

@@ -126,6 +126,8 @@ export interface SwarmNode {
   usage(): UsageSource | undefined;
   /** The connection to the leader, while another node is known to lead. */
   leader(): LeaderProxy | undefined;
+  /** The refusal of all requests to the leader, while the swarm has managers of a release that is too old. */
+  tooOldManagers?(): string | undefined;
   /** Sends a request of one of this node's tasks to a manager. Rejects with SwarmError when no manager answers. */
   relayTask?(taskId: string, request: ForwardedRequest): Promise<ApiResponse>;
   /** Calls `fn` whenever `control()` or `leader()` may have changed. Returns a function that stops this. */

@@ -1,5 +1,5 @@
-// During an upgrade the leader may be of an older release than the manager that a client asks. Such a leader refuses
-// newer API versions, and silently ignores newer fields.
+// During an upgrade the leader may be of an older release than the manager that a client asks. Such a leader silently
+// ignores newer fields.
 
 import { decodeNodeSpec, decodeService, decodeSwarmSpec, withoutCleared } from "../docker/index.js";
 import {
@@ -11,16 +11,7 @@ import {
 } from "../manager/control/index.js";
 import type { Call } from "./call.js";
 import { readBody } from "./decode/body.js";
-import { enginePath } from "./engine-path.js";
 import type { SwarmNode } from "./modules.js";
-
-/** The newest API version that every release accepts. Only a release of format 1 refuses newer versions. */
-const commonApiVersion = "1.50";
-
-/** The path with an API version that the leader accepts. */
-export function leaderPath(path: string, node: SwarmNode): string {
-  return viewDuringUpgrade(node)?.cluster?.level === 1 ? enginePath(path, commonApiVersion) : path;
-}
 
 /** Refuses a service with fields that the leader might ignore. A port would otherwise open on all addresses. */
 export function refuseNewerService({ request, shared }: Call): void {

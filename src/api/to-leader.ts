@@ -19,7 +19,6 @@ import type { ApiRequest, ApiResponse, ForwardedRequest } from "./http.js";
 import { currentLeader, isSameLeader, type LeaderTarget } from "./leader-watch.js";
 import type { NotLeading, SwarmNode } from "./modules.js";
 import { noLeaderText } from "./no-leader.js";
-import { leaderPath } from "./older-leader.js";
 import { awaitReadIndex, isLinearizable, isReadOnly, StaleLeaderError } from "./reads.js";
 import { type LeaderRoute } from "./route.js";
 import { lockedText, managerStarting, notInSwarm, unavailable, workerOnly } from "./texts.js";
@@ -172,6 +171,8 @@ async function forward(
   endMs: number,
 ): Promise<ApiResponse> {
   const { clock, node } = shared.modules;
+  const tooOld = node.tooOldManagers?.();
+  if (tooOld !== undefined) throw new SwarmError("FailedPrecondition", tooOld);
   const cancel = childController(request.closed());
   const superseded = watchLeadership(shared.modules, target);
   const stopWatching = shared.forwarded.subscribe(() => {
@@ -189,7 +190,7 @@ function requestForLeader(request: ApiRequest, signal: AbortSignal, node: SwarmN
   const state = node.state();
   const caller = { ...request.caller, ...("nodeId" in state && { via: state.nodeId }) };
   const headers = { ...request.headers, ...encodeCaller(caller) };
-  return { ...request, path: leaderPath(request.path, node), headers, closed: () => signal };
+  return { ...request, headers, closed: () => signal };
 }
 
 /** Reads JSON from another manager that leads. Undefined if there is none, or it gives no answer in time. */

@@ -1,7 +1,7 @@
 /**
  * The `skep` command: Docker's commands, tables and texts, through a daemon's socket.
  *
- * Must stay true: it imports only `base`, `gotemplate` and `docker`, and none of the daemon's code.
+ * Must stay true: it imports only `base`, `gotemplate`, `model`, `docker` and `compose`, and none of the daemon's code.
  * Only the commands that read Compose files load `compose`.
  * Everything outside comes in as a World (world.ts, the real one in host/). A command never prints a stack trace. Start
  * at run.ts (from argv to a verb), then commands/ (one folder per noun, one file per verb).

@@ -10,7 +10,7 @@ import type { Control } from "../manager/control/index.js";
 import type { Manager } from "../manager/index.js";
 import type { NetworkAttacher } from "../model/index.js";
 import { LeaderLink } from "../rpc/index.js";
-import { newestLevel } from "../store/index.js";
+import { newestLevel, releaseCan } from "../store/index.js";
 import {
   type ApiSocket,
   type DataPath,
@@ -32,6 +32,7 @@ import { RoleRenewal } from "./identity/role-renewal.js";
 import type { ManagerSupervisor } from "./managing/index.js";
 import type { MembershipRecord } from "./storage/membership-record.js";
 import type { SwarmMembership } from "./storage/state.js";
+import { tooOldManagersIn } from "./too-old.js";
 
 /** How long the shutdown notice waits for the leader. */
 const shutdownNoticeTimeoutMs = 2_000;
@@ -121,6 +122,11 @@ export class Member {
   /** Whether this node has a session that a leader accepted. */
   get isConnected(): boolean {
     return this.#worker.isConnected;
+  }
+
+  /** Undefined unless the leader of this node's session is too old, or serves a manager that is. */
+  get tooOldManagers(): string | undefined {
+    return this.isConnected ? tooOldManagersIn(this.#state) : undefined;
   }
 
   get networkWarnings(): readonly string[] {
@@ -265,6 +271,7 @@ export class Member {
         roleSockets: this.#modules.roleSockets,
         dataPath: () => this.#dataPath,
         connect: (signal, patience) => connector.connect(signal, patience),
+        releaseCan,
         daemonFacts: () => ({
           name,
           skepVersion: version,
@@ -294,6 +301,9 @@ export class Member {
   }
 
   #stateChanged(state: SessionState): void {
+    const reason = tooOldManagersIn(state);
+    // @log This node was upgraded past the releases that run beside 0.1. Containers keep running. Follow `reason`.
+    if (reason && !tooOldManagersIn(this.#state)) this.#modules.log.error("the managers are too old", { reason });
     this.#state = state;
     this.#modules.connector.setManagers(state.managers);
     this.#roots.follow(state);

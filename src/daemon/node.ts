@@ -150,6 +150,10 @@ export class LocalNode implements SwarmNode {
     return this.member?.manager?.quorum();
   }
 
+  tooOldManagers(): string | undefined {
+    return this.member?.tooOldManagers;
+  }
+
   localControl(): Control | undefined {
     return this.member?.manager?.localControl;
   }

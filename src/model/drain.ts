@@ -16,7 +16,7 @@ export const drainTime = defineLabel({
   placeholder: "duration",
   default: `${drainDefaultMs / 1000}s`,
   help: "Time for a task to finish its connections before the stop signal",
-  isKnownToOlderManagers: true,
+  level: 2,
   parse: parseDurationMs,
   explain: (_, spec) => rangeFault(spec),
   check: (ms, spec) => (ms <= graceMsOf(spec.task?.container) ? undefined : rangeFault(spec)),

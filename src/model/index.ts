@@ -35,7 +35,6 @@ export type * from "./forwarded.js";
 export { crashesEngine, validateHealthTest } from "./health.js";
 export { heartbeatMsOf } from "./heartbeat.js";
 export * from "./labels/index.js";
-export { type LevelRequirement, levelRequirementOf, nodeLocalRequirement } from "./level-needs.js";
 export { loginAuthFor, loginId, loginServer } from "./login.js";
 export { validateMount } from "./mounts.js";
 export { generatedName, validateName } from "./names.js";

@@ -31,6 +31,5 @@ export function needsWithNetworks(view: View, spec: ServiceSpec, networkIds: rea
   );
   const drivers = networks.flatMap((network) => (network?.spec ? [] : [network?.driver ?? ""]));
   const encryption = networks.some((network) => isEncrypted(network?.spec));
-  const nodeLocal = networks.some((network) => network?.nodeLocal);
-  return needsOf(spec, drivers, { overlayMtu: Math.max(0, ...overlay), encryption, nodeLocal });
+  return needsOf(spec, drivers, { overlayMtu: Math.max(0, ...overlay), encryption });
 }

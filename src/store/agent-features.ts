@@ -1,20 +1,48 @@
 // What the agent of each release can do. A node announces its release as the level of the stored format that it reads.
 
 import type { Node } from "../gen/skep/v1/objects.js";
+import type { ServiceSpec } from "../gen/skep/v1/specs.js";
 import { nodeLevel } from "./format.js";
 
+/** A release runs beside the two before it. It still opens the data of every level. */
+export const oldestRunningLevel = 2;
+
+/** The refusal of a node that runs a release below `oldestRunningLevel`. */
+export const tooOldText = "the node runs Skep 0.1, which cannot run beside 0.4: upgrade that node to 0.2 or 0.3 first";
+
 /** The first level with each feature. An older agent ignores the orders and the fields of the feature. */
-const firstLevels = {
-  exec: 2,
-  rotateRoot: 2,
+export const firstLevels = {
   pruneVolumes: 2,
   listVolumes: 3,
   copyVolumes: 3,
   migrate: 3,
+  roleSockets: 3,
+  gatewayBridges: 3,
 } as const;
 
 export type AgentFeature = keyof typeof firstLevels;
 
 export function agentCan(node: Node, feature: AgentFeature): boolean {
-  return nodeLevel(node) >= firstLevels[feature];
+  return releaseCan(nodeLevel(node), feature);
+}
+
+/** With the swarm's level: whether every release that a node can still be downgraded to has the feature. */
+export function releaseCan(level: number, feature: AgentFeature): boolean {
+  return level >= firstLevels[feature];
+}
+
+export interface AgentRequirement {
+  readonly feature: AgentFeature;
+  /** The name of the spec's part, for users. */
+  readonly part: string;
+}
+
+/** Parts of a spec that an older agent would ignore, so it gets no task with them. Sorted by level. */
+const requirements: readonly (AgentRequirement & { readonly isUsed: (spec: ServiceSpec) => boolean })[] = [
+  { feature: "roleSockets", part: "the label skep.socket", isUsed: ({ task }) => task?.socket !== undefined },
+];
+
+/** The part that needs the newest agent; undefined: any agent will do. */
+export function agentRequirementOf(spec: ServiceSpec): AgentRequirement | undefined {
+  return requirements.findLast(({ isUsed }) => isUsed(spec));
 }

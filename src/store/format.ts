@@ -91,10 +91,13 @@ export function mayWrite(view: View, addition: Addition): boolean {
  * silently.
  */
 export function requireWritable(view: View, addition: Addition, what: string): void {
-  if (mayWrite(view, addition)) return;
-  const old = [...view.table("node").by("manager", anyManager)].filter(
-    (node) => nodeLevel(node) < levelOfAddition(addition),
-  );
+  requireLevel(view, levelOfAddition(addition), what);
+}
+
+/** The same check for something that has no stored field of its own, such as a label. */
+export function requireLevel(view: View, level: number, what: string): void {
+  if (clusterLevel(view.cluster) >= level) return;
+  const old = [...view.table("node").by("manager", anyManager)].filter((node) => nodeLevel(node) < level);
   const names = old.map(({ id, description }) => description?.hostname || id).join(", ");
   throw new SwarmError(
     "FailedPrecondition",

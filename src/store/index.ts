@@ -13,17 +13,28 @@
  */
 
 export { addressCapacity, usesAtLeastAddresses } from "./addresses.js";
-export { type AgentFeature, agentCan } from "./agent-features.js";
+export {
+  type AgentFeature,
+  type AgentRequirement,
+  agentCan,
+  agentRequirementOf,
+  firstLevels,
+  oldestRunningLevel,
+  releaseCan,
+  tooOldText,
+} from "./agent-features.js";
 export { type ControlLoop, type LoopModules, runControlLoop, type WriterModules } from "./control-loop.js";
 export type { Transaction } from "./draft.js";
 export { ChangeTooLarge } from "./entry.js";
 export {
   asStored,
+  clusterLevel,
   levelTooLowError,
   mayWrite,
   newestLevel,
   nodeLevel,
   requireAllFieldsWritable,
+  requireLevel,
   requireWritable,
 } from "./format.js";
 export { boundVolumesOf, type DataUser, dataUserForSpec, dataUserOf, isBoundToHome, slotWithHome } from "./homes.js";

@@ -47,6 +47,8 @@ export interface WorkerOptions extends Omit<TasksOptions, "name"> {
 }
 
 export interface WorkerModules extends World {
+  /** Looks a feature up in the table of releases. Absent: no earlier release takes part. */
+  readonly releaseCan?: (level: number, feature: "gatewayBridges") => boolean;
   readonly engine: Engine;
   /** Absent: the node takes no part in overlay networks. */
   readonly kernel?: Kernel;
@@ -178,7 +180,7 @@ export class Worker {
       engineHealth: () => this.#engineWatch.health,
       networks: this.#networks,
       stateChanged: (state) => {
-        this.#networks.setLevel(state.level);
+        this.#networks.setLegacyBridges(modules.releaseCan?.(state.level ?? 0, "gatewayBridges") === false);
         this.#setMigration(state.moveIn);
         modules.stateChanged(state);
       },

@@ -72,7 +72,7 @@ test("a network counts its addresses from 1.52 on", async () => {
 describe("a follower whose leader may be older", () => {
   let forwarded: string[];
   beforeEach(async () => {
-    await fixture.writer.update((tx) => tx.cluster && tx.put("cluster", { ...tx.cluster, level: 1 }));
+    await fixture.writer.update((tx) => tx.cluster && tx.put("cluster", { ...tx.cluster, level: 2 }));
     forwarded = [];
     fixture.node.leading = undefined;
     fixture.node.localControl = () => fixture.control;
@@ -84,14 +84,22 @@ describe("a follower whose leader may be older", () => {
     };
   });
 
-  test("forwards in a version that the leader accepts", async () => {
-    await fixture.ask("POST", "/v1.56/services/create", serviceBody("web"));
-    expect(forwarded).toEqual(["/v1.50/services/create"]);
+  test("forwards nothing while the swarm has managers that are too old", async () => {
+    Object.assign(fixture.node, { tooOldManagers: () => "upgrade all nodes" });
+    expect((await fixture.ask("POST", "/services/create", serviceBody("web"))).text).toContain("upgrade all nodes");
+    expect(forwarded).toEqual([]);
   });
 
   test.each([
-    ["/services/create", serviceBody("web", { EndpointSpec: { Ports: [{ TargetPort: 80, HostIP: "127.0.0.1" }] } })],
-    ["/nodes/h2/update?version=1", { Role: "worker", Availability: "active", Allow: ["pid"] }],
+    ["/services/create", serviceBody("db", { Labels: { "skep.data": "pin" } })],
+    ["/swarm/update?version=1", { DataPolicy: "pin" }],
+  ])("forwards %s with a field of level 3 at that level", async (path, body) => {
+    await fixture.writer.update((tx) => tx.cluster && tx.put("cluster", { ...tx.cluster, level: 3 }));
+    await fixture.ask("POST", path, body);
+    expect(forwarded).toHaveLength(1);
+  });
+
+  test.each([
     ["/services/create", serviceBody("db", { Labels: { "skep.data": "pin" } })],
     ["/swarm/update?version=1", { DataPolicy: "pin" }],
   ])("refuses %s with a field that the leader would ignore", async (path, body) => {

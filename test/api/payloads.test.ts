@@ -4,7 +4,6 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { httpTransport } from "../../src/cli/host/transport.js";
 import { runCli } from "../../src/cli/index.js";
 import { findService, specOf } from "../../src/manager/control/index.js";
-import { levelRequirementOf } from "../../src/model/index.js";
 import { fakeWorld } from "../cli/support/world.js";
 import { aServiceSpec } from "../support/memory.js";
 import { apiFixture, type Fixture, serviceBody } from "./fixture.js";
@@ -93,8 +92,7 @@ describe.each(["secret", "config"] as const)("a %s", (kind) => {
     expect(api.store.version).toBe(version);
   });
 
-  test("needs managers and agents of this release", async () => {
-    expect(levelRequirementOf(specNamed("web"))?.level).toBe(2);
+  test("is refused while the stored format is 1", async () => {
     await api.writer.update((tx) => tx.cluster && tx.put("cluster", { ...tx.cluster, level: 1 }));
     await expect(skep(`${kind} create b -`, "a")).rejects.toThrow(`a ${kind} needs a newer Skep on every manager`);
     expect((await api.ask("POST", "/services/create", serviceBody("plain"))).status).toBe(201);

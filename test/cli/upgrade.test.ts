@@ -9,7 +9,7 @@ const files = { [`r/${tarball}`]: "", "r/SHA256SUMS": `${createHash("sha256").di
 const build = (version: string) => JSON.stringify({ version, arch: "amd64", node: "v22", digest: version });
 
 function hostOf(name: string) {
-  const flaws = { isDown: false, isConnected: true, crashes: false, isStale: false, lag: 0, id: name };
+  const flaws = { isDown: false, isConnected: true, crashes: false, isStale: false, lag: 0, id: name, isFirst: false };
   return { name, isManager: name.startsWith("m"), version: "1.0.0", pid: 7, ...flaws };
 }
 type Host = ReturnType<typeof hostOf>;
@@ -50,11 +50,12 @@ function swarmOf(names: string, after: (name: string) => void = () => {}) {
     const world = fakeWorld({
       files,
       stdin,
-      transport: async (address, { path }) =>
-        answer(
-          200,
-          respond(swarm.host("target" in address ? address.target.host : ""), path.replace(/^\/v[\d.]+|\?.*/g, "")),
-        ),
+      transport: async (address, { path }) => {
+        const host = swarm.host("target" in address ? address.target.host : "");
+        if (host.isFirst && path.startsWith("/v1.51/"))
+          return answer(400, { message: "client version 1.51 is too new." });
+        return answer(200, respond(host, path.replace(/^\/v[\d.]+|\?.*/g, "")));
+      },
       runProgram: async (target, _, options) => ({
         code: 0,
         stdout: run(swarm.host(target?.host ?? ""), options?.name),
@@ -74,6 +75,12 @@ describe("swarm upgrade", () => {
     expect(await swarm.upgrade()).toMatchObject({ code: 0, err: "" });
     expect((await swarm.upgrade()).out).toContain("Nothing to upgrade.");
     expect(swarm.installed).toEqual(["m2", "m3", "m1", ...workers]);
+  });
+
+  it("upgrades the releases 0.2 and 0.3, which call themselves 0.1.0", async () => {
+    const swarm = swarmOf("m1 m2 m3");
+    swarm.host("m2").version = "0.1.0";
+    expect(await swarm.upgrade()).toMatchObject({ code: 0, err: "" });
   });
 
   it("follows a change of the leader", async () => {
@@ -136,6 +143,11 @@ describe("swarm upgrade", () => {
     [{ id: "other" }, "", "w1: ssh://w1 is another node. Name its login with --ssh w1="],
     [{ pid: 0 }, "", "w1: systemd does not run its daemon"],
     [{ version: "10.0.0" }, "", "w1 runs 10.0.0, which is newer than 2.0.0"],
+    [
+      { version: "0.1.0", isFirst: true },
+      "",
+      "w1 runs Skep 0.1, which cannot run beside 2.0.0. Upgrade all nodes to 0.2",
+    ],
     [{}, "--skip w9", "--skip: node w9 not found"],
     [{}, "--ssh w9=ssh://x", "--ssh: node w9 not found"],
     [{}, "--plan", ""],

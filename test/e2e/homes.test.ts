@@ -101,38 +101,6 @@ onRealHosts("the homes of volumes", () => {
   });
 });
 
-describe.skipIf(!hasRelease(firstRelease))("the homes of volumes in an upgrade", () => {
-  beforeAll(async () => {
-    hosts = await startHosts(2, { images: [web("1")] });
-    for (const { daemon } of hosts.all) daemon.program = releasedProgram(firstRelease);
-    await startSwarm(hosts);
-    await setHeartbeat(h(1), "4s");
-  }, timeout);
-  afterAll(() => hosts?.end());
-
-  test("a running task keeps its container and gives its volume a home, also on an old worker", {
-    timeout,
-  }, async () => {
-    const flags = [
-      "--detach",
-      "--no-resolve-image",
-      "--constraint",
-      "node.hostname==h2",
-      "--mount",
-      "src=data,dst=/data",
-    ];
-    await h(1).skep(["service", "create", "--name", "db", ...flags, "web:1"]);
-    await until("db runs", async () => (await h(1).skep(["service", "ps", "db"])).stdout.match(/Running +Running/));
-    const before = await serviceContainers(hosts, "db");
-    await h(1).killDaemon("SIGTERM");
-    h(1).daemon.program = skepProgram;
-    await h(1).startDaemon();
-    await until("the volume has a home", async () => (await homes())["data"] === "h2");
-    expect((await h(1).skep(["info"])).stdout).toContain("Data Policy: prefer");
-    expect(await serviceContainers(hosts, "db")).toEqual(before);
-  });
-});
-
 const backup = (): string => `${h(1).folder}/backup`;
 const engine = (host: Host, args: readonly string[]) => host.docker(args, { to: "engine" });
 const deploy = () =>

@@ -1,4 +1,4 @@
-// The swarm's logins, against Docker's own registry. h1 and h2 are managers, and h3 is a worker of the first release.
+// The swarm's logins, against Docker's own registry. h1 and h2 are managers, and h3 is a worker of release 0.2.
 
 import { readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { needs } from "../support/programs.js";
 import { busybox, eventually, type Host, type Hosts, startHosts } from "./support/index.js";
 import { type RunOptions, run } from "./support/process.js";
-import { firstRelease, hasRelease, releasedProgram } from "./support/release.js";
+import { hasRelease, releasedProgram, secondRelease } from "./support/release.js";
 import { join as joinSwarm, setHeartbeat } from "./support/swarm.js";
 
 const registry = "127.0.0.1:5000";
@@ -20,11 +20,11 @@ const registries = new Map<string, number | undefined>();
 /** Everything that the client has printed. */
 let printed = "";
 
-describe.skipIf(!hasRelease(firstRelease))(
+describe.skipIf(!hasRelease(secondRelease))(
   ...needs(["docker-registry", "htpasswd"], "the swarm's login to a registry"),
   () => {
     beforeAll(async () => {
-      const old = releasedProgram(firstRelease);
+      const old = releasedProgram(secondRelease);
       hosts = await startHosts(3, { images: [busybox] });
       hosts.host(3).daemon.program = old;
       await startRegistries();
@@ -109,12 +109,6 @@ describe.skipIf(!hasRelease(firstRelease))(
       setHelper(`echo '{"Username":"user","Secret":"hush-3"}'`);
       await spreadTo("h3");
       await untilTask(/h3 Running/);
-    });
-
-    test("exec names the old worker", async () => {
-      expect(await skep(["service", "exec", "web.h3", "true"], { mayFail: true })).toContain(
-        "h3, whose Skep is too old",
-      );
     });
 
     test("a broken helper shows in the list, and its last login still pins a digest for the stock CLI", async () => {

@@ -1,4 +1,4 @@
-// A swarm with two releases: every manager is upgraded in turn, and at each step the old and the new release lead.
+// Swarms with two releases. This release runs beside 0.2 and 0.3, with either as the leader, and refuses 0.1.
 
 import { createReadStream } from "node:fs";
 import { join } from "node:path";
@@ -12,7 +12,7 @@ import { skepProgram } from "./support/daemon.js";
 import { eventually } from "./support/eventually.js";
 import { type Host, type Hosts, startHosts, web as webImage } from "./support/index.js";
 import { type ManagerHost, type Managers, startManagers } from "./support/managers.js";
-import { firstRelease, hasRelease, releasedProgram, secondRelease } from "./support/release.js";
+import { firstRelease, hasRelease, releasedProgram, secondRelease, thirdRelease } from "./support/release.js";
 import { nodeStates, serviceContainers, setHeartbeat, startSwarm } from "./support/swarm.js";
 import { WriteLoad } from "./support/write-load.js";
 
@@ -60,169 +60,174 @@ const web = {
   },
 };
 
-describe.skipIf(!hasRelease(firstRelease))(`managers of ${firstRelease} and of this version`, () => {
-  let all: Managers;
-  let load: WriteLoad;
-  let old: readonly string[];
-  let asked: unknown;
-  const managers = (): readonly ManagerHost[] => all.all.slice(0, 3);
-  const host = (number: number): ManagerHost => {
-    const found = all.all[number - 1];
-    if (found === undefined) throw new Error(`there is no h${number}`);
-    return found;
-  };
-  const isOld = ({ skep }: ManagerHost): boolean => skep.program === old;
-
-  beforeAll(async () => {
-    old = releasedProgram(firstRelease);
-    all = await startManagers("skep", 5, { program: old });
-    await all.form(3);
-    await host(1).http.ok("POST", "/services/create", { body: web });
-    asked = await specOf(host(1));
-    expect(asked).toMatchObject(withoutImage(web));
-    load = await WriteLoad.start(managers(), { perSecond: 4, registers: registersEach });
-  });
-  afterAll(() => all?.[Symbol.asyncDispose]());
-  afterEach(({ task }) => {
-    if (task.result?.state !== "fail") return;
-    for (const { name, skep } of all?.all ?? []) console.log(`--- ${name}\n${skep.log(60)}`);
-  });
-
-  test("a worker is upgraded first: the old managers accept it, and an update reaches both workers", async () => {
-    await upgrade(host(4));
-    await rollOut("web:2");
-  });
-
-  test.each([1, 2])(
-    "h%i is upgraded: a new and then an old manager leads, and all managers accept writes",
-    async (number) => {
-      await upgrade(host(number));
-      for (const isLedByOld of [false, true]) {
-        const leader = await ledBy(isLedByOld);
-        await rollOut(`web:${number}-${isLedByOld}`);
-        expect(isOld(leader)).toBe(isLedByOld);
-        for (const { http } of managers()) await http.ok("GET", "/services/web");
-      }
-      expect(levelAtLeader()).toBe(1);
-    },
-  );
-
-  test("the last manager is upgraded: the newer format is used from then on, and nothing is lost", async () => {
-    await upgrade(host(3));
-    await eventually(() => levelAtLeader() === newestLevel, { what: "the level rises", withinMs: 20_000 });
-    await rollOut("web:3");
-    expect((await host(1).http.ok("GET", "/networks/ingress")).json).toMatchObject({ Ingress: true });
-    await load.stop();
-    const { acknowledged, lost, belied } = await load.account(await all.untilHealthy(managers()));
-    expect(acknowledged).toBeGreaterThan(100);
-    expect({ lost, belied }).toEqual({ lost: [], belied: [] });
-    expect(longestSilence(load)).toBeLessThan(silenceMaxMs);
-    for (const each of managers()) expect(await specOf(each)).toEqual(asked);
-  });
-
-  test("the stores of all managers are equal in every field", async () => {
-    // Each backup adds a request for its audit record. So only the earlier requests are compared.
-    const earlier = (await storeOf(host(1))).table("request");
-    const rowsOf = (store: Store, table: TableName) =>
-      new Map(
-        [...store.table(table).all()]
-          .filter(({ id }) => table !== "request" || earlier.get(id))
-          .map((row) => [row.id, row]),
-      );
-    const look = async () => {
-      const stores = await Promise.all(managers().map((each) => storeOf(each)));
-      const [first, ...others] = stores.map((store) =>
-        Object.fromEntries(tables.map((table) => [table, rowsOf(store, table)])),
-      );
-      expect(first?.["request"]?.size).toBeGreaterThan(0);
-      expect(first?.["service"]?.size).toBe(1 + managers().length * registersEach);
-      for (const other of others) expect(other).toEqual(first);
-      return true;
+describe.skipIf(!hasRelease(secondRelease))(
+  `managers of ${secondRelease}, of ${thirdRelease} and of this version`,
+  () => {
+    let all: Managers;
+    let load: WriteLoad;
+    let old: readonly string[];
+    let asked: unknown;
+    const managers = (): readonly ManagerHost[] => all.all.slice(0, 3);
+    const host = (number: number): ManagerHost => {
+      const found = all.all[number - 1];
+      if (found === undefined) throw new Error(`there is no h${number}`);
+      return found;
     };
-    // A write may fall between the backups. Only a lasting difference is a fault.
-    await eventually(look, { what: "all hold the same", withinMs: 30_000 });
-  });
+    const isOld = ({ skep }: ManagerHost): boolean => skep.program === old;
 
-  test("a new root certificate is refused while a worker is too old to follow", async () => {
-    const { Version, Spec } = (await host(1).http.ok("GET", "/swarm")).json as Swarm;
-    const refused = await host(1).http.post(`/swarm/update?version=${Version.Index}`, {
-      ...Spec,
-      CAConfig: { ForceRotate: 1 },
+    beforeAll(async () => {
+      old = releasedProgram(secondRelease);
+      all = await startManagers("skep", 5, { program: old });
+      await all.form(3);
+      await host(1).http.ok("POST", "/services/create", { body: web });
+      asked = await specOf(host(1));
+      expect(asked).toMatchObject(withoutImage(web));
+      load = await WriteLoad.start(managers(), { perSecond: 4, registers: registersEach });
     });
-    expect([refused.status, refused.text]).toEqual([400, expect.stringContaining("on every node: upgrade h5 first")]);
-  });
-
-  test("an older manager is refused with the reason, the others continue, and it recovers after an upgrade", async () => {
-    const nodes = (await host(1).http.ok("GET", "/nodes")).json as readonly ListedNode[];
-    const worker = nodes.find(({ Description }) => Description.Hostname === "h5");
-    const body = { ...worker?.Spec, Role: "manager" };
-    const refused = await host(1).http.post(`/nodes/${worker?.ID}/update?version=${worker?.Version.Index}`, body);
-    expect([refused.status, refused.text]).toEqual([400, expect.stringContaining("node h5 reads up to 1")]);
-    await host(2).end("SIGTERM");
-    host(2).skep.program = old;
-    await host(2)
-      .start()
-      .catch(() => {});
-    await eventually(() => host(2).skep.log(200).includes(`has format ${newestLevel}, this Skep reads up to 1`), {
-      what: "the old one says why",
-      withinMs: 30_000,
+    afterAll(() => all?.[Symbol.asyncDispose]());
+    afterEach(({ task }) => {
+      if (task.result?.state !== "fail") return;
+      for (const { name, skep } of all?.all ?? []) console.log(`--- ${name}\n${skep.log(60)}`);
     });
-    await host(1).http.ok("POST", "/services/create", { body: { ...web, Name: "meanwhile" } });
-    await upgrade(host(2));
-    expect(await specOf(host(2), "meanwhile")).toMatchObject({ Name: "meanwhile" });
-  });
 
-  async function upgrade(which: ManagerHost): Promise<void> {
-    await which.end("SIGTERM");
-    which.skep.program = skepProgram;
-    await which.start();
-    await all.untilHealthy(managers());
-  }
+    test("a worker is upgraded first: the old managers accept it, and an update reaches both workers", async () => {
+      await upgrade(host(4));
+      // `swarm upgrade` tells this release from 0.1 by this answer.
+      await host(5).http.ok("GET", "/v1.51/skep/v1/status");
+      await rollOut("web:2");
+    });
 
-  /** Stops or kills the leader until a manager of the wanted release leads. */
-  async function ledBy(isWantedOld: boolean): Promise<ManagerHost> {
-    for (let tries = 0; tries < leadTriesMax; tries += 1) {
-      const leader = await all.untilHealthy(managers());
-      if (isOld(leader) === isWantedOld) return leader;
-      await leader.end(tries % 2 === 0 ? "SIGTERM" : "SIGKILL");
-      await leader.start();
-    }
-    throw new Error(`no ${isWantedOld ? "old" : "new"} manager came to lead`);
-  }
-
-  /** Updates `web`, and waits until all of its tasks run with the image. */
-  async function rollOut(image: string): Promise<void> {
-    const { json } = await host(2).http.ok("GET", "/services/web");
-    const { Version, Spec } = json as { Version: { Index: number }; Spec: typeof web };
-    const { TaskTemplate } = Spec;
-    const ContainerSpec = { ...TaskTemplate.ContainerSpec, Image: image };
-    const body = { ...Spec, TaskTemplate: { ...TaskTemplate, ContainerSpec } };
-    await host(3).http.ok("POST", `/services/web/update?version=${Version.Index}`, { body });
-    const isOfWeb = encodeURIComponent(JSON.stringify({ service: ["web"], "desired-state": ["running"] }));
-    await eventually(
-      async () => {
-        const tasks = (await host(1).http.ok("GET", `/tasks?filters=${isOfWeb}`)).json as readonly Task[];
-        const running = tasks.filter(
-          ({ Status, Spec: { ContainerSpec: made } }) => Status.State === "running" && made.Image === image,
-        );
-        const nodes = new Set(running.map(({ NodeID }) => NodeID));
-        if (running.length !== 4 || nodes.size !== 2) throw new Error(`${running.length} on ${nodes.size} nodes`);
-        return true;
+    test.each([
+      { number: 1, level: 2, release: secondRelease },
+      { number: 2, level: 3, release: thirdRelease },
+    ])(
+      "h$number is upgraded beside $release: a new and then an old manager leads, and all managers accept writes",
+      async ({ number, level, release }) => {
+        await upgrade(host(number));
+        if (release === thirdRelease) {
+          old = releasedProgram(release);
+          for (const each of [host(3), host(5)]) await upgrade(each, old);
+        }
+        for (const isLedByOld of [false, true]) {
+          const leader = await ledBy(isLedByOld);
+          await rollOut(`web:${number}-${isLedByOld}`);
+          expect(isOld(leader)).toBe(isLedByOld);
+          for (const { http } of managers()) await http.ok("GET", "/services/web");
+        }
+        expect(levelAtLeader()).toBe(level);
       },
-      { what: `four tasks of ${image} run on both workers`, withinMs: 60_000, everyMs: 100 },
     );
-  }
 
-  /** The format level that the managers' logs report. */
-  function levelAtLeader(): number {
-    const raised = managers().flatMap(({ skep }) => [
-      ...skep.log(100_000).matchAll(/all managers support it format=(\d+)/g),
-    ]);
-    return Math.max(1, ...raised.map(([, level]) => Number(level)));
-  }
-});
+    test("the last manager is upgraded: the newer format is used from then on, and nothing is lost", async () => {
+      await upgrade(host(3));
+      await eventually(() => levelAtLeader() === newestLevel, { what: "the level rises", withinMs: 20_000 });
+      await rollOut("web:3");
+      await load.stop();
+      const { acknowledged, lost, belied } = await load.account(await all.untilHealthy(managers()));
+      expect(acknowledged).toBeGreaterThan(100);
+      expect({ lost, belied }).toEqual({ lost: [], belied: [] });
+      expect(longestSilence(load)).toBeLessThan(silenceMaxMs);
+      for (const each of managers()) expect(await specOf(each)).toEqual(asked);
+    });
 
-describe.skipIf(!hasRelease(secondRelease))(`a swarm of ${secondRelease} with services on volumes`, () => {
+    test("the stores of all managers are equal in every field", async () => {
+      // Each backup adds a request for its audit record. So only the earlier requests are compared.
+      const earlier = (await storeOf(host(1))).table("request");
+      const rowsOf = (store: Store, table: TableName) =>
+        new Map(
+          [...store.table(table).all()]
+            .filter(({ id }) => table !== "request" || earlier.get(id))
+            .map((row) => [row.id, row]),
+        );
+      const look = async () => {
+        const stores = await Promise.all(managers().map((each) => storeOf(each)));
+        const [first, ...others] = stores.map((store) =>
+          Object.fromEntries(tables.map((table) => [table, rowsOf(store, table)])),
+        );
+        expect(first?.["request"]?.size).toBeGreaterThan(0);
+        expect(first?.["service"]?.size).toBe(1 + managers().length * registersEach);
+        for (const other of others) expect(other).toEqual(first);
+        return true;
+      };
+      // A write may fall between the backups. Only a lasting difference is a fault.
+      await eventually(look, { what: "all hold the same", withinMs: 30_000 });
+    });
+
+    test("an older manager is refused with the reason, the others continue, and it recovers after an upgrade", async () => {
+      const nodes = (await host(1).http.ok("GET", "/nodes")).json as readonly ListedNode[];
+      const worker = nodes.find(({ Description }) => Description.Hostname === "h5");
+      const body = { ...worker?.Spec, Role: "manager" };
+      const refused = await host(1).http.post(`/nodes/${worker?.ID}/update?version=${worker?.Version.Index}`, body);
+      expect([refused.status, refused.text]).toEqual([400, expect.stringContaining("node h5 reads up to 3")]);
+      await host(2).end("SIGTERM");
+      host(2).skep.program = old;
+      await host(2)
+        .start()
+        .catch(() => {});
+      await eventually(() => host(2).skep.log(200).includes(`has format ${newestLevel}, this Skep reads up to 3`), {
+        what: "the old one says why",
+        withinMs: 30_000,
+      });
+      await host(1).http.ok("POST", "/services/create", { body: { ...web, Name: "meanwhile" } });
+      await upgrade(host(2));
+      expect(await specOf(host(2), "meanwhile")).toMatchObject({ Name: "meanwhile" });
+    });
+
+    async function upgrade(which: ManagerHost, program = skepProgram): Promise<void> {
+      await which.end("SIGTERM");
+      which.skep.program = program;
+      await which.start();
+      await all.untilHealthy(managers());
+    }
+
+    /** Stops or kills the leader until a manager of the wanted release leads. */
+    async function ledBy(isWantedOld: boolean): Promise<ManagerHost> {
+      for (let tries = 0; tries < leadTriesMax; tries += 1) {
+        const leader = await all.untilHealthy(managers());
+        if (isOld(leader) === isWantedOld) return leader;
+        await leader.end(tries % 2 === 0 ? "SIGTERM" : "SIGKILL");
+        await leader.start();
+      }
+      throw new Error(`no ${isWantedOld ? "old" : "new"} manager came to lead`);
+    }
+
+    /** Updates `web`, and waits until all of its tasks run with the image. */
+    async function rollOut(image: string): Promise<void> {
+      const { json } = await host(2).http.ok("GET", "/services/web");
+      const { Version, Spec } = json as { Version: { Index: number }; Spec: typeof web };
+      const { TaskTemplate } = Spec;
+      const ContainerSpec = { ...TaskTemplate.ContainerSpec, Image: image };
+      const body = { ...Spec, TaskTemplate: { ...TaskTemplate, ContainerSpec } };
+      await host(3).http.ok("POST", `/services/web/update?version=${Version.Index}`, { body });
+      const isOfWeb = encodeURIComponent(JSON.stringify({ service: ["web"], "desired-state": ["running"] }));
+      await eventually(
+        async () => {
+          const tasks = (await host(1).http.ok("GET", `/tasks?filters=${isOfWeb}`)).json as readonly Task[];
+          const running = tasks.filter(
+            ({ Status, Spec: { ContainerSpec: made } }) => Status.State === "running" && made.Image === image,
+          );
+          const nodes = new Set(running.map(({ NodeID }) => NodeID));
+          if (running.length !== 4 || nodes.size !== 2) throw new Error(`${running.length} on ${nodes.size} nodes`);
+          return true;
+        },
+        { what: `four tasks of ${image} run on both workers`, withinMs: 60_000, everyMs: 100 },
+      );
+    }
+
+    /** The format level that the managers' logs report. */
+    function levelAtLeader(): number {
+      const raised = managers().flatMap(({ skep }) => [
+        ...skep.log(100_000).matchAll(/all managers support it format=(\d+)/g),
+      ]);
+      return Math.max(2, ...raised.map(([, level]) => Number(level)));
+    }
+  },
+);
+
+describe.skipIf(!hasRelease(secondRelease)).each([
+  { release: secondRelease, policy: "prefer" },
+  { release: thirdRelease, policy: "follow" },
+])("a swarm of $release with services on volumes", ({ release, policy }) => {
   const timeout = 240_000;
   /** The service on each worker. Each start of a container adds a line to the log in its volume. */
   const services = { h2: "early", h3: "late" };
@@ -232,7 +237,7 @@ describe.skipIf(!hasRelease(secondRelease))(`a swarm of ${secondRelease} with se
   const skep = async (...args: string[]): Promise<string> => (await hosts.host(1).skep(args)).stdout;
 
   beforeAll(async () => {
-    const old = releasedProgram(secondRelease);
+    const old = releasedProgram(release);
     hosts = await startHosts(3, { images: [webImage("1")] });
     for (const { daemon } of hosts.all) daemon.program = old;
     await startSwarm(hosts);
@@ -267,7 +272,7 @@ describe.skipIf(!hasRelease(secondRelease))(`a swarm of ${secondRelease} with se
       return true;
     });
     const { Spec } = (await hosts.host(1).daemon.http.ok("GET", "/swarm")).json as Swarm;
-    expect(Spec).toMatchObject({ Dispatcher: { HeartbeatPeriod: 4e9 }, DataPolicy: "prefer" });
+    expect(Spec).toMatchObject({ Dispatcher: { HeartbeatPeriod: 4e9 }, DataPolicy: policy });
     expect(await starts()).toEqual(before);
   });
 
@@ -291,9 +296,7 @@ describe.skipIf(!hasRelease(secondRelease))(`a swarm of ${secondRelease} with se
   });
 
   async function upgrade(host: Host): Promise<void> {
-    await host.killDaemon("SIGTERM");
-    host.daemon.program = skepProgram;
-    await host.startDaemon();
+    await install(host, skepProgram);
     await untilSettled();
   }
 
@@ -329,6 +332,68 @@ describe.skipIf(!hasRelease(secondRelease))(`a swarm of ${secondRelease} with se
     return (await eventually(look, { what, withinMs: 90_000, everyMs: 300 })).value as T;
   }
 });
+
+describe.skipIf(!hasRelease(firstRelease))(`a swarm of ${firstRelease}, which is too old`, () => {
+  const timeout = 240_000;
+  const way = "to 0.2 or 0.3 first";
+  let hosts: Hosts;
+  let before: Awaited<ReturnType<typeof serviceContainers>>;
+  const until = (what: string, look: () => Promise<boolean>) =>
+    eventually(look, { what, withinMs: 90_000, everyMs: 300 });
+  const statusOf = async (host: Host): Promise<string> => {
+    const { stdout, stderr } = await host.skep(["system", "status"], { mayFail: true });
+    return stdout + stderr;
+  };
+
+  beforeAll(async () => {
+    hosts = await startHosts(2, { images: [webImage("1")] });
+    for (const { daemon } of hosts.all) daemon.program = releasedProgram(firstRelease);
+    await startSwarm(hosts);
+    await setHeartbeat(hosts.host(1), "4s");
+    await hosts.host(1).skep("service create --detach --no-resolve-image --name web --mode global web:1".split(" "));
+    await until("both nodes run a task", async () => {
+      return (await hosts.host(1).skep(["service", "ps", "web"])).stdout.match(/Running +Running/g)?.length === 2;
+    });
+    before = await serviceContainers(hosts, "web");
+  }, timeout);
+  afterAll(() => hosts?.end());
+  afterEach(({ task }) => {
+    if (task.result?.state !== "fail") return;
+    for (const { name, daemon } of hosts?.all ?? []) console.log(`--- ${name}\n${daemon.log(60)}`);
+  });
+
+  test("refuses the API version by which `swarm upgrade` recognises it", async () => {
+    expect((await hosts.host(2).daemon.http.get("/v1.51/skep/v1/status")).text).toContain("is too new");
+  });
+
+  test("an upgraded node names the way, and keeps its container", { timeout }, async () => {
+    await install(hosts.host(2), skepProgram);
+    await until("h2 names the way", async () => (await statusOf(hosts.host(2))).includes(way));
+    expect(await serviceContainers(hosts, "web")).toEqual(before);
+    await install(hosts.host(2), releasedProgram(firstRelease));
+  });
+
+  test("an upgraded leader refuses the old worker, which keeps its task", { timeout }, async () => {
+    await install(hosts.host(1), skepProgram);
+    await until("h1 names the way", async () => /refuses h2: .*0\.2 or 0\.3/.test(await statusOf(hosts.host(1))));
+    await until("h2 logs the way", async () => hosts.host(2).daemon.log(200).includes(way));
+    expect((await hosts.host(1).skep(["service", "ps", "web"])).stdout.match(/Running +Running/g)).toHaveLength(2);
+    expect(await serviceContainers(hosts, "web")).toEqual(before);
+  });
+
+  test("the worker is accepted after its upgrade, with the same container", { timeout }, async () => {
+    await install(hosts.host(2), skepProgram);
+    await until("the refusal ends", async () => !(await statusOf(hosts.host(1))).includes(way));
+    expect((await hosts.host(1).daemon.http.ok("GET", "/networks/ingress")).json).toMatchObject({ Ingress: true });
+    expect(await serviceContainers(hosts, "web")).toEqual(before);
+  });
+});
+
+async function install(host: Host, program: readonly string[]): Promise<void> {
+  await host.killDaemon("SIGTERM");
+  host.daemon.program = program;
+  await host.startDaemon();
+}
 
 interface Task {
   readonly NodeID: string;

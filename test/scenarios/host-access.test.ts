@@ -53,14 +53,6 @@ test("a task waits until one node allows all of its access", async () => {
   expect(places()).toEqual(["n2"]);
 });
 
-test("a task waits until the agent is upgraded", async () => {
-  await start();
-  await putNode("n1", ["privileged", "pid"], { level: 1 });
-  expect(places()).toEqual(["no suitable node (Skep is too old on 1 node)"]);
-  await putNode("n1", ["privileged", "pid"]);
-  expect(places()).toEqual(["n1"]);
-});
-
 test.each(["ACTIVE", "PAUSE"] as const)("a task leaves a node in %s that withdraws an allowance", async (state) => {
   await start();
   await putNode("n1", ["privileged", "pid"]);

@@ -63,7 +63,6 @@ async function listAtLeader(call: Call): Promise<readonly Network[] | undefined>
   if (!isManager(call)) return undefined;
   try {
     const { status, body } = await requestLeader(call, swarmNetworks.list, { query: call.request.query });
-    // A leader of an older release does not know this path.
     return status === 200 ? (JSON.parse(await collect(body)) as readonly Network[]) : [];
   } catch (error) {
     if (error instanceof SwarmError && error.kind === "Unavailable") return undefined;
@@ -142,9 +141,7 @@ async function create(call: Call): Promise<HandlerResult> {
   if (taken && "found" in taken && taken.found.Name === name && swarmIdOf(taken.found) === undefined) {
     throw nameConflictError(name);
   }
-  const answer = await requestLeader(call, swarmNetworks.create);
-  if (answer.status !== 404) return answer;
-  throw new SwarmError("Unimplemented", "the leader's Skep is too old for overlay networks: upgrade all managers");
+  return requestLeader(call, swarmNetworks.create);
 }
 
 async function remove(call: Call): Promise<HandlerResult> {

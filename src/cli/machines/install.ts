@@ -59,7 +59,7 @@ export async function planDaemon(machine: Machine, flags: InstallFlags, releases
 export async function startDaemon(machine: Machine, plan: DaemonPlan, world: World): Promise<void> {
   if (plan.step === "none") return;
   if (plan.step === "install") await installPackage(machine, plan.found);
-  // systemd refuses the socket while the service runs, and the first release has none.
+  // systemd refuses the socket while the service runs, and release 0.1 has none.
   const start = "systemctl --quiet enable --now skep.socket 2>/dev/null; systemctl --quiet enable --now skep.service";
   await machine.run(["sh", "-c", start], { asRoot: true, name: "starting skep.service" });
   const obstacle = await waitUntilClear(world, startMs, async (signal) => {

@@ -9,6 +9,7 @@ import type { Manager } from "../../manager/index.js";
 import { adminSockets, migrationWarnings, summarizeData, summarizeTasks } from "../../manager/insight/index.js";
 import type { View } from "../../store/index.js";
 import type { Member } from "../member.js";
+import { tooOldNodesIn } from "../too-old.js";
 import { leftoverWarnings, noSessionText } from "./warnings.js";
 
 /** How long the engine may take to answer. */
@@ -52,6 +53,8 @@ export async function systemStatus(modules: StatusModules): Promise<SystemStatus
     Warnings: [
       ...warnings(modules, engine.Error),
       ...(view ? migrationWarnings(view, member?.membership.nodeId) : []),
+      ...(member?.tooOldManagers ? [`This node sends no requests to its leader: ${member.tooOldManagers}.`] : []),
+      ...(view ? tooOldNodesIn(view) : []),
       ...workerWarnings,
       ...(data?.warnings ?? []),
     ],

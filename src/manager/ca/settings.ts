@@ -37,7 +37,6 @@ export async function settingsFor(view: View, asked: CaConfig, modules: VerifyMo
     config: { ...given, externalCas, forceRotate: asked.forceRotate || before.config.forceRotate },
   };
   if (wanted && wanted.certificate !== rootCa.certificate) {
-    checkNodeLevels(view);
     checkNextRoot(wanted.certificate, before.rootCa, modules.pki);
   }
   for (const which of ["current", "next"] as const) {
@@ -87,17 +86,6 @@ function authorityIn({ rootCa, config }: CaSettings, which: "current" | "next"):
   const { nextCertificate = "", nextKey = "" } = rootCa.rotation ?? {};
   const { certificate, key } = which === "current" ? rootCa : { certificate: nextCertificate, key: nextKey };
   return certificate === "" ? undefined : { certificate, key, externals: externalsOf(certificate, config.externalCas) };
-}
-
-/** A node that has never reported has level 0. The rotation waits for that node. */
-function checkNodeLevels(view: View): void {
-  const old = [...view.table("node").all()].filter((node) => nodeLevel(node) > 0 && !agentCan(node, "rotateRoot"));
-  if (old.length === 0) return;
-  const names = old.map(({ id, description }) => description?.hostname || id).sort();
-  throw rpcError(
-    "FailedPrecondition",
-    `rotating the root certificate needs a newer Skep on every node: upgrade ${listSome(names, namedNodesMax)} first`,
-  );
 }
 
 function checkNextRoot(next: string, rootCa: RootCa, pki: Pki): void {

@@ -3,16 +3,18 @@
 import type { ClusterSpec, NodeSpec, ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { newerLabels, validateLabels } from "../../model/index.js";
 import {
+  clusterLevel,
   nameKey,
   newestLevel,
   requireAllFieldsWritable,
+  requireLevel,
   requireWritable,
   specOf,
   type View,
 } from "../../store/index.js";
 
 export function hasOlderManagers({ cluster }: View): boolean {
-  return (cluster?.level || newestLevel) < newestLevel;
+  return clusterLevel(cluster) < newestLevel;
 }
 
 export function requireStorableSpec(view: View, asked: ServiceSpec): void {
@@ -27,9 +29,9 @@ function requireValidLabels(view: View, asked: ServiceSpec): void {
   const [service] = view.table("service").by("name", nameKey(asked.annotations?.name ?? ""));
   const stored = service && specOf(view, service);
   validateLabels(asked, stored);
-  for (const label of newerLabels(asked)) {
+  for (const label of newerLabels(asked, clusterLevel(view.cluster))) {
     if (stored && label.textIn(stored) === label.textIn(asked)) continue;
-    requireWritable(view, "service.notes", `the label ${label.name}`);
+    requireLevel(view, label.level, `the label ${label.name}`);
   }
 }
 

@@ -11,6 +11,7 @@ import {
   type NodeVerdict,
   type Presence,
   present,
+  refused,
   restartAnnounced,
   restartingFromStatus,
   verdictOf,
@@ -76,6 +77,10 @@ export class Liveness {
 
   restart(nodeId: string, nowMs: number, wallMs: number): void {
     this.#nodes.set(nodeId, restartAnnounced(nowMs, wallMs));
+  }
+
+  refuse(nodeId: string, nowMs: number, isReady: boolean): void {
+    this.#nodes.set(nodeId, refused(nowMs, isReady));
   }
 
   leave(nodeId: string, nowMs: number): void {
@@ -202,7 +207,7 @@ function isSilent(presence: Presence, nowMs: number): boolean {
 }
 
 function fellSilentWith(presence: Presence, first: Heartbeating): boolean {
-  if (presence.kind === "restarting") return false;
+  if (presence.kind === "restarting" || presence.kind === "refused") return false;
   return Math.abs(presence.lastBeatMs - first.lastBeatMs) <= graceOf(first);
 }
 
@@ -216,6 +221,7 @@ function shiftPresence(presence: Presence, byMs: number): Presence {
     case "expected":
       return shiftHeartbeat(presence, byMs);
     case "restarting":
+    case "refused":
       return { ...presence, dueMs: presence.dueMs + byMs };
     case "lost":
       return presence;

@@ -75,7 +75,8 @@ export class NodeRows {
     // @log The node missed 3 heartbeats, or its engine did not answer for 15 s. Skep starts replacements, and stops
     // each old task once its replacement runs.
     if (state === NodeState.DOWN) this.#modules.log.warn("node down", { node: nodeId, ...reason });
-    // @log The daemon restarts, or its engine does not answer. The node keeps its tasks and gets no new tasks.
+    // @log The daemon restarts or is too old, or its engine does not answer. The node keeps its tasks and gets no new
+    // tasks.
     else if (suspended) this.#modules.log.warn("node suspended", { node: nodeId, ...reason });
     else this.#modules.log.info("node ready", { node: nodeId, ...reason });
   }

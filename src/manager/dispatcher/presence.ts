@@ -3,6 +3,7 @@
 import { millis, type WallTime } from "../../base/index.js";
 import type { EngineHealth } from "../../gen/skep/v1/dispatcher.js";
 import { NodeState, type NodeStatus } from "../../gen/skep/v1/objects.js";
+import { tooOldText } from "../../store/index.js";
 
 /**
  * A daemon that announced a restart may be away for this long.
@@ -39,6 +40,8 @@ export type Presence =
       readonly hasExtendedGrace: boolean;
     }
   | { readonly kind: "restarting"; readonly dueMs: number; readonly since: string }
+  /** The node keeps asking for a session, but its release is too old. */
+  | { readonly kind: "refused"; readonly dueMs: number }
   /** `isSilent`: the node fell silent without notice. `hasLeft`: it said that it shuts down or leaves. */
   | {
       readonly kind: "lost";
@@ -87,12 +90,18 @@ export function restartingFromStatus(
   return { kind: "restarting", dueMs, since: status.message.slice(restartingPrefix.length) };
 }
 
+/** any → refused, with the time of a restart for its upgrade. A node that was not READY is lost instead. */
+export function refused(nowMs: number, isReady: boolean): Presence {
+  const presence = { kind: "refused", dueMs: nowMs + restartGraceMs } as const;
+  return isReady ? presence : lost(presence);
+}
+
 /** present → lost: the machine goes down or the node leaves. */
 export function left(nowMs: number): Presence {
   return { kind: "lost", lastBeatMs: nowMs, message: leftMessage, isSilent: false, hasLeft: true };
 }
 
-/** present, expected or restarting → lost, because the node was silent for too long. */
+/** any → lost, because the node was silent for too long. */
 export function lost(presence: Presence): Presence {
   switch (presence.kind) {
     case "present":
@@ -100,6 +109,8 @@ export function lost(presence: Presence): Presence {
       return { kind: "lost", lastBeatMs: presence.lastBeatMs, message: heartbeatFailure, isSilent: true };
     case "restarting":
       return { kind: "lost", lastBeatMs: presence.dueMs, message: restartOverdue, isSilent: false };
+    case "refused":
+      return { kind: "lost", lastBeatMs: presence.dueMs, message: tooOldText, isSilent: false };
     case "lost":
       return presence;
     default:
@@ -128,6 +139,8 @@ export function verdictOf(presence: Presence, nowMs: number): NodeVerdict | unde
       return undefined;
     case "restarting":
       return { ...ready(restartingPrefix + presence.since), suspended: true };
+    case "refused":
+      return { ...ready(tooOldText), suspended: true };
     case "lost":
       return {
         state: NodeState.DOWN,

@@ -7,14 +7,23 @@ import {
   type Refusal,
   RefusalKind,
 } from "../../gen/skep/v1/dispatcher.js";
-import type { View } from "../../store/index.js";
+import type { NodeDescription } from "../../gen/skep/v1/objects.js";
+import { oldestRunningLevel, tooOldText, type View } from "../../store/index.js";
 
 /** The version of the protocol that this leader uses. */
 export const protocolFormat = 1;
 
 /** Undefined: the node may have a session. */
 export function refusalFor(nodeId: string, open: AgentOpen, view: View): Refusal | undefined {
-  return nodeRefusal(nodeId, view) ?? protocolRefusal(open.format);
+  return nodeRefusal(nodeId, view) ?? protocolRefusal(open.format) ?? releaseRefusal(open.description);
+}
+
+/** The agent stops no container for this refusal, and keeps trying. */
+export const tooOld = refusal(RefusalKind.PROTOCOL, tooOldText);
+
+/** An agent whose engine does not answer has no description yet. */
+export function releaseRefusal(description: NodeDescription | undefined): Refusal | undefined {
+  return description?.level && description.level < oldestRunningLevel ? tooOld : undefined;
 }
 
 /** A removed node must stop its containers. An unknown node may have reached the wrong swarm, so it stops nothing. */

@@ -20,6 +20,7 @@ import {
   type Refusal,
   type UsageReport,
 } from "../../gen/skep/v1/dispatcher.js";
+import { NodeState } from "../../gen/skep/v1/objects.js";
 import type { TransferReport } from "../../gen/skep/v1/transfer.js";
 import type { SessionPeer } from "../../model/index.js";
 import { type LoopModules, NotLeader } from "../../store/index.js";
@@ -30,7 +31,7 @@ import type { Detach } from "./networks/detach.js";
 import type { NetworkFeeds } from "./networks/feeds.js";
 import type { NodeRows } from "./node-rows.js";
 import { heartbeatFailure } from "./presence.js";
-import { nodeRefusal, nodeStatesFor, notLeading, refusalFor, superseded } from "./refusals.js";
+import { nodeRefusal, nodeStatesFor, notLeading, refusalFor, releaseRefusal, superseded, tooOld } from "./refusals.js";
 import { SendLimiter } from "./send-limiter.js";
 import { Session } from "./session.js";
 import { heartbeatPeriodMs, type SessionStates } from "./session-state.js";
@@ -41,7 +42,7 @@ import type { VolumeRequests } from "./volume-requests.js";
 const openTimeoutMs = 5_000;
 /**
  * The maximum number of open streams, including those that have not identified themselves.
- * @limit Nodes: connected nodes
+ * @limit Nodes: connected nodes; a swarm is known to recover from a lost leader with 300, see docs/reference/benchmarks.md
  */
 export const sessionsMax = 10_000;
 
@@ -131,6 +132,7 @@ export class Sessions {
       if (this.#streams > sessionsMax) throw tooMany();
       const open = await this.#readOpen(messages);
       const refusal = this.#refusalFor(peer, open);
+      if (refusal === tooOld) await this.#noteTooOld(peer.nodeId, open);
       if (refusal) yield { message: { $case: "refusal", value: refusal } };
       else yield* this.#serveNode(peer, open, messages, signal);
     } finally {
@@ -168,6 +170,14 @@ export class Sessions {
     // @log The cluster refused a node. `reason` gives the cause.
     if (refusal) this.#rejectionLog.warn("session refused", { node: nodeId, address, reason: refusal.message });
     return refusal;
+  }
+
+  /** A node that has tasks keeps them while it keeps trying, so that no second copy of them starts. */
+  async #noteTooOld(nodeId: string, { description }: AgentOpen): Promise<void> {
+    const { liveness, clock, store, rows } = this.#modules;
+    const isReady = store.table("node").get(nodeId)?.status?.state === NodeState.READY;
+    liveness.refuse(nodeId, clock.monotonic(), isReady);
+    await rows.write(nodeId, { description });
   }
 
   async #readOpen(messages: AsyncIterator<AgentMessage>): Promise<AgentOpen> {
@@ -245,6 +255,7 @@ export class Sessions {
         return this.#modules.wakeup.notify();
       }
       case "description":
+        if (releaseRefusal(message.value)) return session.refuse(tooOld);
         return this.#storeNode(session, { description: message.value });
       case "engine":
         this.#modules.liveness.engine(session.nodeId, this.#modules.clock.monotonic(), message.value);

@@ -3,7 +3,7 @@
 import { SwarmError } from "../../base/index.js";
 import { type Node, NodeState, type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import { isWanted, shownSlot, stateOf, taskName } from "../../model/index.js";
-import { agentCan, type View } from "../../store/index.js";
+import { type View } from "../../store/index.js";
 
 export interface ExecTarget {
   readonly taskId: string;
@@ -56,6 +56,5 @@ function rankOf(task: Task, node: Node): number {
 }
 
 function unusableReason(node: Node): string | undefined {
-  if (node.status?.state === NodeState.DOWN) return "which is down";
-  return agentCan(node, "exec") ? undefined : "whose Skep is too old for exec: upgrade that node";
+  return node.status?.state === NodeState.DOWN ? "which is down" : undefined;
 }

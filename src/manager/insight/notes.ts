@@ -4,7 +4,7 @@ import { millis } from "../../base/index.js";
 import type { ExplainedNote } from "../../docker/index.js";
 import type { Service } from "../../gen/skep/v1/objects.js";
 import { labelWarnings, type Note, newerLabels } from "../../model/index.js";
-import { mayWrite, revisionOf, type View } from "../../store/index.js";
+import { clusterLevel, mayWrite, revisionOf, type View } from "../../store/index.js";
 import { idleSocketLabelText } from "./admin-sockets.js";
 import { autoscaleForecast } from "./autoscale.js";
 import { canaryForecast } from "./canary.js";
@@ -36,9 +36,7 @@ export function explainNotes(view: View, service: Service): readonly ExplainedNo
   const aboutLabel = (reason: string, message: string): ExplainedNote =>
     explained({ feature: "labels", kind: "warning", reason, message }, millis(meta?.createdAt));
   const idleSocket = idleSocketLabelText(spec);
-  const tooNew = mayWrite(view, "service.notes")
-    ? []
-    : newerLabels(spec).filter((label) => label.of(spec) !== undefined);
+  const tooNew = newerLabels(spec, clusterLevel(view.cluster)).filter((label) => label.of(spec) !== undefined);
   return [
     ...service.notes.map((note) => explained(note as Note, millis(note.at))),
     ...[affinityNote, rebalanceObstacleNote]

@@ -11,7 +11,9 @@ import {
   isLeadershipLost,
   levelTooLowError,
   NotLeader,
+  oldestRunningLevel,
   type Transaction,
+  tooOldText,
   type View,
   type WriterModules,
 } from "../../store/index.js";
@@ -118,6 +120,7 @@ function joinError({ nodeId, node, raftId, addr, level = 1 }: JoinCandidate, vie
   if (addr === "" || addr.startsWith(":")) {
     return new SwarmError("InvalidArgument", `invalid address "${addr}": other managers could not reach it`);
   }
+  if (level < oldestRunningLevel) return new SwarmError("FailedPrecondition", tooOldText);
   const isTooOld = levelTooLowError(view.cluster, level, `node ${nodeId}`);
   return isTooOld ?? raftIdError(nodeId, raftId, view) ?? memberLimitError(node, view);
 }

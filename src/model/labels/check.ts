@@ -34,9 +34,9 @@ export function labelWarnings(spec: ServiceSpec): readonly string[] {
   return [...faults, ...unknown];
 }
 
-/** The labels of the spec that an older manager would ignore. */
-export function newerLabels(spec: ServiceSpec): readonly SkepLabel<unknown>[] {
-  return skepLabels.filter((label) => !label.isKnownToOlderManagers && label.textIn(spec) !== undefined);
+/** The labels of the spec that a manager of this level would ignore. */
+export function newerLabels(spec: ServiceSpec, level: number): readonly SkepLabel<unknown>[] {
+  return skepLabels.filter((label) => label.level > level && label.textIn(spec) !== undefined);
 }
 
 function faultOf(label: SkepLabel<unknown>, spec: ServiceSpec): string | undefined {

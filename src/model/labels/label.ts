@@ -36,8 +36,8 @@ export interface LabelDefinition<T> extends LabelValues<T> {
   readonly modes?: readonly LabelMode[];
   /** A label without which this label has no meaning. */
   readonly needs?: SkepLabel<unknown>;
-  /** True: managers of format 2 know it, so it is accepted during an upgrade. */
-  readonly isKnownToOlderManagers?: boolean;
+  /** The first level of the stored format whose managers obey it. Below that level it is refused. Absent: 3. */
+  readonly level?: number;
   /** A better error than "must be `values`" for a text that `parse` refuses. It follows the label's name. */
   explain?(text: string, spec: ServiceSpec): string | undefined;
   /** Why the value does not fit the rest of the spec. It follows the label's name: "must not be below …". */
@@ -46,6 +46,7 @@ export interface LabelDefinition<T> extends LabelValues<T> {
 
 export interface SkepLabel<T> extends LabelDefinition<T> {
   readonly flag: string;
+  readonly level: number;
   textIn(spec: ServiceSpec): string | undefined;
   /**
    * An earlier release stored any text. So a wrong text counts as no label, and so does a label of the wrong mode or
@@ -61,6 +62,7 @@ export function defineLabel<T>(definition: LabelDefinition<T>): SkepLabel<T> {
   return {
     flag: name.slice("skep.".length).replaceAll(".", "-"),
     ...definition,
+    level: definition.level ?? 3,
     textIn,
     of(spec) {
       const text = textIn(spec);

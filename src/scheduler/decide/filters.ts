@@ -11,7 +11,7 @@ import {
   overlayUnsupportedReason,
   supportsAnyPlatform,
 } from "../../model/index.js";
-import { nodeLevel } from "../../store/index.js";
+import { agentCan } from "../../store/index.js";
 import { ruleName } from "../affinity/affinity.js";
 import type { Needs, PlacementRequest, Plugin } from "./needs.js";
 import type { NodeInfo } from "./node-info.js";
@@ -99,7 +99,7 @@ export const filters: readonly Filter[] = [
   {
     name: "version",
     isActive: (needs) => needs.agent !== undefined,
-    passes: ({ node }, { needs }) => nodeLevel(node) >= (needs.agent?.level ?? 0),
+    passes: ({ node }, { needs }) => needs.agent === undefined || agentCan(node, needs.agent.feature),
     explain: (count) => `Skep is too old on ${plural(count, "node")}`,
   },
   {

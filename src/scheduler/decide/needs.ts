@@ -15,12 +15,10 @@ import {
   constraintsMatcher,
   type EngineRequirement,
   engineRequirementOf,
-  type LevelRequirement,
-  levelRequirementOf,
-  nodeLocalRequirement,
   placementConstraints,
   spreadDescriptors,
 } from "../../model/index.js";
+import { type AgentRequirement, agentRequirementOf } from "../../store/index.js";
 import type { Affinity } from "../affinity/affinity.js";
 
 export interface Needs {
@@ -39,7 +37,7 @@ export interface Needs {
   /** An option that only newer engines know. */
   readonly engine: EngineRequirement | undefined;
   /** A part of the spec that only newer agents know. */
-  readonly agent: LevelRequirement | undefined;
+  readonly agent: AgentRequirement | undefined;
   /** The kinds of host access that a node must allow. */
   readonly allowances: readonly Allowance[];
   /** The largest packet of the overlay networks that the tasks join; 0: they join none. */
@@ -71,7 +69,7 @@ export interface Plugin {
 export function needsOf(
   spec: ServiceSpec,
   networkDrivers: readonly string[] = [],
-  { overlayMtu = 0, encryption = false, nodeLocal = false } = {},
+  { overlayMtu = 0, encryption = false } = {},
 ): Needs {
   const reserved = spec.task?.resources?.reservations;
   const placement = spec.task?.placement;
@@ -87,7 +85,7 @@ export function needsOf(
     hostPorts: hostPortsOf(spec),
     maxReplicas: placement?.maxReplicas ?? 0,
     engine: engineRequirementOf(spec.task?.container),
-    agent: levelRequirementOf(spec) ?? (nodeLocal ? nodeLocalRequirement : undefined),
+    agent: agentRequirementOf(spec),
     allowances: allowancesOf(spec),
     overlayMtu,
     encryption,

@@ -153,9 +153,9 @@ export class Networks {
     this.#reconciler.confirm();
   }
 
-  /** A leader has sent the level of the swarm's stored format. */
-  setLevel(level: number | undefined): void {
-    this.#reconciler.setLevel(level);
+  /** Legacy bridges are needed while a node can still be downgraded to a release that knows no others. */
+  setLegacyBridges(isNeeded: boolean): void {
+    this.#reconciler.setLegacyBridges(isNeeded);
   }
 
   /** The engine is back, and its bridges may have changed meanwhile. */

@@ -9,7 +9,6 @@ import { type Publisher, withHostPorts } from "./host-ports/wanted.js";
 import { bridgeName, type Kernel, type Tables } from "./kernel.js";
 import { KernelTables } from "./kernel-tables.js";
 import { ChangeOver } from "./legacy/change-over.js";
-import { needsLegacyBridges } from "./legacy/config.js";
 import { Progress } from "./progress.js";
 import type { NetworkRows } from "./rows.js";
 import { wantedTables, withUnknown } from "./tables.js";
@@ -95,10 +94,10 @@ export class Reconciler {
     this.invalidate();
   }
 
-  /** The level of the swarm's stored format decides which kind of bridge this node makes. */
-  setLevel(level: number | undefined): void {
-    if (this.bridges.makesLegacy === needsLegacyBridges(level)) return;
-    this.bridges.makesLegacy = needsLegacyBridges(level);
+  /** Chooses the kind of bridge that this node makes. */
+  setLegacyBridges(isNeeded: boolean): void {
+    if (this.bridges.makesLegacy === isNeeded) return;
+    this.bridges.makesLegacy = isNeeded;
     this.schedule();
   }
 

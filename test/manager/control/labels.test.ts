@@ -57,6 +57,16 @@ test("a stored wrong value cannot be changed to another wrong value", async () =
   await expect(update(labelled({ "skep.data": "hdd" }))).rejects.toThrow('must be follow, pin or prefer, not "hdd"');
 });
 
+test("a label that release 0.3 does not know names its level", () => {
+  expect(skepLabels.filter(({ level }) => level <= 3)).toHaveLength(27);
+});
+
+test("managers of level 3 accept the labels of that level", async () => {
+  await setLevel(3);
+  await create(labelled({ "skep.data": "pin" }));
+  expect(explained()).not.toContain("needs a newer Skep");
+});
+
 test("while an older manager remains, only the labels that it knows are accepted", async () => {
   await setLevel(2);
   await expect(create(labelled({ "skep.client-address": "keep" }))).rejects.toThrow(

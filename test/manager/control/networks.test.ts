@@ -234,13 +234,12 @@ describe("services", () => {
   });
 });
 
-test("a node-local network needs its driver and a new agent, and stays while a service names it", async () => {
+test("a node-local network needs its driver, and stays while a service names it", async () => {
   const description = { engine: { plugins: [{ type: "Network", name: "macvlan" }] } };
   await c.writer.update((tx) => tx.put("node", aNode({ id: "lan-node", node: { description } })));
   const id = await create({ name: "lan", driver: "macvlan" });
   expect(needsWithNetworks(c.store, joins(id), [id])).toMatchObject({
     plugins: [{ type: "Network", name: "macvlan" }],
-    agent: { level: 2 },
     overlayMtu: 0,
   });
   await c.control.services.create(c.request(), joins("lan"));

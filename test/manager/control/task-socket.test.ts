@@ -9,8 +9,8 @@ import { findService } from "../../../src/manager/control/index.js";
 import { taskAssignment } from "../../../src/manager/dispatcher/task-assignment.js";
 import { adminSockets, adminSocketWarnings } from "../../../src/manager/insight/admin-sockets.js";
 import { explainNotes } from "../../../src/manager/insight/notes.js";
-import { adminSocketSources, levelRequirementOf, replacesAllTasks } from "../../../src/model/index.js";
-import { specOf } from "../../../src/store/index.js";
+import { adminSocketSources, replacesAllTasks } from "../../../src/model/index.js";
+import { agentRequirementOf, specOf } from "../../../src/store/index.js";
 import { aServiceSpec, putRevision } from "../../support/memory.js";
 import { type Controlled, controlled, plain } from "./support.js";
 
@@ -105,7 +105,7 @@ test.each([
 
 test("an older agent gets no such task, and could not mount Docker's socket for it", async () => {
   await create(specWith("viewer", { source: "/run//docker.sock" }));
-  expect(levelRequirementOf(stored())).toMatchObject({ level: 3 });
+  expect(agentRequirementOf(stored())).toMatchObject({ feature: "roleSockets" });
   const { mounts } = taskAssignment(c.store, await startTask()).spec?.container ?? {};
   expect(mounts).toMatchObject([{ source: expect.stringContaining("needs a newer Skep"), target: "/tmp/docker.sock" }]);
 });

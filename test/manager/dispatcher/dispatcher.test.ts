@@ -1,9 +1,9 @@
 import { describe, expect, test } from "vitest";
 import { Queue, wallTime } from "../../../src/base/index.js";
-import { type AgentMessage, GoodbyeReason } from "../../../src/gen/skep/v1/dispatcher.js";
-import { TaskState } from "../../../src/gen/skep/v1/objects.js";
+import { type AgentMessage, GoodbyeReason, RefusalKind } from "../../../src/gen/skep/v1/dispatcher.js";
+import { NodeState, TaskState } from "../../../src/gen/skep/v1/objects.js";
 import { additions } from "../../../src/store/format.js";
-import { newestLevel } from "../../../src/store/index.js";
+import { newestLevel, tooOldText } from "../../../src/store/index.js";
 import {
   aNode,
   aService,
@@ -70,6 +70,28 @@ describe("a session", () => {
       state: { node, managers: leader.managers, heartbeatPeriod: { seconds: 1, nanos: 0 } },
     });
     expect(agent.assignments.map(partText)).toEqual(["1: +t@512 complete"]);
+    await leader.stop();
+  });
+
+  test("of release 0.1 is refused, and its node keeps its tasks while the agent keeps trying", async () => {
+    const leader = await leaderOf("n", "joining");
+    new FakeAgent(leader, "n");
+    await leader.clock.settle();
+    const statusOf = (id: string) => leader.store.table("node").get(id)?.status;
+    for (let tries = 0; tries < 20; tries += 1) {
+      const agents = ["n", "joining"].map((id) => new FakeAgent(leader, id, { description: { level: 1 } }));
+      await leader.clock.advance(3_000);
+      for (const { received } of agents) {
+        expect(received).toMatchObject([{ message: { value: { kind: RefusalKind.PROTOCOL, message: tooOldText } } }]);
+      }
+    }
+    expect(statusOf("n")).toMatchObject({ state: NodeState.READY, suspended: true, message: tooOldText });
+    expect(statusOf("joining")).toMatchObject({ state: NodeState.DOWN, message: tooOldText });
+    await leader.clock.advance(30_000);
+    expect(statusOf("n")).toMatchObject({ state: NodeState.DOWN, message: tooOldText });
+    new FakeAgent(leader, "n", { description: { level: 2 } }).keepBeating();
+    await leader.clock.settle();
+    expect(statusOf("n")).toMatchObject({ state: NodeState.READY, suspended: false, message: "" });
     await leader.stop();
   });
 

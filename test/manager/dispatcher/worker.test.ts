@@ -46,7 +46,7 @@ class Host {
         log: silentLog,
         metrics: silentMetrics,
         connect: () => this.#connect(),
-        daemonFacts: () => ({ skepVersion: "1", level: 1 }),
+        daemonFacts: () => ({ skepVersion: "1", level: 2 }),
         stateChanged: () => {},
         leaderIs: () => {},
         removed: (message) => this.removed.push(message),

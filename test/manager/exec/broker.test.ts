@@ -21,13 +21,11 @@ beforeEach(async () => {
     tx.put("service", Service.fromPartial({ id: "s", name: "web" }));
     for (const [id, level, state] of [
       ["new", 2, NodeState.READY],
-      ["old", 1, NodeState.READY],
       ["down", 2, NodeState.DOWN],
     ] as const) {
       tx.put("node", Node.fromPartial({ id, description: { hostname: `${id}.lan`, level }, status: { state } }));
     }
     for (const [id, slot, nodeId, state, desiredState] of [
-      ["a", 1, "old", RUNNING, RUNNING],
       ["b", 2, "down", RUNNING, RUNNING],
       ["starting", 3, "new", STARTING, RUNNING],
       ["stopping", 4, "new", RUNNING, SHUTDOWN],
@@ -91,7 +89,6 @@ test.each([
 });
 
 test.each([
-  ["1", "old.lan, whose Skep is too old"],
   ["2", "down.lan, which is down"],
   ["5", "web.5 has no running task"],
 ])("web.%s is refused: %s", (slot, text) => {

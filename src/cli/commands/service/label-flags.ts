@@ -14,12 +14,12 @@ export const labelFlags: FlagTable = Object.fromEntries(
 
 /**
  * Refuses a new label that the leader does not know. A manager of an earlier release would store it and ignore it, so
- * a scheduled job would run at once. `before`: the spec that is stored.
+ * a scheduled job would run at once. Managers of level 2 cannot list their labels.
+ * `before`: the spec that is stored.
  */
 export async function requireKnownLabels(client: Client, spec: ServiceSpec, before?: ServiceSpec): Promise<void> {
   const added = skepLabels.filter(
-    ({ name, isKnownToOlderManagers }) =>
-      !isKnownToOlderManagers && spec.Labels?.[name] !== undefined && spec.Labels[name] !== before?.Labels?.[name],
+    ({ name, level }) => level > 2 && spec.Labels?.[name] !== undefined && spec.Labels[name] !== before?.Labels?.[name],
   );
   if (added.length === 0) return;
   const known = await client.get<readonly { readonly Name: string }[]>("/skep/v1/labels").catch((error: unknown) => {

@@ -1,5 +1,5 @@
 // Finds firewall rules that name the addresses of overlay networks. The host never sees these addresses, so such a rule
-// matches no task. See "Bridges of earlier releases" in docs/guides/networks.md.
+// matches no task. See "Bridges of earlier releases" in CHANGELOG.md.
 import { contains, isSkepDevice, overlaps, prefixOf } from "../addresses.js";
 import type { Context, Host } from "../facts.js";
 import { failure, type Verdict, warning } from "../finding.js";

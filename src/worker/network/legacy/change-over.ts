@@ -1,6 +1,6 @@
 // Replaces legacy bridges, which earlier releases made. A legacy bridge has the gateway's address on the host. Nodes
-// with either kind work together, and one node may have both kinds. All code that only serves the legacy kind is in this
-// folder.
+// with either kind work together, and one node may have both kinds. This folder has their
+// settings, rules and replacement. bridges.ts, names.ts and reconciler.ts choose between the two kinds.
 //
 // A legacy bridge lacks the label `skep.gateway`. Each node reports such bridges in its description.
 

@@ -6,14 +6,6 @@ import type { CreateNetwork } from "../../../engine/index.js";
 /** Marks the bridges whose gateway is in the balancer. A bridge without it is a legacy bridge. */
 export const gatewayLabel = "skep.gateway";
 
-/** The level of the stored format that no release with legacy bridges can read. */
-const gatewayLevel = 3;
-
-/** Earlier leaders send no level. */
-export function needsLegacyBridges(level: number | undefined): boolean {
-  return (level ?? 0) < gatewayLevel;
-}
-
 export function asLegacy(config: CreateNetwork): CreateNetwork {
   const { [gatewayLabel]: _, ...Labels } = config.Labels;
   const usual = {

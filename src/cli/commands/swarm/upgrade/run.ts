@@ -90,7 +90,7 @@ function warningsOf(due: readonly Target[], pausing: readonly Target[]): readonl
   // All releases with legacy bridges were installed with npm.
   const firewall =
     "Firewall rules that name overlay addresses may stop matching, and closed ports then open. " +
-    "Read 'Upgrade' in docs/guides/operating.md first.";
+    "Read 'Bridges of earlier releases' in CHANGELOG.md first.";
   return [
     ...(pausing.length > 0 ? [quorum] : []),
     ...(due.some(({ installation }) => installation.release === undefined) ? [firewall] : []),

@@ -2,7 +2,7 @@
 import { compareVersions } from "../../../../base/index.js";
 import type { Info, Node, SystemStatus } from "../../../../docker/index.js";
 import type { CommandContext } from "../../../command.js";
-import { CliError } from "../../../errors.js";
+import { CliError, DaemonError } from "../../../errors.js";
 import { onEachHost } from "../../../machines/each-host.js";
 import { type Build, type Installation, isSameBuild, readInstallation } from "../../../machines/installation.js";
 import { type Machine, machineOf } from "../../../machines/machine.js";
@@ -58,6 +58,10 @@ export async function surveyNodes(
       throw new CliError(
         `${name} runs ${version}, which is newer than ${build.version}. Add --allow-downgrade to go back`,
       );
+    if (compareVersions(build.version, "0.4.0") >= 0 && (await runsFirstRelease(machine, version)))
+      throw new CliError(
+        `${name} runs Skep 0.1, which cannot run beside ${build.version}. Upgrade all nodes to 0.2 or 0.3 first`,
+      );
     return { node, machine, installation, version, found, build };
   });
   if (new Set(targets.map(({ build }) => build.digest)).size > 1)
@@ -70,6 +74,18 @@ export async function surveyNodes(
 /** Whether the daemon runs the build. A release that is only installed does not count. */
 export function runsBuild({ release, runsRelease }: Installation, build: Build): boolean {
   return runsRelease && release !== undefined && isSameBuild(release.build, build);
+}
+
+/** The releases 0.1 to 0.3 all call themselves 0.1.0. Only 0.1 refuses API versions above 1.50. */
+async function runsFirstRelease(machine: Machine, version: string): Promise<boolean> {
+  if (version !== "0.1.0") return false;
+  try {
+    await machine.skep().get("/v1.51/skep/v1/status", { isExact: true });
+    return false;
+  } catch (error) {
+    if (error instanceof DaemonError && error.message.includes("is too new")) return true;
+    throw error;
+  }
 }
 
 function withoutSkipped(nodes: readonly Node[], names: readonly string[]): readonly Node[] {

@@ -1,0 +1,18 @@
+// The page of releases, from the table that tells the leader what an agent can do.
+
+import { type AgentFeature, firstLevels, newestLevel, oldestRunningLevel } from "../../src/store/index.js";
+import { page, table } from "./markdown.js";
+
+export function releasesPage(): string {
+  const levels = Array.from({ length: newestLevel - oldestRunningLevel + 1 }, (_, at) => oldestRunningLevel + at);
+  const rows = (Object.keys(firstLevels) as AgentFeature[]).map((feature) => [
+    feature.replace(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`),
+    ...levels.map((level) => (level >= firstLevels[feature] ? "yes" : "no")),
+  ]);
+  return page(
+    "Releases",
+    "These releases can share a swarm during an [upgrade](../guides/operating.md#upgrade). " +
+      "The table says what a node of each release can do. The [changelog](../../CHANGELOG.md) describes the features.",
+    table(["feature", ...levels.map((level) => `0.${level}`)], rows),
+  );
+}
