@@ -1,7 +1,7 @@
 // The pause in a light load of writes when the leader is killed, cut off or stopped. Also checks that a leader stays
 // when its connections break. First three managers of Docker's own swarm mode run, then three of Skep, each on its own
 // host.
-//   npm run bench -- failover [--rounds 30] [--docker-rounds 3] [--strokes kill,cut,stop,break]
+//   npm run bench -- failover [--rounds 30] [--docker-rounds 5] [--strokes kill,cut,stop,break]
 //     [--sides docker,skep] [--load 20 [--nice 0]] [--json FILE] [--logs FOLDER]
 // Exits 1 when a bar is missed, an election was needless, or an acknowledged write is lost.
 
@@ -18,7 +18,7 @@ import { align } from "./support/report.js";
 const { values: flags } = parseArgs({
   options: {
     rounds: { type: "string", default: "30" },
-    "docker-rounds": { type: "string", default: "3" },
+    "docker-rounds": { type: "string", default: "5" },
     strokes: { type: "string", default: "kill,cut,stop,break" },
     sides: { type: "string", default: "docker,skep" },
     /** The number of other processes that compute all the time. */

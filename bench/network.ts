@@ -1,5 +1,5 @@
 // Measures overlay networks: traffic on each path, names, programming the kernel, and the managers' messages.
-//   npm run bench -- network [--only traffic,kernel,feed] [--rounds 3]
+//   npm run bench -- network [--only traffic,kernel,feed] [--rounds 5]
 // Needs root, and iperf3, wrk and dnsperf for the traffic. Exits 1 when a target is missed. Meant for a quiet machine.
 
 import { parseArgs } from "node:util";
@@ -18,7 +18,7 @@ const parts = new Map([
 ]);
 const all = [...parts.keys()].join(",");
 const { values: flags } = parseArgs({
-  options: { only: { type: "string", default: all }, rounds: { type: "string", default: "3" } },
+  options: { only: { type: "string", default: all }, rounds: { type: "string", default: "5" } },
 });
 const chosen = flags.only.split(",").map((name) => parts.get(name) ?? fail(`--only takes ${all}, not '${name}'`));
 if (!/^[1-9]\d*$/.test(flags.rounds)) fail(`--rounds takes a whole number above 0, not '${flags.rounds}'`);

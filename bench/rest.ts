@@ -1,18 +1,24 @@
 // Measures the memory that three managers and a worker take from their hosts at rest. It measures Docker's own swarm
 // mode on the same hosts afterwards. Each swarm has run and removed one task on each node, and then rests for SECONDS.
-//   sudo npm run bench -- rest [SECONDS]
-// Exits 1 when a target is missed.
+//   sudo npm run bench -- rest [SECONDS] [--rounds 5]
+// Each round has new hosts, and a figure is the median of the rounds. Exits 1 when a target is missed.
 
 import { resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { type Host, startHosts } from "../test/e2e/support/index.js";
-import { BenchCluster } from "./support/cluster.js";
+import { parseArgs } from "node:util";
+import { type Host, type Hosts, startHosts } from "../test/e2e/support/index.js";
+import { BenchCluster, median } from "./support/cluster.js";
 import { type Figure, figureRow, isMissed } from "./support/network/figure.js";
 import { treeMemory } from "./support/process-tree.js";
 import { align } from "./support/report.js";
 import { docker, type Side, skep } from "./support/side.js";
 
-const restMs = 1000 * Number(process.argv[2] ?? 60);
+const { values: flags, positionals } = parseArgs({
+  options: { rounds: { type: "string", default: "5" } },
+  allowPositionals: true,
+});
+if (!/^[1-9]\d*$/.test(flags.rounds)) throw new Error(`--rounds takes a whole number above 0, not '${flags.rounds}'`);
+const restMs = 1000 * Number(positionals[0] ?? 60);
 if (!(restMs >= 1000 && restMs <= 3_600_000)) throw new Error("SECONDS must be a number from 1 to 3600");
 const roles = [
   { name: "leader", host: 1, atMost: 100 },
@@ -22,28 +28,42 @@ const roles = [
 /** Starts Skep as on a user's host. Node would keep the extra certificates of a build machine in memory. */
 const program = ["env", "-u", "NODE_EXTRA_CA_CERTS", "-u", "SSL_CERT_FILE", resolve("bin/skep")];
 
-await using hosts = await startHosts(4);
-for (const host of hosts.all) host.daemon.program = program;
-const figures = [...measure("engine alone", ({ engine }) => engine.pid)];
-await inSwarm(skep, () => [
-  ...measure("engine beside Skep", ({ engine }) => engine.pid),
-  ...measure("Skep", ({ daemon }) => daemon.pid, { hasTargets: true }),
-]);
-await inSwarm(docker, () => measure("engine in swarm mode", ({ engine }) => engine.pid));
+const rounds: (readonly Figure[])[] = [];
+for (let round = 0; round < Number(flags.rounds); round += 1) rounds.push(await measureRound());
+const figures = (rounds[0] ?? []).map((figure, at) => {
+  const all = rounds.map((round) => round[at] ?? figure).sort((a, b) => a.value - b.value);
+  // The unit names the anonymous memory of the middle round.
+  return { ...(all[all.length >> 1] ?? figure), value: median(all.map(({ value }) => value)) };
+});
 console.log(align(figures.map(figureRow)));
 process.exitCode = figures.some(isMissed) ? 1 : 0;
 
-async function inSwarm(side: Side, measureAll: () => readonly Figure[]): Promise<void> {
+async function measureRound(): Promise<readonly Figure[]> {
+  await using hosts = await startHosts(4);
+  for (const host of hosts.all) host.daemon.program = program;
+  return [
+    ...measure(hosts, "engine alone", ({ engine }) => engine.pid),
+    ...(await inSwarm(hosts, skep, () => [
+      ...measure(hosts, "engine beside Skep", ({ engine }) => engine.pid),
+      ...measure(hosts, "Skep", ({ daemon }) => daemon.pid, { hasTargets: true }),
+    ])),
+    ...(await inSwarm(hosts, docker, () => measure(hosts, "engine in swarm mode", ({ engine }) => engine.pid))),
+  ];
+}
+
+async function inSwarm(hosts: Hosts, side: Side, measureAll: () => readonly Figure[]): Promise<readonly Figure[]> {
   const cluster = new BenchCluster(side, hosts.all);
   await cluster.form(3);
   const { id } = await cluster.create("bench-rest", hosts.all.length);
   await cluster.remove(id, hosts.all.length);
   await delay(restMs);
-  figures.push(...measureAll());
+  const measured = measureAll();
   await cluster.clear();
+  return measured;
 }
 
 function measure(
+  hosts: Hosts,
   subject: string,
   pidOn: (host: Host) => number | undefined,
   { hasTargets = false } = {},
