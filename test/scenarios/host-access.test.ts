@@ -2,7 +2,7 @@
 
 import { afterEach, expect, test } from "vitest";
 import { Node, TaskState } from "../../src/gen/skep/v1/objects.js";
-import { HostAccess, NodeAvailability } from "../../src/gen/skep/v1/specs.js";
+import { HostAccess, NodeAvailability, TaskSocket } from "../../src/gen/skep/v1/specs.js";
 import { isWanted, stateOf } from "../../src/model/index.js";
 import { aCluster, aNode, aService, putService } from "../support/memory.js";
 import { type Orchestration, orchestration } from "../support/orchestration.js";
@@ -14,10 +14,10 @@ afterEach(async () => {
   expect(o.failures).toEqual([]);
 });
 
-async function start(): Promise<void> {
+async function start(socket?: TaskSocket): Promise<void> {
   o = orchestration();
   const hostAccess = HostAccess.fromPartial({ privileged: true, pidMode: "host" });
-  const spec = { task: { container: { image: "web", hostAccess } } };
+  const spec = { task: { container: { image: "web", hostAccess }, socket } };
   await o.writer.update((tx) => {
     tx.put("cluster", aCluster());
     putService(tx, aService({ id: "web", replicas: 1, spec }));
@@ -51,6 +51,14 @@ test("a task waits until one node allows all of its access", async () => {
   expect(places()).toEqual(["no suitable node (host access not allowed on 2 nodes)"]);
   await putNode("n2", ["privileged", "pid"]);
   expect(places()).toEqual(["n2"]);
+});
+
+test("a task with a role's socket waits until the agent is upgraded", async () => {
+  await start(TaskSocket.fromPartial({}));
+  await putNode("n1", ["privileged", "pid"]);
+  expect(places()).toEqual(["no suitable node (Skep is too old on 1 node)"]);
+  await putNode("n1", ["privileged", "pid"], { level: 3 });
+  expect(places()).toEqual(["n1"]);
 });
 
 test.each(["ACTIVE", "PAUSE"] as const)("a task leaves a node in %s that withdraws an allowance", async (state) => {

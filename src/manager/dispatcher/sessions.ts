@@ -42,7 +42,7 @@ import type { VolumeRequests } from "./volume-requests.js";
 const openTimeoutMs = 5_000;
 /**
  * The maximum number of open streams, including those that have not identified themselves.
- * @limit Nodes: connected nodes; a swarm is known to recover from a lost leader with 300, see docs/reference/benchmarks.md
+ * @limit Nodes: connected nodes; docs/reference/benchmarks.md#size gives the size that is known to recover
  */
 export const sessionsMax = 10_000;
 
