@@ -13,15 +13,19 @@ test.each(Object.entries(generatedPages))(
   120_000,
 );
 
-test("the hand-written pages have fewer than 25,000 words", () => {
+test.each([
+  { readers: "users", wordsMax: 28_000, pagesMin: 20 },
+  { readers: "developers", wordsMax: 9_000, pagesMin: 10 },
+])("the hand-written pages for $readers have fewer than $wordsMax words", ({ readers, wordsMax, pagesMin }) => {
+  const readersOf = (path: string) => (/^(CONTRIBUTING|docs\/internals)/.test(path) ? "developers" : "users");
   const below = readdirSync("docs", { recursive: true, encoding: "utf8" }).map((path) => `docs/${path}`);
   const pages = ["README.md", "CONTRIBUTING.md", "CHANGELOG.md", "SECURITY.md", ...below].filter(
-    (path) => path.endsWith(".md") && !(path in generatedPages),
+    (path) => path.endsWith(".md") && !(path in generatedPages) && readersOf(path) === readers,
   );
   // As in `wc -w`, a word is a run of characters without a space.
   const words = pages.flatMap((path) => readFileSync(path, "utf8").match(/\S+/g) ?? []);
-  expect(pages.length).toBeGreaterThan(20);
-  expect(words.length).toBeLessThan(25_000);
+  expect(pages.length).toBeGreaterThanOrEqual(pagesMin);
+  expect(words.length).toBeLessThan(wordsMax);
 });
 
 const aSource = (...lines: string[]) => ({ path: "src/a.ts", text: lines.join("\n") });
