@@ -129,6 +129,16 @@ export interface Operations {
     body: Omit<api.PlanRequest, "Spec" | "FinalSpec"> & { Spec?: api.ServiceSpec; FinalSpec?: api.ServiceSpec };
     answer: api.Plan;
   };
+  /** Shows what the removals and changes of several services would do together. */
+  "POST /stacks/plan": {
+    body: Omit<api.StackPlanRequest, "Services"> & {
+      Services: (Omit<api.StackPlanService, "Spec" | "FinalSpec"> & {
+        Spec?: api.ServiceSpec;
+        FinalSpec?: api.ServiceSpec;
+      })[];
+    };
+    answer: api.StackPlan;
+  };
   /** Lists the kept revisions of a service. */
   "GET /services/{id}/history": { answer: api.ServiceHistory };
   /** Returns a service to a revision. */

@@ -16,7 +16,7 @@ import type {
 import type { LogReadOptions } from "../gen/skep/v1/logs.js";
 import type { Service } from "../gen/skep/v1/objects.js";
 import type { ClusterSpec, NodeAvailability, NodeSpec } from "../gen/skep/v1/specs.js";
-import type { Control, ServiceRequest, View } from "../manager/control/index.js";
+import { type Control, type ServiceRequest, type StackRequest, type View } from "../manager/control/index.js";
 import type {
   Execs,
   LogPart,
@@ -74,6 +74,7 @@ export interface Insight {
   ): Promise<readonly TaskOutput[]>;
   /** Refuses what the change itself would refuse, with the same texts. Writes nothing. */
   plan(control: Control, wish: ServiceRequest, nowMs: number): Promise<Planned>;
+  planStack(control: Control, request: StackRequest, nowMs: number): Promise<readonly Planned[]>;
   planNode(
     control: Control,
     wish: { readonly node: string; readonly spec: NodeSpec },

@@ -186,6 +186,23 @@ export interface PlanRequest {
   readonly FinalSpec?: unknown;
 }
 
+/** POST /skep/v1/stacks/plan. */
+export interface StackPlanRequest {
+  /** Ids or names of the services that are removed first. */
+  readonly Remove?: readonly string[];
+  readonly Services: readonly StackPlanService[];
+}
+
+export interface StackPlanService extends PlanRequest {
+  /** The names of the services in this request that must run before this service is changed. */
+  readonly After?: readonly string[];
+}
+
+export interface StackPlan {
+  /** In the order of `Services`. Each plan counts the room that the other changes take and free. */
+  readonly Plans: readonly Plan[];
+}
+
 /** The answer: what the change would do. Nothing was changed. */
 export interface Plan extends PlannedData {
   readonly Action: "create" | "update" | "rollback";

@@ -24,6 +24,7 @@ export { explain as explainRefusals, type FilterName } from "./decide/filters.js
 export type { Needs, PlacementRequest } from "./decide/needs.js";
 export { acceptsTasks, type NodeInfo } from "./decide/node-info.js";
 export type { NodeSet } from "./decide/node-set.js";
+export { reserveOnNode } from "./decide/place.js";
 export * from "./dry-run.js";
 export type { DataWait } from "./homes/waits.js";
 export { Scheduler } from "./scheduler.js";

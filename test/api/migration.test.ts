@@ -37,7 +37,7 @@ beforeEach(async () => {
 });
 afterEach(() => fixture.close());
 
-test("a migration does not begin on Docker's VXLAN port, with an old manager or agent, or beside another migrate", async () => {
+test("a migration does not begin on Docker's VXLAN port, with an old manager or agent, or beside another migration", async () => {
   expect((await post("services", { Spec })).text).toContain("no move from Docker's swarm mode is under way");
   await changeCluster({ dataPathPort: 4789 });
   expect((await begin()).text).toContain("both swarms use 4789/udp");

@@ -2,7 +2,7 @@
 // A rule also covers requests that write nothing, and answers that would tell about an object of others.
 
 import { isKind } from "../../base/index.js";
-import { decodeService } from "../../docker/index.js";
+import { decodeService, type Reader } from "../../docker/index.js";
 import { NodeState, type Service } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import {
@@ -94,19 +94,22 @@ export const rollsServiceBack: DeployerRule = {
   },
 };
 
-/** `FinalSpec`: the spec with the networks that do not exist yet. So a deploy is refused before it makes them. */
 export const plansService: DeployerRule = {
+  check: (deployer, { request }) => requirePlan(deployer, readBody(request, "PlanRequest")),
+  specs: (call) => specsOfPlan(call, readBody(call.request, "PlanRequest")),
+};
+
+export const plansStack: DeployerRule = {
   check(deployer, { request }) {
-    const body = readBody(request, "PlanRequest");
-    const service = requireService(deployer, body.text("Service"));
-    const final = body.object("FinalSpec");
-    if (final)
-      deployer.requireSpec(asStored(deployer.view, decodeService(final)), service && specOf(deployer.view, service));
+    const body = readBody(request, "StackPlanRequest");
+    for (const input of body.texts("Remove")) requireService(deployer, input);
+    for (const each of body.objects("Services")) requirePlan(deployer, each);
   },
   specs(call) {
-    const body = readBody(call.request, "PlanRequest");
-    const asked = body.object("Spec");
-    return specsOf(call, serviceNamed(call.control.view, body.text("Service")), asked && decodeService(asked));
+    const all = readBody(call.request, "StackPlanRequest")
+      .objects("Services")
+      .map((each) => specsOfPlan(call, each));
+    return { stored: all.flatMap(({ stored }) => stored), asked: all.flatMap(({ asked }) => asked ?? []) };
   },
 };
 
@@ -152,6 +155,19 @@ export const movesVolume: DeployerRule = { check: (deployer, { id }) => deployer
 export const prunesStackVolumes: DeployerRule = {
   check: (deployer, { id }) => deployer.requireStack("each such volume", id),
 };
+
+/** `FinalSpec`: the spec with the networks that do not exist yet. So a deploy is refused before it makes them. */
+function requirePlan(deployer: Deployer, body: Reader): void {
+  const service = requireService(deployer, body.text("Service"));
+  const final = body.object("FinalSpec");
+  if (final)
+    deployer.requireSpec(asStored(deployer.view, decodeService(final)), service && specOf(deployer.view, service));
+}
+
+function specsOfPlan(call: LeaderCall, body: Reader): MountingSpecs {
+  const asked = body.object("Spec");
+  return specsOf(call, serviceNamed(call.control.view, body.text("Service")), asked && decodeService(asked));
+}
 
 function requireService(deployer: Deployer, input: string): Service | undefined {
   const service = serviceNamed(deployer.view, input);

@@ -19,7 +19,7 @@ import type { LeaderCall } from "../call.js";
 
 export interface MountingSpecs {
   readonly stored: readonly ServiceSpec[];
-  readonly asked?: ServiceSpec | undefined;
+  readonly asked?: ServiceSpec | readonly ServiceSpec[] | undefined;
 }
 
 /**
@@ -36,7 +36,7 @@ export async function requireExistingVolumes(call: LeaderCall, { stored, asked }
       .flatMap(volumesOf)
       .map(({ name }) => name)
       .filter(({ head, isExact }) => !(isExact && isGranted(rights.grants, `volume=${head}`)));
-  const [old, all] = [namesIn(stored), namesIn(asked ? [...stored, asked] : stored)];
+  const [old, all] = [namesIn(stored), namesIn(stored.concat(asked ?? []))];
   if (all.length === 0) return;
   const answers = await askNodes(call, all.every(({ isExact }) => isExact) ? all.map(({ head }) => head) : undefined);
   const deployer = new Deployer(control.view, rights);

@@ -6,8 +6,10 @@ import {
   differences,
   encodeServiceSpec,
   type Plan,
+  type Planned,
   preserveServiceFields,
   Reader,
+  type StackPlan,
   stackLabel,
   toJson,
   withoutCleared,
@@ -16,7 +18,7 @@ import {
 import { NodeAvailability, NodeSpec, type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { findNode, findService, type ServiceRequest, specOf } from "../../manager/control/index.js";
 import { withDefaults } from "../../model/index.js";
-import { plansService } from "../access/deployer-rules.js";
+import { plansService, plansStack } from "../access/deployer-rules.js";
 import { type LeaderCall } from "../call.js";
 import { readBody } from "../decode/body.js";
 import { type ApiResponse, jsonText } from "../http.js";
@@ -27,6 +29,7 @@ export const insightRoutes: readonly Route[] = [
   atLeader("GET", "/skep/v1/convergence", ["read", "service", "view"], convergence),
   atLeader("GET", "/skep/v1/services/{id}/explain", ["read", "service", "view"], explain),
   atLeader("POST", "/skep/v1/services/plan", ["plan", "service", "deploy", plansService], plan),
+  atLeader("POST", "/skep/v1/stacks/plan", ["plan", "stack", "deploy", plansStack], planStack),
   atLeader("GET", "/skep/v1/nodes/{id}/drain-plan", ["plan", "node", "view"], planDrain),
   atLeader("POST", "/skep/v1/nodes/{id}/plan", ["plan", "node", "view"], (call) =>
     planNode(call, decodeNodeSpec(readBody(call.request, "NodeSpec"))),
@@ -65,9 +68,24 @@ async function plan(call: LeaderCall): Promise<ApiResponse> {
   const { clock } = call.shared.modules;
   const insight = await call.shared.modules.insight();
   const nowMs = clock.now();
-  const planned = await insight.plan(call.control, decodeServiceChange(call, nowMs), nowMs);
-  const answer: Plan = { ...planned.plan, Changes: changes(planned.before, planned.after) };
+  const request = decodeServiceChange(call, readBody(call.request, "PlanRequest"), nowMs);
+  return jsonText(toJson(answerOf(await insight.plan(call.control, request, nowMs))));
+}
+
+async function planStack(call: LeaderCall): Promise<ApiResponse> {
+  const insight = await call.shared.modules.insight();
+  const nowMs = call.shared.modules.clock.now();
+  const body = readBody(call.request, "StackPlanRequest");
+  const changes = body
+    .objects("Services")
+    .map((each) => ({ ...decodeServiceChange(call, each, nowMs), after: each.texts("After") }));
+  const planned = await insight.planStack(call.control, { removals: body.texts("Remove"), changes }, nowMs);
+  const answer: StackPlan = { Plans: planned.map(answerOf) };
   return jsonText(toJson(answer));
+}
+
+function answerOf({ plan, before, after }: Planned): Plan {
+  return { ...plan, Changes: changes(before, after) };
 }
 
 function planDrain(call: LeaderCall): Promise<ApiResponse> {
@@ -81,8 +99,7 @@ async function planNode({ control, id, shared }: LeaderCall, spec: NodeSpec): Pr
   return jsonText(JSON.stringify(await insight.planNode(control, { node: id, spec }, clock.now())));
 }
 
-function decodeServiceChange({ control, request, version }: LeaderCall, nowMs: number): ServiceRequest {
-  const body = readBody(request, "PlanRequest");
+function decodeServiceChange({ control, version }: LeaderCall, body: Reader, nowMs: number): ServiceRequest {
   const service = body.text("Service");
   const rollback = body.flag("Rollback");
   const stored = service === "" ? undefined : specOf(control.view, findService(control.view, service));

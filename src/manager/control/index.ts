@@ -45,7 +45,7 @@ export { VersionReaper } from "./payloads/reaper.js";
 export type { RotationResult } from "./payloads/rotations.js";
 export { servicesUsing } from "./payloads/users.js";
 export { currentPayloads, findCurrent, findPayload, versionsOf } from "./payloads/versions.js";
-export type { ServiceRequest } from "./services.js";
+export type { ServiceRequest, StackRequest } from "./services.js";
 export { specChanges } from "./spec-changes.js";
 export { countTasks, isTaskRunning, isUpToDate, type ServiceCounts } from "./status.js";
 export { hasOlderManagers, requireStorableCluster, requireStorableNode, requireStorableSpec } from "./storable.js";

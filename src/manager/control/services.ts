@@ -29,6 +29,13 @@ export interface ServiceRequest {
   readonly options: UpdateOptions;
 }
 
+export interface StackRequest {
+  /** The services that go before any change is made. */
+  readonly removals: readonly string[];
+  /** `after`: the names of the services that must run before this change is made. */
+  readonly changes: readonly (ServiceRequest & { readonly after: readonly string[] })[];
+}
+
 export class Services {
   readonly #modules: PartModules;
 
@@ -68,17 +75,31 @@ export class Services {
    * Nothing is written.
    */
   dryRun<T>(request: ServiceRequest, inspect: (draft: Transaction, id: string) => T): T {
+    return this.#modules.store.dryRun((tx) => inspect(tx, this.#tryOn(tx, request)));
+  }
+
+  /** The same for removals and then several changes, on one draft. `ids` are in the order of the changes. */
+  dryRunAll({ removals, changes }: StackRequest) {
+    return this.#modules.store.dryRun((draft) => {
+      const removedIds = [...new Set(removals.map((input) => findService(draft, input).id))];
+      for (const id of removedIds) this.#modules.writes.guard(draft).delete("service", id);
+      const ids = changes.map((request) => this.#tryOn(draft, request));
+      if (new Set(ids).size < ids.length) throw rpcError("InvalidArgument", "Services: a service is named twice");
+      return { draft, ids, removedIds };
+    });
+  }
+
+  /** Returns the service's id. */
+  #tryOn(draft: Transaction, request: ServiceRequest): string {
     const named = this.#named(request.spec);
-    const known = request.service === undefined ? undefined : findService(this.#modules.store, request.service);
+    const known = request.service === undefined ? undefined : findService(draft, request.service);
     if (!request.options.rollback) validateService(named);
     if (known === undefined) validateHealthTest(named);
-    return this.#modules.store.dryRun((tx) => {
-      const id = known?.id ?? newId(this.#modules.random);
-      const guarded = this.#modules.writes.guard(tx);
-      if (known === undefined) createService(guarded, id, named, this.#now());
-      else updateService(guarded, id, request.version ?? known.meta?.version ?? 0, named, request.options);
-      return inspect(tx, id);
-    });
+    const id = known?.id ?? newId(this.#modules.random);
+    const guarded = this.#modules.writes.guard(draft);
+    if (known === undefined) createService(guarded, id, named, this.#now());
+    else updateService(guarded, id, request.version ?? known.meta?.version ?? 0, named, request.options);
+    return id;
   }
 
   /** The service's row is deleted at once. The orchestrator then ends its tasks and deletes its revisions. */

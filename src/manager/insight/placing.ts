@@ -2,7 +2,7 @@
 
 import { plural, wallTime } from "../../base/index.js";
 import type { ExplainedWait, PlacedTasks, Plan, PlannedData } from "../../docker/index.js";
-import { type Service, TaskState } from "../../gen/skep/v1/objects.js";
+import { type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import { UpdateOrder } from "../../gen/skep/v1/specs.js";
 import { effectiveUpdateConfig, newTask } from "../../model/index.js";
 import { type NodeSet, type PlannedPlacement, placementRequest } from "../../scheduler/index.js";
@@ -79,17 +79,23 @@ export function* planPlacements(
 
 function applyToDraft(
   draft: Transaction,
-  { id: serviceId, revision }: Service,
+  service: Service,
   tried: readonly TaskToPlace[],
   { placements, leaving }: { readonly placements: readonly PlannedPlacement[]; readonly leaving: readonly string[] },
 ): void {
-  for (const id of leaving) draft.delete("task", id);
+  for (const id of leaving) if (draft.table("task").get(id)) draft.delete("task", id);
   const slots = new Map(tried.map(({ taskId, slot }) => [taskId, slot]));
-  for (const { taskId: id, nodeId } of placements) {
-    if (nodeId === undefined) continue;
-    const task = newTask({ id, serviceId, revision, slot: slots.get(id) ?? 0, now: wallTime(0) });
-    draft.put("task", { ...task, nodeId, status: task.status && { ...task.status, state: TaskState.ASSIGNED } });
-  }
+  for (const { taskId: id, nodeId } of placements)
+    if (nodeId !== undefined) putPlacedTask(draft, service, { id, slot: slots.get(id) ?? 0, nodeId });
+}
+
+export function putPlacedTask(
+  draft: Transaction,
+  { id: serviceId, revision }: Service,
+  { id, slot, nodeId }: Pick<Task, "id" | "slot" | "nodeId">,
+): void {
+  const task = newTask({ id, serviceId, revision, slot, now: wallTime(0) });
+  draft.put("task", { ...task, nodeId, status: task.status && { ...task.status, state: TaskState.ASSIGNED } });
 }
 
 export function countByNode(view: View, placements: readonly PlannedPlacement[]): readonly PlacedTasks[] {

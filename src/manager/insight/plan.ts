@@ -15,6 +15,7 @@ import { plannedNotes } from "./notes.js";
 import { planPlacements } from "./placing.js";
 import { rolloutOf } from "./rollout.js";
 import { diffTasks } from "./tasks-between.js";
+import { type ServiceChange } from "./trial.js";
 
 /** Resolves once other work had its turn. */
 export type Turn = () => Promise<void>;
@@ -29,7 +30,8 @@ export async function plan(control: Control, request: ServiceRequest, nowMs: num
   // The draft is an overlay on the applied state. Changes committed between two turns show in the draft, as they would
   // in the real update.
   const { draft, id } = control.services.dryRun(request, (draft, id) => ({ draft, id }));
-  return inTurns(buildPlan(request, { before, nodes, nowMs }, draft, id), turn);
+  const change = await inTurns(draftChange(before, draft, id, nowMs), turn);
+  return inTurns(planChange(request, { before, nodes, nowMs }, draft, change), turn);
 }
 
 export async function inTurns<T>(steps: Generator<void, T>, turn: Turn): Promise<T> {
@@ -40,25 +42,35 @@ export async function inTurns<T>(steps: Generator<void, T>, turn: Turn): Promise
   }
 }
 
-interface PlanInputs {
+export interface PlanInputs {
   readonly before: View;
   readonly nodes: NodeSet;
   readonly nowMs: number;
 }
 
-function* buildPlan(
-  request: ServiceRequest,
-  now: PlanInputs,
+/** Lets the orchestrator handle a service that control has written to the draft. */
+export function* draftChange(
+  before: View,
   draft: Transaction,
   id: string,
-): Generator<void, Planned> {
-  const { before, nodes, nowMs } = now;
+  nowMs: number,
+): Generator<void, ServiceChange> {
   const service = serviceIn(draft, id);
   const spec = specOf(draft, service);
-  const previous = before.table("service").get(id);
   yield* simulateReconcile(draft, service, spec, nowMs);
   const diff = diffTasks(before, draft, service);
   yield;
+  return { service, spec, diff };
+}
+
+/** Afterwards `nodes` have the new tasks in place of the old tasks. */
+export function* planChange(
+  request: ServiceRequest,
+  { before, nodes, nowMs }: PlanInputs,
+  draft: Transaction,
+  { service, spec, diff }: ServiceChange,
+): Generator<void, Planned> {
+  const previous = before.table("service").get(service.id);
   const rollout = diff.replaced.length === 0 ? undefined : rolloutOf(draft, service, spec, diff);
   const places = yield* planPlacements(draft, { service, spec, diff }, nodes, nowMs);
   const Notes = plannedNotes(draft, service, nowMs);
@@ -93,7 +105,7 @@ function* simulateReconcile(
   nowMs: number,
 ): Generator<void, void> {
   let made = 0;
-  const inputs = { nowMs, newId: () => `planned-${(made += 1)}` };
+  const inputs = { nowMs, newId: () => `planned-${id}-${(made += 1)}` };
   yield* dryRun(draft, id, inputs);
   if (!isJob(spec)) return;
   for (const task of [...draft.table("task").by("service", id)]) if (!isWanted(task)) draft.delete("task", task.id);

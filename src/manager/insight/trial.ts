@@ -13,6 +13,7 @@ import {
   type PlannedTask,
   placementRequest,
   planPlacement,
+  reserveOnNode,
 } from "../../scheduler/index.js";
 import { networkIdsOf, type View } from "../../store/index.js";
 import { isRollingBack } from "../orchestrator/index.js";
@@ -66,7 +67,9 @@ function checkPreassigned(
   node: Node,
   { request, nodes }: { readonly request: PlacementRequest; readonly nodes: NodeSet },
 ): PlannedPlacement {
-  const refusal = firstFilterFailure(request, nodes.get(node.id) ?? nodeInfoOf(view, node));
+  const info = nodes.get(node.id);
+  const refusal = firstFilterFailure(request, info ?? nodeInfoOf(view, node));
+  if (refusal === undefined && info !== undefined) reserveOnNode(nodes, request, task.taskId, info);
   if (refusal === undefined) return { taskId: task.taskId, nodeId: node.id };
   const refused = [{ filter: refusal.filter, count: 1 }];
   return { taskId: task.taskId, nodeId: undefined, reason: explainRefusals(refused), refused };

@@ -68,7 +68,12 @@ export function mayExceedLimit(info: NodeInfo, { serviceId, needs }: Group, repl
 }
 
 /** Counts the task on its node at once. */
-export function reserveOnNode(set: NodeSet, { needs, serviceId }: Group, taskId: string, info: NodeInfo): Placement {
+export function reserveOnNode(
+  set: NodeSet,
+  { needs, serviceId }: Pick<Group, "needs" | "serviceId">,
+  taskId: string,
+  info: NodeInfo,
+): Placement {
   const generic = needs.generic.length === 0 ? none : claimGeneric(info.freeGeneric, needs.generic).claimed;
   set.occupy(info, { taskId, serviceId, needs, generic, isActive: true });
   return { taskId, info, generic };

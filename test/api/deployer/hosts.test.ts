@@ -89,6 +89,7 @@ describe("a service", () => {
       expect(answer).toMatchObject(refusal);
       expect(answer.message.split("; ").map((part) => part.split(" ").at(-1))).toContain(grant);
       expect(await client("POST /skep/v1/services/plan", { Spec: spec })).toMatchObject(refusal);
+      expect(await client("POST /skep/v1/stacks/plan", { Services: [{ Spec: spec }] })).toMatchObject(refusal);
     }
     expect(store.table("service").size).toBe(2);
     expect(await granted("POST /services/create", spec)).toMatchObject(accepted);

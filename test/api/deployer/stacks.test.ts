@@ -75,6 +75,12 @@ describe("routes", () => {
     const { ci } = await twoStacks();
     const refusal = refused("service blog_web belongs to the stack blog: you need the role deployer for that stack");
     expect(await ci("POST /skep/v1/services/plan", { Service: "blog_web", Rollback: true })).toMatchObject(refusal);
+    const own = { Service: "shop_web", Spec: service("shop_web") };
+    const planStack = (body: object) => ci("POST /skep/v1/stacks/plan", body);
+    expect(await planStack({ Services: [own] })).toMatchObject(accepted);
+    expect(await planStack({ Services: [own], Remove: ["blog_web"] })).toMatchObject(refusal);
+    expect(await planStack({ Services: [own, { Service: "blog_web", Rollback: true }] })).toMatchObject(refusal);
+    expect(await planStack({ Services: [own, { Spec: service("blog_new") }] })).toMatchObject({ status: 403 });
     expect(await ci("POST /skep/v1/rebalance", { Services: ["shop_web", "blog_web"] })).toMatchObject(refusal);
     expect(await ci("POST /skep/v1/rebalance", {})).toMatchObject(accepted);
   });

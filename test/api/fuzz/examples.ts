@@ -63,6 +63,15 @@ export const examples: readonly (readonly [RegExp, (context: Context) => Example
   ],
   [/^POST .*\/move\/journal\//, () => ({ body: { a: 1 }, query: { version: "0" } })],
   [/\/services\/plan$/, plan],
+  [
+    /\/stacks\/plan$/,
+    (c) => ({
+      body: {
+        Services: [plan(c).body, { Spec: service(c), After: [c.name] }],
+        ...some(c.random, { Remove: [c.name] }),
+      },
+    }),
+  ],
   [/\/services\/.*\/rollback$/, () => ({ query: { to: "1" } })],
   [
     /\/exec$/,

@@ -74,7 +74,8 @@ export function transportOf(cluster: SimCluster, isOlderLeader: boolean): HttpTr
 export function apiTransport(api: Api, caller: Caller, isOlderLeader = false): HttpTransport {
   return async (_, { method, path: url, headers, body = "", signal = new AbortController().signal }) => {
     const [path = "", query = ""] = url.split("?");
-    if (isOlderLeader && path === "/skep/v1/convergence") return answer(404, { message: "page not found" });
+    if (isOlderLeader && /\/skep\/v1\/(convergence|stacks\/plan)$/.test(path))
+      return answer(404, { message: "page not found" });
     const request = { id: newId(), method, path, query, headers: lowerCase(headers), body: Buffer.from(body) };
     const reply = await api.handle({ caller, ...request, closed: () => signal });
     if ("passToEngine" in reply) return answer(502, { message: "no engine in this test" });

@@ -1,4 +1,6 @@
-// Compares a stack with the swarm. The leader tries each service on a draft, so a refusal comes before any change.
+// Compares a stack with the swarm. The leader tries each service, and then all changes together, so a refusal comes
+// before any change.
+
 import type { StackService, Takeover } from "../../../compose/index.js";
 import type { Convergence, Plan, Service, ServiceSpec } from "../../../docker/index.js";
 import type { Client } from "../../client.js";
@@ -13,6 +15,7 @@ import { Images } from "./images.js";
 import { byName, listStackObjects, objectName } from "./members.js";
 import { withErrorOrigin } from "./origin.js";
 import { type ResourceChanges, resourceChanges } from "./resources.js";
+import { type Candidate, type ServiceChange } from "./service-change.js";
 import {
   hasClientLabel,
   imageOf,
@@ -28,6 +31,7 @@ import {
   withPayloadIds,
   withTemplate,
 } from "./specs.js";
+import { planTogether } from "./together.js";
 
 /** With its suffix, the name of a trial has the 63 characters that a name may have. */
 const trialNameLength = 57;
@@ -50,22 +54,6 @@ export interface StackChanges {
   /** Services of the stack that the file no longer has. */
   readonly orphans: readonly Service[];
   readonly takeover: Takeover;
-}
-
-interface Candidate extends StackService {
-  readonly present: Service | undefined;
-  /** The X-Registry-Auth header. Secret. */
-  readonly auth: string | undefined;
-}
-
-export interface ServiceChange extends Candidate {
-  /** `replace` removes the service first, because an update cannot turn a service into a job or back. */
-  readonly action: "create" | "update" | "replace" | "keep";
-  readonly plan: Plan;
-  /** Reasons for an update that the plan's fields do not show. */
-  readonly causes: readonly string[];
-  /** Services that must give up a port before this service can have it. */
-  readonly after: readonly string[];
 }
 
 interface StackSnapshot {
@@ -106,18 +94,15 @@ export async function stackChanges(
   for (const candidate of candidates)
     snapshot.earlier.set(candidate.name, await planServiceChange(candidate, snapshot));
   const orphans = members.filter((service) => !wanted.has(objectName(service)));
-  for (const orphan of flags.prune === true ? orphans : []) await requireRightToRemove(orphan, client);
+  const pruned = flags.prune === true ? orphans : [];
+  for (const orphan of pruned) await requireRightToRemove(orphan, client);
+  const services = await planTogether([...snapshot.earlier.values()], pruned, client);
   const present = candidates.flatMap(({ present }) =>
     present && !hasClientLabel(present.Spec) ? withNetworkNames(present.Spec, resources.networkNames) : [],
   );
   const takeover = await stack.takeover(present);
   for (const warning of takeover.warnings) parts.world.stderr.write(`WARNING: ${warning}\n`);
-  return {
-    resources,
-    takeover,
-    services: [...snapshot.earlier.values()],
-    orphans,
-  };
+  return { resources, takeover, services, orphans };
 }
 
 /** The plan of any change needs the same rights as a removal. Its other results do not matter. */
@@ -166,7 +151,7 @@ async function planServiceChange(candidate: Candidate, snapshot: StackSnapshot):
       candidate,
       snapshot.client.post(`${wholeSpecPrefix}/skep/v1/services/plan`, { body: { ...body, ...final } }),
     );
-  const change = { ...candidate, spec, after, causes: [] };
+  const change = { ...candidate, spec, after, causes: [], request: { Spec: dryRun, ...final } };
   if (present === undefined) return { ...change, action: "create", plan: await ask({ Spec: dryRun }) };
   if (isJob(present.Spec) !== isJob(spec)) {
     await withErrorOrigin(candidate, requireRightToRemove(present, snapshot.client));
@@ -176,12 +161,14 @@ async function planServiceChange(candidate: Candidate, snapshot: StackSnapshot):
     return { ...change, action: "replace", plan: { ...plan, Name: candidate.name } };
   }
   // A forced update stands in for the parts that the trial lacks.
-  const plan = await ask({ Service: present.ID, Spec: pending.length > 0 ? withForceUpdate(dryRun) : dryRun });
+  const request = { ...final, Service: present.ID, Spec: pending.length > 0 ? withForceUpdate(dryRun) : dryRun };
+  const plan = await ask(request);
   const Changes = plan.Changes.filter(({ Field }) => Field !== "TaskTemplate.ForceUpdate");
   const causes = [...pending, ...restarts, ...stateCauses(present, candidate, snapshot)];
   return {
     ...change,
     action: Changes.length + causes.length === 0 ? "keep" : "update",
+    request,
     plan: { ...plan, Changes },
     causes,
   };

@@ -1,4 +1,5 @@
 // Sends the services of a stack as their dependencies allow, and waits until all of them run.
+
 import { escapeControls } from "../../../base/index.js";
 import type { Dependency } from "../../../compose/index.js";
 import { type Convergence, stallLimitMs } from "../../../docker/index.js";
@@ -9,8 +10,8 @@ import { Explainer } from "../../progress/explainer.js";
 import { ProgressView } from "../../progress/render.js";
 import { pollMs, retryDuringOutage } from "../../progress/wait.js";
 import { humanDuration } from "../../words.js";
-import type { ServiceChange } from "./changes.js";
 import { sendService } from "./send.js";
+import { type ServiceChange } from "./service-change.js";
 
 export interface DeploymentOptions {
   readonly stack: string;

@@ -1,15 +1,17 @@
 // Finds the running tasks that a deploy would stop although no node can take their replacements. Pure.
+
 import { plural } from "../../../base/index.js";
-import { type Plan, type Service, stackLabel } from "../../../docker/index.js";
+import type { Service } from "../../../docker/index.js";
 import { helpLines } from "../service/explain-text.js";
-import type { ServiceChange, StackChanges } from "./changes.js";
+import type { StackChanges } from "./changes.js";
 import { objectName } from "./members.js";
+import { type ServiceChange } from "./service-change.js";
 
 /** The refusal of the deploy; undefined: every stopped task gets its replacement. */
 export function capacityLossError({ services, orphans }: StackChanges, prunes: boolean): string | undefined {
   const pruned = prunes ? orphans.filter((service) => runningCount(service) > 0) : [];
   const losses = services.flatMap((change) => {
-    const loss = awaitsNewService(change, services) ? undefined : serviceLoss(change, pruned);
+    const loss = change.mayFitLater ? undefined : serviceLoss(change, pruned);
     return loss === undefined ? [] : [`${change.origin}: ${loss}`, ...helpLines(change.plan.WouldHelp)];
   });
   if (losses.length === 0) return undefined;
@@ -26,7 +28,7 @@ function serviceLoss(
   if (action === "update" && spec.Mode.Global && Running > 0 && After === 0)
     return `${name} would lose all of its tasks, because no node meets its placement`;
   const leaving = action === "replace" && present && runningCount(present) > 0 ? [present, ...pruned] : pruned;
-  if (plan.Unplaced === 0 || freesCapacity(leaving, plan)) return undefined;
+  if (plan.Unplaced === 0) return undefined;
   if (action !== "update") {
     // A service with a new key replaces a service that --prune removes.
     const isLoss = leaving.length > 0 && plan.Unplaced === After;
@@ -38,26 +40,4 @@ function serviceLoss(
   return isLoss ? `the deploy would stop running tasks, but ${unplaced}` : undefined;
 }
 
-/** The plan of a service does not know the services that the same deploy creates. Its affinity may name them. */
-function awaitsNewService({ spec, plan }: ServiceChange, all: readonly ServiceChange[]): boolean {
-  const named = (spec.Labels?.["skep.affinity"]?.split(",") ?? []).map((term) => term.trim().replace(/^\/|@.*/g, ""));
-  const stack = spec.Labels?.[stackLabel];
-  const isCreated = all.some(
-    ({ action, name }) => action === "create" && named.some((each) => name === each || name === `${stack}_${each}`),
-  );
-  return isCreated && lacksOnly("affinity", plan);
-}
-
 const runningCount = ({ ServiceStatus }: Service): number => ServiceStatus?.RunningTasks ?? 0;
-
-/** The plan still counts the reservations of the services that the deploy removes first. */
-function freesCapacity(leaving: readonly Service[], plan: Plan): boolean {
-  const reserves = leaving.some(({ Spec }) => Object.keys(Spec.TaskTemplate.Resources?.Reservations ?? {}).length > 0);
-  return reserves && lacksOnly("resources", plan);
-}
-
-/** Whether some node would take the tasks but for this filter. */
-function lacksOnly(filter: string, { UnplacedWhy }: Plan): boolean {
-  const nodes = UnplacedWhy?.Nodes ?? [];
-  return nodes.some(({ Checks }) => Checks.every(({ Filter, Passes }) => Passes || Filter === filter));
-}

@@ -1,10 +1,11 @@
 // Sends one service of a stack to the daemon.
+
 import type { Service, ServiceCreateResponse, ServiceUpdateResponse } from "../../../docker/index.js";
 import type { Client } from "../../client.js";
 import type { CommandContext } from "../../command.js";
 import { hasCode } from "../../errors.js";
-import type { ServiceChange } from "./changes.js";
 import { withErrorOrigin } from "./origin.js";
+import { type ServiceChange } from "./service-change.js";
 import { wholeSpecPrefix, withClientLabel } from "./specs.js";
 
 /** Returns the id of the service. */

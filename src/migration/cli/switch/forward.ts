@@ -84,7 +84,7 @@ function prepare(view: GroupView): Step | undefined {
   const start = (key: string, wave: readonly ServiceView[]): Step | undefined =>
     firstOpen(
       view,
-      forAny(wave.filter(isHeld), (some) => switchAll(some, () => ({ Held: false }))),
+      forAny(wave.filter(isStaged), (some) => switchAll(some, () => ({ Held: false }))),
       forAny(wave.filter(isUnhealthy), (some) => wait(key, some, "starting % in Skep", limitMs)),
     );
   // Proxies start last. They look for their backends when they start, and Traefik looks again only after 15 s.
@@ -158,7 +158,7 @@ function leaveDocker(view: GroupView): Step | undefined {
   );
 }
 
-function isHeld({ skep }: ServiceView): boolean {
+function isStaged({ skep }: ServiceView): boolean {
   return skep?.Held === true;
 }
 

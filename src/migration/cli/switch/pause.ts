@@ -1,5 +1,5 @@
 // Keeps Docker's nodes paused while Skep has migrated data. Running tasks stay, and no deploy can start a second writer.
-// All nodes are paused, because data can be on shared storage or migrate Skep. Also, Docker would restart a task of a
+// All nodes are paused, because data can be on shared storage or move in Skep. Also, Docker would restart a task of a
 // paused node on an active node, with an empty volume.
 
 import { listSome } from "../../../base/index.js";

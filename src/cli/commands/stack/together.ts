@@ -1,0 +1,69 @@
+// Has the leader plan all changes of a deploy together, so that each plan counts the room that the others take or free.
+import {
+  decodeService,
+  type Plan,
+  parseJson,
+  Reader,
+  type Service,
+  type StackPlan,
+  type StackPlanRequest,
+  toJson,
+} from "../../../docker/index.js";
+import { declaredRulesOf } from "../../../model/index.js";
+import type { Client } from "../../client.js";
+import { DaemonError, hasCode } from "../../errors.js";
+import type { ServiceChange } from "./service-change.js";
+import { wholeSpecPrefix } from "./specs.js";
+
+/** `changes` have the plans of each service alone. They stay if the leader cannot plan this stack as a whole. */
+export async function planTogether(
+  changes: readonly ServiceChange[],
+  pruned: readonly Service[],
+  client: Client,
+): Promise<readonly ServiceChange[]> {
+  const sent = changes.filter(({ action }) => action !== "keep");
+  if (sent.length === 0) return changes;
+  const replaced = sent.flatMap(({ action, present }) => (action === "replace" && present ? present : []));
+  const body: StackPlanRequest = {
+    Remove: [...pruned, ...replaced].map(({ ID }) => ID),
+    Services: sent.map((change) => ({ ...change.request, After: awaitedServices(change) })),
+  };
+  try {
+    const { Plans } = await client.post<StackPlan>(`${wholeSpecPrefix}/skep/v1/stacks/plan`, { body });
+    return changes.map((change) => {
+      const plan = Plans[sent.indexOf(change)];
+      return plan ? { ...change, plan: { ...plan, Changes: change.plan.Changes } } : change;
+    });
+  } catch (error) {
+    if (!hasCode(error, "unknown-route") && !(error instanceof DaemonError && error.status === 413)) throw error;
+    return changes.map((change) => ({ ...change, mayFitLater: mayFitLater(change, changes, pruned) }));
+  }
+}
+
+/** The deploy does not wait long for any other dependency. */
+function awaitedServices({ dependencies }: ServiceChange): readonly string[] {
+  return dependencies.flatMap(({ service, condition, isRequired }) =>
+    isRequired && condition !== "service_started" ? service : [],
+  );
+}
+
+/** Whether the plan of the service alone lacks only what the deploy provides: a new service, or freed reservations. */
+function mayFitLater(change: ServiceChange, all: readonly ServiceChange[], pruned: readonly Service[]): boolean {
+  const { action, present, request, plan } = change;
+  const rules = declaredRulesOf(decodeService(Reader.of(parseJson(toJson(request.Spec)), "Spec")));
+  const isNew = (name: string): boolean => all.some((other) => other.action === "create" && other.name === name);
+  if (rules.some(({ kind, service }) => kind === "with" && isNew(service)) && lacksOnly("affinity", plan)) return true;
+  const leaving = action === "replace" && present ? [present, ...pruned] : pruned;
+  return leaving.some(reservesRoom) && lacksOnly("resources", plan);
+}
+
+function reservesRoom({ Spec, ServiceStatus }: Service): boolean {
+  const isRunning = (ServiceStatus?.RunningTasks ?? 0) > 0;
+  return isRunning && Object.keys(Spec.TaskTemplate.Resources?.Reservations ?? {}).length > 0;
+}
+
+/** Whether some node would take the tasks but for this filter. */
+function lacksOnly(filter: string, { UnplacedWhy }: Plan): boolean {
+  const nodes = UnplacedWhy?.Nodes ?? [];
+  return nodes.some(({ Checks }) => Checks.every(({ Filter, Passes }) => Passes || Filter === filter));
+}

@@ -1,0 +1,144 @@
+// The plan of a stack as a whole. Each case compares the plan's verdict with what the deploy then does.
+import { describe, expect, test } from "vitest";
+import { SimCluster } from "../../src/sim/cluster/index.js";
+import { commandLineOf } from "./support/cluster.js";
+
+interface Wish {
+  /** The percentage of a node's memory that each task reserves. */
+  readonly share?: number;
+  readonly on?: string;
+  readonly deploy?: string;
+  readonly keys?: string;
+}
+type Stack = Readonly<Record<string, Wish>>;
+
+async function running(before: Stack, options = {}) {
+  const cluster = await SimCluster.start({ hosts: 2 });
+  const skep = commandLineOf(cluster, options);
+  const memory = Number(cluster.node("w1").description?.resources?.memoryBytes);
+  const line = ([key, { share = 1, on = "w1", deploy = "", keys = "" }]: [string, Wish]): string =>
+    `  ${key}: {image: a, mem_reservation: ${Math.floor((memory * share) / 100)}, ` +
+    `deploy: {placement: {constraints: [node.hostname==${on}]}, ${deploy}}, ${keys}}\n`;
+  const stack = (verb: string, services: Stack) =>
+    skep(`stack ${verb} --prune --resolve-image=never shop`, {
+      files: { "compose.yaml": `services:\n${Object.entries(services).map(line).join("")}` },
+    });
+  expect(await stack("deploy", before)).toMatchObject({ exit: 0, err: "" });
+  const stopped = (services: Stack) =>
+    Object.keys(services).filter((key) => cluster.running(`shop_${key}`).length === 0);
+  return { cluster, stack, stopped };
+}
+
+const startFirst = "update_config: {order: start-first}";
+const follows = (key: string) => `labels: {skep.affinity: ${key}}`;
+const afterHealthy = (key: string) => `depends_on: {${key}: {condition: service_healthy}}`;
+const healthy = "healthcheck: {test: 'true', interval: 1s}";
+
+const losing: readonly (readonly [string, Stack, Stack])[] = [
+  ["two services fit alone but not together", { a: {}, b: {} }, { a: { share: 60 }, b: { share: 60 } }],
+  ["a new service takes the room first", { b: {} }, { a: { share: 60 }, b: { share: 60 } }],
+  ["a new global service takes the room", { b: {} }, { a: { share: 60, deploy: "mode: global" }, b: { share: 60 } }],
+  [
+    "the removed service frees too little",
+    { a: {}, b: { share: 10 }, c: { share: 50 } },
+    { a: { share: 60 }, c: { share: 50 } },
+  ],
+  [
+    "the removed service is on another node",
+    { a: {}, b: { share: 60, on: "w2" }, c: { share: 50 } },
+    { a: { share: 60 }, c: { share: 50 } },
+  ],
+  [
+    "the new service of its affinity goes to another node",
+    { a: {} },
+    { a: { share: 2, deploy: follows("b") }, b: { on: "w2" } },
+  ],
+  [
+    "the service of its affinity is removed",
+    { a: { deploy: follows("b") }, b: {} },
+    { a: { share: 2, deploy: follows("b") } },
+  ],
+  [
+    "the service that shrinks has no room to start first",
+    { a: { share: 30 }, b: { share: 65, deploy: startFirst } },
+    { a: { share: 40 }, b: { share: 50, deploy: startFirst } },
+  ],
+  [
+    "the service that shrinks waits until this one is healthy",
+    { a: { keys: healthy }, b: { share: 60, keys: afterHealthy("a") } },
+    { a: { share: 60, keys: healthy }, b: { keys: afterHealthy("a") } },
+  ],
+];
+
+test.each(losing)("a deploy is refused if %s", async (_, before, after) => {
+  const { cluster, stack, stopped } = await running(before);
+  const { version } = cluster.store;
+  const { exit, err } = await stack("deploy --timeout 1m", after);
+  expect(err).toMatch(/would stop running tasks, but no node can take 1 new task of shop_[ab]/);
+  expect([exit, cluster.store.version]).toEqual([1, version]);
+  expect((await stack("plan", after)).out).toContain(`The deploy would be refused:\n${err}`);
+  await stack("deploy --force --timeout 1m", after);
+  expect(stopped(after).filter((key) => key in before)).toHaveLength(1);
+});
+
+const removal = ["a removed service frees the room", { a: {}, b: { share: 60 } }, { a: { share: 60 } }] as const;
+const affinity = [
+  "its affinity names a new service",
+  { a: {} },
+  { a: { share: 2, deploy: follows("b") }, b: {} },
+] as const;
+
+const fitting: readonly (readonly [string, Stack, Stack])[] = [
+  removal,
+  affinity,
+  ["a later service reserves less", { a: {}, b: { share: 60 } }, { a: { share: 60 }, b: {} }],
+  [
+    "a later service has fewer replicas",
+    { a: {}, b: { share: 30, deploy: "replicas: 3" } },
+    { a: { share: 60 }, b: { share: 30 } },
+  ],
+  [
+    "a service starts first and then frees the room",
+    { a: {}, b: { share: 60, deploy: startFirst } },
+    { a: { share: 60 }, b: { deploy: startFirst } },
+  ],
+  [
+    "two services change places",
+    { a: { share: 60 }, b: { share: 60, on: "w2" } },
+    { a: { share: 60, on: "w2" }, b: { share: 60 } },
+  ],
+  [
+    "a chain of affinities ends at a new service",
+    { a: {} },
+    { a: { share: 2, deploy: follows("b") }, b: { deploy: follows("c") }, c: {} },
+  ],
+];
+
+test.each(fitting)("a deploy goes through, and its plan places every task, if %s", async (_, before, after) => {
+  const { stack, stopped } = await running(before);
+  expect((await stack("plan", after)).out).not.toMatch(/no node|no room|refused/);
+  expect(await stack("deploy", after)).toMatchObject({ exit: 0 });
+  expect(stopped(after)).toEqual([]);
+});
+
+test("a job gives its room to the service that waits for it", async () => {
+  const { stack } = await running({ a: {} });
+  const after = {
+    job: { share: 60, deploy: "mode: replicated-job", keys: "command: sleep 1" },
+    a: { share: 60, keys: "depends_on: {job: {condition: service_completed_successfully}}" },
+  };
+  expect(await stack("deploy", after)).toMatchObject({ exit: 0 });
+});
+
+describe("with a leader that plans only single services", () => {
+  test.each([removal, affinity])("a deploy goes through if %s", async (_, before, after) => {
+    const { stack, stopped } = await running(before, { isOlderLeader: true });
+    expect(await stack("deploy", after)).toMatchObject({ exit: 0 });
+    expect(stopped(after)).toEqual([]);
+  });
+
+  test("a service that fits nowhere is refused", async () => {
+    const { stack } = await running({ a: {} }, { isOlderLeader: true });
+    expect((await stack("deploy", { a: { share: 200 } })).err).toContain("would stop running tasks");
+  });
+});
