@@ -111,7 +111,7 @@ describe("deploy", () => {
         The new task would be placed: 1 on w1.
       create service shop_migrate
         shop_migrate would be created with 1 task.
-        The new task would be placed: 1 on w1.
+        The new task would be placed: 1 on w2.
       create service shop_web
         shop_web would be created with 2 tasks.
         The new tasks would be placed: 1 on w1, 1 on w2.

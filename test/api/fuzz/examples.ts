@@ -63,15 +63,7 @@ export const examples: readonly (readonly [RegExp, (context: Context) => Example
   ],
   [/^POST .*\/move\/journal\//, () => ({ body: { a: 1 }, query: { version: "0" } })],
   [/\/services\/plan$/, plan],
-  [
-    /\/stacks\/plan$/,
-    (c) => ({
-      body: {
-        Services: [plan(c).body, { Spec: service(c), After: [c.name] }],
-        ...some(c.random, { Remove: [c.name] }),
-      },
-    }),
-  ],
+  [/\/stacks\/plan$/, stackPlan],
   [/\/services\/.*\/rollback$/, () => ({ query: { to: "1" } })],
   [
     /\/exec$/,
@@ -175,6 +167,15 @@ export function some<T>(random: SeededRandom, fields: Readonly<Record<string, T>
 function plan(context: Context): Example {
   const { random, name } = context;
   return { body: { Spec: service(context), ...some<unknown>(random, { Service: name, Rollback: true, Version: 11 }) } };
+}
+
+function stackPlan(context: Context): Example {
+  const { random, name } = context;
+  const Services = Array.from({ length: Math.floor(random.next() * 3) }, () => ({
+    Spec: service(context),
+    ...some<unknown>(random, { Service: name, After: [name] }),
+  }));
+  return { body: { Services, ...some(random, { Remove: [name] }) } };
 }
 
 function service(context: Context): object {
