@@ -49,6 +49,12 @@ export interface ApiModules {
   readonly status: () => Promise<SystemStatus>;
   /** Loads the code when a request first needs it. */
   readonly insight: () => Promise<Insight>;
+  /** Runs the removal of a volume, and notes that its task may start empty. Absent: no note is needed. */
+  readonly removeOnPurpose?: <T extends { readonly isRemoved: boolean }>(
+    name: string,
+    remove: () => Promise<T>,
+    signal: AbortSignal,
+  ) => Promise<T>;
   /** A new id per request. */
   readonly newId: () => string;
 }

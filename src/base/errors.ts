@@ -54,6 +54,7 @@ export type ErrorCode =
   | `needs-role-${string}`
   | `needs-grant-${string}`
   | "outside-stacks"
+  | "home-may-run"
   | "no-leader"
   | "outcome-unknown";
 

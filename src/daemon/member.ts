@@ -22,6 +22,7 @@ import {
   type RoleSockets,
   type TaskSummary,
   type VolumeFiles,
+  type VolumeMarks,
   Worker,
 } from "../worker/index.js";
 import { hostOf } from "./connection/address.js";
@@ -59,6 +60,7 @@ export interface MemberModules extends World {
   readonly network?: HostNetwork;
   readonly payloadFolder?: PayloadFolder | undefined;
   readonly files?: HostFiles | undefined;
+  readonly marks?: VolumeMarks | undefined;
   readonly volumeFiles?: VolumeFiles | undefined;
   readonly apiSocket?: () => ApiSocket | undefined;
   readonly roleSockets?: RoleSockets | undefined;
@@ -266,6 +268,7 @@ export class Member {
         ...network,
         payloadFolder: this.#modules.payloadFolder,
         files: this.#modules.files,
+        marks: this.#modules.marks,
         volumeFiles: this.#modules.volumeFiles,
         apiSocket: this.#modules.apiSocket?.(),
         roleSockets: this.#modules.roleSockets,

@@ -9,8 +9,15 @@ import { deferred, type Log, messageOf } from "../base/index.js";
 import { DockerEngine, type EmbeddedEngine, type EngineAddress, parseEngineAddress } from "../engine/index.js";
 import { httpGet } from "../manager/autoscaler/host/index.js";
 import { accessPki, createPki } from "../manager/ca/host/index.js";
-import { HostRoleSockets, HostVolumeFiles, openHostNetwork, RealFiles, remoteFiles } from "../worker/host/index.js";
-import { memoryVolumeFiles } from "../worker/index.js";
+import {
+  HostRoleSockets,
+  HostVolumeFiles,
+  HostVolumeMarks,
+  openHostNetwork,
+  RealFiles,
+  remoteFiles,
+} from "../worker/host/index.js";
+import { memoryVolumeFiles, unreadableMarks } from "../worker/index.js";
 import { type Api, serveApi } from "./api/serve.js";
 import { findApiSocket } from "./api/socket-path.js";
 import { waitForSwarmState } from "./api/startup-wait.js";
@@ -152,6 +159,11 @@ class Daemon {
       const roleSockets = new HostRoleSockets(memoryFolderOf(options), (taskId, name) =>
         api.taskServer({ taskId, name }),
       );
+      const marks = {
+        unix: new HostVolumeMarks(`${options.dataDir}/removed-volumes`, systemRandom),
+        tcp: unreadableMarks,
+        embedded: undefined,
+      }[address.kind];
       const starter = new MemberStarter(
         {
           name: options.name,
@@ -166,6 +178,7 @@ class Daemon {
           clock,
           log,
           metrics,
+          marks,
           // An engine behind a TCP address may belong to another host.
           ...(address.kind === "unix" && {
             network: openHostNetwork(options.dataDir),
@@ -193,7 +206,7 @@ class Daemon {
       );
       const node = new LocalNode({ state, starter, version, clock, log });
       const { promise: ready, resolve: open } = deferred();
-      const api: Api = await serveApi(options, { address, engine, node, version, clock, log, metrics, ready });
+      const api: Api = await serveApi(options, { address, engine, marks, node, version, clock, log, metrics, ready });
       opened.unshift(() => api.close());
       // Only the metrics address shows the lag, and measuring it wakes the process.
       const lag = options.metricsAddr && watchLoopLag(clock, metrics);

@@ -1,28 +1,58 @@
 // Says what is wrong with a volume, and what would help.
 
-import { dataName } from "../model/index.js";
-import type { VolumeProblem, VolumeRecord } from "./volume.js";
+import { humanDuration } from "../base/index.js";
+import { dataName, isBindFolder } from "../model/index.js";
+import type { VolumeNode, VolumeProblem, VolumeRecord } from "./volume.js";
+
+type Facts = Omit<VolumeRecord, "Problems">;
 
 /** The worst problem comes first. */
-export function problemsOfVolume(record: Omit<VolumeRecord, "Problems">): readonly VolumeProblem[] {
-  return [lostHome(record), leftBehind(record), failedMove(record)].flatMap((problem) => problem ?? []);
+export function problemsOfVolume(record: Facts, nowMs?: number): readonly VolumeProblem[] {
+  return [lostHome(record, nowMs), leftBehind(record), failedMove(record)].flatMap((problem) => problem ?? []);
 }
 
-type ProblemCheck = (record: Omit<VolumeRecord, "Problems">) => VolumeProblem | undefined;
+type ProblemCheck = (record: Facts) => VolumeProblem | undefined;
 
-const lostHome: ProblemCheck = ({ Name, Home, Services }) => {
-  if (Home === undefined || Home.State === "ready" || Services.length === 0) return undefined;
-  const state = Home.State === "down" ? "is down" : "has left the swarm";
+function lostHome(record: Facts, nowMs: number | undefined): VolumeProblem | undefined {
+  const { Name, Home, Loss, Services } = record;
+  if (Home === undefined || (Home.State === "ready" && !Loss) || Services.length === 0) return undefined;
+  const [state, ...first] = lossOf(record, Home);
   const forget = `'skep volume forget ${Name}' to start empty`;
+  const isAway = Home.State === "down" && !record.Rejoined;
   return {
     Kind: "lost home",
-    Message: `The ${dataName(Name)} of ${Services.join(", ")} is on ${Home.Hostname}, which ${state}.`,
-    WouldHelp:
-      Home.State === "down"
-        ? [`bring ${Home.Hostname} back`, `${forget} if ${Home.Hostname} is lost for good`]
-        : [`join ${Home.Hostname} again`, forget],
+    Message: `The ${dataName(Name)} of ${Services.join(", ")} ${state}.`,
+    WouldHelp: [
+      ...first,
+      ...(isBindFolder(Name) ? [] : restores(record, Home, nowMs)),
+      isAway ? `${forget} if ${Home.Hostname} is lost for good` : forget,
+    ],
   };
-};
+}
+
+/** The state of the data, and the remedies that lose none of it. */
+function lossOf({ Name, Loss, Rejoined }: Facts, { Hostname, State }: VolumeNode): readonly [string, ...string[]] {
+  const putBack = isBindFolder(Name) ? [`put the folder back on ${Hostname}`] : [];
+  if (Rejoined) return [`was on ${Hostname}, which has joined again without it`, ...putBack];
+  if (State === "down") return [`is on ${Hostname}, which is down`, `bring ${Hostname} back`];
+  if (State === "removed") return [`is on ${Hostname}, which has left the swarm`, `join ${Hostname} again`];
+  if (Loss === "missing") return [`is missing on ${Hostname}`, ...putBack];
+  const accept = `'skep volume dismiss ${Name}' if you have put the data there yourself`;
+  return [`was replaced on ${Hostname} by another of that name`, accept];
+}
+
+const staleShownMax = 3;
+
+function restores({ Name, Stale = [] }: Facts, home: VolumeNode, nowMs: number | undefined): readonly string[] {
+  const node = home.State === "ready" ? "" : " --node NODE";
+  const older = Stale.slice(0, staleShownMax).map(({ Node, LastWrite }) => {
+    const age =
+      nowMs === undefined ? `at ${LastWrite}` : `${humanDuration(nowMs - Date.parse(LastWrite)).toLowerCase()} ago`;
+    const backup = `'skep volume backup ${Name} --node ${Node.Hostname} -o FILE'`;
+    return `${backup} and restore that file, to use the stale copy that was last written ${age}`;
+  });
+  return [`'skep volume restore ${Name} -i FILE${node}' to restore a backup`, ...older];
+}
 
 const leftBehind: ProblemCheck = ({ Name, Warning }) =>
   Warning && {

@@ -1,18 +1,30 @@
 // Turns the row of a volume into JSON.
 
+import { millis } from "../base/index.js";
 import { type Node, NodeState } from "../gen/skep/v1/objects.js";
-import { MovePhase, type Volume } from "../gen/skep/v1/volume.js";
+import { HomeCopyState, MovePhase, type Volume } from "../gen/skep/v1/volume.js";
+import { isCopyLost } from "../model/index.js";
 import { timeText } from "./json/write.js";
 import type { VolumeNode, VolumeRecord } from "./volume.js";
 import { problemsOfVolume } from "./volume-problems.js";
 
 type Nodes = { get(id: string): Node | undefined };
+type NodeTable = Nodes & { by(index: "hostname", key: string): Iterable<Node> };
 
-export function encodeVolumeRecord(row: Volume, services: readonly string[], nodes: Nodes): VolumeRecord {
+/** With `nowMs`, the remedies give the age of a stale copy instead of its date. */
+export function encodeVolumeRecord(
+  row: Volume,
+  services: readonly string[],
+  nodes: NodeTable,
+  nowMs?: number,
+): VolumeRecord {
   const { id, home, move, failure, warning } = row;
+  const abandoned = row.abandoned.flatMap(({ nodeId }) => (nodes.get(nodeId) ? [encodeVolumeNode(nodeId, nodes)] : []));
   const record: Omit<VolumeRecord, "Problems"> = {
     Name: id,
     ...(home !== "" && { Home: encodeVolumeNode(home, nodes, row.hostname) }),
+    ...encodeLoss(row, nodes),
+    ...(abandoned.length > 0 && { Abandoned: abandoned }),
     Services: services,
     ...(move && {
       Move: {
@@ -33,7 +45,26 @@ export function encodeVolumeRecord(row: Volume, services: readonly string[], nod
     }),
     ...(warning && { Warning: { Message: warning.message, At: timeText(warning.at) } }),
   };
-  return { ...record, Problems: problemsOfVolume(record) };
+  return { ...record, Problems: problemsOfVolume(record, nowMs) };
+}
+
+function encodeLoss(row: Volume, nodes: NodeTable): Pick<VolumeRecord, "Loss" | "Rejoined" | "Stale"> {
+  const home = nodes.get(row.home);
+  const isUp = home !== undefined && home.status?.state !== NodeState.DOWN;
+  if (row.home === "" || (isUp && !isCopyLost(row))) return {};
+  const sinceMs = millis((home ?? row).meta?.createdAt);
+  const [rejoined] = [...nodes.by("hostname", home?.description?.hostname ?? row.hostname)].filter(
+    (node) => !isUp && node.status?.state === NodeState.READY && millis(node.meta?.createdAt) > sinceMs,
+  );
+  const stale = row.staleWrites
+    .filter(({ nodeId, at }) => at !== undefined && row.stale.includes(nodeId) && nodes.get(nodeId))
+    .toSorted((a, b) => millis(b.at) - millis(a.at))
+    .map(({ nodeId, at }) => ({ Node: encodeVolumeNode(nodeId, nodes), LastWrite: timeText(at) }));
+  return {
+    ...(isCopyLost(row) && { Loss: row.copy?.state === HomeCopyState.REPLACED ? "replaced" : "missing" }),
+    ...(rejoined && { Rejoined: encodeVolumeNode(rejoined.id, nodes) }),
+    ...(stale.length > 0 && { Stale: stale }),
+  };
 }
 
 /** `lastName`: the hostname of a node that was removed. */

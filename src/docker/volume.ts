@@ -13,6 +13,14 @@ export interface VolumeRecord {
   readonly Name: string;
   /** The node that has the data. Absent: the volume is no slot's only copy, or its data was forgotten. */
   readonly Home?: VolumeNode;
+  /** The home has said that it lacks the data, or has something else under its name. */
+  readonly Loss?: "missing" | "replaced";
+  /** A node that has the hostname of the lost home, and joined later. */
+  readonly Rejoined?: VolumeNode;
+  /** The stale copies that have files, while the home's copy is out of reach. The newest comes first. */
+  readonly Stale?: readonly { readonly Node: VolumeNode; readonly LastWrite: string }[];
+  /** The former homes that were down when their data was given up, and have not been looked at since. */
+  readonly Abandoned?: readonly VolumeNode[];
   /** The services that name it. */
   readonly Services: readonly string[];
   readonly Move?: {
@@ -105,12 +113,13 @@ export function stateOfCopy(volume: VolumeRecord, { Role, Presence }: SwarmVolum
   return state === "home" && Presence === "missing" ? "missing" : state;
 }
 
-export function stateOfHome({ Home, Move, Failure, Warning }: VolumeRecord): (typeof copyStates)[number] {
+export function stateOfHome({ Home, Loss, Move, Failure, Warning }: VolumeRecord): (typeof copyStates)[number] {
   if (Home === undefined) return "forgotten";
   if (Home.State === "down") return "node down";
   if (Home.State === "removed") return "node removed";
   // A backup or a restore stops the tasks through a move to the home itself.
   if (Move) return Move.To.ID === Home.ID ? "backup" : "moving";
+  if (Loss) return "missing";
   if (Warning) return "warning";
   return Failure ? "failed move" : "home";
 }

@@ -28,6 +28,11 @@ export function dataPolicyOf(spec: ServiceSpec, cluster: Cluster | undefined): D
   return dataPolicy.of(spec) ?? asPolicy(cluster?.spec?.dataPolicy) ?? upgradedDataPolicy;
 }
 
+/** Whether somebody has accepted that the service starts without its data. An upgrade's default is no such choice. */
+export function hasChosenPrefer(spec: ServiceSpec, cluster: Cluster | undefined): boolean {
+  return (dataPolicy.of(spec) ?? cluster?.spec?.dataPolicy) === "prefer";
+}
+
 /** `field`: the swarm's setting, for the error. */
 export function validateDataPolicy(field: string, text: string | undefined): void {
   if (text === undefined || asPolicy(text) !== undefined) return;
@@ -46,6 +51,8 @@ export interface LocalData {
   readonly isWritten: boolean;
   /** True: the slot writes it and no other slot of the service names it, so it gets a home. */
   readonly isOnlyCopy: boolean;
+  /** The folder that the engine creates if a node lacks it, or that the volume's options bind. */
+  readonly folder: string | undefined;
 }
 
 /** The named local volumes and the bind folders of one slot, without those whose name differs by node or by task. */
@@ -65,7 +72,9 @@ export function localDataOf(spec: ServiceSpec, serviceId: string, slot: number):
     const isCreatedOnNode = mount.type === MountType.VOLUME || mount.bind?.createMountpoint === true;
     const isWritten = !mount.readOnly || (found.get(id)?.isWritten ?? false);
     const isOnlyCopy = (isOwn && isCreatedOnNode && !mount.readOnly) || (found.get(id)?.isOnlyCopy ?? false);
-    found.set(id, { id, isOwn, isWritten, isOnlyCopy });
+    const ownFolder = isCreatedOnNode && isBindFolder(id) && holdsData(id) ? id : undefined;
+    const folder = ownFolder ?? boundFolderOf(mount.volume?.driver?.options ?? {}) ?? found.get(id)?.folder;
+    found.set(id, { id, isOwn, isWritten, isOnlyCopy, folder });
   }
   return [...found.values()];
 }
@@ -109,6 +118,11 @@ export function isLocalMount({ type, source, volume }: Mount): boolean {
 /** Whether a volume with this driver and these options keeps its data on the node's own disk. */
 export function isLocalVolume(driver: string, options: Readonly<Record<string, string>>): boolean {
   return (driver === "" || driver === "local") && !isRemoteOrTmpfs(options);
+}
+
+/** The folder of the host that a volume with these options binds. */
+export function boundFolderOf({ device = "", o = "" }: Readonly<Record<string, string>>): string | undefined {
+  return /(^|,)r?bind(,|$)/.test(o) && isBindFolder(device) ? device : undefined;
 }
 
 /** The local driver can also mount a network file system, or memory. */

@@ -34,6 +34,7 @@ export * from "./exec.js";
 export type * from "./forwarded.js";
 export { crashesEngine, validateHealthTest } from "./health.js";
 export { heartbeatMsOf } from "./heartbeat.js";
+export * from "./home-copy.js";
 export * from "./labels/index.js";
 export { loginAuthFor, loginId, loginServer } from "./login.js";
 export { validateMount } from "./mounts.js";

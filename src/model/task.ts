@@ -133,6 +133,7 @@ export function newTask(task: NewTask): Task {
     assignedGeneric: [],
     jobIteration: task.jobIteration,
     networkIds: [],
+    filledFolders: [],
   };
 }
 

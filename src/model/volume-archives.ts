@@ -10,6 +10,8 @@ export interface ArchiveRequest {
   readonly volume: string;
   /** Undefined: the volume's home. */
   readonly nodeId: string | undefined;
+  /** A restore on another node: the user has said that the home's host is off. */
+  readonly isHomeOff?: boolean;
 }
 
 export interface ArchiveProgress extends CopyProgress {

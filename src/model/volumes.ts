@@ -1,6 +1,6 @@
 // The interface through which the leader reaches the volumes of all nodes.
 
-import type { VolumeCopy } from "../gen/skep/v1/copies.js";
+import type { CopiesAnswer, VolumeCopy } from "../gen/skep/v1/copies.js";
 import type { Node } from "../gen/skep/v1/objects.js";
 
 export interface NodeVolumes {
@@ -22,14 +22,18 @@ export interface CopiesQuery {
   readonly nodeIds?: readonly string[] | undefined;
   /** Also reads the size and the last write of each copy, for at most 10 s. */
   readonly measure?: boolean;
+  /** Present: the nodes are the homes of these volumes, and report their marks. It lists the known marks. */
+  readonly marks?: readonly string[];
   /** How long a node may take. Absent: 20 s. */
   readonly withinMs?: number;
 }
 
 /** A node without an answer may have any copy. */
 export type NodeCopies =
-  | { readonly node: Node; readonly copies: readonly VolumeCopy[]; readonly unanswered?: undefined }
+  | ({ readonly node: Node; readonly copies: readonly VolumeCopy[]; readonly unanswered?: undefined } & HomeFacts)
   | { readonly node: Node; readonly copies?: undefined; readonly unanswered: Unanswered };
+
+export type HomeFacts = Partial<Pick<CopiesAnswer, "removedMarks" | "keepsData">>;
 
 export interface Unanswered {
   /** `away`: no session. `old`: its Skep ignores the request. `silent`: no answer in time. `failed`: it cannot tell. */

@@ -27,4 +27,5 @@ export type { NodeSet } from "./decide/node-set.js";
 export { reserveOnNode } from "./decide/place.js";
 export * from "./dry-run.js";
 export type { DataWait } from "./homes/waits.js";
+export { folderWaitIn } from "./homes/waits.js";
 export { Scheduler } from "./scheduler.js";

@@ -16,7 +16,9 @@ import { Recheck } from "./affinity/recheck.js";
 import { ClusterState } from "./cluster.js";
 import { passesAll } from "./decide/filters.js";
 import { Locator } from "./homes/locator.js";
+import type { Findings } from "./homes/placement.js";
 import type { DataWarning } from "./homes/record.js";
+import { Verifier } from "./homes/verifier.js";
 import { Reasons, type ReasonUpdate } from "./reasons.js";
 import { Round, roundMax } from "./round.js";
 import { type Assignment, assign, explainWait, isSchedulable, shutDown } from "./write.js";
@@ -41,6 +43,7 @@ export class Scheduler implements ControlLoop {
   readonly #cluster: ClusterState;
   readonly #reasons: Reasons;
   readonly #locator: Locator;
+  readonly #verifier: Verifier;
   readonly #placed: Counter;
   readonly #dataWarnings: Counter;
   /** Whether all rows must be read before anything is decided. */
@@ -56,7 +59,9 @@ export class Scheduler implements ControlLoop {
       this.#cluster.localDataQueue.wake(id);
       this.wakeup.notify();
     };
-    this.#locator = new Locator({ ...modules, onUpdate, warn: (warning) => this.#warn(warning) });
+    const homes = { ...modules, onUpdate, warn: (warning: DataWarning) => this.#warn(warning) };
+    this.#locator = new Locator(homes);
+    this.#verifier = new Verifier(homes);
     this.#reasons = new Reasons(this.#cluster, modules.clock, () => this.wakeup.notify());
     this.#placed = modules.metrics.counter("skep_scheduler_placements_total", "Tasks that were given a node.");
     this.#dataWarnings = modules.metrics.counter(
@@ -72,6 +77,7 @@ export class Scheduler implements ControlLoop {
     } finally {
       this.#reasons.stop();
       this.#locator.stop();
+      this.#verifier.stop();
     }
   }
 
@@ -88,6 +94,7 @@ export class Scheduler implements ControlLoop {
     this.#cluster.note(changes);
     for (const change of changes) {
       this.#locator.note(change);
+      this.#verifier.note(change);
       // Running tasks get their homes when the swarm's format begins to have them.
       if (change.table === "cluster" && change.row?.level !== change.previous?.level) this.#mustRebuild = true;
     }
@@ -102,10 +109,11 @@ export class Scheduler implements ControlLoop {
       this.#cluster.wakeAffected();
       if (this.#cluster.stale.size > 0) await this.#shutDownStale();
       if (this.#locator.hasWork) await this.#pipelineWrite(this.#locator.step());
+      if (this.#verifier.hasWork) await this.#pipelineWrite(this.#verifier.step());
       const { pending, preassigned, localDataQueue } = this.#cluster;
       if (pending.hasQueued || preassigned.hasQueued || localDataQueue.hasQueued)
         await this.#pipelineWrite(this.#write(this.#decide()));
-      else if (!this.#locator.hasWork) break;
+      else if (!this.#locator.hasWork && !this.#verifier.hasWork) break;
     }
     await this.#writing;
     if (this.#reasons.isDue()) await this.#refreshReasons();
@@ -116,6 +124,7 @@ export class Scheduler implements ControlLoop {
     await this.#writing.catch(() => undefined);
     this.#mustRebuild = false;
     this.#locator.scan();
+    this.#verifier.audit();
     await this.#modules.store.turns.run(this.#rebuilding(), signal);
   }
 
@@ -166,7 +175,12 @@ export class Scheduler implements ControlLoop {
     while (localDataQueue.hasQueued && !round.isFull && !this.#isSliceOver) {
       const task = store.table("task").get(localDataQueue.nextQueued());
       if (task === undefined || !isSchedulable(task)) continue;
-      round.decideLocalDataTask(task, (data) => this.#locator.find(data, task), clock.now());
+      const findings: Findings = {
+        of: (data) => this.#locator.find(data, task),
+        inFolder: (path, id) => this.#locator.findFolder(path, id),
+        isCurrent: (row) => this.#verifier.isCurrent(row),
+      };
+      round.decideLocalDataTask(task, findings, clock.now());
     }
     this.#locator.ask();
   }

@@ -9,7 +9,7 @@ import type { Needs } from "./decide/needs.js";
 import { acceptsTasks, isOnlyPaused } from "./decide/node-info.js";
 import type { Placement } from "./decide/place.js";
 import { type DecisionInputs, isDecisionCurrent } from "./homes/placement.js";
-import { type DataWarning, recordHomes } from "./homes/record.js";
+import { type DataWarning, filledFoldersOn, recordHomes } from "./homes/record.js";
 
 /** A placement, with the task's needs. */
 export interface Assignment extends Placement {
@@ -42,6 +42,7 @@ export function assign(
     nodeId: assignment.info.id,
     assignedGeneric: assignment.generic,
     wait: undefined,
+    filledFolders: inputs ? filledFoldersOn(tx, task, info.id, inputs) : [],
     status: {
       timestamp: now,
       state: TaskState.ASSIGNED,

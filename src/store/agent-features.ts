@@ -18,6 +18,7 @@ export const firstLevels = {
   migrate: 3,
   roleSockets: 3,
   gatewayBridges: 3,
+  verifyVolumes: 4,
 } as const;
 
 export type AgentFeature = keyof typeof firstLevels;

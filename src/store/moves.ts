@@ -3,7 +3,14 @@
 import { NodeState, type Task } from "../gen/skep/v1/objects.js";
 import { NodeAvailability, type ServiceSpec } from "../gen/skep/v1/specs.js";
 import { MovePhase, type Volume } from "../gen/skep/v1/volume.js";
-import { dataPolicyOf, isBindFolder, localDataOf, placementConstraints, satisfiesAll } from "../model/index.js";
+import {
+  dataPolicyOf,
+  isBindFolder,
+  isCopyLost,
+  localDataOf,
+  placementConstraints,
+  satisfiesAll,
+} from "../model/index.js";
 import { type DataUser, dataUserForSpec, isBoundToHome } from "./homes.js";
 import { taskSpecOf } from "./joins.js";
 import type { View } from "./view.js";
@@ -21,7 +28,12 @@ export function volumesToMove(
   const volumes = homedVolumesOf(view, dataUserForSpec(view, { serviceId, slot }, spec));
   const home = view.table("node").get(volumes[0]?.home ?? "");
   if (home === undefined || home.status?.state === NodeState.DOWN) return [];
-  if (volumes.some((volume) => volume.home !== home.id || volume.isUnverified || isBindFolder(volume.id))) return [];
+  if (
+    volumes.some(
+      (volume) => volume.home !== home.id || volume.isUnverified || isBindFolder(volume.id) || isCopyLost(volume),
+    )
+  )
+    return [];
   const mayStay = home.spec?.availability !== NodeAvailability.DRAIN && satisfiesAll(home, placementConstraints(spec));
   return mayStay ? [] : volumes;
 }

@@ -1,10 +1,11 @@
 // Tells the leader which volumes and bind folders this node has.
 
-import { type Clock, childController, messageOf } from "../base/index.js";
+import { type Clock, childController, messageOf, millis } from "../base/index.js";
 import type { Engine, EngineVolume } from "../engine/index.js";
 import { CopiesAnswer, type CopiesRequest, type CopyUsage, type CopyUser, VolumeCopy } from "../gen/skep/v1/copies.js";
-import { isBindFolder, isLocalVolume } from "../model/index.js";
+import { boundFolderOf, isBindFolder, isLocalVolume } from "../model/index.js";
 import { taskLabel } from "./container/names.js";
+import type { VolumeMarks } from "./volume-marks.js";
 
 /**
  * For all copies of one request together.
@@ -21,40 +22,60 @@ const anonymousVolumeName = /^[0-9a-f]{64}$/;
 
 /** The file system of the engine's host. */
 export interface HostFiles {
-  exists(path: string): Promise<boolean>;
+  /** Undefined: the path does not exist. */
+  look(path: string): Promise<FolderFacts | undefined>;
   /** Resolves with a partial result when the signal is aborted. Undefined: the path is not visible. */
   measure(path: string, signal: AbortSignal): Promise<CopyUsage | undefined>;
 }
+
+export type FolderFacts = Pick<VolumeCopy, "isShared" | "isEmpty">;
 
 interface Modules {
   readonly engine: Engine;
   readonly clock: Clock;
   /** Absent: the engine has no real containers, so the host has no files. */
   readonly files?: HostFiles | undefined;
+  /** Absent: the engine's volumes end with the daemon. */
+  readonly marks?: VolumeMarks | undefined;
 }
 
 /** Never rejects: a failure is part of the answer. */
-export async function listCopies(
-  { number, names, measure }: CopiesRequest,
-  modules: Modules,
-  signal: AbortSignal,
-): Promise<CopiesAnswer> {
+export async function listCopies(request: CopiesRequest, modules: Modules, signal: AbortSignal): Promise<CopiesAnswer> {
+  const { number, names, measure } = request;
+  const { marks } = modules;
   try {
-    const found = [...(await findVolumes(names, modules, signal)), ...(await findBindFolders(names, modules))];
-    const answer = { number, copies: measure ? await withUsage(found, modules, signal) : found, error: "" };
+    const found = [...(await findVolumes(request, modules, signal)), ...(await findBindFolders(names, modules))];
+    // The notes are read after the list, because a note is written before its volume goes.
+    const removedMarks: string[] = [];
+    for (const mark of request.marks) if (await marks?.isRemoved(mark)) removedMarks.push(mark);
+    const copies = measure ? await withUsage(found, modules, signal) : found;
+    const answer = { number, copies, error: "", removedMarks, keepsData: marks !== undefined };
     if (CopiesAnswer.encode(answer).finish().length <= copiesAnswerBytesMax) return answer;
-    return { number, copies: [], error: `its ${found.length} volumes are too many for one answer: ask by name` };
+    const error = `its ${found.length} volumes are too many for one answer: ask by name`;
+    return CopiesAnswer.fromPartial({ number, error });
   } catch (error) {
-    return { number, copies: [], error: messageOf(error) };
+    return CopiesAnswer.fromPartial({ number, error: messageOf(error) });
   }
 }
 
-async function findVolumes(names: readonly string[], { engine }: Modules, signal: AbortSignal): Promise<VolumeCopy[]> {
+async function findVolumes(
+  { names, isHome }: CopiesRequest,
+  { engine, files, marks }: Modules,
+  signal: AbortSignal,
+): Promise<VolumeCopy[]> {
   const wanted = new Set(names);
   const isWanted = ({ name }: EngineVolume): boolean =>
     wanted.size > 0 ? wanted.has(name) : !anonymousVolumeName.test(name);
   const volumes = (await engine.describeVolumes(signal)).filter(isWanted);
-  return volumes.map((volume) => ({ ...volume, containers: volume.containers.map(toCopyUser), usage: undefined }));
+  const found: VolumeCopy[] = [];
+  for (const volume of volumes) {
+    const folder = wanted.size > 0 ? boundFolderOf(volume.options) : undefined;
+    const facts = folder === undefined ? undefined : await files?.look(folder).catch(() => undefined);
+    const mark = isHome ? await marks?.ensure(volume) : undefined;
+    const containers = volume.containers.map(toCopyUser);
+    found.push({ ...volume, containers, usage: undefined, mark, isShared: facts?.isShared ?? false, isEmpty: false });
+  }
+  return found;
 }
 
 export function toCopyUser({ name, state, labels }: EngineVolume["containers"][number]): CopyUser {
@@ -68,7 +89,8 @@ export function toCopyUser({ name, state, labels }: EngineVolume["containers"][n
 async function findBindFolders(names: readonly string[], { files }: Modules): Promise<VolumeCopy[]> {
   const found: VolumeCopy[] = [];
   for (const name of new Set(names.filter(isBindFolder))) {
-    if (await files?.exists(name)) found.push(VolumeCopy.fromPartial({ name, mountpoint: name }));
+    const facts = await files?.look(name);
+    if (facts) found.push(VolumeCopy.fromPartial({ name, mountpoint: name, ...facts }));
   }
   return found;
 }
@@ -80,7 +102,9 @@ async function withUsage(copies: VolumeCopy[], { files, clock }: Modules, signal
     return await Promise.all(
       copies.map(async (copy) => {
         const path = hostPathOf(copy);
-        return { ...copy, usage: path === undefined ? undefined : await files?.measure(path, limit.signal) };
+        const usage = path === undefined ? undefined : await files?.measure(path, limit.signal);
+        const idleMs = usage?.lastWrite && Math.max(0, Math.floor(clock.now() - millis(usage.lastWrite)));
+        return { ...copy, usage: usage && { ...usage, idleMs } };
       }),
     );
   } finally {
@@ -93,8 +117,6 @@ async function withUsage(copies: VolumeCopy[], { files, clock }: Modules, signal
 function hostPathOf({ name, driver, options, mountpoint, containers }: VolumeCopy): string | undefined {
   if (isBindFolder(name)) return name;
   if (!isLocalVolume(driver, options)) return undefined;
-  const { device, o = "" } = options;
-  if (device === undefined) return mountpoint;
-  if (/(^|,)r?bind(,|$)/.test(o)) return device;
-  return containers.some(({ isRunning }) => isRunning) ? mountpoint : undefined;
+  if (options["device"] === undefined) return mountpoint;
+  return boundFolderOf(options) ?? (containers.some(({ isRunning }) => isRunning) ? mountpoint : undefined);
 }

@@ -46,4 +46,5 @@ export { type LocalContent, type LocalState, MemoryState } from "./state.js";
 export type { TaskSummary } from "./task-summary.js";
 export type { VolumeFiles } from "./transfer/files.js";
 export { memoryVolumeFiles } from "./transfer/memory.js";
+export { removeOnPurpose, unreadableMarks, type VolumeMarks } from "./volume-marks.js";
 export { Worker } from "./worker.js";

@@ -9,11 +9,12 @@ import type { EngineModules } from "./engine-modules.js";
 import type { Images } from "./images.js";
 import type { LeaderContact } from "./leader-contact.js";
 import type { Joining } from "./network/index.js";
+import type { RequiredDataModules } from "./required-data.js";
 import type { Semaphore } from "./semaphore.js";
 import type { WriteGate } from "./write-gate.js";
 
 /** The modules that all tasks of a node share. */
-export interface TaskModules extends EngineModules {
+export interface TaskModules extends EngineModules, Omit<RequiredDataModules, "engine"> {
   readonly images: Images;
   /** How a task joins its overlay networks. Resolves once all its networks are ready. */
   readonly joining: (task: TaskAssignment, signal: AbortSignal) => Promise<Joining>;

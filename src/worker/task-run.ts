@@ -15,6 +15,7 @@ import { awaitOrderToStop } from "./drain/unhealthy-canary.js";
 import { localRestartOf } from "./local-restart.js";
 import type { PayloadsById } from "./payloads/files.js";
 import type { TaskPayloads } from "./payloads/task-payloads.js";
+import { requireData } from "./required-data.js";
 import { hasEnded, isIdle, isRunning, mayRun, messages, nextStep, type Report, type Step, toFailure } from "./step.js";
 import { type ContainerIdentity, TaskContainer } from "./task-container.js";
 import type { TaskModules } from "./task-modules.js";
@@ -397,6 +398,7 @@ export class TaskRun {
         const withSocket = this.#socket
           ? await this.#socket.mountedIn(fullConfig)
           : withApiSocket(fullConfig, apiSocket);
+        if (this.#assignment.data) await requireData(this.#assignment, this.#modules, waits);
         await this.#container.create(withSocket, waits, this.#callAbort.signal);
       },
     );
@@ -445,6 +447,7 @@ export class TaskRun {
     if (this.#payloads) await this.#payloads.beforeStart(this.#waitAbort.signal);
     if (this.#socket) await this.#socket.beforeStart(this.#name, this.#callAbort.signal);
     await this.#publishPorts(this.#waitAbort.signal);
+    if (this.#assignment.data) await requireData(this.#assignment, this.#modules, this.#waitAbort.signal);
     await this.#container.start(this.#waitAbort.signal, this.#callAbort.signal);
   }
 

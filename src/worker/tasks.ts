@@ -60,6 +60,8 @@ export interface TasksModules extends World {
   readonly state: LocalState;
   /** Absent: the engine has no real containers, so secrets and configs need no real files. */
   readonly payloadFolder?: PayloadFolder | undefined;
+  readonly files?: TaskModules["files"];
+  readonly marks?: TaskModules["marks"];
   readonly apiSocket?: TaskModules["apiSocket"];
   readonly roleSockets?: TaskModules["roleSockets"];
   readonly reporter: Reporter;
@@ -216,6 +218,8 @@ export class Tasks {
     const restarts = this.#modules.metrics.counter("skep_worker_local_restarts_total", help);
     return {
       engine,
+      files: this.#modules.files,
+      marks: this.#modules.marks,
       joining,
       publishPorts: this.#modules.publishPorts,
       connections: this.#modules.connections,

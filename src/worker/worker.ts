@@ -37,6 +37,7 @@ import type { VolumeFiles } from "./transfer/files.js";
 import { TransferJobs } from "./transfer/jobs.js";
 import { exposeUsage } from "./usage/metrics.js";
 import { UsageSampler } from "./usage/sampler.js";
+import type { VolumeMarks } from "./volume-marks.js";
 import { pruneVolumes } from "./volumes.js";
 
 export interface WorkerOptions extends Omit<TasksOptions, "name"> {
@@ -64,6 +65,8 @@ export interface WorkerModules extends World {
   /** Absent: the engine has no real containers, so secrets and configs need no real files. */
   readonly payloadFolder?: PayloadFolder | undefined;
   readonly files?: HostFiles | undefined;
+  /** Absent: the engine's volumes end with the daemon, so no task waits for a missing volume. */
+  readonly marks?: VolumeMarks | undefined;
   /** Absent: the engine is on another host, so its volumes cannot be copied. */
   readonly volumeFiles?: VolumeFiles | undefined;
   readonly apiSocket?: ApiSocket | undefined;

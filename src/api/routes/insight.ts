@@ -24,6 +24,7 @@ import { readBody } from "../decode/body.js";
 import { type ApiResponse, jsonText } from "../http.js";
 import { seesService, viewWithPublicErrors } from "../redact/sight.js";
 import { atLeader, type Route } from "../route.js";
+import { boundFolderWarnings } from "../volumes/bound-folders.js";
 
 export const insightRoutes: readonly Route[] = [
   atLeader("GET", "/skep/v1/convergence", ["read", "service", "view"], convergence),
@@ -69,7 +70,7 @@ async function plan(call: LeaderCall): Promise<ApiResponse> {
   const insight = await call.shared.modules.insight();
   const nowMs = clock.now();
   const request = decodeServiceChange(call, readBody(call.request, "PlanRequest"), nowMs);
-  return jsonText(toJson(answerOf(await insight.plan(call.control, request, nowMs))));
+  return jsonText(toJson(await answerOf(call, await insight.plan(call.control, request, nowMs))));
 }
 
 async function planStack(call: LeaderCall): Promise<ApiResponse> {
@@ -80,12 +81,13 @@ async function planStack(call: LeaderCall): Promise<ApiResponse> {
     .objects("Services")
     .map((each) => ({ ...decodeServiceChange(call, each, nowMs), after: each.texts("After") }));
   const planned = await insight.planStack(call.control, { removals: body.texts("Remove"), changes }, nowMs);
-  const answer: StackPlan = { Plans: planned.map(answerOf) };
+  const answer: StackPlan = { Plans: await Promise.all(planned.map((each) => answerOf(call, each))) };
   return jsonText(toJson(answer));
 }
 
-function answerOf({ plan, before, after }: Planned): Plan {
-  return { ...plan, Changes: changes(before, after) };
+async function answerOf(call: LeaderCall, { plan, before, after }: Planned): Promise<Plan> {
+  const Warnings = [...plan.Warnings, ...(await boundFolderWarnings(call, after, before))];
+  return { ...plan, Warnings, Changes: changes(before, after) };
 }
 
 function planDrain(call: LeaderCall): Promise<ApiResponse> {

@@ -36,6 +36,7 @@ import { atLeader, type Route } from "../route.js";
 import type { RowJsonCache } from "../rows.js";
 import { invalid } from "../texts.js";
 import { refuseTopLevelChange } from "../top-level-networks.js";
+import { boundFolderWarnings } from "../volumes/bound-folders.js";
 
 const filterKeys = ["id", "label", "mode", "name", "runtime"];
 
@@ -67,11 +68,13 @@ function rowsFor({ control, rights, shared }: LeaderCall, service: Service): Row
   return seesService(rights, control.view, service) ? shared.rows : shared.redactedRows;
 }
 
-async function create({ control, request, version }: LeaderCall): Promise<ApiResponse> {
+async function create(call: LeaderCall): Promise<ApiResponse> {
+  const { control, request, version } = call;
   const spec = withoutCleared(specOfRequest(request, version));
   const id = await control.services.create(request.id, spec);
   const scheduled = scheduleNotice(control.view.table("service").get(id));
-  return jsonText(JSON.stringify({ ID: id, Warnings: collectWarnings(spec, scheduled) }), 201);
+  const Warnings = collectWarnings(spec, scheduled, ...(await boundFolderWarnings(call, spec)));
+  return jsonText(JSON.stringify({ ID: id, Warnings }), 201);
 }
 
 function collectWarnings(spec: ServiceSpec, ...more: readonly (string | undefined)[]): readonly string[] | null {
@@ -113,7 +116,9 @@ async function update(call: LeaderCall): Promise<ApiResponse> {
   const updated = options.rollback ? undefined : control.view.table("service").get(service.id);
   const ignored = updated && ignoredReplicasWarning(spec, specOf(control.view, updated));
   const staged = isStaged(service) ? stagedWarning(service.name) : undefined;
-  return jsonText(JSON.stringify({ Warnings: collectWarnings(spec, ignored ?? scheduleNotice(updated), staged) }));
+  const folders = await boundFolderWarnings(call, spec, stored);
+  const Warnings = collectWarnings(spec, ignored ?? scheduleNotice(updated), staged, ...folders);
+  return jsonText(JSON.stringify({ Warnings }));
 }
 
 async function remove({ control, id, request }: LeaderCall): Promise<ApiResponse> {

@@ -36,7 +36,8 @@ async function backup(call: LeaderCall): Promise<ApiResponse> {
 function restore(call: LeaderCall): ApiResponse {
   const size = call.query.get("size") || "0";
   if (!/^\d{1,15}$/.test(size)) throw invalid(`invalid size ${printable(size)}: use bytes`);
-  const { id, events } = requireArchives(call).restore(decodeArchiveRequest(call), Number(size), call.request.closed());
+  const request = { ...decodeArchiveRequest(call), isHomeOff: call.query.flag("homeIsOff") };
+  const { id, events } = requireArchives(call).restore(request, Number(size), call.request.closed());
   return answer(call, events, id);
 }
 

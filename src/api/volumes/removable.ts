@@ -38,6 +38,9 @@ export function copiesToRemove(
     throw refuse(`its home ${Hostname} does not answer. If that node is lost for good, run 'skep node rm ${Hostname}'`);
   }
   const risk = volume.Home && !home && !force && copies.some(isOlderCopy) ? homeProblem(volume) : undefined;
+  if (!force && copies.some((copy) => isUnexamined(volume, copy))) throw refuse(`${unexamined}. --force removes it`);
+  if (volume.Warning && !home && !force && copies.some(isOlderCopy))
+    throw refuse(`${volume.Warning.Message}. 'skep volume dismiss ${volume.Name}' accepts that, or --force removes it`);
   if (risk) throw refuse(`${risk}, so this may be the last copy. --force removes it`);
   return copies;
 }
@@ -68,7 +71,9 @@ function reasonToKeep(volume: SwarmVolume, copy: SwarmVolumeCopy): string | unde
   if (copy.Presence !== "present") return undefined;
   const problem = homeProblem(volume);
   if (problem !== undefined || !isOlderCopy(copy)) return problem;
-  if (volume.Warning) return `a task started without its data, and 'skep volume dismiss ${volume.Name}' accepts that`;
+  if (isUnexamined(volume, copy)) return unexamined;
+  if (volume.Warning)
+    return `it may have data that the tasks lack, and 'skep volume dismiss ${volume.Name}' accepts that`;
   const [own, home] = [copy.Usage, volume.Copies[0]?.Usage];
   if (own?.LastWrite === undefined || home === undefined) return undefined;
   if (home.LastWrite === undefined) return "the home's copy is empty";
@@ -78,12 +83,19 @@ function reasonToKeep(volume: SwarmVolume, copy: SwarmVolumeCopy): string | unde
 }
 
 /** Undefined: the home has just reported its copy. */
-function homeProblem({ Home, Copies }: SwarmVolume): string | undefined {
+function homeProblem({ Home, Loss, Copies }: SwarmVolume): string | undefined {
   if (Home === undefined) return "the volume has no home";
+  if (Loss === "replaced") return `its home ${Home.Hostname} has another volume of that name`;
   const presence = Copies.find(({ Role }) => Role === "home")?.Presence;
   if (presence === "present") return undefined;
   if (Home.State === "removed") return "its home was removed from the swarm";
   return `its home ${Home.Hostname} ${presence === "missing" ? "has no such volume" : "does not answer"}`;
+}
+
+const unexamined = "its node was given up, and may have written since";
+
+function isUnexamined({ Abandoned = [] }: SwarmVolume, { Node }: SwarmVolumeCopy): boolean {
+  return Abandoned.some(({ ID }) => ID === Node.ID);
 }
 
 function isSpare(copy: SwarmVolumeCopy): boolean {

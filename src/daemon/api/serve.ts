@@ -6,6 +6,7 @@ import { type MetricsRegistry, systemRandom } from "../../base/host/index.js";
 import { type Clock, type Log, newId } from "../../base/index.js";
 import type { DockerEngine, EmbeddedEngine, EngineAddress } from "../../engine/index.js";
 import { nextTurn } from "../../raft/host/index.js";
+import { removeOnPurpose, type VolumeMarks } from "../../worker/index.js";
 import { type DaemonOptions, defaults, type ListenAddress } from "../flags.js";
 import { loadManager } from "../load-manager.js";
 import type { LocalNode } from "../node.js";
@@ -17,6 +18,7 @@ import { readTlsFiles } from "./tls-files.js";
 export interface ApiParts {
   readonly address: EngineAddress;
   readonly engine: DockerEngine | EmbeddedEngine;
+  readonly marks: VolumeMarks | undefined;
   readonly node: LocalNode;
   readonly version: string;
   readonly clock: Clock;
@@ -30,7 +32,7 @@ export type Api = Pick<ApiServer, "accept" | "answer" | "answerTask" | "close" |
 
 /** Listens on every address in the flags, or on none. */
 export async function serveApi(options: DaemonOptions, parts: ApiParts): Promise<Api> {
-  const { address, engine, node, version, clock, log, metrics, ready } = parts;
+  const { address, engine, marks, node, version, clock, log, metrics, ready } = parts;
   for (const host of options.hosts) {
     if (host.kind !== "unix") continue;
     await makeSocketFolder(dirname(host.path), `unix://${host.path}` === defaults.host, log);
@@ -47,6 +49,7 @@ export async function serveApi(options: DaemonOptions, parts: ApiParts): Promise
       opened: ready,
       defaultAdvertiseAddr: options.defaultAdvertiseAddr,
       engine: await apiEngine(options.engine, address, engine),
+      removeOnPurpose: (name, remove, signal) => removeOnPurpose(name, remove, { engine, marks }, signal),
       newId: () => newId(systemRandom),
       insight: async () => (await loadManager()).createInsight(() => new Promise(nextTurn)),
       status: () =>

@@ -1,4 +1,4 @@
-// Tells an agent what it cannot see in a task's own spec, and needs to keep two writers apart (R-1021). Pure.
+// Tells an agent what it cannot see in a task's own spec, and needs to guard its data (R-1021). Pure.
 
 import type { TaskData } from "../../gen/skep/v1/dispatcher.js";
 import { type Task, TaskState, UpdateState } from "../../gen/skep/v1/objects.js";
@@ -9,9 +9,10 @@ import {
   isWanted,
   type LocalData,
   localDataOf,
+  mayStartEmpty,
   shownSlot,
 } from "../../model/index.js";
-import { specOf, taskSpecOf, type View } from "../../store/index.js";
+import { boundVolumesOf, mayWrite, specOf, taskSpecOf, type View } from "../../store/index.js";
 
 /** Undefined: the task has no mounts, or will not start. */
 export function taskData(view: View, task: Task, spec: ServiceSpec): TaskData | undefined {
@@ -20,8 +21,19 @@ export function taskData(view: View, task: Task, spec: ServiceSpec): TaskData | 
   return {
     startsFirst: startsFirst(view, task),
     onlyCopies,
+    required: requiredData(view, task),
     stoppingTasks: onlyCopies.length === 0 ? [] : stoppingTasks(view, task, onlyCopies),
   };
+}
+
+/** The data that the engine must not create. Below format 4 a row cannot say that its volume is new. */
+function requiredData(view: View, task: Task): TaskData["required"] {
+  if (!mayWrite(view, "volume.copy")) return {};
+  const homed = boundVolumesOf(view, task).filter((row) => row.home === task.nodeId && !mayStartEmpty(row));
+  return Object.fromEntries([
+    ...task.filledFolders.map((path) => [path, ""]),
+    ...homed.map(({ id, copy }) => [id, copy?.mark ?? ""]),
+  ]);
 }
 
 /** The order that the orchestrator follows now. A canary and the old task of its slot run side by side. */

@@ -44,16 +44,23 @@ export class VolumeRequests implements NodeVolumes {
     this.#modules = modules;
   }
 
-  list({ names, nodeIds, measure = false, withinMs }: CopiesQuery): Promise<readonly NodeCopies[]> {
+  list({ names, nodeIds, measure = false, marks, withinMs }: CopiesQuery): Promise<readonly NodeCopies[]> {
     const table = this.#modules.store.table("node");
     const nodes = nodeIds ? [...new Set(nodeIds)].flatMap((id) => table.get(id) ?? []) : [...table.all()];
-    const value = { number: ++this.#number, names: [...(names ?? [])], measure };
+    const value = {
+      number: ++this.#number,
+      names: [...(names ?? [])],
+      measure,
+      isHome: marks !== undefined,
+      marks: marks ?? [],
+    };
     return Promise.all(
       nodes.map(async (node): Promise<NodeCopies> => {
         if (names?.length === 0) return { node, copies: [] };
         const outcome = await this.#sendRequest(node, "listVolumes", { $case: "listCopies", value }, withinMs);
         if ("kind" in outcome) return { node, unanswered: outcome };
-        if ("copies" in outcome && outcome.error === "") return { node, copies: outcome.copies };
+        if ("copies" in outcome && outcome.error === "")
+          return { node, copies: outcome.copies, removedMarks: outcome.removedMarks, keepsData: outcome.keepsData };
         return { node, unanswered: { kind: "failed", message: "error" in outcome ? outcome.error : "a wrong answer" } };
       }),
     );

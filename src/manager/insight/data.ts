@@ -41,7 +41,12 @@ export function volumeRecords(view: View): readonly VolumeRecord[] {
 }
 
 /** Volumes with problems come first. Undefined: no data of the service has a home. */
-export function explainData(view: View, service: Service, tasks: readonly Task[]): ExplainedData | undefined {
+export function explainData(
+  view: View,
+  service: Service,
+  tasks: readonly Task[],
+  nowMs: number,
+): ExplainedData | undefined {
   const spec = specOf(view, service);
   if (!hasLocalMounts(spec) || isGlobal(spec) || view.table("volume").size === 0) return undefined;
   const rows = new Set<Volume>();
@@ -53,7 +58,7 @@ export function explainData(view: View, service: Service, tasks: readonly Task[]
   }
   if (rows.size === 0) return undefined;
   const records = [...rows]
-    .map((row) => encodeVolumeRecord(row, [service.name], view.table("node")))
+    .map((row) => encodeVolumeRecord(row, [service.name], view.table("node"), nowMs))
     .sort((a, b) => b.Problems.length - a.Problems.length || compareNatural(a.Name, b.Name));
   return {
     Policy: dataPolicyOf(spec, view.cluster),

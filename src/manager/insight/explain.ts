@@ -38,7 +38,7 @@ export function explain(view: View, input: string, nowMs: number): Explanation {
   );
   const counts = countTasks(view, service);
   const { waits, leftOut, hints, blocked } = waitsOf(view, service, tasks, nowMs);
-  const data = explainData(view, service, tasks);
+  const data = explainData(view, service, tasks, nowMs);
   const dataHints = data?.Volumes.flatMap(({ Problems }) => Problems.flatMap(({ WouldHelp }) => WouldHelp)) ?? [];
   const clientAddress = explainClientAddress(view, spec, tasks);
   const update = explainUpdate(service, spec, blocked);

@@ -135,7 +135,9 @@ function explainUnplaced(
       NodesLeftOut: leftOut,
       Refused: rejectionsByFilter(nodes),
     },
-    help: [...new Set([...(data ? dataHelp(view, data) : []), ...placementHints(view, request, subject, nodes)])],
+    help: [
+      ...new Set([...(data ? dataHelp(view, data, nowMs) : []), ...placementHints(view, request, subject, nodes)]),
+    ],
   };
 }
 

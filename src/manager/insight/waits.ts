@@ -57,7 +57,7 @@ export function waitsOf(view: View, service: Service, tasks: readonly Task[], no
   const waits = groups.slice(0, waitsMax).map((group) => {
     const base = explainGroup(view, service, group);
     const data = group.stage === "scheduler" && group.tasks[0] ? dataWaitIn(view, group.tasks[0], nowMs) : undefined;
-    if (data !== undefined) hints.push(...dataHelp(view, data));
+    if (data !== undefined) hints.push(...dataHelp(view, data, nowMs));
     // Other nodes do not matter to a task that waits for its home.
     const home = data && view.table("node").get(view.table("volume").get(data.volume)?.home ?? "");
     if (data !== undefined && (home === undefined || !isUnfit(data))) return { ...base, DataCause: data.cause };

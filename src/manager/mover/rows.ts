@@ -26,7 +26,16 @@ export function finishMove(tx: Transaction, moveId: string, to: string): void {
   for (const volume of volumesOfMove(tx, moveId)) {
     const stale = [...volume.stale.filter((id) => id !== to && id !== volume.home), volume.home];
     const hostname = tx.table("node").get(to)?.description?.hostname ?? "";
-    tx.put("volume", { ...volume, home: to, hostname, stale, successor: "", move: undefined, failure: undefined });
+    tx.put("volume", {
+      ...volume,
+      home: to,
+      hostname,
+      stale,
+      successor: "",
+      move: undefined,
+      failure: undefined,
+      copy: undefined,
+    });
   }
 }
 

@@ -59,7 +59,7 @@ export class Archives implements VolumeArchives {
     if (nodeId === undefined) throw new SwarmError("InvalidArgument", `volume ${volume} has no home: name a --node`);
     if (parseCopyName(volume)) throw new SwarmError("InvalidArgument", `${volume} is a name for Skep's own copies`);
     const [id, upload] = [newId(this.#modules.random), new Upload(this.#modules.clock)];
-    const restore = new Restore({ volume, moveId: id, nodeId, upload, totalBytes }, this.#modules);
+    const restore = new Restore({ ...request, moveId: id, nodeId, upload, totalBytes }, this.#modules);
     const work = (reporter: ProgressReporter): Promise<ArchiveResult> => {
       this.#uploads.set(id, upload);
       return this.#withVolumeLock(volume, () => restore.run(reporter)).finally(() => {

@@ -3,8 +3,8 @@
 import { isKind, type Log, SwarmError } from "../../base/index.js";
 import { NodeState } from "../../gen/skep/v1/objects.js";
 import { type TransferResult, TransferStep } from "../../gen/skep/v1/transfer.js";
-import { Volume } from "../../gen/skep/v1/volume.js";
-import type { ArchiveResult } from "../../model/index.js";
+import { HomeCopyState, Volume } from "../../gen/skep/v1/volume.js";
+import { type ArchiveResult, abandonedWith, isCopyLost, nodeName } from "../../model/index.js";
 import { requireWritable, type Transaction, type View, type Writer } from "../../store/index.js";
 import type { BackupModules } from "./backup.js";
 import type { ProgressReporter } from "./events.js";
@@ -23,6 +23,7 @@ export interface RestoreOrder {
   readonly nodeId: string;
   readonly upload: Upload;
   readonly totalBytes: number;
+  readonly isHomeOff?: boolean;
 }
 
 export class Restore {
@@ -107,16 +108,29 @@ export class Restore {
     if (row.home !== home) this.#checkedRow(tx);
     const stale = [...new Set([...row.stale, ...row.unasked, row.home])].filter((each) => each !== "" && each !== home);
     const hostname = this.#modules.jobs.nameOf(home);
-    tx.put("volume", { ...row, ...verifiedFields, home, hostname, stale });
+    const abandoned = row.home === home ? row.abandoned : abandonedWith(row, tx.table("node").get(row.home));
+    const copy = { state: HomeCopyState.PRESENT, mark: "" };
+    tx.put("volume", { ...row, ...verifiedFields, home, hostname, stale, abandoned, copy });
   }
 
-  /** Another home may lose its data only if it is down or removed, because its tasks could not be stopped first. */
+  /**
+   * Another home may lose its data only if no task can run there. A node that is Down or removed may only be cut off, so
+   * the user must say that its host is off.
+   */
   #checkedRow(view: View): Volume | undefined {
     const { volume, nodeId } = this.#order;
     const row = view.table("volume").get(volume);
     if (row?.move) throw new SwarmError("FailedPrecondition", `volume ${volume} is being moved, backed up or restored`);
     const home = view.table("node").get(row?.home ?? "");
-    if (home === undefined || home.id === nodeId || home.status?.state === NodeState.DOWN) return row;
+    if (!row?.home || row.home === nodeId || isCopyLost(row)) return row;
+    if (home === undefined || home.status?.state === NodeState.DOWN) {
+      if (this.#order.isHomeOff) return row;
+      const name = home ? nodeName(home) : row.hostname || row.home;
+      const text = `${name} is the home of volume ${volume}, and may only be cut off. Then its task still confirms writes, which the restored volume will lack`;
+      throw new SwarmError("FailedPrecondition", `${text}. Switch ${name} off, and confirm that with --yes`, {
+        code: "home-may-run",
+      });
+    }
     const text = `volume ${volume} is on ${this.#modules.jobs.nameOf(home.id)}: restore it there, or move it first`;
     throw new SwarmError("FailedPrecondition", text);
   }

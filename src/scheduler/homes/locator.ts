@@ -5,10 +5,11 @@ import { type Log, wallTime } from "../../base/index.js";
 import { type Node, type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import { hasLocalMounts, isBindFolder, isResponsive, isWanted, type LocalData, stateOf } from "../../model/index.js";
 import { dataUserOf, mayWrite, type RowChange, specOf, type Transaction, type Writer } from "../../store/index.js";
+import type { FolderAnswers } from "./folders.js";
 import { lastPlacedTask } from "./history.js";
 import type { Finding } from "./placement.js";
 import { type DataWarning, putRow, recordStart } from "./record.js";
-import { type HomeQuery, needsVerification, resolveHome } from "./resolve.js";
+import { canListCopies, type HomeQuery, needsVerification, resolveHome } from "./resolve.js";
 import { Survey, type SurveyModules } from "./survey.js";
 
 /** The tasks, and the rows, that one step checks. */
@@ -29,13 +30,16 @@ export class Locator {
   readonly #unresolved = new Map<string, string>();
   /** Those of `#unresolved` that have new answers. */
   readonly #due = new Set<string>();
+  /** The volumes that wait for news of the folder that they bind, by its path. */
+  readonly #binding = new Map<string, Set<string>>();
   #mustScan = false;
 
   constructor(modules: LocatorModules) {
     this.#modules = modules;
     const onUpdate = (id: string): void => {
       if (this.#unresolved.has(id)) this.#due.add(id);
-      modules.onUpdate(id);
+      for (const each of [id, ...(this.#binding.get(id) ?? [])]) modules.onUpdate(each);
+      this.#binding.delete(id);
     };
     this.#survey = new Survey({ ...modules, onUpdate });
   }
@@ -66,6 +70,12 @@ export class Locator {
 
   /** What the nodes said about a waiting task's data. Undefined: it is too early to tell. */
   find(data: LocalData, task: Task): Finding | undefined {
+    if (data.folder !== undefined && data.folder !== data.id) {
+      // The volume need not exist yet, so the nodes are asked for the folder that it binds.
+      const answers = this.findFolder(data.folder, data.id);
+      if (answers === undefined) return undefined;
+      if ([...answers.values()].some((copy) => copy?.isShared)) return sharedFinding;
+    }
     const query = this.#buildQuery(data.id, task);
     const { finding, next } = resolveHome(this.#modules.store, query);
     if (next !== undefined) this.#reopen(data.id, task.id);
@@ -75,6 +85,19 @@ export class Locator {
     if (next !== undefined || (!finding.isFinal && query.answers.waitedMs < reasonAfterMs)) return undefined;
     const expected = isBindFolder(data.id) ? undefined : query.answers.expectedOn;
     return finding.holders.length === 0 && expected !== undefined ? { ...finding, holders: [expected] } : finding;
+  }
+
+  /** What the nodes said about a folder that the data `id` needs. Undefined: it is too early to tell. */
+  findFolder(path: string, id: string): FolderAnswers | undefined {
+    const { copies, waitedMs } = this.#survey.answersOf(path, false);
+    if (path !== id) this.#binding.set(path, (this.#binding.get(path) ?? new Set<string>()).add(id));
+    const nodes = [...this.#modules.store.table("node").all()];
+    if (waitedMs < folderWaitMs && nodes.some((node) => canListCopies(node) && !copies.has(node.id))) {
+      this.#survey.prolong(path);
+      return undefined;
+    }
+    this.#survey.conclude(path);
+    return copies;
   }
 
   /** A task has been sent to a node with data that has no home. That node is about to have a copy. */
@@ -186,6 +209,9 @@ export class Locator {
 }
 
 const reasonAfterMs = 900;
+/** @limit Volumes: a task waiting for the nodes to look at its bind folders */
+const folderWaitMs = 3_000;
+const sharedFinding: Finding = { isShared: true, holders: [], silent: [], isFinal: true };
 
 function writeResolution(tx: Transaction, query: HomeQuery, nowMs: number): readonly DataWarning[] {
   const task = query.task && tx.table("task").get(query.task.id);

@@ -5,7 +5,9 @@ import type { Task } from "../../gen/skep/v1/objects.js";
 import { MovePhase, type Volume } from "../../gen/skep/v1/volume.js";
 import {
   dataName,
+  hasChosenPrefer,
   isBindFolder,
+  isCopyLost,
   isGlobal,
   isResponsive,
   isStaged,
@@ -30,8 +32,18 @@ import { isOnlyPaused, type NodeInfo } from "../decide/node-info.js";
 import type { NodeSet } from "../decide/node-set.js";
 import { type Group, mayExceedLimit } from "../decide/place.js";
 import { comparator } from "../decide/scorers.js";
+import { type FolderAnswers, type FolderNeed, folderNeedOf } from "./folders.js";
 import { lastPlacedTask, successorNode } from "./history.js";
-import { type DataWait, dataWait, homesText, type Obstacle, obstacleAt, obstacleFor, removedHome } from "./waits.js";
+import {
+  type DataWait,
+  dataWait,
+  homesText,
+  lostCopy,
+  type Obstacle,
+  obstacleAt,
+  obstacleFor,
+  removedHome,
+} from "./waits.js";
 
 export function decideDataPlacement(user: DataUser, context: PlacementContext): DataPlacement {
   const decision = new Decision(user, context);
@@ -60,10 +72,20 @@ export interface Finding {
   readonly isFinal: boolean;
 }
 
-/** Undefined: the nodes are being asked. */
-export type Findings = (data: LocalData) => Finding | undefined;
+/** What the nodes say. While they are being asked, the results are undefined or false. */
+export interface Findings {
+  of(data: LocalData): Finding | undefined;
+  /** `id`: the data that needs the folder. */
+  inFolder(path: string, id: string): FolderAnswers | undefined;
+  /** Whether the home has just confirmed the row. */
+  isCurrent(row: Volume): boolean;
+}
 
-export const nothingFound: Findings = () => ({ isShared: false, holders: [], silent: [], isFinal: true });
+export const nothingFound: Findings = {
+  of: () => ({ isShared: false, holders: [], silent: [], isFinal: true }),
+  inFolder: () => new Map(),
+  isCurrent: () => true,
+};
 
 type Choice =
   | { readonly kind: "node"; readonly info: NodeInfo }
@@ -84,6 +106,8 @@ export interface DecisionInputs {
   /** The rows that the decision read, as text. */
   signature: string;
   readonly findings: Map<string, Finding>;
+  /** What the nodes said about the folders that the engine would create, by path. */
+  readonly folders: Map<string, FolderAnswers>;
   /** Why the task may leave its home. */
   obstacle?: Obstacle;
   /** A paused node that takes the task all the same. */
@@ -107,6 +131,7 @@ function signatureOf(view: View, user: DataUser): string {
           row.successor,
           isSwitching(row),
           row.isUnverified,
+          isCopyLost(row),
           isBoundToHome(view, user, data, row),
         ]
       : data.isOnlyCopy;
@@ -129,6 +154,7 @@ class Decision {
   readonly #context: PlacementContext;
   /** The slot's last task on a node. */
   readonly #last: Task | undefined;
+  readonly #folderNeeds: FolderNeed[] = [];
 
   constructor(user: DataUser, context: PlacementContext) {
     this.#user = user;
@@ -139,7 +165,7 @@ class Decision {
       slot: user.slot,
     });
     this.watched = [user.serviceId, ...user.data.map(({ id }) => id)];
-    this.inputs = { signature: signatureOf(context.view, user), findings: new Map() };
+    this.inputs = { signature: signatureOf(context.view, user), findings: new Map(), folders: new Map() };
   }
 
   choose(): Choice {
@@ -150,19 +176,66 @@ class Decision {
       return waiting("moving", moving.id, `${dataName(moving.id)} is moving to ${nodeNameById(view, moving.move.to)}`);
     if (isGlobal(this.#user.spec)) return anywhere;
     // All are looked up before the task waits for the first, so that the nodes get one question.
-    const [unknown] = named.flatMap(({ data, row }) => this.#lookUp(data, row) ?? []);
+    const [unknown] = named.flatMap(({ data, row }) =>
+      [this.#lookUp(data, row) ?? [], this.#lookInFolder(data, row) ?? []].flat(),
+    );
     if (unknown !== undefined) return unknown;
     const rows = named.flatMap(({ data, row }) => (row && isBoundToHome(view, this.#user, data, row) ? [row] : []));
     const homed = rows.filter(({ home }) => home !== "");
     const forgotten = rows.filter(({ home }) => home === "");
-    return (
+    const choice =
       this.#refuseOtherHome(homed) ??
+      this.#awaitHomes(homed) ??
       this.#chooseHome(homed, forgotten) ??
       this.#chooseRequiredNode() ??
       this.#chooseWithoutStaleCopy(forgotten) ??
       this.#choosePreferred() ??
-      anywhere
-    );
+      anywhere;
+    return this.#withFolders(choice, homed.length > 0 && this.inputs.obstacle === undefined);
+  }
+
+  /** A home that lacks its data would start the task empty. */
+  #awaitHomes(homed: readonly Volume[]): Choice | undefined {
+    const { view, findings } = this.#context;
+    const [unsure] = homed.filter((row) => !findings.isCurrent(row));
+    if (unsure) return waiting("asking", unsure.id, `its home is being asked for ${dataName(unsure.id)}`);
+    const lost = homed.find(isCopyLost);
+    if (lost === undefined || hasChosenPrefer(this.#user.spec, view.cluster)) return undefined;
+    return waiting("missing", lost.id, lostCopy(view, lost).text);
+  }
+
+  /** Notes what a folder without a home asks of a node. The result is a wait, or undefined. */
+  #lookInFolder(data: LocalData, row: Volume | undefined): Choice | undefined {
+    const { view, findings, task } = this.#context;
+    const { folder: path } = data;
+    const user = this.#user;
+    if (path === undefined || row !== undefined || task === undefined) return undefined;
+    if (!mayWrite(view, "task.filledFolders") || hasChosenPrefer(user.spec, view.cluster)) return undefined;
+    const answers = findings.inFolder(path, data.id);
+    if (answers === undefined) return waiting("asking", data.id, `the nodes are being asked for ${dataName(path)}`);
+    if (path === data.id) this.inputs.folders.set(path, answers);
+    const last = lastPlacedTask(view, task, ({ status }) => !!status?.container?.containerId);
+    const need = folderNeedOf(view, { user, data, path, answers, last });
+    if (need) this.#folderNeeds.push(need);
+    return undefined;
+  }
+
+  /** `isBound`: the choice is the home of other data. */
+  #withFolders(choice: Choice, isBound: boolean): Choice {
+    const { nodes, group, nowMs } = this.#context;
+    const unmetOn = ({ node }: NodeInfo) => this.#folderNeeds.find((need) => !need.isMetBy(node));
+    const [first] = this.#folderNeeds;
+    if (first === undefined || choice.kind === "wait" || (choice.kind === "node" && !unmetOn(choice.info)))
+      return choice;
+    const fitting = [...nodes.all()].filter((info) => this.#failedFilter(info) === undefined);
+    this.watched.push(anyNode);
+    if (choice.kind === "anywhere" && fitting.length > 0 && !fitting.some(unmetOn)) return choice;
+    const [best] = isBound ? [] : fitting.filter((info) => !unmetOn(info)).sort(comparator({ ...group, nodes, nowMs }));
+    if (best !== undefined) return { kind: "node", info: best };
+    // Without a fitting node the task waits like any other, and its filters give the reason.
+    if (fitting.length === 0 && choice.kind === "anywhere" && ![...nodes.all()].some(unmetOn)) return choice;
+    const need = (choice.kind === "node" ? unmetOn(choice.info) : fitting.map(unmetOn)[0]) ?? first;
+    return waiting("folder", need.path, need.text);
   }
 
   get #service() {
@@ -211,7 +284,7 @@ class Decision {
     const needsLookup = data.isOnlyCopy || (data.isOwn && !isBindFolder(data.id));
     const isUnsure = row === undefined ? needsLookup && mayWrite(view, "volume") : row.isUnverified || row.home === "";
     if (!isUnsure) return undefined;
-    const finding = findings(data);
+    const finding = findings.of(data);
     if (finding?.isFinal === false) {
       const names = finding.silent.slice(0, listedNodesMax).map((id) => nodeNameById(view, id));
       const text = `${dataName(data.id)} may be on a node that has not answered: ${names.join(", ")}`;

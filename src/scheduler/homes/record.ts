@@ -9,13 +9,16 @@ import {
   deepEqual,
   hasLocalMounts,
   isBindFolder,
+  isCopyLost,
   isGlobal,
   isJob,
   isOnNode,
   isTerminal,
   isWanted,
   type LocalData,
+  lossText,
   nodeName,
+  optionalCopy,
   stateOf,
 } from "../../model/index.js";
 import {
@@ -29,7 +32,7 @@ import {
   type Transaction,
   type View,
 } from "../../store/index.js";
-import { successorNode } from "./history.js";
+import { lastPlacedTask, successorNode } from "./history.js";
 import { type DecisionInputs, type Finding, listedNodesMax } from "./placement.js";
 import { homesText } from "./waits.js";
 
@@ -57,6 +60,21 @@ export function recordHomes(
   });
 }
 
+/** The folders that have content on the task's node. If that node did not answer, the slot's last task tells. */
+export function filledFoldersOn(
+  view: View,
+  task: Task,
+  nodeId: string,
+  { folders }: DecisionInputs,
+): readonly string[] {
+  const earlier = folders.size > 0 ? lastPlacedTask(view, task)?.filledFolders : undefined;
+  return [...folders]
+    .filter(([path, answers]) =>
+      answers.has(nodeId) ? answers.get(nodeId)?.isEmpty === false : earlier?.includes(path),
+    )
+    .map(([path]) => path);
+}
+
 export interface RowUpdate {
   readonly row: Volume;
   readonly warning?: string | undefined;
@@ -73,7 +91,13 @@ export function putRow(tx: Transaction, { row, warning: message }: RowUpdate, at
 export function withHome(view: View, row: Volume, node: Node): Volume {
   const hostname = node.description?.hostname ?? "";
   if (row.home === node.id) return { ...row, hostname };
-  return { ...withStale(view, { ...row, home: node.id }, [row.home]), hostname, move: undefined, successor: "" };
+  return {
+    ...withStale(view, { ...row, home: node.id }, [row.home]),
+    hostname,
+    move: undefined,
+    successor: "",
+    copy: undefined,
+  };
 }
 
 export function withStale(view: View, row: Volume, more: readonly string[]): Volume {
@@ -106,7 +130,8 @@ function rowForFirstStart({ view, user, data, node }: Start, finding: Finding | 
   const isFolder = isBindFolder(data.id);
   if (isFolder && (holders.includes(node.id) || silent.includes(node.id))) return undefined;
   const unasked = silent.filter((id) => id !== node.id);
-  const row = withStale(view, { ...withHome(view, newVolumeRow(user, data.id), node), unasked }, holders);
+  const homed = { ...withHome(view, newVolumeRow(user, data.id), node), unasked, copy: optionalCopy };
+  const row = withStale(view, homed, holders);
   const begins = `${taskName(user)} was placed on ${nodeName(node)} with a new ${dataName(data.id)}`;
   const [holder] = holders;
   if (isFolder && holder !== undefined)
@@ -117,7 +142,13 @@ function rowForFirstStart({ view, user, data, node }: Start, finding: Finding | 
 function rowForLaterStart(start: Start, row: Volume, { obstacle }: DecisionInputs): RowUpdate {
   const { view, user, data, node, task } = start;
   if (!isBoundToHome(view, user, data, row)) return { row: withStale(view, row, [node.id]) };
-  if (row.home === node.id || row.home === "") return { row: withHome(view, withOwner(start, row), node) };
+  if (row.home === "") return { row: { ...withHome(view, withOwner(start, row), node), copy: optionalCopy } };
+  if (row.home === node.id) {
+    const kept = withHome(view, withOwner(start, row), node);
+    if (!isCopyLost(row)) return { row: kept };
+    const loss = `${dataName(row.id)} ${lossText(row, nodeName(node))}`;
+    return { row: { ...kept, copy: optionalCopy }, warning: `${taskName(user)} started without its data: ${loss}` };
+  }
   const why = obstacle?.text ?? homesText(view, [row]);
   const warning = `${taskName(user)} was placed on ${nodeName(node)} without its data: ${why}`;
   const isLost = obstacle?.cause === "down" || obstacle?.cause === "drained" || obstacle?.cause === "removed";

@@ -4,7 +4,7 @@
 import { millis } from "../../base/index.js";
 import type { VolumeCopy } from "../../gen/skep/v1/copies.js";
 import { type Node, NodeState, type Task, TaskState } from "../../gen/skep/v1/objects.js";
-import type { Volume } from "../../gen/skep/v1/volume.js";
+import { HomeCopyState, type Volume } from "../../gen/skep/v1/volume.js";
 import {
   dataName,
   isBindFolder,
@@ -12,11 +12,13 @@ import {
   isOnNode,
   isResponsive,
   isWanted,
+  mayStartEmpty,
   nodeName,
   requiredNodeOf,
+  optionalCopy,
   stateOf,
 } from "../../model/index.js";
-import { agentCan, boundVolumesOf, dataUserOf, nodeNameById, type View } from "../../store/index.js";
+import { agentCan, boundVolumesOf, dataUserOf, mayWrite, nodeNameById, type View } from "../../store/index.js";
 import { lastPlacedTask } from "./history.js";
 import type { Finding } from "./placement.js";
 import { newVolumeRow, type RowUpdate, unansweredText, withHome, withStale } from "./record.js";
@@ -103,7 +105,7 @@ function evidenceOf(view: View, { answers, nowMs }: HomeQuery): Evidence {
 }
 
 function resolution({ nodeCopies, silent }: Evidence, isFinal: boolean, next?: RowUpdate): HomeResolution {
-  const isShared = nodeCopies.some(({ copy }) => !isLocalVolume(copy.driver, copy.options));
+  const isShared = nodeCopies.some(({ copy }) => copy.isShared || !isLocalVolume(copy.driver, copy.options));
   return { finding: { isShared, holders: nodeIdsOf(nodeCopies), silent: silent.map(({ id }) => id), isFinal }, next };
 }
 
@@ -122,7 +124,10 @@ function resolveNewVolume(view: View, { id, task }: HomeQuery, evidence: Evidenc
   const isRunning = stateOf(task) === TaskState.RUNNING;
   const homeAt = (node: Node): HomeResolution => {
     const unasked = silent.filter((other) => other !== node).map((other) => other.id);
-    const row = withStale(view, { ...withHome(view, newVolumeRow(user, id), node), unasked }, nodeIdsOf(nodeCopies));
+    // The slot may never have run on its required node.
+    const copy = required !== undefined && ownCopy === undefined ? optionalCopy : undefined;
+    const homed = { ...withHome(view, newVolumeRow(user, id), node), unasked, copy };
+    const row = withStale(view, homed, nodeIdsOf(nodeCopies));
     const isGuess = node !== own && unasked.length > 0;
     const warning = `${dataName(id)} has its home on ${nodeName(node)}, although ${unansweredText(view, unasked)}`;
     return resolution(evidence, true, { row, warning: isGuess ? warning : undefined });
@@ -172,9 +177,15 @@ function resolveAfterRestore(view: View, row: Volume, evidence: Evidence): HomeR
   if (waitedMs < restoreLookupTimeoutMs && silent.some((node) => mayReturn(node, evidence)))
     return resolution(evidence, false);
   const unasked = silent.map(({ id }) => id);
-  const candidates = row.home === "" ? nodeCopies.filter(({ node }) => !row.stale.includes(node.id)) : nodeCopies;
+  // A restored manager has the id of the old one, on a host that may never have had the data.
+  const isGone = evidence.copies.has(row.home) && evidence.copies.get(row.home) === undefined;
+  if (isGone && !mayWrite(view, "volume.copy") && waitedMs < restoreLookupTimeoutMs) return resolution(evidence, false);
+  const candidates =
+    row.home === "" || isGone ? nodeCopies.filter(({ node }) => !row.stale.includes(node.id)) : nodeCopies;
   const home = unasked.includes(row.home) ? undefined : lastWritten(candidates, row.home);
-  const verified = { ...(home === undefined ? row : withHome(view, row, home)), isUnverified: false, unasked };
+  const kept =
+    mayStartEmpty(row) || row.copy === undefined ? { ...row, copy: { state: HomeCopyState.PRESENT, mark: "" } } : row;
+  const verified = { ...(home === undefined ? kept : withHome(view, kept, home)), isUnverified: false, unasked };
   const warning = `after the restore ${dataName(row.id)} has its home on ${homeName(view, verified)}, although ${unansweredText(view, unasked)}`;
   const isGuess = verified.home !== "" && unasked.some((id) => id !== verified.home);
   return resolution(evidence, true, {
@@ -258,7 +269,7 @@ function isInUse({ containers }: VolumeCopy): boolean {
   return containers.some(({ isRunning }) => isRunning);
 }
 
-function canListCopies(node: Node): boolean {
+export function canListCopies(node: Node): boolean {
   return isResponsive(node) && agentCan(node, "listVolumes");
 }
 

@@ -2,7 +2,7 @@
 
 import type { Clock, Timer } from "../../base/index.js";
 import type { VolumeCopy } from "../../gen/skep/v1/copies.js";
-import { isResponsive, type NodeVolumes } from "../../model/index.js";
+import { isBindFolder, isResponsive, type NodeVolumes } from "../../model/index.js";
 import type { View } from "../../store/index.js";
 
 /** Nodes without an answer are asked again this often. */
@@ -153,9 +153,11 @@ export class Survey {
     const { clock, onUpdate } = this.#modules;
     this.#timer = undefined;
     for (const lookup of [...this.#lookups.values()]) {
-      if (clock.monotonic() >= lookup.untilMs) this.#lookups.delete(lookup.id);
+      const isOver = clock.monotonic() >= lookup.untilMs;
+      if (isOver) this.#lookups.delete(lookup.id);
       else if (!lookup.isConcluded) this.#unsent.add(lookup);
-      if (!lookup.isConcluded) onUpdate(lookup.id);
+      // A task that waits for a folder asks again, because nothing tells the leader that a user has made it.
+      if (!lookup.isConcluded || (isOver && isBindFolder(lookup.id))) onUpdate(lookup.id);
     }
     this.send();
     if (this.#lookups.size > 0) this.#timer ??= clock.after(surveyTickMs, () => this.#tick());

@@ -3,7 +3,7 @@
 import { NodeState } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability } from "../../gen/skep/v1/specs.js";
 import type { Volume } from "../../gen/skep/v1/volume.js";
-import { dataName, nodeName } from "../../model/index.js";
+import { dataName, lossText, nodeName } from "../../model/index.js";
 import type { View } from "../../store/index.js";
 import { runFilters } from "../decide/filter-failure.js";
 import type { Filter } from "../decide/filters.js";
@@ -18,6 +18,10 @@ export type DataCause =
   | "drained"
   | "paused"
   | "removed"
+  /** The home has said that it lacks the data. */
+  | "missing"
+  /** No suitable node has a folder that the task needs. */
+  | "folder"
   /** The home lacks resources or a host port, or has reached the limit of replicas. */
   | "full"
   | "constraint"
@@ -66,6 +70,10 @@ export function obstacleFor(subject: string, info: NodeInfo, failed: Filter, req
   return { cause, text: `${subject} on ${nodeName(info.node)}, ${clause}` };
 }
 
+export function lostCopy(view: View, row: Volume): Obstacle {
+  return { cause: "missing", text: `${dataName(row.id)} ${lossText(row, homeName(view, row))}` };
+}
+
 export function removedHome(row: Volume): Obstacle {
   return { cause: "removed", text: `${dataName(row.id)} is on ${row.hostname || row.home}, which has left the swarm` };
 }
@@ -96,4 +104,10 @@ function filterCause(info: NodeInfo, failed: Filter, request: PlacementRequest):
     isFull ? "full" : failed.name === "constraint" || failed.name === "affinity" ? failed.name : "unfit",
     `but ${detail}`,
   ];
+}
+
+/** Only the scheduler has the nodes' answers about folders, so others read this wait from the task's reason. */
+export function folderWaitIn(reason: string): DataWait | undefined {
+  const path = /^waiting for its data \(folder (.+) (had content on|is on a network file system)/.exec(reason)?.[1];
+  return path === undefined ? undefined : { cause: "folder", volume: path, reason };
 }

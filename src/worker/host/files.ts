@@ -1,10 +1,11 @@
-// Reads the size and the last write of a folder on this host.
+// Looks at a folder on this host, and reads its size and its last write.
 
 import type { Stats } from "node:fs";
-import { lstat, opendir, stat } from "node:fs/promises";
+import { lstat, opendir, readFile, realpath, stat } from "node:fs/promises";
 import { SwarmError, wallTime } from "../../base/index.js";
 import type { CopyUsage } from "../../gen/skep/v1/copies.js";
-import type { HostFiles } from "../copies.js";
+import type { FolderFacts, HostFiles } from "../copies.js";
+import { isOnSharedFileSystem } from "../file-systems.js";
 import { Semaphore } from "../semaphore.js";
 
 /** Node has four threads for files, and the Raft log needs them too. */
@@ -18,10 +19,10 @@ export class RealFiles implements HostFiles {
   readonly #reads = new Semaphore(() => readsMax);
 
   /** A folder on a file system that hangs takes one thread, however often the leader asks. */
-  readonly #checks = new Map<string, Promise<boolean>>();
+  readonly #checks = new Map<string, Promise<FolderFacts | undefined>>();
 
-  exists(path: string): Promise<boolean> {
-    const check = async (): Promise<boolean> => (await stat(path).catch(goneIsUndefined)) !== undefined;
+  look(path: string): Promise<FolderFacts | undefined> {
+    const check = (): Promise<FolderFacts | undefined> => factsOf(path).catch(goneIsUndefined);
     const answer =
       this.#checks.get(path) ??
       this.#reads.run(-1, check, new AbortController().signal).finally(() => this.#checks.delete(path));
@@ -50,9 +51,17 @@ export class RealFiles implements HostFiles {
 
 /** For an engine behind a TCP address, which may belong to another host. */
 export const remoteFiles: HostFiles = {
-  exists: () => Promise.reject(new SwarmError("Unimplemented", "its engine is remote, so it cannot see bind folders")),
+  look: () => Promise.reject(new SwarmError("Unimplemented", "its engine is remote, so it cannot see bind folders")),
   measure: () => Promise.resolve(undefined),
 };
+
+async function factsOf(path: string): Promise<FolderFacts> {
+  const real = await realpath(path);
+  const isShared = isOnSharedFileSystem(await readFile("/proc/self/mountinfo", "utf8").catch(() => ""), real);
+  // A file, and a folder that the daemon may not read, count as content.
+  const folder = await opendir(real).catch(() => undefined);
+  return { isShared, isEmpty: (await folder?.read().finally(() => folder.close())) === null };
+}
 
 /** Follows no link below the root, and enters no other file system. */
 class Walk {

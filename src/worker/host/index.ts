@@ -5,3 +5,4 @@ export { RealFiles, remoteFiles } from "./files.js";
 export { LevelState } from "./level.js";
 export { isWritableMemory, TmpfsFolder, type TmpfsFolderOptions } from "./payload-folder.js";
 export { HostRoleSockets } from "./role-sockets.js";
+export { HostVolumeMarks } from "./volume-marks.js";

@@ -81,10 +81,17 @@ test("a node measures the folder that holds the data, and no network file system
   add("nfs", { type: "nfs", o: "addr=10.0.0.9", device: ":/a" });
   add("disk", { type: "ext4", device: "/dev/sdb" });
   const measure = vi.fn(async (_path: string) => undefined);
-  const files = { exists: async (path: string) => path === "/srv/here", measure };
+  const files = {
+    look: async (path: string) => (path === "/srv/here" ? { isShared: false, isEmpty: false } : undefined),
+    measure,
+  };
   const names = ["plain", "bound", "nfs", "disk", "/srv/here", "/srv/gone"];
   const modules = { engine, clock: cluster.clock, files };
-  const { copies } = await listCopies({ number: 1, names, measure: true }, modules, new AbortController().signal);
+  const { copies } = await listCopies(
+    { number: 1, names, measure: true, isHome: false, marks: [] },
+    modules,
+    new AbortController().signal,
+  );
   expect(copies.map(({ name }) => name)).toEqual(names.slice(0, -1));
   expect(measure.mock.calls.map(([path]) => path)).toEqual([
     "/var/lib/docker/volumes/plain/_data",

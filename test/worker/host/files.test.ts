@@ -44,7 +44,10 @@ test("gives an empty folder no last write, and a missing folder no usage", async
   const root = aFolder();
   expect(await files.measure(root, never)).toEqual({ bytes: 0, files: 0, lastWrite: undefined, isPartial: false });
   expect(await files.measure(join(root, "missing"), never)).toBeUndefined();
-  expect([await files.exists(root), await files.exists(join(root, "missing"))]).toEqual([true, false]);
+  expect([await files.look(root), await files.look(join(root, "missing"))]).toEqual([
+    { isShared: false, isEmpty: true },
+    undefined,
+  ]);
 });
 
 test("marks the result as partial when the time runs out", async () => {

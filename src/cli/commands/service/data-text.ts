@@ -12,9 +12,9 @@ export function dataLines({ Policy, Volumes, LeftOut }: ExplainedData): readonly
   ];
 }
 
-function placeText({ Name, Home, Move }: VolumeRecord): string {
+function placeText({ Name, Home, Loss, Rejoined, Move }: VolumeRecord): string {
   if (Home === undefined) return `${dataName(Name)} has no home, so its next task starts empty`;
-  const place = `${dataName(Name)} is on ${Home.Hostname}`;
+  const place = `${dataName(Name)} ${Loss || Rejoined ? "was" : "is"} on ${Home.Hostname}`;
   if (Move === undefined) return place;
   return Move.To.ID === Home.ID
     ? `${place}, for a backup or restore`

@@ -6,7 +6,7 @@ import { forEach, needsNewerManagers } from "../../errors.js";
 export const dismiss = verb({
   name: "dismiss",
   use: "VOLUME [VOLUME...]",
-  about: "Accept a failed move, or that a task started without its data",
+  about: "Accept a failed move, a replaced volume, or that a task lacks some data",
   args: someArguments,
   offers: { names: ["volume"] },
   flags: {},

@@ -19,14 +19,14 @@ export const forget = verb({
   async run({ flags: { force, yes = false }, args, client, world }) {
     await forEach(args, async (name) => {
       const path = `/skep/v1/volumes/${segment(name)}/forget`;
-      const { Home, Services } = await client
+      const { Home, Loss, Services } = await client
         .post<VolumeRecord>(path, { query: { force, dryRun: true } })
         .catch(needsNewerManagers("volume forget"));
       if (Home !== undefined) {
         const who = Services.length === 0 ? "The next task that names it" : `The next task of ${Services.join(", ")}`;
         const question = [
           `WARNING! This gives up the data of ${name} on ${Home.Hostname} (${Home.State}). ${who} starts empty.`,
-          ...(Home.State === "removed"
+          ...(Home.State === "removed" || Loss === "missing"
             ? []
             : [`The copy on ${Home.Hostname} is not deleted. It becomes a stale copy.`]),
           "Are you sure you want to continue?",

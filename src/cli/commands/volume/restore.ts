@@ -1,12 +1,14 @@
 // `skep volume restore`
 import { singleChunk } from "../../../base/index.js";
-import type { ArchiveOutcome, ArchiveStatus } from "../../../docker/index.js";
+import type { ArchiveOutcome, ArchiveStatus, VolumeRecord } from "../../../docker/index.js";
 import { type Client, segment } from "../../client.js";
 import { oneArgument, verb } from "../../command.js";
 import { CliError, isNotFound, needsNewerManagers } from "../../errors.js";
-import { text } from "../../flags/basic.js";
+import { text, toggle } from "../../flags/basic.js";
 import { quietProgress } from "../../flags/shared.js";
 import { fileErrorText } from "../../text-file.js";
+import type { World } from "../../world.js";
+import { confirm } from "../confirm.js";
 import { ConnectionLost, followArchive } from "./archive-stream.js";
 import { nodeFlag } from "./flags.js";
 import { warn } from "./words.js";
@@ -24,9 +26,11 @@ export const restore = verb({
     input: text("Read from a file, instead of STDIN", { short: "i", offers: "files" }),
     node: nodeFlag("Restore on this node, if the volume has no home or its home is down"),
     quiet: quietProgress,
+    yes: toggle("Do not ask whether the host of a home that is down is switched off", { short: "y" }),
   },
-  async run({ flags: { input = "-", node, quiet = false }, args: [name = ""], client, world }) {
+  async run({ flags: { input = "-", node, quiet = false, yes = false }, args: [name = ""], client, world }) {
     if (input === "-" && world.stdin.isTerminal) throw new CliError("name the archive with -i, or redirect STDIN");
+    const homeIsOff = yes || (node !== undefined && (await askWhetherHomeIsOff(name, input !== "-", client, world)));
     const over = new AbortController();
     const { signal } = over;
     const fault = (error: unknown): CliError =>
@@ -34,7 +38,11 @@ export const restore = verb({
     const file =
       input === "-" ? undefined : await world.openFile(input).catch((error: unknown) => Promise.reject(fault(error)));
     const { body } = await client
-      .stream(`/skep/v1/volumes/${segment(name)}/restore`, { query: { node, size: file?.size }, signal }, "POST")
+      .stream(
+        `/skep/v1/volumes/${segment(name)}/restore`,
+        { query: { node, size: file?.size, ...(homeIsOff && { homeIsOff }) }, signal },
+        "POST",
+      )
       .catch(needsNewerManagers("volume restore"));
     let sending: Promise<void> | undefined;
     let isSent = false;
@@ -63,6 +71,19 @@ export const restore = verb({
     if (outcome.Previous) world.stderr.write(`The previous data is in volume ${outcome.Previous}.\n`);
   },
 });
+
+/** False: the home is up, or there is none. The leader checks again, but an older leader does not. */
+async function askWhetherHomeIsOff(name: string, mayAsk: boolean, client: Client, world: World): Promise<boolean> {
+  const records = await client
+    .get<readonly VolumeRecord[]>("/skep/v1/volume-records")
+    .catch(needsNewerManagers("volume restore"));
+  const { Home, Loss } = records.find(({ Name }) => Name === name) ?? {};
+  if (Home === undefined || Home.State === "ready" || Loss) return false;
+  const host = Home.Hostname;
+  const risk = `${host} is the home of ${name}, and may only be cut off. Then its task still confirms writes, which the restored volume will lack.`;
+  if (mayAsk && (await confirm(`WARNING! ${risk}\nIs ${host} switched off?`, world))) return true;
+  throw new CliError(`${mayAsk ? "Nothing was restored." : risk} Switch ${host} off, and confirm that with --yes.`);
+}
 
 /** The daemon takes a piece only when the node has room. Otherwise the piece is offered again. */
 async function send(

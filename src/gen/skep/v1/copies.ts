@@ -17,6 +17,10 @@ export interface CopiesRequest {
   readonly names: readonly string[];
   /** Also read the size and the last write of each copy. */
   readonly measure: boolean;
+  /** The node is the home of these volumes. It marks those without a mark, and reports the marks. */
+  readonly isHome: boolean;
+  /** The marks that the leader knows. The answer names those whose volumes were removed through Skep. */
+  readonly marks: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -26,6 +30,9 @@ export interface CopiesAnswer {
   readonly copies: readonly VolumeCopy[];
   /** Not empty: the node cannot tell which copies it has. */
   readonly error: string;
+  readonly removedMarks: readonly string[];
+  /** The engine's volumes outlive the daemon, so a missing volume is a loss. False also for an older agent. */
+  readonly keepsData: boolean;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -43,7 +50,17 @@ export interface VolumeCopy {
   /** The containers that mount the volume. Empty for a bind folder. */
   readonly containers: readonly CopyUser[];
   /** Absent: it was not asked for, or the node cannot read the files. */
-  readonly usage: CopyUsage | undefined;
+  readonly usage:
+    | CopyUsage
+    | undefined;
+  /** Absent: it was not asked for, or the node cannot see the volume's folder. Empty: the volume has no mark. */
+  readonly mark?:
+    | string
+    | undefined;
+  /** The bind folder, or the folder that the volume binds, is on a network file system. */
+  readonly isShared: boolean;
+  /** A bind folder without entries. */
+  readonly isEmpty: boolean;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -78,11 +95,13 @@ export interface CopyUsage {
     | undefined;
   /** The time ran out, or a folder was unreadable. The true values may be higher. */
   readonly isPartial: boolean;
+  /** The time since the last write. Unlike `last_write`, it is right on a node whose clock is wrong. */
+  readonly idleMs?: number | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
 function createBaseCopiesRequest(): CopiesRequest {
-  return { number: 0, names: [], measure: false };
+  return { number: 0, names: [], measure: false, isHome: false, marks: [] };
 }
 
 export const CopiesRequest = {
@@ -95,6 +114,12 @@ export const CopiesRequest = {
     }
     if (message.measure !== false) {
       writer.uint32(24).bool(message.measure);
+    }
+    if (message.isHome !== false) {
+      writer.uint32(800).bool(message.isHome);
+    }
+    for (const v of message.marks) {
+      writer.uint32(810).string(v!);
     }
     writeUnknown(message, writer);
     return writer;
@@ -128,6 +153,20 @@ export const CopiesRequest = {
 
           message.measure = reader.bool();
           continue;
+        case 100:
+          if (tag !== 800) {
+            break;
+          }
+
+          message.isHome = reader.bool();
+          continue;
+        case 101:
+          if (tag !== 810) {
+            break;
+          }
+
+          message.marks.push(reader.string());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -146,12 +185,14 @@ export const CopiesRequest = {
     message.number = object.number ?? 0;
     message.names = object.names?.map((e) => e) || [];
     message.measure = object.measure ?? false;
+    message.isHome = object.isHome ?? false;
+    message.marks = object.marks?.map((e) => e) || [];
     return message;
   },
 };
 
 function createBaseCopiesAnswer(): CopiesAnswer {
-  return { number: 0, copies: [], error: "" };
+  return { number: 0, copies: [], error: "", removedMarks: [], keepsData: false };
 }
 
 export const CopiesAnswer = {
@@ -164,6 +205,12 @@ export const CopiesAnswer = {
     }
     if (message.error !== "") {
       writer.uint32(26).string(message.error);
+    }
+    for (const v of message.removedMarks) {
+      writer.uint32(802).string(v!);
+    }
+    if (message.keepsData !== false) {
+      writer.uint32(808).bool(message.keepsData);
     }
     writeUnknown(message, writer);
     return writer;
@@ -197,6 +244,20 @@ export const CopiesAnswer = {
 
           message.error = reader.string();
           continue;
+        case 100:
+          if (tag !== 802) {
+            break;
+          }
+
+          message.removedMarks.push(reader.string());
+          continue;
+        case 101:
+          if (tag !== 808) {
+            break;
+          }
+
+          message.keepsData = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -215,6 +276,8 @@ export const CopiesAnswer = {
     message.number = object.number ?? 0;
     message.copies = object.copies?.map((e) => VolumeCopy.fromPartial(e)) || [];
     message.error = object.error ?? "";
+    message.removedMarks = object.removedMarks?.map((e) => e) || [];
+    message.keepsData = object.keepsData ?? false;
     return message;
   },
 };
@@ -229,6 +292,9 @@ function createBaseVolumeCopy(): VolumeCopy {
     createdAt: "",
     containers: [],
     usage: undefined,
+    mark: undefined,
+    isShared: false,
+    isEmpty: false,
   };
 }
 
@@ -257,6 +323,15 @@ export const VolumeCopy = {
     }
     if (message.usage !== undefined) {
       CopyUsage.encode(message.usage, writer.uint32(66).fork()).ldelim();
+    }
+    if (message.mark !== undefined) {
+      writer.uint32(802).string(message.mark);
+    }
+    if (message.isShared !== false) {
+      writer.uint32(808).bool(message.isShared);
+    }
+    if (message.isEmpty !== false) {
+      writer.uint32(816).bool(message.isEmpty);
     }
     writeUnknown(message, writer);
     return writer;
@@ -331,6 +406,27 @@ export const VolumeCopy = {
 
           message.usage = CopyUsage.decode(reader, reader.uint32());
           continue;
+        case 100:
+          if (tag !== 802) {
+            break;
+          }
+
+          message.mark = reader.string();
+          continue;
+        case 101:
+          if (tag !== 808) {
+            break;
+          }
+
+          message.isShared = reader.bool();
+          continue;
+        case 102:
+          if (tag !== 816) {
+            break;
+          }
+
+          message.isEmpty = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -366,6 +462,9 @@ export const VolumeCopy = {
     message.usage = (object.usage !== undefined && object.usage !== null)
       ? CopyUsage.fromPartial(object.usage)
       : undefined;
+    message.mark = object.mark ?? undefined;
+    message.isShared = object.isShared ?? false;
+    message.isEmpty = object.isEmpty ?? false;
     return message;
   },
 };
@@ -556,7 +655,7 @@ export const CopyUser = {
 };
 
 function createBaseCopyUsage(): CopyUsage {
-  return { bytes: 0, files: 0, lastWrite: undefined, isPartial: false };
+  return { bytes: 0, files: 0, lastWrite: undefined, isPartial: false, idleMs: undefined };
 }
 
 export const CopyUsage = {
@@ -572,6 +671,9 @@ export const CopyUsage = {
     }
     if (message.isPartial !== false) {
       writer.uint32(32).bool(message.isPartial);
+    }
+    if (message.idleMs !== undefined) {
+      writer.uint32(800).uint64(message.idleMs);
     }
     writeUnknown(message, writer);
     return writer;
@@ -612,6 +714,13 @@ export const CopyUsage = {
 
           message.isPartial = reader.bool();
           continue;
+        case 100:
+          if (tag !== 800) {
+            break;
+          }
+
+          message.idleMs = longToNumber(reader.uint64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -633,6 +742,7 @@ export const CopyUsage = {
       ? Timestamp.fromPartial(object.lastWrite)
       : undefined;
     message.isPartial = object.isPartial ?? false;
+    message.idleMs = object.idleMs ?? undefined;
     return message;
   },
 };

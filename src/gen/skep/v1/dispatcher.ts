@@ -343,6 +343,14 @@ export interface TaskData {
   readonly onlyCopies: readonly string[];
   /** The ids of the node's tasks that use those and were told to stop. */
   readonly stoppingTasks: readonly string[];
+  /** The volumes and folders that must exist before the container does, each with its mark if that is known. */
+  readonly required: { [key: string]: string };
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface TaskData_RequiredEntry {
+  readonly key: string;
+  readonly value: string;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -2663,7 +2671,7 @@ export const TaskAssignment_ServiceLabelsEntry = {
 };
 
 function createBaseTaskData(): TaskData {
-  return { startsFirst: false, onlyCopies: [], stoppingTasks: [] };
+  return { startsFirst: false, onlyCopies: [], stoppingTasks: [], required: {} };
 }
 
 export const TaskData = {
@@ -2677,6 +2685,9 @@ export const TaskData = {
     for (const v of message.stoppingTasks) {
       writer.uint32(26).string(v!);
     }
+    Object.entries(message.required).forEach(([key, value]) => {
+      TaskData_RequiredEntry.encode({ key: key as any, value }, writer.uint32(802).fork()).ldelim();
+    });
     writeUnknown(message, writer);
     return writer;
   },
@@ -2709,6 +2720,16 @@ export const TaskData = {
 
           message.stoppingTasks.push(reader.string());
           continue;
+        case 100:
+          if (tag !== 802) {
+            break;
+          }
+
+          const entry100 = TaskData_RequiredEntry.decode(reader, reader.uint32());
+          if (entry100.value !== undefined) {
+            message.required[entry100.key] = entry100.value;
+          }
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2727,6 +2748,70 @@ export const TaskData = {
     message.startsFirst = object.startsFirst ?? false;
     message.onlyCopies = object.onlyCopies?.map((e) => e) || [];
     message.stoppingTasks = object.stoppingTasks?.map((e) => e) || [];
+    message.required = Object.entries(object.required ?? {}).reduce<{ [key: string]: string }>((acc, [key, value]) => {
+      if (value !== undefined) {
+        acc[key] = globalThis.String(value);
+      }
+      return acc;
+    }, {});
+    return message;
+  },
+};
+
+function createBaseTaskData_RequiredEntry(): TaskData_RequiredEntry {
+  return { key: "", value: "" };
+}
+
+export const TaskData_RequiredEntry = {
+  encode(message: TaskData_RequiredEntry, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.value !== "") {
+      writer.uint32(18).string(message.value);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): TaskData_RequiredEntry {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseTaskData_RequiredEntry() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.key = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.value = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<TaskData_RequiredEntry>, I>>(base?: I): TaskData_RequiredEntry {
+    return TaskData_RequiredEntry.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<TaskData_RequiredEntry>, I>>(object: I): TaskData_RequiredEntry {
+    const message = createBaseTaskData_RequiredEntry() as any;
+    copyUnknown(object, message);
+    message.key = object.key ?? "";
+    message.value = object.value ?? "";
     return message;
   },
 };

@@ -487,7 +487,11 @@ export interface Task {
     | boolean
     | undefined;
   /** A rebalance made the task for this node. The scheduler tries that node first. */
-  readonly targetNodeId?: string | undefined;
+  readonly targetNodeId?:
+    | string
+    | undefined;
+  /** The bind folders in which this task or an earlier task of its slot had content. Skep never creates them again. */
+  readonly filledFolders: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -3308,6 +3312,7 @@ function createBaseTask(): Task {
     outage: undefined,
     isCanary: undefined,
     targetNodeId: undefined,
+    filledFolders: [],
   };
 }
 
@@ -3363,6 +3368,9 @@ export const Task = {
     }
     if (message.targetNodeId !== undefined) {
       writer.uint32(162).string(message.targetNodeId);
+    }
+    for (const v of message.filledFolders) {
+      writer.uint32(802).string(v!);
     }
     writeUnknown(message, writer);
     return writer;
@@ -3494,6 +3502,13 @@ export const Task = {
 
           message.targetNodeId = reader.string();
           continue;
+        case 100:
+          if (tag !== 802) {
+            break;
+          }
+
+          message.filledFolders.push(reader.string());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3532,6 +3547,7 @@ export const Task = {
       : undefined;
     message.isCanary = object.isCanary ?? undefined;
     message.targetNodeId = object.targetNodeId ?? undefined;
+    message.filledFolders = object.filledFolders?.map((e) => e) || [];
     return message;
   },
 };

@@ -12,6 +12,24 @@ import { Meta } from "./objects.js";
 
 export const protobufPackage = "skep.v1";
 
+export const HomeCopyState = {
+  PRESENT: 0,
+  /** OPTIONAL - A task may start empty: no task has had the data yet, no service named it, or a user removed it through Skep. */
+  OPTIONAL: 1,
+  MISSING: 2,
+  /** REPLACED - The home has something else under the name. */
+  REPLACED: 3,
+} as const;
+
+export type HomeCopyState = typeof HomeCopyState[keyof typeof HomeCopyState];
+
+export namespace HomeCopyState {
+  export type PRESENT = typeof HomeCopyState.PRESENT;
+  export type OPTIONAL = typeof HomeCopyState.OPTIONAL;
+  export type MISSING = typeof HomeCopyState.MISSING;
+  export type REPLACED = typeof HomeCopyState.REPLACED;
+}
+
 export const MovePhase = {
   /** COPYING - The data is copied while its tasks run. */
   COPYING: 0,
@@ -60,6 +78,27 @@ export interface Volume {
     | undefined;
   /** The id of a task that was placed away from the home under `prefer`. Its node becomes the home once it runs. */
   readonly successor: string;
+  /** What the home last said about its copy. Absent: it has not been asked since it became the home, and must have one. */
+  readonly copy:
+    | HomeCopy
+    | undefined;
+  /** Former homes that were out of reach when a user gave their data up. Each is asked for later writes when it returns. */
+  readonly abandoned: readonly NodeTime[];
+  /** The last write of each stale copy, while the home's copy is lost. Without a time, the copy is empty. */
+  readonly staleWrites: readonly NodeTime[];
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface HomeCopy {
+  readonly state: HomeCopyState;
+  /** The mark that tells the volume from a later one of the same name. Empty: unknown. */
+  readonly mark: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface NodeTime {
+  readonly nodeId: string;
+  readonly at: Timestamp | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -112,6 +151,9 @@ function createBaseVolume(): Volume {
     unasked: [],
     warning: undefined,
     successor: "",
+    copy: undefined,
+    abandoned: [],
+    staleWrites: [],
   };
 }
 
@@ -155,6 +197,15 @@ export const Volume = {
     }
     if (message.successor !== "") {
       writer.uint32(210).string(message.successor);
+    }
+    if (message.copy !== undefined) {
+      HomeCopy.encode(message.copy, writer.uint32(802).fork()).ldelim();
+    }
+    for (const v of message.abandoned) {
+      NodeTime.encode(v!, writer.uint32(810).fork()).ldelim();
+    }
+    for (const v of message.staleWrites) {
+      NodeTime.encode(v!, writer.uint32(818).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -258,6 +309,27 @@ export const Volume = {
 
           message.successor = reader.string();
           continue;
+        case 100:
+          if (tag !== 802) {
+            break;
+          }
+
+          message.copy = HomeCopy.decode(reader, reader.uint32());
+          continue;
+        case 101:
+          if (tag !== 810) {
+            break;
+          }
+
+          message.abandoned.push(NodeTime.decode(reader, reader.uint32()));
+          continue;
+        case 102:
+          if (tag !== 818) {
+            break;
+          }
+
+          message.staleWrites.push(NodeTime.decode(reader, reader.uint32()));
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -292,6 +364,125 @@ export const Volume = {
       ? DataWarning.fromPartial(object.warning)
       : undefined;
     message.successor = object.successor ?? "";
+    message.copy = (object.copy !== undefined && object.copy !== null) ? HomeCopy.fromPartial(object.copy) : undefined;
+    message.abandoned = object.abandoned?.map((e) => NodeTime.fromPartial(e)) || [];
+    message.staleWrites = object.staleWrites?.map((e) => NodeTime.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseHomeCopy(): HomeCopy {
+  return { state: 0, mark: "" };
+}
+
+export const HomeCopy = {
+  encode(message: HomeCopy, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.state !== 0) {
+      writer.uint32(8).int32(message.state);
+    }
+    if (message.mark !== "") {
+      writer.uint32(18).string(message.mark);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): HomeCopy {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseHomeCopy() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.state = reader.int32() as any;
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.mark = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<HomeCopy>, I>>(base?: I): HomeCopy {
+    return HomeCopy.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<HomeCopy>, I>>(object: I): HomeCopy {
+    const message = createBaseHomeCopy() as any;
+    copyUnknown(object, message);
+    message.state = object.state ?? 0;
+    message.mark = object.mark ?? "";
+    return message;
+  },
+};
+
+function createBaseNodeTime(): NodeTime {
+  return { nodeId: "", at: undefined };
+}
+
+export const NodeTime = {
+  encode(message: NodeTime, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.nodeId !== "") {
+      writer.uint32(10).string(message.nodeId);
+    }
+    if (message.at !== undefined) {
+      Timestamp.encode(message.at, writer.uint32(18).fork()).ldelim();
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): NodeTime {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseNodeTime() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.nodeId = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.at = Timestamp.decode(reader, reader.uint32());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<NodeTime>, I>>(base?: I): NodeTime {
+    return NodeTime.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<NodeTime>, I>>(object: I): NodeTime {
+    const message = createBaseNodeTime() as any;
+    copyUnknown(object, message);
+    message.nodeId = object.nodeId ?? "";
+    message.at = (object.at !== undefined && object.at !== null) ? Timestamp.fromPartial(object.at) : undefined;
     return message;
   },
 };

@@ -2,7 +2,8 @@
 
 import { SwarmError } from "../../../base/index.js";
 import { NodeState } from "../../../gen/skep/v1/objects.js";
-import type { Volume } from "../../../gen/skep/v1/volume.js";
+import { HomeCopyState, type Volume } from "../../../gen/skep/v1/volume.js";
+import { abandonedWith, isCopyLost } from "../../../model/index.js";
 import type { Transaction, View } from "../../../store/index.js";
 import type { Writes } from "../write.js";
 import { volumeUsers } from "./users.js";
@@ -36,21 +37,27 @@ export class VolumeRecords {
       const row = requireForgettable(tx, name, options);
       if (row.home === "") return name;
       const stale = [...new Set([...row.stale, row.home])].filter((id) => tx.table("node").get(id) !== undefined);
-      tx.put("volume", { ...withoutHome(row), stale });
+      const abandoned = abandonedWith(row, tx.table("node").get(row.home));
+      tx.put("volume", { ...withoutHome(row), stale, abandoned });
       return name;
     });
   }
 
   /**
-   * Accepts that a task started without the data, and the failure of a move that a user asked for. Another failure
-   * stays, because it lets the tasks run on a home that they must leave.
+   * Accepts that a task started without the data, a copy that replaced the home's, and the failure of a move that a
+   * user asked for. Another failure stays, because it lets the tasks run on a home that they must leave.
    */
   async dismiss(requestId: string, name: string): Promise<void> {
     await this.#writes.once(requestId, (tx) => {
       const row = tx.table("volume").get(name);
       if (row === undefined) throw new SwarmError("NotFound", `volume ${name} has no home`);
       const failure = row.failure?.isRequested ? undefined : row.failure;
-      if (row.warning || failure !== row.failure) tx.put("volume", { ...row, failure, warning: undefined });
+      const isReplaced = row.copy?.state === HomeCopyState.REPLACED;
+      const copy = isReplaced ? { state: HomeCopyState.PRESENT, mark: "" } : row.copy;
+      if (row.warning || isReplaced || failure !== row.failure)
+        tx.put("volume", { ...row, failure, copy, warning: undefined });
+      else if (isCopyLost(row))
+        throw new SwarmError("FailedPrecondition", `volume ${name} is missing: restore it, or forget it`);
       else if (failure) {
         const text = `volume ${name} must still leave its node: remove the cause of the failure, or let its tasks stay`;
         throw new SwarmError("FailedPrecondition", text);
@@ -79,14 +86,21 @@ export function requireForgettable(view: View, name: string, { force, home }: Fo
   if (row.move) throw refuse("is moving: wait until the move has ended");
   if (home !== "" && home !== row.home) throw refuse("has got another home meanwhile: look at it again");
   const node = view.table("node").get(row.home);
-  if (node?.status?.state !== NodeState.READY || force) return row;
+  if (node?.status?.state !== NodeState.READY || isCopyLost(row) || force) return row;
   throw refuse(
     `is on ${node.description?.hostname || node.id}, which is Ready: 'skep volume move' takes the data to another node, and --force gives it up`,
   );
 }
 
 function withoutHome(row: Volume): Volume {
-  const settled = { failure: undefined, warning: undefined, isUnverified: false, unasked: [], successor: "" };
+  const settled = {
+    failure: undefined,
+    warning: undefined,
+    isUnverified: false,
+    unasked: [],
+    successor: "",
+    copy: undefined,
+  };
   return { ...row, ...settled, home: "", hostname: "" };
 }
 

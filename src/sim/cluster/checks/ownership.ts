@@ -79,6 +79,7 @@ const owners: Readonly<
       outage: orchestrators,
       isCanary: ["orchestrator"],
       wait: ["allocator", "scheduler"],
+      filledFolders: ["scheduler"],
       assignedGeneric: ["scheduler"],
       networkIds: ["allocator"],
     },
@@ -112,8 +113,11 @@ const owners: Readonly<
   },
   volume: {
     creates: ["scheduler"],
-    deletes: ["control"],
+    deletes: ["control", "scheduler"],
     fields: {
+      copy: ["scheduler", "mover", "control"],
+      abandoned: ["scheduler", "mover", "control"],
+      staleWrites: ["scheduler"],
       home: ["scheduler", "mover", "control"],
       stale: ["scheduler", "mover", "control"],
       move: ["scheduler", "mover", "control"],

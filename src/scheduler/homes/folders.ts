@@ -1,0 +1,71 @@
+// Decides which nodes have the folders that a task needs. A folder without a home still must not be created anew once it
+// had content, and a shared folder serves only the nodes that mount it. Pure.
+
+import type { VolumeCopy } from "../../gen/skep/v1/copies.js";
+import type { Node, Task } from "../../gen/skep/v1/objects.js";
+import { isResponsive, type LocalData, placementConstraints, satisfiesAll } from "../../model/index.js";
+import { type DataUser, dataUserOf, nodeNameById, type View } from "../../store/index.js";
+
+/** By the id of each node that answered. Undefined: the node has no such folder. */
+export type FolderAnswers = ReadonlyMap<string, VolumeCopy | undefined>;
+
+export interface FolderNeed {
+  readonly id: string;
+  readonly path: string;
+  /** Why the task cannot start on a node that lacks the folder. */
+  readonly text: string;
+  isMetBy(node: Node): boolean;
+}
+
+export interface FolderQuery {
+  readonly user: DataUser;
+  readonly data: LocalData;
+  readonly path: string;
+  readonly answers: FolderAnswers;
+  /** The slot's last task that had a container. */
+  readonly last: Task | undefined;
+}
+
+/** Undefined: any node will do. */
+export function folderNeedOf(view: View, query: FolderQuery): FolderNeed | undefined {
+  const { data, path, answers } = query;
+  const needOf = (text: string, suffices: (copy: VolumeCopy) => boolean): FolderNeed => ({
+    id: data.id,
+    path,
+    text,
+    isMetBy: (node) => {
+      const copy = answers.get(node.id);
+      // A node that cannot answer checks the folder itself.
+      return answers.has(node.id) ? copy !== undefined && suffices(copy) : isResponsive(node);
+    },
+  });
+  const sharing = [...answers].find(([nodeId, copy]) => copy?.isShared && isEligible(view, query, nodeId));
+  if (sharing !== undefined && data.isWritten) {
+    const text = `folder ${path} is on a network file system, which no suitable node has mounted`;
+    return needOf(text, ({ isShared }) => isShared);
+  }
+  const holder = data.id === path ? holderOf(view, query) : undefined;
+  if (holder === undefined) return undefined;
+  const text = `folder ${path} had content on ${nodeNameById(view, holder)}, and no suitable node has it`;
+  return needOf(text, ({ isEmpty }) => !data.isOnlyCopy || !isEmpty);
+}
+
+/** A node on which the slot had the folder with content. An only copy may also be left from a task that is gone. */
+function holderOf(view: View, query: FolderQuery): string | undefined {
+  const { data, path, answers, last } = query;
+  const isFilled = (nodeId: string): boolean => answers.get(nodeId)?.isEmpty === false;
+  if (last !== undefined && dataUserOf(view, last).data.some(({ id }) => id === path)) {
+    const isKnown = answers.has(last.nodeId);
+    // A program may empty its folder, and so may a user who wants a new start.
+    if (answers.get(last.nodeId)?.isEmpty) return undefined;
+    const hadContent = isFilled(last.nodeId) || last.filledFolders.includes(path) || (!isKnown && data.isOnlyCopy);
+    return hadContent ? last.nodeId : undefined;
+  }
+  return data.isOnlyCopy ? [...answers.keys()].find((id) => isFilled(id) && isEligible(view, query, id)) : undefined;
+}
+
+/** A folder on a node that the constraints exclude belongs to something else, unless the slot ran there. */
+function isEligible(view: View, { user, last }: FolderQuery, nodeId: string): boolean {
+  const node = view.table("node").get(nodeId);
+  return nodeId === last?.nodeId || (node !== undefined && satisfiesAll(node, placementConstraints(user.spec)));
+}

@@ -1,0 +1,255 @@
+// Asks each home whether it still has its data: before a task is placed there, when a task or a service comes or goes,
+// and once a minute. It also measures the older copies of data that is out of reach, or was given up.
+
+import { groupBy, type Timer, wallTime } from "../../base/index.js";
+import { type Node, type Task, TaskState } from "../../gen/skep/v1/objects.js";
+import type { Volume } from "../../gen/skep/v1/volume.js";
+import {
+  deepEqual,
+  isCopyLost,
+  isResponsive,
+  lossText,
+  mayStartEmpty,
+  type NodeCopies,
+  stateOf,
+} from "../../model/index.js";
+import {
+  agentCan,
+  boundVolumesOf,
+  mayWrite,
+  nodeNameById,
+  type RowChange,
+  revisionId,
+  type Transaction,
+} from "../../store/index.js";
+import type { LocatorModules } from "./locator.js";
+import { type DataWarning, putRow } from "./record.js";
+import { isOutOfReach, namedIn, verifiedCopy, withOlderCopy } from "./verify.js";
+
+/** Rows with an open question are asked this often. */
+const tickMs = 10_000;
+/** @limit Volumes: time until Skep notices that an idle volume is gone */
+const auditMs = 60_000;
+/** An answer serves placements for this long. */
+const freshMs = 2_000;
+/**
+ * The node checks again before it starts the task.
+ * @limit Volumes: a task waiting for its home to confirm the data
+ */
+const answerMs = 5_000;
+/** The names in one request, and the answers in one write. */
+const batchMax = 100;
+
+interface Question {
+  /** The row when the question was sent. An answer about an older row is void. */
+  readonly row: Volume;
+  readonly nodeId: string;
+}
+
+type Answered = Question & { readonly answer: NodeCopies | undefined };
+
+export class Verifier {
+  readonly #modules: LocatorModules;
+  readonly #due = new Set<string>();
+  /** The questions under way, as `NODE ID`. */
+  readonly #open = new Set<string>();
+  readonly #answered: Answered[] = [];
+  readonly #confirmed = new Map<string, { readonly row: Volume; readonly atMs: number }>();
+  /** The homes on which a task has got a container, by the id of a row that still allows an empty start. */
+  readonly #used = new Map<string, string>();
+  #mustReview = false;
+  #auditedMs = 0;
+  #timer: Timer | undefined;
+  #isStopped = false;
+
+  constructor(modules: LocatorModules) {
+    this.#modules = modules;
+  }
+
+  get hasWork(): boolean {
+    return this.#mustReview || this.#due.size > 0 || this.#answered.length > 0;
+  }
+
+  /** Whether a task may rely on the row now. Otherwise the home is asked, and `onUpdate` follows. */
+  isCurrent(row: Volume): boolean {
+    if (!this.#canAsk(row, row.home) || row.move !== undefined) return true;
+    const confirmed = this.#confirmed.get(row.id);
+    if (confirmed?.row === row && this.#modules.clock.monotonic() - confirmed.atMs < freshMs) return true;
+    this.#due.add(row.id);
+    return false;
+  }
+
+  audit(): void {
+    this.#auditedMs = this.#modules.clock.monotonic();
+    for (const { id } of this.#modules.store.table("volume").all()) this.#due.add(id);
+  }
+
+  note(change: RowChange): void {
+    if (change.table === "volume") this.#noteRow(change.id, change.row, change.previous);
+    else if (this.#modules.store.table("volume").size === 0) return;
+    else if (change.table === "task" && change.row) this.#noteTask(change.row, change.previous);
+    else if (change.table === "node") this.#noteNode(change.id, change.row, change.previous);
+    else if (change.table === "service" && change.row?.revision !== change.previous?.revision) {
+      const mountsOf = (revision = 0) =>
+        this.#modules.store.table("revision").get(revisionId(change.id, revision))?.spec?.task?.container?.mounts;
+      const before = change.previous ? mountsOf(change.previous.revision) : [];
+      this.#mustReview ||= !change.row || !deepEqual(before, mountsOf(change.row.revision));
+    }
+  }
+
+  /** Writes a bounded number of answers, and sends the questions that are due. */
+  async step(): Promise<void> {
+    const { store, writer, clock, onUpdate, warn } = this.#modules;
+    if (this.#mustReview) this.#review();
+    this.#ask();
+    const answered = this.#answered.splice(0, batchMax);
+    if (answered.length === 0) return;
+    const written = new Map<string, Volume | undefined>();
+    const warnings = await writer.update((tx) => {
+      written.clear();
+      const isNamed = namedIn(tx);
+      return answered.flatMap((each) => {
+        if (tx.table("volume").get(each.row.id) !== each.row) return [];
+        const found = this.#write(tx, each, isNamed);
+        if (each.nodeId === each.row.home) written.set(each.row.id, tx.table("volume").get(each.row.id));
+        return found;
+      });
+    });
+    for (const warning of warnings) warn(warning);
+    for (const { row: before, nodeId } of answered) {
+      const row = store.table("volume").get(before.id);
+      this.#open.delete(`${nodeId} ${before.id}`);
+      if (row !== undefined && written.has(row.id) && isSameRow(row, written.get(row.id)))
+        this.#confirm(before, row, clock.monotonic());
+      else if (row !== before) this.#due.add(before.id);
+      onUpdate(before.id);
+    }
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#timer?.cancel();
+  }
+
+  #noteRow(id: string, row: Volume | undefined, previous: Volume | undefined): void {
+    if (row === undefined || !mayStartEmpty(row)) this.#used.delete(id);
+    if (row === undefined) this.#confirmed.delete(id);
+    else if (!mayStartEmpty(row) && (row.copy === undefined || previous?.move) && !row.move) this.#due.add(id);
+    this.#timer ??= this.#modules.clock.after(tickMs, () => this.#tick());
+  }
+
+  #noteTask(task: Task, previous: Task | undefined): void {
+    const hasNewContainer = !!task.status?.container?.containerId && !previous?.status?.container?.containerId;
+    const isRejected = stateOf(task) === TaskState.REJECTED && previous?.status?.state !== TaskState.REJECTED;
+    if (!hasNewContainer && !isRejected) return;
+    for (const row of boundVolumesOf(this.#modules.store, task)) {
+      if (row.home !== task.nodeId || (hasNewContainer && row.copy && !mayStartEmpty(row))) continue;
+      if (hasNewContainer && mayStartEmpty(row)) this.#used.set(row.id, row.home);
+      this.#confirmed.delete(row.id);
+      this.#due.add(row.id);
+    }
+  }
+
+  #noteNode(id: string, node: Node | undefined, previous: Node | undefined): void {
+    const stateText = (each: Node | undefined) => each && `${each.status?.state} ${isResponsive(each)}`;
+    if (stateText(node) === stateText(previous)) return;
+    for (const row of this.#modules.store.table("volume").all())
+      if (row.home === id || row.stale.includes(id)) this.#due.add(row.id);
+  }
+
+  /** A volume that no service names may be removed. So its home is asked when the last service leaves, or one comes. */
+  #review(): void {
+    const { store } = this.#modules;
+    const isNamed = namedIn(store);
+    this.#mustReview = false;
+    for (const row of store.table("volume").all()) if (isNamed(row) === mayStartEmpty(row)) this.#due.add(row.id);
+  }
+
+  #ask(): void {
+    const { store, clock } = this.#modules;
+    const rows = [...this.#due].flatMap((id) => store.table("volume").get(id) ?? []);
+    this.#due.clear();
+    if (rows.length > 0) this.#timer ??= clock.after(tickMs, () => this.#tick());
+    const questions = rows
+      .filter(({ move }) => move === undefined)
+      .flatMap((row) => this.#nodesToAsk(row).map((nodeId) => ({ row, nodeId })))
+      .filter(({ row, nodeId }) => this.#canAsk(row, nodeId) && !this.#open.has(`${nodeId} ${row.id}`));
+    for (const alike of groupBy(questions, ({ row, nodeId }) => `${nodeId} ${row.home === nodeId}`).values())
+      for (let at = 0; at < alike.length; at += batchMax) void this.#send(alike.slice(at, at + batchMax));
+  }
+
+  #nodesToAsk(row: Volume): readonly string[] {
+    const isDated = (id: string): boolean => row.staleWrites.some(({ nodeId }) => nodeId === id);
+    const undated = isOutOfReach(this.#modules.store, row) ? row.stale.filter((id) => !isDated(id)) : [];
+    return [...new Set([row.home, ...undated, ...row.abandoned.map(({ nodeId }) => nodeId)])];
+  }
+
+  #canAsk(row: Volume, nodeId: string): boolean {
+    const { store } = this.#modules;
+    const node = store.table("node").get(nodeId);
+    if (node === undefined || !isResponsive(node) || row.isUnverified || !mayWrite(store, "volume.copy")) return false;
+    return agentCan(node, nodeId === row.home ? "verifyVolumes" : "listVolumes");
+  }
+
+  /** All questions are for one node, which is the home of all rows or of none. */
+  async #send(questions: readonly Question[]): Promise<void> {
+    const [{ row, nodeId }] = questions as [Question];
+    for (const each of questions) this.#open.add(`${nodeId} ${each.row.id}`);
+    const query = { names: questions.map((each) => each.row.id), nodeIds: [nodeId] };
+    const marks = questions.flatMap((each) => each.row.copy?.mark || []);
+    const [answer] = await this.#modules.volumes.list(
+      nodeId === row.home ? { ...query, marks, withinMs: answerMs } : { ...query, measure: true },
+    );
+    if (this.#isStopped) return;
+    for (const each of questions) this.#answered.push({ ...each, answer });
+    this.#modules.onUpdate("");
+  }
+
+  #write(
+    tx: Transaction,
+    { row, nodeId, answer }: Answered,
+    isNamed: (row: Volume) => boolean,
+  ): readonly DataWarning[] {
+    if (answer?.copies === undefined) return [];
+    const nowMs = this.#modules.clock.now();
+    const copy = answer.copies.find(({ name }) => name === row.id);
+    if (nodeId !== row.home) return putRow(tx, withOlderCopy(tx, row, nodeId, copy, nowMs), wallTime(nowMs));
+    if (!answer.keepsData) return [];
+    // Every node reaches data on a network file system, so it needs no home.
+    if (copy?.isShared) {
+      tx.delete("volume", row.id);
+      return [];
+    }
+    const isRemoved = answer.removedMarks?.includes(row.copy?.mark ?? "") ?? false;
+    const wasUsed = this.#used.get(row.id) === nodeId;
+    const next = { ...row, copy: verifiedCopy(tx, row, { copy, isRemoved, wasUsed }, isNamed(row)) };
+    const staleWrites = isOutOfReach(tx, next) ? row.staleWrites : [];
+    const abandoned = row.abandoned.filter((each) => each.nodeId !== nodeId && tx.table("node").get(each.nodeId));
+    return putRow(tx, { row: { ...next, staleWrites, abandoned } }, wallTime(nowMs));
+  }
+
+  #confirm(before: Volume, row: Volume, atMs: number): void {
+    const { store, log } = this.#modules;
+    this.#confirmed.set(row.id, { row, atMs });
+    if (!isCopyLost(row) || isCopyLost(before)) return;
+    this.#due.add(row.id);
+    // @log Its tasks wait. `skep service explain` names the ways out.
+    log.warn("a home lacks its data", { volume: row.id, reason: lossText(row, nodeNameById(store, row.home)) });
+  }
+
+  #tick(): void {
+    const { store, clock, onUpdate } = this.#modules;
+    this.#timer = undefined;
+    if (this.#isStopped || store.table("volume").size === 0) return;
+    if (clock.monotonic() - this.#auditedMs >= auditMs) this.audit();
+    for (const row of store.table("volume").all())
+      if (isCopyLost(row) || row.abandoned.length > 0 || this.#used.has(row.id)) this.#due.add(row.id);
+    this.#timer = clock.after(tickMs, () => this.#tick());
+    if (this.#due.size > 0) onUpdate("");
+  }
+}
+
+/** The store adds the version when it applies a row. */
+function isSameRow(stored: Volume, written: Volume | undefined): boolean {
+  return deepEqual({ ...stored, meta: undefined }, written && { ...written, meta: undefined });
+}

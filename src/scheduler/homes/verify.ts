@@ -1,0 +1,110 @@
+// Concludes from a node's answer whether a home still has its data, and what the older copies hold. Pure.
+
+import { millis, wallTime } from "../../base/index.js";
+import type { VolumeCopy } from "../../gen/skep/v1/copies.js";
+import { NodeState, TaskState } from "../../gen/skep/v1/objects.js";
+import { type HomeCopy, HomeCopyState, type Volume } from "../../gen/skep/v1/volume.js";
+import {
+  dataName,
+  hasLocalMounts,
+  isBindFolder,
+  isCopyLost,
+  isWanted,
+  localDataOf,
+  mayStartEmpty,
+  optionalCopy,
+  stateOf,
+} from "../../model/index.js";
+import { boundVolumesOf, nameKey, nodeNameById, specOf, type View } from "../../store/index.js";
+import type { RowUpdate } from "./record.js";
+
+export interface HomeAnswer {
+  /** Undefined: the home has nothing of that name. */
+  readonly copy: VolumeCopy | undefined;
+  /** A user removed the row's volume through Skep. */
+  readonly isRemoved: boolean;
+  /** A task has had a container on it since the row was written. */
+  readonly wasUsed: boolean;
+}
+
+/** `isNamed`: a service names the data now. */
+export function verifiedCopy(view: View, row: Volume, answer: HomeAnswer, isNamed: boolean): HomeCopy | undefined {
+  const { copy, isRemoved, wasUsed } = answer;
+  const known = row.copy?.mark ?? "";
+  const isFree = isRemoved || (mayStartEmpty(row) && !(wasUsed && isNamed));
+  // An earlier release did not note when the last service left.
+  const isOldOrphan = row.copy === undefined && !isNamed;
+  if (copy === undefined) {
+    if (isFree || isOldOrphan) return optionalCopy;
+    return row.copy === undefined && isAboutToCreate(view, row)
+      ? undefined
+      : { state: HomeCopyState.MISSING, mark: known };
+  }
+  if (!isFree && isAnotherCopy(row, copy)) return { state: HomeCopyState.REPLACED, mark: known };
+  return { state: isNamed ? HomeCopyState.PRESENT : HomeCopyState.OPTIONAL, mark: copy.mark ?? (isFree ? "" : known) };
+}
+
+/** Without marks, a copy that follows a loss is a new one. A folder that has content again was mounted or put back. */
+function isAnotherCopy(row: Volume, copy: VolumeCopy): boolean {
+  if (isBindFolder(row.id)) return isCopyLost(row) && copy.isEmpty;
+  return row.copy?.mark && copy.mark !== undefined ? copy.mark !== row.copy.mark : isCopyLost(row);
+}
+
+/** A task that an earlier release placed may still pull its image. */
+function isAboutToCreate(view: View, row: Volume): boolean {
+  return [...view.table("task").by("node", row.home)].some(
+    (task) =>
+      isWanted(task) &&
+      stateOf(task) >= TaskState.ASSIGNED &&
+      stateOf(task) < TaskState.READY &&
+      boundVolumesOf(view, task).some(({ id }) => id === row.id),
+  );
+}
+
+/** Tells whether a service names a row's data, also for a slot that it has no task in. It reads the services once. */
+export function namedIn(view: View): (row: Volume) => boolean {
+  const bySlot = new Map<number, ReadonlySet<string>>();
+  const idsOf = (services: Iterable<Parameters<typeof specOf>[1]>, slot: number): readonly string[] =>
+    [...services].flatMap((service) => {
+      const spec = specOf(view, service);
+      return hasLocalMounts(spec) ? localDataOf(spec, service.id, slot).map(({ id }) => id) : [];
+    });
+  return (row) => {
+    const slot = Math.max(1, row.slot);
+    if (idsOf(view.table("service").by("name", nameKey(row.service)), slot).includes(row.id)) return true;
+    const ids = bySlot.get(slot) ?? new Set(idsOf(view.table("service").all(), slot));
+    bySlot.set(slot, ids);
+    return ids.has(row.id);
+  };
+}
+
+/** Whether the data is out of reach, so that a user may want an older copy. */
+export function isOutOfReach(view: View, row: Volume): boolean {
+  const state = view.table("node").get(row.home)?.status?.state ?? NodeState.DOWN;
+  return row.home !== "" && (state === NodeState.DOWN || isCopyLost(row));
+}
+
+/** The row after the measurement of another node's copy. `nowMs` is the leader's wall time. */
+export function withOlderCopy(
+  view: View,
+  row: Volume,
+  nodeId: string,
+  copy: VolumeCopy | undefined,
+  nowMs: number,
+): RowUpdate {
+  const usage = copy?.usage;
+  const writtenMs = usage?.idleMs === undefined ? usage?.lastWrite && millis(usage.lastWrite) : nowMs - usage.idleMs;
+  const at = writtenMs === undefined ? undefined : wallTime(writtenMs);
+  const others = row.staleWrites.filter((each) => each.nodeId !== nodeId);
+  const dated = { ...row, staleWrites: isOutOfReach(view, row) ? [...others, { nodeId, at }] : [] };
+  const lost = row.abandoned.find((each) => each.nodeId === nodeId);
+  if (lost === undefined) return { row: dated };
+  const settled = { ...dated, abandoned: row.abandoned.filter((each) => each !== lost) };
+  const isUnknown = copy !== undefined && (usage === undefined || usage.isPartial);
+  if (!isUnknown && (writtenMs ?? 0) <= millis(lost.at))
+    return { row: copy?.containers.some(({ isRunning }) => isRunning) ? dated : settled };
+  const has = (writtenMs ?? 0) > millis(lost.at) ? "has" : "may have";
+  const node = nodeNameById(view, nodeId);
+  const warning = `${node} has returned, and its copy of ${dataName(row.id)} ${has} writes from after it went down, which the tasks do not see`;
+  return { row: settled, warning };
+}

@@ -1,0 +1,77 @@
+// A volume's mark is a link beside its `_data` folder. No container sees it, the engine removes it with the volume, and a
+// copy of the engine's data root keeps it. A short link needs no block of the disk.
+
+import { lstat, mkdir, open, readdir, readlink, rm, symlink, writeFile } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
+import { newId, type Random } from "../../base/index.js";
+import type { EngineVolume } from "../../engine/index.js";
+import type { VolumeMarks } from "../volume-marks.js";
+
+/**
+ * The leader reads a note within a minute.
+ * @limit Volumes: removals through Skep's socket that a node remembers
+ */
+const removalsMax = 1_000;
+const markPattern = /^[a-z0-9]{1,64}$/;
+
+export class HostVolumeMarks implements VolumeMarks {
+  readonly #removals: string;
+  readonly #random: Random;
+
+  /** The folder `removals` is made when it is needed. */
+  constructor(removals: string, random: Random) {
+    this.#removals = removals;
+    this.#random = random;
+  }
+
+  async read({ driver, mountpoint }: EngineVolume): Promise<string | undefined> {
+    if (driver !== "local" || basename(mountpoint) !== "_data") return undefined;
+    const mark = await readlink(markPath(mountpoint)).catch(() => undefined);
+    if (mark !== undefined) return markPattern.test(mark) ? mark : undefined;
+    const names = await readdir(dirname(mountpoint)).catch(() => undefined);
+    return names?.includes(markName) === false ? "" : undefined;
+  }
+
+  async ensure(volume: EngineVolume): Promise<string | undefined> {
+    const mark = await this.read(volume);
+    if (mark !== "") return mark;
+    try {
+      await symlink(newId(this.#random), markPath(volume.mountpoint));
+      await syncFolder(dirname(volume.mountpoint));
+    } catch {
+      // The disk is full, or another request was faster.
+    }
+    return this.read(volume);
+  }
+
+  async setRemoved(mark: string, isRemoved: boolean): Promise<void> {
+    if (!isRemoved) return rm(join(this.#removals, mark), { force: true });
+    await mkdir(this.#removals, { recursive: true });
+    await this.#dropOldest();
+    await writeFile(join(this.#removals, mark), "");
+    await syncFolder(this.#removals);
+  }
+
+  async isRemoved(mark: string): Promise<boolean> {
+    return markPattern.test(mark) && (await lstat(join(this.#removals, mark)).catch(() => undefined)) !== undefined;
+  }
+
+  async #dropOldest(): Promise<void> {
+    const paths = (await readdir(this.#removals)).map((name) => join(this.#removals, name));
+    if (paths.length < removalsMax) return;
+    const notes = await Promise.all(paths.map(async (path) => ({ path, atMs: (await lstat(path)).mtimeMs })));
+    for (const { path } of notes.sort((a, b) => b.atMs - a.atMs).slice(removalsMax - 1))
+      await rm(path, { force: true });
+  }
+}
+
+const markName = "skep-id";
+
+function markPath(mountpoint: string): string {
+  return join(dirname(mountpoint), markName);
+}
+
+async function syncFolder(path: string): Promise<void> {
+  const folder = await open(path, "r");
+  await folder.sync().finally(() => folder.close());
+}
