@@ -34,7 +34,8 @@ export class SimulatedWorker {
       attachments: { report: undefined, refused: () => {} },
       assigned: (assignments) => this.#apply(assignments),
       exec: () => {},
-      listCopies: ({ number }, answer) => answer({ number, copies: [], error: "", removedMarks: [], keepsData: false }),
+      listCopies: ({ number }, answer) =>
+        answer({ number, copies: [], error: "", removedMarks: [], keepsData: false, copyObstacle: "" }),
       pruneVolumes: () => {},
     });
   }

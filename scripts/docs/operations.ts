@@ -305,6 +305,8 @@ export interface Operations {
     query: OnNode & {
       /** Bytes of the archive. */
       size?: number;
+      /** Confirms that the host of a home that is down or removed is switched off. */
+      homeIsOff?: boolean;
     };
     answer: Bytes;
   };

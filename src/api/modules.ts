@@ -79,12 +79,18 @@ export interface Insight {
     read: (taskId: string, options: LogReadOptions) => AsyncIterable<LogPart>,
   ): Promise<readonly TaskOutput[]>;
   /** Refuses what the change itself would refuse, with the same texts. Writes nothing. */
-  plan(control: Control, wish: ServiceRequest, nowMs: number): Promise<Planned>;
-  planStack(control: Control, request: StackRequest, nowMs: number): Promise<readonly Planned[]>;
+  plan(control: Control, wish: ServiceRequest, nowMs: number, nodes?: Pick<NodeVolumes, "list">): Promise<Planned>;
+  planStack(
+    control: Control,
+    request: StackRequest,
+    nowMs: number,
+    nodes?: Pick<NodeVolumes, "list">,
+  ): Promise<readonly Planned[]>;
   planNode(
     control: Control,
     wish: { readonly node: string; readonly spec: NodeSpec },
     nowMs: number,
+    nodes?: Pick<NodeVolumes, "list">,
   ): Promise<DrainPlan>;
   planRebalance(view: View, serviceIds: readonly string[], nowMs: number): Promise<PlannedRebalance>;
   /** For one reader. `changes` first gives all rows, and then the rows that changed since its last call. */
@@ -155,6 +161,8 @@ export interface SwarmNode {
   init(options: InitOptions): Promise<string>;
   /** Resolves when the node has its certificate and its first session. */
   join(options: JoinOptions): Promise<void>;
+  /** The volumes and folders whose home this node is. */
+  onlyCopies?(): readonly string[];
   /** Leaves the swarm and deletes its data. The API has already refused what needs force. */
   leave(force: boolean): Promise<void>;
   /** The key's form was checked. Rejects with Unauthenticated if it is the wrong key. */

@@ -303,6 +303,11 @@ export class Member {
     });
   }
 
+  /** As the leader last said. */
+  get onlyCopies(): readonly string[] {
+    return this.#state?.onlyCopies ?? [];
+  }
+
   #stateChanged(state: SessionState): void {
     const reason = tooOldManagersIn(state);
     // @log This node was upgraded past the releases that run beside 0.1. Containers keep running. Follow `reason`.

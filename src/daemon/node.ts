@@ -83,6 +83,10 @@ export class LocalNode implements SwarmNode {
     return this.#phase.kind === "active" ? this.#phase.member : undefined;
   }
 
+  onlyCopies(): readonly string[] {
+    return this.member?.onlyCopies ?? [];
+  }
+
   async relayTask(taskId: string, request: ForwardedRequest): Promise<ApiResponse> {
     if (this.member === undefined) throw new SwarmError("Unavailable", texts.notMember);
     return await this.member.taskRelay.send(taskId, request);

@@ -16,7 +16,7 @@ export interface MoveStatus {
   readonly NodeID: string;
   readonly Move?: {
     readonly ID: string;
-    readonly Phase: "copying" | "switching";
+    readonly Phase: "copying" | "switching" | "starting" | "returning";
     readonly DoneBytes: number;
     readonly TotalBytes: number;
   };

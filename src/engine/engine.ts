@@ -232,6 +232,8 @@ export interface EngineInfo {
   )[];
   /** Whether the engine itself is a member of a Docker swarm: then Skep refuses to use it. */
   readonly inSwarm: boolean;
+  /** The engine's `data-root`, on its host. */
+  readonly dataRoot?: string;
 }
 
 /** The counters of a running container since its start, and its current memory. */

@@ -81,7 +81,12 @@ export class LeaderRuntime {
     this.dispatcher = new Dispatcher({ ...modulesOf("dispatcher"), ...agentSources, usageReported, transferReported });
     this.control = new Control({ signal: this.#scope.signal }, { ...modulesOf("control"), ca: this.ca });
     this.members = new Members({ ...modulesOf("members"), signal: this.#scope.signal });
-    this.mover = new Mover({ ...modulesOf("mover"), copier: this.copier, hooks: this.control.hooks });
+    this.mover = new Mover({
+      ...modulesOf("mover"),
+      copier: this.copier,
+      volumes: this.dispatcher.volumes,
+      hooks: this.control.hooks,
+    });
     const archiving = {
       jobs: this.transfers,
       copier: this.copier,

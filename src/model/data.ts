@@ -61,11 +61,7 @@ export function localDataOf(spec: ServiceSpec, serviceId: string, slot: number):
   const found = new Map<string, LocalData>();
   for (const mount of mounts) {
     const sourceIn = (number: number, instance: string): string | undefined =>
-      expandSource(mount.source, {
-        service: { id: serviceId, name: spec.annotations?.name ?? "", labels: spec.annotations?.labels ?? {} },
-        node: { id: instance, hostname: instance, architecture: "", os: "" },
-        task: { id: instance, name: instance, slot: number > 0 ? String(number) : instance },
-      });
+      sourceOfSlot(spec, mount.source, { serviceId, slot: number, node: instance, task: instance });
     const id = sourceIn(slot, "a");
     if (!id || id !== sourceIn(slot, "b")) continue;
     const isOwn = hasOneSlot(spec) || (slot > 0 && id !== sourceIn(slot + 1, "a"));
@@ -77,6 +73,24 @@ export function localDataOf(spec: ServiceSpec, serviceId: string, slot: number):
     found.set(id, { id, isOwn, isWritten, isOnlyCopy, folder });
   }
   return [...found.values()];
+}
+
+/** A mount's source in one slot. `node` and `task` stand for all that a template can say of them. */
+export function sourceOfSlot(
+  spec: ServiceSpec,
+  source: string,
+  {
+    serviceId,
+    slot,
+    node,
+    task,
+  }: { readonly serviceId: string; readonly slot: number; readonly node: string; readonly task: string },
+): string | undefined {
+  return expandSource(source, {
+    service: { id: serviceId, name: spec.annotations?.name ?? "", labels: spec.annotations?.labels ?? {} },
+    node: { id: node, hostname: node, architecture: "", os: "" },
+    task: { id: task, name: task, slot: slot > 0 ? String(slot) : node },
+  });
 }
 
 /** Whether each slot writes data that has the slot in its name. */
@@ -97,9 +111,11 @@ export function dataName(id: string): string {
   return `${isBindFolder(id) ? "folder" : "volume"} ${id}`;
 }
 
-/** Sockets, devices and the kernel's files are made for many users, and hold no data. */
+/** Sockets, devices, the kernel's files and the time zone are made for many users, and hold no data. */
 export function holdsData(source: string): boolean {
-  return source !== "" && !/^\/(dev|proc|sys|run|var\/run)(\/|$)|^\/.*\.sock$/.test(source);
+  return (
+    source !== "" && !/^\/(dev|proc|sys|run|var\/run)(\/|$)|^\/.*\.sock$|^\/etc\/(localtime|timezone)$/.test(source)
+  );
 }
 
 /** Bind folders are never copied. */
@@ -130,7 +146,7 @@ function isRemoteOrTmpfs({ type = "", o = "" }: Readonly<Record<string, string>>
   return /^(nfs4?|cifs|smb3?|ceph|glusterfs|lustre|davfs|9p|fuse\..+|tmpfs)$/.test(type) || /(^|,)addr=/.test(o);
 }
 
-function hasOneSlot({ mode }: ServiceSpec): boolean {
+export function hasOneSlot({ mode }: ServiceSpec): boolean {
   if (mode === undefined) return true;
   if (mode.$case === "replicated") return mode.value.replicas <= 1;
   return mode.$case === "replicatedJob" && mode.value.totalCompletions <= 1;

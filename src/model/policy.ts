@@ -9,6 +9,7 @@ import {
   UpdateFailureAction,
   UpdateOrder,
 } from "../gen/skep/v1/specs.js";
+import { singleWriterDataOf } from "./one-writer.js";
 
 export const defaultRestartDelayMs = 5_000;
 export const defaultMonitorMs = 5_000;
@@ -51,7 +52,10 @@ export interface EffectiveUpdate {
   readonly order: UpdateOrder;
 }
 
-/** The settings of an update or, while rolling back, those of a rollback. Both have the same defaults. */
+/**
+ * The settings of an update or, while rolling back, those of a rollback. Both have the same defaults.
+ * A task with an only copy is replaced stop-first, whatever the spec says.
+ */
 export function effectiveUpdateConfig(spec: ServiceSpec, rollingBack: boolean): EffectiveUpdate {
   const config = rollingBack ? spec.rollback : spec.update;
   return {
@@ -60,7 +64,7 @@ export function effectiveUpdateConfig(spec: ServiceSpec, rollingBack: boolean): 
     monitorMs: config?.monitor === undefined ? defaultMonitorMs : millis(config.monitor),
     maxFailureRatio: config?.maxFailureRatio ?? 0,
     failureAction: config?.failureAction ?? UpdateFailureAction.PAUSE,
-    order: config?.order ?? UpdateOrder.STOP_FIRST,
+    order: (singleWriterDataOf(spec) === undefined ? config?.order : undefined) ?? UpdateOrder.STOP_FIRST,
   };
 }
 

@@ -1,24 +1,49 @@
-// Warnings about a valid spec with labels that have no effect, or whose updates can do harm.
+// Warnings about a valid spec with labels that have no effect, or with settings that its data overrules.
 // A create, an update and their plans show them.
 
 import { type ServiceSpec, UpdateOrder } from "../gen/skep/v1/specs.js";
 import { canaryWarning } from "./canary.js";
-import { isBindFolder, localDataOf } from "./data.js";
+import { dataName, localDataOf, withReplicas } from "./data.js";
+import { autoscaleLabels } from "./labels/autoscale.js";
 import { labelWarnings } from "./labels/index.js";
-import { effectiveUpdateConfig, isJob } from "./policy.js";
+import { dataWriters, singleWriterDataOf } from "./one-writer.js";
+import { isJob, replicasOf } from "./policy.js";
 import { traefikWarning } from "./traefik.js";
 
-export function specWarnings(spec: ServiceSpec): readonly string[] {
-  return [...labelWarnings(spec), traefikWarning(spec), twoWritersWarning(spec), canaryWarning(spec)].filter(
-    (warning) => warning !== undefined,
-  );
+export interface SpecHistory {
+  /** The spec that this one replaces. */
+  readonly before?: ServiceSpec | undefined;
+  readonly hasHome?: (dataId: string) => boolean;
 }
 
-/** Under start-first, the new task starts on the volume's home while the old task still runs there. */
-function twoWritersWarning(spec: ServiceSpec): string | undefined {
-  if (isJob(spec) || ![false, true].some((back) => effectiveUpdateConfig(spec, back).order === UpdateOrder.START_FIRST))
-    return undefined;
-  const volume = localDataOf(spec, "", 1).find(({ id, isOnlyCopy }) => isOnlyCopy && !isBindFolder(id));
-  if (volume === undefined) return undefined;
-  return `With the order start-first, two tasks of ${spec.annotations?.name} write to the volume ${volume.id} at the same time. Use stop-first for a database.`;
+export function specWarnings(spec: ServiceSpec, history: SpecHistory = {}): readonly string[] {
+  return [
+    ...labelWarnings(spec),
+    traefikWarning(spec),
+    stopFirstWarning(spec),
+    separateDataWarning(spec, history),
+    canaryWarning(spec),
+  ].filter((warning) => warning !== undefined);
+}
+
+function stopFirstWarning(spec: ServiceSpec): string | undefined {
+  const asksStartFirst = [spec.update, spec.rollback].some((config) => config?.order === UpdateOrder.START_FIRST);
+  const data = asksStartFirst && !isJob(spec) ? singleWriterDataOf(spec) : undefined;
+  if (data === undefined) return undefined;
+  return `The tasks of ${spec.annotations?.name} are replaced stop-first, because with start-first two of them would write to the ${dataName(data)} at once. The label ${dataWriters.name}=many allows that.`;
+}
+
+/** The replicas of a service that grows do not get the data of the first. One that begins with several has none to miss. */
+function separateDataWarning(spec: ServiceSpec, { before, hasHome }: SpecHistory): string | undefined {
+  const reachOf = (each: ServiceSpec): number =>
+    (replicasOf(each) ?? 0) + Number(autoscaleLabels.some((label) => label.of(each) !== undefined));
+  const grows = reachOf(spec) > Math.max(1, before ? reachOf(before) : 0);
+  if (replicasOf(spec) === undefined || !grows || dataWriters.of(spec) === "many") return undefined;
+  const wasAlone = replicasOf(before ?? spec) === 1;
+  const shared = localDataOf(withReplicas(spec, 2), "", 1).filter(({ isOwn }) => !isOwn);
+  const data = localDataOf(withReplicas(spec, 1), "", 1).find(
+    ({ id, isOnlyCopy }) => isOnlyCopy && shared.some((each) => each.id === id) && (wasAlone || hasHome?.(id)),
+  );
+  if (data === undefined) return undefined;
+  return `The replicas of ${spec.annotations?.name} do not share the ${dataName(data.id)}: a replica on another node starts without its data, and replicas on one node write to the same files. Put {{.Task.Slot}} into its name to give each replica its own, or accept this with the label ${dataWriters.name}=many.`;
 }

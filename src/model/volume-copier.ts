@@ -1,5 +1,12 @@
 // The interface through which the leader copies a volume from one node to another.
 
+/** @limit Volumes: space that a copy leaves free on its node */
+export const copyReserveBytes = 32 * 1024 * 1024;
+
+export function megabytes(bytes: number): string {
+  return `${Math.round(bytes / 1e6)} MB`;
+}
+
 export interface VolumeCopier {
   /**
    * Brings a staging copy on the target up to date, after it checked the free space there. The source never changes.
@@ -7,6 +14,14 @@ export interface VolumeCopier {
    * @throws SwarmError with a sentence for users
    */
   copy(order: CopyOrder, onProgress: (progress: CopyProgress) => void, signal: AbortSignal): Promise<void>;
+  /** Makes sure that the node's engine has the image. An older agent is not asked. */
+  pull(
+    order: Omit<CopyOrder, "isFinal">,
+    image: { readonly image: string; readonly registryAuth: string },
+    signal: AbortSignal,
+  ): Promise<void>;
+  /** Whether both nodes have the volume, no container runs on it, and the copies are alike. Never rejects. */
+  isSame(order: Omit<CopyOrder, "isFinal">, signal: AbortSignal): Promise<boolean>;
   /** Removes the staging copy of a move that failed. Never rejects. */
   discard(order: Omit<CopyOrder, "isFinal">, signal: AbortSignal): Promise<void>;
 }

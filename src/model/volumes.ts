@@ -24,16 +24,18 @@ export interface CopiesQuery {
   readonly measure?: boolean;
   /** Present: the nodes are the homes of these volumes, and report their marks. It lists the known marks. */
   readonly marks?: readonly string[];
+  /** Also asks whether each node can copy volumes, and for its free space. */
+  readonly asksRoom?: boolean;
   /** How long a node may take. Absent: 20 s. */
   readonly withinMs?: number;
 }
 
 /** A node without an answer may have any copy. */
 export type NodeCopies =
-  | ({ readonly node: Node; readonly copies: readonly VolumeCopy[]; readonly unanswered?: undefined } & HomeFacts)
+  | ({ readonly node: Node; readonly copies: readonly VolumeCopy[]; readonly unanswered?: undefined } & NodeDataFacts)
   | { readonly node: Node; readonly copies?: undefined; readonly unanswered: Unanswered };
 
-export type HomeFacts = Partial<Pick<CopiesAnswer, "removedMarks" | "keepsData">>;
+export type NodeDataFacts = Partial<Pick<CopiesAnswer, "removedMarks" | "keepsData" | "freeBytes" | "copyObstacle">>;
 
 export interface Unanswered {
   /** `away`: no session. `old`: its Skep ignores the request. `silent`: no answer in time. `failed`: it cannot tell. */

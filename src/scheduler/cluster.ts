@@ -14,6 +14,7 @@ import type { NodeInfo } from "./decide/node-info.js";
 import { NodeSet } from "./decide/node-set.js";
 import type { Group } from "./decide/place.js";
 import { LocalDataQueue } from "./homes/local-data-queue.js";
+import { Reservations } from "./homes/reservations.js";
 import { needsWithNetworks, nodesInFullNetworks } from "./networks.js";
 import { Pending } from "./pending.js";
 import { Preassigned } from "./preassigned.js";
@@ -34,6 +35,8 @@ export class ClusterState {
   reasonsAreStale = false;
   /** Tasks whose placement is being written and not committed yet. */
   readonly inFlight = new Set<string>();
+  /** Only `sync` puts them on the nodes, so a plan sees the room that tasks really take. */
+  reservations: Reservations;
   readonly #view: View;
   #rules: RuleIndex;
   readonly #onStarted: (taskId: string) => void;
@@ -48,6 +51,7 @@ export class ClusterState {
     this.#view = view;
     this.#rules = new RuleIndex(view);
     this.#onStarted = onStarted;
+    this.reservations = this.#newReservations();
   }
 
   /**
@@ -58,6 +62,7 @@ export class ClusterState {
     this.nodes = new NodeSet((serviceId) => homesOf(this.#view, serviceId));
     this.#rules = new RuleIndex(this.#view);
     this.pending = new Pending();
+    this.reservations = this.#newReservations();
     this.preassigned.clear();
     this.localDataQueue.clear();
     this.stale.clear();
@@ -134,7 +139,13 @@ export class ClusterState {
     }
   }
 
+  #newReservations(): Reservations {
+    const needsOf = (task: Task): Needs => this.#requirementsOf(task).needs;
+    return new Reservations({ view: this.#view, nodes: this.nodes, needsOf, onFreed: (info) => this.freed.add(info) });
+  }
+
   #noteVolume(id: string, hasNewHome: boolean): void {
+    this.reservations.noteVolume(id);
     this.localDataQueue.wake(id);
     if (hasNewHome) this.nodes.census.forgetAll();
   }
@@ -182,6 +193,7 @@ export class ClusterState {
   #noteTask(id: string, row: Task | undefined, previous: Task | undefined): void {
     if (row !== undefined && previous !== undefined && hasFailed(row) && !isTerminal(stateOf(previous)))
       this.#recordFailure(row);
+    if (row === undefined && previous !== undefined) this.reservations.noteRemoved(previous);
     this.#syncTask(id);
   }
 
@@ -193,7 +205,10 @@ export class ClusterState {
     else this.#removeWaiting(taskId);
     if (task !== undefined && isStale(task)) this.stale.add(taskId);
     else this.stale.delete(taskId);
-    if (task !== undefined && hasStarted(task) && this.#requirementsOf(task).hasLocalMounts) this.#onStarted(taskId);
+    if (task === undefined) return;
+    if (!isWanted(task)) this.reservations.noteRemoved(task);
+    else if (this.#requirementsOf(task).hasLocalMounts) this.reservations.noteSlot(task);
+    if (hasStarted(task) && this.#requirementsOf(task).hasLocalMounts) this.#onStarted(taskId);
   }
 
   #syncPlacement(taskId: string, task: Task | undefined): void {

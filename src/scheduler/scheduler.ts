@@ -105,6 +105,7 @@ export class Scheduler implements ControlLoop {
     while (this.#mustRebuild) await this.#rebuild(signal);
     this.#sliceBegan = this.#modules.clock.monotonic();
     for (;;) {
+      this.#cluster.reservations.sync();
       this.#wakeBlocked();
       this.#cluster.wakeAffected();
       if (this.#cluster.stale.size > 0) await this.#shutDownStale();
@@ -113,7 +114,7 @@ export class Scheduler implements ControlLoop {
       const { pending, preassigned, localDataQueue } = this.#cluster;
       if (pending.hasQueued || preassigned.hasQueued || localDataQueue.hasQueued)
         await this.#pipelineWrite(this.#write(this.#decide()));
-      else if (!this.#locator.hasWork && !this.#verifier.hasWork) break;
+      else if (!this.#locator.hasWork && !this.#verifier.hasWork && this.#cluster.freed.size === 0) break;
     }
     await this.#writing;
     if (this.#reasons.isDue()) await this.#refreshReasons();
@@ -158,6 +159,7 @@ export class Scheduler implements ControlLoop {
 
   #decide(): Round {
     const { pending, preassigned } = this.#cluster;
+    this.#cluster.reservations.sync();
     const round = new Round(this.#modules.store, this.#cluster, this.#reasons);
     this.#decideLocalDataTasks(round);
     if (preassigned.hasQueued) round.confirmPreassigned();
@@ -180,7 +182,7 @@ export class Scheduler implements ControlLoop {
         inFolder: (path, id) => this.#locator.findFolder(path, id),
         isCurrent: (row) => this.#verifier.isCurrent(row),
       };
-      round.decideLocalDataTask(task, findings, clock.now());
+      this.#cluster.reservations.without(task, () => round.decideLocalDataTask(task, findings, clock.now()));
     }
     this.#locator.ask();
   }

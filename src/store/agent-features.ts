@@ -19,6 +19,8 @@ export const firstLevels = {
   roleSockets: 3,
   gatewayBridges: 3,
   verifyVolumes: 4,
+  pullForMove: 4,
+  quiesce: 4,
 } as const;
 
 export type AgentFeature = keyof typeof firstLevels;

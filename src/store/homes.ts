@@ -6,7 +6,9 @@ import type { Volume } from "../gen/skep/v1/volume.js";
 import {
   type DataPolicy,
   dataPolicyOf,
+  dataWriters,
   hasLocalMounts,
+  isCopyLost,
   isGlobal,
   isJob,
   isWanted,
@@ -74,6 +76,25 @@ export function slotWithHome(view: View, service: Service): number | undefined {
     if (row?.service === service.name) return owningSlot(view, service.id, row);
   }
   return undefined;
+}
+
+/** Whether the slot kept a home when its service was scaled up. Its tasks never overlap, as when it was alone. */
+export function isSingleWriterSlot(view: View, service: Service, slot: number): boolean {
+  const spec = specOf(view, service);
+  return slot > 0 && hasLocalMounts(spec) && dataWriters.of(spec) !== "many" && writesHome(view, service, slot);
+}
+
+function writesHome(view: View, service: Service, slot: number): boolean {
+  return localDataOf(specOf(view, service), service.id, slot).some(({ id, isWritten }) => {
+    const row = view.table("volume").get(id);
+    return isWritten && row?.service === service.name && owningSlot(view, service.id, row) === slot;
+  });
+}
+
+/** The data that the swarm would lose with the node. */
+export function onlyCopiesOn(view: View, nodeId: string): readonly string[] {
+  const rows = [...view.table("volume").by("home", nodeId)];
+  return rows.flatMap((row) => (isCopyLost(row) || row.copy?.isAbsent ? [] : row.id)).sort();
 }
 
 /** The row's slot, or the first slot if the service no longer has that slot. */

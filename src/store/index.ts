@@ -37,7 +37,16 @@ export {
   requireLevel,
   requireWritable,
 } from "./format.js";
-export { boundVolumesOf, type DataUser, dataUserForSpec, dataUserOf, isBoundToHome, slotWithHome } from "./homes.js";
+export {
+  boundVolumesOf,
+  type DataUser,
+  dataUserForSpec,
+  dataUserOf,
+  isBoundToHome,
+  isSingleWriterSlot,
+  onlyCopiesOn,
+  slotWithHome,
+} from "./homes.js";
 export {
   autoscaledReplicasAfterRollback,
   networkLackingNodeAddress,

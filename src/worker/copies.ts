@@ -5,6 +5,7 @@ import type { Engine, EngineVolume } from "../engine/index.js";
 import { CopiesAnswer, type CopiesRequest, type CopyUsage, type CopyUser, VolumeCopy } from "../gen/skep/v1/copies.js";
 import { boundFolderOf, isBindFolder, isLocalVolume } from "../model/index.js";
 import { taskLabel } from "./container/names.js";
+import type { VolumeFiles } from "./transfer/files.js";
 import type { VolumeMarks } from "./volume-marks.js";
 
 /**
@@ -37,6 +38,7 @@ interface Modules {
   readonly files?: HostFiles | undefined;
   /** Absent: the engine's volumes end with the daemon. */
   readonly marks?: VolumeMarks | undefined;
+  readonly volumeFiles?: Pick<VolumeFiles, "check" | "freeBytes"> | undefined;
 }
 
 /** Never rejects: a failure is part of the answer. */
@@ -49,13 +51,23 @@ export async function listCopies(request: CopiesRequest, modules: Modules, signa
     const removedMarks: string[] = [];
     for (const mark of request.marks) if (await marks?.isRemoved(mark)) removedMarks.push(mark);
     const copies = measure ? await withUsage(found, modules, signal) : found;
-    const answer = { number, copies, error: "", removedMarks, keepsData: marks !== undefined };
+    const room = request.asksRoom ? await roomFor(modules, signal) : { copyObstacle: "" };
+    const answer = { number, copies, error: "", removedMarks, keepsData: marks !== undefined, ...room };
     if (CopiesAnswer.encode(answer).finish().length <= copiesAnswerBytesMax) return answer;
     const error = `its ${found.length} volumes are too many for one answer: ask by name`;
     return CopiesAnswer.fromPartial({ number, error });
   } catch (error) {
     return CopiesAnswer.fromPartial({ number, error: messageOf(error) });
   }
+}
+
+async function roomFor(
+  { engine, volumeFiles }: Modules,
+  signal: AbortSignal,
+): Promise<Pick<CopiesAnswer, "freeBytes" | "copyObstacle">> {
+  if (volumeFiles === undefined) return { copyObstacle: "its engine is remote, so it cannot reach volumes" };
+  const copyObstacle = await volumeFiles.check(undefined).then(() => "", messageOf);
+  return { copyObstacle, freeBytes: await volumeFiles.freeBytes((await engine.info(signal)).dataRoot ?? "") };
 }
 
 async function findVolumes(

@@ -145,9 +145,13 @@ describe("node update", () => {
 test("node rm names the data that the node had", async () => {
   const { skep, down, problems } = await start("pin");
   await down("w1");
-  expect(await skep("node rm w1")).toMatchInlineSnapshot(`
+  expect(await skep("node rm w1")).toMatchObject({
+    exit: 1,
+    err: expect.stringContaining("node w1 has the only copy of volume data"),
+  });
+  expect(await skep("node rm --force w1")).toMatchInlineSnapshot(`
     {
-      "err": "WARNING: The volume data of db is on w1, which has left the swarm. Possible fix: join w1 again, or 'skep volume forget data' to start empty.
+      "err": "WARNING: The volume data of db is on w1, which has left the swarm. Possible fix: join w1 again, or 'skep volume restore data -i FILE --node NODE' to restore a backup, or 'skep volume forget data' to start empty.
     ",
       "exit": 0,
       "out": "w1

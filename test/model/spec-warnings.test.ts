@@ -6,11 +6,38 @@ test.each<[string, Partial<SimServiceOptions>, string | undefined]>([
   ["an only copy", {}, "data"],
   ["a volume for each slot", { volume: "data{{.Task.Slot}}", replicas: 3 }, "data1"],
   ["a volume that replicas share on purpose", { replicas: 3 }, undefined],
+  ["a global service's volume", { mode: "global" }, "data"],
+  ["several writers by choice", { labels: { "skep.data.writers": "many" } }, undefined],
   ["a read-only volume", { isVolumeReadOnly: true }, undefined],
   ["a job", { mode: "replicated-job" }, undefined],
   ["stop-first", { order: "STOP_FIRST" }, undefined],
-])("start-first warns of two writers only where they are unexpected: %s", (_, wish, volume) => {
+])("a warning says where start-first becomes stop-first: %s", (_, wish, volume) => {
   const spec = serviceSpec({ name: "db", volume: "data", replicas: 1, order: "START_FIRST", ...wish });
-  const expected = expect.stringContaining(`two tasks of db write to the volume ${volume} at the same time`);
+  const expected = expect.stringContaining(
+    `stop-first, because with start-first two of them would write to the volume ${volume} at once`,
+  );
   expect(specWarnings(spec)).toEqual(volume === undefined ? [] : [expected]);
+});
+
+test.each<[string, number | undefined, Partial<SimServiceOptions>, boolean, boolean]>([
+  ["one replica becomes two", 1, { replicas: 2 }, false, true],
+  ["a service with a home grows again", 2, { replicas: 3 }, true, true],
+  ["a new service has several replicas of a volume with a home", undefined, { replicas: 2 }, true, true],
+  [
+    "a single replica gets an autoscaler",
+    1,
+    { labels: { "skep.autoscale.max": "3", "skep.autoscale.cpu": "50%" } },
+    true,
+    true,
+  ],
+  ["a service that never had a home grows", 2, { replicas: 3 }, false, false],
+  ["a service keeps its replicas", 2, { replicas: 2 }, true, false],
+  ["each slot has its own volume", 1, { replicas: 2, volume: "data{{.Task.Slot}}" }, true, false],
+  ["the user accepts it", 1, { replicas: 2, labels: { "skep.data.writers": "many" } }, true, false],
+])("a warning says when replicas do not get the data: %s", (_, replicas, wish, hasHome, warns) => {
+  const specWith = (more: Partial<SimServiceOptions>) =>
+    serviceSpec({ name: "db", volume: "data", replicas: 1, ...more });
+  const before = replicas === undefined ? undefined : specWith({ replicas });
+  const warnings = specWarnings(specWith(wish), { before, hasHome: () => hasHome });
+  expect(warnings.some((text) => text.includes("do not share the volume data"))).toBe(warns);
 });

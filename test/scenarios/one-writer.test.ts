@@ -103,8 +103,21 @@ test("`service explain` names the container for which a task waits", async () =>
   );
 });
 
-test("start-first overlaps, as the user asked", async () => {
-  const { cluster, isReplaced } = await start({ order: "START_FIRST" });
+test.each([1, 2])(
+  "start-first stops the task of an only copy first, also if the update asks for %i replicas",
+  async (replicas) => {
+    const { cluster } = await start({ order: "START_FIRST" });
+    const writers = () => cluster.running("db").filter(({ name }) => name.startsWith("db.1."));
+    const [old] = writers();
+    await cluster.do(cluster.user.scale("db", replicas));
+    await cluster.do(cluster.user.force("db"));
+    await cluster.throughout("the slot has one writer", () => writers().length <= 1, 60_000);
+    expect(writers().map(({ name }) => name === old?.name)).toEqual([false]);
+  },
+);
+
+test("start-first overlaps where the label allows many writers", async () => {
+  const { cluster, isReplaced } = await start({ order: "START_FIRST", labels: { "skep.data.writers": "many" } });
   await cluster.do(cluster.user.force("db"));
   await cluster.eventually("a new task runs", isReplaced, 5_000);
   expect(cluster.running("db")).toHaveLength(2);

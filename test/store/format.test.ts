@@ -33,19 +33,33 @@ function aMember(): { store: Store; entries: Uint8Array[]; write: (fn: (tx: Tran
 const cluster = (level: number): Cluster => Cluster.fromPartial({ id: "c", level });
 
 describe("every field in proto/ beyond format 1", () => {
-  const first = new Set(
-    readFileSync(new URL("format-1.txt", import.meta.url), "utf8")
-      .trim()
-      .split("\n"),
-  );
+  const pathsIn = (file: string) =>
+    new Set(
+      readFileSync(new URL(file, import.meta.url), "utf8")
+        .trim()
+        .split("\n"),
+    );
+  const [first, third] = [pathsIn("format-1.txt"), pathsIn("format-2-and-3.txt")];
   const added = storedPaths().filter(({ path }) => !first.has(path));
-  // The fields of a new message come with the message.
-  const isTop = (path: string): boolean => !added.some((other) => path.startsWith(`${other.path}.`));
+  // The fields of a new message come with the message, unless a later release added them.
+  const isTop = (path: string): boolean =>
+    !added.some((other) => path.startsWith(`${other.path}.`) && third.has(other.path) === third.has(path));
 
   test("is declared in src/store/format.ts with its level, and nothing else is", () => {
     expect(first.size).toBeGreaterThan(400);
-    expect(added.filter(({ path }) => isTop(path)).map(({ path }) => path)).toEqual(Object.keys(levels));
-    for (const level of Object.values(levels)) expect([level > 1, level <= newestLevel]).toEqual([true, true]);
+    expect(
+      added
+        .filter(({ path }) => isTop(path))
+        .map(({ path }) => path)
+        .sort(),
+    ).toEqual(Object.keys(levels).sort());
+    for (const [path, level] of Object.entries(levels))
+      expect([path, level > 1, level <= (third.has(path) ? 3 : newestLevel), third.has(path) || level > 3]).toEqual([
+        path,
+        true,
+        true,
+        true,
+      ]);
   });
 
   test("can be left out: a field is optional, a list or a message", () => {

@@ -39,6 +39,7 @@ export function aServiceContext(options: ContextOptions = {}): ServiceContext {
     now: wallTime(atMs),
     network: () => undefined,
     mayLackAddresses: () => false,
+    hasSingleWriter: () => false,
     keptSlot: () => undefined,
     specOfTask: (task) => options.older?.[task.revision] ?? spec,
     node: (id) => nodes.get(id),

@@ -70,7 +70,8 @@ async function plan(call: LeaderCall): Promise<ApiResponse> {
   const insight = await call.shared.modules.insight();
   const nowMs = clock.now();
   const request = decodeServiceChange(call, readBody(call.request, "PlanRequest"), nowMs);
-  return jsonText(toJson(await answerOf(call, await insight.plan(call.control, request, nowMs))));
+  const planned = await insight.plan(call.control, request, nowMs, call.shared.modules.node.volumes());
+  return jsonText(toJson(await answerOf(call, planned)));
 }
 
 async function planStack(call: LeaderCall): Promise<ApiResponse> {
@@ -80,7 +81,12 @@ async function planStack(call: LeaderCall): Promise<ApiResponse> {
   const changes = body
     .objects("Services")
     .map((each) => ({ ...decodeServiceChange(call, each, nowMs), after: each.texts("After") }));
-  const planned = await insight.planStack(call.control, { removals: body.texts("Remove"), changes }, nowMs);
+  const planned = await insight.planStack(
+    call.control,
+    { removals: body.texts("Remove"), changes },
+    nowMs,
+    call.shared.modules.node.volumes(),
+  );
   const answer: StackPlan = { Plans: await Promise.all(planned.map((each) => answerOf(call, each))) };
   return jsonText(toJson(answer));
 }
@@ -98,7 +104,9 @@ function planDrain(call: LeaderCall): Promise<ApiResponse> {
 async function planNode({ control, id, shared }: LeaderCall, spec: NodeSpec): Promise<ApiResponse> {
   const { clock } = shared.modules;
   const insight = await shared.modules.insight();
-  return jsonText(JSON.stringify(await insight.planNode(control, { node: id, spec }, clock.now())));
+  return jsonText(
+    JSON.stringify(await insight.planNode(control, { node: id, spec }, clock.now(), shared.modules.node.volumes())),
+  );
 }
 
 function decodeServiceChange({ control, version }: LeaderCall, body: Reader, nowMs: number): ServiceRequest {

@@ -1,8 +1,9 @@
-// POST /swarm/leave: tells the user of a manager how its leaving would affect the quorum.
+// POST /swarm/leave: tells the user how the node's leaving would affect the quorum and the data.
 
 import type { Node as NodeJson } from "../../docker/index.js";
+import { onlyCopiesRefusal, onlyCopiesText } from "../../model/index.js";
 import type { Call } from "../call.js";
-import { type ApiResponse, done } from "../http.js";
+import { type ApiResponse, done, jsonText } from "../http.js";
 import { leaveLocked, type ManagerCounts, managerLeaveError, notPartOfSwarm, unavailable } from "../texts.js";
 import { readFromLeader } from "../to-leader.js";
 
@@ -15,11 +16,14 @@ export async function leaveSwarm(call: Call): Promise<ApiResponse> {
   const force = call.query.looseFlag("force");
   if (state.local === "inactive") throw unavailable(notPartOfSwarm);
   if (state.local === "locked" && !force) throw unavailable(leaveLocked);
+  const data = node.onlyCopies?.() ?? [];
+  const warning = data.length === 0 ? undefined : `${onlyCopiesText("This node", data)}.`;
   if (state.local === "active" && state.manager !== "no" && !force) {
-    throw unavailable(managerLeaveError(await countManagers(call)));
+    throw unavailable([managerLeaveError(await countManagers(call)), warning ?? []].flat().join(" "));
   }
+  if (warning && !force) throw unavailable(onlyCopiesRefusal("This node", data));
   await node.leave(force);
-  return done();
+  return warning ? jsonText(JSON.stringify({ Warnings: [`${warning} The data stays on this host.`] })) : done();
 }
 
 /** The counts from the leader; without a leader, from this manager; undefined if neither can say. */

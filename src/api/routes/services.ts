@@ -73,12 +73,26 @@ async function create(call: LeaderCall): Promise<ApiResponse> {
   const spec = withoutCleared(specOfRequest(request, version));
   const id = await control.services.create(request.id, spec);
   const scheduled = scheduleNotice(control.view.table("service").get(id));
-  const Warnings = collectWarnings(spec, scheduled, ...(await boundFolderWarnings(call, spec)));
+  const Warnings = collectWarnings(
+    control.view,
+    spec,
+    undefined,
+    scheduled,
+    ...(await boundFolderWarnings(call, spec)),
+  );
   return jsonText(JSON.stringify({ ID: id, Warnings }), 201);
 }
 
-function collectWarnings(spec: ServiceSpec, ...more: readonly (string | undefined)[]): readonly string[] | null {
-  const warnings = [attemptsWarning(spec), ...specWarnings(spec), ...more].filter((warning) => warning !== undefined);
+function collectWarnings(
+  view: View,
+  spec: ServiceSpec,
+  before: ServiceSpec | undefined,
+  ...more: readonly (string | undefined)[]
+): readonly string[] | null {
+  const hasHome = (id: string): boolean => !!view.table("volume").get(id)?.home;
+  const warnings = [attemptsWarning(spec), ...specWarnings(spec, { before, hasHome }), ...more].filter(
+    (warning) => warning !== undefined,
+  );
   return warnings.length === 0 ? null : warnings;
 }
 
@@ -113,11 +127,19 @@ async function update(call: LeaderCall): Promise<ApiResponse> {
   const spec = preserveServiceFields(requested, stored, version);
   const options = { ...updateOptions(query, shared.modules.clock.now()), bindsAuthToRegistry: isDeployer(rights) };
   await control.services.update(request.id, id, query.version("service"), spec, options);
-  const updated = options.rollback ? undefined : control.view.table("service").get(service.id);
+  const now = control.view.table("service").get(service.id);
+  const updated = options.rollback ? undefined : now;
   const ignored = updated && ignoredReplicasWarning(spec, specOf(control.view, updated));
   const staged = isStaged(service) ? stagedWarning(service.name) : undefined;
   const folders = await boundFolderWarnings(call, spec, stored);
-  const Warnings = collectWarnings(spec, ignored ?? scheduleNotice(updated), staged, ...folders);
+  const Warnings = collectWarnings(
+    control.view,
+    options.rollback && now ? specOf(control.view, now) : spec,
+    stored,
+    ignored ?? scheduleNotice(updated),
+    staged,
+    ...folders,
+  );
   return jsonText(JSON.stringify({ Warnings }));
 }
 

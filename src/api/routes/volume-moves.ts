@@ -1,7 +1,7 @@
 // /skep/v1/volumes/{name}/move: moves a volume to another node. Docker has no such calls.
 
 import { type MoveStarted, type MoveStatus, toJson } from "../../docker/index.js";
-import { MovePhase } from "../../gen/skep/v1/volume.js";
+import { MovePhase, type VolumeMove } from "../../gen/skep/v1/volume.js";
 import { findNode } from "../../manager/control/index.js";
 import { nodeName, type VolumeMoves } from "../../model/index.js";
 import { movesVolume } from "../access/deployer-rules.js";
@@ -35,16 +35,23 @@ async function begin(call: LeaderCall): Promise<ApiResponse> {
 function status(call: LeaderCall): ApiResponse {
   const moves = requireMoves(call);
   const { volume, services } = moves.describe(call.id);
-  const { home, move, failure } = volume;
+  const { home, move, arrival, failure } = volume;
   const { doneBytes = 0, totalBytes = 0 } = (move && moves.progressOf(move.id)) ?? {};
-  const Phase = move?.phase === MovePhase.SWITCHING ? "switching" : "copying";
+  const ID = move?.undoes?.id ?? move?.id ?? arrival?.move?.id;
   const answer: MoveStatus = {
     NodeID: home,
-    ...(move && { Move: { ID: move.id, Phase, DoneBytes: doneBytes, TotalBytes: totalBytes } }),
+    ...(ID !== undefined && { Move: { ID, Phase: phaseOf(move), DoneBytes: doneBytes, TotalBytes: totalBytes } }),
     ...(failure && { Failure: { ID: failure.id, Message: failure.message } }),
     Services: services.map(({ id, name }) => ({ ID: id, Name: name })),
   };
   return jsonText(toJson(answer));
+}
+
+/** A move lasts until its tasks have started, or its data has returned. */
+function phaseOf(move: VolumeMove | undefined): NonNullable<MoveStatus["Move"]>["Phase"] {
+  if (move === undefined) return "starting";
+  if (move.undoes) return "returning";
+  return move.phase === MovePhase.SWITCHING ? "switching" : "copying";
 }
 
 async function cancel(call: LeaderCall): Promise<ApiResponse> {

@@ -72,8 +72,7 @@ function reasonToKeep(volume: SwarmVolume, copy: SwarmVolumeCopy): string | unde
   const problem = homeProblem(volume);
   if (problem !== undefined || !isOlderCopy(copy)) return problem;
   if (isUnexamined(volume, copy)) return unexamined;
-  if (volume.Warning)
-    return `it may have data that the tasks lack, and 'skep volume dismiss ${volume.Name}' accepts that`;
+  if (volume.Warning) return `a task started without its data, and 'skep volume dismiss ${volume.Name}' accepts that`;
   const [own, home] = [copy.Usage, volume.Copies[0]?.Usage];
   if (own?.LastWrite === undefined || home === undefined) return undefined;
   if (home.LastWrite === undefined) return "the home's copy is empty";

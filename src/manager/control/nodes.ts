@@ -3,8 +3,8 @@
 import { rpcError, SwarmError, wallTime } from "../../base/index.js";
 import { type Node, NodeState } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability, NodeRole, type NodeSpec } from "../../gen/skep/v1/specs.js";
-import { isOnNode, orphanedStatus, withRemovedNode } from "../../model/index.js";
-import { levelTooLowError, nodeLevel, type Transaction } from "../../store/index.js";
+import { isOnNode, nodeName, onlyCopiesRefusal, orphanedStatus, withRemovedNode } from "../../model/index.js";
+import { levelTooLowError, nodeLevel, onlyCopiesOn, type Transaction } from "../../store/index.js";
 import { demotionError } from "./demotion.js";
 import { findNode } from "./find.js";
 import type { ManagerStatuses } from "./manager-statuses.js";
@@ -67,7 +67,7 @@ export class Nodes {
     }
     await this.#modules.writes.once(requestId, (tx) => {
       const node = findNode(tx, id);
-      this.#checkRemovable(node, force);
+      this.#checkRemovable(tx, node, force);
       this.#orphan(tx, runningTasks(tx, id));
       tx.delete("node", id);
       this.#rememberRemoved(tx, node);
@@ -93,7 +93,7 @@ export class Nodes {
     if (error) throw error;
   }
 
-  #checkRemovable(node: Node, force: boolean): void {
+  #checkRemovable(tx: Transaction, node: Node, force: boolean): void {
     if (node.spec?.desiredRole === NodeRole.MANAGER && this.#managerStatuses.all().has(node.id)) {
       throw rpcError(
         "FailedPrecondition",
@@ -103,13 +103,15 @@ export class Nodes {
     if (node.status?.state === NodeState.READY && !force) {
       throw rpcError("FailedPrecondition", `node ${node.id} is not down and can't be removed`);
     }
+    const data = force ? [] : onlyCopiesOn(tx, node.id);
+    if (data.length > 0) throw rpcError("FailedPrecondition", onlyCopiesRefusal(`node ${nodeName(node)}`, data));
   }
 
   /** Returns whether tasks are left for another transaction. */
   #orphanBatch(tx: Transaction, nodeId: string, force: boolean): boolean {
     const node = tx.table("node").get(nodeId);
     if (node === undefined) return false;
-    this.#checkRemovable(node, force);
+    this.#checkRemovable(tx, node, force);
     const tasks = runningTasks(tx, nodeId);
     if (tasks.length <= orphansMax) return false;
     this.#orphan(tx, tasks.slice(0, orphansMax));

@@ -118,7 +118,16 @@ export class Dispatcher {
     const { store, clock } = this.#modules;
     const own = childController(signal);
     const loop = {
-      tables: ["node", "task", "cluster", "network", "service", "address", "attachment"] satisfies TableName[],
+      tables: [
+        "node",
+        "task",
+        "cluster",
+        "network",
+        "service",
+        "address",
+        "attachment",
+        "volume",
+      ] satisfies TableName[],
       wakeup: this.#wakeup,
       rebuild: () => this.#rebuild(),
       onChanges: (changes: readonly RowChange[]) => this.#note(changes),
@@ -168,6 +177,8 @@ export class Dispatcher {
       else if (change.table === "attachment") this.#noteAttachment(change.row, change.previous);
       else if (change.table === "service") this.#noteService(change.id, change.row, change.previous);
       else if (change.table === "node") this.#noteNode(change.id, change.row);
+      else if (change.table === "volume")
+        for (const row of [change.row, change.previous]) this.#sessions.of(row?.home ?? "")?.touchState();
       else if (change.table === "cluster" && change.row?.level !== change.previous?.level) this.#noteLevel();
     }
     for (const [nodeId, networkIds] of this.#feeds.note(changes)) {

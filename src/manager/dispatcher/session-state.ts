@@ -5,7 +5,7 @@ import { type WallTime, wallTime } from "../../base/index.js";
 import type { ManagerPeer, SessionState } from "../../gen/skep/v1/dispatcher.js";
 import { stateForNodes } from "../../migration/model/index.js";
 import { deepEqual, heartbeatMsOf, trustedRoots } from "../../model/index.js";
-import { newestLevel, type View } from "../../store/index.js";
+import { newestLevel, onlyCopiesOn, type View } from "../../store/index.js";
 
 /** The mean time between two renewals after a new root. So the leader has time for heartbeats in a large swarm. */
 const renewalGapMs = 50;
@@ -15,7 +15,7 @@ export function heartbeatPeriodMs(view: View): number {
   return heartbeatMsOf(view.cluster?.spec, view.table("node").size);
 }
 
-type Shared = Omit<SessionState, "node">;
+type Shared = Omit<SessionState, "node" | "onlyCopies">;
 
 export class SessionStates {
   readonly #view: View;
@@ -41,8 +41,9 @@ export class SessionStates {
     let of: { readonly shared: Shared; readonly state: SessionState } | undefined;
     return () => {
       const node = this.#view.table("node").get(nodeId);
-      if (of === undefined || of.shared !== this.#shared || of.state.node !== node) {
-        of = { shared: this.#shared, state: { ...this.#shared, node } };
+      const onlyCopies = onlyCopiesOn(this.#view, nodeId);
+      if (of?.shared !== this.#shared || of.state.node !== node || !deepEqual(of.state.onlyCopies, onlyCopies)) {
+        of = { shared: this.#shared, state: { ...this.#shared, node, onlyCopies } };
       }
       return of.state;
     };

@@ -11,8 +11,9 @@ import {
   localDataOf,
   mayStartEmpty,
   shownSlot,
+  singleWriterDataOf,
 } from "../../model/index.js";
-import { boundVolumesOf, mayWrite, specOf, taskSpecOf, type View } from "../../store/index.js";
+import { boundVolumesOf, isSingleWriterSlot, mayWrite, specOf, taskSpecOf, type View } from "../../store/index.js";
 
 /** Undefined: the task has no mounts, or will not start. */
 export function taskData(view: View, task: Task, spec: ServiceSpec): TaskData | undefined {
@@ -37,9 +38,10 @@ function requiredData(view: View, task: Task): TaskData["required"] {
 }
 
 /** The order that the orchestrator follows now. A canary and the old task of its slot run side by side. */
-function startsFirst(view: View, { serviceId }: Task): boolean {
+function startsFirst(view: View, { serviceId, slot }: Task): boolean {
   const service = view.table("service").get(serviceId);
   if (service === undefined) return false;
+  if (singleWriterDataOf(specOf(view, service)) !== undefined || isSingleWriterSlot(view, service, slot)) return false;
   if (service.updateStatus?.canary) return true;
   const isRollingBack = service.updateStatus?.state === UpdateState.ROLLBACK_STARTED;
   return effectiveUpdateConfig(specOf(view, service), isRollingBack).order === UpdateOrder.START_FIRST;

@@ -44,7 +44,14 @@ export class VolumeRequests implements NodeVolumes {
     this.#modules = modules;
   }
 
-  list({ names, nodeIds, measure = false, marks, withinMs }: CopiesQuery): Promise<readonly NodeCopies[]> {
+  list({
+    names,
+    nodeIds,
+    measure = false,
+    marks,
+    asksRoom = false,
+    withinMs,
+  }: CopiesQuery): Promise<readonly NodeCopies[]> {
     const table = this.#modules.store.table("node");
     const nodes = nodeIds ? [...new Set(nodeIds)].flatMap((id) => table.get(id) ?? []) : [...table.all()];
     const value = {
@@ -53,14 +60,17 @@ export class VolumeRequests implements NodeVolumes {
       measure,
       isHome: marks !== undefined,
       marks: marks ?? [],
+      asksRoom,
     };
     return Promise.all(
       nodes.map(async (node): Promise<NodeCopies> => {
         if (names?.length === 0) return { node, copies: [] };
         const outcome = await this.#sendRequest(node, "listVolumes", { $case: "listCopies", value }, withinMs);
         if ("kind" in outcome) return { node, unanswered: outcome };
-        if ("copies" in outcome && outcome.error === "")
-          return { node, copies: outcome.copies, removedMarks: outcome.removedMarks, keepsData: outcome.keepsData };
+        if ("copies" in outcome && outcome.error === "") {
+          const { number: _, error: __, ...facts } = outcome;
+          return { node, ...facts };
+        }
         return { node, unanswered: { kind: "failed", message: "error" in outcome ? outcome.error : "a wrong answer" } };
       }),
     );

@@ -4,10 +4,10 @@ import type { DataStep, PlannedData } from "../../docker/index.js";
 import type { Service, Task } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { type Volume, VolumeMove } from "../../gen/skep/v1/volume.js";
-import { hasLocalMounts, isBindFolder, localDataOf } from "../../model/index.js";
+import { hasLocalMounts, isBindFolder, isGlobal, localDataOf } from "../../model/index.js";
 import type { PlannedPlacement } from "../../scheduler/index.js";
 import { dataUserForSpec, isBoundToHome, type Transaction, taskSpecOf, volumesToMove } from "../../store/index.js";
-import { plannedMove } from "../mover/index.js";
+import { isLive, type MoveFacts, plannedMove, slotsWithData } from "../mover/index.js";
 import { volumesListedMax } from "./data.js";
 import { compareNatural, hostname, slotName } from "./names.js";
 import type { TaskToPlace } from "./trial.js";
@@ -30,13 +30,15 @@ const worstFirst: readonly DataStep["Effect"][] = [
 /** One for each plan. */
 export class DataPlanner {
   readonly #draft: Transaction;
+  readonly #facts: MoveFacts;
   readonly #steps: DataStep[] = [];
   /** The former home of each volume that moved in the draft. */
   readonly #movedFrom = new Map<string, string>();
   #tries = 0;
 
-  constructor(draft: Transaction) {
+  constructor(draft: Transaction, facts: MoveFacts) {
     this.#draft = draft;
+    this.#facts = facts;
   }
 
   /** The worst effects come first. Empty: no data is concerned. */
@@ -48,12 +50,16 @@ export class DataPlanner {
   }
 
   /** Gives the volumes that follow these tasks their next home in the draft. Returns the tasks that can be replaced. */
-  move(service: Service, spec: ServiceSpec, tasks: readonly Task[]): readonly Task[] {
+  move<T extends Pick<Task, "serviceId" | "slot" | "nodeId">>(
+    service: Service,
+    spec: ServiceSpec,
+    tasks: readonly T[],
+  ): readonly T[] {
     if (!hasLocalMounts(spec)) return tasks;
     return tasks.filter((task) => {
       const [volume] = volumesToMove(this.#draft, spec, task);
       if (volume === undefined || ++this.#tries > movesTriedMax) return true;
-      const { group, to, obstacle } = plannedMove(this.#draft, volume);
+      const { group, to, obstacle } = plannedMove(this.#draft, volume, this.#facts);
       if (to === undefined) {
         this.#note("cannot move", volume, slotName(this.#draft, service.name, task), { Reason: obstacle });
         return task.nodeId === "";
@@ -65,6 +71,23 @@ export class DataPlanner {
       }
       return true;
     });
+  }
+
+  /** The same for the slots that have no task. `home`: only the data on this node. */
+  moveIdle(service: Service, spec: ServiceSpec, home?: string): void {
+    const view = this.#draft;
+    if (!hasLocalMounts(spec) || isGlobal(spec)) return;
+    const live = new Set([...view.table("task").by("service", service.id)].filter(isLive).map(({ slot }) => slot));
+    for (const slot of slotsWithData(view, service).filter((each) => !live.has(each))) {
+      const idle = { serviceId: service.id, slot, nodeId: "" };
+      const volumes = volumesToMove(view, spec, idle).filter((volume) => home === undefined || volume.home === home);
+      if (volumes.length > 0) this.move(service, spec, [idle]);
+      for (const { id } of volumes) {
+        const row = view.table("volume").get(id);
+        if (row && this.#movedFrom.has(id))
+          this.#note("copied", row, slotName(view, service.name, idle), { To: hostname(view, row.home) });
+      }
+    }
   }
 
   /** Notes where each new task's data is, compared with the task's node. */

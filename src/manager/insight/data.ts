@@ -114,7 +114,7 @@ function riskWarning(view: View, atRisk: readonly Service[]): readonly string[] 
   if (names.length === 0) return [];
 
   return [
-    `${listSome(names, volumesListedMax)} would start without data on another node after a failure or a drain, because the swarm's data policy is prefer. 'skep swarm update --data-policy follow' keeps each task with its data.`,
+    `${listSome(names, volumesListedMax)} would start without data on another node after a failure, because the swarm's data policy is prefer. 'skep swarm update --data-policy follow' keeps each task with its data.`,
   ];
 }
 

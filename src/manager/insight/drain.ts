@@ -7,6 +7,7 @@ import { isOnNode, isWanted } from "../../model/index.js";
 import { buildNodeSetInSteps, type NodeSet, planPlacement } from "../../scheduler/index.js";
 import { specOf, taskSpecOf, type View } from "../../store/index.js";
 import type { Control } from "../control/index.js";
+import { noFacts } from "../mover/index.js";
 import { rejections } from "../orchestrator/index.js";
 import { DataPlanner } from "./data-steps.js";
 import { compareNatural } from "./names.js";
@@ -21,7 +22,13 @@ export interface NodeRequest {
 }
 
 /** Refuses what the change itself would refuse. */
-export async function planNode(control: Control, request: NodeRequest, nowMs: number, turn: Turn): Promise<DrainPlan> {
+export async function planNode(
+  control: Control,
+  request: NodeRequest,
+  nowMs: number,
+  turn: Turn,
+  facts = noFacts,
+): Promise<DrainPlan> {
   const nodes = await inTurns(buildNodeSetInSteps(control.view, nowMs), turn);
   const { draft, node } = control.nodes.dryRun(request.node, request.spec);
   // The role follows a moment later, and constraints can name it.
@@ -34,9 +41,15 @@ export async function planNode(control: Control, request: NodeRequest, nowMs: nu
     .flatMap((id) => draft.table("service").get(id) ?? [])
     .sort((a, b) => compareNatural(a.name, b.name));
   const tasksOf = ({ id }: Service): readonly Task[] => tried.filter(({ serviceId }) => serviceId === id);
-  const data = new DataPlanner(draft);
+  const data = new DataPlanner(draft, facts);
+  const Services = services.map((service) =>
+    planDrainedService(draft, service, tasksOf(service), { nodes, nowMs, data }),
+  );
+  const hasData = [...draft.table("volume").by("home", node.id)].length > 0;
+  for (const service of hasData ? [...draft.table("service").all()] : [])
+    data.moveIdle(service, specOf(draft, service), node.id);
   return {
-    Services: services.map((service) => planDrainedService(draft, service, tasksOf(service), { nodes, nowMs, data })),
+    Services,
     LeftOut: all.length - tried.length,
     ...data.planned,
   };

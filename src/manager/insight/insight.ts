@@ -5,6 +5,7 @@ import { type Control, type ServiceRequest, type StackRequest } from "../control
 import { convergenceOf } from "./convergence.js";
 import { type NodeRequest, planNode } from "./drain.js";
 import { explain } from "./explain.js";
+import { type AskedNodes, withMoveFacts } from "./move-facts.js";
 import { outputsOf } from "./output.js";
 import { Overview } from "./overview.js";
 import { plan, type Turn } from "./plan.js";
@@ -16,9 +17,27 @@ export function createInsight(turn: Turn) {
     convergence: convergenceOf,
     explain,
     outputs: outputsOf,
-    plan: (control: Control, request: ServiceRequest, nowMs: number) => plan(control, request, nowMs, turn),
-    planStack: (control: Control, request: StackRequest, nowMs: number) => planStack(control, request, nowMs, turn),
-    planNode: (control: Control, request: NodeRequest, nowMs: number) => planNode(control, request, nowMs, turn),
+    plan: (control: Control, request: ServiceRequest, nowMs: number, nodes?: AskedNodes) =>
+      withMoveFacts(
+        control.view,
+        nodes,
+        (facts) => plan(control, request, nowMs, turn, facts),
+        (planned) => planned.plan,
+      ),
+    planStack: (control: Control, request: StackRequest, nowMs: number, nodes?: AskedNodes) =>
+      withMoveFacts(
+        control.view,
+        nodes,
+        (facts) => planStack(control, request, nowMs, turn, facts),
+        (all) => ({ Data: all.flatMap((each) => each.plan.Data ?? []) }),
+      ),
+    planNode: (control: Control, request: NodeRequest, nowMs: number, nodes?: AskedNodes) =>
+      withMoveFacts(
+        control.view,
+        nodes,
+        (facts) => planNode(control, request, nowMs, turn, facts),
+        (planned) => planned,
+      ),
     planRebalance: (view: View, ids: readonly string[], nowMs: number) => rebalancePlan(view, ids, nowMs, turn),
     overview: (control: Pick<Control, "view" | "managerStatuses">) => new Overview(control),
   };

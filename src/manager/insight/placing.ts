@@ -4,9 +4,10 @@ import { plural, wallTime } from "../../base/index.js";
 import type { ExplainedWait, PlacedTasks, Plan, PlannedData } from "../../docker/index.js";
 import { type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import { UpdateOrder } from "../../gen/skep/v1/specs.js";
-import { effectiveUpdateConfig, newTask } from "../../model/index.js";
+import { effectiveUpdateConfig, newTask, singleWriterDataOf } from "../../model/index.js";
 import { type NodeSet, type PlannedPlacement, placementRequest } from "../../scheduler/index.js";
 import { networkIdsOf, type Transaction, type View } from "../../store/index.js";
+import type { MoveFacts } from "../mover/index.js";
 import { isRollingBack } from "../orchestrator/index.js";
 import { dataHelp } from "./data-help.js";
 import { DataPlanner } from "./data-steps.js";
@@ -38,13 +39,15 @@ export function* planPlacements(
   change: ServiceChange,
   nodes: NodeSet,
   nowMs: number,
+  facts: MoveFacts,
 ): Generator<void, PlacementPlan> {
   const { service, spec, diff } = change;
-  const data = new DataPlanner(draft);
+  const data = new DataPlanner(draft, facts);
   data.dropped(service, diff.replaced, spec);
   data.dropped(service, diff.removed, undefined);
   const replaced = data.move(service, spec, diff.replaced);
   const needingNodes = [...data.move(service, spec, diff.added), ...replaced];
+  data.moveIdle(service, spec);
   const tried = tasksToPlace(draft, change, needingNodes.slice(0, placedMax));
   const startFirst = effectiveUpdateConfig(spec, isRollingBack(service)).order === UpdateOrder.START_FIRST;
   // Under start-first, the new tasks need room beside the old ones, for as many slots as change at a time.
@@ -72,6 +75,7 @@ export function* planPlacements(
       unschedulable: unschedulable.length,
       blockedSurge: blockedSurge.length,
       startFirst,
+      mayStartFirst: singleWriterDataOf(spec) === undefined,
       requested: needingNodes.length,
     }),
   };
@@ -146,13 +150,14 @@ function warnings(found: {
   readonly unschedulable: number;
   readonly blockedSurge: number;
   readonly startFirst: boolean;
+  readonly mayStartFirst: boolean;
   readonly requested: number;
 }): readonly string[] {
-  const { diff, unschedulable, blockedSurge, startFirst, requested } = found;
+  const { diff, unschedulable, blockedSurge, startFirst, mayStartFirst, requested } = found;
   return [
     ...(requested > placedMax ? [`Only ${placedMax} of ${requested} new tasks were checked for placement.`] : []),
     ...(unschedulable > 0 ? [`${plural(unschedulable, "new task")} would find no node and wait.`] : []),
-    ...(unschedulable > 0 && diff.replaced.length > 0 && !startFirst
+    ...(unschedulable > 0 && diff.replaced.length > 0 && !startFirst && mayStartFirst
       ? [
           "With order stop-first an old task is stopped before its replacement has a node. With --update-order start-first the old task would keep running.",
         ]

@@ -8,6 +8,7 @@ import { isJob, isWanted, specWarnings } from "../../model/index.js";
 import { buildNodeSetInSteps, type NodeSet } from "../../scheduler/index.js";
 import { specOf, type Transaction, type View } from "../../store/index.js";
 import type { Control, ServiceRequest } from "../control/index.js";
+import { type MoveFacts, noFacts } from "../mover/index.js";
 import { dryRun } from "../orchestrator/index.js";
 import { adminSocketWarnings } from "./admin-sockets.js";
 import { modeName } from "./names.js";
@@ -23,7 +24,13 @@ export type Turn = () => Promise<void>;
 /**
  * Refuses what the change itself would refuse. With many tasks it works in turns, so that other work is not held up.
  */
-export async function plan(control: Control, request: ServiceRequest, nowMs: number, turn: Turn): Promise<Planned> {
+export async function plan(
+  control: Control,
+  request: ServiceRequest,
+  nowMs: number,
+  turn: Turn,
+  facts = noFacts,
+): Promise<Planned> {
   const before = control.view;
   control.services.dryRun(request, () => undefined);
   const nodes = await inTurns(buildNodeSetInSteps(before, nowMs), turn);
@@ -31,7 +38,7 @@ export async function plan(control: Control, request: ServiceRequest, nowMs: num
   // in the real update.
   const { draft, id } = control.services.dryRun(request, (draft, id) => ({ draft, id }));
   const change = await inTurns(draftChange(before, draft, id, nowMs), turn);
-  return inTurns(planChange(request, { before, nodes, nowMs }, draft, change), turn);
+  return inTurns(planChange(request, { before, nodes, nowMs, facts }, draft, change), turn);
 }
 
 export async function inTurns<T>(steps: Generator<void, T>, turn: Turn): Promise<T> {
@@ -46,6 +53,7 @@ export interface PlanInputs {
   readonly before: View;
   readonly nodes: NodeSet;
   readonly nowMs: number;
+  readonly facts: MoveFacts;
 }
 
 /** Lets the orchestrator handle a service that control has written to the draft. */
@@ -66,13 +74,13 @@ export function* draftChange(
 /** Afterwards `nodes` have the new tasks in place of the old tasks. */
 export function* planChange(
   request: ServiceRequest,
-  { before, nodes, nowMs }: PlanInputs,
+  { before, nodes, nowMs, facts }: PlanInputs,
   draft: Transaction,
   { service, spec, diff }: ServiceChange,
 ): Generator<void, Planned> {
   const previous = before.table("service").get(service.id);
   const rollout = diff.replaced.length === 0 ? undefined : rolloutOf(draft, service, spec, diff);
-  const places = yield* planPlacements(draft, { service, spec, diff }, nodes, nowMs);
+  const places = yield* planPlacements(draft, { service, spec, diff }, nodes, nowMs, facts);
   const Notes = plannedNotes(draft, service, nowMs);
   return {
     before: previous && specOf(before, previous),
@@ -87,7 +95,10 @@ export function* planChange(
       ...(Notes.length > 0 && { Notes }),
       Warnings: [
         ...warningsOf(previous, service, spec),
-        ...specWarnings(spec),
+        ...specWarnings(spec, {
+          before: previous && specOf(before, previous),
+          hasHome: (id) => !!before.table("volume").get(id)?.home,
+        }),
         ...adminSocketWarnings(spec),
         ...places.Warnings,
       ],

@@ -11,6 +11,7 @@ import { effectiveUpdateConfig, isJob } from "../../model/index.js";
 import { buildNodeSetInSteps, type NodeSet } from "../../scheduler/index.js";
 import type { Transaction } from "../../store/index.js";
 import type { Control, StackRequest } from "../control/index.js";
+import { noFacts } from "../mover/index.js";
 import { isRollingBack } from "../orchestrator/index.js";
 import { putPlacedTask } from "./placing.js";
 import { draftChange, inTurns, type PlanInputs, planChange, type Turn } from "./plan.js";
@@ -28,6 +29,7 @@ export async function planStack(
   request: StackRequest,
   nowMs: number,
   turn: Turn,
+  facts = noFacts,
 ): Promise<readonly Planned[]> {
   const before = control.view;
   control.services.dryRunAll(request);
@@ -37,7 +39,7 @@ export async function planStack(
   const members: Member[] = [];
   for (const [at, asked] of request.changes.entries())
     members.push({ ...(await inTurns(draftChange(before, draft, ids[at] ?? "", nowMs), turn)), asked });
-  const plans = await inTurns(new StackPlanner({ before, nodes, nowMs }, draft, members).run(), turn);
+  const plans = await inTurns(new StackPlanner({ before, nodes, nowMs, facts }, draft, members).run(), turn);
   return members.flatMap((member) => plans.get(member) ?? []);
 }
 

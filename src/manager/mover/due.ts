@@ -4,9 +4,9 @@ import { exponentialMs, millis } from "../../base/index.js";
 import { NodeState, type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import type { Volume } from "../../gen/skep/v1/volume.js";
-import { createdAtMs, localDataOf, stateOf } from "../../model/index.js";
+import { createdAtMs, isGlobal, localDataOf, stateOf } from "../../model/index.js";
 import { specOf, type View, volumesToMove } from "../../store/index.js";
-import { isLive } from "./group.js";
+import { isLive, slotsWithData } from "./group.js";
 
 /** The wait after a failed move doubles from the first time to the last, because a move can restart its tasks. */
 const retryFirstMs = 30_000;
@@ -38,6 +38,10 @@ export function dueMoves(view: View, service: Service, nowMs: number): DueMoves 
     if (volume === undefined) isStarting ||= isJustStarting(task, nowMs);
     else leaving.add(volume);
   }
+  for (const slot of isGlobal(spec) ? [] : slotsWithData(view, service)) {
+    const [volume] = volumesToMove(view, spec, { serviceId: service.id, slot });
+    if (volume !== undefined) leaving.add(volume);
+  }
   const isBusy = isStarting || [...leaving].some(({ move }) => move !== undefined);
   const ready = isBusy
     ? []
@@ -58,6 +62,8 @@ export function isBeforeUpdate({ failure }: Volume, service: Service): boolean {
 function mayTry(volume: Volume, service: Service, nowMs: number): boolean {
   const { failure } = volume;
   if (failure === undefined || failure.to === "" || failure.isRequested || isBeforeUpdate(volume, service)) return true;
+  // Another node may have what the last one lacked.
+  if (failure.count === 0) return true;
   const waitMs = exponentialMs({ firstMs: retryFirstMs, maxMs: retryMaxMs }, failure.count);
   return Math.abs(nowMs - millis(failure.at)) >= waitMs;
 }

@@ -4,7 +4,7 @@ import { append } from "../../base/index.js";
 import type { Service, Task } from "../../gen/skep/v1/objects.js";
 import { MountType, type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import type { Volume } from "../../gen/skep/v1/volume.js";
-import { isGlobal, isLocalMount, isOnNode, isTerminal, isWanted, stateOf } from "../../model/index.js";
+import { hasSlotData, isGlobal, isLocalMount, isOnNode, isTerminal, isWanted, stateOf } from "../../model/index.js";
 import { dataUserForSpec, homedVolumesOf, specOf, taskSpecOf, type View, volumesToMove } from "../../store/index.js";
 
 /** One slot that names local data. A global service counts as one user. */
@@ -48,11 +48,19 @@ export function moveGroupOf(view: View, first: Volume): Group {
 
 /** Whether a drain or a constraint calls for a move of the volume's group. */
 export function mustLeave(view: View, volume: Volume): boolean {
-  return moveGroupOf(view, volume).users.some(({ spec, task }) => task && volumesToMove(view, spec, task).length > 0);
+  return moveGroupOf(view, volume).users.some(
+    ({ service, spec, slot }) => volumesToMove(view, spec, { serviceId: service.id, slot }).length > 0,
+  );
 }
 
 export function hasLocalVolume({ task }: ServiceSpec): boolean {
   return task?.container?.mounts.some((mount) => mount.type === MountType.VOLUME && isLocalMount(mount)) ?? false;
+}
+
+/** The slots that may have data although they have no task. */
+export function slotsWithData(view: View, service: Service): readonly number[] {
+  const rows = hasSlotData(specOf(view, service)) ? [...view.table("volume").all()] : [];
+  return [...new Set([1, ...rows.flatMap((row) => (row.service === service.name && row.slot > 0 ? row.slot : []))])];
 }
 
 /** Whether the task runs or is on its way. */
@@ -63,7 +71,9 @@ export function isLive(task: Task): boolean {
 function consumersOf(view: View, service: Service): readonly VolumeConsumer[] {
   const spec = specOf(view, service);
   if (!hasLocalVolume(spec)) return [];
-  const slots = new Map<number, Task[]>([[isGlobal(spec) ? 0 : 1, []]]);
+  const slots = new Map<number, Task[]>(
+    (isGlobal(spec) ? [0] : slotsWithData(view, service)).map((slot) => [slot, []]),
+  );
   for (const task of view.table("task").by("service", service.id)) {
     if (isLive(task) || isOnNode(task)) append(slots, task.slot, task);
   }

@@ -4,7 +4,7 @@ import { newId, type Random, SwarmError, wallTime } from "../../base/index.js";
 import { MovePhase } from "../../gen/skep/v1/volume.js";
 import type { WriterModules } from "../../store/index.js";
 import { homedVolume } from "./requests.js";
-import { beginMove } from "./rows.js";
+import { beginMove, plainMove } from "./rows.js";
 import { waitForTasksStopped } from "./stopped.js";
 
 interface HoldsModules extends WriterModules {
@@ -36,7 +36,14 @@ export class Holds {
         if (volume.move)
           throw new SwarmError("FailedPrecondition", `volume ${name} is being moved, backed up or restored`);
         const startedAt = wallTime(clock.now());
-        beginMove(tx, [volume], { id, to: volume.home, phase: MovePhase.SWITCHING, isRequested: true, startedAt });
+        beginMove(tx, [volume], {
+          id,
+          to: volume.home,
+          phase: MovePhase.SWITCHING,
+          isRequested: true,
+          startedAt,
+          ...plainMove,
+        });
         return volume.home;
       });
       await waitForTasksStopped(store, clock, { moveId: id, home }, signal);

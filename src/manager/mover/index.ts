@@ -6,10 +6,13 @@
  * MV2 volumes that tasks use together change their home in one transaction.
  * MV3 a move never changes the source. After a failure the home is the same, and the tasks run there.
  * MV4 a move's phase is in the rows, so a new leader repeats the step at which the old leader stopped.
+ * MV5 no task stops before the target has its image and folders. A task that cannot start there takes the data back.
  *
  * Start at move.ts (the steps of one move). mover.ts is the loop that begins moves. group.ts finds the volumes that
  * move together and target.ts chooses their node; both are pure. The orchestrator stops the tasks, and the scheduler
  * holds their replacements back, by the rules in store/moves.ts.
  */
+export { askForMoves, type MoveFacts, noFacts } from "./facts.js";
+export { isLive, moveGroupOf, slotsWithData } from "./group.js";
 export { Mover } from "./mover.js";
 export { plannedMove } from "./target.js";

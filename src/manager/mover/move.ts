@@ -1,14 +1,16 @@
-// The steps of one move: copy while the tasks run, stop them, copy the rest, and change the home.
+// The steps of one move: prepare the target, copy while the tasks run, stop them, copy the rest, and change the home.
 
 import { childController, isKind, messageOf, SwarmError, sleep, wallTime } from "../../base/index.js";
 import { NodeState } from "../../gen/skep/v1/objects.js";
 import { MovePhase, type VolumeMove } from "../../gen/skep/v1/volume.js";
-import type { CopyProgress, VolumeCopier } from "../../model/index.js";
-import { type LoopModules, nodeNameById, type Transaction, type View } from "../../store/index.js";
+import { type CopyProgress, loginAuthFor, type NodeVolumes, type VolumeCopier } from "../../model/index.js";
+import { type LoopModules, mayWrite, nodeNameById, type Transaction, type View } from "../../store/index.js";
+import { mayHaveRun, runningSlots } from "./arrival.js";
+import { askForMoves } from "./facts.js";
 import { moveGroupOf, mustLeave } from "./group.js";
 import { beginSwitch, dropMove, failMove, finishMove, volumesOfMove } from "./rows.js";
 import { waitForTasksStopped } from "./stopped.js";
-import { obstacleTo } from "./target.js";
+import { needingRoom, obstacleTo } from "./target.js";
 
 /**
  * How long a node may be away before the move fails. It covers an election, and the restart of a daemon.
@@ -23,6 +25,7 @@ const passesMax = 4;
 
 export interface MoveModules extends Omit<LoopModules, "metrics"> {
   readonly copier: VolumeCopier;
+  readonly volumes: Pick<NodeVolumes, "list">;
 }
 
 export type MoveResult = "moved" | "failed" | "dropped";
@@ -37,6 +40,7 @@ export class Move {
   readonly #copying: AbortController;
   readonly #progress = new Map<string, CopyProgress>();
   readonly #installed = new Set<string>();
+  #isPreparing = false;
 
   /** `signal` ends with the leadership. */
   constructor(move: VolumeMove, modules: MoveModules, signal: AbortSignal) {
@@ -93,15 +97,51 @@ export class Move {
     const { store, writer, clock } = this.#modules;
     this.review();
     if (this.#move.phase === MovePhase.COPYING) {
+      this.#isPreparing = true;
+      await this.#prepareTarget();
+      this.#isPreparing = false;
+      const preparedMs = clock.monotonic();
       for (let pass = 1; pass <= passesMax; pass++) {
         const startMs = clock.monotonic();
         await this.#pass(false);
         if (clock.monotonic() - startMs < shortPassMs) break;
       }
+      // A prune may have taken the image during a long copy.
+      if (clock.monotonic() - preparedMs >= shortPassMs) await this.#prepareTarget();
       await writer.update((tx) => this.#switch(tx));
     }
     await waitForTasksStopped(store, clock, { moveId: this.#move.id, home: this.from }, this.#copying.signal);
-    await this.#pass(true);
+    if (!(await this.#isUnchangedReturn())) await this.#pass(true);
+  }
+
+  /** Fails unless the target has all that the tasks need, as far as that can be known before they start. */
+  async #prepareTarget(): Promise<void> {
+    const { store, volumes, copier } = this.#modules;
+    const [first] = volumesOfMove(store, this.#move.id);
+    const target = store.table("node").get(this.#move.to);
+    if (first === undefined || target === undefined) return;
+    const group = moveGroupOf(store, first);
+    const facts = new Map(await askForMoves(volumes, [group], [target.id]));
+    // The staging copy already takes some of the space, so each pass checks that itself.
+    const answer = facts.get(target.id);
+    if (answer?.copies) facts.set(target.id, { ...answer, freeBytes: undefined });
+    const obstacle = obstacleTo(store, group, target, facts);
+    if (obstacle !== undefined) throw aborted(obstacle);
+    for (const { spec } of needingRoom(group)) {
+      const { image = "", registryAuth: own = "" } = spec.task?.container ?? {};
+      const registryAuth = loginAuthFor(store.table("login"), image) ?? own;
+      await this.#retrying((signal) => copier.pull(this.#order(first.id), { image, registryAuth }, signal));
+    }
+  }
+
+  /** The former home's copy serves again if no program has run since it was copied. */
+  async #isUnchangedReturn(): Promise<boolean> {
+    const { store, copier } = this.#modules;
+    const [first] = volumesOfMove(store, this.#move.id);
+    if (!this.#move.undoes || first === undefined || mayHaveRun(store, moveGroupOf(store, first))) return false;
+    for (const volume of this.#names)
+      if (!(await copier.isSame(this.#order(volume), this.#copying.signal))) return false;
+    return true;
   }
 
   /** Checks everything again, because the copy may have taken hours and stopping a task cannot be undone. */
@@ -113,7 +153,7 @@ export class Move {
     const added = group.volumes.find(({ id }) => !this.#names.includes(id));
     const obstacle = obstacleTo(tx, group, target) ?? (added && `a task now uses it together with ${added.id}`);
     if (obstacle !== undefined) throw aborted(obstacle);
-    beginSwitch(tx, this.#move.id);
+    beginSwitch(tx, this.#move.id, runningSlots(group));
   }
 
   async #pass(isFinal: boolean): Promise<void> {
@@ -123,14 +163,18 @@ export class Move {
     }
   }
 
-  async #copy(volume: string, isFinal: boolean): Promise<void> {
-    const { copier, clock } = this.#modules;
-    const { signal } = this.#copying;
+  #copy(volume: string, isFinal: boolean): Promise<void> {
     const note = (progress: CopyProgress): void => void this.#progress.set(volume, progress);
+    return this.#retrying((signal) => this.#modules.copier.copy({ ...this.#order(volume), isFinal }, note, signal));
+  }
+
+  async #retrying(step: (signal: AbortSignal) => Promise<void>): Promise<void> {
+    const { clock } = this.#modules;
+    const { signal } = this.#copying;
     for (let untilMs: number | undefined; ; await sleep(clock, retryMs, signal)) {
       try {
         signal.throwIfAborted();
-        return await copier.copy({ ...this.#order(volume), isFinal }, note, signal);
+        return await step(signal);
       } catch (error) {
         signal.throwIfAborted();
         untilMs ??= clock.monotonic() + unavailableMaxMs;
@@ -146,12 +190,17 @@ export class Move {
       return "dropped";
     }
     const message = error ? messageOf(error.cause) : this.#lostNode(tx, [move.to]);
+    const at = wallTime(this.#modules.clock.now());
     if (message === undefined) {
-      finishMove(tx, move.id, move.to);
+      finishMove(tx, move.id, move.to, at);
       return "moved";
     }
-    const at = wallTime(this.#modules.clock.now());
-    failMove(tx, volumesOfMove(tx, move.id), { move, message, at, installed: this.#installed });
+    const { undoes } = move;
+    const isTargetUnfit = this.#isPreparing && !move.isRequested && mayWrite(tx, "volume.failure.tried");
+    const failed = undoes
+      ? { move: { ...move, id: undoes.id }, message: `${undoes.message}, and the data could not return: ${message}` }
+      : { move, message };
+    failMove(tx, volumesOfMove(tx, move.id), { ...failed, at, isTargetUnfit, installed: this.#installed });
     return "failed";
   }
 

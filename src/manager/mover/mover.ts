@@ -23,12 +23,14 @@ import {
   type View,
 } from "../../store/index.js";
 import { type RequestHooks, Writes } from "../control/index.js";
+import { judgeArrival } from "./arrival.js";
 import { dueMoves, isBeforeUpdate } from "./due.js";
+import { askForMoves, type MoveFacts } from "./facts.js";
 import { hasLocalVolume, moveGroupOf, mustLeave } from "./group.js";
 import { Holds } from "./holds.js";
 import { Move, type MoveModules } from "./move.js";
 import { cancelMove, homedVolume, requestMove } from "./requests.js";
-import { beginMove, dropMove, failMove } from "./rows.js";
+import { beginMove, beginReturn, dropMove, endArrival, failMove, plainMove } from "./rows.js";
 import { plannedMove } from "./target.js";
 
 /** Time between two checks of volumes that wait for their turn, for a node or for the next try. */
@@ -36,6 +38,8 @@ const recheckMs = 1_000;
 /** Time between two searches for a node while no node and no service changes. */
 const noTargetRetryMs = 10_000;
 const stepsPerService = 16;
+/** The slots of one service about which the nodes are asked at a time. */
+const askedGroupsMax = 8;
 /** How long the failure of a move that a user asked for stays visible. */
 const failureShownMs = 10 * 60_000;
 
@@ -43,6 +47,12 @@ interface MoverModules extends MoveModules {
   readonly random: Random;
   readonly metrics: Metrics;
   readonly hooks?: RequestHooks;
+}
+
+/** The nodes' answers about these volumes. */
+interface AskedFacts {
+  readonly facts: MoveFacts;
+  readonly ids: readonly string[];
 }
 
 export class Mover implements ControlLoop, VolumeMoves {
@@ -56,11 +66,12 @@ export class Mover implements ControlLoop, VolumeMoves {
   readonly #withVolumes = new Set<string>();
   /** The services to check. A service stays here while one of its volumes must leave. */
   readonly #due = new Set<string>();
-  /** The volumes with a move or a failure. */
+  /** The volumes with a move, an arrival or a failure. */
   readonly #withMoveOrFailure = new Set<string>();
   readonly #moves = new Map<string, Move>();
   /** When no node could take a volume. The search reads all tasks, so it is not repeated at each check. */
   readonly #noTargetAtMs = new Map<string, number>();
+  readonly #facts = new Map<string, AskedFacts | "asking">();
   #isScanDue = false;
   #nextScanMs = Number.NEGATIVE_INFINITY;
   #recheck: Timer | undefined;
@@ -176,8 +187,8 @@ export class Mover implements ControlLoop, VolumeMoves {
     if (this.#withVolumes.has(serviceId)) this.#due.add(serviceId);
   }
 
-  #noteVolume({ id, move, failure }: Volume): void {
-    if (move || failure) this.#withMoveOrFailure.add(id);
+  #noteVolume({ id, move, failure, arrival }: Volume): void {
+    if (move || failure || arrival) this.#withMoveOrFailure.add(id);
   }
 
   async #reconcileService(serviceId: string): Promise<void> {
@@ -185,20 +196,33 @@ export class Mover implements ControlLoop, VolumeMoves {
     const service = store.table("service").get(serviceId);
     const due = service && dueMoves(store, service, clock.now());
     if (!due?.isWaiting) this.#due.delete(serviceId);
-    if (due?.ready.some(({ id }) => this.#maySearchTarget(id))) await writer.update((tx) => this.#begin(tx, serviceId));
+    const ready = due?.ready.filter(({ id }) => this.#maySearchTarget(id)) ?? [];
+    const asked = this.#facts.get(serviceId);
+    if (asked === "asking") return;
+    this.#facts.delete(serviceId);
+    if (ready.length === 0) return;
+    if (asked !== undefined) return writer.update((tx) => this.#begin(tx, serviceId, asked));
+    // The loop goes on meanwhile, because a node may take seconds to answer.
+    this.#facts.set(serviceId, "asking");
+    const groups = ready.slice(0, askedGroupsMax).map((volume) => moveGroupOf(store, volume));
+    void askForMoves(this.#modules.volumes, groups).then((facts) => {
+      this.#facts.set(serviceId, { facts, ids: groups.flatMap((group) => group.volumes.map(({ id }) => id)) });
+      this.#due.add(serviceId);
+      this.wakeup.notify();
+    });
   }
 
   /** Begins the first move that is possible, and records why the moves before it are not. */
-  #begin(tx: Transaction, serviceId: string): void {
+  #begin(tx: Transaction, serviceId: string, { facts, ids }: AskedFacts): void {
     const { clock, random, log } = this.#modules;
     const service = tx.table("service").get(serviceId);
     if (service === undefined) return;
     const now = wallTime(clock.now());
-    for (const volume of dueMoves(tx, service, clock.now()).ready.filter(({ id }) => this.#maySearchTarget(id))) {
-      const { group, to, obstacle } = plannedMove(tx, volume);
+    for (const volume of dueMoves(tx, service, clock.now()).ready.filter(({ id }) => ids.includes(id))) {
+      const { group, to, obstacle } = plannedMove(tx, volume, facts);
       if (group.volumes.some(({ move }) => move !== undefined)) continue;
       const move = { id: newId(random), to: to?.id ?? "", isRequested: false };
-      if (to) return beginMove(tx, group.volumes, { ...move, phase: MovePhase.COPYING, startedAt: now });
+      if (to) return beginMove(tx, group.volumes, { ...move, ...plainMove, phase: MovePhase.COPYING, startedAt: now });
       this.#noTargetAtMs.set(volume.id, clock.monotonic());
       if (volume.failure?.message === obstacle && !isBeforeUpdate(volume, service)) continue;
       failMove(tx, group.volumes, { move, message: obstacle, at: now });
@@ -216,11 +240,29 @@ export class Mover implements ControlLoop, VolumeMoves {
     const { store, writer } = this.#modules;
     const volume = store.table("volume").get(id);
     const move = volume?.move;
-    if (volume === undefined || (!move && !volume.failure)) this.#withMoveOrFailure.delete(id);
+    if (volume === undefined || (!move && !volume.failure && !volume.arrival)) this.#withMoveOrFailure.delete(id);
+    else if (move === undefined && volume.arrival) await this.#followArrival(volume);
     else if (move === undefined) await this.#forgetFailure(volume);
     else if (move.to !== volume.home) this.#run(move, signal);
     // The request that held the volume has ended, or went to an earlier leader.
     else if (!this.#holds.has(move.id)) await writer.update((tx) => dropMove(tx, move.id));
+  }
+
+  async #followArrival(volume: Volume): Promise<void> {
+    const { store, writer, clock, random, log } = this.#modules;
+    const judge = (view: View, row: Volume | undefined) =>
+      row?.arrival && judgeArrival(view, row, row.arrival, clock.now());
+    if (judge(store, volume)?.kind === "wait") return;
+    const reason = await writer.update((tx) => {
+      const row = tx.table("volume").get(volume.id);
+      const verdict = judge(tx, row);
+      if (row === undefined || verdict === undefined || verdict.kind === "wait") return undefined;
+      if (verdict.kind !== "return") return endArrival(tx, row);
+      beginReturn(tx, row, { id: newId(random), message: verdict.reason, at: wallTime(clock.now()) });
+      return verdict.reason;
+    });
+    // @log A task could not start on its new home. `reason` says why. It runs on its former home again.
+    if (reason) log.warn("volume returns to its former home", { volume: volume.id, reason });
   }
 
   #run(stored: VolumeMove, signal: AbortSignal): void {

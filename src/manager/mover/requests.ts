@@ -6,7 +6,7 @@ import { isBindFolder, nodeName } from "../../model/index.js";
 import { requireWritable, type Transaction, type View } from "../../store/index.js";
 import { findNode } from "../control/index.js";
 import { moveGroupOf } from "./group.js";
-import { beginMove, dropMove } from "./rows.js";
+import { beginMove, dropMove, plainMove } from "./rows.js";
 import { obstacleTo } from "./target.js";
 
 interface MoveRequest {
@@ -29,7 +29,14 @@ export function requestMove(tx: Transaction, request: MoveRequest): string {
   const obstacle = (busy && busyText(tx, busy)) ?? obstacleTo(tx, group, node);
   if (obstacle !== undefined) throw cannotMoveError(volume, obstacle);
   const { id, now: startedAt } = request;
-  beginMove(tx, group.volumes, { id, to: node.id, phase: MovePhase.COPYING, isRequested: true, startedAt });
+  beginMove(tx, group.volumes, {
+    id,
+    to: node.id,
+    phase: MovePhase.COPYING,
+    isRequested: true,
+    startedAt,
+    ...plainMove,
+  });
   return id;
 }
 

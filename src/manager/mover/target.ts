@@ -3,10 +3,11 @@
 import { type Node, NodeState } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability } from "../../gen/skep/v1/specs.js";
 import type { Volume } from "../../gen/skep/v1/volume.js";
-import { dataLabel, dataPolicyOf, isBindFolder, nodeName } from "../../model/index.js";
+import { dataLabel, dataPolicyOf, isBindFolder, isCopyLost, lossText, nodeName } from "../../model/index.js";
 import { firstFilterFailure, nodeInfoOf, placementRequest, replacingOn } from "../../scheduler/index.js";
 import { agentCan, networkIdsOf, type View } from "../../store/index.js";
-import { type Group, isLive, moveGroupOf } from "./group.js";
+import { type MoveFacts, noFacts, sourceObstacle, targetObstacle } from "./facts.js";
+import { type Group, isLive, moveGroupOf, type VolumeConsumer } from "./group.js";
 
 /** The most nodes whose reasons a refusal lists. */
 const reasonsMax = 3;
@@ -16,13 +17,13 @@ export type PlannedMove =
   | { readonly group: Group; readonly to?: undefined; readonly obstacle: string };
 
 /** The move that a drain or a constraint would cause for the volume. */
-export function plannedMove(view: View, volume: Volume): PlannedMove {
+export function plannedMove(view: View, volume: Volume, facts: MoveFacts): PlannedMove {
   const group = moveGroupOf(view, volume);
-  const obstacle = groupObstacle(view, group) ?? pinObstacle(view, group);
+  const obstacle = groupObstacle(view, group) ?? pinObstacle(view, group) ?? sourceObstacle(view, group, facts);
   if (obstacle !== undefined) return { group, obstacle };
   const reasons: string[] = [];
   for (const node of ranked(view, group)) {
-    const reason = nodeObstacle(view, group, node);
+    const reason = nodeObstacle(view, group, node) ?? targetObstacle(group, node.id, facts);
     if (reason === undefined) return { group, to: node };
     reasons.push(`${nodeName(node)}: ${reason}`);
   }
@@ -32,9 +33,13 @@ export function plannedMove(view: View, volume: Volume): PlannedMove {
 }
 
 /** Why the group cannot move to this node; undefined: it can. */
-export function obstacleTo(view: View, group: Group, node: Node): string | undefined {
-  const reason = nodeObstacle(view, group, node);
-  return groupObstacle(view, group) ?? (reason && `node ${nodeName(node)} cannot take it: ${reason}`);
+export function obstacleTo(view: View, group: Group, node: Node, facts = noFacts): string | undefined {
+  const reason = nodeObstacle(view, group, node) ?? targetObstacle(group, node.id, facts);
+  return (
+    groupObstacle(view, group) ??
+    sourceObstacle(view, group, facts) ??
+    (reason && `node ${nodeName(node)} cannot take it: ${reason}`)
+  );
 }
 
 function groupObstacle(view: View, { home, volumes, users }: Group): string | undefined {
@@ -43,6 +48,8 @@ function groupObstacle(view: View, { home, volumes, users }: Group): string | un
   if (node.status?.state === NodeState.DOWN) return `its node ${nodeName(node)} is down`;
   if (!agentCan(node, "copyVolumes")) return `Skep on its node ${nodeName(node)} is too old: upgrade that node`;
   if (volumes.some(({ isUnverified }) => isUnverified)) return "the nodes have not yet said which copy is the newest";
+  const lost = volumes.find(isCopyLost);
+  if (lost) return `volume ${lost.id} ${lossText(lost, nodeName(node))}`;
   const folder = volumes.find(({ id }) => isBindFolder(id));
   if (folder) return `a task uses it together with the bind folder ${folder.id}, and bind folders are never copied`;
   const everywhere = users.find(({ slot, task }) => slot === 0 && task !== undefined);
@@ -55,23 +62,44 @@ function pinObstacle(view: View, { users }: Group): string | undefined {
 }
 
 /** Tries all the group's tasks on the node together, because each could fit alone. */
-function nodeObstacle(view: View, { users }: Group, node: Node): string | undefined {
+function nodeObstacle(view: View, group: Group, node: Node): string | undefined {
   if (node.status?.state === NodeState.DOWN) return "it is down";
   if (node.spec?.availability === NodeAvailability.DRAIN) return "it is drained";
   if (!agentCan(node, "copyVolumes")) return "its Skep is too old";
   const info = nodeInfoOf(view, node);
-  for (const { service, spec, slot, task } of users) {
-    if (task === undefined || slot === 0) continue;
-    const from = view.table("node").get(task.nodeId);
+  for (const { service, spec, slot } of arrivingAt(view, node.id, group).flatMap(needingRoom)) {
+    const request = placementRequest(view, service.id, spec, networkIdsOf(view, spec));
+    info.add({ ...request, taskId: `arriving-${service.id}-${slot}`, generic: [], isActive: true });
+  }
+  for (const { service, spec, slot, task } of needingRoom(group)) {
+    const from = view.table("node").get(task?.nodeId ?? "");
     const request = replacingOn(placementRequest(view, service.id, spec, networkIdsOf(view, spec)), from ? [from] : []);
     const refusal = firstFilterFailure(request, info);
     if (refusal !== undefined) return `${refusal.detail}, for ${service.name}`;
-    info.add({ ...request, taskId: `moved-${task.id}`, generic: [], isActive: true });
+    info.add({ ...request, taskId: `moved-${service.id}-${slot}`, generic: [], isActive: true });
   }
   return undefined;
 }
 
-/** The other nodes, best first. Members of one service stay apart, and the node of the last failure comes last. */
+/** The slots that run on the home, and those that own the data. Another slot that waits may wait on the next home, too. */
+export function needingRoom({ users, home, volumes }: Group): readonly VolumeConsumer[] {
+  return users.filter(
+    ({ service, slot, task }) =>
+      slot > 0 && (task?.nodeId === home || volumes.some((volume) => volume.service === service.name)),
+  );
+}
+
+/** The other groups that are on their way to the node. */
+function arrivingAt(view: View, nodeId: string, { volumes: own }: Group): readonly Group[] {
+  const firsts = new Map<string, Volume>();
+  for (const volume of view.table("volume").all()) {
+    const isOther = volume.home !== nodeId && !own.some(({ id }) => id === volume.id);
+    if (volume.move?.to === nodeId && isOther) firsts.set(volume.move.id, volume);
+  }
+  return [...firsts.values()].map((volume) => moveGroupOf(view, volume));
+}
+
+/** The other nodes, best first. Members of one service stay apart, and the nodes of earlier failures come last. */
 function ranked(view: View, { home, volumes, users }: Group): readonly Node[] {
   const services = new Set(users.map(({ service }) => service.id));
   const arriving = new Map<string, number>();
@@ -80,6 +108,7 @@ function ranked(view: View, { home, volumes, users }: Group): readonly Node[] {
     const tasks = [...view.table("task").by("node", id)].filter(isLive);
     return [
       Number(volumes[0]?.failure?.to === id),
+      volumes[0]?.failure?.tried.indexOf(id) ?? -1,
       tasks.filter(({ serviceId }) => services.has(serviceId)).length,
       tasks.length + (arriving.get(id) ?? 0),
     ];

@@ -10,13 +10,14 @@ import {
   TaskState,
   UpdateState,
 } from "../../gen/skep/v1/objects.js";
-import { NodeAvailability, type ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { NodeAvailability, type ServiceSpec, UpdateOrder } from "../../gen/skep/v1/specs.js";
 import type { Volume } from "../../gen/skep/v1/volume.js";
 import {
   type Constraint,
   createdAtMs,
   dataPolicyOf,
   deepEqual,
+  effectiveUpdateConfig,
   isBetweenRuns,
   isDirty,
   isJob,
@@ -26,12 +27,14 @@ import {
   placementConstraints,
   replicasOf,
   satisfiesAll,
+  singleWriterDataOf,
   stableRevisionOf,
   statusAtMs,
 } from "../../model/index.js";
 import {
   addressCapacity,
   boundVolumesOf,
+  isSingleWriterSlot,
   mayWrite,
   networkIdsOf,
   revisionOf,
@@ -73,6 +76,8 @@ export interface ServiceContext {
   mayLackAddresses(): boolean;
   /** The slot that is on the home of a volume which all slots name. */
   keptSlot(): number | undefined;
+  /** Whether two tasks of the slot would write to its only copy. */
+  hasSingleWriter(slot: number): boolean;
   /** How much longer to wait for a task that stops, if the whole wait is `maxMs`. */
   stopWaitMs(task: Task, maxMs: number): number;
   newId(): string;
@@ -128,6 +133,7 @@ function contextWithSpec(view: View, service: Service, spec: ServiceSpec, inputs
       return mayLackAddresses;
     },
     keptSlot: () => slotWithHome(view, service),
+    hasSingleWriter: (slot) => singleWriterDataOf(spec) !== undefined || isSingleWriterSlot(view, service, slot),
     stopWaitMs,
     newId,
   };
@@ -138,6 +144,12 @@ function mayFillUp(view: View, networkId: string, added: number): boolean {
   const network = view.table("network").get(networkId);
   if (network?.spec === undefined) return false;
   return usesAtLeastAddresses(view, networkId, (addressCapacity(network) - view.table("node").size - added) / 2);
+}
+
+/** The order in which the slot's tasks are replaced. */
+export function orderOfSlot(context: ServiceContext, slot: number, isRollback: boolean): UpdateOrder {
+  const { order } = effectiveUpdateConfig(context.spec, isRollback);
+  return order === UpdateOrder.START_FIRST && !context.hasSingleWriter(slot) ? order : UpdateOrder.STOP_FIRST;
 }
 
 /** Whether the task differs from the service's current spec. */

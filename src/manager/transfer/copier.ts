@@ -9,17 +9,18 @@
 
 import { isKind, messageOf, newId, SwarmError, type World } from "../../base/index.js";
 import { type SendRun, type TransferResult, TransferStep, type TreeSize } from "../../gen/skep/v1/transfer.js";
-import type { CopyOrder, CopyProgress, VolumeCopier } from "../../model/index.js";
+import {
+  type CopyOrder,
+  type CopyProgress,
+  copyReserveBytes,
+  megabytes,
+  type VolumeCopier,
+} from "../../model/index.js";
 import type { Order, TransferJobs } from "./jobs.js";
 import { type PipeEnd, Pipes } from "./pipes.js";
 
 /** A running task can spoil a pass, for example by shortening a file while it is read. */
 const triesMax = 3;
-/**
- * The space that must stay free on the target.
- * @limit Volumes: space that a copy leaves free on its node
- */
-const reserveBytes = 32 * 1024 * 1024;
 
 export interface CopierModules extends Omit<World, "metrics"> {
   readonly jobs: TransferJobs;
@@ -53,6 +54,24 @@ export class Copier implements VolumeCopier {
       if (isKind(error, "ResourceExhausted")) await this.discard(order, signal);
       throw error;
     }
+  }
+
+  async pull(
+    { moveId, volume, to }: Omit<CopyOrder, "isFinal">,
+    image: Pick<Order, "image" | "registryAuth">,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { jobs } = this.#modules;
+    if (jobs.can(to, "pullForMove")) await jobs.run(to, { step: TransferStep.PULL, volume, moveId, ...image }, signal);
+  }
+
+  async isSame({ moveId, volume, from, to }: Omit<CopyOrder, "isFinal">, signal: AbortSignal): Promise<boolean> {
+    const order = { step: TransferStep.DIGEST, volume, moveId, isFinal: true };
+    const digests = Promise.all([from, to].map((nodeId) => this.#modules.jobs.run(nodeId, order, signal)));
+    return digests.then(
+      ([a, b]) => a?.digest === b?.digest,
+      () => false,
+    );
   }
 
   async discard({ moveId, volume, from, to }: Omit<CopyOrder, "isFinal">, signal: AbortSignal): Promise<void> {
@@ -185,11 +204,8 @@ export class Copier implements VolumeCopier {
       const text = `volume ${volume} needs ${needed} on node ${this.#modules.jobs.nameOf(to)}, which has ${left} free`;
       throw new SwarmError("ResourceExhausted", text);
     };
-    if (neededBytes + reserveBytes > free.bytes) refuse(megabytes(neededBytes + reserveBytes), megabytes(free.bytes));
+    if (neededBytes + copyReserveBytes > free.bytes)
+      refuse(megabytes(neededBytes + copyReserveBytes), megabytes(free.bytes));
     if (free.files > 0 && neededFiles > free.files) refuse(`${neededFiles} inodes`, String(free.files));
   }
-}
-
-function megabytes(bytes: number): string {
-  return `${Math.round(bytes / 1e6)} MB`;
 }

@@ -3,13 +3,14 @@
 
 import { type Clock, type ErrorKind, httpStatusOf, newId, type Random, SwarmError, Wake } from "../../base/index.js";
 import {
+  Quiesce,
   type TransferFailure,
   type TransferOrder,
   type TransferReport,
   type TransferResult,
   TransferStep,
 } from "../../gen/skep/v1/transfer.js";
-import { agentCan, type View } from "../../store/index.js";
+import { type AgentFeature, agentCan, type View } from "../../store/index.js";
 import type { Bytes, PipeEnd } from "./pipes.js";
 
 const resendMs = 1_000;
@@ -57,6 +58,9 @@ const emptyOrder: TransferOrder = {
   size: undefined,
   labels: {},
   isRestore: false,
+  image: "",
+  registryAuth: "",
+  quiesce: Quiesce.NONE,
 };
 
 export class TransferJobs {
@@ -111,6 +115,11 @@ export class TransferJobs {
     const job = this.#jobs.get(jobId);
     if (job?.nodeId !== nodeId || !job.pipe) throw new SwarmError("NotFound", "the leader ordered no such transfer");
     return job.pipe.attach(fromNode);
+  }
+
+  can(nodeId: string, feature: AgentFeature): boolean {
+    const node = this.#modules.store.table("node").get(nodeId);
+    return node !== undefined && agentCan(node, feature);
   }
 
   nameOf(nodeId: string): string {

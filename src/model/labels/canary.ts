@@ -1,7 +1,8 @@
 // The labels of canary updates.
 
 import { PublishMode, type ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { dataName, localDataOf } from "../data.js";
+import { dataName } from "../data.js";
+import { dataWriters, singleWriterDataOf } from "../one-writer.js";
 import { isGlobal, replicasOf } from "../policy.js";
 import { defineLabel } from "./label.js";
 import { durationMs, wholeNumber } from "./values.js";
@@ -30,9 +31,9 @@ export const canaryPromoteAfter = defineLabel({
 
 /** A service without replicas runs nothing, so it may be scaled to 0 with any volume. */
 function whyNotTwice(spec: ServiceSpec): string | undefined {
-  const data = replicasOf(spec) === 0 ? undefined : localDataOf(spec, "", 1).find(({ isOnlyCopy }) => isOnlyCopy);
+  const data = replicasOf(spec) === 0 ? undefined : singleWriterDataOf(spec);
   if (data !== undefined) {
-    return `would start a second task that writes to the ${dataName(data.id)}: remove the label and update with stop-first, or mount it read-only`;
+    return `would start a second task that writes to the ${dataName(data)}: remove the label and update with stop-first, mount it read-only, or set ${dataWriters.name}=many`;
   }
   const port = isGlobal(spec) ? fixedHostPortOf(spec) : undefined;
   if (port === undefined) return undefined;

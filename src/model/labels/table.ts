@@ -3,6 +3,7 @@
 import { clientAddress } from "../client-address.js";
 import { dataPolicy } from "../data.js";
 import { drainTime } from "../drain.js";
+import { dataWriters } from "../one-writer.js";
 import { socketRole } from "../task-socket.js";
 import { autoscaleLabels } from "./autoscale.js";
 import { canaryCount, canaryPromoteAfter } from "./canary.js";
@@ -13,6 +14,7 @@ import { placementLabels } from "./placement.js";
 export const skepLabels: readonly SkepLabel<unknown>[] = [
   // Each feature keeps its rows in its own file.
   dataPolicy,
+  dataWriters,
   clientAddress,
   drainTime,
   socketRole,

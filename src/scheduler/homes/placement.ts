@@ -1,7 +1,8 @@
 // Decides where a task with local mounts goes: to the home of its data, to a node that it prefers, or anywhere.
 // Otherwise the task waits. Pure.
 
-import type { Task } from "../../gen/skep/v1/objects.js";
+import { NodeState, type Task } from "../../gen/skep/v1/objects.js";
+import { NodeAvailability } from "../../gen/skep/v1/specs.js";
 import { MovePhase, type Volume } from "../../gen/skep/v1/volume.js";
 import {
   dataName,
@@ -12,9 +13,11 @@ import {
   isResponsive,
   isStaged,
   type LocalData,
+  placementConstraints,
   predecessorWait,
   type RequiredNode,
   requiredNodeOf,
+  satisfiesAll,
 } from "../../model/index.js";
 import {
   type DataUser,
@@ -301,7 +304,7 @@ class Decision {
     const [first] = homed;
     if (first === undefined) return undefined;
     this.watched.push(...homed.map(({ home }) => home));
-    const mayLeave = this.#user.policy === "prefer";
+    const mayLeave = this.#user.policy === "prefer" && !this.#isDrainedUnasked(first);
     if (homed.some(({ home }) => home !== first.home)) {
       const text = homesText(this.#context.view, homed);
       if (!mayLeave) return waiting("split", first.id, `${text}: move them to one node`);
@@ -319,6 +322,14 @@ class Decision {
     return next !== undefined && this.#failedFilter(next) === undefined ? { kind: "node", info: next } : undefined;
   }
 
+  /** An upgraded swarm fails over as before, but its drains leave no data behind. */
+  #isDrainedUnasked({ home }: Volume): boolean {
+    const { view } = this.#context;
+    const node = view.table("node").get(home);
+    const isDrained = node?.spec?.availability === NodeAvailability.DRAIN && node.status?.state !== NodeState.DOWN;
+    return isDrained && !hasChosenPrefer(this.#user.spec, view.cluster);
+  }
+
   #tryHome(row: Volume, forgotten: readonly Volume[]): NodeInfo | Obstacle {
     const { nodes, group, view } = this.#context;
     const info = nodes.get(row.home);
@@ -327,7 +338,8 @@ class Decision {
     if (stale !== undefined)
       return { cause: "stale", text: `${homesText(view, [row])}, which has a stale copy of ${dataName(stale.id)}` };
     // A pause keeps the tasks that a node has. A slot that cannot go elsewhere would otherwise end at its next restart.
-    const isResident = (this.#last?.nodeId ?? this.#required?.nodeId) === info.id && isOnlyPaused(info.node);
+    const ranHere = (this.#last?.nodeId ?? this.#required?.nodeId) === info.id || !!row.failure?.to;
+    const isResident = ranHere && isOnlyPaused(info.node);
     if (isResident) this.inputs.pausedHome = info.id;
     const isKept = this.#staysUntilMoved(row, info);
     if (isKept) this.inputs.keptHome = info.id;
@@ -339,7 +351,11 @@ class Decision {
   #staysUntilMoved(row: Volume, { id, node }: NodeInfo): boolean {
     const { view, task } = this.#context;
     if (task === undefined || !isResponsive(node) || (this.#last?.nodeId !== id && !row.failure?.to)) return false;
-    return volumesToMove(view, this.#user.spec, task).length > 0;
+    if (volumesToMove(view, this.#user.spec, task).length === 0) return false;
+    // A reader stays on a drained home, but never runs there against its constraints.
+    return (
+      satisfiesAll(node, placementConstraints(this.#user.spec)) || this.#user.data.some(({ isWritten }) => isWritten)
+    );
   }
 
   /** Whether the node may soon answer again, suit a rule again, or get back what the replaced task holds. */

@@ -14,8 +14,8 @@ import {
   isWanted,
   mayStartEmpty,
   nodeName,
-  requiredNodeOf,
   optionalCopy,
+  requiredNodeOf,
   stateOf,
 } from "../../model/index.js";
 import { agentCan, boundVolumesOf, dataUserOf, mayWrite, nodeNameById, type View } from "../../store/index.js";

@@ -35,7 +35,7 @@ export function verifiedCopy(view: View, row: Volume, answer: HomeAnswer, isName
   // An earlier release did not note when the last service left.
   const isOldOrphan = row.copy === undefined && !isNamed;
   if (copy === undefined) {
-    if (isFree || isOldOrphan) return optionalCopy;
+    if (isFree || isOldOrphan) return { ...optionalCopy, isAbsent: true };
     return row.copy === undefined && isAboutToCreate(view, row)
       ? undefined
       : { state: HomeCopyState.MISSING, mark: known };

@@ -68,6 +68,7 @@ class Walk {
   readonly #root: string;
   readonly #linked = new Set<number>();
   #bytes = 0;
+  #diskBytes = 0;
   #files = 0;
   #newestMs = 0;
   #state: "walking" | "missing" | "whole" = "walking";
@@ -81,6 +82,7 @@ class Walk {
     if (this.#state === "missing") return undefined;
     return {
       bytes: this.#bytes,
+      diskBytes: this.#diskBytes,
       files: this.#files,
       lastWrite: this.#files > 0 ? wallTime(Math.floor(this.#newestMs)) : undefined,
       isPartial: this.#hasGaps || this.#state === "walking",
@@ -117,10 +119,11 @@ class Walk {
     }
   }
 
-  #count({ nlink, ino, size, mtimeMs }: Stats): void {
+  #count({ nlink, ino, size, blocks, mtimeMs }: Stats): void {
     if (nlink > 1 && this.#linked.has(ino)) return;
     if (nlink > 1) this.#linked.add(ino);
     this.#bytes += size;
+    this.#diskBytes += blocks * 512;
     this.#files += 1;
     this.#newestMs = Math.max(this.#newestMs, mtimeMs);
   }

@@ -32,6 +32,8 @@ export interface Installation {
 export interface VolumeFiles {
   /** Throws if this host lacks a program, a right, or the volume's folder. */
   check(volume: EngineVolume | undefined): Promise<void>;
+  /** The space for volumes below an engine's data root. Undefined: the host cannot tell. */
+  freeBytes(dataRoot: string): Promise<number | undefined>;
   prepare(staging: EngineVolume, step: Step): Promise<StepResult>;
   scan(volume: EngineVolume, step: Step): Promise<StepResult>;
   send(volume: EngineVolume, step: Step): Promise<StepResult>;

@@ -127,6 +127,7 @@ export class TransferJobs {
           size: undefined,
           free: undefined,
           changedBytes: 0,
+          quiescedMs: 0,
           runs: [],
           ...result,
         },

@@ -13,6 +13,7 @@ export function memoryVolumeFiles(clock: Clock): VolumeFiles {
     Promise.reject(new SwarmError("Unimplemented", "the volumes of an embedded engine have no files"));
   return {
     check: done,
+    freeBytes: () => Promise.resolve(undefined),
     prepare: nothing,
     scan: (_volume: EngineVolume, { signal }: Step) => sleep(clock, passMs, signal).then(nothing),
     send: refuse,

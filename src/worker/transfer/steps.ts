@@ -6,7 +6,7 @@
 // name the volume. The engine cannot change labels, so the volume then keeps its older labels. A staging copy goes when
 // the leader discards it, when the volume's next transfer begins, or after one to two idle hours.
 
-import { SwarmError } from "../../base/index.js";
+import { messageOf, SwarmError } from "../../base/index.js";
 import type { EngineVolume } from "../../engine/index.js";
 import { TransferStep } from "../../gen/skep/v1/transfer.js";
 import { copyName, deepEqual, parseCopyName } from "../../model/index.js";
@@ -60,6 +60,8 @@ export class TransferSteps {
         return files.commit(await this.#staging(step), step);
       case TransferStep.INSTALL:
         return this.#install(step);
+      case TransferStep.PULL:
+        return this.#pull(step);
       case TransferStep.DISCARD:
         return this.#discard(order, signal).then(() => ({}));
       default:
@@ -77,6 +79,18 @@ export class TransferSteps {
     const volume = await this.#source(step);
     await this.#modules.files.check(volume);
     return { labels: volume.labels, idMapping: idMappingOf(volume) };
+  }
+
+  /** The task pulls a tag again when it starts, and falls back to this image. */
+  async #pull({ order: { image, registryAuth }, signal }: Step): Promise<StepResult> {
+    const { engine } = this.#modules;
+    if (await engine.hasImage(image, signal)) return {};
+    await engine
+      .pull(image, registryAuth, () => {}, signal)
+      .catch((error: unknown) => {
+        throw new SwarmError("FailedPrecondition", `it lacks the image ${image}: ${messageOf(error)}`);
+      });
+    return {};
   }
 
   async #pack(step: Step): Promise<StepResult> {

@@ -11,7 +11,9 @@ export const leave = verb({
   flags: { force: toggle("Force this node to leave the swarm, ignoring warnings", { short: "f" }) },
   async run({ flags, client, world }) {
     const query = { force: flags.force === true ? 1 : undefined };
-    await withSlowNotice("this node's tasks to stop", client.post("/swarm/leave", { query }), world);
+    const leaving = client.post<{ readonly Warnings?: readonly string[] } | undefined>("/swarm/leave", { query });
+    const answer = await withSlowNotice("this node's tasks to stop", leaving, world);
+    for (const warning of answer?.Warnings ?? []) world.stderr.write(`WARNING: ${warning}\n`);
     world.stdout.write("Node left the swarm.\n");
   },
 });

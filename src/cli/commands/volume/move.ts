@@ -58,6 +58,8 @@ async function follow(path: string, begun: MoveStarted, parts: MoveInvocation): 
     const why = ended.Failure?.ID === begun.ID ? ended.Failure.Message : "the move was cancelled";
     throw new CliError(`volume ${args[0]} was not moved: ${why}\nIts data is unchanged on its old node.`);
   }
+  if (ended.Failure?.ID === begun.ID)
+    throw new CliError(`volume ${args[0]} is on ${begun.Hostname}, but ${ended.Failure.Message}`);
   if (!quiet) world.stdout.write(`moved to ${begun.Hostname}\n`);
   for (const { ID, Name } of ended.Services) await waitOnService({ id: ID, name: Name, quiet }, parts);
 }
@@ -74,7 +76,12 @@ async function untilEnded(
     const status = await retryDuringOutage(() => client.get<MoveStatus>(path, { signal }), world, signal);
     const { Move } = status;
     if (Move?.ID !== begun.ID) return status;
-    const step = Move.Phase === "copying" ? `copying to ${begun.Hostname}` : "stopping the tasks and copying the rest";
+    const step = {
+      copying: `copying to ${begun.Hostname}`,
+      switching: "stopping the tasks and copying the rest",
+      starting: `starting the tasks on ${begun.Hostname}`,
+      returning: "taking the data back",
+    }[Move.Phase];
     bar?.show(step, Move.DoneBytes, Move.TotalBytes);
     await world.sleep(pollMs, signal);
   }

@@ -21,6 +21,8 @@ export interface CopiesRequest {
   readonly isHome: boolean;
   /** The marks that the leader knows. The answer names those whose volumes were removed through Skep. */
   readonly marks: readonly string[];
+  /** Also say whether the node can copy volumes, and how much space it has for them. */
+  readonly asksRoom: boolean;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -33,6 +35,12 @@ export interface CopiesAnswer {
   readonly removedMarks: readonly string[];
   /** The engine's volumes outlive the daemon, so a missing volume is a loss. False also for an older agent. */
   readonly keepsData: boolean;
+  /** Absent: it was not asked for, or the node cannot tell. */
+  readonly freeBytes?:
+    | number
+    | undefined;
+  /** Not empty: the node cannot copy volumes. */
+  readonly copyObstacle: string;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -96,12 +104,16 @@ export interface CopyUsage {
   /** The time ran out, or a folder was unreadable. The true values may be higher. */
   readonly isPartial: boolean;
   /** The time since the last write. Unlike `last_write`, it is right on a node whose clock is wrong. */
-  readonly idleMs?: number | undefined;
+  readonly idleMs?:
+    | number
+    | undefined;
+  /** The space that the files take. */
+  readonly diskBytes?: number | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
 function createBaseCopiesRequest(): CopiesRequest {
-  return { number: 0, names: [], measure: false, isHome: false, marks: [] };
+  return { number: 0, names: [], measure: false, isHome: false, marks: [], asksRoom: false };
 }
 
 export const CopiesRequest = {
@@ -120,6 +132,9 @@ export const CopiesRequest = {
     }
     for (const v of message.marks) {
       writer.uint32(810).string(v!);
+    }
+    if (message.asksRoom !== false) {
+      writer.uint32(816).bool(message.asksRoom);
     }
     writeUnknown(message, writer);
     return writer;
@@ -167,6 +182,13 @@ export const CopiesRequest = {
 
           message.marks.push(reader.string());
           continue;
+        case 102:
+          if (tag !== 816) {
+            break;
+          }
+
+          message.asksRoom = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -187,12 +209,21 @@ export const CopiesRequest = {
     message.measure = object.measure ?? false;
     message.isHome = object.isHome ?? false;
     message.marks = object.marks?.map((e) => e) || [];
+    message.asksRoom = object.asksRoom ?? false;
     return message;
   },
 };
 
 function createBaseCopiesAnswer(): CopiesAnswer {
-  return { number: 0, copies: [], error: "", removedMarks: [], keepsData: false };
+  return {
+    number: 0,
+    copies: [],
+    error: "",
+    removedMarks: [],
+    keepsData: false,
+    freeBytes: undefined,
+    copyObstacle: "",
+  };
 }
 
 export const CopiesAnswer = {
@@ -211,6 +242,12 @@ export const CopiesAnswer = {
     }
     if (message.keepsData !== false) {
       writer.uint32(808).bool(message.keepsData);
+    }
+    if (message.freeBytes !== undefined) {
+      writer.uint32(816).uint64(message.freeBytes);
+    }
+    if (message.copyObstacle !== "") {
+      writer.uint32(826).string(message.copyObstacle);
     }
     writeUnknown(message, writer);
     return writer;
@@ -258,6 +295,20 @@ export const CopiesAnswer = {
 
           message.keepsData = reader.bool();
           continue;
+        case 102:
+          if (tag !== 816) {
+            break;
+          }
+
+          message.freeBytes = longToNumber(reader.uint64() as Long);
+          continue;
+        case 103:
+          if (tag !== 826) {
+            break;
+          }
+
+          message.copyObstacle = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -278,6 +329,8 @@ export const CopiesAnswer = {
     message.error = object.error ?? "";
     message.removedMarks = object.removedMarks?.map((e) => e) || [];
     message.keepsData = object.keepsData ?? false;
+    message.freeBytes = object.freeBytes ?? undefined;
+    message.copyObstacle = object.copyObstacle ?? "";
     return message;
   },
 };
@@ -655,7 +708,14 @@ export const CopyUser = {
 };
 
 function createBaseCopyUsage(): CopyUsage {
-  return { bytes: 0, files: 0, lastWrite: undefined, isPartial: false, idleMs: undefined };
+  return {
+    bytes: 0,
+    files: 0,
+    lastWrite: undefined,
+    isPartial: false,
+    idleMs: undefined,
+    diskBytes: undefined,
+  };
 }
 
 export const CopyUsage = {
@@ -674,6 +734,9 @@ export const CopyUsage = {
     }
     if (message.idleMs !== undefined) {
       writer.uint32(800).uint64(message.idleMs);
+    }
+    if (message.diskBytes !== undefined) {
+      writer.uint32(808).uint64(message.diskBytes);
     }
     writeUnknown(message, writer);
     return writer;
@@ -721,6 +784,13 @@ export const CopyUsage = {
 
           message.idleMs = longToNumber(reader.uint64() as Long);
           continue;
+        case 101:
+          if (tag !== 808) {
+            break;
+          }
+
+          message.diskBytes = longToNumber(reader.uint64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -743,6 +813,7 @@ export const CopyUsage = {
       : undefined;
     message.isPartial = object.isPartial ?? false;
     message.idleMs = object.idleMs ?? undefined;
+    message.diskBytes = object.diskBytes ?? undefined;
     return message;
   },
 };

@@ -242,7 +242,11 @@ export interface SessionState {
     | number
     | undefined;
   /** Present while services move in from Docker's swarm mode. The node then accepts an engine in a Docker swarm. */
-  readonly moveIn?: MoveInState | undefined;
+  readonly moveIn?:
+    | MoveInState
+    | undefined;
+  /** The volumes and folders whose home this node is. */
+  readonly onlyCopies: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1873,6 +1877,7 @@ function createBaseSessionState(): SessionState {
     renewalSpreadMs: undefined,
     level: undefined,
     moveIn: undefined,
+    onlyCopies: [],
   };
 }
 
@@ -1901,6 +1906,9 @@ export const SessionState = {
     }
     if (message.moveIn !== undefined) {
       MoveInState.encode(message.moveIn, writer.uint32(402).fork()).ldelim();
+    }
+    for (const v of message.onlyCopies) {
+      writer.uint32(802).string(v!);
     }
     writeUnknown(message, writer);
     return writer;
@@ -1969,6 +1977,13 @@ export const SessionState = {
 
           message.moveIn = MoveInState.decode(reader, reader.uint32());
           continue;
+        case 100:
+          if (tag !== 802) {
+            break;
+          }
+
+          message.onlyCopies.push(reader.string());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1996,6 +2011,7 @@ export const SessionState = {
     message.moveIn = (object.moveIn !== undefined && object.moveIn !== null)
       ? MoveInState.fromPartial(object.moveIn)
       : undefined;
+    message.onlyCopies = object.onlyCopies?.map((e) => e) || [];
     return message;
   },
 };

@@ -10,6 +10,22 @@ import _m0 from "protobufjs/minimal.js";
 
 export const protobufPackage = "skep.v1";
 
+export const Quiesce = {
+  NONE: 0,
+  /** PAUSE - For a bounded time. Connections stay open. */
+  PAUSE: 1,
+  /** STOP - The containers stop, and the same tasks start them again. */
+  STOP: 2,
+} as const;
+
+export type Quiesce = typeof Quiesce[keyof typeof Quiesce];
+
+export namespace Quiesce {
+  export type NONE = typeof Quiesce.NONE;
+  export type PAUSE = typeof Quiesce.PAUSE;
+  export type STOP = typeof Quiesce.STOP;
+}
+
 export const TransferStep = {
   /** CANCEL - Ends the job with this id. */
   CANCEL: 0,
@@ -32,6 +48,10 @@ export const TransferStep = {
   PACK: 10,
   /** UNPACK - Extracts a tar archive into the staging copy. */
   UNPACK: 11,
+  /** PULL - On the target. Makes sure that the engine has an image. */
+  PULL: 12,
+  /** SNAPSHOT - Brings a staging copy up to date with the volume on the same node. */
+  SNAPSHOT: 13,
 } as const;
 
 export type TransferStep = typeof TransferStep[keyof typeof TransferStep];
@@ -49,6 +69,8 @@ export namespace TransferStep {
   export type DISCARD = typeof TransferStep.DISCARD;
   export type PACK = typeof TransferStep.PACK;
   export type UNPACK = typeof TransferStep.UNPACK;
+  export type PULL = typeof TransferStep.PULL;
+  export type SNAPSHOT = typeof TransferStep.SNAPSHOT;
 }
 
 export const SendScope = {
@@ -97,6 +119,11 @@ export interface TransferOrder {
   readonly isRestore: boolean;
   /** SCAN: the pass that the staging copy has. Empty: none. */
   readonly base: string;
+  /** PULL: the image of a task that follows the volume. The login is never logged, and never written to a disk. */
+  readonly image: string;
+  readonly registryAuth: string;
+  /** SNAPSHOT, PACK: how the node keeps the volume's writers still meanwhile. */
+  readonly quiesce: Quiesce;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -159,6 +186,8 @@ export interface TransferResult {
   readonly aside: string;
   /** UNPACK: Skep made the archive, and its checksum is right. Otherwise its labels and ids are unknown. */
   readonly isVerified: boolean;
+  /** SNAPSHOT, PACK: how long the writers were paused or stopped. */
+  readonly quiescedMs: number;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -190,6 +219,9 @@ function createBaseTransferOrder(): TransferOrder {
     labels: {},
     isRestore: false,
     base: "",
+    image: "",
+    registryAuth: "",
+    quiesce: 0,
   };
 }
 
@@ -233,6 +265,15 @@ export const TransferOrder = {
     }
     if (message.base !== "") {
       writer.uint32(106).string(message.base);
+    }
+    if (message.image !== "") {
+      writer.uint32(802).string(message.image);
+    }
+    if (message.registryAuth !== "") {
+      writer.uint32(810).string(message.registryAuth);
+    }
+    if (message.quiesce !== 0) {
+      writer.uint32(816).int32(message.quiesce);
     }
     writeUnknown(message, writer);
     return writer;
@@ -339,6 +380,27 @@ export const TransferOrder = {
 
           message.base = reader.string();
           continue;
+        case 100:
+          if (tag !== 802) {
+            break;
+          }
+
+          message.image = reader.string();
+          continue;
+        case 101:
+          if (tag !== 810) {
+            break;
+          }
+
+          message.registryAuth = reader.string();
+          continue;
+        case 102:
+          if (tag !== 816) {
+            break;
+          }
+
+          message.quiesce = reader.int32() as any;
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -372,6 +434,9 @@ export const TransferOrder = {
     }, {});
     message.isRestore = object.isRestore ?? false;
     message.base = object.base ?? "";
+    message.image = object.image ?? "";
+    message.registryAuth = object.registryAuth ?? "";
+    message.quiesce = object.quiesce ?? 0;
     return message;
   },
 };
@@ -650,6 +715,7 @@ function createBaseTransferResult(): TransferResult {
     digest: "",
     aside: "",
     isVerified: false,
+    quiescedMs: 0,
   };
 }
 
@@ -690,6 +756,9 @@ export const TransferResult = {
     }
     if (message.isVerified !== false) {
       writer.uint32(96).bool(message.isVerified);
+    }
+    if (message.quiescedMs !== 0) {
+      writer.uint32(800).uint64(message.quiescedMs);
     }
     writeUnknown(message, writer);
     return writer;
@@ -789,6 +858,13 @@ export const TransferResult = {
 
           message.isVerified = reader.bool();
           continue;
+        case 100:
+          if (tag !== 800) {
+            break;
+          }
+
+          message.quiescedMs = longToNumber(reader.uint64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -821,6 +897,7 @@ export const TransferResult = {
     message.digest = object.digest ?? "";
     message.aside = object.aside ?? "";
     message.isVerified = object.isVerified ?? false;
+    message.quiescedMs = object.quiescedMs ?? 0;
     return message;
   },
 };

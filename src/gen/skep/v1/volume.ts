@@ -86,6 +86,26 @@ export interface Volume {
   readonly abandoned: readonly NodeTime[];
   /** The last write of each stale copy, while the home's copy is lost. Without a time, the copy is empty. */
   readonly staleWrites: readonly NodeTime[];
+  /** The last move, until its tasks have started on the new home. If they cannot, the data returns. */
+  readonly arrival: VolumeArrival | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface VolumeArrival {
+  readonly move:
+    | VolumeMove
+    | undefined;
+  /** The id of the former home. */
+  readonly from: string;
+  readonly at: Timestamp | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface MovedSlot {
+  readonly serviceId: string;
+  readonly slot: number;
+  /** The service's revision when the task was stopped. */
+  readonly revision: number;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -93,6 +113,8 @@ export interface HomeCopy {
   readonly state: HomeCopyState;
   /** The mark that tells the volume from a later one of the same name. Empty: unknown. */
   readonly mark: string;
+  /** OPTIONAL: the home has said that it has no such volume. */
+  readonly isAbsent?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -116,7 +138,13 @@ export interface VolumeMove {
   readonly phase: MovePhase;
   /** False: a drain or a constraint caused the move. */
   readonly isRequested: boolean;
-  readonly startedAt: Timestamp | undefined;
+  readonly startedAt:
+    | Timestamp
+    | undefined;
+  /** The slots whose tasks ran when the last pass began. */
+  readonly running: readonly MovedSlot[];
+  /** Present: this move takes the data back, because that one failed after its last pass. */
+  readonly undoes: MoveFailure | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -129,10 +157,12 @@ export interface MoveFailure {
   readonly at:
     | Timestamp
     | undefined;
-  /** The moves that failed in a row. */
+  /** The moves that failed in a row. A node that lacks something for the tasks counts only from its second time. */
   readonly count: number;
   /** False: a drain or a constraint caused the move. */
   readonly isRequested: boolean;
+  /** The ids of the nodes to which the moves in this row failed. */
+  readonly tried: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -154,6 +184,7 @@ function createBaseVolume(): Volume {
     copy: undefined,
     abandoned: [],
     staleWrites: [],
+    arrival: undefined,
   };
 }
 
@@ -206,6 +237,9 @@ export const Volume = {
     }
     for (const v of message.staleWrites) {
       NodeTime.encode(v!, writer.uint32(818).fork()).ldelim();
+    }
+    if (message.arrival !== undefined) {
+      VolumeArrival.encode(message.arrival, writer.uint32(826).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -330,6 +364,13 @@ export const Volume = {
 
           message.staleWrites.push(NodeTime.decode(reader, reader.uint32()));
           continue;
+        case 103:
+          if (tag !== 826) {
+            break;
+          }
+
+          message.arrival = VolumeArrival.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -367,12 +408,155 @@ export const Volume = {
     message.copy = (object.copy !== undefined && object.copy !== null) ? HomeCopy.fromPartial(object.copy) : undefined;
     message.abandoned = object.abandoned?.map((e) => NodeTime.fromPartial(e)) || [];
     message.staleWrites = object.staleWrites?.map((e) => NodeTime.fromPartial(e)) || [];
+    message.arrival = (object.arrival !== undefined && object.arrival !== null)
+      ? VolumeArrival.fromPartial(object.arrival)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseVolumeArrival(): VolumeArrival {
+  return { move: undefined, from: "", at: undefined };
+}
+
+export const VolumeArrival = {
+  encode(message: VolumeArrival, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.move !== undefined) {
+      VolumeMove.encode(message.move, writer.uint32(10).fork()).ldelim();
+    }
+    if (message.from !== "") {
+      writer.uint32(18).string(message.from);
+    }
+    if (message.at !== undefined) {
+      Timestamp.encode(message.at, writer.uint32(26).fork()).ldelim();
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): VolumeArrival {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseVolumeArrival() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.move = VolumeMove.decode(reader, reader.uint32());
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.from = reader.string();
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.at = Timestamp.decode(reader, reader.uint32());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<VolumeArrival>, I>>(base?: I): VolumeArrival {
+    return VolumeArrival.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<VolumeArrival>, I>>(object: I): VolumeArrival {
+    const message = createBaseVolumeArrival() as any;
+    copyUnknown(object, message);
+    message.move = (object.move !== undefined && object.move !== null)
+      ? VolumeMove.fromPartial(object.move)
+      : undefined;
+    message.from = object.from ?? "";
+    message.at = (object.at !== undefined && object.at !== null) ? Timestamp.fromPartial(object.at) : undefined;
+    return message;
+  },
+};
+
+function createBaseMovedSlot(): MovedSlot {
+  return { serviceId: "", slot: 0, revision: 0 };
+}
+
+export const MovedSlot = {
+  encode(message: MovedSlot, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.serviceId !== "") {
+      writer.uint32(10).string(message.serviceId);
+    }
+    if (message.slot !== 0) {
+      writer.uint32(16).uint64(message.slot);
+    }
+    if (message.revision !== 0) {
+      writer.uint32(24).uint64(message.revision);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): MovedSlot {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseMovedSlot() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.serviceId = reader.string();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.slot = longToNumber(reader.uint64() as Long);
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.revision = longToNumber(reader.uint64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<MovedSlot>, I>>(base?: I): MovedSlot {
+    return MovedSlot.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<MovedSlot>, I>>(object: I): MovedSlot {
+    const message = createBaseMovedSlot() as any;
+    copyUnknown(object, message);
+    message.serviceId = object.serviceId ?? "";
+    message.slot = object.slot ?? 0;
+    message.revision = object.revision ?? 0;
     return message;
   },
 };
 
 function createBaseHomeCopy(): HomeCopy {
-  return { state: 0, mark: "" };
+  return { state: 0, mark: "", isAbsent: undefined };
 }
 
 export const HomeCopy = {
@@ -382,6 +566,9 @@ export const HomeCopy = {
     }
     if (message.mark !== "") {
       writer.uint32(18).string(message.mark);
+    }
+    if (message.isAbsent !== undefined) {
+      writer.uint32(24).bool(message.isAbsent);
     }
     writeUnknown(message, writer);
     return writer;
@@ -408,6 +595,13 @@ export const HomeCopy = {
 
           message.mark = reader.string();
           continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.isAbsent = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -425,6 +619,7 @@ export const HomeCopy = {
     copyUnknown(object, message);
     message.state = object.state ?? 0;
     message.mark = object.mark ?? "";
+    message.isAbsent = object.isAbsent ?? undefined;
     return message;
   },
 };
@@ -546,7 +741,15 @@ export const DataWarning = {
 };
 
 function createBaseVolumeMove(): VolumeMove {
-  return { id: "", to: "", phase: 0, isRequested: false, startedAt: undefined };
+  return {
+    id: "",
+    to: "",
+    phase: 0,
+    isRequested: false,
+    startedAt: undefined,
+    running: [],
+    undoes: undefined,
+  };
 }
 
 export const VolumeMove = {
@@ -565,6 +768,12 @@ export const VolumeMove = {
     }
     if (message.startedAt !== undefined) {
       Timestamp.encode(message.startedAt, writer.uint32(42).fork()).ldelim();
+    }
+    for (const v of message.running) {
+      MovedSlot.encode(v!, writer.uint32(802).fork()).ldelim();
+    }
+    if (message.undoes !== undefined) {
+      MoveFailure.encode(message.undoes, writer.uint32(810).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -612,6 +821,20 @@ export const VolumeMove = {
 
           message.startedAt = Timestamp.decode(reader, reader.uint32());
           continue;
+        case 100:
+          if (tag !== 802) {
+            break;
+          }
+
+          message.running.push(MovedSlot.decode(reader, reader.uint32()));
+          continue;
+        case 101:
+          if (tag !== 810) {
+            break;
+          }
+
+          message.undoes = MoveFailure.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -634,12 +857,16 @@ export const VolumeMove = {
     message.startedAt = (object.startedAt !== undefined && object.startedAt !== null)
       ? Timestamp.fromPartial(object.startedAt)
       : undefined;
+    message.running = object.running?.map((e) => MovedSlot.fromPartial(e)) || [];
+    message.undoes = (object.undoes !== undefined && object.undoes !== null)
+      ? MoveFailure.fromPartial(object.undoes)
+      : undefined;
     return message;
   },
 };
 
 function createBaseMoveFailure(): MoveFailure {
-  return { id: "", to: "", message: "", at: undefined, count: 0, isRequested: false };
+  return { id: "", to: "", message: "", at: undefined, count: 0, isRequested: false, tried: [] };
 }
 
 export const MoveFailure = {
@@ -661,6 +888,9 @@ export const MoveFailure = {
     }
     if (message.isRequested !== false) {
       writer.uint32(48).bool(message.isRequested);
+    }
+    for (const v of message.tried) {
+      writer.uint32(802).string(v!);
     }
     writeUnknown(message, writer);
     return writer;
@@ -715,6 +945,13 @@ export const MoveFailure = {
 
           message.isRequested = reader.bool();
           continue;
+        case 100:
+          if (tag !== 802) {
+            break;
+          }
+
+          message.tried.push(reader.string());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -736,6 +973,7 @@ export const MoveFailure = {
     message.at = (object.at !== undefined && object.at !== null) ? Timestamp.fromPartial(object.at) : undefined;
     message.count = object.count ?? 0;
     message.isRequested = object.isRequested ?? false;
+    message.tried = object.tried?.map((e) => e) || [];
     return message;
   },
 };

@@ -30,7 +30,9 @@ const causeMax = 400;
 export function decideCanaries(context: ServiceContext, status: UpdateStatus, slots: readonly Slot[]): UpdateResult {
   if (status.cause !== undefined) return { steps: [rollBack(context, status.cause)], requeueAfterMs: undefined };
   const canaries = slots.flatMap(({ tasks }) => tasks.filter(isWantedCanary));
-  const free = slots.filter((slot) => !slot.tasks.some(isWantedCanary) && mayUpdate(context, slot));
+  const free = slots.filter(
+    (slot) => !slot.tasks.some(isWantedCanary) && mayUpdate(context, slot) && !context.hasSingleWriter(slot.slot),
+  );
   const wanted = Math.min(canaryCount.of(context.spec) ?? 0, canaries.length + free.length);
   const current = canaries
     .filter((task) => !isTaskDirty(context, task))

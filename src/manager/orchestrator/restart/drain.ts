@@ -4,8 +4,8 @@
 import { millis } from "../../../base/index.js";
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { UpdateOrder } from "../../../gen/skep/v1/specs.js";
-import { createdAtMs, effectiveUpdateConfig, isWanted, replicasOf, stateOf } from "../../../model/index.js";
-import { isLost, isYounger, remainingMs, type ServiceContext } from "../service-context.js";
+import { createdAtMs, isWanted, replicasOf, stateOf } from "../../../model/index.js";
+import { isLost, isYounger, orderOfSlot, remainingMs, type ServiceContext } from "../service-context.js";
 
 /**
  * How long a drain waits for replacements to run, if the node sets no other time.
@@ -44,7 +44,7 @@ export function decideDrain(context: ServiceContext, task: Task, slot: readonly 
  * for rollbacks does not count here.
  */
 function isReplacedFirst(context: ServiceContext, task: Task): boolean {
-  const { order } = effectiveUpdateConfig(context.spec, false);
+  const order = orderOfSlot(context, task.slot, false);
   const runs = stateOf(task) === TaskState.RUNNING && task.desiredState === TaskState.RUNNING;
   return runs && order === UpdateOrder.START_FIRST && replicasOf(context.spec) !== undefined;
 }

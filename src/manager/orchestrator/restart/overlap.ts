@@ -4,17 +4,17 @@
 
 import type { Task } from "../../../gen/skep/v1/objects.js";
 import { UpdateOrder } from "../../../gen/skep/v1/specs.js";
-import {
-  effectiveUpdateConfig,
-  isJob,
-  isOnTrial,
-  isStranded,
-  isTerminal,
-  isWanted,
-  stateOf,
-} from "../../../model/index.js";
+import { isJob, isOnTrial, isStranded, isTerminal, isWanted, stateOf } from "../../../model/index.js";
 import { type Step, stopStep } from "../action.js";
-import { isDraining, isLost, isRollingBack, isTaskDirty, isYounger, type ServiceContext } from "../service-context.js";
+import {
+  isDraining,
+  isLost,
+  isRollingBack,
+  isTaskDirty,
+  isYounger,
+  orderOfSlot,
+  type ServiceContext,
+} from "../service-context.js";
 import { awaitsAddresses, oldTaskKeptFor } from "../update/addresses.js";
 
 /** The step that leaves one task in a stop-first slot. Empty under start-first, or if there is no second task. */
@@ -31,7 +31,7 @@ export function endOverlap(context: ServiceContext, slot: readonly Task[]): Step
 /** The order set for rollbacks counts only for a rollback. A drain uses the order of updates. */
 export function updateOrderFor(context: ServiceContext, slot: readonly Task[]): UpdateOrder {
   const isDrained = slot.some((task) => isWanted(task) && !mayStay(context, task));
-  return effectiveUpdateConfig(context.spec, isRollingBack(context.service) && !isDrained).order;
+  return orderOfSlot(context, slot[0]?.slot ?? 0, isRollingBack(context.service) && !isDrained);
 }
 
 /** False on a drained node, unless the task's data is there and has yet to move. */

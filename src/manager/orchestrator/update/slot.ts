@@ -3,16 +3,16 @@
 
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { UpdateOrder } from "../../../gen/skep/v1/specs.js";
-import { effectiveUpdateConfig, isWanted, stateOf } from "../../../model/index.js";
+import { isWanted, stateOf } from "../../../model/index.js";
 import { type Step, stopStep, tasksAfter } from "../action.js";
 import type { Slot } from "../replicated/slots.js";
 import { freshRecord } from "../restart/policy.js";
 import { newSlotTask } from "../restart/supervise.js";
-import { isRollingBack, isYounger, type ServiceContext } from "../service-context.js";
+import { isRollingBack, isYounger, orderOfSlot, type ServiceContext } from "../service-context.js";
 
 /** The step that puts a task of the current spec into a slot without one. */
 export function replaceSlot(context: ServiceContext, slot: Slot): Step {
-  const { order } = effectiveUpdateConfig(context.spec, isRollingBack(context.service));
+  const order = orderOfSlot(context, slot.slot, isRollingBack(context.service));
   const old = taskKeptDuringUpdate(slot.replica);
   const isStartFirst = order === UpdateOrder.START_FIRST;
   const runs = old !== undefined && stateOf(old) === TaskState.RUNNING;

@@ -45,10 +45,14 @@ export function isSwitching(task: Task, view: View): boolean {
   return row?.home === task.nodeId && row.move?.phase === MovePhase.SWITCHING;
 }
 
-/** Whether the task has an only copy, and its service does not allow several writers. */
+/** Whether the slot alone writes its volume, or kept the volume's home when its service grew. */
 export function hasOneWriter(task: Task, view: View): boolean {
-  const use = volumeUse(task, view);
-  return use?.isOnlyCopy === true && use.spec.annotations?.labels["skep.data.writers"] !== "many";
+  const spec = currentSpec(task, view);
+  const mount = spec.task?.container?.mounts[0];
+  if (!mount?.source || mount.readOnly || spec.annotations?.labels["skep.data.writers"] === "many") return false;
+  const row = view.table("volume").get(mount.source);
+  const keptHome = row !== undefined && row.service === spec.annotations?.name && task.slot === Math.max(1, row.slot);
+  return keptHome || spec.mode?.$case === "global" || volumeUse(task, view)?.isOnlyCopy === true;
 }
 
 /** A home changes only in the last phase of a move, when no task can write to the old copy any more. */

@@ -117,6 +117,7 @@ const owners: Readonly<
     fields: {
       copy: ["scheduler", "mover", "control"],
       abandoned: ["scheduler", "mover", "control"],
+      arrival: ["mover"],
       staleWrites: ["scheduler"],
       home: ["scheduler", "mover", "control"],
       stale: ["scheduler", "mover", "control"],

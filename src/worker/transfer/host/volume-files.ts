@@ -50,6 +50,10 @@ export class HostVolumeFiles implements VolumeFiles {
     throw new SwarmError("FailedPrecondition", `its daemon cannot see the engine's folder ${volume.mountpoint}`);
   }
 
+  async freeBytes(dataRoot: string): Promise<number | undefined> {
+    return (await freeBytesAt(join(resolve("/", dataRoot), "volumes")).catch(() => undefined))?.bytes;
+  }
+
   async prepare(staging: EngineVolume, { order, signal }: Step): Promise<StepResult> {
     const tree = treePath(staging);
     await chmod(staging.mountpoint, 0o700);
