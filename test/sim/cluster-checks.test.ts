@@ -73,6 +73,8 @@ describe("task states only move forward", () => {
   test.each<[what: string, change: RowChange, isBackward: boolean]>([
     ["RUNNING → FAILED", status(placed, "FAILED"), false],
     ["RUNNING → STARTING", status(placed, "STARTING"), true],
+    ["PENDING → NEW", status(task, "NEW"), false],
+    ["ASSIGNED → NEW", status(aTask({ id: "t1", state: "ASSIGNED", nodeId: "n1" }), "NEW"), true],
     ["desired SHUTDOWN → RUNNING", put("task", { ...placed, desiredState: TaskState.SHUTDOWN }, placed), true],
     ["another node", put("task", placed, { ...placed, nodeId: "n2" }), true],
     ["no node any more", put("task", placed, { ...placed, nodeId: "" }), true],

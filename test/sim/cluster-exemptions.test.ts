@@ -1,22 +1,28 @@
 // Each exemption of a check has a planted bug just outside it. Every case passes without the bug, and fails with it.
 
 import { describe, expect, test } from "vitest";
+import { millis, wallTime } from "../../src/base/index.js";
 import { NodeState, Service, type Task, TaskState, UpdateState } from "../../src/gen/skep/v1/objects.js";
+import { ServiceSpec, UpdateFailureAction } from "../../src/gen/skep/v1/specs.js";
 import { SimCluster, type SimClusterOptions, type SimServiceOptions } from "../../src/sim/cluster/index.js";
 import type { Transaction } from "../../src/store/index.js";
 import { type Plant, planted } from "./plants.js";
+
+type Step = (cluster: SimCluster) => Promise<unknown>;
 
 interface Case {
   readonly swarm?: SimClusterOptions;
   readonly service: Partial<SimServiceOptions>;
   /** Runs before the bug is turned on. */
-  readonly before?: (cluster: SimCluster) => Promise<unknown>;
+  readonly before?: Step | undefined;
   readonly bug: Plant;
-  readonly after: (cluster: SimCluster) => Promise<unknown>;
+  readonly after: Step;
+  /** The time after that request. */
+  readonly thenMs?: number;
   readonly found: RegExp;
 }
 
-async function run({ swarm, service, before, bug, after }: Case, hasBug: boolean): Promise<void> {
+async function run({ swarm, service, before, bug, after, thenMs = 12_000 }: Case, hasBug: boolean): Promise<void> {
   let isOn = false;
   const cluster = await SimCluster.start({ ...swarm, plant: (part, tx) => (isOn ? bug(part, tx) : tx) });
   await cluster.do(cluster.user.create({ name: "web", stopGraceMs: 1_000, ...service }));
@@ -24,7 +30,7 @@ async function run({ swarm, service, before, bug, after }: Case, hasBug: boolean
   await before?.(cluster);
   isOn = hasBug;
   await cluster.do(after(cluster));
-  await cluster.advance(12_000);
+  await cluster.advance(thenMs);
 }
 
 function cases(rule: string, all: Readonly<Record<string, Case>>): void {
@@ -37,10 +43,39 @@ function cases(rule: string, all: Readonly<Record<string, Case>>): void {
 }
 
 const update = ({ user }: SimCluster) => user.setImage("web", "nginx:2");
-const isNew = (task: Task, tx: Transaction): boolean => tx.table("task").get(task.id) === undefined;
-const runningTasks = (tx: Transaction): Task[] =>
-  [...tx.table("task").all()].filter(
-    ({ desiredState, status }) => desiredState === TaskState.RUNNING && status?.state === TaskState.RUNNING,
+const scaleTo = (replicas: number) => (cluster: SimCluster) => cluster.user.scale("web", replicas);
+/** Makes the orchestrator write, and leaves `web` alone. */
+const createOther = ({ user }: SimCluster) => user.create({ name: "other" });
+const nodeIdOf = (tx: Transaction, name: string): string => [...tx.table("node").by("hostname", name)][0]?.id ?? "";
+const isRunning = ({ desiredState, status }: Task): boolean =>
+  desiredState === TaskState.RUNNING && status?.state === TaskState.RUNNING;
+
+/** A step of the story, and the time after it. */
+function step(request: (cluster: SimCluster) => Promise<unknown>, thenMs = 5_000): Step {
+  return (cluster) => cluster.do(request(cluster)).then(() => cluster.advance(thenMs));
+}
+
+function steps(...all: readonly Step[]): Step {
+  return async (cluster) => {
+    for (const each of all) await each(cluster);
+  };
+}
+
+function goesDown(name: string): Step {
+  return (cluster) => {
+    cluster.host(name).pauseDaemon();
+    return cluster.eventually(`${name} is down`, () => cluster.node(name).status?.state === NodeState.DOWN);
+  };
+}
+
+const resumes = (name: string): Step => step(async (cluster) => cluster.host(name).resumeDaemon(), 10_000);
+const outage = steps(goesDown("w1"), resumes("w1"));
+const becomes = (name: string, availability: "DRAIN" | "PAUSE"): Step =>
+  step(({ user }) => user.setAvailability(name, availability));
+const label = (name: string, zone: string): Step => step(({ user }) => user.setLabel(name, "zone", zone));
+const place = (placement: { readonly constraints: readonly string[] }): Step =>
+  step(({ user }) =>
+    user.update("web", (spec) => ServiceSpec.fromPartial({ ...spec, task: { ...spec.task, placement } })),
   );
 
 /** An orchestrator that starts a replacement before the old task has stopped. */
@@ -48,23 +83,34 @@ const startsEarly = planted("orchestrator", "task", (task, tx) =>
   tx.put("task", task.desiredState === TaskState.READY ? { ...task, desiredState: TaskState.RUNNING } : task),
 );
 
-/** An orchestrator that also stops the running tasks that `isHit` chooses, whenever it makes a task. */
-function stopsAlso(isHit: (running: Task, made: Task) => boolean): Plant {
+/** An orchestrator that gives the tasks which `isHit` chooses another desired state, whenever it writes a task. */
+function alsoWants(desiredState: TaskState, isHit: (other: Task, written: Task) => boolean): Plant {
   return planted("orchestrator", "task", (task, tx) => {
-    const hit = isNew(task, tx) ? runningTasks(tx).filter((each) => isHit(each, task)) : [];
     tx.put("task", task);
-    for (const each of hit) tx.put("task", { ...each, desiredState: TaskState.SHUTDOWN });
+    const hit = [...tx.table("task").all()].filter((other) => other.id !== task.id && isHit(other, task));
+    for (const other of hit) tx.put("task", { ...other, desiredState });
   });
 }
 
-async function outage(cluster: SimCluster): Promise<void> {
-  cluster.host("w1").pauseDaemon();
-  await cluster.eventually("w1 is down", () => cluster.node("w1").status?.state === NodeState.DOWN);
-  cluster.host("w1").resumeDaemon();
-  await cluster.advance(10_000);
-}
+const alsoStops = (isHit: (running: Task, written: Task) => boolean = () => true): Plant =>
+  alsoWants(TaskState.SHUTDOWN, (other, written) => isRunning(other) && isHit(other, written));
+
+/** An orchestrator that makes each task twice, and never stops a canary. */
+const makesTwins = planted("orchestrator", "task", (task, tx) => {
+  if (!tx.table("task").get(task.id)) tx.put("task", { ...task, id: `twin${task.id.slice(4)}` });
+  if (!task.isCanary || task.desiredState <= TaskState.COMPLETE) tx.put("task", task);
+});
+
+const placesOn = (name: string): Plant =>
+  planted("scheduler", "task", (task, tx) =>
+    tx.put("task", task.nodeId ? { ...task, nodeId: nodeIdOf(tx, name) } : task),
+  );
 
 const onW1 = { constraints: ["node.hostname==w1"] };
+const notInZoneB = { constraints: ["node.labels.zone!=b"] };
+const slowToStop = { sim: "hang=stop" };
+const canary = { "skep.canary": "1" };
+const slotVolumes = { replicas: 3, volume: "data-{{.Task.Slot}}" };
 const autoscaled = {
   "skep.autoscale.max": "3",
   "skep.autoscale.prometheus": "http://prometheus",
@@ -73,32 +119,130 @@ const autoscaled = {
   "skep.autoscale.down-after": "10s",
 };
 
+const overlap = { bug: startsEarly, after: update, found: /runs \w+ and \w+/ };
+
 cases("one task per slot", {
   "a task that survived an outage overlaps its replacement": {
-    service: { ...onW1, sim: "hang=stop" },
+    ...overlap,
+    service: { ...onW1, ...slowToStop },
     before: outage,
-    bug: startsEarly,
-    after: update,
-    found: /runs \w+ and \w+/,
+  },
+  "tasks overlap on a sound node while another node is down": {
+    ...overlap,
+    service: { ...slowToStop, replicas: 3 },
+    before: steps(goesDown("w1"), (cluster) => cluster.advance(10_000)),
+  },
+  "the replacement of a rejected task overlaps the next task": {
+    ...overlap,
+    service: { ...slowToStop, ...notInZoneB, replicas: 3, restartDelayMs: 0 },
+    before: label("w1", "b"),
+  },
+  "a canary that was promoted long ago overlaps its replacement": {
+    ...overlap,
+    service: { ...slowToStop, labels: canary },
+    before: steps(
+      step(update),
+      step(({ user }) => user.steer("promote", "web"), 10_000),
+      step(({ user }) => user.update("web", (spec) => ({ ...spec, annotations: { name: "web", labels: {} } }))),
+    ),
+    after: ({ user }) => user.force("web"),
+  },
+  "two canaries join one task": { ...overlap, service: { labels: canary }, bug: makesTwins },
+  "start-first runs three tasks": { ...overlap, service: { ...slowToStop, order: "START_FIRST" }, bug: makesTwins },
+  "a replacement starts before the wait for the old task has ended": {
+    ...overlap,
+    service: { ...onW1, ...slowToStop, stopGraceMs: 90_000 },
+    before: step(update, 55_000),
+    bug: alsoWants(TaskState.RUNNING, ({ desiredState }) => desiredState === TaskState.READY),
+    after: createOther,
   },
 });
 
+/** Each story has a good reason to stop some tasks. The bug then stops the others. */
+const needlessStops: Readonly<Record<string, Pick<Case, "service" | "before">>> = {
+  "another node is down": { service: {}, before: steps(goesDown("w1"), (cluster) => cluster.advance(10_000)) },
+  "its node survived an outage": { service: onW1, before: outage },
+  "its node is paused, and another is drained": {
+    service: {},
+    before: steps(becomes("w1", "DRAIN"), becomes("w2", "PAUSE"), becomes("w3", "PAUSE")),
+  },
+  "its node meets the constraint that another node broke": {
+    service: { ...notInZoneB, mode: "global" },
+    before: label("w1", "b"),
+  },
+  "its node meets the new constraint": {
+    service: { mode: "global" },
+    before: place({ constraints: ["node.hostname!=w1"] }),
+  },
+  "its service was scaled since it began": { service: {}, before: step(scaleTo(2)) },
+  "a canary was rolled back": {
+    service: { labels: canary },
+    before: steps(
+      step(update),
+      step(({ user }) => user.rollback("web")),
+    ),
+  },
+};
+
+for (const [rule, found] of [
+  ["healthy tasks stay", /before its replacement ran/],
+  ["nothing is stopped without a reason", /was told to stop/],
+] as const) {
+  const all = Object.entries(needlessStops).map(([story, { service, before }]): [string, Case] => [
+    `a task stops although ${story}`,
+    { service: { replicas: 3, order: "START_FIRST", ...service }, before, bug: alsoStops(), after: createOther, found },
+  ]);
+  cases(rule, Object.fromEntries(all));
+}
+
+const stopsTwoSlots = { after: update, found: /slots stopped/ };
+
 cases("healthy tasks stay", {
   "an update of a service with volumes exceeds its parallelism": {
-    service: { replicas: 3, volume: "data-{{.Task.Slot}}" },
-    bug: stopsAlso((running, made) => running.slot === made.slot + 1),
-    after: update,
-    found: /2 slots stopped/,
+    ...stopsTwoSlots,
+    service: slotVolumes,
+    bug: alsoStops((running, written) => running.slot === written.slot + 1),
   },
-  "the last pass of one volume stops the tasks of the other volumes": {
-    service: { replicas: 3, volume: "data-{{.Task.Slot}}" },
-    bug: stopsAlso((running, made) => running.slot !== made.slot),
-    after: ({ user, store }) => user.moveVolume("data-1", store.table("volume").get("data-2")?.home ?? ""),
-    found: /2 slots stopped/,
+  "the last pass of two volumes stops the tasks of the other volumes": {
+    ...stopsTwoSlots,
+    service: { ...slotVolumes, replicas: 4, ...slowToStop },
+    bug: alsoStops((running) => running.slot > 2),
+    after: ({ user, store }) => {
+      const target = store.table("volume").get("data-3")?.home ?? "";
+      return Promise.all(["data-1", "data-2"].map((name) => user.moveVolume(name, target)));
+    },
+  },
+  "an update goes on while a replacement starts, after one that lost its node": {
+    ...stopsTwoSlots,
+    service: { replicas: 4, sim: "start=2s" },
+    before: steps(step(update, 500), (cluster) => {
+      const starting = cluster.tasks("web").find(({ revision }) => revision === 2);
+      return goesDown(cluster.hosts.find(({ nodeId }) => nodeId === starting?.nodeId)?.name ?? "")(cluster);
+    }),
+    bug: alsoStops((running) => running.revision === 1),
+    after: createOther,
+  },
+  "an update goes on while a replacement starts, after one that was overdue": {
+    ...stopsTwoSlots,
+    service: { replicas: 4 },
+    before: steps(
+      step(({ user }) =>
+        user.update("web", (spec) =>
+          ServiceSpec.fromPartial({
+            ...spec,
+            task: { ...spec.task, resources: { reservations: { nanoCpus: 1e12 } } },
+            update: { ...spec.update, failureAction: UpdateFailureAction.CONTINUE },
+          }),
+        ),
+      ),
+      (cluster) => cluster.advance(11 * 60_000),
+    ),
+    bug: alsoStops(),
+    after: createOther,
   },
   "start-first stops first although the volume is no only copy": {
     service: { replicas: 2, volume: "cache", order: "START_FIRST" },
-    bug: stopsAlso((running, made) => running.slot === made.slot),
+    bug: alsoStops((running, written) => running.slot === written.slot),
     after: update,
     found: /before its replacement ran/,
   },
@@ -111,4 +255,140 @@ cases("healthy tasks stay", {
     after: update,
     found: /was autoscaled during an update/,
   },
+  "the autoscaler's scale-down keeps a task that does not run": {
+    service: { replicas: 3, labels: autoscaled },
+    before: step(async ({ prometheus }) => prometheus.loads.set("web", 1.5), 0),
+    bug: planted("orchestrator", "task", (task, tx) => {
+      tx.put("task", task);
+      const kept = [...tx.table("task").all()].find(isRunning);
+      if (kept && task.desiredState === TaskState.REMOVE)
+        tx.put("task", { ...kept, outage: { startedAt: wallTime(0), endedAt: undefined } });
+    }),
+    after: createOther,
+    thenMs: 40_000,
+    found: /scaled down to 1 of 2/,
+  },
+});
+
+/** The bug stops a task whose node is down, and which nothing has replaced. */
+const stopsInOutage = { bug: alsoStops(), after: createOther, found: /no replacement runs/ };
+const bothDown = steps(goesDown("w1"), goesDown("w2"));
+const twoHosts = { swarm: { hosts: 2 }, ...stopsInOutage };
+
+cases("a short outage restarts nothing", {
+  "another node was drained": {
+    ...twoHosts,
+    service: { mode: "global" },
+    before: steps(bothDown, becomes("w1", "DRAIN")),
+  },
+  "another node broke a constraint": {
+    ...twoHosts,
+    service: { ...notInZoneB, mode: "global" },
+    before: steps(bothDown, label("w1", "b")),
+  },
+  "another node left": {
+    ...twoHosts,
+    service: { mode: "global" },
+    before: steps(
+      step((cluster) => cluster.host("w1").stopDaemon("leaving")),
+      goesDown("w2"),
+    ),
+  },
+  "its service was scaled before": { ...stopsInOutage, service: onW1, before: steps(step(scaleTo(2)), goesDown("w1")) },
+  "its service was updated since": { ...stopsInOutage, service: onW1, before: steps(goesDown("w1"), step(update)) },
+  "its replacement still starts": {
+    ...stopsInOutage,
+    service: { replicas: 3, sim: "health=good@2s" },
+    before: steps(goesDown("w1"), (cluster) => cluster.advance(100)),
+  },
+  "its canary stopped": {
+    ...twoHosts,
+    service: { labels: canary },
+    before: steps(step(update), bothDown),
+  },
+});
+
+cases("placement fits", {
+  "a paused node is no home": {
+    service: {},
+    before: becomes("w1", "PAUSE"),
+    bug: placesOn("w1"),
+    after: scaleTo(2),
+    found: /it is not active/,
+  },
+  "a canary joins the task of another slot": {
+    swarm: { hosts: 2 },
+    service: { replicas: 2, maxReplicasPerNode: 1, labels: { "skep.canary": "2" } },
+    bug: placesOn("w1"),
+    after: update,
+    found: /replicas are more than 1/,
+  },
+  "a new slot joins a task that survived an outage": {
+    service: { ...onW1, maxReplicasPerNode: 1 },
+    before: outage,
+    bug: planted("scheduler", "task", (task, tx) => {
+      const status = task.status && { ...task.status, state: TaskState.ASSIGNED };
+      tx.put("task", { ...task, status, nodeId: nodeIdOf(tx, "w1") });
+    }),
+    after: scaleTo(2),
+    found: /2 replicas are more than 1/,
+  },
+});
+
+cases("hard affinity holds at placement", {
+  "a circle begins twice": {
+    service: { ...onW1, labels: { "skep.affinity": "other" } },
+    before: step(({ user }) => user.create({ name: "other", ...onW1, labels: { "skep.affinity": "web" } })),
+    bug: placesOn("w3"),
+    after: scaleTo(2),
+    found: /without a task of other/,
+  },
+  "a rule is ignored after another label was removed": {
+    service: { labels: { "skep.affinity": "other", colour: "red" } },
+    before: step(({ user }) =>
+      user.update("web", (spec) => ({ ...spec, annotations: { name: "web", labels: { "skep.affinity": "other" } } })),
+    ),
+    bug: planted("scheduler", "task", (task, tx) => {
+      const isWeb = task.nodeId !== "" && tx.table("service").get(task.serviceId)?.name === "web";
+      tx.put("task", isWeb ? { ...task, nodeId: nodeIdOf(tx, "w3") } : task);
+    }),
+    after: ({ user }) => user.create({ name: "other", ...onW1 }),
+    found: /without a task of other/,
+  },
+});
+
+cases("every due run starts exactly once or is recorded as missed", {
+  "the handled times go back by less than a day": {
+    service: {
+      mode: "replicated-job",
+      sim: "exit=0@100ms",
+      restart: "ON_FAILURE",
+      labels: { "skep.cron": "*/5 * * * * *" },
+    },
+    bug: planted("cron", "service", ({ schedule, ...service }, tx) => {
+      const handledUntil = wallTime(millis(schedule?.handledUntil) - 23 * 3_600_000);
+      tx.put("service", { ...service, schedule: schedule && { ...schedule, handledUntil } });
+    }),
+    after: createOther,
+    found: /made handled times due again/,
+  },
+});
+
+/** A network without a free address. */
+const crowded = steps(
+  step(({ user }) => user.createNetwork("small", "10.9.0.0/28")),
+  step(({ user }) => user.create({ name: "db", networks: ["small"], ...onW1 })),
+  step(({ user }) => user.create({ name: "crowd", networks: ["small"], replicas: 20 })),
+);
+const stopsForNewTask = {
+  service: { replicas: 0 },
+  bug: alsoStops((running, written) => running.serviceId === written.serviceId),
+  after: ({ user }: SimCluster) => user.force("db"),
+  found: /is full/,
+};
+
+cases("an update waits for addresses", {
+  "the old task survived an outage": { ...stopsForNewTask, before: steps(crowded, outage) },
+  "its node is paused": { ...stopsForNewTask, before: steps(crowded, becomes("w1", "PAUSE")) },
+  "another node is down": { ...stopsForNewTask, before: steps(crowded, goesDown("w3")) },
 });

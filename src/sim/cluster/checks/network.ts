@@ -10,13 +10,13 @@ import {
   networkIdsOf,
   type RowChange,
   slotKey,
-  switchingVolumeOf,
   taskSpecOf,
   usesAtLeastAddresses,
   type View,
 } from "../../../store/index.js";
 import type { SimContainer } from "../containers.js";
 import type { SimHost } from "../host.js";
+import { isSwitching } from "./homes.js";
 import { networksOf } from "./network-tables.js";
 import type { Instant } from "./slots.js";
 
@@ -105,10 +105,11 @@ export function stopsWithoutAddress(changes: readonly RowChange[], view: View): 
   return changes.flatMap((change) => {
     if (change.table !== "task" || change.previous?.desiredState !== TaskState.RUNNING) return [];
     const old = change.row;
-    if (old?.status?.state !== TaskState.RUNNING || old.desiredState !== TaskState.SHUTDOWN || old.outage) return [];
+    if (old?.status?.state !== TaskState.RUNNING || old.desiredState !== TaskState.SHUTDOWN) return [];
+    if (change.previous.outage && !change.previous.outage.endedAt) return [];
     const node = view.table("node").get(old.nodeId);
     if (node?.status?.state !== NodeState.READY || node.spec?.availability === NodeAvailability.DRAIN) return [];
-    if (switchingVolumeOf(view, old)) return [];
+    if (isSwitching(old, view)) return [];
     const slot = [...tasks.by("slot", slotKey(old.serviceId, old.slot, old.nodeId))];
     const [next, ...more] = slot.filter(({ desiredState }) => desiredState <= TaskState.COMPLETE);
     if (next?.status?.state !== TaskState.NEW || more.length > 0) return [];

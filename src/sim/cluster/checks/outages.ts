@@ -3,7 +3,7 @@
 
 import { NodeState, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { NodeAvailability } from "../../../gen/skep/v1/specs.js";
-import { dataUserOf, mayWrite, type RowChange, slotKey, specOf, type View } from "../../../store/index.js";
+import { dataUserOf, type RowChange, slotKey, specOf, type View } from "../../../store/index.js";
 import { satisfiesAll } from "./placement.js";
 
 /** Tasks that were told to stop only because their node was silent; `view` includes the changes. */
@@ -28,14 +28,14 @@ export function prematureStops(changes: readonly RowChange[], view: View): reado
 
 function isInOutage({ nodeId, outage }: Task, view: View): boolean {
   const status = view.table("node").get(nodeId)?.status;
-  if (status === undefined || status.hasLeft || !mayWrite(view, "task.outage")) return false;
+  if (status === undefined || status.hasLeft) return false;
   return status.state === NodeState.DOWN || (outage !== undefined && outage.endedAt === undefined);
 }
 
-/** The user changed the service or the node. */
-function hasOtherReason({ serviceId, nodeId, revision }: Task, view: View): boolean {
+/** The user removed the service or the node, or the task may no longer run there. */
+function hasOtherReason({ serviceId, nodeId }: Task, view: View): boolean {
   const [service, node] = [view.table("service").get(serviceId), view.table("node").get(nodeId)];
-  if (service?.revision !== revision || node === undefined) return true;
+  if (service === undefined || node === undefined) return true;
   return node.spec?.availability === NodeAvailability.DRAIN || !satisfiesAll(specOf(view, service), node);
 }
 
@@ -48,5 +48,5 @@ function isOnStaleCopy(task: Task, view: View): boolean {
 
 function isReplaced({ id, serviceId, slot, nodeId }: Task, view: View): boolean {
   const tasks = view.table("task").by("slot", slotKey(serviceId, slot, nodeId));
-  return [...tasks].some((other) => other.id !== id && other.status?.state === TaskState.RUNNING);
+  return [...tasks].some((other) => other.id !== id && !other.isCanary && other.status?.state === TaskState.RUNNING);
 }

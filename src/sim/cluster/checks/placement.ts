@@ -2,7 +2,6 @@
 
 import { type Node, NodeState, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { NodeAvailability, PublishMode, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
-import { isStranded } from "../../../model/index.js";
 import { type RowChange, type TableName, taskSpecOf, type View } from "../../../store/index.js";
 import { homeOf, staysUntilMoved } from "./homes.js";
 
@@ -57,15 +56,16 @@ function problems(task: Task, view: View): readonly string[] {
   const same = tasksOnNode.filter(
     (each) => each.serviceId === task.serviceId && each.desiredState <= TaskState.COMPLETE,
   );
-  // A replacement that is held back may get the node of its stranded task in the moment of that node's return.
+  // A delayed replacement may get the node of its stranded task in the moment of that node's return.
   // It may also get the node of the task that stops for it now that it has its addresses. SlotsCheck sees that the two
   // never run together.
   // A canary may join the task that it is to replace, also in the write that places that task.
-  const isHeld = task.desiredState === TaskState.READY || task.isCanary;
-  const givesWay = (each: Task): boolean => isStranded(each) || each.id === task.restart?.replaces;
+  const mayJoin = task.desiredState === TaskState.READY || task.isCanary;
+  const givesWay = (each: Task): boolean =>
+    (each.outage !== undefined && !each.outage.endedAt) || each.id === task.restart?.replaces;
   const isOwnCanary = (each: Task): boolean => each.isCanary === true && each.restart?.replaces === task.id;
   const count = same.filter(
-    (each) => !(each.slot === task.slot && ((isHeld && givesWay(each)) || isOwnCanary(each))),
+    (each) => !(each.slot === task.slot && ((mayJoin && givesWay(each)) || isOwnCanary(each))),
   ).length;
   if (max > 0 && count > max) wrong.push(`${count} replicas are more than ${max}`);
   return wrong;

@@ -33,7 +33,7 @@ function isStop(change: RowChange): change is Stop {
 function hasReason(task: Task, stopped: readonly Task[], view: View): boolean {
   const service = view.table("service").get(task.serviceId);
   const node = view.table("node").get(task.nodeId);
-  if (!service || service.revision !== task.revision) return true;
+  if (!service) return true;
   // The canary is one too many, or its node has been away.
   if (task.isCanary) return true;
   if (service.imported?.isHeld) return true;

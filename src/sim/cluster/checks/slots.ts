@@ -3,7 +3,7 @@
 // was given up do not count, because nobody can reach them. A task counts again once its node is back and keeps it.
 
 import { append, millis } from "../../../base/index.js";
-import { NodeState, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
+import { type Node, NodeState, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { type ServiceSpec, UpdateOrder } from "../../../gen/skep/v1/specs.js";
 import { type RowChange, revisionId, slotKeyOf, type View } from "../../../store/index.js";
 import type { SimContainer } from "../containers.js";
@@ -23,20 +23,24 @@ export interface Instant {
 export class SlotsCheck {
   /** Tasks that were on a node when it was given up, and that were not kept since. */
   readonly #onDownNode = new Set<string>();
-  /** Tasks that the leader no longer waits for. Each may run until its node learns that it must stop. */
+  /** Rejected and dismissed tasks, for which the leader does not wait. Each may run until its node learns that it must stop. */
   readonly #writtenOff = new Set<string>();
-  /** Tasks that were canaries. Each ran beside the old task of its slot, until that task had stopped. */
-  readonly #canaries = new Set<string>();
+  /** By promoted canary: the tasks that its slot had at the promotion. It runs beside them until they have stopped. */
+  readonly #promotedBeside = new Map<string, readonly string[]>();
   /** When each task was made. */
   readonly #createdAt = new Map<string, Instant>();
 
   committed(changes: readonly RowChange[], view: View, instant: Instant): void {
     for (const change of changes) {
-      if (change.table === "task" && change.row?.isCanary) this.#canaries.add(change.id);
+      if (change.table === "task" && change.previous?.isCanary && change.row && !change.row.isCanary)
+        this.#promotedBeside.set(
+          change.id,
+          otherTasksOfSlot(change.row, view).map(({ id }) => id),
+        );
       if (change.table === "task" && !change.previous) this.#createdAt.set(change.id, instant);
       if (change.table === "task" && !change.row) this.#createdAt.delete(change.id);
-      if (change.table === "node" && change.row?.status?.state !== NodeState.READY) this.#markNodeDown(change.id, view);
-      if (change.table === "task" && isPresumedEnded(change.row)) this.#writtenOff.add(change.id);
+      if (change.table === "node" && isGivenUp(change.row)) this.#markNodeDown(change.id, view);
+      if (change.table === "task" && change.row?.status?.state === TaskState.REJECTED) this.#writtenOff.add(change.id);
     }
     for (const id of this.#onDownNode) {
       const task = view.table("task").get(id);
@@ -65,12 +69,16 @@ export class SlotsCheck {
       if (count > max) wrong.push(`job ${serviceId} runs ${count} at once, and not ${max}`);
     }
     for (const [key, tasks] of slots) {
-      const canaries = tasks.filter(({ id }) => this.#canaries.has(id)).length;
-      const max = Math.max(...tasks.map((task) => allowedTaskCount(task, view))) + Math.min(1, canaries);
+      const hasCanary = tasks.some((task) => this.#isCanaryBeside(task, tasks));
+      const max = Math.max(...tasks.map((task) => allowedTaskCount(task, view))) + Number(hasCanary);
       const counted = tasks.filter((task) => !this.#hasStopWaitExpired(task, tasks, instant));
       if (counted.length > max) wrong.push(`slot ${key} runs ${counted.map(({ id }) => id).join(" and ")}`);
     }
     return wrong;
+  }
+
+  #isCanaryBeside(task: Task, slot: readonly Task[]): boolean {
+    return task.isCanary === true || slot.some(({ id }) => this.#promotedBeside.get(task.id)?.includes(id));
   }
 
   /** Whether the task was told to stop, and its successor has waited long enough for that. */
@@ -95,9 +103,17 @@ export class SlotsCheck {
   /** The replacements that the outage began are dismissed now, but their nodes may have started them already. */
   #countAgain(task: Task, view: View): void {
     this.#onDownNode.delete(task.id);
-    for (const other of view.table("task").by("slot", slotKeyOf(task)))
+    for (const other of otherTasksOfSlot(task, view))
       if (other.desiredState > TaskState.COMPLETE) this.#writtenOff.add(other.id);
   }
+}
+
+function isGivenUp(node: Node | undefined): boolean {
+  return node === undefined || node.status?.state === NodeState.DOWN;
+}
+
+function otherTasksOfSlot(task: Task, view: View): readonly Task[] {
+  return [...view.table("task").by("slot", slotKeyOf(task))].filter(({ id }) => id !== task.id);
 }
 
 /** Whether the task's node is back, and the task is to go on there. */
@@ -132,19 +148,10 @@ function specNow(serviceId: string, view: View): ServiceSpec | undefined {
   return service && view.table("revision").get(revisionId(serviceId, service.revision))?.spec;
 }
 
-/** Whether the leader decided that the task has ended while its container may still run. */
-function isPresumedEnded(task: Task | undefined): boolean {
-  return task?.status?.state === TaskState.ORPHANED || task?.status?.state === TaskState.REJECTED;
-}
-
 function allowedTaskCount(task: Task, view: View): number {
   const service = view.table("service").get(task.serviceId);
   const specs = [task.revision, service?.revision].map((number) =>
     number === undefined ? undefined : view.table("revision").get(revisionId(task.serviceId, number))?.spec,
   );
-  return specs.some(isStartFirst) ? 2 : 1;
-}
-
-function isStartFirst(spec: ServiceSpec | undefined): boolean {
-  return spec?.update?.order === UpdateOrder.START_FIRST || spec?.rollback?.order === UpdateOrder.START_FIRST;
+  return specs.some((spec) => spec?.update?.order === UpdateOrder.START_FIRST) ? 2 : 1;
 }
