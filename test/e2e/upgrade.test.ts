@@ -389,6 +389,41 @@ describe.skipIf(!hasRelease(firstRelease))(`a swarm of ${firstRelease}, which is
   });
 });
 
+describe.skipIf(!hasRelease(firstRelease))(`managers of ${firstRelease}, which are too old`, () => {
+  const way = "to 0.2 or 0.3 first";
+  const waitFor = (what: string, look: () => Promise<boolean> | boolean) =>
+    eventually(look, { what, withinMs: 60_000 });
+
+  test("an upgraded follower refuses requests until all are upgraded, and an old node cannot join", async () => {
+    await using all = await startManagers("skep", 5, { program: releasedProgram(firstRelease) });
+    const [h1, h2, h3, h4, h5] = all.all;
+    if (!h1 || !h2 || !h3 || !h4 || !h5) throw new Error("five hosts were started");
+    await h1.http.ok("POST", "/swarm/init", { body: { ListenAddr: "0.0.0.0:2377", AdvertiseAddr: h1.address } });
+    for (const each of [h2, h3]) await all.join(each, h1);
+    const leader = await all.untilHealthy([h1, h2, h3]);
+    const follower = leader === h3 ? h2 : h3;
+    const upgrade = async (hosts: readonly ManagerHost[]): Promise<void> => {
+      await Promise.all(hosts.map((each) => each.end("SIGTERM")));
+      for (const { skep } of hosts) skep.program = skepProgram;
+      await Promise.all(hosts.map((each) => each.start()));
+    };
+
+    await upgrade([follower]);
+    await waitFor("the follower names the way", async () => (await follower.http.get("/services")).text.includes(way));
+    await upgrade([h1, h2, h3]);
+    await all.untilHealthy([h1, h2, h3]);
+    await follower.http.ok("POST", "/services/create", { body: web });
+
+    // The join of 0.1 does not name its release, so the refusal comes with its first session. The join keeps waiting.
+    const joins = Promise.allSettled([all.join(h4, h1, "Worker"), all.join(h5, h1, "Manager")]);
+    for (const { name, skep } of [h4, h5]) await waitFor(`${name} logs the way`, () => skep.log(200).includes(way));
+    await waitFor("h1 names both nodes", async () =>
+      (await h1.http.ok("GET", "/skep/v1/status")).text.includes("The leader refuses h4, h5"),
+    );
+    await Promise.all([h4.end("SIGKILL"), h5.end("SIGKILL"), joins]);
+  }, 240_000);
+});
+
 async function install(host: Host, program: readonly string[]): Promise<void> {
   await host.killDaemon("SIGTERM");
   host.daemon.program = program;
