@@ -17,8 +17,8 @@ const slowMs = 400_000;
 const rebuild = `
 mkdir $2; cd $2; dpkg-deb -R $1 deb; arch=$(dpkg --print-architecture)
 (cd deb/usr/lib/skep; sed -i 's/"digest":"..../"digest":"'$(basename $2)/ release.json; eval "$3")
-tar -C deb/usr/lib -c skep | gzip -1 > skep-0.1.0-linux-$arch.tar.gz
-dpkg-deb -Znone -b deb skep_0.1.0_$arch.deb >/dev/null; rm -r deb; sha256sum skep* > SHA256SUMS`;
+tar -C deb/usr/lib -c skep | gzip -1 > skep-0.4.0-linux-$arch.tar.gz
+dpkg-deb -Znone -b deb skep_0.4.0_$arch.deb >/dev/null; rm -r deb; sha256sum skep* > SHA256SUMS`;
 
 describe.skipIf(!hasRelease(secondRelease))("over ssh", { timeout: slowMs }, () => {
   onRealHosts(...needs(["ssh", "sshd", "sudo", "systemd"], "node add and swarm upgrade"), () => {
