@@ -1,11 +1,9 @@
 // The swarm knows where data is. The tests of a group run in order on one swarm: h1 is the manager and runs no tasks.
 
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import type { VolumeRecord } from "../../src/docker/index.js";
-import { skepProgram } from "./support/daemon.js";
 import { eventually, type Host, type Hosts, startHosts, web } from "./support/index.js";
 import { onRealHosts } from "./support/on-real-hosts.js";
-import { firstRelease, hasRelease, releasedProgram } from "./support/release.js";
 import { join, serviceContainers, setHeartbeat, startSwarm } from "./support/swarm.js";
 
 const timeout = 240_000;

@@ -1,10 +1,10 @@
 // Turns a user's CAConfig into the root and the settings to store. It follows Docker's rules for `swarm ca`.
 
-import { invariant, listSome, rpcError } from "../../base/index.js";
+import { invariant, rpcError } from "../../base/index.js";
 import type { RootCa } from "../../gen/skep/v1/objects.js";
 import { CaConfig, type ExternalCa } from "../../gen/skep/v1/specs.js";
 import { certificatesIn, deepEqual, trustedRoots } from "../../model/index.js";
-import { agentCan, nodeLevel, requireWritable, type View } from "../../store/index.js";
+import { requireWritable, type View } from "../../store/index.js";
 import type { Pki, SigningRoot } from "./pki.js";
 import { rootValidity } from "./profile.js";
 import { withWantedRoot } from "./rotation.js";
@@ -16,7 +16,6 @@ import { type VerifyModules, verifyAuthority } from "./verify-authority.js";
  * @limit Nodes: roots in overlapping rotations
  */
 const trustedRootsMax = 5;
-const namedNodesMax = 10;
 
 export interface CaSettings {
   readonly rootCa: RootCa;

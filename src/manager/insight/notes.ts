@@ -4,7 +4,7 @@ import { millis } from "../../base/index.js";
 import type { ExplainedNote } from "../../docker/index.js";
 import type { Service } from "../../gen/skep/v1/objects.js";
 import { labelWarnings, type Note, newerLabels } from "../../model/index.js";
-import { clusterLevel, mayWrite, revisionOf, type View } from "../../store/index.js";
+import { clusterLevel, revisionOf, type View } from "../../store/index.js";
 import { idleSocketLabelText } from "./admin-sockets.js";
 import { autoscaleForecast } from "./autoscale.js";
 import { canaryForecast } from "./canary.js";
