@@ -14,8 +14,8 @@
  * W7  a task does not start while a container that it succeeds can write its data, unless its order is start-first.
  *
  * Start at step.ts (the next step of a task, pure) and container/config.ts (a task's container, pure). task-run.ts
- * carries the steps out, tasks.ts holds all tasks, agent.ts talks to the leader, and worker.ts puts everything
- * together.
+ * drives one task, and features join it in task-steps/. tasks.ts has all tasks, agent.ts talks to the leader, and
+ * worker.ts puts everything together.
  */
 
 export type { ApiSocket } from "./container/api-socket.js";

@@ -131,7 +131,7 @@ export class Tasks {
   get known(): readonly HeldAssignment[] {
     const known: HeldAssignment[] = [];
     for (const run of this.#runs.values()) {
-      if (!run.isRemoved) known.push({ id: run.id, version: run.heldVersion });
+      if (!run.task.isRemoved) known.push({ id: run.task.id, version: run.knownVersion });
     }
     return known;
   }
@@ -139,13 +139,14 @@ export class Tasks {
   /** The tasks whose usage is sampled. New tasks are left out while starts wait for the engine. */
   get running(): readonly RunningTask[] {
     const ageMinMs = this.#taskModules.starts.hasQueue ? usagePeriodMs : 0;
-    return [...this.#runs.values()].flatMap(({ assignment, runningContainerId: containerId, sinceStartMs }) =>
-      containerId && sinceStartMs >= ageMinMs ? [{ assignment, containerId }] : [],
+    return [...this.#runs.values()].flatMap(
+      ({ task: { assignment, sinceStartMs }, runningContainerId: containerId }) =>
+        containerId && sinceStartMs >= ageMinMs ? [{ assignment, containerId }] : [],
     );
   }
 
   get assignments(): readonly TaskAssignment[] {
-    return [...this.#runs.values()].map(({ assignment }) => assignment);
+    return [...this.#runs.values()].map(({ task }) => task.assignment);
   }
 
   /** Asks the engine which of the tasks run. */
@@ -197,8 +198,8 @@ export class Tasks {
     this.#isLeaving = true;
     this.prePulls.set([]);
     for (const run of [...this.#runs.values()]) {
-      this.#modules.reporter.forget(run.id);
-      run.remove();
+      this.#modules.reporter.forget(run.task.id);
+      run.task.remove();
     }
     this.#containers.refresh();
     await this.payloads.removeStrays();
@@ -254,7 +255,7 @@ export class Tasks {
   /** The status is stored first, then reported. So a leader never knows more than the node remembers. */
   #report(taskId: string, status: TaskStatus): void {
     this.journal.write({ kind: "status", taskId, status }, () => {
-      if (this.#runs.get(taskId)?.isRemoved !== false) return;
+      if (this.#runs.get(taskId)?.task.isRemoved !== false) return;
       this.#modules.reporter.report(taskId, status, this.#taskModules.starts.hasQueue);
     });
   }
@@ -266,17 +267,17 @@ export class Tasks {
     const run = this.#createRun(assignment, status, { isConfirmed: false, isInterrupted });
     if (isInterrupted) this.#interrupted.push(run);
     else this.#startRun(run);
-    this.#modules.reporter.report(run.id, status);
+    this.#modules.reporter.report(run.task.id, status);
   }
 
   #assign(assignment: TaskAssignment, delivered: PayloadsById): void {
     const run = this.#runs.get(assignment.id);
-    if (run?.isRemoved) return;
+    if (run?.task.isRemoved) return;
     this.journal.write({ kind: "assignment", assignment });
     if (run) {
       run.offerPayloads(delivered);
-      run.update(assignment);
-      run.confirm();
+      run.task.update(assignment);
+      run.task.confirm();
       return;
     }
     const status = assignment.status ?? noStatus;
@@ -293,8 +294,7 @@ export class Tasks {
     this.#order += 1;
     const payloads = this.payloads.of(assignment);
     const run = new TaskRun({ assignment, status, payloads, order: this.#order, ...flags }, this.#taskModules);
-    this.#runs.set(run.id, run);
-    this.#taskModules.gate.add(run);
+    this.#runs.set(run.task.id, run);
     return run;
   }
 
@@ -303,9 +303,8 @@ export class Tasks {
       .withSignal((signal) => run.run(signal))
       .then(
         () => {
-          this.#runs.delete(run.id);
-          this.#taskModules.gate.delete(run);
-          this.#taskModules.setIdle(run.assignment, false);
+          this.#runs.delete(run.task.id);
+          this.#taskModules.setIdle(run.task.assignment, false);
           this.#taskGauge.set(this.#runs.size);
         },
         (error: unknown) => {
@@ -320,13 +319,13 @@ export class Tasks {
     if (!run) return;
     // From now on its container belongs to no task. If the daemon ends now, the next one removes it.
     this.journal.write({ kind: "forget", taskId });
-    run.remove();
+    run.task.remove();
   }
 
   /** A leader has sent this node its complete set of tasks. */
   #confirm(): void {
     this.#hasFirstSet = true;
-    for (const run of this.#runs.values()) run.confirm();
+    for (const run of this.#runs.values()) run.task.confirm();
     void this.payloads.removeStrays();
     void this.#modules.roleSockets?.removeStrays((taskId) => this.#runs.has(taskId));
     this.#resume();
@@ -351,7 +350,7 @@ export class Tasks {
       case "other":
         return;
       case "start":
-        return run?.started({ id: containerId, name: run.assignment.serviceName, labels });
+        return run?.started({ id: containerId, name: run.task.assignment.serviceName, labels });
       case "die":
       case "destroy":
       case "oom":
@@ -365,7 +364,7 @@ export class Tasks {
   #onContainerList(containers: readonly ContainerSummary[]): void {
     const own = containers.filter((container) => this.others.isOwn(container));
     const byTask = new Map(own.map((container) => [container.labels[taskLabel] ?? "", container]));
-    for (const run of this.#runs.values()) run.listed(byTask.get(run.id));
+    for (const run of this.#runs.values()) run.listed(byTask.get(run.task.id));
     this.others.listed(containers, this.#hasFirstSet);
   }
 }

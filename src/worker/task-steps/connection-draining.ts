@@ -1,0 +1,23 @@
+// Lets a task that served in an overlay network finish its connections, once, before its container is stopped.
+
+import { TaskState } from "../../gen/skep/v1/objects.js";
+import { drain } from "../drain/drain.js";
+import type { MakeTaskStep } from "./task-step.js";
+
+export const connectionDrainingStep: MakeTaskStep = (task, { connections, clock, log }) => {
+  if (!connections || task.assignment.addresses.length === 0) return undefined;
+  let hasWaited = false;
+  return {
+    async beforeStop(cause, signal) {
+      if (hasWaited || cause === "unhealthy" || task.wasUnhealthy) return;
+      if (task.isRemoved || task.status.state !== TaskState.RUNNING) return;
+      hasWaited = true;
+      const { observed } = task.container;
+      if ("kind" in observed || observed.state.kind !== "running") return;
+      const { pid } = observed.state;
+      const report = (message: string): void => task.announce({ message });
+      const open = await drain(task.assignment, { clock, count: () => connections(pid), report }, signal);
+      if (open > 0) log.info("stopping task with open connections", { task: task.name, connections: open });
+    },
+  };
+};

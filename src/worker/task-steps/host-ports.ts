@@ -1,0 +1,12 @@
+// Publishes the host ports of a task in an overlay network. The engine chooses some ports only at the start.
+
+import { hasOverlayHostPorts } from "../container/ports.js";
+import type { MakeTaskStep } from "./task-step.js";
+
+export const hostPortsStep: MakeTaskStep = (task, { publishPorts }) => {
+  if (!publishPorts || !hasOverlayHostPorts(task.assignment)) return undefined;
+  return {
+    beforeStart: () => publishPorts(task.name, task.waits),
+    afterStart: (signal) => publishPorts(task.name, signal),
+  };
+};

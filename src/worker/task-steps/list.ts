@@ -1,0 +1,24 @@
+// The steps of a task, in the order in which their hooks run.
+
+import { canaryStep } from "./canary.js";
+import { connectionDrainingStep } from "./connection-draining.js";
+import { hostPortsStep } from "./host-ports.js";
+import { localRestartStep } from "./local-restart.js";
+import { payloadsStep } from "./payloads.js";
+import { requiredDataStep } from "./required-data.js";
+import { apiSocketStep, roleSocketStep } from "./sockets.js";
+import type { MakeTaskStep } from "./task-step.js";
+import { writeGateStep } from "./write-gate.js";
+
+export const taskSteps: readonly MakeTaskStep[] = [
+  writeGateStep,
+  payloadsStep,
+  roleSocketStep,
+  apiSocketStep,
+  hostPortsStep,
+  // It comes after the steps that may wait, so that the engine acts right after the check.
+  requiredDataStep,
+  canaryStep,
+  connectionDrainingStep,
+  localRestartStep,
+];

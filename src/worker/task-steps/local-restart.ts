@@ -1,0 +1,27 @@
+// Reports a container's end only once a leader answers. Without a leader, the container starts again and the end is
+// never reported. A reported end would free the task's slot and addresses, so no restart may follow it.
+
+import { localRestartOf } from "../local-restart.js";
+import type { MakeTaskStep } from "./task-step.js";
+
+export const localRestartStep: MakeTaskStep = (task, { contact, log }) => {
+  if (!contact) return undefined;
+  let isDue = false;
+  return {
+    async restartsAfter(end) {
+      const restart = localRestartOf(task.assignment, end, task.sinceStartMs);
+      if (!restart) return false;
+      isDue = true;
+      try {
+        if (await contact.isReachable(restart.delayMs, task.waits)) return false;
+      } finally {
+        isDue = false;
+      }
+      // @log A container ended, and this node restarts it, because it reaches no leader. `end` has the exit code.
+      log.warn("restarting task without a manager", { task: task.name, end: end.err || end.message });
+      task.countRestart(restart.record);
+      return true;
+    },
+    whyNotRunning: () => (isDue ? "starts again soon" : undefined),
+  };
+};

@@ -1,0 +1,67 @@
+// Lets a task start only while no other container writes its data (W7), and tells the gate when the task itself writes.
+
+import { TaskState } from "../../gen/skep/v1/objects.js";
+import { deepEqual } from "../../model/index.js";
+import type { LocalTask } from "../local-task.js";
+import { mayRun } from "../step.js";
+import type { TaskModules } from "../task-modules.js";
+import { type WriterState, writesData } from "../write-conflicts.js";
+import type { GatedTask, StartBlocker } from "../write-gate.js";
+import type { MakeTaskStep, TaskStep } from "./task-step.js";
+
+/** Time between two checks whether another container still writes the task's data. */
+const conflictPollMs = 200;
+
+export const writeGateStep: MakeTaskStep = (task, modules) =>
+  writesData(task.assignment) ? new GatedStart(task, modules) : undefined;
+
+class GatedStart implements TaskStep, GatedTask {
+  readonly #task: LocalTask;
+  readonly #modules: TaskModules;
+  #isStarting = false;
+  /** The reason why the task may not start beside another container, as it was last reported. */
+  #blocker: StartBlocker | undefined;
+
+  constructor(task: LocalTask, modules: TaskModules) {
+    this.#task = task;
+    this.#modules = modules;
+    modules.gate.add(this);
+  }
+
+  get assignment(): GatedTask["assignment"] {
+    return this.#task.assignment;
+  }
+
+  get writerState(): WriterState | undefined {
+    const { status, container, isWanted, isRemoved, assignment } = this.#task;
+    if (!this.#isStarting && !mayRun(status, container.observed, isWanted)) return undefined;
+    if (isRemoved || assignment.desiredState === TaskState.REMOVE) return "removed";
+    return isWanted ? "wanted" : "stopping";
+  }
+
+  async guardStart(start: () => Promise<void>, signal: AbortSignal): Promise<void> {
+    const { gate, clock, log } = this.#modules;
+    const task = this.#task;
+    await gate.listFor(this, task.waits);
+    const blocker = gate.blockerFor(this);
+    if (!deepEqual(blocker, this.#blocker)) {
+      const fields = { task: task.name, reason: blocker?.err || blocker?.message };
+      if (blocker) log.info("task is waiting for another writer of its volume to stop", fields);
+      task.announce({ ...blocker });
+    }
+    this.#blocker = blocker;
+    if (blocker) return task.wake.waitAtMost(clock, conflictPollMs, signal);
+    this.#isStarting = true;
+    await start().finally(() => {
+      this.#isStarting = false;
+    });
+  }
+
+  whyNotRunning(): string | undefined {
+    return this.#blocker && `is ${this.#blocker.message}`;
+  }
+
+  release(): undefined {
+    this.#modules.gate.delete(this);
+  }
+}
