@@ -34,9 +34,12 @@ export class SimulatedWorker {
       attachments: { report: undefined, refused: () => {} },
       assigned: (assignments) => this.#apply(assignments),
       exec: () => {},
-      listCopies: ({ number }, answer) =>
-        answer({ number, copies: [], error: "", removedMarks: [], keepsData: false, copyObstacle: "" }),
-      pruneVolumes: () => {},
+      handlers: {
+        listCopies: ({ number }, { answer }) =>
+          answer({ number, copies: [], error: "", removedMarks: [], keepsData: false, copyObstacle: "" }),
+        pruneVolumes: () => {},
+        transfer: () => {},
+      },
     });
   }
 

@@ -72,13 +72,9 @@ export class LeaderRuntime {
     this.execs = new ExecBroker({ ...modules, offer: (nodeId, id) => this.dispatcher.offerExec(nodeId, id) });
     this.usage = new UsageCollector(modules);
     const usageReported = this.usage.report.bind(this.usage);
-    this.transfers = new TransferJobs({
-      ...modules,
-      ask: (nodeId, order) => this.dispatcher.orderTransfer(nodeId, order),
-    });
+    this.dispatcher = new Dispatcher({ ...modulesOf("dispatcher"), ...agentSources, usageReported });
+    this.transfers = new TransferJobs({ ...modules, calls: this.dispatcher.calls });
     this.copier = new Copier({ ...modules, jobs: this.transfers });
-    const transferReported = this.transfers.reported.bind(this.transfers);
-    this.dispatcher = new Dispatcher({ ...modulesOf("dispatcher"), ...agentSources, usageReported, transferReported });
     this.control = new Control({ signal: this.#scope.signal }, { ...modulesOf("control"), ca: this.ca });
     this.members = new Members({ ...modulesOf("members"), signal: this.#scope.signal });
     this.mover = new Mover({

@@ -41,6 +41,7 @@ export { validateMount } from "./mounts.js";
 export { generatedName, validateName } from "./names.js";
 export { networkDigest, networkRowHash, networkRowKey } from "./network-rows.js";
 export { networkWarnings } from "./network-warnings.js";
+export * from "./node-requests.js";
 export * from "./notes.js";
 export { dataWriters, singleWriterDataOf } from "./one-writer.js";
 export { onlyCopiesRefusal, onlyCopiesText } from "./only-copies.js";

@@ -1,7 +1,6 @@
 // The agent: keeps a session with the leader for as long as the daemon runs, and opens a new one whenever it breaks.
 
 import { messageOf, ProblemLog, sleep, untilAborted, Wake, type World } from "../base/index.js";
-import type { CopiesAnswer, CopiesRequest } from "../gen/skep/v1/copies.js";
 import {
   type AgentOpen,
   type Assignments,
@@ -13,8 +12,6 @@ import {
   RefusalKind,
   type SessionState,
   type UsageReport,
-  type VolumePrune,
-  type VolumesPruned,
 } from "../gen/skep/v1/dispatcher.js";
 import type { NodeDescription } from "../gen/skep/v1/objects.js";
 import type { AttachExec } from "./exec.js";
@@ -22,6 +19,7 @@ import type { LeaderContact } from "./leader-contact.js";
 import type { LogReaders } from "./logs/index.js";
 import type { Attachments, Networks } from "./network/index.js";
 import type { Reporter } from "./reporter.js";
+import { handleRequest, type RequestHandlers } from "./requests.js";
 import { ReconnectPolicy, type SessionEnd } from "./retry.js";
 import { AgentSession, type Connection, SessionRefused } from "./session.js";
 import type { TransferJobs } from "./transfer/jobs.js";
@@ -50,11 +48,10 @@ export interface AgentModules extends Omit<World, "metrics"> {
   readonly onNodeStatuses?: (standings: NodeStandings) => void;
   readonly onPrePulls?: (pulls: readonly PrePull[]) => void;
   readonly logs: LogReaders;
-  readonly transfers?: Pick<TransferJobs, "ordered" | "sessionEnded">;
+  readonly transfers?: Pick<TransferJobs, "sessionEnded">;
   /** Runs a command that the leader offers. It may outlive the session. */
   readonly exec: (execId: string, attach: AttachExec) => void;
-  readonly listCopies: (request: CopiesRequest, answer: (copies: CopiesAnswer) => void) => void;
-  readonly pruneVolumes: (request: VolumePrune, answer: (pruned: VolumesPruned) => void) => void;
+  readonly handlers: RequestHandlers;
   /** Another manager leads; empty: none is known. */
   readonly leaderIs: (addr: string) => void;
   /** The node was removed from the cluster. */
@@ -196,20 +193,16 @@ export class Agent {
       assigned,
       acknowledged: (number) => reporter.acknowledge(number),
       stateChanged,
-      onPruneRequest: (request) =>
-        this.#modules.pruneVolumes(request, (value) => session.send({ $case: "volumesPruned", value })),
-      onCopiesRequest: (request) =>
-        this.#modules.listCopies(request, (value) => session.send({ $case: "copies", value })),
+      onRequest: (request) =>
+        handleRequest(this.#modules.handlers, request, {
+          answer: (answer) => session.send(answer),
+          pipe: connection.pipe,
+        }),
       onNodeStatuses: (standings) => this.#modules.onNodeStatuses?.(standings),
       onPrePulls: (pulls) => this.#modules.onPrePulls?.(pulls),
       onExecRequest: (execId) => {
         if (connection.attach) this.#modules.exec(execId, connection.attach);
       },
-      onTransferOrder: (order) =>
-        this.#modules.transfers?.ordered(order, {
-          report: (value) => session.send({ $case: "transfer", value }),
-          pipe: connection.pipe,
-        }),
       onLogSubscriptions: ({ subscriptions }) => {
         if (connection.publish) logs.setSubscriptions(subscriptions, connection.publish.bind(connection));
       },

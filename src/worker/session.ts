@@ -2,7 +2,6 @@
 // statuses, and sends a heartbeat every period.
 
 import { type Clock, deferred, millis, onAbort, SwarmError, type Timer } from "../base/index.js";
-import type { CopiesRequest } from "../gen/skep/v1/copies.js";
 import {
   type AgentMessage,
   type Assignments,
@@ -14,11 +13,10 @@ import {
   type PrePull,
   type Refusal,
   type SessionState,
-  type VolumePrune,
   type Welcome,
 } from "../gen/skep/v1/dispatcher.js";
 import type { LogBatch, LogSubscriptions } from "../gen/skep/v1/logs.js";
-import type { TransferOrder } from "../gen/skep/v1/transfer.js";
+import { isNodeRequest, type NodeRequest } from "../model/index.js";
 import type { AttachExec } from "./exec.js";
 import type { OpenPipe } from "./transfer/files.js";
 
@@ -65,12 +63,10 @@ export interface SessionEvents {
   readonly assigned: (assignments: Assignments) => void;
   readonly acknowledged: (reportNumber: number) => void;
   readonly stateChanged: (state: SessionState) => void;
-  readonly onPruneRequest: (request: VolumePrune) => void;
-  readonly onCopiesRequest: (request: CopiesRequest) => void;
+  readonly onRequest: (request: NodeRequest) => void;
   readonly onNodeStatuses: (standings: NodeStandings) => void;
   readonly onPrePulls: (pulls: readonly PrePull[]) => void;
   readonly onExecRequest: (execId: string) => void;
-  readonly onTransferOrder: (order: TransferOrder) => void;
   readonly onLogSubscriptions: (wanted: LogSubscriptions) => void;
 }
 
@@ -152,6 +148,7 @@ export class AgentSession {
   #handleMessage(message: NonNullable<ManagerMessage["message"]>): void {
     this.#missedHeartbeats = 0;
     if (message.$case !== "refusal") this.#events.onMessage?.();
+    if (isNodeRequest(message)) return this.#events.onRequest(message);
     switch (message.$case) {
       case "welcome":
         return this.#handleWelcome(message.value);
@@ -163,18 +160,12 @@ export class AgentSession {
         return this.#events.acknowledged(message.value.number);
       case "state":
         return this.#applyState(message.value);
-      case "pruneVolumes":
-        return this.#events.onPruneRequest(message.value);
-      case "listCopies":
-        return this.#events.onCopiesRequest(message.value);
       case "nodes":
         return this.#events.onNodeStatuses(message.value);
       case "prePulls":
         return this.#events.onPrePulls(message.value.pulls);
       case "exec":
         return this.#events.onExecRequest(message.value.execId);
-      case "transfer":
-        return this.#events.onTransferOrder(message.value);
       case "logs":
         return this.#events.onLogSubscriptions(message.value);
       case "attachments":

@@ -9,7 +9,7 @@ import type { NetworkAttacher } from "../model/index.js";
 import { Agent } from "./agent.js";
 import type { ApiSocket } from "./container/api-socket.js";
 import type { RoleSockets } from "./container/role-socket.js";
-import { type HostFiles, listCopies } from "./copies.js";
+import type { HostFiles } from "./copies.js";
 import { type DaemonFacts, describeNode } from "./description.js";
 import type { CountConnections } from "./drain/drain.js";
 import { EngineWatch } from "./engine-watch.js";
@@ -29,6 +29,7 @@ import {
 import type { Leftover } from "./other-containers.js";
 import type { PayloadFolder } from "./payloads/folder.js";
 import { Reporter } from "./reporter.js";
+import { requestHandlers } from "./requests.js";
 import type { Connection } from "./session.js";
 import type { LocalState } from "./state.js";
 import type { TaskSummary } from "./task-summary.js";
@@ -38,7 +39,6 @@ import { TransferJobs } from "./transfer/jobs.js";
 import { exposeUsage } from "./usage/metrics.js";
 import { UsageSampler } from "./usage/sampler.js";
 import type { VolumeMarks } from "./volume-marks.js";
-import { pruneVolumes } from "./volumes.js";
 
 export interface WorkerOptions extends Omit<TasksOptions, "name"> {
   /** The address at which other nodes reach this one; empty: the address that a manager sees. */
@@ -168,12 +168,7 @@ export class Worker {
       onPrePulls: (pulls) => this.#tasks.prePulls.set(pulls),
       logs: this.#logs,
       transfers: this.#transfers,
-      pruneVolumes: (request, answer) => {
-        if (this.#runSignal) void pruneVolumes(request, modules, this.#runSignal).then(answer);
-      },
-      listCopies: (request, answer) => {
-        if (this.#runSignal) void listCopies(request, modules, this.#runSignal).then(answer);
-      },
+      handlers: requestHandlers(modules, this.#transfers, () => this.#runSignal),
       exec: (execId, attach) => {
         if (this.#runSignal) void new ExecRun(execId, modules).run(attach, this.#runSignal);
       },

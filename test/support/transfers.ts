@@ -9,6 +9,7 @@ import { systemClock, systemRandom } from "../../src/base/host/index.js";
 import { silentLog } from "../../src/base/index.js";
 import type { Engine, EngineVolume } from "../../src/engine/index.js";
 import type { TransferOrder } from "../../src/gen/skep/v1/transfer.js";
+import { NodeCalls } from "../../src/manager/dispatcher/node-calls.js";
 import { Copier, TransferJobs } from "../../src/manager/transfer/index.js";
 import { pipeBinding } from "../../src/rpc/index.js";
 import { openPipe } from "../../src/rpc/services/pipe.js";
@@ -68,21 +69,25 @@ export async function transferRig() {
   const swarm = await testSwarm();
   const hooks = { onOrder: (_nodeId: string, _order: TransferOrder): void => {}, readIndex: async () => {} };
   const levels: Record<string, number> = { a: 3, b: 3 };
-  const store = { table: () => ({ get: (id: string) => ({ description: { hostname: id, level: levels[id] } }) }) };
-  const jobs: TransferJobs = new TransferJobs({
+  const store = { table: () => ({ get: (id: string) => ({ id, description: { hostname: id, level: levels[id] } }) }) };
+  const calls: NodeCalls = new NodeCalls({
     ...world,
-    store: store as unknown as View,
-    ask: (nodeId, order) => {
-      hooks.onOrder(nodeId, order);
-      const { credentials, jobs: own } = nodes[nodeId as "a" | "b"];
-      own.ordered(order, {
-        report: (report) => jobs.reported(nodeId, report),
-        pipe: (jobId, outgoing, signal) =>
-          openPipe({ addr: server.addr, credentials }, { jobId, outgoing }, { clock: systemClock, signal }),
-      });
-      return true;
-    },
+    sessionOf: (nodeId) => ({
+      isOver: false,
+      request({ $case, value: order }) {
+        if ($case !== "transfer") return false;
+        hooks.onOrder(nodeId, order);
+        const { credentials, jobs: own } = nodes[nodeId as "a" | "b"];
+        own.ordered(order, {
+          report: (value) => calls.answered(nodeId, { $case, value }),
+          pipe: (jobId, outgoing, signal) =>
+            openPipe({ addr: server.addr, credentials }, { jobId, outgoing }, { clock: systemClock, signal }),
+        });
+        return true;
+      },
+    }),
   });
+  const jobs = new TransferJobs({ ...world, store: store as unknown as View, calls });
   const server = await testServer({
     identity: sourceOf(swarm.manager),
     bindings: [pipeBinding(() => jobs, silentLog)],

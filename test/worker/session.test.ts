@@ -15,12 +15,10 @@ const noopEvents = {
   acknowledged: () => {},
   stateChanged: () => {},
   onLogSubscriptions: () => {},
-  onCopiesRequest: () => {},
-  onPruneRequest: () => {},
+  onRequest: () => {},
   onNodeStatuses: () => {},
   onPrePulls: () => {},
   onExecRequest: () => {},
-  onTransferOrder: () => {},
   attachmentsRefused: () => {},
 };
 const removal: ManagerMessage = {

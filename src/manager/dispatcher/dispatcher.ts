@@ -4,7 +4,6 @@
 import { childController, type Gauge, type Random, sleep, Wake, wallTime } from "../../base/index.js";
 import type { AgentMessage, ManagerMessage, ManagerPeer, UsageReport } from "../../gen/skep/v1/dispatcher.js";
 import { type Attachment, type Node, NodeState, type Service, type Task } from "../../gen/skep/v1/objects.js";
-import type { TransferOrder, TransferReport } from "../../gen/skep/v1/transfer.js";
 import { hasStaging, type SessionPeer } from "../../model/index.js";
 import { type LoopModules, type RowChange, runControlLoop, type TableName } from "../../store/index.js";
 import { Liveness } from "./liveness.js";
@@ -12,6 +11,7 @@ import { type LogRequests, noLogs } from "./log-requests.js";
 import { AttachmentReports } from "./networks/attachments.js";
 import { Detach } from "./networks/detach.js";
 import { NetworkFeeds } from "./networks/feeds.js";
+import { NodeCalls } from "./node-calls.js";
 import { NodeRows } from "./node-rows.js";
 import { findNodesToOrphan, orphanBatch } from "./orphans.js";
 import { revisionToPull } from "./pre-pulls.js";
@@ -39,10 +39,10 @@ export interface DispatcherModules extends LoopModules {
   /** The logs that nodes are asked for; absent: none. */
   readonly logs?: LogRequests;
   readonly usageReported?: (nodeId: string, report: UsageReport) => void;
-  readonly transferReported?: (nodeId: string, report: TransferReport) => void;
 }
 
 export class Dispatcher {
+  readonly calls: NodeCalls;
   readonly volumes: VolumeRequests;
   readonly #modules: DispatcherModules;
   readonly #wakeup = new Wake();
@@ -74,10 +74,11 @@ export class Dispatcher {
       ask: (nodeId, round) => this.#sessions.of(nodeId)?.askNetworks(round),
       release: ({ id, nodeId }) => this.#sessions.of(nodeId)?.touch(id),
     });
-    this.volumes = new VolumeRequests({ ...modules, sessionOf: (nodeId) => this.#sessions.of(nodeId) });
+    this.calls = new NodeCalls({ ...modules, sessionOf: (nodeId) => this.#sessions.of(nodeId) });
+    this.volumes = new VolumeRequests({ store, calls: this.calls });
     this.#sessions = new Sessions({
       ...modules,
-      volumes: this.volumes,
+      calls: this.calls,
       feeds: this.#feeds,
       detach: this.#detach,
       liveness: this.#liveness,
@@ -104,11 +105,6 @@ export class Dispatcher {
   /** Asks the node to open a stream for a command. False: the node has no session that listens. */
   offerExec(nodeId: string, execId: string): boolean {
     return this.#sessions.of(nodeId)?.request({ $case: "exec", value: { execId } }) ?? false;
-  }
-
-  /** False: the node has no session that listens. */
-  orderTransfer(nodeId: string, value: TransferOrder): boolean {
-    return this.#sessions.of(nodeId)?.request({ $case: "transfer", value }) ?? false;
   }
 
   /**
@@ -143,7 +139,7 @@ export class Dispatcher {
       own.abort(new Error("the dispatcher ended"));
       this.#sessions.close();
       this.#detach.close();
-      this.volumes.close();
+      this.calls.close();
     }
   }
 

@@ -21,14 +21,14 @@ import {
   type UsageReport,
 } from "../../gen/skep/v1/dispatcher.js";
 import { NodeState } from "../../gen/skep/v1/objects.js";
-import type { TransferReport } from "../../gen/skep/v1/transfer.js";
-import type { SessionPeer } from "../../model/index.js";
+import { isNodeAnswer, type SessionPeer } from "../../model/index.js";
 import { type LoopModules, NotLeader } from "../../store/index.js";
 import type { Liveness } from "./liveness.js";
 import type { LogRequests } from "./log-requests.js";
 import type { AttachmentReports } from "./networks/attachments.js";
 import type { Detach } from "./networks/detach.js";
 import type { NetworkFeeds } from "./networks/feeds.js";
+import type { NodeCalls } from "./node-calls.js";
 import type { NodeRows } from "./node-rows.js";
 import { heartbeatFailure } from "./presence.js";
 import { nodeRefusal, nodeStatesFor, notLeading, refusalFor, releaseRefusal, superseded, tooOld } from "./refusals.js";
@@ -36,7 +36,6 @@ import { SendLimiter } from "./send-limiter.js";
 import { Session } from "./session.js";
 import { heartbeatPeriodMs, type SessionStates } from "./session-state.js";
 import type { StatusReports } from "./status-reports.js";
-import type { VolumeRequests } from "./volume-requests.js";
 
 /** The first message of an agent must come within this time. */
 const openTimeoutMs = 5_000;
@@ -54,8 +53,7 @@ export interface SessionsModules extends Omit<LoopModules, "writer"> {
   readonly states: SessionStates;
   readonly logs: LogRequests;
   readonly usageReported?: (nodeId: string, report: UsageReport) => void;
-  readonly transferReported?: (nodeId: string, report: TransferReport) => void;
-  readonly volumes: VolumeRequests;
+  readonly calls: NodeCalls;
   readonly feeds: NetworkFeeds;
   readonly attachments: AttachmentReports;
   readonly detach: Detach;
@@ -244,6 +242,7 @@ export class Sessions {
    */
   #handleMessage(session: Session, message: NonNullable<AgentMessage["message"]>): Promise<void> | void {
     this.#modules.liveness.recordActivity(session.nodeId, this.#modules.clock.monotonic());
+    if (isNodeAnswer(message)) return this.#modules.calls.answered(session.nodeId, message);
     switch (message.$case) {
       case "open":
         return session.fail(new SwarmError("InvalidArgument", "the session is already open"));
@@ -260,9 +259,6 @@ export class Sessions {
       case "engine":
         this.#modules.liveness.engine(session.nodeId, this.#modules.clock.monotonic(), message.value);
         return this.#storeNode(session, {});
-      case "copies":
-      case "volumesPruned":
-        return this.#modules.volumes.answered(session.nodeId, message.value);
       case "networksDone":
         return session.networksDone(message.value.number);
       case "attachments":
@@ -272,8 +268,6 @@ export class Sessions {
         const value = nodeStatesFor(message.value, this.#modules.store, (nodeId) => this.#byNode.has(nodeId));
         return void session.request({ $case: "nodes", value });
       }
-      case "transfer":
-        return this.#modules.transferReported?.(session.nodeId, message.value);
       case "usage":
         return this.#modules.usageReported?.(session.nodeId, message.value);
       case "goodbye":

@@ -1,15 +1,15 @@
 // Runs one step of a transfer on one node. The order is repeated until its outcome arrives, so a step outlives a
 // short break of the node's session.
 
-import { type Clock, type ErrorKind, httpStatusOf, newId, type Random, SwarmError, Wake } from "../../base/index.js";
+import { type ErrorKind, httpStatusOf, invariant, newId, type Random, SwarmError } from "../../base/index.js";
 import {
   Quiesce,
   type TransferFailure,
   type TransferOrder,
-  type TransferReport,
   type TransferResult,
   TransferStep,
 } from "../../gen/skep/v1/transfer.js";
+import type { NodeCaller, Unanswered } from "../../model/index.js";
 import { type AgentFeature, agentCan, type View } from "../../store/index.js";
 import type { Bytes, PipeEnd } from "./pipes.js";
 
@@ -29,19 +29,13 @@ export type Order = Pick<TransferOrder, "step" | "volume" | "moveId"> & Partial<
 
 export interface TransferJobsModules {
   readonly store: View;
-  readonly clock: Clock;
   readonly random: Random;
-  /** False: the node has no session. */
-  readonly ask: (nodeId: string, order: TransferOrder) => boolean;
+  readonly calls: NodeCaller;
 }
 
 interface Job {
   readonly nodeId: string;
   readonly pipe: PipeEnd | undefined;
-  readonly ended: Wake;
-  /** The orders since the node's last report. They are counted, so that a stall of this process is not the node's. */
-  unanswered: number;
-  outcome: TransferReport["outcome"];
 }
 
 const emptyOrder: TransferOrder = {
@@ -73,41 +67,37 @@ export class TransferJobs {
 
   /** @throws SwarmError that names the node */
   async run(nodeId: string, order: Order, signal: AbortSignal, pipe?: PipeEnd): Promise<TransferResult> {
-    const { clock, random, ask } = this.#modules;
+    const { store, random, calls } = this.#modules;
     signal.throwIfAborted();
-    this.#checkNodeSupport(nodeId);
+    const node = store.table("node").get(nodeId);
+    if (node === undefined) throw new SwarmError("FailedPrecondition", `node ${nodeId} is no longer in the swarm`);
     const jobId = newId(random);
-    const job: Job = { nodeId, pipe, ended: new Wake(), unanswered: 0, outcome: undefined };
-    const deadlineMs = pipe ? Number.POSITIVE_INFINITY : clock.monotonic() + stepTimeoutMs;
-    this.#jobs.set(jobId, job);
+    let mayRun = true;
+    this.#jobs.set(jobId, { nodeId, pipe });
     try {
-      while (job.outcome === undefined) {
-        if (job.unanswered++ * resendMs >= responseTimeoutMs) {
-          throw new SwarmError(
-            "Unavailable",
-            `node ${this.nameOf(nodeId)} did not answer for ${responseTimeoutMs / 1000} s`,
-          );
-        }
-        if (clock.monotonic() >= deadlineMs) {
-          throw new SwarmError("DeadlineExceeded", `node ${this.nameOf(nodeId)} did not end a step within an hour`);
-        }
-        ask(nodeId, { ...emptyOrder, ...order, jobId });
-        await job.ended.waitAtMost(clock, resendMs, signal);
-      }
-      if (job.outcome.$case === "result") return job.outcome.value;
-      throw errorOf(job.outcome.value, this.nameOf(nodeId));
+      const answer = await calls.call(
+        node,
+        { $case: "transfer", value: { ...emptyOrder, ...order, jobId } },
+        {
+          withinMs: pipe ? Number.POSITIVE_INFINITY : stepTimeoutMs,
+          repeat: {
+            everyMs: resendMs,
+            silenceMaxMs: responseTimeoutMs,
+            isFinal: ({ outcome }) => outcome !== undefined,
+          },
+          signal,
+        },
+      );
+      mayRun = "kind" in answer && answer.kind !== "old";
+      if ("kind" in answer) throw unansweredError(answer, this.nameOf(nodeId));
+      const { outcome } = answer;
+      invariant(outcome !== undefined, "a final report has an outcome", { jobId });
+      if (outcome.$case === "result") return outcome.value;
+      throw errorOf(outcome.value, this.nameOf(nodeId));
     } finally {
       this.#jobs.delete(jobId);
-      if (job.outcome === undefined) ask(nodeId, { ...emptyOrder, jobId });
+      if (mayRun) calls.send(nodeId, { $case: "transfer", value: { ...emptyOrder, jobId } });
     }
-  }
-
-  reported(nodeId: string, { jobId, outcome }: TransferReport): void {
-    const job = this.#jobs.get(jobId);
-    if (job?.nodeId !== nodeId) return;
-    job.unanswered = 0;
-    job.outcome ??= outcome;
-    if (outcome) job.ended.notify();
   }
 
   /** Serves the pipe that a node opens for a job (T3). */
@@ -125,14 +115,13 @@ export class TransferJobs {
   nameOf(nodeId: string): string {
     return this.#modules.store.table("node").get(nodeId)?.description?.hostname ?? nodeId;
   }
+}
 
-  #checkNodeSupport(nodeId: string): void {
-    const node = this.#modules.store.table("node").get(nodeId);
-    if (node === undefined) throw new SwarmError("FailedPrecondition", `node ${nodeId} is no longer in the swarm`);
-    if (agentCan(node, "copyVolumes")) return;
-    const text = `node ${this.nameOf(nodeId)} runs an older Skep that cannot copy volumes: upgrade it`;
-    throw new SwarmError("FailedPrecondition", text);
-  }
+function unansweredError({ kind, message }: Unanswered, node: string): SwarmError {
+  if (kind === "old")
+    return new SwarmError("FailedPrecondition", `node ${node} runs an older Skep that cannot copy volumes: upgrade it`);
+  if (kind === "silent") return new SwarmError("DeadlineExceeded", `node ${node} did not end a step within an hour`);
+  return new SwarmError("Unavailable", `node ${node} ${message}`);
 }
 
 function errorOf({ kind, message }: TransferFailure, node: string): SwarmError {

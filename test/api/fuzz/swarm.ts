@@ -9,6 +9,7 @@ import { ContainerStatus, Node } from "../../../src/gen/skep/v1/objects.js";
 import { Volume } from "../../../src/gen/skep/v1/volume.js";
 import { settingsFor } from "../../../src/manager/ca/settings.js";
 import type { Control } from "../../../src/manager/control/index.js";
+import { NodeCalls } from "../../../src/manager/dispatcher/node-calls.js";
 import { taskAssignment } from "../../../src/manager/dispatcher/task-assignment.js";
 import { ExecBroker } from "../../../src/manager/exec/index.js";
 import { createInsight } from "../../../src/manager/insight/index.js";
@@ -82,7 +83,8 @@ export class FuzzedSwarm {
     const execs = new ExecBroker({ ...loops, offer: () => false });
     const usage = new UsageCollector(loops);
     // No node answers, so a transfer fails after its request was accepted.
-    const world = { ...loops, jobs: new TransferJobs({ ...loops, ask: () => false }), readIndex: async () => {} };
+    const calls = new NodeCalls({ clock, sessionOf: () => undefined });
+    const world = { ...loops, jobs: new TransferJobs({ ...loops, calls }), readIndex: async () => {} };
     const volumes = { list: async () => [], remove: async () => ({ removed: [], errors: [] }), prune: async () => [] };
     const copier = new Copier(world);
     const moves = new Mover({ ...loops, copier });

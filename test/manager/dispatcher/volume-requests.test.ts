@@ -1,7 +1,9 @@
 // The leader asks the nodes of a whole cluster in memory for their volumes.
+
 import { expect, test, vi } from "vitest";
 import { SwarmError } from "../../../src/base/index.js";
 import { Node } from "../../../src/gen/skep/v1/objects.js";
+import { NodeCalls } from "../../../src/manager/dispatcher/node-calls.js";
 import { VolumeRequests } from "../../../src/manager/dispatcher/volume-requests.js";
 import type { CopiesQuery, NodeVolumes } from "../../../src/model/index.js";
 import { SimCluster } from "../../../src/sim/cluster/index.js";
@@ -53,9 +55,8 @@ test.each([
   const clock = new VirtualClock();
   const node = Node.fromPartial({ id: "n", description: { level } });
   const store = { table: () => ({ all: () => [node] }) } as unknown as View;
-  const answers = new VolumeRequests({ store, clock, sessionOf: () => ({ isOver: false, request: () => true }) }).list(
-    {},
-  );
+  const calls = new NodeCalls({ clock, sessionOf: () => ({ isOver: false, request: () => true }) });
+  const answers = new VolumeRequests({ store, calls }).list({});
   await clock.advance(20_000);
   expect(await answers).toMatchObject([{ unanswered: { kind } }]);
 });

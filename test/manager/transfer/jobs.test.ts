@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { silentLog, sleep } from "../../../src/base/index.js";
 import { EmbeddedEngine } from "../../../src/engine/index.js";
 import { TransferStep } from "../../../src/gen/skep/v1/transfer.js";
+import { NodeCalls } from "../../../src/manager/dispatcher/node-calls.js";
 import { TransferJobs } from "../../../src/manager/transfer/index.js";
 import { Pipes } from "../../../src/manager/transfer/pipes.js";
 import { Upload } from "../../../src/manager/transfer/upload.js";
@@ -32,18 +33,24 @@ async function rig() {
   };
   const node = new NodeJobs({ engine, volumeFiles, clock, log: silentLog });
   void node.run(never);
-  const store = { table: () => ({ get: () => ({ description: { hostname: "h2", level: 3 } }) }) } as unknown as View;
-  const jobs: TransferJobs = new TransferJobs({
-    store,
+  const store = {
+    table: () => ({ get: () => ({ id: "n", description: { hostname: "h2", level: 3 } }) }),
+  } as unknown as View;
+  const calls: NodeCalls = new NodeCalls({
     clock,
-    random,
-    ask: (nodeId, order) => {
-      const report = (value: Parameters<TransferJobs["reported"]>[1]) =>
-        state.isConnected && jobs.reported(nodeId, value);
-      if (state.isConnected) node.ordered(order, { report, pipe: undefined });
-      return state.isConnected;
-    },
+    sessionOf: (nodeId) => ({
+      isOver: false,
+      request({ $case, value }) {
+        if (!state.isConnected || $case !== "transfer") return false;
+        node.ordered(value, {
+          report: (value) => state.isConnected && calls.answered(nodeId, { $case, value }),
+          pipe: undefined,
+        });
+        return true;
+      },
+    }),
   });
+  const jobs = new TransferJobs({ store, random, calls });
   await clock.finish(engine.createVolume("data", {}, never), 1_000);
   const run = (order: Parameters<TransferJobs["run"]>[1], signal = never) => jobs.run("n", order, signal).catch(String);
   return { clock, engine, state, run };

@@ -1,0 +1,41 @@
+import { expect, test } from "vitest";
+import { CopiesAnswer } from "../../../src/gen/skep/v1/copies.js";
+import { Node } from "../../../src/gen/skep/v1/objects.js";
+import { NodeCalls } from "../../../src/manager/dispatcher/node-calls.js";
+import { VirtualClock } from "../../../src/sim/index.js";
+
+const node = Node.fromPartial({ id: "n", description: { level: 3 } });
+const pruned = (number: number, name: string) =>
+  ({ $case: "volumesPruned", value: { number, removed: [name], errors: [] as string[] } }) as const;
+
+function start() {
+  const clock = new VirtualClock();
+  const session = { isOver: false, request: () => true };
+  const calls = new NodeCalls({ clock, sessionOf: () => session });
+  const request = { $case: "pruneVolumes", value: { label: "a", value: "b", names: [] } } as const;
+  return { clock, session, calls, prune: () => calls.call(node, request, { withinMs: 5_000 }) };
+}
+
+test("a call takes only the answer of its node, its kind and its number", async () => {
+  const { calls, prune } = start();
+  const [first, second] = [prune(), prune()];
+  calls.answered("other", pruned(1, "of another node"));
+  calls.answered("n", { $case: "copies", value: CopiesAnswer.fromPartial({ number: 1 }) });
+  calls.answered("n", pruned(2, "second"));
+  calls.answered("n", pruned(1, "first"));
+  expect([await first, await second]).toMatchObject([{ removed: ["first"] }, { removed: ["second"] }]);
+});
+
+test("a call ends soon after its session", async () => {
+  const { clock, session, prune } = start();
+  const answer = prune();
+  session.isOver = true;
+  expect(await clock.finish(answer, 300)).toMatchObject({ kind: "away" });
+});
+
+test("a call ends when the leader changes", async () => {
+  const { calls, prune } = start();
+  const answer = prune();
+  calls.close();
+  expect(await answer).toEqual({ kind: "silent", message: "the leader changed before the node answered" });
+});
