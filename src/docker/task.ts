@@ -2,7 +2,7 @@
 
 import { escapeControls } from "../base/index.js";
 import type { Task as TaskRow } from "../gen/skep/v1/objects.js";
-import { drainingSuffix, isStranded, shownSlot, stateText } from "../model/index.js";
+import { drainingSuffix, roleOf, shownSlot, stateText } from "../model/index.js";
 import { computed, encodedSeparately, type Labels, unused } from "./fields.js";
 import { timeText } from "./json/write.js";
 import { meta, version } from "./meta.js";
@@ -42,7 +42,7 @@ export const strandedText = "node is down: the task is kept if the node returns 
  * every running task whose desired state is "running", and never look at its node.
  */
 export function shownDesiredState(row: TaskRow): TaskState {
-  return isStranded(row) ? "shutdown" : (stateText(row.desiredState) as TaskState);
+  return roleOf(row) === "stranded" ? "shutdown" : (stateText(row.desiredState) as TaskState);
 }
 
 const taskStatus = table("swarm.TaskStatus", {
@@ -51,7 +51,7 @@ const taskStatus = table("swarm.TaskStatus", {
   Message: computed("string", ({ status }: TaskRow) => printable(status?.message)),
   /** If there was no other error, this shows why a manager stopped the task, or that it is stranded. */
   Err: computed("string", (row: TaskRow) =>
-    printable(row.status?.err || (isStranded(row) ? strandedText : row.stopReason)),
+    printable(row.status?.err || (roleOf(row) === "stranded" ? strandedText : row.stopReason)),
   ),
   ContainerStatus: computed("*swarm.ContainerStatus", ({ status }: TaskRow): ContainerStatus | undefined => {
     const container = status?.container;

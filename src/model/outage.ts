@@ -2,15 +2,10 @@
 
 import { millis } from "../base/index.js";
 import { type Node, NodeState, type Task } from "../gen/skep/v1/objects.js";
-import { isOnNode, isWanted, statusAtMs } from "./task.js";
+import { statusAtMs } from "./task.js";
 
 /** A node that is back has this long to inspect its containers, and to report those that ended meanwhile. */
 const reportGraceMs = 30_000;
-
-/** Whether the task waits for its node to return. Its stored state is the last that the node reported. */
-export function isStranded(task: Task): boolean {
-  return task.outage !== undefined && task.outage.endedAt === undefined && isWanted(task) && isOnNode(task);
-}
 
 /** For a task that has ended: whether it ended during an outage of its node, as in a power cut. */
 export function endedInOutage(task: Task): boolean {

@@ -65,6 +65,11 @@ export function isWanted(task: Task): boolean {
   return task.desiredState <= TaskState.COMPLETE;
 }
 
+/** Whether the task is wanted and has not ended. */
+export function isLive(task: Task): boolean {
+  return isWanted(task) && !isTerminal(stateOf(task));
+}
+
 /** Whether the task may have a container on its node: it was placed and has not ended. */
 export function isOnNode(task: Task): boolean {
   const state = stateOf(task);

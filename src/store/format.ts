@@ -53,6 +53,7 @@ export const additions = {
   "task.isCanary": 3,
   "task.targetNodeId": 3,
   "task.filledFolders": 4,
+  "task.replacement": 4,
   "network.spec": 2,
   "network.allocation": 2,
   "network.removedAt": 2,

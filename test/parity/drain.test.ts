@@ -7,7 +7,6 @@ import { type Task, UpdateState, UpdateStatus } from "../../src/gen/skep/v1/obje
 import { NodeAvailability, UpdateOrder } from "../../src/gen/skep/v1/specs.js";
 import { freshRecord } from "../../src/manager/orchestrator/restart/policy.js";
 import { supervise } from "../../src/manager/orchestrator/restart/supervise.js";
-import { stopSurplusTasks } from "../../src/manager/orchestrator/update/progress.js";
 import { aNode, aTask, type ServiceOptions, type TaskOptions } from "../support/memory.js";
 import { aServiceContext, lines, nowMs } from "../support/service-context.js";
 
@@ -59,7 +58,6 @@ function look(tasks: readonly Task[], options: Options = {}) {
   return {
     lines: lines(steps),
     reasons: steps.flat().flatMap((change) => (change.kind === "desire" ? change.reason : [])),
-    settled: lines(stopSurplusTasks(context, tasks)),
     requeueAfterMs,
   };
 }
@@ -98,12 +96,12 @@ describe("R-209 a start-first task that runs", () => {
     };
     const pending = task("t2", minute, { state: "PENDING", nodeId: "" });
     expect(look([old], rolling).lines).toEqual(["create 1 RUNNING r1"]);
-    expect(look([old, pending], rolling)).toMatchObject({ lines: [], settled: [] });
+    expect(look([old, pending], rolling)).toMatchObject({ lines: [] });
   });
 
   test("stays while its replacement does not run, for the drain timeout", () => {
     const pending = task("t2", 3 * minute, { state: "PENDING", nodeId: "" });
-    expect(look([old, pending])).toMatchObject({ lines: [], settled: [], requeueAfterMs: 6 * minute });
+    expect(look([old, pending])).toMatchObject({ lines: [], requeueAfterMs: 6 * minute });
     expect(look([old, pending], { timeoutMs: 5 * minute })).toMatchObject({ lines: [], requeueAfterMs: minute });
   });
 
@@ -122,7 +120,7 @@ describe("R-209 a start-first task that runs", () => {
   test("stops at once if its predecessor still runs, so a slot never runs three tasks", () => {
     const first = { task: { restart: freshRecord("") } };
     const former = task("t0", 90 * minute, first);
-    expect(look([former, old]).lines).toEqual(["t1 SHUTDOWN + create 1 READY r1"]);
+    expect(look([former, old]).lines).toEqual(["t1 SHUTDOWN + create 1 READY r1", "new-1 SHUTDOWN"]);
     const lost = task("t0", 90 * minute, { nodeId: "gone", ...first });
     expect(look([lost, old]).lines[0]).toBe("create 1 RUNNING r1");
   });

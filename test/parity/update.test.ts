@@ -217,8 +217,8 @@ describe("one slot after the other", () => {
   });
 
   test("R-403 start-first: the old task is stopped once the new task runs", () => {
+    expect(lines(supervise(contextOf(startFirst), [task(1), updated(1, 0)]).steps)).toEqual(["old1 SHUTDOWN"]);
     expect(look([task(1), updated(1, 0), task(2), task(3)], startFirst).lines).toEqual([
-      "old1 SHUTDOWN",
       "create 2 RUNNING r2",
       "updateStatus update in progress 1/3",
     ]);
@@ -612,9 +612,8 @@ describe("R-410 a paused update", () => {
 
   test("still finishes a start-first slot that it had begun", () => {
     const config = { order: UpdateOrder.START_FIRST };
-    expect(
-      look([task(1), updated(1, 0)], { config, updateStatus: status({ state: UpdateState.PAUSED }) }).lines,
-    ).toEqual(["old1 SHUTDOWN"]);
+    const context = contextOf({ config, updateStatus: status({ state: UpdateState.PAUSED }) });
+    expect(lines(supervise(context, [task(1), updated(1, 0)]).steps)).toEqual(["old1 SHUTDOWN"]);
   });
 });
 

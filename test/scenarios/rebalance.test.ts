@@ -266,8 +266,8 @@ describe("a planted bug is found", () => {
     await expect(run).rejects.toThrow(new RegExp(`hard affinity holds at placement: .* ${text}`));
   });
 
-  test("a rebalancer stops the old task before its replacement runs", async () => {
-    const plant = planted("rebalancer", (_, row: Task, tx) => {
+  test("a rebalance stops the old task before its replacement runs", async () => {
+    const plant = planted("orchestrator", (_, row: Task, tx) => {
       const old = row.targetNodeId ? [...tx.table("task").by("slot", slotKeyOf(row))].filter(isWanted) : [];
       for (const task of old) tx.put("task", { ...task, desiredState: TaskState.SHUTDOWN });
       return row;
@@ -279,8 +279,7 @@ describe("a planted bug is found", () => {
     );
   });
 
-  const backAgain = (table: string, row: Task & Service, tx: Transaction) => {
-    if (table === "task") return row.targetNodeId ? { ...row, targetNodeId: idOf(tx, "w1") } : row;
+  const backAgain = (_: string, row: Service) => {
     const move = row.rebalance?.move;
     return move ? { ...row, rebalance: { ...row.rebalance, move: { ...move, toNodeId: move.fromNodeId } } } : row;
   };

@@ -40,6 +40,7 @@ export function aServiceContext(options: ContextOptions = {}): ServiceContext {
     network: () => undefined,
     mayLackAddresses: () => false,
     hasSingleWriter: () => false,
+    runsOtherSlots: () => true,
     keptSlot: () => undefined,
     specOfTask: (task) => options.older?.[task.revision] ?? spec,
     node: (id) => nodes.get(id),
@@ -48,7 +49,7 @@ export function aServiceContext(options: ContextOptions = {}): ServiceContext {
     bindingVolumes: () => [],
     volumesToMove: () => [],
     switchingVolume: () => undefined,
-    stopWaitMs: (_, maxMs) => Math.max(0, maxMs - (options.stopWaitedMs ?? 0)),
+    waitLeftMs: (_, maxMs) => Math.max(0, maxMs - (options.stopWaitedMs ?? 0)),
     newId: () => `new-${++ids}`,
   };
 }
@@ -77,6 +78,7 @@ function line(action: Action): string {
       return `${action.kind} ${action.status.message} ${action.status.done}/${action.status.total}`;
     case "promote":
     case "promoteTask":
+    case "rebalancing":
     case "canaryNote":
       return action.kind;
     default:

@@ -4,7 +4,7 @@ import { SwarmError } from "../../base/index.js";
 import { shownDesiredState } from "../../docker/index.js";
 import { type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import { findNode, findService, findTask, isUpToDate, revisionId, type View } from "../../manager/control/index.js";
-import { stateText, taskName } from "../../model/index.js";
+import { roleOf, stateText, taskName } from "../../model/index.js";
 import { type LeaderCall } from "../call.js";
 import { printable } from "../decode/body.js";
 import { Filters } from "../filters.js";
@@ -74,7 +74,7 @@ function matches(view: View, task: Task, filters: Filters): boolean {
     filters.some("name", (value) => fullTaskName(view, task).startsWith(value)) &&
     filters.labels("label", annotationsOf(view, task)?.labels) &&
     // The stock CLI counts these tasks, and would call a service with as many canaries as replicas converged.
-    (filters.get("_up-to-date") === undefined || (isUpToDate(view, task) && !task.isCanary))
+    (filters.get("_up-to-date") === undefined || (isUpToDate(view, task) && roleOf(task) !== "canary"))
   );
 }
 

@@ -4,7 +4,7 @@
 
 import { getOrInsert } from "../../base/index.js";
 import { type Task, TaskState, WaitStage } from "../../gen/skep/v1/objects.js";
-import { isOnNode, isStranded, stateOf } from "../../model/index.js";
+import { isOnNode, roleOf, stateOf } from "../../model/index.js";
 import { slotKey, type View } from "../../store/index.js";
 
 /** Tasks that the allocator treats alike: those of one revision and one rank. */
@@ -85,6 +85,6 @@ export class PendingHolders {
   /** A stop-first update stops the old task because this task has its addresses. */
   #endsPredecessor(task: Task): boolean {
     if (task.desiredState !== TaskState.READY) return false;
-    return otherTasksInSlot(this.#view, task).some((other) => isOnNode(other) && !isStranded(other));
+    return otherTasksInSlot(this.#view, task).some((other) => isOnNode(other) && roleOf(other) !== "stranded");
   }
 }

@@ -12,6 +12,7 @@ import {
   isWanted,
   placementConstraints,
   replacesAllTasks,
+  roleOf,
   satisfiesAll,
   stableRevisionOf,
   stateOf,
@@ -89,7 +90,7 @@ function mostRunningRevision(view: View, service: Service, tasks: readonly Task[
   const current = specOf(view, service);
   const counts = new Map([[service.revision, 0]]);
   for (const task of tasks) {
-    if (stateOf(task) !== TaskState.RUNNING || task.isCanary) continue;
+    if (stateOf(task) !== TaskState.RUNNING || roleOf(task) === "canary") continue;
     const isOlder = replacesAllTasks(revisionOf(view, service.id, task.revision).spec, current);
     const revision = isOlder ? task.revision : service.revision;
     counts.set(revision, (counts.get(revision) ?? 0) + 1);

@@ -2,7 +2,15 @@
 
 import { rpcError, wallTime } from "../../base/index.js";
 import { type Service, TaskState, UpdateState, type UpdateStatus } from "../../gen/skep/v1/objects.js";
-import { isJob, isUpdating, isWanted, newUpdateStatus, stateOf, withCanariesPromoted } from "../../model/index.js";
+import {
+  isJob,
+  isUpdating,
+  isWanted,
+  newUpdateStatus,
+  roleOf,
+  stateOf,
+  withCanariesPromoted,
+} from "../../model/index.js";
 import { requireWritable, specOf, type View } from "../../store/index.js";
 import { findService } from "./find.js";
 import { isTaskRunning, isUpToDate } from "./status.js";
@@ -46,7 +54,7 @@ function promoted(view: View, service: Service, nowMs: number): Service {
   if (status?.canary === undefined) throw refusal(`service ${name} has no canaries to promote`);
   if (status.cause !== undefined) throw refusal(`service ${name} is about to roll back: ${status.cause}`);
   const canaries = [...view.table("task").by("service", service.id)].filter(
-    (task) => task.isCanary && isWanted(task) && isUpToDate(view, task),
+    (task) => roleOf(task) === "canary" && isWanted(task) && isUpToDate(view, task),
   );
   const running = canaries.filter((task) => isTaskRunning(view, task) && !task.status?.err).length;
   // The updater has not counted the canaries before it has set the time.

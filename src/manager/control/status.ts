@@ -1,7 +1,7 @@
 // Counts a service's running, wanted and completed tasks: Docker's ServiceStatus.
 
 import { NodeState, type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
-import { isDirty, isJob, isStaged, isStranded, isTerminal, stateOf } from "../../model/index.js";
+import { isDirty, isJob, isStaged, isTerminal, roleOf, stateOf } from "../../model/index.js";
 import { revisionId, specOf, type View } from "../../store/index.js";
 
 export interface ServiceCounts {
@@ -56,11 +56,11 @@ interface TaskCounters {
 function countTask(counters: TaskCounters, task: Task, doesRun: boolean): void {
   const state = stateOf(task);
   // As in Docker, a global service wants no task on a node that is down.
-  if (isStranded(task)) return;
+  if (roleOf(task) === "stranded") return;
   if (doesRun) counters.running += 1;
   if (state === TaskState.COMPLETE) counters.completed += 1;
   else if (task.desiredState === TaskState.COMPLETE) counters.toComplete += 1;
-  if (task.desiredState === TaskState.RUNNING && !task.isCanary) counters.toRun += 1;
+  if (task.desiredState === TaskState.RUNNING && roleOf(task) !== "canary") counters.toRun += 1;
 }
 
 /** Whether the task matches the current spec of its service. */

@@ -4,7 +4,7 @@
 
 import { millis, type WallTime } from "../../base/index.js";
 import { type Node, NodeState, type Task } from "../../gen/skep/v1/objects.js";
-import { isOnNode, isStranded, orphanedStatus } from "../../model/index.js";
+import { isOnNode, orphanedStatus, roleOf } from "../../model/index.js";
 import type { Transaction, View } from "../../store/index.js";
 
 export const orphanTimeoutMs = 24 * 3_600_000;
@@ -36,7 +36,7 @@ export function orphanBatch(tx: Transaction, nodeId: string, now: WallTime): num
 }
 
 function mayBeOrphaned(task: Task): boolean {
-  return isOnNode(task) && !isStranded(task);
+  return isOnNode(task) && roleOf(task) !== "stranded";
 }
 
 function isPastOrphanTimeout({ status }: Node, nowMs: number): boolean {

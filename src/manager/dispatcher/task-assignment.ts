@@ -3,7 +3,7 @@
 import type { TaskAddress, TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import type { TaskSpec } from "../../gen/skep/v1/specs.js";
-import { isWanted, loginAuthFor, shownSlot, stateOf, withSocketPlaceholders } from "../../model/index.js";
+import { isWanted, loginAuthFor, roleOf, shownSlot, stateOf, withSocketPlaceholders } from "../../model/index.js";
 import { taskSpecOf, type View } from "../../store/index.js";
 import { ipOf } from "./networks/rows.js";
 import { taskData } from "./task-data.js";
@@ -47,7 +47,7 @@ export function taskAssignment(view: View, task: Task): TaskAssignment {
       .filter(({ nodeLocal }) => nodeLocal),
     restart: task.restart?.backoffMs ? task.restart : undefined,
     data: taskData(view, task, spec),
-    ...(task.isCanary && { isCanary: true }),
+    ...(roleOf(task) === "canary" && { isCanary: true }),
   };
 }
 

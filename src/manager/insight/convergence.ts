@@ -20,6 +20,7 @@ import {
   isStaged,
   isWanted,
   ranPastBackoffReset,
+  roleOf,
   shownSlot,
   stateOf,
   stateText,
@@ -37,8 +38,8 @@ export function convergenceOf(view: View, service: Service, nowMs: number): Conv
   // A canary that runs must not hide an old task that fails.
   const isJudged = (task: Task): boolean =>
     service.updateStatus?.canary
-      ? !task.isCanary || (isWanted(task) && stateOf(task) < TaskState.RUNNING)
-      : isUpToDate(view, task) && !task.isCanary;
+      ? roleOf(task) !== "canary" || (isWanted(task) && stateOf(task) < TaskState.RUNNING)
+      : isUpToDate(view, task) && roleOf(task) !== "canary";
   const own = [...view.table("task").by("service", service.id)]
     .filter((task) => (iteration === undefined || task.jobIteration === iteration) && isJudged(task))
     .sort((a, b) => createdAtMs(b) - createdAtMs(a));

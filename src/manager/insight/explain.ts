@@ -6,9 +6,9 @@ import type { Service, Task } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { explainMigration } from "../../migration/insight/index.js";
 import {
+  isActive,
   isJob,
   isScheduled,
-  isStranded,
   isWanted,
   placementConstraints,
   replicasMax,
@@ -74,7 +74,7 @@ export function explain(view: View, input: string, nowMs: number): Explanation {
 
 /** Docker's count of a global service leaves out a task that waits for its restart. */
 function countServedNodes(tasks: readonly Task[]): number {
-  return new Set(tasks.filter((task) => isWanted(task) && !isStranded(task)).map(({ nodeId }) => nodeId)).size;
+  return new Set(tasks.filter((task) => isActive(task)).map(({ nodeId }) => nodeId)).size;
 }
 
 /**

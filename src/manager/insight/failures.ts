@@ -6,7 +6,7 @@ import type { ExplainedFailure } from "../../docker/index.js";
 import { type Service, type Task, TaskState, UpdateState } from "../../gen/skep/v1/objects.js";
 import {
   effectiveRestartPolicy,
-  isStranded,
+  isActive,
   isTerminal,
   isWanted,
   mayRestart,
@@ -42,7 +42,7 @@ function failureOf(view: View, service: Service, tasks: readonly Task[], nowMs: 
   const ended = currentFailures(service, tasks);
   const last = ended.at(-1);
   if (last === undefined) return undefined;
-  const next = tasks.filter(isWanted).find((task) => !isTerminal(stateOf(task)) && !isStranded(task));
+  const next = tasks.find((task) => isActive(task) && !isTerminal(stateOf(task)));
   if (next === undefined ? !isNewest(last, tasks) : hasRecovered(next, last, nowMs)) return undefined;
   // A task that ended while it was held back is replaced when its own delay is over.
   const held =

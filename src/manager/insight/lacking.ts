@@ -4,7 +4,7 @@ import { append } from "../../base/index.js";
 import type { LackingNodes } from "../../docker/index.js";
 import type { Service, Task } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { isStranded, isWanted, nodeName } from "../../model/index.js";
+import { isActive, nodeName } from "../../model/index.js";
 import {
   firstFilterFailure,
   type Needs,
@@ -25,7 +25,7 @@ export function lackingNodes(
   spec: ServiceSpec,
   tasks: readonly Task[],
 ): readonly LackingNodes[] {
-  const served = new Set(tasks.filter((task) => isWanted(task) && !isStranded(task)).map(({ nodeId }) => nodeId));
+  const served = new Set(tasks.filter((task) => isActive(task)).map(({ nodeId }) => nodeId));
   const request = withoutResourceNeeds(placementRequest(view, service.id, spec, []));
   const known = new Map<string, Needs>();
   const byReason = new Map<string, string[]>();

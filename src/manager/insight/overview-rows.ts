@@ -18,9 +18,9 @@ import {
 import type { Network, Node, Service, Task } from "../../gen/skep/v1/objects.js";
 import {
   isOnNode,
-  isStranded,
   networkWarnings,
   nodeName,
+  roleOf,
   shownSlot,
   stateOf,
   stateText,
@@ -114,7 +114,11 @@ export function taskOverview(task: Task): TaskOverview {
     State: stateText(stateOf(task)),
     DesiredState: stateText(task.desiredState),
     Since: Math.round(statusAtMs(task)),
-    Error: task.status?.err || (isStranded(task) ? strandedText : task.stopReason) || task.wait?.reason || undefined,
+    Error:
+      task.status?.err ||
+      (roleOf(task) === "stranded" ? strandedText : task.stopReason) ||
+      task.wait?.reason ||
+      undefined,
   };
 }
 

@@ -3,15 +3,7 @@
 import { millis } from "../../base/index.js";
 import type { ExplainedWait, WaitStage } from "../../docker/index.js";
 import { type Node, type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
-import {
-  isStranded,
-  isWanted,
-  nodeName,
-  predecessorWait,
-  stateOf,
-  stateText,
-  waitReasonOf,
-} from "../../model/index.js";
+import { isActive, nodeName, predecessorWait, stateOf, stateText, waitReasonOf } from "../../model/index.js";
 import { firstFilterFailure, nodeInfoOf, placementRequestOfTask } from "../../scheduler/index.js";
 import { ingressOf, networkLackingNodeAddress, predecessorOf, taskSpecOf, type View } from "../../store/index.js";
 import { isRollingBack } from "../orchestrator/index.js";
@@ -49,7 +41,7 @@ interface Group extends Cause {
 export function waitsOf(view: View, service: Service, tasks: readonly Task[], nowMs: number): Waits {
   const groups = groupByCause(
     view,
-    tasks.filter((task) => isWanted(task) && !isStranded(task) && stateOf(task) < TaskState.RUNNING),
+    tasks.filter((task) => isActive(task) && stateOf(task) < TaskState.RUNNING),
   );
   const hints: string[] = [];
   let blocked: string | undefined;
@@ -124,8 +116,7 @@ function startFirstDeadlockHint(view: View, service: Service, { tasks }: Group):
   const [task] = tasks;
   if (task === undefined) return undefined;
   const old = predecessorOf(view, task);
-  if (old?.node === undefined || !isWanted(old.task) || isStranded(old.task) || stateOf(old.task) !== TaskState.RUNNING)
-    return undefined;
+  if (old?.node === undefined || !isActive(old.task) || stateOf(old.task) !== TaskState.RUNNING) return undefined;
   const info = nodeInfoOf(view, old.node);
   info.remove(old.task.id);
   if (firstFilterFailure(placementRequestOfTask(view, task), info) !== undefined) return undefined;

@@ -12,6 +12,7 @@ import {
 } from "../../gen/skep/v1/objects.js";
 import {
   advanceDesiredState,
+  asReplacement,
   isOnNode,
   isWanted,
   type Note,
@@ -33,7 +34,9 @@ export type Action =
   /** Ends the wait of a service's canaries. */
   | { readonly kind: "promote"; readonly serviceId: string; readonly why: string; readonly nowMs: number }
   /** Makes a canary an ordinary task of its slot. */
-  | { readonly kind: "promoteTask"; readonly taskId: string; readonly replaces: string | undefined }
+  | { readonly kind: "promoteTask"; readonly taskId: string; readonly of: string }
+  /** Names the candidate in the rebalancer's request. */
+  | { readonly kind: "rebalancing"; readonly serviceId: string; readonly taskId: string }
   /** Without a note, the canaries no longer wait. */
   | { readonly kind: "canaryNote"; readonly serviceId: string; readonly note: Note | undefined; readonly nowMs: number }
   | { readonly kind: "updateStatus"; readonly serviceId: string; readonly status: UpdateStatus }
@@ -42,6 +45,12 @@ export type Action =
 
 /** Actions that must be written together. */
 export type Step = readonly Action[];
+
+export interface Decision {
+  readonly step: Step;
+  /** When to decide again, in milliseconds from now, if nothing happens before. */
+  readonly requeueAfterMs?: number | undefined;
+}
 
 /** Writes one step. All rows it names must exist: it was decided on the same state. */
 export function applyStep(tx: Transaction, step: Step): void {
@@ -65,7 +74,8 @@ export function stopStep(task: Task): Step {
 }
 
 /** The same, with a reason that users see with the task. */
-export function stopStepWithReason(reason: string, task: Task): Step {
+export function stopStepWithReason(reason: string | undefined, task: Task): Step {
+  if (reason === undefined) return stopStep(task);
   return stopStep(task).map((action) => (action.kind === "desire" ? { ...action, reason } : action));
 }
 
@@ -75,7 +85,7 @@ export function tasksAfter(slot: readonly Task[], step: Step): readonly Task[] {
     if (action.kind === "create") return [...tasks, action.task];
     if (action.kind === "delete") return tasks.filter(({ id }) => id !== action.taskId);
     if (action.kind === "promoteTask")
-      return tasks.map((task) => (task.id === action.taskId ? promoted(task, action.replaces) : task));
+      return tasks.map((task) => (task.id === action.taskId ? promoted(task, action.of) : task));
     if (action.kind !== "desire" && action.kind !== "outage") return tasks;
     const changed = action.kind === "desire" ? { desiredState: action.desired } : { outage: action.outage };
     return tasks.map((task) => (task.id === action.taskId ? { ...task, ...changed } : task));
@@ -108,7 +118,15 @@ function applyAction(tx: Transaction, action: Action): void {
     case "promote":
       return tx.put("service", withCanariesPromoted(existingService(tx, action.serviceId), action.why, action.nowMs));
     case "promoteTask":
-      return tx.put("task", promoted(existing(tx, action.taskId), action.replaces));
+      return tx.put("task", promoted(existing(tx, action.taskId), action.of));
+    case "rebalancing": {
+      const service = existingService(tx, action.serviceId);
+      invariant(service.rebalance?.move !== undefined, "a candidate of a rebalance was asked for", {
+        service: service.id,
+      });
+      const move = { ...service.rebalance.move, taskId: action.taskId };
+      return tx.put("service", { ...service, rebalance: { ...service.rebalance, move } });
+    }
     case "canaryNote": {
       const service = existingService(tx, action.serviceId);
       const { note, nowMs } = action;
@@ -124,9 +142,8 @@ function applyAction(tx: Transaction, action: Action): void {
 }
 
 /** The old task may have been restarted since the canary was made, and the canary must count as the younger. */
-function promoted(canary: Task, replaces: string | undefined): Task {
-  const { isCanary: _, ...task } = canary;
-  return task.restart && replaces !== undefined ? { ...task, restart: { ...task.restart, replaces } } : task;
+function promoted(canary: Task, of: string): Task {
+  return asReplacement(canary, { of, cause: "update" });
 }
 
 function rollBack(tx: Transaction, action: Extract<Action, { kind: "rollback" }>): void {

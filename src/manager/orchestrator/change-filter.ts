@@ -9,9 +9,9 @@ import {
   hasLocalMounts,
   isGlobal,
   isResponsive,
-  isStranded,
   isTerminal,
   isWanted,
+  roleOf,
   stateOf,
 } from "../../model/index.js";
 import { type RowChange, slotKeyOf, specOf, taskSpecOf, type View } from "../../store/index.js";
@@ -112,7 +112,14 @@ export class ChangeFilter {
       }
     }
     if (isResponsive(row) && !isResponsive(previous)) {
-      for (const task of this.#view.table("task").by("node", id)) if (isStranded(task)) queue.addSlot(slotOf(task));
+      for (const task of this.#view.table("task").by("node", id))
+        if (roleOf(task) === "stranded") queue.addSlot(slotOf(task));
+    }
+    // The end of a drain, or a new label, may let an old task stay. Its candidate is then one too many.
+    if (row && previous && row.spec !== previous.spec && !deepEqual(row.spec, previous.spec)) {
+      for (const task of this.#view.table("task").by("node", id))
+        if (task.serviceId !== "" && isWanted(task) && hasOtherWantedTask(this.#view, task))
+          queue.addSlot(slotOf(task));
     }
     if (
       row !== undefined &&
@@ -153,13 +160,13 @@ function mattersToService(service: Service, row: Task | undefined, previous: Tas
   if (row === undefined)
     return task !== undefined && task.slot > 0 && task.jobIteration === undefined && isWanted(task);
   // The service may have changed while the task was stranded.
-  if (previous !== undefined && isStranded(previous) && !isStranded(row) && isWanted(row)) return true;
+  if (previous !== undefined && roleOf(previous) === "stranded" && roleOf(row) === "replica") return true;
   const moved =
     previous === undefined ||
     stateOf(row) !== stateOf(previous) ||
     row.desiredState !== previous.desiredState ||
-    row.isCanary !== previous.isCanary ||
-    (row.isCanary === true && row.status?.err !== previous.status?.err);
+    (roleOf(row) === "canary") !== (roleOf(previous) === "canary") ||
+    (roleOf(row) === "canary" && row.status?.err !== previous.status?.err);
   return moved && hasUpdate(service);
 }
 
@@ -179,12 +186,13 @@ function mattersToSlot(view: View, row: Task, previous: Task | undefined): boole
   const state = stateOf(row);
   const before = previous === undefined ? undefined : stateOf(previous);
   if (isTerminal(state)) return before === undefined || !isTerminal(before) || isWanted(row);
-  if (mayEndTrial(view, row, previous)) return true;
+  if (changesRivalry(view, row, previous)) return true;
   if (!isWanted(row)) return false;
   const placedNow = row.nodeId !== "" && previous?.nodeId !== row.nodeId;
   const allocatedNow = before === TaskState.NEW && state !== TaskState.NEW;
+  const preparedNow = state === TaskState.READY && before !== TaskState.READY;
   if (row.desiredState === TaskState.READY)
-    return previous === undefined || ((placedNow || allocatedNow) && hasOtherWantedTask(view, row));
+    return previous === undefined || ((placedNow || allocatedNow || preparedNow) && hasOtherWantedTask(view, row));
   // The task it replaces, or one that was to replace it, may have waited for this. Or its restart delay must be reset
   // later.
   if (state === TaskState.RUNNING && before !== TaskState.RUNNING)
@@ -192,11 +200,9 @@ function mattersToSlot(view: View, row: Task, previous: Task | undefined): boole
   return placedNow && evictsTasks(view.table("node").get(row.nodeId));
 }
 
-/** Whether a task has stopped or lost its node in a slot that a rebalance moves. The orchestrator then takes over. */
-function mayEndTrial(view: View, row: Task, previous: Task | undefined): boolean {
-  if (previous === undefined || (isWanted(row) === isWanted(previous) && isStranded(row) === isStranded(previous)))
-    return false;
-  return [...view.table("task").by("slot", slotKeyOf(row))].some(({ targetNodeId }) => targetNodeId !== undefined);
+/** Whether a task has stopped, lost its node or got it back, while its slot has another wanted task. */
+function changesRivalry(view: View, row: Task, previous: Task | undefined): boolean {
+  return previous !== undefined && roleOf(row) !== roleOf(previous) && hasOtherWantedTask(view, row);
 }
 
 /** Whether the slot has another wanted task. */

@@ -10,18 +10,18 @@
  * O3  all facts for a decision are in the rows, so a new leader continues where the old one stopped. Only the wait for
  *     a task to stop begins again, because no wall clock is reliable enough for it.
  * O4  after an event the orchestrator reads only the slots it concerns, unless the service itself changed.
+ * O5  only the orchestrator starts and stops replacements. Other loops ask for one in a row of their own.
  *
  * Start at orchestrator.ts (the loop), change-filter.ts (what a change concerns), reconcile.ts (one transaction) and
- * slot-cache.ts (slots of large services). Then come the pure parts: restart/supervise.ts, replicated/scale.ts,
- * global/nodes.ts, jobs/replicated.ts and update/update.ts. The numbered rules stand beside their tests in test/parity.
+ * slot-cache.ts (slots of large services). Then come the pure parts: restart/supervise.ts, replacement/rules.ts,
+ * replicated/scale.ts, global/nodes.ts, jobs/replicated.ts and update/update.ts.
+ * The numbered rules stand beside their tests in test/parity.
  */
 
-export { applyStep, removeStep, stopStep } from "./action.js";
 export { dryRun } from "./dry-run.js";
 export { Enforcer } from "./enforcer/enforcer.js";
 export { rejections } from "./enforcer/violations.js";
 export { Orchestrator } from "./orchestrator.js";
 export { Reaper } from "./reaper/reaper.js";
-export { recordAfterMove } from "./restart/policy.js";
 export { Cron } from "./schedule/cron.js";
 export { hasUpdate, isRollingBack, isUpdating } from "./service-context.js";

@@ -75,7 +75,7 @@ export class Orchestrator implements ControlLoop {
       const inputs = {
         nowMs: clock.now(),
         newId: () => newId(random),
-        stopWaitMs: (task: Task, maxMs: number) => this.#stopWaits.leftMs(task, maxMs),
+        waitLeftMs: (task: Task, maxMs: number) => this.#stopWaits.leftMs(task, maxMs),
       };
       const result = await writer.update((tx) => {
         const endMs = clock.monotonic() + reconcileMs;

@@ -1,6 +1,6 @@
 // One reconcile: decides and writes what is queued in one transaction, as far as its budget allows.
 
-import type { Task, UpdateStatus } from "../../gen/skep/v1/objects.js";
+import type { Task } from "../../gen/skep/v1/objects.js";
 import { isGlobal, isJob, isStaged, replicasMax, tasksMax } from "../../model/index.js";
 import { slotKeyOf, type Transaction } from "../../store/index.js";
 import { applyStep, removeStep, type Step } from "./action.js";
@@ -13,8 +13,7 @@ import { type ReconcileInputs, type ServiceContext, serviceContextOf } from "./s
 import type { SlotCache, SlotScan } from "./slot-cache.js";
 import type { SlotCaches } from "./slot-caches.js";
 import type { SlotRef } from "./slot-ref.js";
-import { stopSurplusTasks } from "./update/progress.js";
-import { type UpdateResult, update } from "./update/update.js";
+import { update } from "./update/update.js";
 import { WorkQueue } from "./work-queue.js";
 
 /**
@@ -147,10 +146,7 @@ class Reconciliation implements ReconcileResult {
   }
 
   #completeSlot(context: ServiceContext, ref: SlotRef): readonly Step[] {
-    const tasks = this.#tasksOf(ref);
-    const nodeSteps = isGlobal(context.spec) ? reconcileNode(context, ref, tasks) : [];
-    if (nodeSteps.length > 0 || isJob(context.spec)) return nodeSteps;
-    return stopSurplusTasks(context, tasks);
+    return isGlobal(context.spec) ? reconcileNode(context, ref, this.#tasksOf(ref)) : [];
   }
 
   /**
@@ -196,7 +192,7 @@ class Reconciliation implements ReconcileResult {
       const { canary, service } = context;
       const { steps, requeueAfterMs } =
         canary && service.updateStatus && !isStaged(service)
-          ? besideCanaries(canary, service.updateStatus, cache)
+          ? decideCanaries(canary, service.updateStatus, cache.slots().live)
           : update(context, cache.slotProgress());
       this.serviceRequeues.set(
         id,
@@ -273,13 +269,6 @@ function scaleSteps(context: ServiceContext, cache: SlotCache, hasRoom: boolean)
     default:
       return mode satisfies never;
   }
-}
-
-/** An earlier update or a move may have left a second task in a slot. No canary starts there until it has stopped. */
-function besideCanaries(canary: ServiceContext, status: UpdateStatus, cache: SlotCache): UpdateResult {
-  const surplus = cache.slotProgress().flatMap(({ surplusSteps }) => surplusSteps);
-  const { steps, requeueAfterMs } = decideCanaries(canary, status, cache.slots().live);
-  return { steps: [...surplus, ...steps], requeueAfterMs };
 }
 
 function hasAllReplicas({ spec: { mode } }: ServiceContext, cache: SlotCache): boolean {

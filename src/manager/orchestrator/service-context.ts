@@ -10,14 +10,13 @@ import {
   TaskState,
   UpdateState,
 } from "../../gen/skep/v1/objects.js";
-import { NodeAvailability, type ServiceSpec, UpdateOrder } from "../../gen/skep/v1/specs.js";
+import { NodeAvailability, type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import type { Volume } from "../../gen/skep/v1/volume.js";
 import {
   type Constraint,
   createdAtMs,
   dataPolicyOf,
   deepEqual,
-  effectiveUpdateConfig,
   isBetweenRuns,
   isDirty,
   isJob,
@@ -26,6 +25,8 @@ import {
   isWanted,
   placementConstraints,
   replicasOf,
+  roleOf,
+  runsEachReplica,
   satisfiesAll,
   singleWriterDataOf,
   stableRevisionOf,
@@ -78,8 +79,10 @@ export interface ServiceContext {
   keptSlot(): number | undefined;
   /** Whether two tasks of the slot would write to its only copy. */
   hasSingleWriter(slot: number): boolean;
-  /** How much longer to wait for a task that stops, if the whole wait is `maxMs`. */
-  stopWaitMs(task: Task, maxMs: number): number;
+  /** Whether the service has other slots, and each of them has one task, which runs. */
+  runsOtherSlots(slot: number): boolean;
+  /** How much longer to wait for a task that stops, or to watch a wanted task, if the whole wait is `maxMs`. */
+  waitLeftMs(task: Task, maxMs: number): number;
   newId(): string;
 }
 
@@ -87,7 +90,7 @@ export interface ServiceContext {
 export interface ReconcileInputs {
   readonly nowMs: number;
   readonly newId: () => string;
-  readonly stopWaitMs: (task: Task, maxMs: number) => number;
+  readonly waitLeftMs: (task: Task, maxMs: number) => number;
   /** Whether the reconcile took so long that it must begin no further work. */
   readonly isLate: () => boolean;
 }
@@ -104,7 +107,7 @@ export function serviceContextOf(view: View, service: Service, inputs: Reconcile
 }
 
 function contextWithSpec(view: View, service: Service, spec: ServiceSpec, inputs: ReconcileInputs): ServiceContext {
-  const { nowMs, newId, stopWaitMs } = inputs;
+  const { nowMs, newId, waitLeftMs } = inputs;
   const nodes = view.table("node");
   let constraints: readonly Constraint[] | undefined;
   let mayLackAddresses: boolean | undefined;
@@ -134,7 +137,13 @@ function contextWithSpec(view: View, service: Service, spec: ServiceSpec, inputs
     },
     keptSlot: () => slotWithHome(view, service),
     hasSingleWriter: (slot) => singleWriterDataOf(spec) !== undefined || isSingleWriterSlot(view, service, slot),
-    stopWaitMs,
+    runsOtherSlots: (slot) => {
+      const others = [...view.table("task").by("service", service.id)].filter(
+        (task) => isWanted(task) && task.slot !== slot,
+      );
+      return others.length > 0 && runsEachReplica(others, (replicasOf(spec) ?? 0) - 1);
+    },
+    waitLeftMs,
     newId,
   };
 }
@@ -144,12 +153,6 @@ function mayFillUp(view: View, networkId: string, added: number): boolean {
   const network = view.table("network").get(networkId);
   if (network?.spec === undefined) return false;
   return usesAtLeastAddresses(view, networkId, (addressCapacity(network) - view.table("node").size - added) / 2);
-}
-
-/** The order in which the slot's tasks are replaced. */
-export function orderOfSlot(context: ServiceContext, slot: number, isRollback: boolean): UpdateOrder {
-  const { order } = effectiveUpdateConfig(context.spec, isRollback);
-  return order === UpdateOrder.START_FIRST && !context.hasSingleWriter(slot) ? order : UpdateOrder.STOP_FIRST;
 }
 
 /** Whether the task differs from the service's current spec. */
@@ -171,6 +174,17 @@ export function isLost(node: Node | undefined): boolean {
 
 export function isDraining(node: Node | undefined): boolean {
   return node?.spec?.availability === NodeAvailability.DRAIN;
+}
+
+/** Whether nobody knows what the task does now. */
+export function isUnreachable(context: ServiceContext, task: Task): boolean {
+  return task.nodeId !== "" && (roleOf(task) === "stranded" || isLost(context.node(task.nodeId)));
+}
+
+/** False on a drained node, unless the task's data is there and has yet to move. */
+export function mayStay(context: ServiceContext, task: Task): boolean {
+  if (task.nodeId === "" || !isDraining(context.node(task.nodeId))) return true;
+  return context.volumesToMove(task.slot)[0]?.home === task.nodeId;
 }
 
 /** Whether the task was told to stop and may still have a container, on a host that can be reached. */
@@ -210,7 +224,8 @@ export function isRollingBack(service: Service): boolean {
 export function isCreatedByUpdate(context: ServiceContext, task: Task): boolean {
   const { service } = context;
   const restart = task.restart;
-  if (context.canary || task.isCanary || task.revision !== service.revision || !restart?.replaces) return false;
+  if (context.canary || roleOf(task) === "canary" || task.revision !== service.revision || !restart?.replaces)
+    return false;
   if (restart.starts.length > 0 || restart.backoffMs > 0) return false;
   return createdAtMs(task) >= millis(service.updateStatus?.startedAt);
 }
@@ -229,6 +244,10 @@ export function isYounger(a: Task, b: Task): boolean {
   if (b.restart?.replaces === a.id) return false;
   const byTime = createdAtMs(a) - createdAtMs(b);
   return byTime > 0 || (byTime === 0 && a.id > b.id);
+}
+
+export function youngestFirst(a: Task, b: Task): number {
+  return isYounger(a, b) ? -1 : 1;
 }
 
 /**

@@ -1,9 +1,9 @@
 // The rebalancer's loop. It takes the moves under way a step further, and then chooses the next move. It does nothing
 // while no service has a request or rebalances automatically.
 
-import { getOrInsert, newId, type Random, type Timer, Wake } from "../../base/index.js";
+import { getOrInsert, type Timer, Wake } from "../../base/index.js";
 import type { Service } from "../../gen/skep/v1/objects.js";
-import { isRebalancedAutomatically, isWanted, replicasOf, stateOf } from "../../model/index.js";
+import { isRebalancedAutomatically, isRunning, isWanted, replicasOf, stateOf } from "../../model/index.js";
 import {
   type ControlLoop,
   type LoopModules,
@@ -16,7 +16,7 @@ import {
 import { type Choice, choose } from "./choose.js";
 import { nextStep } from "./move.js";
 import { Steadiness } from "./steadiness.js";
-import { runs, steadyMsOf } from "./subjects.js";
+import { steadyMsOf } from "./subjects.js";
 import { advance, begin, endRequest, failedNodesOf, withoutFailures, withWait } from "./write.js";
 
 /**
@@ -37,7 +37,7 @@ const openWritesMax = 50;
 export class Rebalancer implements ControlLoop {
   readonly tables = ["service", "task", "node", "cluster"] as const;
   readonly wakeup = new Wake();
-  readonly #modules: LoopModules & { readonly random: Random };
+  readonly #modules: LoopModules;
   readonly #steadiness = new Steadiness();
   /** The services with a request, a move, a wait or automatic rebalancing. All times in this class are monotonic. */
   readonly #services = new Map<string, { changedAtMs: number; failedAtMs: number | undefined }>();
@@ -48,7 +48,7 @@ export class Rebalancer implements ControlLoop {
   #notBeforeMs = 0;
   #timer: Timer | undefined;
 
-  constructor(modules: LoopModules & { readonly random: Random }) {
+  constructor(modules: LoopModules) {
     this.#modules = modules;
   }
 
@@ -130,7 +130,7 @@ export class Rebalancer implements ControlLoop {
     const move = service?.rebalance?.move;
     if (service === undefined || times === undefined || move?.taskId !== times.taskId) return;
     const task = store.table("task").get(move.taskId);
-    if (task !== undefined && runs(task)) times.runningAtMs ??= this.#nowMs;
+    if (task !== undefined && isRunning(task)) times.runningAtMs ??= this.#nowMs;
     const ages = { moveMs: this.#nowMs - times.atMs, runningMs: this.#nowMs - (times.runningAtMs ?? this.#nowMs) };
     if (nextStep(store, service, move, ages).kind === "wait") return;
     const step = await writer.update((tx) => advance(tx, id, ages, clock.now()));
@@ -168,10 +168,9 @@ export class Rebalancer implements ControlLoop {
   }
 
   async #carryOut({ begin: next, endedRequests = [], waits }: Choice): Promise<void> {
-    const { store, writer, clock, random } = this.#modules;
+    const { store, writer, clock } = this.#modules;
     if (next !== undefined) {
-      const taskId = newId(random);
-      await writer.update((tx) => begin(tx, next.move, next.revision, taskId, clock.now()));
+      await writer.update((tx) => begin(tx, next.move, next.revision, clock.now()));
       this.#noteService(next.move.subject.group.serviceId);
     }
     await this.#write(endedRequests, (tx, { id }) => endRequest(tx, id, clock.now()));

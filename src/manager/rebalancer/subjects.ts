@@ -1,6 +1,6 @@
 // Decides which tasks of a service may move, or why none may. Pure.
 
-import { NodeState, type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
+import { NodeState, type Service, type Task } from "../../gen/skep/v1/objects.js";
 import { type ServiceSpec, UpdateOrder } from "../../gen/skep/v1/specs.js";
 import {
   effectiveUpdateConfig,
@@ -9,11 +9,10 @@ import {
   isDirty,
   isLocalMount,
   isOnNode,
-  isStranded,
   isWanted,
   rebalanceAfter,
   replicasOf,
-  stateOf,
+  runsEachReplica,
 } from "../../model/index.js";
 import { boundVolumesOf, specOf, taskSpecOf, type View } from "../../store/index.js";
 import { hasUpdate } from "../orchestrator/index.js";
@@ -59,16 +58,6 @@ export function movableTasks(view: View, service: Service): readonly Task[] {
 
 export function wantedTasks(view: View, { id }: Service): readonly Task[] {
   return [...view.table("task").by("service", id)].filter(isWanted);
-}
-
-/** Whether each replica has one task, which runs. */
-export function runsEachReplica(tasks: readonly Task[], replicas: number): boolean {
-  const slots = new Set(tasks.map(({ slot }) => slot));
-  return tasks.length === replicas && slots.size === replicas && tasks.every(runs);
-}
-
-export function runs(task: Task): boolean {
-  return stateOf(task) === TaskState.RUNNING && !isStranded(task);
 }
 
 export function startsFirst(spec: ServiceSpec): boolean {

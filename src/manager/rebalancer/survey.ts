@@ -12,6 +12,7 @@ import {
 } from "../../scheduler/index.js";
 import { slotKey, specOf, type View } from "../../store/index.js";
 import { isUpdating } from "../orchestrator/index.js";
+import { oldTaskOf } from "./move.js";
 import { movableTasks } from "./subjects.js";
 
 export interface Survey {
@@ -45,11 +46,13 @@ function anticipateMove(view: View, nodes: NodeSet, { id, rebalance }: Service):
   const { taskId, slot, toNodeId } = rebalance.move;
   const tasks = [...view.table("task").by("slot", slotKey(id, slot, ""))];
   const [task, to] = [tasks.find((each) => each.id === taskId), nodes.get(toNodeId)];
-  const from = nodes.nodeOfTask(task?.restart?.replaces ?? "");
-  const old = from?.occupants.get(task?.restart?.replaces ?? "");
-  if (task === undefined || to === undefined || from === undefined || old === undefined) return;
+  const oldId = oldTaskOf(rebalance.move, tasks)?.id ?? "";
+  const from = nodes.nodeOfTask(oldId);
+  const old = from?.occupants.get(oldId);
+  if (to === undefined || from === undefined || old === undefined) return;
   nodes.occupy(from, { ...old, isActive: false });
-  if (!isOnNode(task)) nodes.occupy(to, { ...old, taskId, generic: [], isActive: true });
+  if (task === undefined || !isOnNode(task))
+    nodes.occupy(to, { ...old, taskId: taskId || `after ${oldId}`, generic: [], isActive: true });
 }
 
 /**

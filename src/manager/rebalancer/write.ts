@@ -1,13 +1,12 @@
-// The rebalancer's writes. Each is decided again inside its transaction, and commits together with its note.
+// The rebalancer's writes, which touch no task. Each is decided again inside its transaction, and commits together with its note.
 
-import { plural, wallTime } from "../../base/index.js";
-import { type Rebalance, type Service, type TaskMove, TaskState } from "../../gen/skep/v1/objects.js";
-import { type Note, newTask, withNote, withoutNote } from "../../model/index.js";
+import { plural } from "../../base/index.js";
+import { type Rebalance, type Service, type TaskMove } from "../../gen/skep/v1/objects.js";
+import { type Note, withNote, withoutNote } from "../../model/index.js";
 import type { Move } from "../../scheduler/index.js";
-import { nodeNameById, specOf, type Transaction, type View } from "../../store/index.js";
-import { applyStep, recordAfterMove, removeStep, stopStep } from "../orchestrator/index.js";
+import { nodeNameById, type Transaction, type View } from "../../store/index.js";
 import { type MoveAges, type MoveStep, nextStep } from "./move.js";
-import { movableTasks, obstacleOf, startsFirst } from "./subjects.js";
+import { movableTasks, obstacleOf } from "./subjects.js";
 
 const feature = "rebalance";
 /** The most nodes that a service remembers as failed targets. */
@@ -22,17 +21,14 @@ const idle: Rebalance = {
   failedRevision: 0,
 };
 
-/** Makes the new task. False: the service has changed since the move was chosen. */
-export function begin(tx: Transaction, chosen: Move, revision: number, id: string, nowMs: number): boolean {
+/** Asks the orchestrator for the new task. False: the service has changed since the move was chosen. */
+export function begin(tx: Transaction, chosen: Move, revision: number, nowMs: number): boolean {
   const service = tx.table("service").get(chosen.subject.group.serviceId);
   if (service?.revision !== revision || service.rebalance?.move || obstacleOf(tx, service)) return false;
   const old = movableTasks(tx, service).find((task) => task.id === chosen.taskId);
   if (old === undefined) return false;
   const { slot, nodeId: fromNodeId } = old;
-  const desired = startsFirst(specOf(tx, service)) ? TaskState.RUNNING : TaskState.READY;
-  const fields = { id, serviceId: service.id, revision, slot, desired, restart: recordAfterMove(old) };
-  tx.put("task", { ...newTask({ ...fields, now: wallTime(nowMs) }), targetNodeId: chosen.to.id });
-  const move = { taskId: id, slot, revision, fromNodeId, toNodeId: chosen.to.id };
+  const move = { taskId: "", slot, revision, fromNodeId, toNodeId: chosen.to.id };
   const message = `Moving ${moveText(tx, service, move)}, ${causeTexts[chosen.cause]}.`;
   put(tx, service, { move }, { kind: "action", reason: "moving", message }, nowMs);
   return true;
@@ -51,15 +47,13 @@ export function advance(tx: Transaction, id: string, ages: MoveAges, nowMs: numb
   if (service === undefined || state?.move === undefined) return "wait";
   const step = nextStep(tx, service, state.move, ages);
   const what = moveText(tx, service, state.move);
-  if (step.kind === "stopOld") applyStep(tx, stopStep(step.old));
-  else if (step.kind === "done") {
+  if (step.kind === "done") {
     const note = { kind: "action", reason: "moved", message: `Moved ${what}.` } as const;
     put(tx, service, { move: undefined, moved: state.moved + 1 }, note, nowMs);
   } else if (step.kind !== "wait") {
-    if (step.trial) applyStep(tx, removeStep(step.trial));
     const isFailure = step.kind === "failed";
     const verb = isFailure ? "Could not move" : "Stopped moving";
-    const message = `${verb} ${what}: ${step.why}.${step.trial ? " The old task keeps running." : ""}`;
+    const message = `${verb} ${what}: ${step.why}.${step.keepsOld ? " The old task keeps running." : ""}`;
     const failedNodeIds = [...failedNodesOf(service), state.move.toNodeId].slice(-failedNodesMax);
     const change = {
       move: undefined,

@@ -7,7 +7,7 @@ import { WorkQueue } from "../../../src/manager/orchestrator/work-queue.js";
 import { tasksMax } from "../../../src/model/index.js";
 import { aService, aTask, memoryStore, putService } from "../../support/memory.js";
 
-const inputs = { nowMs: 0, newId: () => "new", stopWaitMs: () => 0, isLate: () => false };
+const inputs = { nowMs: 0, newId: () => "new", waitLeftMs: () => 0, isLate: () => false };
 
 test.each([
   { does: "gets the last place", replicas: 2, size: tasksMax - 1, written: 1, againMs: undefined },

@@ -39,7 +39,7 @@ async function aStore(options: SlotCachesOptions): Promise<{ m: MemoryStore; cac
 const readCaches = (tx: Transaction, id: string) => {
   const service = tx.table("service").get(id);
   return (
-    service && serviceContextOf(tx, service, { nowMs: 0, newId: () => "new", stopWaitMs: () => 0, isLate: () => false })
+    service && serviceContextOf(tx, service, { nowMs: 0, newId: () => "new", waitLeftMs: () => 0, isLate: () => false })
   );
 };
 
@@ -56,7 +56,7 @@ function shown(cache: SlotCache): unknown {
   const { live, dead } = cache.slots();
   const ids = (slots: readonly { slot: number; tasks: readonly { id: string }[] }[]) =>
     slots.map(({ slot, tasks }) => [slot, tasks.map(({ id }) => id).sort()]);
-  const seen = cache.slotProgress().map(({ slot, phase, surplusSteps }) => [slot.slot, phase, surplusSteps]);
+  const seen = cache.slotProgress().map(({ slot, phase }) => [slot.slot, phase]);
   return { size: cache.size, live: ids(live), dead: ids(dead).sort(([a], [b]) => Number(a) - Number(b)), seen };
 }
 
@@ -147,12 +147,13 @@ test("draining a node updates the cached state of its slots", async () => {
     ] as const)
       tx.put("task", aTask({ id, serviceId: "web", slot: 1, nodeId, state: "RUNNING" }));
   });
-  const settles = () =>
+  const progress = () =>
     m.writer.update((tx) => {
       const context = readCaches(tx, "web");
-      return context && caches.of(tx, context).cache.slotProgress()[0]?.surplusSteps;
+      return context && caches.of(tx, context).cache.slotProgress()[0];
     });
-  const before = await settles();
+  const before = await progress();
+  expect(await progress()).toBe(before);
   await m.writer.update((tx) => {
     const node = tx.table("node").get("n1");
     if (node?.spec)
@@ -161,6 +162,5 @@ test("draining a node updates the cached state of its slots", async () => {
         spec: { ...node.spec, availability: NodeAvailability.DRAIN },
       });
   });
-  const after = await settles();
-  expect(before).not.toEqual(after);
+  expect(await progress()).not.toBe(before);
 });

@@ -352,7 +352,7 @@ export interface Rebalance {
 
 /** A move that is under way. */
 export interface TaskMove {
-  /** The new task. */
+  /** The new task. Empty until the orchestrator has made it. */
   readonly taskId: string;
   readonly slot: number;
   readonly revision: number;
@@ -492,6 +492,17 @@ export interface Task {
     | undefined;
   /** The bind folders in which this task or an earlier task of its slot had content. Skep never creates them again. */
   readonly filledFolders: readonly string[];
+  /** Absent in a slot's first task, after a restart, and in rows of the formats 1 to 3. */
+  readonly replacement?: TaskReplacement | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** Why a task takes the place of another. See src/model/replacement.ts. */
+export interface TaskReplacement {
+  /** The old task. */
+  readonly of: string;
+  /** "canary", "outage", "move", "drain", "rebalance", "addresses" or "update". */
+  readonly cause: string;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -3313,6 +3324,7 @@ function createBaseTask(): Task {
     isCanary: undefined,
     targetNodeId: undefined,
     filledFolders: [],
+    replacement: undefined,
   };
 }
 
@@ -3371,6 +3383,9 @@ export const Task = {
     }
     for (const v of message.filledFolders) {
       writer.uint32(802).string(v!);
+    }
+    if (message.replacement !== undefined) {
+      TaskReplacement.encode(message.replacement, writer.uint32(1122).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -3509,6 +3524,13 @@ export const Task = {
 
           message.filledFolders.push(reader.string());
           continue;
+        case 140:
+          if (tag !== 1122) {
+            break;
+          }
+
+          message.replacement = TaskReplacement.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3548,6 +3570,67 @@ export const Task = {
     message.isCanary = object.isCanary ?? undefined;
     message.targetNodeId = object.targetNodeId ?? undefined;
     message.filledFolders = object.filledFolders?.map((e) => e) || [];
+    message.replacement = (object.replacement !== undefined && object.replacement !== null)
+      ? TaskReplacement.fromPartial(object.replacement)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseTaskReplacement(): TaskReplacement {
+  return { of: "", cause: "" };
+}
+
+export const TaskReplacement = {
+  encode(message: TaskReplacement, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.of !== "") {
+      writer.uint32(10).string(message.of);
+    }
+    if (message.cause !== "") {
+      writer.uint32(18).string(message.cause);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): TaskReplacement {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseTaskReplacement() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.of = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.cause = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<TaskReplacement>, I>>(base?: I): TaskReplacement {
+    return TaskReplacement.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<TaskReplacement>, I>>(object: I): TaskReplacement {
+    const message = createBaseTaskReplacement() as any;
+    copyUnknown(object, message);
+    message.of = object.of ?? "";
+    message.cause = object.cause ?? "";
     return message;
   },
 };

@@ -1,7 +1,7 @@
 // The feeds of all networks. Each is made when the first node needs it, then committed changes keep it up to date.
 
 import { type Address, type Network, type Node, type Service, type Task } from "../../../gen/skep/v1/objects.js";
-import { deepEqual, portStateOf } from "../../../model/index.js";
+import { deepEqual, portStateOf, roleOf } from "../../../model/index.js";
 import { type RowChange, specOf, type View } from "../../../store/index.js";
 import { NetworkFeed } from "./feed.js";
 import { endpointRow, ipOf, isPlaced, isServing, serviceRow } from "./rows.js";
@@ -159,7 +159,7 @@ function endpointChanged(task: Task | undefined, previous: Task | undefined): bo
   if ((task ?? previous)?.networkIds.length === 0) return false;
   if (task === undefined || previous === undefined) return true;
   if (isPlaced(task) !== isPlaced(previous) || isServing(task) !== isServing(previous)) return true;
-  if (task.isCanary !== previous.isCanary) return true;
+  if ((roleOf(task) === "canary") !== (roleOf(previous) === "canary")) return true;
   // The container's id is one of its names.
   return task.status?.container?.containerId !== previous.status?.container?.containerId;
 }

@@ -24,6 +24,7 @@ import {
   keepsClientAddress,
   parseIpv4,
   portStateOf,
+  roleOf,
   stateOf,
 } from "../../../model/index.js";
 import { specOf, taskSpecOf, type View } from "../../../store/index.js";
@@ -106,7 +107,7 @@ function endpointOf(view: View, address: Address): NetworkEndpoint | undefined {
 /** Canaries share a name while they serve. Agents of every release answer it with all its addresses. */
 function namesOf(task: Task, spec: ServiceSpec, node: Node, networkId: string): readonly string[] {
   const own = containerNames(task, spec, node);
-  if (!task.isCanary || !isServing(task)) return own;
+  if (roleOf(task) !== "canary" || !isServing(task)) return own;
   const aliases = spec.task?.networks.flatMap(({ target, aliases }) => (target === networkId ? aliases : [])) ?? [];
   return [...own, ...new Set([spec.annotations?.name ?? "", ...aliases].map(canaryName))];
 }

@@ -2,7 +2,7 @@
 // touches no old task.
 
 import { millis, truncate, wallTime } from "../../../base/index.js";
-import { type Task, TaskState, UpdateState, type UpdateStatus } from "../../../gen/skep/v1/objects.js";
+import { type Task, UpdateState, type UpdateStatus } from "../../../gen/skep/v1/objects.js";
 import {
   canaryCount,
   canaryName,
@@ -10,17 +10,17 @@ import {
   canaryPromoteAfter,
   deepEqual,
   effectiveUpdateConfig,
-  isWanted,
+  isRunning,
   type Note,
   newUpdateStatus,
-  stateOf,
+  readSlot,
   statusAtMs,
 } from "../../../model/index.js";
 import { type Action, type Step, stopStep } from "../action.js";
 import { mayUpdate } from "../global/nodes.js";
+import { mayOverlap } from "../replacement/order.js";
+import { beginCanary } from "../replacement/rules.js";
 import type { Slot } from "../replicated/slots.js";
-import { freshRecord } from "../restart/policy.js";
-import { newSlotTask } from "../restart/supervise.js";
 import { isStopping, isTaskDirty, remainingMs, type ServiceContext } from "../service-context.js";
 import type { UpdateResult } from "../update/update.js";
 
@@ -29,9 +29,9 @@ const causeMax = 400;
 /** `context` has the new spec. `slots`: the slots of the old tasks, in order. */
 export function decideCanaries(context: ServiceContext, status: UpdateStatus, slots: readonly Slot[]): UpdateResult {
   if (status.cause !== undefined) return { steps: [rollBack(context, status.cause)], requeueAfterMs: undefined };
-  const canaries = slots.flatMap(({ tasks }) => tasks.filter(isWantedCanary));
+  const canaries = slots.flatMap(({ tasks }) => readSlot(tasks).canary ?? []);
   const free = slots.filter(
-    (slot) => !slot.tasks.some(isWantedCanary) && mayUpdate(context, slot) && !context.hasSingleWriter(slot.slot),
+    (slot) => !readSlot(slot.tasks).canary && mayUpdate(context, slot) && mayOverlap(context, slot.tasks),
   );
   const wanted = Math.min(canaryCount.of(context.spec) ?? 0, canaries.length + free.length);
   const current = canaries
@@ -42,16 +42,13 @@ export function decideCanaries(context: ServiceContext, status: UpdateStatus, sl
     ...current.slice(wanted).map(stopStep),
     ...slotsWithRoom(context, free)
       .slice(0, missing)
-      .map((slot) => start(context, slot)),
+      .map((slot) => beginCanary(context, slot)),
   ];
   const total = slots.filter(({ replica }) => replica.every((task) => isTaskDirty(context, task))).length;
   const running = current.slice(0, wanted).filter(isRunning);
   const { step, requeueAfterMs } = judge(context, { ...status, total }, wanted, running);
   return { steps: step.length > 0 ? [...taskSteps, step] : taskSteps, requeueAfterMs };
 }
-
-const isWantedCanary = (task: Task): boolean => task.isCanary === true && isWanted(task);
-const isRunning = (task: Task): boolean => stateOf(task) === TaskState.RUNNING;
 
 /** The slots with only one container. Slots that the update will change come first. */
 function slotsWithRoom(context: ServiceContext, free: readonly Slot[]): readonly Slot[] {
@@ -60,11 +57,6 @@ function slotsWithRoom(context: ServiceContext, free: readonly Slot[]): readonly
     ({ replica, tasks }) => replica.length === 1 && !tasks.some((task) => isStopping(context, task)),
   );
   return [...single.filter(isDue), ...single.filter((slot) => !isDue(slot))];
-}
-
-function start(context: ServiceContext, slot: Slot): Step {
-  const task = newSlotTask(context, slot, [], freshRecord(slot.replica[0]?.id ?? ""));
-  return [{ kind: "create", task: { ...task, isCanary: true } }];
 }
 
 interface Judgement {

@@ -5,11 +5,11 @@ import type { Node, Task } from "../../../gen/skep/v1/objects.js";
 import { TaskState } from "../../../gen/skep/v1/objects.js";
 import { isGlobal, isJob, isOnNode, isWanted, stateOf } from "../../../model/index.js";
 import { removeStep, type Step, stopStep } from "../action.js";
+import { newSlotTask } from "../new-task.js";
+import { beginUpdate } from "../replacement/rules.js";
 import { type Slot, type Slots, slotsOf } from "../replicated/slots.js";
-import { newSlotTask } from "../restart/supervise.js";
 import { hasUpdate, isTaskDirty, type ServiceContext } from "../service-context.js";
 import type { SlotRef } from "../slot-ref.js";
-import { replaceSlot } from "../update/slot.js";
 import { nodeEligibility } from "./place.js";
 
 /** Checks all nodes: after the service changed, and when a leader begins. It makes no task while `mayGrow` is false. */
@@ -35,7 +35,7 @@ export function reconcileNode(context: ServiceContext, ref: SlotRef, tasks: read
   const [slot] = slotsOf(context, tasks).live;
   if (nodeEligibility(context, context.node(ref.nodeId)) === "wanted") {
     if (slot === undefined) steps.push(create(context, ref.nodeId, tasks));
-    else if (missedUpdate(context, slot)) steps.push(replaceSlot(context, slot));
+    else if (missedUpdate(context, slot)) steps.push(beginUpdate(context, slot));
   }
   return steps.filter((step) => step.length > 0);
 }

@@ -7,7 +7,7 @@
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { endedByItself, isBetweenRuns, isWanted, stateOf } from "../../../model/index.js";
 import { removeStep, type Step } from "../action.js";
-import { newSlotTask } from "../restart/supervise.js";
+import { newSlotTask } from "../new-task.js";
 import { isFromEarlierIteration, isStopping, type ServiceContext } from "../service-context.js";
 import { numberedSlot } from "../slot-ref.js";
 

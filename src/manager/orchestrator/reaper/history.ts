@@ -11,6 +11,7 @@ import {
   isTerminal,
   isWanted,
   neverRuns,
+  roleOf,
   stateOf,
 } from "../../../model/index.js";
 import { byAge, isYounger } from "../service-context.js";
@@ -38,7 +39,7 @@ export function historyLimit(cluster: Cluster | undefined, spec: ServiceSpec, is
 /** The oldest tasks beyond `limit` that have ended or never ran. The slot's outcome is never among them. */
 export function excessHistory(tasks: readonly Task[], limit: number): readonly Task[] {
   if (limit < 0 || tasks.length <= limit) return [];
-  const kept = finalTaskOf(tasks.filter((task) => !task.isCanary));
+  const kept = finalTaskOf(tasks.filter((task) => roleOf(task) !== "canary"));
   const over = tasks.filter((task) => isHistory(task) && task !== kept);
   return over.sort(byAge).slice(0, tasks.length - limit);
 }

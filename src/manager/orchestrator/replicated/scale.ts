@@ -10,7 +10,7 @@ import {
   stateOf,
 } from "../../../model/index.js";
 import { removeStep, type Step } from "../action.js";
-import { newSlotTask } from "../restart/supervise.js";
+import { newSlotTask } from "../new-task.js";
 import type { ServiceContext } from "../service-context.js";
 import { numberedSlot } from "../slot-ref.js";
 import type { Slot, Slots } from "./slots.js";

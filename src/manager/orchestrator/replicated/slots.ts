@@ -4,9 +4,9 @@ import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import {
   endedByItself,
   endedInOutage,
-  isStranded,
   isWanted,
   mayRestart,
+  roleOf,
   serviceRestartPolicy,
   stateOf,
 } from "../../../model/index.js";
@@ -71,9 +71,10 @@ export function bySlotId(a: SlotId, b: SlotId): number {
 
 function replicaOf(context: ServiceContext, members: readonly Task[]): readonly Task[] {
   // Scaling and updates see only the replacement of a stranded task. In a global service there is no replacement.
-  const tasks = members.filter(
-    (task) => !task.isCanary && !isFromEarlierIteration(context, task) && !(task.slot > 0 && isStranded(task)),
-  );
+  const tasks = members.filter((task) => {
+    const role = roleOf(task);
+    return role !== "canary" && !(role === "stranded" && task.slot > 0) && !isFromEarlierIteration(context, task);
+  });
   const wanted = tasks.filter(isWanted);
   // Caches keep the result, and a filtered array reserves room for 17 tasks.
   if (wanted.length === members.length) return members;

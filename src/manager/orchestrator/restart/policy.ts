@@ -5,7 +5,7 @@ import { type RestartRecord, type Task, TaskState } from "../../../gen/skep/v1/o
 import type { EffectiveRestart } from "../../../model/index.js";
 
 /** The record for the replacement of a task that did not end: its counts continue. */
-export function recordAfterMove(task: Task): RestartRecord {
+export function recordAfterReplacement(task: Task): RestartRecord {
   return {
     starts: task.restart?.starts ?? [],
     backoffMs: task.restart?.backoffMs ?? 0,

@@ -134,7 +134,7 @@ export class Cron implements ControlLoop {
     const context = serviceContextOf(view, service, {
       nowMs,
       newId: () => "",
-      stopWaitMs: () => 0,
+      waitLeftMs: () => 0,
       isLate: () => false,
     });
     const run = ageMs === undefined ? undefined : { ageMs, progress: runProgress(context, tasks()) };

@@ -5,8 +5,14 @@ import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { endedByItself, isWanted, nodeName, type RunResult, stateOf } from "../../../model/index.js";
 import { nodeEligibility } from "../global/place.js";
 import { bySlot, slotsOf } from "../replicated/slots.js";
-import { isUnreachable } from "../restart/outage.js";
-import { byAge, isDraining, isFromEarlierIteration, isLost, type ServiceContext } from "../service-context.js";
+import {
+  byAge,
+  isDraining,
+  isFromEarlierIteration,
+  isLost,
+  isUnreachable,
+  type ServiceContext,
+} from "../service-context.js";
 
 export type RunProgress =
   | { readonly kind: "working" }

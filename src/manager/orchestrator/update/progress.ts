@@ -2,12 +2,10 @@
 
 import { millis } from "../../../base/index.js";
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
-import { effectiveUpdateConfig, isOnTrial, isStranded, isWanted, stateOf, statusAtMs } from "../../../model/index.js";
-import { type Step, stopStep } from "../action.js";
+import { effectiveUpdateConfig, isWanted, readSlot, stateOf, statusAtMs } from "../../../model/index.js";
+import { unaddressedIn } from "../replacement/addresses.js";
 import type { Slot } from "../replicated/slots.js";
-import { mayStay } from "../restart/overlap.js";
 import { isCreatedByUpdate, isRollingBack, isTaskDirty, remainingMs, type ServiceContext } from "../service-context.js";
-import { awaitsAddresses } from "./addresses.js";
 import { isOverdue, progressDeadlineMs } from "./deadline.js";
 
 export interface UpdateProgress {
@@ -23,8 +21,6 @@ export interface UpdateProgress {
   readonly down: number;
   /** Slots not changed yet, with those under way. */
   readonly remaining: number;
-  /** Steps that stop surplus tasks of a slot, now that the right one runs. */
-  readonly surplusSteps: readonly Step[];
   /** Milliseconds until the first busy slot is free by time alone; 0 if there is none. */
   readonly nextFreeInMs: number;
   /** Milliseconds for which new tasks are still monitored; 0 if that is over. */
@@ -38,8 +34,6 @@ export interface UpdateProgress {
 export interface SlotProgress {
   readonly slot: Slot;
   readonly phase: Phase;
-  /** Steps that stop surplus tasks. */
-  readonly surplusSteps: readonly Step[];
 }
 
 type Phase =
@@ -54,7 +48,7 @@ type Phase =
   | { readonly kind: "done"; readonly atMs: number | undefined; readonly downSinceMs: number | undefined };
 
 export function slotProgressOf(context: ServiceContext, slot: Slot): SlotProgress {
-  return { slot, phase: phaseOf(context, slot), surplusSteps: stopSurplusTasks(context, slot.replica) };
+  return { slot, phase: phaseOf(context, slot) };
 }
 
 /** `slots`: all slots, in order. */
@@ -62,13 +56,11 @@ export function updateProgressOf(context: ServiceContext, slots: readonly SlotPr
   const { delayMs, monitorMs } = effectiveUpdateConfig(context.spec, isRollingBack(context.service));
   const todoDown: Slot[] = [];
   const todoUp: Slot[] = [];
-  const surplusSteps: Step[] = [];
   let [busy, down, remaining, nextFreeInMs, monitorLeftMs] = [0, 0, 0, 0, 0];
   const noteDelay = (ms: number): void => {
     if (ms > 0) nextFreeInMs = nextFreeInMs > 0 ? Math.min(nextFreeInMs, ms) : ms;
   };
-  for (const { slot, phase, surplusSteps: steps } of slots) {
-    if (steps.length > 0) surplusSteps.push(...steps);
+  for (const { slot, phase } of slots) {
     if (phase.kind !== "done") {
       remaining += 1;
       if (phase.kind === "busy") busy += 1;
@@ -85,34 +77,19 @@ export function updateProgressOf(context: ServiceContext, slots: readonly SlotPr
     if (atMs !== undefined)
       monitorLeftMs = Math.max(monitorLeftMs, remainingMs(atMs + monitorMs, context.nowMs, monitorMs));
   }
-  return { todoDown, todoUp, busy, down, remaining, surplusSteps, nextFreeInMs, monitorLeftMs };
-}
-
-/**
- * Stops surplus tasks of a slot with several wanted ones: once a task of the current spec runs where it may stay, the
- * others go. Until then start-first keeps the old task, in updates and drains.
- */
-export function stopSurplusTasks(context: ServiceContext, tasks: readonly Task[]): readonly Step[] {
-  const wanted = tasks.filter(
-    (task) => isWanted(task) && !task.isCanary && !isStranded(task) && !isOnTrial(context.service, task, tasks),
-  );
-  if (wanted.length < 2) return [];
-  const running = wanted.find(
-    (task) => stateOf(task) === TaskState.RUNNING && !isTaskDirty(context, task) && mayStay(context, task),
-  );
-  return running === undefined ? [] : [wanted.filter((task) => task !== running).flatMap(stopStep)];
+  return { todoDown, todoUp, busy, down, remaining, nextFreeInMs, monitorLeftMs };
 }
 
 function phaseOf(context: ServiceContext, slot: Slot): Phase {
   // The canary is about to be promoted or stopped.
-  if (slot.tasks.some((task) => task.isCanary && isWanted(task))) return { kind: "busy" };
+  if (readSlot(slot.tasks).canary) return { kind: "busy" };
   if (slot.replica.every((task) => isTaskDirty(context, task))) return { kind: "todo", isDown: isDown(slot) };
   const attempts = slot.tasks.filter((task) => isCreatedByUpdate(context, task));
   if (attempts.some((task) => isWanted(task) && stateOf(task) < TaskState.RUNNING && !isOverdue(task))) {
     return { kind: "busy" };
   }
   // Even an overdue task takes up `parallelism` here. Otherwise many old tasks would stop when addresses become free.
-  if (slot.replica.some((task) => awaitsAddresses(context, task, slot.replica))) return { kind: "busy" };
+  if (unaddressedIn(context, slot.replica)) return { kind: "busy" };
   const times = attempts.map(doneAtMs);
   const atMs = times.length > 0 ? Math.max(...times) : undefined;
   return { kind: "done", atMs, downSinceMs: downSinceMs(context, slot, times) };

@@ -6,12 +6,12 @@ import { UpdateState, type UpdateStatus } from "../../../gen/skep/v1/objects.js"
 import { UpdateFailureAction } from "../../../gen/skep/v1/specs.js";
 import { effectiveUpdateConfig, isStaged, newUpdateStatus } from "../../../model/index.js";
 import type { Step } from "../action.js";
+import { beginUpdate } from "../replacement/rules.js";
 import type { Slot } from "../replicated/slots.js";
 import { isRollingBack, isUpdating, type ServiceContext } from "../service-context.js";
 import { failureStep } from "./failure.js";
 import { waitsForMove } from "./moves.js";
 import { type SlotProgress, type UpdateProgress, updateProgressOf } from "./progress.js";
-import { replaceSlot } from "./slot.js";
 
 export interface UpdateResult {
   /** Each slot's step is made only when it is taken: one reconcile takes a few hundred, however many slots are due. */
@@ -24,19 +24,15 @@ const nothing: UpdateResult = { steps: [], requeueAfterMs: undefined };
 
 /** Decides about the slots of a service, in order. */
 export function update(context: ServiceContext, slots: readonly SlotProgress[]): UpdateResult {
-  if (isStaged(context.service)) return nothing;
+  if (isStaged(context.service) || isPaused(context)) return nothing;
   const progress = updateProgressOf(context, slots);
-  const settled = progress.surplusSteps;
-  if (isPaused(context)) return { ...nothing, steps: settled };
   if (!isUpdating(context.service)) {
-    return pendingSlotCount(progress) === 0
-      ? { ...nothing, steps: settled }
-      : { ...nothing, steps: [...settled, start(context, progress)] };
+    return pendingSlotCount(progress) === 0 ? nothing : { ...nothing, steps: [start(context, progress)] };
   }
   const backdated = backdate(context);
-  if (backdated) return { ...nothing, steps: [...settled, backdated] };
+  if (backdated) return { ...nothing, steps: [backdated] };
   const failure = failureStep(context, slots);
-  if (failure) return { ...nothing, steps: [...settled, failure] };
+  if (failure) return { ...nothing, steps: [failure] };
   return advance(context, progress);
 }
 
@@ -73,8 +69,7 @@ function start(context: ServiceContext, progress: UpdateProgress): Step {
 function advance(context: ServiceContext, progress: UpdateProgress): UpdateResult {
   const ends = progress.remaining === 0 && progress.busy === 0 && progress.monitorLeftMs === 0;
   function* steps(): Iterable<Step> {
-    yield* progress.surplusSteps;
-    for (const slot of nextSlots(context, progress)) yield replaceSlot(context, slot);
+    for (const slot of nextSlots(context, progress)) yield beginUpdate(context, slot);
     yield* ends ? [complete(context)] : progressSteps(context, progress);
   }
   return { steps: steps(), requeueAfterMs: earliest(progress.nextFreeInMs, progress.monitorLeftMs) };

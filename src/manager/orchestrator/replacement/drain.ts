@@ -3,9 +3,10 @@
 
 import { millis } from "../../../base/index.js";
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
-import { UpdateOrder } from "../../../gen/skep/v1/specs.js";
 import { createdAtMs, isWanted, replicasOf, stateOf } from "../../../model/index.js";
-import { isLost, isYounger, orderOfSlot, remainingMs, type ServiceContext } from "../service-context.js";
+import { isLost, isYounger, remainingMs, type ServiceContext } from "../service-context.js";
+import { startsFirst } from "./order.js";
+import type { Verdict } from "./verdict.js";
 
 /**
  * How long a drain waits for replacements to run, if the node sets no other time.
@@ -13,40 +14,34 @@ import { isLost, isYounger, orderOfSlot, remainingMs, type ServiceContext } from
  */
 const drainTimeoutDefaultMs = 10 * 60_000;
 
-export type DrainDecision =
-  /** The task stops, and another one follows if there is none yet. `reason`: a text for users. */
-  | { readonly kind: "move"; readonly reason?: string }
-  /** Another task starts beside it. */
-  | { readonly kind: "replaceFirst"; readonly requeueAfterMs: number }
-  /** Another task was made and does not run yet. */
-  | { readonly kind: "wait"; readonly requeueAfterMs: number };
-
 /** `slot`: all tasks of the task's slot. The task's node is being drained. */
-export function decideDrain(context: ServiceContext, task: Task, slot: readonly Task[]): DrainDecision {
-  if (!isReplacedFirst(context, task) || slot.some((other) => isRunningReplacement(context, task, other)))
-    return { kind: "move" };
+export function judgeDrain(context: ServiceContext, task: Task, slot: readonly Task[]): Verdict {
+  if (!isReplacedFirst(context, task, slot) || slot.some((other) => isRunningReplacement(context, task, other)))
+    return { kind: "replace" };
   const node = context.node(task.nodeId);
   const younger = slot.filter((other) => other.id !== task.id && isYounger(other, task));
   const sinceMs = millis(node?.drainingSince);
   const tried = younger.filter((other) => isWanted(other) || createdAtMs(other) >= sinceMs);
   const timeout = node?.spec?.drainTimeout;
   const timeoutMs = timeout === undefined ? drainTimeoutDefaultMs : millis(timeout);
-  if (tried.length === 0) return { kind: "replaceFirst", requeueAfterMs: timeoutMs };
+  if (tried.length === 0) return { kind: "begin", requeueAfterMs: timeoutMs };
   const fromMs = sinceMs > 0 ? sinceMs : Math.min(...tried.map(createdAtMs));
   const requeueAfterMs = remainingMs(fromMs + timeoutMs, context.nowMs, timeoutMs);
   if (requeueAfterMs > 0) return { kind: "wait", requeueAfterMs };
   const name = node?.description?.hostname || task.nodeId;
-  return { kind: "move", reason: `node ${name} is drained, and no replacement ran within ${durationText(timeoutMs)}` };
+  return {
+    kind: "replace",
+    reason: `node ${name} is drained, and no replacement ran within ${durationText(timeoutMs)}`,
+  };
 }
 
 /**
  * Only a running task is worth keeping for a while, and only a numbered slot can move to another node. The order set
  * for rollbacks does not count here.
  */
-function isReplacedFirst(context: ServiceContext, task: Task): boolean {
-  const order = orderOfSlot(context, task.slot, false);
+function isReplacedFirst(context: ServiceContext, task: Task, slot: readonly Task[]): boolean {
   const runs = stateOf(task) === TaskState.RUNNING && task.desiredState === TaskState.RUNNING;
-  return runs && order === UpdateOrder.START_FIRST && replicasOf(context.spec) !== undefined;
+  return runs && startsFirst(context, slot) && replicasOf(context.spec) !== undefined;
 }
 
 /**

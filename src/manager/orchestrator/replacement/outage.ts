@@ -4,31 +4,32 @@
 
 import { millis } from "../../../base/index.js";
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
-import { UpdateOrder } from "../../../gen/skep/v1/specs.js";
-import { isGlobal, isJob, isOnNode, isResponsive, isStranded, isWanted, stateOf } from "../../../model/index.js";
+import { isJob, isResponsive, isWanted, roleOf, stateOf } from "../../../model/index.js";
 import { removeStep, type Step, stopStep } from "../action.js";
-import { nodeEligibility } from "../global/place.js";
-import { isFromEarlierIteration, isLost, isTaskDirty, isYounger, type ServiceContext } from "../service-context.js";
-import { mayStay, updateOrderFor } from "./overlap.js";
-
-export type OutageDecision =
-  /** The task stops, and another one follows if there is none yet. */
-  | "move"
-  /** The task stops, and the slot needs no other. */
-  | "stop"
-  /** The task is stranded from now on, and another one starts beside it if there is none yet. */
-  | "begin"
-  | "wait";
+import { mayOutlastOutage } from "../new-task.js";
+import {
+  isFromEarlierIteration,
+  isTaskDirty,
+  isUnreachable,
+  isYounger,
+  mayStay,
+  type ServiceContext,
+} from "../service-context.js";
+import { isSlotStartFirst } from "./order.js";
+import { stop, type Verdict, wait } from "./verdict.js";
 
 /** For a wanted task that is cut off and has not ended. `slot`: all tasks of its slot. */
-export function decideOutage(context: ServiceContext, task: Task, slot: readonly Task[]): OutageDecision {
+export function judgeOutage(context: ServiceContext, task: Task, slot: readonly Task[]): Verdict {
   const others = slot.filter((other) => other.id !== task.id && isWanted(other));
-  if (others.some((other) => hasStarted(context, other))) return isStranded(task) ? "stop" : "move";
-  if (!mayBeKept(context, task)) return "move";
-  if (others.some((other) => mayBeKept(context, other) && isFurther(other, task))) return "move";
-  if (!isStranded(task)) return "begin";
+  const isStranded = roleOf(task) === "stranded";
+  const replace = { kind: "replace" } as const;
+  if (others.some((other) => hasStarted(context, other))) return isStranded ? stop(task) : replace;
+  if (!mayOutlastOutage(context, task)) return replace;
+  if (others.some((other) => mayOutlastOutage(context, other) && isFurther(other, task))) return replace;
+  const outage = { startedAt: context.now, endedAt: undefined };
+  if (!isStranded) return { kind: "begin", step: [{ kind: "outage", taskId: task.id, outage }] };
   // The replacement failed for good. The job counts the slot as over, and gives its place to another slot.
-  return others.length === 0 && task.slot > 0 && isJob(context.spec) ? "stop" : "wait";
+  return others.length === 0 && task.slot > 0 && isJob(context.spec) ? stop(task) : wait;
 }
 
 /** The step for a slot whose stranded task has its node back; empty in any other slot. */
@@ -45,28 +46,6 @@ export function endOutage(context: ServiceContext, slot: readonly Task[]): Step 
   const isDue = isReplacedAnyway(context, task, slot);
   // A stopped replacement would be the slot's youngest task, and would hide how the kept task ends. So it is removed.
   return [...end, ...others.filter((other) => !isDue || isTaskDirty(context, other)).flatMap(removeStep)];
-}
-
-/** Whether nobody knows what the task does now. */
-export function isUnreachable(context: ServiceContext, task: Task): boolean {
-  return task.nodeId !== "" && (isStranded(task) || isLost(context.node(task.nodeId)));
-}
-
-/**
- * Whether a new task of the slot is held until it has a node. The scheduler may choose the silent node in the moment of
- * its return, and the task must not start there beside the task that it replaces.
- */
-export function holdsUnplaced(context: ServiceContext, slot: readonly Task[]): boolean {
-  return slot.some((task) => mayBeKept(context, task));
-}
-
-/** Only a task that may have a running container is worth keeping, and only if the node gave no notice. */
-function mayBeKept(context: ServiceContext, task: Task): boolean {
-  if (!isWanted(task) || !isOnNode(task) || task.desiredState === TaskState.READY) return false;
-  const node = context.node(task.nodeId);
-  if (!context.storesOutages || node === undefined || node.status?.hasLeft || !isUnreachable(context, task))
-    return false;
-  return !isGlobal(context.spec) || nodeEligibility(context, node) !== "none";
 }
 
 /** A slot keeps one stranded task: the one that got further, then the older. */
@@ -94,7 +73,7 @@ function hasLostHome(context: ServiceContext, task: Task): boolean {
 function hasNodeReturned(context: ServiceContext, task: Task): boolean {
   if (task.outage === undefined || task.outage.endedAt !== undefined || isFromEarlierIteration(context, task))
     return false;
-  return isCompletion(context, task) || (isStranded(task) && isResponsive(context.node(task.nodeId)));
+  return isCompletion(context, task) || (roleOf(task) === "stranded" && isResponsive(context.node(task.nodeId)));
 }
 
 function isCompletion(context: ServiceContext, task: Task): boolean {
@@ -103,6 +82,6 @@ function isCompletion(context: ServiceContext, task: Task): boolean {
 
 /** Whether a start-first update or drain would start the same replacement again. */
 function isReplacedAnyway(context: ServiceContext, task: Task, slot: readonly Task[]): boolean {
-  if (isJob(context.spec) || updateOrderFor(context, slot) !== UpdateOrder.START_FIRST) return false;
+  if (isJob(context.spec) || !isSlotStartFirst(context, slot)) return false;
   return isTaskDirty(context, task) || !mayStay(context, task);
 }

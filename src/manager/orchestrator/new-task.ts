@@ -1,0 +1,92 @@
+// Makes the new task of a slot, and says when it is delayed.
+
+import { millis } from "../../base/index.js";
+import { type RestartRecord, type Task, TaskState } from "../../gen/skep/v1/objects.js";
+import {
+  backoffMaxMs,
+  isGlobal,
+  isJob,
+  isOnNode,
+  isStaged,
+  isTerminal,
+  isWanted,
+  newTask,
+  serviceRestartPolicy,
+  stateOf,
+} from "../../model/index.js";
+import { nodeEligibility } from "./global/place.js";
+import {
+  isLost,
+  isStopping,
+  isUnreachable,
+  isYounger,
+  iterationOf,
+  remainingMs,
+  type ServiceContext,
+  targetState,
+} from "./service-context.js";
+import type { SlotId } from "./slot-ref.js";
+
+/**
+ * A new task for a slot with the tasks `others`. It is held at READY during its delay, and while another task of the
+ * slot stops. Beside a stranded task it is held until it has a node.
+ */
+export function newSlotTask(
+  context: ServiceContext,
+  place: SlotId,
+  others: readonly Task[],
+  restart?: RestartRecord,
+): Task {
+  const isHeld =
+    isStaged(context.service) ||
+    remainingDelayMs(context, restart) > 0 ||
+    others.some((task) => isStopping(context, task)) ||
+    delaysUnplaced(context, others);
+  return newTask({
+    ...(isJob(context.spec) ? { jobIteration: iterationOf(context) } : {}),
+    id: context.newId(),
+    serviceId: context.service.id,
+    revision: context.service.revision,
+    slot: place.slot,
+    nodeId: place.nodeId,
+    now: context.now,
+    desired: isHeld ? TaskState.READY : targetState(context),
+    ...(restart ? { restart } : {}),
+  });
+}
+
+/** How much longer the record holds its task back. */
+export function remainingDelayMs(context: ServiceContext, restart: RestartRecord | undefined): number {
+  if (restart?.notBefore === undefined) return 0;
+  const longestMs = Math.max(backoffMaxMs, serviceRestartPolicy(context.spec).delayMs);
+  return remainingMs(millis(restart.notBefore), context.nowMs, longestMs);
+}
+
+/**
+ * Whether a new task of the slot is delayed until it has a node. The scheduler may choose the silent node in the moment
+ * of its return, and the task must not start there beside the task that it replaces.
+ */
+export function delaysUnplaced(context: ServiceContext, slot: readonly Task[]): boolean {
+  return slot.some((task) => mayOutlastOutage(context, task));
+}
+
+/** Only a task that may have a running container is worth keeping, and only if the node gave no notice. */
+export function mayOutlastOutage(context: ServiceContext, task: Task): boolean {
+  if (!isWanted(task) || !isOnNode(task) || task.desiredState === TaskState.READY) return false;
+  const node = context.node(task.nodeId);
+  if (!context.storesOutages || node === undefined || node.status?.hasLeft || !isUnreachable(context, task))
+    return false;
+  return !isGlobal(context.spec) || nodeEligibility(context, node) !== "none";
+}
+
+/** Whether the slot has a younger task that is wanted and not lost: then this one needs no replacement. */
+export function hasSuccessor(context: ServiceContext, task: Task, slot: readonly Task[]): boolean {
+  return slot.some(
+    (other) =>
+      other.id !== task.id &&
+      isWanted(other) &&
+      isYounger(other, task) &&
+      !isTerminal(stateOf(other)) &&
+      (other.nodeId === "" || !isLost(context.node(other.nodeId))),
+  );
+}

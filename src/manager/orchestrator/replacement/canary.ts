@@ -1,0 +1,53 @@
+// Decides about the canaries of one slot. A canary is never restarted: if it fails, the update is rolled back. If it only
+// loses its node, canary/canaries.ts starts another one.
+//
+// A canary is a second task of a slot. While `updateStatus.canary` is set, all other rules get a
+// context with the previous revision, so restarts and scaling make old tasks.
+
+import { type Task, TaskState, UpdateState } from "../../../gen/skep/v1/objects.js";
+import { endedInOutage, isStaged, isTerminal, readSlot, stateOf } from "../../../model/index.js";
+import { isDraining, isLost, isTaskDirty, type ServiceContext } from "../service-context.js";
+import { deadlineLeftMs, overdueText, slotName } from "../update/deadline.js";
+import { mayOverlap } from "./order.js";
+import { stop, type Verdict, wait } from "./verdict.js";
+
+/** For a wanted canary, which may have ended. `slot`: all tasks of its slot. */
+export function judgeCanary(context: ServiceContext, task: Task, slot: readonly Task[]): Verdict {
+  const next = context.canary ?? context;
+  if (isTaskDirty(next, task) || wasRolledBack(context) || isStaged(context.service)) return stop(task);
+  if (!mayOverlap(next, slot)) return stop(task);
+  const state = stateOf(task);
+  if (context.canary === undefined) return isTerminal(state) ? stop(task) : promote(task, slot);
+  if (state === TaskState.ORPHANED || endedInOutage(task)) return stop(task);
+  if (isTerminal(state)) return fail(task, `canary ${slotName(next, task)} ended: ${endText(task)}`);
+  const node = next.node(task.nodeId);
+  if (task.nodeId !== "" && (isLost(node) || isDraining(node))) return stop(task);
+  if (state === TaskState.RUNNING) {
+    // The node reports that the canary is unhealthy, and waits for the order to stop it.
+    const error = task.status?.err;
+    return error ? fail(task, `canary ${slotName(next, task)} failed: ${error}`) : wait;
+  }
+  const requeueAfterMs = deadlineLeftMs(next, task);
+  return requeueAfterMs > 0 ? { kind: "wait", requeueAfterMs } : fail(task, `canary ${overdueText(next, task)}`);
+}
+
+/** A canary that differs only in its placement also fits the old spec, but must not take an old task's place. */
+function wasRolledBack({ service }: ServiceContext): boolean {
+  return (service.updateStatus?.state ?? UpdateState.UNKNOWN) >= UpdateState.ROLLBACK_STARTED;
+}
+
+/** Makes the canary the replacement of its slot's old task. A canary that runs takes over at once. */
+function promote(task: Task, slot: readonly Task[]): Verdict {
+  const { replicas, stranded } = readSlot(slot);
+  const of = (replicas.at(-1) ?? stranded.at(-1))?.id ?? task.restart?.replaces ?? "";
+  const tasks = stateOf(task) === TaskState.RUNNING ? replicas : [];
+  return { kind: "stop", tasks, step: [{ kind: "promoteTask", taskId: task.id, of }] };
+}
+
+function fail(task: Task, cause: string): Verdict {
+  return { ...stop(task), step: [{ kind: "countFailure", serviceId: task.serviceId, cause }] };
+}
+
+function endText({ status }: Task): string {
+  return status?.err || `exit code ${status?.container?.exitCode ?? 0}`;
+}

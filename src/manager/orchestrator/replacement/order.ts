@@ -1,0 +1,22 @@
+// Decides whether a candidate may run beside the task that it replaces. Every cause asks here.
+
+import type { Task } from "../../../gen/skep/v1/objects.js";
+import { UpdateOrder } from "../../../gen/skep/v1/specs.js";
+import { effectiveUpdateConfig, isWanted } from "../../../model/index.js";
+import { isRollingBack, mayStay, type ServiceContext } from "../service-context.js";
+
+/** False if two tasks of the slot would write to its only copy. */
+export function mayOverlap(context: ServiceContext, slot: readonly Task[]): boolean {
+  return !context.hasSingleWriter(slot[0]?.slot ?? 0);
+}
+
+/** `isRollback`: whether the order set for rollbacks counts. */
+export function startsFirst(context: ServiceContext, slot: readonly Task[], isRollback = false): boolean {
+  return effectiveUpdateConfig(context.spec, isRollback).order === UpdateOrder.START_FIRST && mayOverlap(context, slot);
+}
+
+/** The order for the tasks that the slot has now. A drain uses the order of updates, even during a rollback. */
+export function isSlotStartFirst(context: ServiceContext, slot: readonly Task[]): boolean {
+  const isDrained = slot.some((task) => isWanted(task) && !mayStay(context, task));
+  return startsFirst(context, slot, isRollingBack(context.service) && !isDrained);
+}

@@ -1,0 +1,58 @@
+// Carries out one step of a rebalance. The rebalancer asks for it in `service.rebalance.move`, and withdraws the request
+// if the candidate fails.
+
+import { type Task, type TaskMove, TaskState } from "../../../gen/skep/v1/objects.js";
+import { effectiveUpdateConfig, hasStaging, readSlot, replacementOf, stateOf } from "../../../model/index.js";
+import { removeStep } from "../action.js";
+import { hasUpdate, isUnreachable, type ServiceContext } from "../service-context.js";
+import { startsFirst } from "./order.js";
+import { stop, type Verdict, wait } from "./verdict.js";
+
+/** A change in another slot does not concern this slot, so a wait for the other replicas looks again after this time. */
+const recheckMs = 1_000;
+
+/** Whether the task runs, and a rebalance has made a candidate for it or asks for one. */
+export function isRebalanced(context: ServiceContext, task: Task, slot: readonly Task[]): boolean {
+  if (stateOf(task) !== TaskState.RUNNING) return false;
+  if (candidateFor(task, slot) !== undefined) return true;
+  const request = requestOf(context);
+  const isAsked = request?.taskId === "" && request.slot === task.slot && request.fromNodeId === task.nodeId;
+  return isAsked && readSlot(slot).replicas.length === 1;
+}
+
+export function judgeRebalance(context: ServiceContext, old: Task, slot: readonly Task[]): Verdict {
+  const [request, candidate] = [requestOf(context), candidateFor(old, slot)];
+  if (candidate === undefined) return request ? begin(context, request, slot) : wait;
+  if (request?.taskId !== candidate.id) return { kind: "wait", step: removeStep(candidate) };
+  if (candidate.nodeId !== request.toNodeId || isUnreachable(context, candidate)) return wait;
+  // The candidate runs or, under stop-first, has its container.
+  if (stateOf(candidate) !== candidate.desiredState) return wait;
+  if (candidate.desiredState === TaskState.READY)
+    return context.runsOtherSlots(old.slot) ? stop(old) : { kind: "wait", requeueAfterMs: recheckMs };
+  const requeueAfterMs = context.waitLeftMs(candidate, effectiveUpdateConfig(context.spec, false).monitorMs);
+  return requeueAfterMs > 0 ? { kind: "wait", requeueAfterMs } : stop(old);
+}
+
+function begin(context: ServiceContext, { toNodeId }: TaskMove, slot: readonly Task[]): Verdict {
+  const id = context.newId();
+  const desiredState = startsFirst(context, slot) ? TaskState.RUNNING : TaskState.READY;
+  return {
+    kind: "begin",
+    candidate: { id, desiredState, targetNodeId: toNodeId },
+    step: [{ kind: "rebalancing", serviceId: context.service.id, taskId: id }],
+  };
+}
+
+/** A new spec, an update and staging each end the request. */
+function requestOf({ service }: ServiceContext): TaskMove | undefined {
+  const request = service.rebalance?.move;
+  return request?.revision === service.revision && !hasUpdate(service) && !hasStaging(service) ? request : undefined;
+}
+
+function candidateFor(old: Task, slot: readonly Task[]): Task | undefined {
+  if (slot.length < 2) return undefined;
+  return readSlot(slot).replicas.find((task) => {
+    const replacement = replacementOf(task);
+    return replacement?.cause === "rebalance" && replacement.of === old.id;
+  });
+}

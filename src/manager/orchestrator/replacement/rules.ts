@@ -1,0 +1,168 @@
+// How one task replaces another: the whole story.
+//
+// 1. A cause arises. The updater picks a slot (`beginUpdate`, `beginCanary`), or a rule claims a task and says "begin".
+// 2. The orchestrator makes the new task, the candidate, and stores on it which task it replaces and why.
+// 3. At each change in the slot, the first rule that claims a task judges it. So a cause can take over from a cause
+//    further down: if the old task of an update loses its node, the outage decides from then on.
+// 4. The verdict ends the replacement. Either the old task stops, or the candidate goes and the old task stays.
+//
+// order.ts says whether the two tasks may run at once: never if both would write to an only copy. A candidate that must
+// not run yet is delayed, and restart/supervise.ts starts it once the old task has stopped.
+
+import { type RestartRecord, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
+import {
+  asReplacement,
+  isGlobal,
+  isLive,
+  isWanted,
+  type ReplacementCause,
+  replacementOf,
+  roleOf,
+  stateOf,
+} from "../../../model/index.js";
+import { type Decision, type Step, stopStep, stopStepWithReason, tasksAfter } from "../action.js";
+import { hasSuccessor, newSlotTask } from "../new-task.js";
+import type { Slot } from "../replicated/slots.js";
+import { freshRecord, recordAfterReplacement } from "../restart/policy.js";
+import { isRollingBack, isUnreachable, mayStay, type ServiceContext, youngestFirst } from "../service-context.js";
+import { slotOf } from "../slot-ref.js";
+import { judgeAddresses, waitsForAddresses } from "./addresses.js";
+import { judgeCanary } from "./canary.js";
+import { judgeDrain } from "./drain.js";
+import { startsFirst } from "./order.js";
+import { judgeOutage } from "./outage.js";
+import { hasRival, judgeOverlap } from "./overlap.js";
+import { isRebalanced, judgeRebalance } from "./rebalance.js";
+import type { Verdict } from "./verdict.js";
+
+interface Rule {
+  readonly cause: ReplacementCause;
+  /** Whether the cause concerns this wanted task. */
+  readonly claims: (context: ServiceContext, task: Task, slot: readonly Task[]) => boolean;
+  /** Decides when the old task stops. */
+  readonly judge: (context: ServiceContext, task: Task, slot: readonly Task[]) => Verdict;
+  /**
+   * What follows if the candidate fails. `restart`: the restart policy applies, and an update counts the failure.
+   * `rollBack`: the update is rolled back. `giveUp`: the candidate is removed, and the old task stays.
+   */
+  readonly onFailure: "restart" | "rollBack" | "giveUp";
+}
+
+/** The first rule that claims a task wins. */
+const rules: readonly Rule[] = [
+  // The old task stops when the canary is promoted.
+  { cause: "canary", claims: (_, task) => roleOf(task) === "canary", judge: judgeCanary, onFailure: "rollBack" },
+  // The old task stops when the candidate runs. If its node returns first, the candidate goes.
+  { cause: "outage", claims: isUnreachable, judge: judgeOutage, onFailure: "restart" },
+  // The old task stops at once, for the last pass of its volume's copy.
+  { cause: "move", claims: isSwitching, judge: () => ({ kind: "replace" }), onFailure: "restart" },
+  // The old task stops at once. Under start-first it stops when the candidate runs, or at the drain's timeout.
+  { cause: "drain", claims: (context, task) => !mayStay(context, task), judge: judgeDrain, onFailure: "restart" },
+  // The old task stops when the candidate's container is created. Under start-first, when it has run for `monitor`.
+  { cause: "rebalance", claims: isRebalanced, judge: judgeRebalance, onFailure: "giveUp" },
+  // The old task of a stop-first update stops when the candidate has its addresses.
+  { cause: "addresses", claims: waitsForAddresses, judge: judgeAddresses, onFailure: "restart" },
+  // The old task stops at once. Under start-first it stops when the candidate runs.
+  { cause: "update", claims: hasRival, judge: judgeOverlap, onFailure: "restart" },
+];
+
+/** What the rules decide about a wanted task. `slot`: all tasks of its slot, with canaries only if it is a canary. */
+export function decideReplacement(context: ServiceContext, task: Task, slot: readonly Task[]): Decision {
+  const rule = ruleFor(context, task, slot);
+  if (rule === undefined) return { step: [] };
+  const verdict = rule.judge(context, task, slot);
+  const { step = [], requeueAfterMs } = verdict;
+  return { step: [...step, ...carryOut(context, verdict, rule.cause, task, slot)], requeueAfterMs };
+}
+
+/** Whether the task is a candidate that is never restarted. Only the rule of its old task decides about it. */
+export function isOnTrial(context: ServiceContext, task: Task, slot: readonly Task[]): boolean {
+  const replacement = replacementOf(task);
+  const old = replacement && slot.find((other) => other.id === replacement.of && isLive(other));
+  const rule = old && ruleFor(context, old, slot);
+  return rule?.onFailure === "giveUp" && rule.cause === replacement?.cause;
+}
+
+/** Puts a task of the current spec into a slot that has none (R-402, R-403, R-417). */
+export function beginUpdate(context: ServiceContext, slot: Slot): Step {
+  // An earlier update may have left two tasks. Only one stays, so that the slot never runs three.
+  const wanted = slot.replica.filter(isWanted).sort(youngestFirst);
+  const running = wanted.find((task) => stateOf(task) === TaskState.RUNNING);
+  const isStartFirst = startsFirst(context, slot.tasks, isRollingBack(context.service));
+  const isCrowded = !isStartFirst && running !== undefined && context.mayLackAddresses();
+  const kept = isStartFirst || isCrowded ? (running ?? wanted[0]) : undefined;
+  const stops = slot.replica.filter((task) => task !== kept).flatMap(stopStep);
+  const of = (kept ?? slot.replica.at(-1))?.id ?? "";
+  const task = newSlotTask(context, slot, tasksAfter(slot.tasks, stops), freshRecord(of));
+  const candidate = isCrowded ? { ...task, desiredState: TaskState.READY } : task;
+  return [...stops, ...create(candidate, of, isCrowded ? "addresses" : "update")];
+}
+
+/** Starts a canary beside the slot's task. `context` has the new spec. */
+export function beginCanary(context: ServiceContext, slot: Slot): Step {
+  const of = slot.replica[0]?.id ?? "";
+  return create(newSlotTask(context, slot, [], freshRecord(of)), of, "canary");
+}
+
+/**
+ * Stops the task, and makes another whatever the restart policy says, since the task did not end by itself. In a global
+ * service nothing follows until the node is back.
+ */
+export function replaceAtOnce(
+  context: ServiceContext,
+  cause: ReplacementCause,
+  old: Task,
+  slot: readonly Task[],
+  stop = stopStep(old),
+): Step {
+  return [...stop, ...begin(context, cause, old, tasksAfter(slot, stop))];
+}
+
+function ruleFor(context: ServiceContext, task: Task, slot: readonly Task[]): Rule | undefined {
+  return rules.find(({ claims }) => claims(context, task, slot));
+}
+
+function carryOut(
+  context: ServiceContext,
+  verdict: Verdict,
+  cause: ReplacementCause,
+  task: Task,
+  slot: readonly Task[],
+): Step {
+  switch (verdict.kind) {
+    case "wait":
+      return [];
+    case "begin":
+      return begin(context, cause, task, slot, verdict.candidate);
+    case "replace":
+      return replaceAtOnce(context, cause, task, slot, stopStepWithReason(verdict.reason, task));
+    case "stop":
+      return verdict.tasks.flatMap(stopStep);
+    default:
+      return verdict satisfies never;
+  }
+}
+
+/** Makes a candidate for the old task, unless the slot has one. */
+function begin(
+  context: ServiceContext,
+  cause: ReplacementCause,
+  old: Task,
+  slot: readonly Task[],
+  fields?: Partial<Task>,
+): Step {
+  if (isGlobal(context.spec) || hasSuccessor(context, old, slot)) return [];
+  return create({ ...newSlotTask(context, slotOf(old), slot, recordFor(context, old)), ...fields }, old.id, cause);
+}
+
+function create(task: Task, of: string, cause: ReplacementCause): Step {
+  return [{ kind: "create", task: asReplacement(task, { of, cause }) }];
+}
+
+function recordFor(context: ServiceContext, old: Task): RestartRecord {
+  return old.revision === context.service.revision ? recordAfterReplacement(old) : freshRecord(old.id);
+}
+
+function isSwitching(context: ServiceContext, task: Task): boolean {
+  return context.switchingVolume(task) !== undefined;
+}

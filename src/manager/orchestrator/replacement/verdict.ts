@@ -1,0 +1,22 @@
+// What a rule of rules.ts can say about a task.
+
+import type { Task } from "../../../gen/skep/v1/objects.js";
+import type { Decision } from "../action.js";
+
+/** `step`: what the cause writes besides, in the same step. */
+export type Verdict = Partial<Decision> &
+  (
+    | { readonly kind: "wait" }
+    /** The task stays, and a candidate with these fields is made if there is none yet. */
+    | { readonly kind: "begin"; readonly candidate?: Partial<Task> }
+    /** The task stops, and another one follows if there is none yet. Users see `reason` with the task. */
+    | { readonly kind: "replace"; readonly reason?: string }
+    /** These tasks stop, and the slot needs no other. */
+    | { readonly kind: "stop"; readonly tasks: readonly Task[] }
+  );
+
+export const wait: Verdict = { kind: "wait" };
+
+export function stop(...tasks: readonly Task[]): Verdict {
+  return { kind: "stop", tasks };
+}

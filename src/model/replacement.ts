@@ -1,0 +1,86 @@
+// Reads from the rows which task replaces which, and the role of each task in its slot. The rules that act on this are
+// in manager/orchestrator/replacement/rules.ts.
+
+import { type Task, TaskState } from "../gen/skep/v1/objects.js";
+import { isOnNode, isWanted, stateOf } from "./task.js";
+
+export type ReplacementCause = "canary" | "outage" | "move" | "drain" | "rebalance" | "addresses" | "update";
+
+export interface Replacement {
+  /** The id of the old task. Its row may be gone. */
+  readonly of: string;
+  readonly cause: ReplacementCause;
+}
+
+/**
+ * - `replica`: the task is wanted, and counts for its slot. A slot has two while a candidate starts beside the old task.
+ * - `stranded`: the task is wanted, but waits for its node to return. Its state is the last that the node reported.
+ * - `retired`: the task was told to stop.
+ * - `canary`: the task never counts for its slot, also after it was told to stop. A promotion makes it a replica.
+ */
+export type TaskRole = "replica" | "stranded" | "retired" | "canary";
+
+export function roleOf(task: Task): TaskRole {
+  if (causeOf(task) === "canary") return "canary";
+  if (!isWanted(task)) return "retired";
+  return task.outage !== undefined && task.outage.endedAt === undefined && isOnNode(task) ? "stranded" : "replica";
+}
+
+/** Whether the task is wanted and not stranded: a replica, or a canary that was not told to stop. */
+export function isActive(task: Task): boolean {
+  return isWanted(task) && roleOf(task) !== "stranded";
+}
+
+/** The wanted tasks of one slot. */
+export interface SlotTasks {
+  /** The slot's current task, and its candidate during a replacement. */
+  readonly replicas: readonly Task[];
+  readonly stranded: readonly Task[];
+  readonly canary: Task | undefined;
+}
+
+export function readSlot(tasks: readonly Task[]): SlotTasks {
+  return {
+    replicas: tasks.filter((task) => roleOf(task) === "replica"),
+    stranded: tasks.filter((task) => roleOf(task) === "stranded"),
+    canary: tasks.find((task) => roleOf(task) === "canary" && isWanted(task)),
+  };
+}
+
+/** Whether each replica has one task, which runs. */
+export function runsEachReplica(tasks: readonly Task[], replicas: number): boolean {
+  const slots = new Set(tasks.map(({ slot }) => slot));
+  return tasks.length === replicas && slots.size === replicas && tasks.every(isRunning);
+}
+
+/** A stranded task only ran when its node last reported. */
+export function isRunning(task: Task): boolean {
+  return stateOf(task) === TaskState.RUNNING && roleOf(task) !== "stranded";
+}
+
+/** Undefined for the first task of a slot. */
+export function replacementOf(task: Task): Replacement | undefined {
+  const cause = causeOf(task);
+  return cause && { of: task.replacement?.of ?? task.restart?.replaces ?? "", cause };
+}
+
+/** The task as a replacement. It also gets the fields that agents, and managers of the formats 1 to 3, read. */
+export function asReplacement({ isCanary: _, ...task }: Task, replacement: Replacement): Task {
+  const restart = task.restart && { ...task.restart, replaces: replacement.of };
+  return { ...task, replacement, restart, ...(replacement.cause === "canary" && { isCanary: true }) };
+}
+
+function causeOf(task: Task): ReplacementCause | undefined {
+  return (task.replacement?.cause as ReplacementCause | undefined) ?? inferredCause(task);
+}
+
+/**
+ * The cause of a task that stores none: a restart, or a task that was written below format 4. An outage, a move and a
+ * drain need no inference, because their rules look at the old task.
+ */
+function inferredCause(task: Task): ReplacementCause | undefined {
+  if (task.isCanary) return "canary";
+  if (task.targetNodeId !== undefined) return "rebalance";
+  if (!task.restart?.replaces) return undefined;
+  return task.desiredState === TaskState.READY ? "addresses" : "update";
+}
