@@ -85,6 +85,7 @@ describe("a request", () => {
     expect(w.row().rebalance?.error).toMatch(
       /^Could not move web.\d from w1 to w2: the node is down. The old task keeps/,
     );
+    await w.cluster.advance(100);
     expect([w.ids(), w.cluster.tasks("web").filter(isWanted).length]).toEqual([before, 4]);
   });
 

@@ -1,0 +1,131 @@
+// Each cause of a replacement, with its cause stored, inferred, and across a change of the stored format.
+
+import { describe, expect, test, vi } from "vitest";
+import type { Task } from "../../src/gen/skep/v1/objects.js";
+import { findService } from "../../src/manager/control/index.js";
+import { isRunning, isWanted, type ReplacementCause } from "../../src/model/index.js";
+import { SimCluster, type SimServiceOptions } from "../../src/sim/cluster/index.js";
+import { Store, type Writer } from "../../src/store/index.js";
+
+interface Case {
+  readonly service: Partial<SimServiceOptions>;
+  readonly begin: (cluster: SimCluster) => Promise<unknown>;
+  /** What the replacement waits for, besides time. */
+  readonly release?: (cluster: SimCluster) => Promise<unknown>;
+}
+
+const update = (cluster: SimCluster) => cluster.do(cluster.user.setImage("web", "app:2"));
+const startFirst = { order: "START_FIRST" } as const;
+
+/** A move has no case, because its old task stops in the write that makes the new task. */
+const cases: Readonly<Record<Exclude<ReplacementCause, "move">, Case>> = {
+  update: { service: startFirst, begin: update },
+  drain: { service: startFirst, begin: (cluster) => cluster.do(cluster.user.setAvailability("w1", "DRAIN")) },
+  outage: { service: {}, begin: async (cluster) => cluster.host("w1").cutLine() },
+  rebalance: { service: startFirst, begin: (cluster) => cluster.do(cluster.user.rebalance("web")) },
+  canary: {
+    service: { labels: { "skep.canary": "1" } },
+    begin: update,
+    release: async (cluster) => {
+      await cluster.advance(15_000);
+      await cluster.do(cluster.user.steer("promote", "web"));
+    },
+  },
+  addresses: {
+    service: {},
+    begin: async (cluster) => {
+      await cluster.do(cluster.user.createNetwork("small", "10.9.0.0/28"));
+      await cluster.do(cluster.user.create({ name: "filler", networks: ["small"], replicas: 20, stopGraceMs: 100 }));
+      await cluster.advance(5_000);
+      const networks = cluster.store.table("revision").all();
+      const filler = [...networks].find(({ spec }) => spec?.annotations?.name === "filler")?.spec?.task;
+      await cluster.do(
+        cluster.user.update("web", ({ task, ...spec }) => ({
+          ...spec,
+          task: task && { ...task, networks: filler?.networks ?? [] },
+        })),
+      );
+    },
+    release: (cluster) => cluster.do(cluster.user.remove("filler")),
+  },
+};
+
+/** Two slow tasks of `web` run on w1, and w2 is empty. */
+async function swarmAt(level: number, service: Partial<SimServiceOptions>) {
+  // The only manager announces no level, so nothing but this test changes the level.
+  const lead = vi.spyOn(Store.prototype, "lead");
+  const cluster = await SimCluster.start({ hosts: 2 });
+  const writer: Writer = lead.mock.results.at(-1)?.value;
+  lead.mockRestore();
+  const setLevel = (to: number) =>
+    cluster.do(writer.update((tx) => tx.cluster && tx.put("cluster", { ...tx.cluster, level: to })));
+  await setLevel(level);
+  await cluster.do(cluster.user.setAvailability("w2", "PAUSE"));
+  const web = { name: "web", replicas: 2, sim: "start=5s", stopGraceMs: 100, monitorMs: 500, ...service };
+  await cluster.do(cluster.user.create(web));
+  const wanted = (): readonly Task[] => cluster.tasks("web").filter(isWanted);
+  await cluster.eventually("web runs", () => wanted().filter(isRunning).length === 2);
+  await cluster.do(cluster.user.setAvailability("w2", "ACTIVE"));
+  return { cluster, wanted, setLevel };
+}
+
+describe.each(Object.entries(cases))(
+  "the candidate of the cause %s takes over",
+  (cause, { service, begin, release }) => {
+    test.each([
+      ["at level 4", 4, 4, false],
+      ["at level 3", 3, 3, false],
+      ["if the level rises meanwhile", 3, 4, false],
+      ["if the level rises and another leader continues", 3, 4, true],
+    ])("%s", async (_, from, to, restarts) => {
+      const { cluster, wanted, setLevel } = await swarmAt(from, service);
+      const before = wanted().map(({ id }) => id);
+      const candidateNow = () => wanted().find(({ id }) => !before.includes(id));
+      await begin(cluster);
+      await cluster.eventually("a candidate is made", () => candidateNow() !== undefined);
+      await cluster.advance(500);
+      const candidate = candidateNow() ?? expect.unreachable();
+      const old = wanted().find(({ id }) => id === candidate.restart?.replaces) ?? expect.unreachable("it still runs");
+      expect(candidate.replacement).toEqual(from === 4 ? { of: old.id, cause } : undefined);
+      expect([candidate.isCanary, candidate.targetNodeId !== undefined]).toEqual([
+        cause === "canary" || undefined,
+        cause === "rebalance",
+      ]);
+
+      await setLevel(to);
+      if (restarts) await cluster.restartManager();
+      await release?.(cluster);
+      await cluster.advance(30_000);
+      await cluster.eventually("web has two tasks", () => wanted().map(isRunning).join() === "true,true");
+      await cluster.advance(5_000);
+      expect(wanted().find(({ slot }) => slot === old.slot)?.id).toBe(candidate.id);
+      const { rebalance, updateStatus } = findService(cluster.store, "web");
+      expect([rebalance?.error ?? "", updateStatus?.message ?? "update completed"]).toEqual(["", "update completed"]);
+    });
+  },
+);
+
+describe.each([3, 4])("at level %i a cause takes over from a rebalance", (level) => {
+  async function rebalancing() {
+    const swarm = await swarmAt(level, { ...startFirst, monitorMs: 600_000 });
+    await swarm.cluster.do(swarm.cluster.user.rebalance("web"));
+    await swarm.cluster.advance(10_000);
+    expect(swarm.wanted().map(isRunning)).toEqual([true, true, true]);
+    return { ...swarm, candidate: swarm.wanted().find(({ targetNodeId }) => targetNodeId) };
+  }
+
+  test("a drain keeps the candidate, and does not wait for its monitor time", async () => {
+    const { cluster, wanted, candidate } = await rebalancing();
+    await cluster.do(cluster.user.setAvailability("w1", "DRAIN"));
+    await cluster.advance(1_000);
+    expect(wanted().filter(({ slot }) => slot === candidate?.slot)).toEqual([candidate]);
+  });
+
+  test("a new spec removes the candidate", async () => {
+    const { cluster, wanted, candidate } = await rebalancing();
+    await cluster.do(cluster.user.scale("web", 3));
+    await cluster.advance(10_000);
+    expect(wanted().map(isRunning)).toEqual([true, true, true]);
+    expect(cluster.tasks("web").map(({ id }) => id)).not.toContain(candidate?.id);
+  });
+});
