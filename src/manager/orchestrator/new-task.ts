@@ -7,7 +7,6 @@ import {
   isGlobal,
   isJob,
   isOnNode,
-  isStaged,
   isTerminal,
   isWanted,
   newTask,
@@ -38,7 +37,6 @@ export function newSlotTask(
   restart?: RestartRecord,
 ): Task {
   const isHeld =
-    isStaged(context.service) ||
     remainingDelayMs(context, restart) > 0 ||
     others.some((task) => isStopping(context, task)) ||
     delaysUnplaced(context, others);

@@ -186,12 +186,12 @@ class Reconciliation implements ReconcileResult {
   #update(id: string): boolean {
     for (let round = 0; round < 2; round++) {
       const context = this.#context(id);
-      if (context === undefined || isJob(context.spec)) return true;
+      if (context === undefined || isJob(context.spec) || isStaged(context.service)) return true;
       const cache = this.#cache(context);
       if (!this.#prepared(cache)) return false;
       const { canary, service } = context;
       const { steps, requeueAfterMs } =
-        canary && service.updateStatus && !isStaged(service)
+        canary && service.updateStatus
           ? decideCanaries(canary, service.updateStatus, cache.slots().live)
           : update(context, cache.slotProgress());
       this.serviceRequeues.set(

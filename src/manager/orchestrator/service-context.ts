@@ -21,6 +21,7 @@ import {
   isDirty,
   isJob,
   isOnNode,
+  isStaged,
   isUpdating,
   isWanted,
   placementConstraints,
@@ -202,8 +203,9 @@ export function iterationOf({ service }: ServiceContext): number {
   return isBetweenRuns(service) ? -1 : (service.jobStatus?.iteration ?? 0);
 }
 
-/** The desired state of a task that may start: RUNNING, or COMPLETE for a job. */
-export function targetState({ spec }: ServiceContext): TaskState {
+/** The desired state of a task that may start: RUNNING, or COMPLETE for a job. A staged service stays at READY. */
+export function targetState({ service, spec }: ServiceContext): TaskState {
+  if (isStaged(service)) return TaskState.READY;
   return isJob(spec) ? TaskState.COMPLETE : TaskState.RUNNING;
 }
 

@@ -140,7 +140,7 @@ function handleExit(context: ServiceContext, task: Task, slot: readonly Task[]):
 
 /** The task is held at READY. It starts once its delay is over and no other task of its slot still stops. */
 function handleHeld(context: ServiceContext, task: Task, slot: readonly Task[]): Decision {
-  if (isStaged(context.service)) return { step: [] };
+  if (targetState(context) === TaskState.READY) return { step: [] };
   if (unaddressedIn(context, slot) === task) return monitorTask(context, task, true);
   const stopping = slot.filter((other) => isStopping(context, other));
   // This is called even during the restart delay, so that both waits pass at the same time.

@@ -4,7 +4,7 @@
 import { millis } from "../../../base/index.js";
 import { UpdateState, type UpdateStatus } from "../../../gen/skep/v1/objects.js";
 import { UpdateFailureAction } from "../../../gen/skep/v1/specs.js";
-import { effectiveUpdateConfig, isStaged, newUpdateStatus } from "../../../model/index.js";
+import { effectiveUpdateConfig, newUpdateStatus } from "../../../model/index.js";
 import type { Step } from "../action.js";
 import { beginUpdate } from "../replacement/rules.js";
 import type { Slot } from "../replicated/slots.js";
@@ -24,7 +24,7 @@ const nothing: UpdateResult = { steps: [], requeueAfterMs: undefined };
 
 /** Decides about the slots of a service, in order. */
 export function update(context: ServiceContext, slots: readonly SlotProgress[]): UpdateResult {
-  if (isStaged(context.service) || isPaused(context)) return nothing;
+  if (isPaused(context)) return nothing;
   const progress = updateProgressOf(context, slots);
   if (!isUpdating(context.service)) {
     return pendingSlotCount(progress) === 0 ? nothing : { ...nothing, steps: [start(context, progress)] };
