@@ -18,7 +18,7 @@
 
 export { ruleName } from "./affinity/affinity.js";
 export { replacingOn } from "./affinity/slot.js";
-export { Balance, type Move, type Subject } from "./decide/balance.js";
+export { Balance, type RebalanceStep, type Subject } from "./decide/balance.js";
 export { type FilterResult, firstFilterFailure, runFilters } from "./decide/filter-failure.js";
 export { explain as explainRefusals, type FilterName } from "./decide/filters.js";
 export type { Needs, PlacementRequest } from "./decide/needs.js";

@@ -247,7 +247,7 @@ describe("R-221 a replicated job", () => {
       made: [3],
     },
     { title: "ends", max: 2, total: 2, tasks: [done(1), done(2)], made: [] },
-    { title: "counts tasks that are held back", max: 1, total: 2, tasks: [ofJob(1, { desired: "READY" })], made: [] },
+    { title: "counts tasks that are delayed", max: 1, total: 2, tasks: [ofJob(1, { desired: "READY" })], made: [] },
     { title: "starts nothing with a concurrency of 0", max: 0, total: 2, tasks: [], made: [] },
   ];
   test.each(rows)("$title", ({ max, total, tasks, made }) => {
@@ -269,8 +269,8 @@ describe("R-222 a job's tasks", () => {
   });
 
   test("move to the desired state COMPLETE after their delay", () => {
-    const held = ofJob(1, { state: "READY", desired: "READY" });
-    expect(lines(supervise(context(job(1)), [held]).steps)).toEqual(["t1 COMPLETE"]);
+    const delayed = ofJob(1, { state: "READY", desired: "READY" });
+    expect(lines(supervise(context(job(1)), [delayed]).steps)).toEqual(["t1 COMPLETE"]);
   });
 
   test.each(["ANY", "ON_FAILURE", "NONE"] as const)("stay as they are when they completed, condition %s", (restart) => {

@@ -65,7 +65,7 @@ describe("R-201 missing replicas go into the lowest free slots", () => {
     expect(scaled(replicas, tasksOf(...there))).toEqual(expected);
   });
 
-  test("a slot is held until its old task has stopped", () => {
+  test("a slot is delayed until its old task has stopped", () => {
     expect(scaled(1, tasksOf("1 n1 RUNNING REMOVE"))).toEqual(["create 1 READY r1"]);
   });
 });

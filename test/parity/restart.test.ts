@@ -85,7 +85,7 @@ describe("R-302 the delay", () => {
   });
 
   test.each([
-    { title: "holds the task until it is over", atMs: nowMs + 4 * second, lines: [], requeueAfterMs: second },
+    { title: "delays the task until it is over", atMs: nowMs + 4 * second, lines: [], requeueAfterMs: second },
     {
       title: "releases the task when it is over",
       atMs: nowMs + 5 * second,
@@ -99,12 +99,12 @@ describe("R-302 the delay", () => {
       requeueAfterMs: undefined,
     },
   ])("$title", ({ atMs, lines: expected, requeueAfterMs }) => {
-    const held = task({
+    const delayed = task({
       state: "READY",
       desired: "READY",
       restart: record({ notBefore: wallTime(nowMs + 5 * second) }),
     });
-    expect(look([held], { atMs })).toMatchObject({ lines: expected, requeueAfterMs });
+    expect(look([delayed], { atMs })).toMatchObject({ lines: expected, requeueAfterMs });
   });
 });
 
@@ -257,8 +257,14 @@ describe("R-307 the back-off", () => {
 
 // A stop-first task waits for stopping tasks of its slot on reachable nodes. The limit is their stop grace
 // period plus a minute.† A new leader restarts the wait.
-describe("R-308 a held task waits for the stopping tasks of its slot", () => {
-  const held = task({ id: "t2", state: "READY", desired: "READY", nodeId: "n2", restart: record({ replaces: "t1" }) });
+describe("R-308 a delayed task waits for the stopping tasks of its slot", () => {
+  const delayed = task({
+    id: "t2",
+    state: "READY",
+    desired: "READY",
+    nodeId: "n2",
+    restart: record({ replaces: "t1" }),
+  });
   const stopping = task({ state: "RUNNING", desired: "SHUTDOWN" });
   const rows = [
     { title: "one that still runs", others: [stopping], expected: [], requeueAfterMs: 70 * second },
@@ -281,17 +287,20 @@ describe("R-308 a held task waits for the stopping tasks of its slot", () => {
     { title: "none", others: [], expected: ["t2 RUNNING"] },
   ];
   test.each(rows)("$title", ({ others, expected, requeueAfterMs }) => {
-    expect(look([held, ...others])).toMatchObject({ lines: expected, requeueAfterMs });
+    expect(look([delayed, ...others])).toMatchObject({ lines: expected, requeueAfterMs });
   });
 
   test("for a grace period and a minute at most", () => {
-    expect(look([held, stopping], { stopWaitedMs: 69 * second })).toMatchObject({ lines: [], requeueAfterMs: second });
-    expect(look([held, stopping], { stopWaitedMs: 70 * second }).lines).toEqual(["t2 RUNNING"]);
+    expect(look([delayed, stopping], { stopWaitedMs: 69 * second })).toMatchObject({
+      lines: [],
+      requeueAfterMs: second,
+    });
+    expect(look([delayed, stopping], { stopWaitedMs: 70 * second }).lines).toEqual(["t2 RUNNING"]);
   });
 
   test.each([-60, 60])("also when the wall clock jumps by %i minutes", (minutes) => {
     const atMs = nowMs + minutes * minute;
-    expect(look([held, stopping], { atMs })).toMatchObject({ lines: [], requeueAfterMs: 70 * second });
+    expect(look([delayed, stopping], { atMs })).toMatchObject({ lines: [], requeueAfterMs: 70 * second });
   });
 
   test("and the restart delay runs at the same time", () => {
@@ -303,7 +312,7 @@ describe("R-308 a held task waits for the stopping tasks of its slot", () => {
   test.each([{ nodes: [aNode({ id: "n2" })] }, { nodes: [aNode({ id: "n1", state: "DOWN" }), aNode({ id: "n2" })] }])(
     "but not for a task whose host is lost",
     (options) => {
-      expect(look([held, stopping], options).lines).toEqual(["t2 RUNNING"]);
+      expect(look([delayed, stopping], options).lines).toEqual(["t2 RUNNING"]);
     },
   );
 });

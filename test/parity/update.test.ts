@@ -195,7 +195,7 @@ describe("one slot after the other", () => {
   const three = [task(1), task(2), task(3)];
 
   // R-402: Stop-first starts the new task after the old task has stopped.
-  test("R-402 stop-first: the old task is told to stop, and the new task is held", () => {
+  test("R-402 stop-first: the old task is told to stop, and the new task is delayed", () => {
     expect(look(three, { updateStatus: status() }).lines).toEqual(["old1 SHUTDOWN + create 1 READY r2"]);
   });
 
@@ -413,7 +413,7 @@ describe("R-412 a task without progress", () => {
     expect(lines(supervise(context, [task]).steps)).toEqual(["count failure + record new1"]);
   });
 
-  test("is not judged while it is held, or outside an update", () => {
+  test("is not judged while it is delayed, or outside an update", () => {
     expect(judged(late({ nodeId: "n1", state: "READY", desired: "READY", idleMs: 20 * minutes })).lines).toEqual([
       "new1 RUNNING",
     ]);
@@ -531,7 +531,7 @@ describe("R-416 the order becomes stop-first while two tasks of a slot are wante
     { title: "the one that runs stays", tasks: [task(1), beside({})], expected: ["new1 SHUTDOWN"] },
     { title: "a task that waits for a node is stopped", tasks: [task(1), beside({ state: "PENDING", nodeId: "" })] },
     {
-      title: "a task that is held at READY is stopped",
+      title: "a task that is delayed is stopped",
       tasks: [task(1), beside({ state: "READY", desired: "READY" })],
     },
     { title: "the task in the later state stays", tasks: [task(1, { state: "STARTING" }), beside({ state: "READY" })] },

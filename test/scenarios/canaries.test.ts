@@ -380,11 +380,11 @@ describe("a service that cannot have canaries is refused", () => {
   });
 });
 
-// R-425†: `service pause` holds an update until `service resume`, a rollback, or an update that replaces tasks.
+// R-425†: `service pause` stops an update until `service resume`, a rollback, or an update that replaces tasks.
 describe("R-425 pause and resume", () => {
   const slow = { labels: {}, updateDelayMs: 3_000 };
 
-  test("a pause holds an update across a new leader, a redeploy and scaling", async () => {
+  test("a pause of an update lasts across a new leader, a redeploy and scaling", async () => {
     const web = await running(slow);
     await web.deploy("app:2");
     await web.steer("pause");
@@ -403,7 +403,7 @@ describe("R-425 pause and resume", () => {
     await expect(web.steer("resume")).rejects.toThrow("service web has no paused update");
   });
 
-  test("a pause holds a rollback", async () => {
+  test("a pause stops a rollback", async () => {
     const web = await running({ labels: {} });
     await web.deploy("app:2");
     await web.until("COMPLETED", "2 2 2");

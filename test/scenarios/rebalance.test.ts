@@ -53,7 +53,7 @@ describe("a request", () => {
   test.each([
     ["START_FIRST", 4],
     ["STOP_FIRST", 3],
-  ] as const)("under %s moves two tasks, and at least %i run all the time", async (order, fewest) => {
+  ] as const)("under %s replaces two tasks, and at least %i run all the time", async (order, fewest) => {
     const w = await lopsided({ order });
     const before = w.ids();
     await w.open();
@@ -67,7 +67,7 @@ describe("a request", () => {
     const w = await lopsided({ sim: "start=3s" }, { managers: 3 });
     await w.open();
     await w.request();
-    await w.until("a move begins", () => w.row().rebalance?.move !== undefined);
+    await w.until("a step begins", () => w.row().rebalance?.move !== undefined);
     w.cluster.host(w.cluster.managers.raftLeader?.name ?? "").powerOff();
     await w.cluster.advance(3_000);
     await w.untilOver();
@@ -95,7 +95,7 @@ describe("a request", () => {
       const w = await lopsided({ order, sim: "pull=20s" });
       await w.open();
       await w.request();
-      await w.until("a move begins", () => w.row().rebalance?.move !== undefined);
+      await w.until("a step begins", () => w.row().rebalance?.move !== undefined);
       w.cluster.host("w1").powerOff();
       await w.until("all run on w2", () => w.hosts() === "w2 w2 w2 w2");
       await w.untilOver();
@@ -114,12 +114,12 @@ describe("a request", () => {
     expect(w.fewest()).toBe(4);
   });
 
-  test("leaves no second task behind if an update cancels the move and is rolled back", async () => {
+  test("leaves no second task behind if an update cancels the step and is rolled back", async () => {
     const w = await lopsided({ sim: "start=20s" });
     await w.open();
     await w.request();
-    // The update fails in slot 1, so it never reaches the slot that moves.
-    await w.until("another slot moves", () => (w.row().rebalance?.move?.slot ?? 0) > 1);
+    // The update fails in slot 1, so it never reaches the step's slot.
+    await w.until("another slot has its step", () => (w.row().rebalance?.move?.slot ?? 0) > 1);
     await w.cluster.do(w.cluster.user.setImage("web", "missing/app:2"));
     await w.untilOver();
     await w.cluster.do(w.cluster.user.rollback("web"));
@@ -127,7 +127,7 @@ describe("a request", () => {
     expect([w.ids().length, w.cluster.tasks("web").filter(isWanted).length]).toEqual([4, 4]);
   });
 
-  test("moves no task with a home", async () => {
+  test("replaces no task with a home", async () => {
     const w = await lopsided({ volume: "data-{{.Task.Slot}}", dataPolicy: "prefer" });
     await w.open();
     await w.request();
@@ -138,7 +138,7 @@ describe("a request", () => {
     ]);
   });
 
-  test("moves tasks that only read a volume, although such tasks prefer their last node", async () => {
+  test("replaces tasks that only read a volume, although such tasks prefer their last node", async () => {
     const w = await lopsided({ volume: "data", isVolumeReadOnly: true });
     await w.open();
     await w.request();
@@ -197,14 +197,14 @@ describe("skep.rebalance=auto", () => {
     expect(w.row().notes.at(-1)).toMatchObject({ kind: "warning", reason: "move-failed" });
   });
 
-  test("at most four moves are under way in the swarm", async () => {
+  test("at most four steps are under way in the swarm", async () => {
     const slow = { labels: auto, replicas: 2, order: "START_FIRST", monitorMs: 8_000, stopGraceMs: 100 } as const;
     const w = await lopsided(slow);
     for (const name of ["a", "b", "c", "d", "e"]) await w.cluster.do(w.cluster.user.create({ ...slow, name }));
     await w.cluster.advance(1_000);
     await w.open();
     let most = 0;
-    await w.until("all have moved", () => {
+    await w.until("all are rebalanced", () => {
       const states = [...w.cluster.store.table("service").all()].map(({ rebalance }) => rebalance);
       most = Math.max(most, states.filter((state) => state?.move).length);
       return states.every((state) => state?.moved === 1);

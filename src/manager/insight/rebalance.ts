@@ -3,7 +3,7 @@
 import type { PlannedRebalance, PlannedTaskMove } from "../../docker/index.js";
 import { UpdateOrder } from "../../gen/skep/v1/specs.js";
 import { effectiveUpdateConfig, nodeName } from "../../model/index.js";
-import type { Move } from "../../scheduler/index.js";
+import type { RebalanceStep } from "../../scheduler/index.js";
 import { specOf, type View } from "../../store/index.js";
 import { planRebalance } from "../rebalancer/index.js";
 import { compareNatural } from "./names.js";
@@ -20,9 +20,9 @@ export async function rebalancePlan(
 ): Promise<PlannedRebalance> {
   let steps = 0;
   const sometimes = (): Promise<void> => (++steps % stepsInTurn === 0 ? turn() : Promise.resolve());
-  const { moves, isComplete, staying } = await inTurns(planRebalance(view, serviceIds, nowMs), sometimes);
+  const { steps: planned, isComplete, staying } = await inTurns(planRebalance(view, serviceIds, nowMs), sometimes);
   return {
-    Moves: moves.flatMap((move) => plannedMove(view, move) ?? []),
+    Moves: planned.flatMap((step) => plannedStep(view, step) ?? []),
     Complete: isComplete,
     Staying: staying
       .map(({ service, reason, text }) => ({
@@ -35,7 +35,7 @@ export async function rebalancePlan(
   };
 }
 
-function plannedMove(view: View, { subject, taskId, from, to, cause }: Move): PlannedTaskMove | undefined {
+function plannedStep(view: View, { subject, taskId, from, to, cause }: RebalanceStep): PlannedTaskMove | undefined {
   const [service, task] = [view.table("service").get(subject.group.serviceId), view.table("task").get(taskId)];
   if (service === undefined || task === undefined) return undefined;
   const { order } = effectiveUpdateConfig(specOf(view, service), false);

@@ -124,8 +124,8 @@ function applyAction(tx: Transaction, action: Action): void {
       invariant(service.rebalance?.move !== undefined, "a candidate of a rebalance was asked for", {
         service: service.id,
       });
-      const move = { ...service.rebalance.move, taskId: action.taskId };
-      return tx.put("service", { ...service, rebalance: { ...service.rebalance, move } });
+      const request = { ...service.rebalance.move, taskId: action.taskId };
+      return tx.put("service", { ...service, rebalance: { ...service.rebalance, move: request } });
     }
     case "canaryNote": {
       const service = existingService(tx, action.serviceId);

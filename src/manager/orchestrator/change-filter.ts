@@ -161,13 +161,13 @@ function mattersToService(service: Service, row: Task | undefined, previous: Tas
     return task !== undefined && task.slot > 0 && task.jobIteration === undefined && isWanted(task);
   // The service may have changed while the task was stranded.
   if (previous !== undefined && roleOf(previous) === "stranded" && roleOf(row) === "replica") return true;
-  const moved =
+  const hasChanged =
     previous === undefined ||
     stateOf(row) !== stateOf(previous) ||
     row.desiredState !== previous.desiredState ||
     (roleOf(row) === "canary") !== (roleOf(previous) === "canary") ||
     (roleOf(row) === "canary" && row.status?.err !== previous.status?.err);
-  return moved && hasUpdate(service);
+  return hasChanged && hasUpdate(service);
 }
 
 /** Whether a task of a replicated job ended or was deleted, so that the next one may run. */
@@ -179,7 +179,7 @@ function freesJobSlot(row: Task | undefined, previous: Task | undefined): boolea
 }
 
 /**
- * Whether a change of a task can mean that its slot needs work. That is the case if the task ended, is held back,
+ * Whether a change of a task can mean that its slot needs work. That is the case if the task ended, is delayed,
  * recovered, or is on a node it must leave.
  */
 function mattersToSlot(view: View, row: Task, previous: Task | undefined): boolean {

@@ -27,8 +27,8 @@ import {
 import type { SlotId } from "./slot-ref.js";
 
 /**
- * A new task for a slot with the tasks `others`. It is held at READY during its delay, and while another task of the
- * slot stops. Beside a stranded task it is held until it has a node.
+ * A new task for a slot with the tasks `others`. It is delayed during its restart delay, and while another task of the
+ * slot stops. Beside a stranded task it is delayed until it has a node.
  */
 export function newSlotTask(
   context: ServiceContext,
@@ -36,7 +36,7 @@ export function newSlotTask(
   others: readonly Task[],
   restart?: RestartRecord,
 ): Task {
-  const isHeld =
+  const isDelayed =
     remainingDelayMs(context, restart) > 0 ||
     others.some((task) => isStopping(context, task)) ||
     delaysUnplaced(context, others);
@@ -48,12 +48,12 @@ export function newSlotTask(
     slot: place.slot,
     nodeId: place.nodeId,
     now: context.now,
-    desired: isHeld ? TaskState.READY : targetState(context),
+    desired: isDelayed ? TaskState.READY : targetState(context),
     ...(restart ? { restart } : {}),
   });
 }
 
-/** How much longer the record holds its task back. */
+/** How much longer the record delays its task. */
 export function remainingDelayMs(context: ServiceContext, restart: RestartRecord | undefined): number {
   if (restart?.notBefore === undefined) return 0;
   const longestMs = Math.max(backoffMaxMs, serviceRestartPolicy(context.spec).delayMs);

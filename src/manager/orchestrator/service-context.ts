@@ -254,7 +254,7 @@ export function youngestFirst(a: Task, b: Task): number {
 
 /**
  * Milliseconds until a stored point in time. If it is further away than the longest wait, the wall clock was set back.
- * Then the time counts as reached, so that nothing is held for hours.
+ * Then the time counts as reached, so that nothing waits for hours.
  */
 export function remainingMs(dueMs: number, nowMs: number, longestMs: number): number {
   const remaining = dueMs - nowMs;

@@ -1,17 +1,17 @@
-// Chooses what the rebalancer does next: one move, the requests that are over, and the services that wait for a node.
+// Chooses what the rebalancer does next: one step, the requests that are over, and the services that wait for a node.
 // It reads the store in steps and writes nothing.
 
 import { humanDuration } from "../../base/index.js";
 import type { Service } from "../../gen/skep/v1/objects.js";
 import { isRebalancedAutomatically, nodeName } from "../../model/index.js";
-import type { Move, NodeInfo, Subject } from "../../scheduler/index.js";
+import type { NodeInfo, RebalanceStep, Subject } from "../../scheduler/index.js";
 import { specOf, type View } from "../../store/index.js";
 import type { Steadiness } from "./steadiness.js";
 import { obstacleOf, steadyMsOf } from "./subjects.js";
-import { allMoves, nextMove, type Survey, subjectOf, survey } from "./survey.js";
+import { allSteps, nextStep, type Survey, subjectOf, survey } from "./survey.js";
 import { failedNodesOf } from "./write.js";
 
-/** The most moves that are worked out to say which services wait for a node. */
+/** The most steps that are worked out to say which services wait for a node. */
 const forecastMax = 200;
 
 export interface Facts {
@@ -20,15 +20,15 @@ export interface Facts {
   /** Monotonic, like the times in `steadiness`. */
   readonly nowMs: number;
   readonly steadiness: Steadiness;
-  /** The services with a move under way. */
-  readonly moving: ReadonlySet<string>;
-  /** How much longer the service must be left alone, after a change of its tasks or a failed move. */
+  /** The services with a step under way. */
+  readonly busy: ReadonlySet<string>;
+  /** How much longer the service must be left alone, after a change of its tasks or a failed step. */
   readonly restMs: (service: Service) => number;
 }
 
 export interface Choice {
-  /** `revision`: the service's revision for which the move was chosen. */
-  readonly begin?: { readonly move: Move; readonly revision: number } | undefined;
+  /** `revision`: the service's revision for which the step was chosen. */
+  readonly begin?: { readonly step: RebalanceStep; readonly revision: number } | undefined;
   readonly endedRequests?: readonly string[];
   /** Why a service waits. Absent: that was not worked out. */
   readonly waits?: ReadonlyMap<string, string>;
@@ -47,7 +47,7 @@ function* chooseRequested(facts: Facts, requested: readonly Service[]): Generato
   const found = yield* survey(facts.view, facts.wallMs);
   const free = yield* subjectsOf(facts, found, requested);
   const begin = yield* beginning(facts, found, free, true);
-  const isOver = begin === undefined && !requested.some(({ id }) => facts.moving.has(id));
+  const isOver = begin === undefined && !requested.some(({ id }) => facts.busy.has(id));
   const going = new Set(isOver ? [] : free.map(({ service }) => service.id));
   return { begin, endedRequests: requested.map(({ id }) => id).filter((id) => !going.has(id)) };
 }
@@ -56,14 +56,14 @@ function* chooseAutomatic(facts: Facts, services: readonly Service[]): Generator
   const { view, steadiness, nowMs } = facts;
   const found = yield* survey(view, facts.wallMs);
   const all = (yield* subjectsOf(facts, found, services)).filter(({ isAutomatic }) => isAutomatic);
-  const rested = all.filter(({ service }) => facts.moving.has(service.id) || facts.restMs(service) === 0);
+  const rested = all.filter(({ service }) => facts.busy.has(service.id) || facts.restMs(service) === 0);
   const remainingMs = (info: NodeInfo, steadyMs: number): number => steadiness.remainingMs(info.id, steadyMs, nowMs);
   const steady = rested.map((each) => {
     const isTarget = (info: NodeInfo): boolean => remainingMs(info, each.steadyMs) === 0 && each.subject.isTarget(info);
     return { ...each, subject: { ...each.subject, isTarget } };
   });
   const begin = yield* beginning(facts, found, steady, !found.hasUpdates);
-  if (begin !== undefined || facts.moving.size > 0) return { begin };
+  if (begin !== undefined || facts.busy.size > 0) return { begin };
   const ready = [...found.nodes.all()].filter(({ isReady }) => isReady);
   const nodeWaits = [...new Set(all.map(({ steadyMs }) => steadyMs))]
     .flatMap((steadyMs) => ready.map((info) => remainingMs(info, steadyMs)))
@@ -80,7 +80,7 @@ function* waitsForNodes(
 ): Generator<void, ReadonlyMap<string, string>> {
   const candidates = new Map(all.map((each) => [each.subject, each]));
   const waits = new Map<string, string>();
-  for (const { subject, to } of yield* allMoves(found, [...candidates.keys()], forecastMax)) {
+  for (const { subject, to } of yield* allSteps(found, [...candidates.keys()], forecastMax)) {
     const { serviceId } = subject.group;
     const steadyMs = candidates.get(subject)?.steadyMs ?? 0;
     if (waits.has(serviceId) || steadiness.remainingMs(to.id, steadyMs, nowMs) === 0) continue;
@@ -101,17 +101,13 @@ interface Candidate {
   readonly steadyMs: number;
 }
 
-/** The services that no obstacle holds back, as they are now. */
-function* subjectsOf(
-  { view, moving }: Facts,
-  found: Survey,
-  services: readonly Service[],
-): Generator<void, Candidate[]> {
+/** The services that no obstacle keeps back, as they are now. */
+function* subjectsOf({ view, busy }: Facts, found: Survey, services: readonly Service[]): Generator<void, Candidate[]> {
   const candidates: Candidate[] = [];
   for (const { id } of services) {
     yield;
     const service = view.table("service").get(id);
-    if (service === undefined || (!moving.has(id) && obstacleOf(view, service))) continue;
+    if (service === undefined || (!busy.has(id) && obstacleOf(view, service))) continue;
     const [spec, failed] = [specOf(view, service), failedNodesOf(service)];
     const subject = subjectOf(view, found, service, (info) => !failed.includes(info.id));
     const isAutomatic = isRebalancedAutomatically(spec, view.cluster);
@@ -121,16 +117,16 @@ function* subjectsOf(
 }
 
 function* beginning(
-  { moving }: Facts,
+  { busy }: Facts,
   found: Survey,
   candidates: readonly Candidate[],
   evensLoad: boolean,
 ): Generator<void, Choice["begin"]> {
-  // The scheduler still counts the old task of a move, so a rule could refuse a node that the survey shows as free.
-  const hasRules = candidates.some(({ service, subject }) => moving.has(service.id) && subject.group.needs.affinity);
-  const mayBegin = ({ group }: Subject): boolean => !moving.has(group.serviceId) && !(hasRules && group.needs.affinity);
+  // The scheduler still counts the old task of a step, so a rule could refuse a node that the survey shows as free.
+  const hasRules = candidates.some(({ service, subject }) => busy.has(service.id) && subject.group.needs.affinity);
+  const mayBegin = ({ group }: Subject): boolean => !busy.has(group.serviceId) && !(hasRules && group.needs.affinity);
   const subjects = candidates.map(({ subject }) => subject);
-  const move = yield* nextMove(found, subjects, { mayBegin, evensLoad });
-  const chosen = candidates.find(({ subject }) => subject === move?.subject);
-  return move && chosen && { move, revision: chosen.service.revision };
+  const step = yield* nextStep(found, subjects, { mayBegin, evensLoad });
+  const chosen = candidates.find(({ subject }) => subject === step?.subject);
+  return step && chosen && { step, revision: chosen.service.revision };
 }

@@ -1,22 +1,22 @@
-// Says which tasks a request would move, and why the other services stay as they are. It writes nothing.
+// Says which tasks a request would replace, and why the other services stay as they are. It writes nothing.
 
 import type { Service } from "../../gen/skep/v1/objects.js";
 import { placementStrategy } from "../../model/index.js";
-import type { Move } from "../../scheduler/index.js";
+import type { RebalanceStep } from "../../scheduler/index.js";
 import { specOf, type View } from "../../store/index.js";
 import { obstacleOf } from "./subjects.js";
-import { allMoves, subjectOf, survey } from "./survey.js";
+import { allSteps, subjectOf, survey } from "./survey.js";
 
 /**
- * A plan ends after this many moves.
- * @limit Services: moves in the plan of a rebalance
+ * A plan ends after this many steps.
+ * @limit Services: steps in the plan of a rebalance
  */
 const plannedMax = 1_000;
 
 export interface RebalancePlan {
-  readonly moves: readonly Move[];
+  readonly steps: readonly RebalanceStep[];
   readonly isComplete: boolean;
-  /** The services without a move. `text` is a clause without a full stop. */
+  /** The services without a step. `text` is a clause without a full stop. */
   readonly staying: readonly { readonly service: Service; readonly reason: string; readonly text: string }[];
 }
 
@@ -32,13 +32,13 @@ export function* planRebalance(view: View, ids: readonly string[], nowMs: number
     yield;
   }
   const subjects = judged.flatMap(({ subject }) => subject ?? []);
-  const moves = yield* allMoves(found, subjects, plannedMax);
-  const moving = new Set(moves.map(({ subject }) => subject.group.serviceId));
-  const isComplete = moves.length < plannedMax;
+  const steps = yield* allSteps(found, subjects, plannedMax);
+  const busy = new Set(steps.map(({ subject }) => subject.group.serviceId));
+  const isComplete = steps.length < plannedMax;
   const staying = judged
-    .filter(({ service, subject }) => !moving.has(service.id) && (isComplete || subject === undefined))
+    .filter(({ service, subject }) => !busy.has(service.id) && (isComplete || subject === undefined))
     .map(({ service, why: { reason, text } }) => ({ service, reason, text }));
-  return { moves, isComplete, staying };
+  return { steps, isComplete, staying };
 }
 
 function restingReason(view: View, service: Service): { readonly reason: string; readonly text: string } {

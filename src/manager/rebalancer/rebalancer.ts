@@ -1,4 +1,4 @@
-// The rebalancer's loop. It takes the moves under way a step further, and then chooses the next move. It does nothing
+// The rebalancer's loop. It judges the steps under way, and then chooses the next step. It does nothing
 // while no service has a request or rebalances automatically.
 
 import { getOrInsert, type Timer, Wake } from "../../base/index.js";
@@ -14,21 +14,21 @@ import {
   type Transaction,
 } from "../../store/index.js";
 import { type Choice, choose } from "./choose.js";
-import { nextStep } from "./move.js";
 import { Steadiness } from "./steadiness.js";
+import { outcomeOf } from "./step.js";
 import { steadyMsOf } from "./subjects.js";
 import { advance, begin, endRequest, failedNodesOf, withoutFailures, withWait } from "./write.js";
 
 /**
- * The most moves under way in the swarm.
- * @limit Services: moves of a rebalance under way in the swarm
+ * The most steps under way in the swarm.
+ * @limit Services: steps of a rebalance under way in the swarm
  */
-const movesMax = 4;
-/** Moves begin at least this far apart, and the moves under way are checked this often. */
+const stepsMax = 4;
+/** Steps begin at least this far apart, and the steps under way are checked this often. */
 const paceMs = 1_000;
 /** A choice reads every task. The pause after it is this many times as long as the choice took. */
-const pauseFactors = { moving: 4, resting: 50 };
-/** After a failed move a service pauses for this many times its steady time. It avoids the target for an hour. */
+const pauseFactors = { busy: 4, resting: 50 };
+/** After a failed step a service pauses for this many times its steady time. It avoids the target for an hour. */
 const failurePauses = 5;
 const failureMs = 3_600_000;
 /** Each service has a transaction of its own, because a service with many ports has a large row. */
@@ -39,9 +39,9 @@ export class Rebalancer implements ControlLoop {
   readonly wakeup = new Wake();
   readonly #modules: LoopModules;
   readonly #steadiness = new Steadiness();
-  /** The services with a request, a move, a wait or automatic rebalancing. All times in this class are monotonic. */
+  /** The services with a request, a step, a wait or automatic rebalancing. All times in this class are monotonic. */
   readonly #services = new Map<string, { changedAtMs: number; failedAtMs: number | undefined }>();
-  readonly #moves = new Map<string, { readonly taskId: string; readonly atMs: number; runningAtMs?: number }>();
+  readonly #steps = new Map<string, { readonly taskId: string; readonly atMs: number; runningAtMs?: number }>();
   #isRead = false;
   /** When the next choice is due, and how early it may be. */
   #dueAtMs = Number.POSITIVE_INFINITY;
@@ -77,10 +77,10 @@ export class Rebalancer implements ControlLoop {
 
   async work(signal: AbortSignal): Promise<void> {
     if (!this.#isRead || !mayWrite(this.#modules.store, "service.rebalance")) return;
-    for (const id of [...this.#moves.keys()]) await this.#advance(id);
+    for (const id of [...this.#steps.keys()]) await this.#advance(id);
     if (this.#nextChoiceInMs <= 0) await this.#choose(signal);
     this.#timer?.cancel();
-    const waitMs = Math.min(this.#nextChoiceInMs, this.#moves.size > 0 ? paceMs : failureMs);
+    const waitMs = Math.min(this.#nextChoiceInMs, this.#steps.size > 0 ? paceMs : failureMs);
     if (this.#services.size > 0)
       this.#timer = this.#modules.clock.after(Math.max(1, waitMs), () => this.wakeup.notify());
   }
@@ -89,7 +89,7 @@ export class Rebalancer implements ControlLoop {
     if (table === "node") this.#steadiness.note(id, row, this.#nowMs);
     else if (table === "service") {
       this.#noteService(id);
-      if (row?.rebalance?.isRequested && !previous?.rebalance?.isRequested && this.#moves.size === 0)
+      if (row?.rebalance?.isRequested && !previous?.rebalance?.isRequested && this.#steps.size === 0)
         this.#notBeforeMs = 0;
     } else if (table === "cluster" && row?.spec?.rebalance !== previous?.spec?.rebalance) {
       for (const service of this.#modules.store.table("service").all()) this.#noteService(service.id);
@@ -97,7 +97,7 @@ export class Rebalancer implements ControlLoop {
       if (row === undefined || (previous && stateOf(row) === stateOf(previous) && isWanted(row) === isWanted(previous)))
         return;
       const known = this.#services.get(row.serviceId);
-      if (known !== undefined && !this.#moves.has(row.serviceId) && isWanted(row)) known.changedAtMs = this.#nowMs;
+      if (known !== undefined && !this.#steps.has(row.serviceId) && isWanted(row)) known.changedAtMs = this.#nowMs;
     }
     this.#dueAtMs = 0;
   }
@@ -105,8 +105,8 @@ export class Rebalancer implements ControlLoop {
   #noteService(id: string): void {
     const service = this.#modules.store.table("service").get(id);
     const taskId = service?.rebalance?.move?.taskId;
-    if (taskId === undefined) this.#moves.delete(id);
-    else if (this.#moves.get(id)?.taskId !== taskId) this.#moves.set(id, { taskId, atMs: this.#nowMs });
+    if (taskId === undefined) this.#steps.delete(id);
+    else if (this.#steps.get(id)?.taskId !== taskId) this.#steps.set(id, { taskId, atMs: this.#nowMs });
     if (service === undefined || !this.#concerns(service)) return void this.#services.delete(id);
     const known = getOrInsert(this.#services, id, () => ({ changedAtMs: this.#nowMs, failedAtMs: undefined }));
     known.failedAtMs = failedNodesOf(service).length === 0 ? undefined : (known.failedAtMs ?? this.#nowMs);
@@ -126,21 +126,21 @@ export class Rebalancer implements ControlLoop {
 
   async #advance(id: string): Promise<void> {
     const { store, writer, clock } = this.#modules;
-    const [service, times] = [store.table("service").get(id), this.#moves.get(id)];
-    const move = service?.rebalance?.move;
-    if (service === undefined || times === undefined || move?.taskId !== times.taskId) return;
-    const task = store.table("task").get(move.taskId);
+    const [service, times] = [store.table("service").get(id), this.#steps.get(id)];
+    const step = service?.rebalance?.move;
+    if (service === undefined || times === undefined || step?.taskId !== times.taskId) return;
+    const task = store.table("task").get(step.taskId);
     if (task !== undefined && isRunning(task)) times.runningAtMs ??= this.#nowMs;
-    const ages = { moveMs: this.#nowMs - times.atMs, runningMs: this.#nowMs - (times.runningAtMs ?? this.#nowMs) };
-    if (nextStep(store, service, move, ages).kind === "wait") return;
-    const step = await writer.update((tx) => advance(tx, id, ages, clock.now()));
+    const ages = { stepMs: this.#nowMs - times.atMs, runningMs: this.#nowMs - (times.runningAtMs ?? this.#nowMs) };
+    if (outcomeOf(store, service, step, ages).kind === "wait") return;
+    const outcome = await writer.update((tx) => advance(tx, id, ages, clock.now()));
     this.#noteService(id);
     const known = this.#services.get(id);
-    if (step === "failed" && known !== undefined) known.failedAtMs = this.#nowMs;
+    if (outcome === "failed" && known !== undefined) known.failedAtMs = this.#nowMs;
   }
 
   get #nextChoiceInMs(): number {
-    if (this.#services.size === 0 || this.#moves.size >= movesMax) return Number.POSITIVE_INFINITY;
+    if (this.#services.size === 0 || this.#steps.size >= stepsMax) return Number.POSITIVE_INFINITY;
     return Math.max(this.#dueAtMs, this.#notBeforeMs) - this.#nowMs;
   }
 
@@ -150,17 +150,17 @@ export class Rebalancer implements ControlLoop {
     this.#dueAtMs = Number.POSITIVE_INFINITY;
     await this.#forgetFailures();
     const restMs = (service: Service): number => this.#restMs(service, nowMs);
-    const moving = new Set(this.#moves.keys());
-    const facts = { view, wallMs: clock.now(), nowMs, steadiness: this.#steadiness, moving, restMs };
+    const busy = new Set(this.#steps.keys());
+    const facts = { view, wallMs: clock.now(), nowMs, steadiness: this.#steadiness, busy, restMs };
     const ids = [...this.#services.keys()];
     let choice: Choice = {};
-    function* steps(): Iterable<void> {
+    function* work(): Iterable<void> {
       choice = yield* choose(facts, ids);
     }
-    await view.turns.run(steps(), signal);
+    await view.turns.run(work(), signal);
     const tookMs = this.#nowMs - nowMs;
     await this.#carryOut(choice);
-    const factor = choice.begin || moving.size > 0 || choice.endedRequests ? pauseFactors.moving : pauseFactors.resting;
+    const factor = choice.begin || busy.size > 0 || choice.endedRequests ? pauseFactors.busy : pauseFactors.resting;
     this.#notBeforeMs = this.#nowMs + Math.max(paceMs, factor * tookMs);
     const failures = [...this.#services.values()].flatMap(({ failedAtMs }) => failedAtMs ?? []);
     const againAtMs = choice.begin ? 0 : nowMs + (choice.againInMs ?? Number.POSITIVE_INFINITY);
@@ -170,8 +170,8 @@ export class Rebalancer implements ControlLoop {
   async #carryOut({ begin: next, endedRequests = [], waits }: Choice): Promise<void> {
     const { store, writer, clock } = this.#modules;
     if (next !== undefined) {
-      await writer.update((tx) => begin(tx, next.move, next.revision, clock.now()));
-      this.#noteService(next.move.subject.group.serviceId);
+      await writer.update((tx) => begin(tx, next.step, next.revision, clock.now()));
+      this.#noteService(next.step.subject.group.serviceId);
     }
     await this.#write(endedRequests, (tx, { id }) => endRequest(tx, id, clock.now()));
     if (waits === undefined) return;

@@ -1,4 +1,4 @@
-// Decides which tasks of a service may move, or why none may. Pure.
+// Decides which tasks of a service may be rebalanced, or why none may. Pure.
 
 import { NodeState, type Service, type Task } from "../../gen/skep/v1/objects.js";
 import { type ServiceSpec, UpdateOrder } from "../../gen/skep/v1/specs.js";
@@ -25,7 +25,7 @@ export interface Obstacle {
   readonly isTransient: boolean;
 }
 
-/** Why no task of the service may begin a move now; undefined: a task may. */
+/** Why no task of the service may begin a step now; undefined: a task may. */
 export function obstacleOf(view: View, service: Service): Obstacle | undefined {
   const spec = specOf(view, service);
   const replicas = replicasOf(spec);
@@ -38,7 +38,7 @@ export function obstacleOf(view: View, service: Service): Obstacle | undefined {
   return rolloutObstacle(view, service, tasks) ?? (runsEachReplica(tasks, replicas) ? undefined : notRunning);
 }
 
-/** An obstacle that also ends a move under way. */
+/** An obstacle that also ends a step under way. */
 export function rolloutObstacle(view: View, service: Service, tasks: readonly Task[]): Obstacle | undefined {
   // Docker's tasks may come back to the nodes that the slots have now.
   if (hasStaging(service)) return { reason: "held", text: "its move from Docker is not finished", isTransient: true };
@@ -46,8 +46,8 @@ export function rolloutObstacle(view: View, service: Service, tasks: readonly Ta
   return isUpdating ? { reason: "updating", text: "its update is not over", isTransient: true } : undefined;
 }
 
-/** A slot in which a task still stops is left alone, because a move would run a third container there. */
-export function movableTasks(view: View, service: Service): readonly Task[] {
+/** A slot in which a task still stops is left alone, because a step would run a third container there. */
+export function replaceableTasks(view: View, service: Service): readonly Task[] {
   const stopping = [...view.table("task").by("service", service.id)].filter(
     (task) =>
       !isWanted(task) && isOnNode(task) && view.table("node").get(task.nodeId)?.status?.state === NodeState.READY,
@@ -75,7 +75,7 @@ function lasting(reason: Obstacle["reason"], text: string): Obstacle {
   return { reason, text, isTransient: false };
 }
 
-/** A volume that several replicas name has no home, nor has a folder that existed before. A move would leave both. */
+/** A volume that several replicas name has no home, nor has a folder that existed before. A step would leave both. */
 function keepsData(view: View, task: Task): boolean {
   const mounts = taskSpecOf(view, task).task?.container?.mounts.filter(isLocalMount) ?? [];
   return mounts.some(({ source, readOnly }) => !readOnly && holdsData(source)) || boundVolumesOf(view, task).length > 0;

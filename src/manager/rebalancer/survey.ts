@@ -1,4 +1,4 @@
-// Describes the swarm as it will be after the moves under way, and finds the next move there. It writes nothing.
+// Describes the swarm as it will be after the steps under way, and finds the next step there. It writes nothing.
 
 import type { Service } from "../../gen/skep/v1/objects.js";
 import { isJob, isOnNode } from "../../model/index.js";
@@ -6,14 +6,14 @@ import {
   Balance,
   buildNodeSetInSteps,
   groupOfService,
-  type Move,
   type NodeSet,
+  type RebalanceStep,
   type Subject,
 } from "../../scheduler/index.js";
 import { slotKey, specOf, type View } from "../../store/index.js";
 import { isUpdating } from "../orchestrator/index.js";
-import { oldTaskOf } from "./move.js";
-import { movableTasks } from "./subjects.js";
+import { oldTaskOf } from "./step.js";
+import { replaceableTasks } from "./subjects.js";
 
 export interface Survey {
   readonly nodes: NodeSet;
@@ -29,19 +29,19 @@ export function* survey(view: View, nowMs: number): Generator<void, Survey> {
   for (const service of view.table("service").all()) {
     if (isJob(specOf(view, service))) jobIds.push(service.id);
     hasUpdates ||= isUpdating(service);
-    anticipateMove(view, nodes, service);
+    anticipateStep(view, nodes, service);
     yield;
   }
   return { nodes, balance: new Balance(nodes, jobIds, nowMs), hasUpdates };
 }
 
 export function subjectOf(view: View, { nodes }: Survey, service: Service, isTarget: Subject["isTarget"]): Subject {
-  const movable = new Set(movableTasks(view, service).map(({ id }) => id));
-  return { group: groupOfService(view, service, nodes), movable, isTarget };
+  const replaceable = new Set(replaceableTasks(view, service).map(({ id }) => id));
+  return { group: groupOfService(view, service, nodes), replaceable, isTarget };
 }
 
-/** Counts the moving slot on its target alone. The old task keeps its resources. */
-function anticipateMove(view: View, nodes: NodeSet, { id, rebalance }: Service): void {
+/** Counts the step's slot on its target alone. The old task keeps its resources. */
+function anticipateStep(view: View, nodes: NodeSet, { id, rebalance }: Service): void {
   if (rebalance?.move === undefined) return;
   const { taskId, slot, toNodeId } = rebalance.move;
   const tasks = [...view.table("task").by("slot", slotKey(id, slot, ""))];
@@ -56,44 +56,48 @@ function anticipateMove(view: View, nodes: NodeSet, { id, rebalance }: Service):
 }
 
 /**
- * The next move that may begin. Each service is spread before any task moves for the load of the nodes, because that
- * evens out the load as well. Undefined: there is no move, or it has to wait for the service's move under way.
+ * The next step that may begin. Each service is spread before any task is replaced for the load of the nodes, because
+ * that evens out the load as well. Undefined: there is no step, or it has to wait for the service's step under way.
  */
-export function* nextMove(
+export function* nextStep(
   { balance }: Survey,
   subjects: readonly Subject[],
   { mayBegin, evensLoad }: { readonly mayBegin: (subject: Subject) => boolean; readonly evensLoad: boolean },
-): Generator<void, Move | undefined> {
+): Generator<void, RebalanceStep | undefined> {
   let isWaiting = false;
   for (const subject of subjects) {
-    const move = yield* balance.nextOfService(subject);
-    if (move !== undefined && mayBegin(subject)) return move;
-    isWaiting ||= move !== undefined;
+    const step = yield* balance.nextOfService(subject);
+    if (step !== undefined && mayBegin(subject)) return step;
+    isWaiting ||= step !== undefined;
     yield;
   }
-  const move = isWaiting || !evensLoad ? undefined : yield* balance.nextForLoad(byService(subjects));
-  return move && mayBegin(move.subject) ? move : undefined;
+  const step = isWaiting || !evensLoad ? undefined : yield* balance.nextForLoad(byService(subjects));
+  return step && mayBegin(step.subject) ? step : undefined;
 }
 
-/** All moves in their order, up to `max`. Afterwards the survey shows their result. */
-export function* allMoves({ balance }: Survey, subjects: readonly Subject[], max: number): Generator<void, Move[]> {
-  const moves: Move[] = [];
-  function* take(search: () => Generator<void, Move | undefined>): Generator<void, void> {
-    while (moves.length < max) {
-      const move = yield* search();
+/** All steps in their order, up to `max`. Afterwards the survey shows their result. */
+export function* allSteps(
+  { balance }: Survey,
+  subjects: readonly Subject[],
+  max: number,
+): Generator<void, RebalanceStep[]> {
+  const steps: RebalanceStep[] = [];
+  function* take(search: () => Generator<void, RebalanceStep | undefined>): Generator<void, void> {
+    while (steps.length < max) {
+      const step = yield* search();
       yield;
-      if (move === undefined) return;
-      balance.apply(move);
-      moves.push(move);
+      if (step === undefined) return;
+      balance.apply(step);
+      steps.push(step);
     }
   }
   const all = byService(subjects);
-  for (let before = -1; before < moves.length; ) {
-    before = moves.length;
+  for (let before = -1; before < steps.length; ) {
+    before = steps.length;
     for (const subject of subjects) yield* take(() => balance.nextOfService(subject));
-    if (before === moves.length) yield* take(() => balance.nextForLoad(all));
+    if (before === steps.length) yield* take(() => balance.nextForLoad(all));
   }
-  return moves;
+  return steps;
 }
 
 function byService(subjects: readonly Subject[]): ReadonlyMap<string, Subject> {

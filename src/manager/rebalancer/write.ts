@@ -3,10 +3,10 @@
 import { plural } from "../../base/index.js";
 import { type Rebalance, type Service, type TaskMove } from "../../gen/skep/v1/objects.js";
 import { type Note, withNote, withoutNote } from "../../model/index.js";
-import type { Move } from "../../scheduler/index.js";
+import type { RebalanceStep } from "../../scheduler/index.js";
 import { nodeNameById, type Transaction, type View } from "../../store/index.js";
-import { type MoveAges, type MoveStep, nextStep } from "./move.js";
-import { movableTasks, obstacleOf } from "./subjects.js";
+import { type Outcome, outcomeOf, type StepAges } from "./step.js";
+import { obstacleOf, replaceableTasks } from "./subjects.js";
 
 const feature = "rebalance";
 /** The most nodes that a service remembers as failed targets. */
@@ -21,39 +21,39 @@ const idle: Rebalance = {
   failedRevision: 0,
 };
 
-/** Asks the orchestrator for the new task. False: the service has changed since the move was chosen. */
-export function begin(tx: Transaction, chosen: Move, revision: number, nowMs: number): boolean {
+/** Asks the orchestrator for the new task. False: the service has changed since the step was chosen. */
+export function begin(tx: Transaction, chosen: RebalanceStep, revision: number, nowMs: number): boolean {
   const service = tx.table("service").get(chosen.subject.group.serviceId);
   if (service?.revision !== revision || service.rebalance?.move || obstacleOf(tx, service)) return false;
-  const old = movableTasks(tx, service).find((task) => task.id === chosen.taskId);
+  const old = replaceableTasks(tx, service).find((task) => task.id === chosen.taskId);
   if (old === undefined) return false;
   const { slot, nodeId: fromNodeId } = old;
-  const move = { taskId: "", slot, revision, fromNodeId, toNodeId: chosen.to.id };
-  const message = `Moving ${moveText(tx, service, move)}, ${causeTexts[chosen.cause]}.`;
-  put(tx, service, { move }, { kind: "action", reason: "moving", message }, nowMs);
+  const step = { taskId: "", slot, revision, fromNodeId, toNodeId: chosen.to.id };
+  const message = `Moving ${stepText(tx, service, step)}, ${causeTexts[chosen.cause]}.`;
+  put(tx, service, { move: step }, { kind: "action", reason: "moving", message }, nowMs);
   return true;
 }
 
-const causeTexts: Readonly<Record<Move["cause"], string>> = {
+const causeTexts: Readonly<Record<RebalanceStep["cause"], string>> = {
   affinity: "to follow its affinity",
   spread: "to spread the service",
   load: "because that node has fewer tasks",
 };
 
-/** Takes the next step of the service's move, and returns it. */
-export function advance(tx: Transaction, id: string, ages: MoveAges, nowMs: number): MoveStep["kind"] {
+/** Ends the service's step if it is over, and returns its outcome. */
+export function advance(tx: Transaction, id: string, ages: StepAges, nowMs: number): Outcome["kind"] {
   const service = tx.table("service").get(id);
   const state = service?.rebalance;
   if (service === undefined || state?.move === undefined) return "wait";
-  const step = nextStep(tx, service, state.move, ages);
-  const what = moveText(tx, service, state.move);
-  if (step.kind === "done") {
+  const outcome = outcomeOf(tx, service, state.move, ages);
+  const what = stepText(tx, service, state.move);
+  if (outcome.kind === "done") {
     const note = { kind: "action", reason: "moved", message: `Moved ${what}.` } as const;
     put(tx, service, { move: undefined, moved: state.moved + 1 }, note, nowMs);
-  } else if (step.kind !== "wait") {
-    const isFailure = step.kind === "failed";
+  } else if (outcome.kind !== "wait") {
+    const isFailure = outcome.kind === "failed";
     const verb = isFailure ? "Could not move" : "Stopped moving";
-    const message = `${verb} ${what}: ${step.why}.${step.keepsOld ? " The old task keeps running." : ""}`;
+    const message = `${verb} ${what}: ${outcome.why}.${outcome.keepsOld ? " The old task keeps running." : ""}`;
     const failedNodeIds = [...failedNodesOf(service), state.move.toNodeId].slice(-failedNodesMax);
     const change = {
       move: undefined,
@@ -62,18 +62,18 @@ export function advance(tx: Transaction, id: string, ages: MoveAges, nowMs: numb
     };
     // The user of a request gets the error from the command.
     const kind = isFailure && !state.isRequested ? "warning" : "action";
-    put(tx, service, change, { kind, reason: `move-${step.kind}`, message }, nowMs);
+    put(tx, service, change, { kind, reason: `move-${outcome.kind}`, message }, nowMs);
   }
-  return step.kind;
+  return outcome.kind;
 }
 
-/** Ends a request that has no further move. */
+/** Ends a request that has no further step. */
 export function endRequest(tx: Transaction, id: string, nowMs: number): void {
   const service = tx.table("service").get(id);
   if (!service?.rebalance?.isRequested || service.rebalance.move) return;
   const obstacle = obstacleOf(tx, service);
-  const moves = plural(service.rebalance.moved, "move");
-  const message = obstacle ? `Stopped after ${moves}, because ${obstacle.text}.` : `Balanced after ${moves}.`;
+  const steps = plural(service.rebalance.moved, "move");
+  const message = obstacle ? `Stopped after ${steps}, because ${obstacle.text}.` : `Balanced after ${steps}.`;
   const note = { kind: "action", reason: obstacle ? "stopped" : "balanced", message } as const;
   put(tx, service, { isRequested: false, error: obstacle ? message : "" }, note, nowMs);
 }
@@ -90,7 +90,7 @@ export function withoutFailures(service: Service): Service {
   return { ...withoutNote(service, feature), rebalance: { ...idle, ...service.rebalance, failedNodeIds: [] } };
 }
 
-/** The targets on which a move of the current spec has failed. */
+/** The targets on which a step of the current spec has failed. */
 export function failedNodesOf({ rebalance, revision }: Service): readonly string[] {
   return rebalance?.failedRevision === revision ? rebalance.failedNodeIds : [];
 }
@@ -106,6 +106,6 @@ function put(
   tx.put("service", withNote({ ...service, rebalance }, { ...note, feature }, nowMs));
 }
 
-function moveText(view: View, { name }: Service, { slot, fromNodeId, toNodeId }: TaskMove): string {
+function stepText(view: View, { name }: Service, { slot, fromNodeId, toNodeId }: TaskMove): string {
   return `${name}.${slot} from ${nodeNameById(view, fromNodeId)} to ${nodeNameById(view, toNodeId)}`;
 }

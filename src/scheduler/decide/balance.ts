@@ -1,5 +1,5 @@
-// Finds the next task to move. Each move takes a task from the worst node to the best node, so few moves are needed.
-// Each move also makes the swarm strictly better, in the order of a node's cost, so the moves come to an end. Pure.
+// Finds the next step of a rebalance. Each step takes a task from the worst node to the best node, so few steps are needed.
+// Each step also makes the swarm strictly better, in the order of a node's cost, so the steps come to an end. Pure.
 
 import { getOrInsert } from "../../base/index.js";
 import { attributeReader, nodeTopology } from "../../model/index.js";
@@ -8,28 +8,28 @@ import type { NodeInfo, Occupant } from "./node-info.js";
 import type { NodeSet } from "./node-set.js";
 import { type Group, reserveOnNode } from "./place.js";
 
-/** A service whose tasks may move. */
+/** A service whose tasks may be rebalanced. */
 export interface Subject {
   readonly group: Group;
-  /** Its tasks that may move. `apply` takes out the moved task, so no task moves twice. */
-  readonly movable: Set<string>;
+  /** Its tasks that may be replaced. `apply` takes out the task of a step, so no task is replaced twice. */
+  readonly replaceable: Set<string>;
   /** Whether the node may get a task, if the filters agree. */
   isTarget(info: NodeInfo): boolean;
 }
 
 /** `load`: the service is spread well, but the old node has at least two tasks more than the new node. */
-export type MoveCause = "affinity" | "spread" | "load";
+export type StepCause = "affinity" | "spread" | "load";
 
-export interface Move {
+export interface RebalanceStep {
   readonly subject: Subject;
   readonly taskId: string;
   readonly from: NodeInfo;
   readonly to: NodeInfo;
-  readonly cause: MoveCause;
+  readonly cause: StepCause;
 }
 
 /** A search that yields between its steps. */
-type Search = Generator<void, Move | undefined>;
+type Search = Generator<void, RebalanceStep | undefined>;
 
 /** Broken rules, tasks in each level of the preferences, unmet wishes, tasks of the service, all tasks. */
 type Cost = readonly number[];
@@ -49,7 +49,7 @@ export class Balance {
     }
   }
 
-  /** A move that mends a rule or the spread of one service. */
+  /** A step that mends a rule or the spread of one service. */
   *nextOfService(subject: Subject): Search {
     const { needs, serviceId } = subject.group;
     const holders = [...(this.#nodes.holders(serviceId) ?? [])];
@@ -63,14 +63,14 @@ export class Balance {
     for (const source of sources) {
       // If the worst node of a class has no better node, the other nodes of the class have none.
       if (tried.size === tried.add(costs.classOf(source.info)).size) continue;
-      const move = this.#bestMove(subject, source, this.#nodes.all(), costs);
-      if (move !== undefined && move.cause !== "load") return move;
+      const step = this.#bestStep(subject, source, this.#nodes.all(), costs);
+      if (step !== undefined && step.cause !== "load") return step;
       yield;
     }
     return undefined;
   }
 
-  /** A move from the fullest node that has one. It leaves its service spread as well as before. */
+  /** A step from the fullest node that has one. It leaves its service spread as well as before. */
   *nextForLoad(subjects: ReadonlyMap<string, Subject>): Search {
     const fullestFirst = [...this.#nodes.all()]
       .filter(({ isReady }) => isReady)
@@ -90,23 +90,23 @@ export class Balance {
           () => new Costs(subject.group, this.#nodes.holders(serviceId) ?? [], (each) => this.#load(each)),
         );
         const source = this.#source(subject, info, costs);
-        const move = source && this.#bestMove(subject, source, emptier, costs);
-        if (move !== undefined) return move;
+        const step = source && this.#bestStep(subject, source, emptier, costs);
+        if (step !== undefined) return step;
         yield;
       }
     }
     return undefined;
   }
 
-  apply({ subject, taskId, to }: Move): void {
-    subject.movable.delete(taskId);
+  apply({ subject, taskId, to }: RebalanceStep): void {
+    subject.replaceable.delete(taskId);
     reserveOnNode(this.#nodes, subject.group, taskId, to);
   }
 
   /** A paused node keeps its tasks. A task also stays if it is the last that other services run with. */
-  #source({ group, movable }: Subject, info: NodeInfo, costs: Costs): Source | undefined {
+  #source({ group, replaceable }: Subject, info: NodeInfo, costs: Costs): Source | undefined {
     const [occupant] = [...info.occupants.values()]
-      .filter(({ taskId }) => movable.has(taskId))
+      .filter(({ taskId }) => replaceable.has(taskId))
       .sort((a, b) => order(a.taskId, b.taskId));
     if (occupant === undefined || !info.isReady) return undefined;
     const { affinity, isPacked } = group.needs;
@@ -120,7 +120,7 @@ export class Balance {
     });
   }
 
-  #bestMove(subject: Subject, source: Source, targets: Iterable<NodeInfo>, costs: Costs): Move | undefined {
+  #bestStep(subject: Subject, source: Source, targets: Iterable<NodeInfo>, costs: Costs): RebalanceStep | undefined {
     const { info: from, occupant } = source;
     const penalties = this.#nodes.failures.penalties(subject.group.key, this.#nowMs);
     return this.#without(from, occupant, costs, () => {
@@ -199,7 +199,7 @@ class Costs {
   }
 }
 
-function causeOf(before: Cost, after: Cost): MoveCause {
+function causeOf(before: Cost, after: Cost): StepCause {
   const at = before.findIndex((value, each) => value !== after[each]);
   if (at === before.length - 1) return "load";
   return at === 0 || at === before.length - 3 ? "affinity" : "spread";

@@ -33,7 +33,7 @@ async function planned(nodes: readonly string[], services: Record<string, Given>
   const steps = planRebalance(m.store, Object.keys(services), 0);
   let step = steps.next();
   while (!step.done) step = steps.next();
-  const { moves, staying } = step.value;
+  const { steps: moves, staying } = step.value;
   const after = Object.entries(services).map(([id, given]) => {
     const on = given.on.map((node, at) => moves.find(({ taskId }) => taskId === `${id}.${at}`)?.to.id ?? node);
     return [id, { ...given, on }] as const;
@@ -81,7 +81,7 @@ test.each<[string, Record<string, Given>, readonly string[]]>([
 });
 
 test("the only task of a stop-first service stays, and the plan says why", async () => {
-  const { moves, reasons } = await planned(three, { x: { on: ["a1"] }, y: { on: ["a1"] } });
+  const { steps: moves, reasons } = await planned(three, { x: { on: ["a1"] }, y: { on: ["a1"] } });
   expect([moves, reasons]).toEqual([[], ["only-task", "only-task"]]);
 });
 
@@ -117,7 +117,7 @@ test("a service needs no more moves than the best of all even spreads", async ()
       nodes.map((id) => all.filter((each) => each === id).length).sort((a, b) => b - a);
     const even = nodes.map((_, at) => Math.floor(on.length / nodes.length) + Number(at < on.length % nodes.length));
     const fewest = countsOf(on).reduce((sum, count, at) => sum + Math.max(0, count - (even[at] ?? 0)), 0);
-    const { moves, after } = await planned(nodes, { web: { on } });
+    const { steps: moves, after } = await planned(nodes, { web: { on } });
     expect([moves.length, countsOf(after["web"]?.on ?? [])], `seed ${seed}`).toEqual([fewest, even]);
   }
 });

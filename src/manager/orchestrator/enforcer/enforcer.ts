@@ -75,7 +75,7 @@ function enforceBatch(tx: Transaction, nodeIds: readonly string[], now: WallTime
   return [];
 }
 
-/** Rejects the tasks that the node may no longer hold, and returns how many rows were read. */
+/** Rejects the tasks that the node may no longer run, and returns how many rows were read. */
 function enforce(tx: Transaction, nodeId: string, now: WallTime): number {
   const node = tx.table("node").get(nodeId);
   if (node === undefined) return 1;

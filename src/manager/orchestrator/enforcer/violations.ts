@@ -1,4 +1,4 @@
-// Finds the tasks that a node may no longer hold after its labels, role, address, resources or allowances changed
+// Finds the tasks that a node may no longer run after its labels, role, address, resources or allowances changed
 //
 
 import { type Node, type Task, TaskState } from "../../../gen/skep/v1/objects.js";

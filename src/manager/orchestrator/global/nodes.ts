@@ -55,7 +55,7 @@ export function awaitsUpdate(context: ServiceContext, ref: SlotRef, tasks: reado
   return slotsOf(context, tasks).live.some(({ replica }) => replica.every((task) => isTaskDirty(context, task)));
 }
 
-/** Stops the tasks that `isSelected` selects if the node may hold none. If the node is gone, its history goes, too. */
+/** Stops the tasks that `isSelected` selects if the node may have none. If the node is gone, its history goes, too. */
 function evictTasks(
   context: ServiceContext,
   nodeId: string,

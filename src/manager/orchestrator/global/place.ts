@@ -1,4 +1,4 @@
-// Whether a node should hold a task of a global service or a global job.
+// Whether a node should have a task of a global service or a global job.
 
 import { type Node, NodeState } from "../../../gen/skep/v1/objects.js";
 import { NodeAvailability } from "../../../gen/skep/v1/specs.js";
@@ -9,7 +9,7 @@ import { isDraining, isLost, type ServiceContext } from "../service-context.js";
 export type NodeEligibility = "wanted" | "kept" | "none";
 
 /**
- * Nodes that are gone, drained or unsuitable hold none. A paused or DOWN node keeps its task. So does a node that has
+ * Nodes that are gone, drained or unsuitable have none. A paused or DOWN node keeps its task. So does a node that has
  * never reported: its join may have failed half-way. A job starts on READY nodes only, and a
  * scheduled job only during a run.
  */

@@ -36,7 +36,7 @@ export function judgeDrain(context: ServiceContext, task: Task, slot: readonly T
 }
 
 /**
- * Only a running task is worth keeping for a while, and only a numbered slot can move to another node. The order set
+ * Only a running task is worth keeping for a while, and only a numbered slot can get a task on another node. The order set
  * for rollbacks does not count here.
  */
 function isReplacedFirst(context: ServiceContext, task: Task, slot: readonly Task[]): boolean {

@@ -98,7 +98,7 @@ function handleEnd(context: ServiceContext, task: Task, slot: readonly Task[]): 
 
 function handleProgress(context: ServiceContext, task: Task, slot: readonly Task[]): Decision {
   if (isUnreachable(context, task)) return { step: [] };
-  return task.desiredState === TaskState.READY ? handleHeld(context, task, slot) : monitorTask(context, task);
+  return task.desiredState === TaskState.READY ? handleDelayed(context, task, slot) : monitorTask(context, task);
 }
 
 /** A staged service has only tasks of its current spec that have not started. It needs no rolling update for that. */
@@ -124,10 +124,10 @@ function finishJobRun(context: ServiceContext, task: Task): Step {
 
 /** The task ended by itself. It stays as history, and a replacement follows if the policy allows it. */
 function handleExit(context: ServiceContext, task: Task, slot: readonly Task[]): Decision {
-  // A task that ended while it was held back is replaced only after its delay. Otherwise a missing image would cause a
+  // A task that ended while it was delayed is replaced only after its delay. Otherwise a missing image would cause a
   // tight loop.
-  const holdMs = task.desiredState === TaskState.READY ? remainingDelayMs(context, task.restart) : 0;
-  if (holdMs > 0) return { step: [], requeueAfterMs: holdMs };
+  const delayMs = task.desiredState === TaskState.READY ? remainingDelayMs(context, task.restart) : 0;
+  if (delayMs > 0) return { step: [], requeueAfterMs: delayMs };
   const policy = serviceRestartPolicy(context.specOfTask(task));
   const counted: Step = endedEarly(context, task) ? [{ kind: "countFailure", serviceId: context.service.id }] : [];
   const stop = [...counted, ...stopStep(task)];
@@ -138,8 +138,8 @@ function handleExit(context: ServiceContext, task: Task, slot: readonly Task[]):
   return { step: [...stop, { kind: "create", task: next }] };
 }
 
-/** The task is held at READY. It starts once its delay is over and no other task of its slot still stops. */
-function handleHeld(context: ServiceContext, task: Task, slot: readonly Task[]): Decision {
+/** The task is delayed. It starts once its delay is over and no other task of its slot still stops. */
+function handleDelayed(context: ServiceContext, task: Task, slot: readonly Task[]): Decision {
   if (targetState(context) === TaskState.READY) return { step: [] };
   if (unaddressedIn(context, slot) === task) return monitorTask(context, task, true);
   const stopping = slot.filter((other) => isStopping(context, other));

@@ -1,5 +1,5 @@
 // Bounds how long an update waits (R-412). A task of the update that makes no progress for ten minutes counts as one
-// failure. Every change of its status is progress: a new state, or a pull that moves.
+// failure. Every change of its status is progress: a new state, or a pull that advances.
 
 import { millis } from "../../../base/index.js";
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
@@ -8,20 +8,20 @@ import type { Step } from "../action.js";
 import { isCreatedByUpdate, isUpdating, type ServiceContext } from "../service-context.js";
 
 /**
- * After this long without progress a task of an update has failed. A slot without a running task stops holding up the
+ * After this long without progress a task of an update has failed. A slot without a running task stops delaying the
  * update, too.
  * @limit Services: updated task without progress
  */
 export const progressDeadlineMs = 10 * 60_000;
 
 /**
- * Milliseconds until the task is overdue; undefined if no deadline applies. Time in which the task is held back does
- * not make it late, unless it is held only because it has no node (`isUnplaced`).
+ * Milliseconds until the task is overdue; undefined if no deadline applies. Time in which the task is delayed does
+ * not make it late, unless it is delayed only because it has no node (`isUnplaced`).
  */
 export function overdueInMs(context: ServiceContext, task: Task, isUnplaced = false): number | undefined {
   if (!isUpdating(context.service) || !isCreatedByUpdate(context, task) || isOverdue(task)) return undefined;
-  const isHeld = task.desiredState < TaskState.RUNNING && !isUnplaced;
-  if (!isWanted(task) || isHeld || stateOf(task) >= TaskState.RUNNING) return undefined;
+  const isDelayed = task.desiredState < TaskState.RUNNING && !isUnplaced;
+  if (!isWanted(task) || isDelayed || stateOf(task) >= TaskState.RUNNING) return undefined;
   return deadlineLeftMs(context, task);
 }
 

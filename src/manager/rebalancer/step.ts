@@ -21,38 +21,38 @@ import { rolloutObstacle, wantedTasks } from "./subjects.js";
 
 /**
  * A new task has this long to run.
- * @limit Services: moved task that does not run
+ * @limit Services: new task of a rebalance that does not run
  */
-export const moveDeadlineMs = 10 * 60_000;
+export const stepDeadlineMs = 10 * 60_000;
 
-export type MoveStep =
+export type Outcome =
   | { readonly kind: "wait" }
   | { readonly kind: "done" }
   /** `keepsOld`: the old task still runs. `why` is a clause without a full stop. */
   | { readonly kind: "failed" | "cancelled"; readonly why: string; readonly keepsOld?: boolean };
 
 /** Measured by this leader. */
-export interface MoveAges {
-  readonly moveMs: number;
+export interface StepAges {
+  readonly stepMs: number;
   /** Since the new task runs; 0 before that. */
   readonly runningMs: number;
 }
 
-const wait: MoveStep = { kind: "wait" };
+const wait: Outcome = { kind: "wait" };
 
-export function nextStep(view: View, service: Service, move: TaskMove, ages: MoveAges): MoveStep {
-  const slot = [...view.table("task").by("slot", slotKey(service.id, move.slot, ""))];
-  if (service.revision !== move.revision || !slot.some(isWanted))
+export function outcomeOf(view: View, service: Service, step: TaskMove, ages: StepAges): Outcome {
+  const slot = [...view.table("task").by("slot", slotKey(service.id, step.slot, ""))];
+  if (service.revision !== step.revision || !slot.some(isWanted))
     return { kind: "cancelled", why: "the service has changed" };
-  const task = slot.find(({ id }) => id === move.taskId);
-  const old = oldTaskOf(move, slot);
+  const task = slot.find(({ id }) => id === step.taskId);
+  const old = oldTaskOf(step, slot);
   const keepsOld = old !== undefined && isWanted(old) && isRunning(old);
   const obstacle = rolloutObstacle(view, service, []);
   if (obstacle !== undefined) return { kind: "cancelled", why: obstacle.text, keepsOld };
   const incomplete = { kind: "cancelled", why: "not all its tasks run", keepsOld } as const;
-  if (move.taskId === "") return keepsOld && slot.filter(isWanted).length === 1 ? wait : incomplete;
+  if (step.taskId === "") return keepsOld && slot.filter(isWanted).length === 1 ? wait : incomplete;
   if (task === undefined) return { kind: "failed", why: "the new task is gone" };
-  const why = failureOf(view, task, move, ages);
+  const why = failureOf(view, task, step, ages);
   if (why !== undefined) return { kind: "failed", why, keepsOld };
   const spec = specOf(view, service);
   if (keepsOld) {
@@ -63,7 +63,7 @@ export function nextStep(view: View, service: Service, move: TaskMove, ages: Mov
   const { monitorMs, delayMs } = effectiveUpdateConfig(spec, false);
   const hasRun = isRunning(task) && ages.runningMs >= monitorMs + delayMs;
   const isStopping = old && isOnNode(old) && view.table("node").get(old.nodeId)?.status?.state === NodeState.READY;
-  return hasRun && (!isStopping || ages.moveMs > moveDeadlineMs) ? { kind: "done" } : wait;
+  return hasRun && (!isStopping || ages.stepMs > stepDeadlineMs) ? { kind: "done" } : wait;
 }
 
 /** The task that the step replaces, also before the orchestrator has made the new task. */
@@ -73,7 +73,7 @@ export function oldTaskOf({ taskId, fromNodeId }: TaskMove, slot: readonly Task[
   return slot.find(({ id }) => id === replacementOf(task)?.of);
 }
 
-function failureOf(view: View, task: Task, { toNodeId }: TaskMove, { moveMs }: MoveAges): string | undefined {
+function failureOf(view: View, task: Task, { toNodeId }: TaskMove, { stepMs }: StepAges): string | undefined {
   const { err = "", message = "" } = task.status ?? {};
   if (isTerminal(stateOf(task))) return `the new task ended (${err || message})`;
   if (!isWanted(task)) return "the new task was stopped";
@@ -82,6 +82,6 @@ function failureOf(view: View, task: Task, { toNodeId }: TaskMove, { moveMs }: M
   const node = view.table("node").get(toNodeId);
   // A node whose daemon only restarts may still run the task.
   if (node === undefined || node.status?.state === NodeState.DOWN) return "the node is down";
-  if (moveMs < moveDeadlineMs || (isRunning(task) && isResponsive(node))) return undefined;
-  return `the new task did not run within ${humanDuration(moveDeadlineMs).toLowerCase()} (${task.wait?.reason || message})`;
+  if (stepMs < stepDeadlineMs || (isRunning(task) && isResponsive(node))) return undefined;
+  return `the new task did not run within ${humanDuration(stepDeadlineMs).toLowerCase()} (${task.wait?.reason || message})`;
 }
