@@ -81,7 +81,7 @@ test.each<[string, Record<string, Given>, readonly string[]]>([
 });
 
 test("the only task of a stop-first service stays, and the plan says why", async () => {
-  const { steps: moves, reasons } = await planned(three, { x: { on: ["a1"] }, y: { on: ["a1"] } });
+  const { moves, reasons } = await planned(three, { x: { on: ["a1"] }, y: { on: ["a1"] } });
   expect([moves, reasons]).toEqual([[], ["only-task", "only-task"]]);
 });
 
@@ -117,7 +117,7 @@ test("a service needs no more moves than the best of all even spreads", async ()
       nodes.map((id) => all.filter((each) => each === id).length).sort((a, b) => b - a);
     const even = nodes.map((_, at) => Math.floor(on.length / nodes.length) + Number(at < on.length % nodes.length));
     const fewest = countsOf(on).reduce((sum, count, at) => sum + Math.max(0, count - (even[at] ?? 0)), 0);
-    const { steps: moves, after } = await planned(nodes, { web: { on } });
+    const { moves, after } = await planned(nodes, { web: { on } });
     expect([moves.length, countsOf(after["web"]?.on ?? [])], `seed ${seed}`).toEqual([fewest, even]);
   }
 });
