@@ -95,9 +95,9 @@ describe.each(Object.entries(cases))(
       await setLevel(to);
       if (restarts) await cluster.restartManager();
       await release?.(cluster);
-      await cluster.advance(30_000);
-      await cluster.eventually("web has two tasks", () => wanted().map(isRunning).join() === "true,true");
-      await cluster.advance(5_000);
+      await cluster.eventually("the old task stops", () => wanted().every(({ id }) => id !== old.id), 60_000);
+      await cluster.advance(20_000);
+      expect(wanted().map(isRunning)).toEqual([true, true]);
       expect(wanted().find(({ slot }) => slot === old.slot)?.id).toBe(candidate.id);
       const { rebalance, updateStatus } = findService(cluster.store, "web");
       expect([rebalance?.error ?? "", updateStatus?.message ?? "update completed"]).toEqual(["", "update completed"]);
