@@ -8,7 +8,7 @@ import { isMainThread } from "./host/threads.js";
 import { raftSimulator } from "./raft/main.js";
 
 const usage = `usage: npm run sim -- [raft] --seeds A..B [--jobs N] [--seconds S] [--stack]
-       npm run sim -- cluster --seeds A..B [--jobs N] [--seconds S] [--steps N] [--policies] [--trace] [--stack]
+       npm run sim -- cluster --seeds A..B [--jobs N] [--seconds S] [--steps N] [--policies|--data] [--trace] [--stack]
        npm run sim -- cluster --plan JSON [--trace] [--stack]`;
 
 const simulator = terminal.args()[0] === "cluster" ? clusterSimulator : raftSimulator;
@@ -25,7 +25,12 @@ async function main(args: readonly string[]): Promise<void> {
   const [first, last] = [Number(from), Number(to ?? from)];
   const steps = after("--steps");
   const [jobs, seconds] = [Number(after("--jobs") ?? 1), Number(after("--seconds") ?? Number.POSITIVE_INFINITY)];
-  const switches = { hasPolicies: has("--policies"), isStackShown: has("--stack"), isTraced: has("--trace") };
+  const switches = {
+    hasPolicies: has("--policies"),
+    hasData: has("--data"),
+    isStackShown: has("--stack"),
+    isTraced: has("--trace"),
+  };
   const seeds = { first, last, jobs, seconds, steps: steps === undefined ? undefined : Number(steps), ...switches };
   if (plan !== undefined) return replay(JSON.parse(plan) as Plan, seeds);
   return runSeeds(simulator, seeds, new URL(import.meta.url));

@@ -296,6 +296,11 @@ cases("a short outage restarts nothing", {
   },
   "its service was scaled before": { ...stopsInOutage, service: onW1, before: steps(step(scaleTo(2)), goesDown("w1")) },
   "its service was updated since": { ...stopsInOutage, service: onW1, before: steps(goesDown("w1"), step(update)) },
+  "an update stopped another task at its node's return": {
+    ...twoHosts,
+    service: { mode: "global" },
+    before: steps(bothDown, step(update), resumes("w1")),
+  },
   "its replacement still starts": {
     ...stopsInOutage,
     service: { replicas: 3, sim: "health=good@2s" },
@@ -391,4 +396,27 @@ cases("an update waits for addresses", {
   "the old task survived an outage": { ...stopsForNewTask, before: steps(crowded, outage) },
   "its node is paused": { ...stopsForNewTask, before: steps(crowded, becomes("w1", "PAUSE")) },
   "another node is down": { ...stopsForNewTask, before: steps(crowded, goesDown("w3")) },
+});
+
+cases("no task starts away from its home unasked", {
+  "a volume gets another home without a last pass, while its home is sound": {
+    service: { ...onW1, volume: "data" },
+    before: place({ constraints: [] }),
+    bug: planted("mover", "volume", (volume, tx) => tx.put("volume", { ...volume, home: nodeIdOf(tx, "w2") })),
+    after: ({ user }) => user.moveVolume("data", "w2"),
+    found: /moved without a last pass/,
+  },
+  "a task leaves its home without a warning although its policy is prefer": {
+    service: { volume: "data", dataPolicy: "prefer" },
+    bug: planted("scheduler", "volume", (volume, tx) => tx.put("volume", { ...volume, warning: undefined })),
+    after: ({ user, store }) => user.setAvailability(store.table("volume").get("data")?.home ?? "", "DRAIN"),
+    found: /its volume data is on/,
+  },
+  "the first slot leaves its home after a scale-up": {
+    service: { ...onW1, volume: "data" },
+    before: steps(place({ constraints: [] }), step(scaleTo(2))),
+    bug: placesOn("w3"),
+    after: update,
+    found: /its volume data is on/,
+  },
 });

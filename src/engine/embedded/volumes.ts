@@ -34,6 +34,11 @@ export class NamedVolumes {
     });
   }
 
+  /** The same object until the volume is removed. */
+  get(name: string): Omit<EngineVolume, "containers"> | undefined {
+    return this.#volumes.get(name);
+  }
+
   describe(containers: readonly EmbeddedContainer[]): readonly EngineVolume[] {
     return [...this.#volumes.values()].map((volume) => ({
       ...volume,

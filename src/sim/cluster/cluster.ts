@@ -13,6 +13,7 @@ import { SeededRandom } from "../random.js";
 import { VirtualClock } from "../time.js";
 import { Checks } from "./checks/checks.js";
 import { containersOf, type SimContainer } from "./containers.js";
+import { SimData } from "./data/data.js";
 import type { SimHost } from "./host.js";
 import { Machines } from "./machines.js";
 import type { SimManager } from "./manager.js";
@@ -39,6 +40,8 @@ export interface SimClusterOptions {
   readonly raftSizes?: NonNullable<ManagerOptions["raftSizes"]>;
   /** Whether messages between managers travel as bytes. */
   readonly isEncoded?: boolean;
+  /** Whether volumes count their writes. Such a swarm has one database (data/data.ts). */
+  readonly hasData?: boolean;
   /** Keeps no transcript. */
   readonly isSilent?: boolean;
   readonly log?: Log;
@@ -63,6 +66,7 @@ export class SimCluster {
   readonly checks: Checks;
   readonly trace: Trace;
   readonly user: User;
+  readonly data: SimData | undefined;
   readonly #machines: Machines;
   #joined = 0;
   #lastChecked = { changeCount: -1, atMs: 0 };
@@ -76,6 +80,8 @@ export class SimCluster {
     const { seed = 1, linkDelayMs = 1, isEncoded = false, isSilent = false } = options;
     this.checks = new Checks(() => clock.monotonic());
     this.trace = new Trace(() => clock.monotonic(), isSilent);
+    const { checks, trace } = this;
+    this.data = options.hasData ? new SimData({ checks, trace, view: () => this.managers.store }) : undefined;
     this.#machines = new Machines(
       {
         engine: { ...defaultEngine, ...options.engine },
@@ -85,7 +91,7 @@ export class SimCluster {
         plant: options.plant ?? ((_part, tx) => tx),
         raftSizes: { segmentBytes, ...options.raftSizes },
       },
-      { clock, random: new SeededRandom(seed), checks: this.checks, trace: this.trace },
+      { clock, random: new SeededRandom(seed), checks, trace, data: this.data },
     );
     this.user = new User({ clock, ask: (request) => this.managers.askAny(request) });
   }
@@ -321,6 +327,7 @@ export class SimCluster {
     this.#lastChecked = { changeCount, atMs: nowMs };
     const { store, leader } = this.managers;
     this.#checkLeaders(leader);
+    this.data?.check();
     this.checks.check(this.hosts, store, this.#machines.instant, {
       isLed: leader !== undefined,
       inTime: this.#hasTimelyLeader(leader, nowMs),

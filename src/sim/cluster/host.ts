@@ -18,6 +18,9 @@ import { OwnClock } from "../own-clock.js";
 import { SimProgram } from "../program.js";
 import type { SeededRandom } from "../random.js";
 import { type LocalManager, SimConnector } from "./connector.js";
+import type { SimData } from "./data/data.js";
+import type { VolumeDisk } from "./data/disk.js";
+import { simVolumeFiles } from "./data/files.js";
 import { engineSeenBy, type OnEngineCall } from "./engine.js";
 import { SimKernel } from "./kernel.js";
 import { type Accept, type Direction, Link, type LinkEvents } from "./link.js";
@@ -66,6 +69,8 @@ export interface SimHostModules extends LinkEvents {
   /** Called with the cluster's state from the leader, which includes the node's own row. */
   readonly stateChanged?: (state: SessionState) => void;
   readonly onEngineCall: OnEngineCall;
+  /** Absent: volumes have no content. */
+  readonly data?: SimData | undefined;
   readonly sendProbes?: SendProbes;
   readonly onKernelChange?: (what: string) => void;
   /** The daemon ended with an error, and was not killed. */
@@ -83,6 +88,7 @@ export class SimHost {
   readonly name: string;
   readonly nodeId: string;
   readonly engine: EmbeddedEngine;
+  readonly disk: VolumeDisk | undefined;
   readonly kernel: SimKernel;
   readonly link: Link;
   /** The digests of its overlay networks that leaders sent last. */
@@ -119,6 +125,7 @@ export class SimHost {
       { hostname: options.name, ...options.engine },
       { clock: ownClock, random: random.fork("engine") },
     );
+    this.disk = modules.data?.addDisk(options.name, this.engine);
     this.kernel = new SimKernel(options.address, { engine: this.engine, onChange: modules.onKernelChange });
     const { isOpen = () => true, own = () => undefined } = managers;
     this.link = new Link(
@@ -353,6 +360,7 @@ export class SimHost {
   #makeWorker(program: SimProgram): Worker {
     const { random, log, onEngineCall, sendProbes } = this.#modules;
     const { nodeId, clusterId, address } = this.#options;
+    const { disk } = this;
     const state = this.#state;
     return new Worker(
       { nodeId, clusterId, bootId: `${this.name} boot ${this.#boots}`, advertiseAddr: address },
@@ -376,7 +384,9 @@ export class SimHost {
           write: (taskId, files) => program.call(() => this.payloads.write(taskId, files)),
           remove: (taskId) => program.call(() => this.payloads.remove(taskId)),
         },
-        volumeFiles: memoryVolumeFiles(program.clock),
+        volumeFiles: disk ? simVolumeFiles(disk, program) : memoryVolumeFiles(program.clock),
+        marks: disk?.marks,
+        files: disk?.files,
         clock: program.clock,
         random: random.fork(`daemon ${this.#starts}`),
         log: simLog(program, log.with({ program: this.name })),

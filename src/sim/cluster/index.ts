@@ -7,7 +7,7 @@
  * run.ts turn a seed into a run, and checks/ has the rules that must always hold.
  */
 export { SimCluster, type SimClusterOptions } from "./cluster.js";
-export { drawPlan, drawPolicyPlan, type Plan } from "./plan.js";
+export { drawDataPlan, drawPlan, drawPolicyPlan, type Plan } from "./plan.js";
 export { runPlan, type SeedResult } from "./run.js";
 export type { SimServiceOptions } from "./spec.js";
 export { Totals } from "./totals.js";

@@ -5,6 +5,7 @@ import { asError, type Clock, orAborted, Queue, SwarmError } from "../../base/in
 import { AgentMessage, ManagerMessage } from "../../gen/skep/v1/dispatcher.js";
 import type { Connection } from "../../worker/index.js";
 import type { SimProgram } from "../program.js";
+import { type PipeEnds, pipeOver } from "./pipe.js";
 import { connectionLost, type PublishAccept, publishOver } from "./publication.js";
 
 /** The maximum number of messages that may wait for a reader. */
@@ -29,6 +30,8 @@ export interface Accepted {
   readonly answer: AsyncIterable<ManagerMessage>;
   /** Takes log lines of the same node. */
   readonly publish: PublishAccept;
+  /** Serves the pipe of a transfer's job. Absent: no bytes travel. */
+  readonly attach?: (jobId: string, ...bytes: Parameters<PipeEnds["attach"]>) => ReturnType<PipeEnds["attach"]>;
 }
 
 /** Called for each message when it arrives. */
@@ -174,6 +177,7 @@ class Wire {
   readonly #closeListeners: (() => void)[] = [];
   #manager: SimProgram | undefined;
   #publish: PublishAccept | undefined;
+  #attach: Accepted["attach"];
   #isAgentClosed = false;
   #isReset = false;
 
@@ -194,6 +198,7 @@ class Wire {
     if (!accepted) return false;
     this.#manager = accepted.program;
     this.#publish = accepted.publish;
+    this.#attach = accepted.attach;
     this.onClose(accepted.program.onEnd(() => this.reset()));
     void this.#serve(accepted.program, accepted.answer, signal);
     return true;
@@ -214,6 +219,12 @@ class Wire {
         const [manager, accept] = [this.#manager, this.#publish];
         if (!manager || !accept || this.#isAgentClosed) return Promise.reject(connectionLost());
         return publishOver({ agent: program, manager, accept, transmit: this.#transmit }, batches, signal);
+      },
+      pipe: (jobId, outgoing, signal) => {
+        const [manager, attach] = [this.#manager, this.#attach];
+        if (!manager || !attach || this.#isAgentClosed) throw connectionLost();
+        const ends = { agent: program, manager, transmit: this.#transmit };
+        return pipeOver({ ...ends, attach: (bytes) => attach(jobId, bytes) }, outgoing, signal);
       },
       close: () => {
         this.#isAgentClosed = true;

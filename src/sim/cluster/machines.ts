@@ -10,6 +10,7 @@ import type { SeededRandom } from "../random.js";
 import type { VirtualClock } from "../time.js";
 import type { Checks } from "./checks/checks.js";
 import type { Instant } from "./checks/slots.js";
+import type { SimData } from "./data/data.js";
 import { SimHost } from "./host.js";
 import { watchedLog } from "./log.js";
 import { SimManager } from "./manager.js";
@@ -39,6 +40,7 @@ export interface MachinesModules {
   readonly random: SeededRandom;
   readonly checks: Checks;
   readonly trace: Trace;
+  readonly data: SimData | undefined;
 }
 
 const managerPort = 2377;
@@ -145,6 +147,7 @@ export class Machines {
           trace.say(`${name} engine`, `${verb} ${withTaskNames(host, what)}`);
           if (verb === "stop") checks.stops(host, what, this.hosts, this.instant);
         },
+        data: this.#modules.data,
         sendProbes: simProbes(name, this.#hosts, this.network),
         onKernelChange: (what) => {
           trace.say(`${name} kernel`, what);

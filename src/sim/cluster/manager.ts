@@ -16,6 +16,7 @@ import type { SeededRandom } from "../random.js";
 import type { Accepted } from "./link.js";
 import { maintainMembership } from "./membership.js";
 import { type Bootstrap, type MachineEnvironment, newProcess, type Process } from "./process.js";
+import { connectionLost } from "./publication.js";
 
 /** The time for one write to the disk and its sync: a good SSD. */
 export const diskMs = 0.5;
@@ -248,6 +249,10 @@ export class SimManager {
       program,
       answer: manager.leading?.dispatcher.session(peer, incoming, signal) ?? notLeader(manager),
       publish: async (batches, until) => manager.leading?.logs.publish(nodeId, batches, until),
+      attach: (jobId, bytes) => {
+        if (!manager.leading) throw connectionLost();
+        return manager.leading.transfers.attach(nodeId, jobId, bytes);
+      },
     };
   }
 

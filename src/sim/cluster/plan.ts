@@ -4,7 +4,7 @@
 import { drawMix, type Mix } from "../mix.js";
 import { SeededRandom } from "../random.js";
 import { faultNames } from "./faults/index.js";
-import { workNames } from "./workload.js";
+import { dataWorkNames, workNames } from "./workload.js";
 
 export interface Step {
   /** The time since the step before. */
@@ -38,6 +38,8 @@ export interface Plan {
   readonly stableMs: number;
   /** Whether services get the labels of policies/. */
   readonly hasPolicies?: boolean;
+  /** Whether the user has a database whose writes are counted (data/). */
+  readonly hasData?: boolean;
   readonly steps: readonly Step[];
 }
 
@@ -45,6 +47,8 @@ const managerCounts = [1, 1, 1, 1, 2, 3, 3, 3, 3, 5];
 /** The longest pause between two steps. It is drawn once for a seed, so that some seeds are busier than others. */
 const pausesMs = [20, 100, 400, 1_500, 4_000];
 const policyPausesMs = [400, 1_500, 4_000, 10_000];
+const dataPausesMs = [400, 1_500, 1_500, 4_000];
+const dataWorkShare = 0.7;
 const hugeShare = 1 / 50;
 const largeShare = 1 / 12;
 const encodedShare = 1 / 16;
@@ -94,6 +98,36 @@ export function drawPolicyPlan(seed: number, stepsWanted?: number): Plan {
   };
 }
 
+/** Three or four nodes with one database. Most plans soon have a backup, so that the user can restore it. */
+export function drawDataPlan(seed: number, stepsWanted?: number): Plan {
+  const random = new SeededRandom(seed).fork("data");
+  const managers = random.pick([1, 1, 1, 3]) ?? 1;
+  const pauseMs = random.pick(dataPausesMs) ?? 400;
+  const [works, faults] = [drawEnabledKinds(dataWorkNames, random), drawEnabledKinds(faultNames, random)];
+  const step = (kind: Step["kind"], what: string | undefined, afterMs = random.int(pauseMs)): Step => ({
+    afterMs,
+    kind,
+    what: what ?? "back up",
+    detail: random.uint32(),
+    lastsMs: drawLastsMs(random),
+  });
+  const firsts = [step("user", "create database"), ...(random.chance(0.7) ? [step("user", "back up", 4_000)] : [])];
+  const others = Array.from({ length: stepsWanted ?? 8 + random.int(10) }, () =>
+    random.chance(dataWorkShare)
+      ? step("user", drawWeighted(works, random))
+      : step("fault", drawWeighted(faults, random)),
+  );
+  return {
+    ...drawPlan(seed, 0),
+    managers,
+    hosts: managers === 1 ? 2 : random.int(2),
+    isForced: false,
+    tickMs: 200,
+    hasData: true,
+    steps: [...firsts, ...others],
+  };
+}
+
 function drawSteps(random: SeededRandom, count: number, hasPolicies: boolean): readonly Step[] {
   const pauseMs = random.pick(hasPolicies ? policyPausesMs : pausesMs) ?? 400;
   const [works, faults] = [drawEnabledKinds(workNames(hasPolicies), random), drawEnabledKinds(faultNames, random)];
@@ -110,9 +144,13 @@ function drawSteps(random: SeededRandom, count: number, hasPolicies: boolean): r
       kind: isWork ? "user" : "fault",
       what: (at < firsts.length ? firsts[at] : drawWeighted(isWork ? works : faults, random)) ?? "create",
       detail: random.uint32(),
-      lastsMs: random.chance(0.6) ? random.int(2_500) : random.int(12_000),
+      lastsMs: drawLastsMs(random),
     };
   });
+}
+
+function drawLastsMs(random: SeededRandom): number {
+  return random.chance(0.6) ? random.int(2_500) : random.int(12_000);
 }
 
 type Weighted = readonly (readonly [name: string, weight: number])[];

@@ -9,6 +9,8 @@ import { digestMismatch } from "./checks/network.js";
 import { misroutedPacket } from "./checks/packets.js";
 import { checkSameRows } from "./checks/same.js";
 import { SimCluster } from "./cluster.js";
+import { checkReturn, restartDatabase } from "./data/settle.js";
+import { dataCpus } from "./data/workload.js";
 import { type EndFault, faultNamed } from "./faults/index.js";
 import { loseAllButOne } from "./forced.js";
 import { Model } from "./model.js";
@@ -88,7 +90,8 @@ export async function runPlan(plan: Plan, isTraced = false): Promise<SeedResult>
       isEncoded,
       raftSizes,
       areManagersHosts: true,
-      engine: { cpus, ...(plan.hasSlowEngines && { pullMs: 600, startMs: 600 }) },
+      hasData: plan.hasData === true,
+      engine: { cpus: plan.hasData ? dataCpus : cpus, ...(plan.hasSlowEngines && { pullMs: 600, startMs: 600 }) },
       isSilent: !isTraced,
     });
     run = new Run(cluster, new Model(plan.hasPolicies));
@@ -144,6 +147,7 @@ class Run {
       managers: managers.all.length,
       refused: this.cluster.refused,
       forced: this.#forced,
+      ...this.cluster.data?.counts,
     };
   }
 
@@ -174,7 +178,9 @@ class Run {
     for (const [name, candidates] of this.#model.uncertain) {
       this.#model.known(name, resolveCandidate(name, candidates, cluster));
     }
+    if (cluster.data) await checkReturn(cluster);
     await this.#makeSchedulable();
+    if (cluster.data) await restartDatabase(cluster, this.#model);
     if (this.#model.hasPolicies)
       for (const policy of Object.values(policies)) await policy.settle?.(cluster, this.#model);
     await cluster.advance(leaderReactionMs);

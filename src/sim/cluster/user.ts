@@ -172,10 +172,8 @@ export class User {
     return this.#requestLeader(({ control, mover }) => control.change(() => mover.begin(requestId, name, node)));
   }
 
-  async forgetVolume(name: string): Promise<void> {
-    await this.#request((control, requestId) =>
-      control.volumeRecords.forget(requestId, name, { force: false, home: "" }),
-    );
+  async forgetVolume(name: string, force = false): Promise<void> {
+    await this.#request((control, requestId) => control.volumeRecords.forget(requestId, name, { force, home: "" }));
   }
 
   setAvailability(name: string, availability: keyof typeof NodeAvailability): Promise<void> {

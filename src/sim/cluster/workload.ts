@@ -5,6 +5,7 @@ import { SwarmError } from "../../base/index.js";
 import { NodeRole } from "../../gen/skep/v1/specs.js";
 import type { SeededRandom } from "../random.js";
 import type { SimCluster } from "./cluster.js";
+import { dataWorkload } from "./data/workload.js";
 import type { SimHost } from "./host.js";
 import type { SimManager } from "./manager.js";
 import type { Model } from "./model.js";
@@ -51,8 +52,15 @@ export function workNames(hasPolicies: boolean): readonly (readonly [name: strin
   return Object.entries({ ...workload, ...(hasPolicies && policyWorkload) }).map(([name, [weight]]) => [name, weight]);
 }
 
+/** Besides its own actions, the user of a plan with data replaces hosts. */
+export const dataWorkNames: readonly (readonly [name: string, weight: number])[] = [
+  ...Object.entries(dataWorkload).map(([name, [weight]]) => [name, weight] as const),
+  ["remove node", 2],
+  ["join", 0.5],
+];
+
 export function workNamed(name: string): RequestGenerator | undefined {
-  return (workload[name] ?? policyWorkload[name])?.[1];
+  return (workload[name] ?? policyWorkload[name] ?? dataWorkload[name])?.[1];
 }
 
 function create(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {

@@ -13,6 +13,7 @@ export interface Seeds {
   readonly seconds: number;
   readonly steps: number | undefined;
   readonly hasPolicies: boolean;
+  readonly hasData: boolean;
   readonly isTraced: boolean;
   readonly isStackShown: boolean;
 }

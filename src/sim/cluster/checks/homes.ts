@@ -1,9 +1,9 @@
 // Checks that no task starts away from its home unasked, and that no home changes without a cause. Pure. It reads the
 // forms that workloads use, in the simplest way: one volume, and at most the slot in its name.
 
-import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
+import { NodeState, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
-import { MovePhase, type Volume } from "../../../gen/skep/v1/volume.js";
+import { HomeCopyState, MovePhase, type Volume } from "../../../gen/skep/v1/volume.js";
 import { isOnNode } from "../../../model/index.js";
 import { mayWrite, type RowChange, specOf, taskSpecOf, type View } from "../../../store/index.js";
 
@@ -59,12 +59,19 @@ export function hasOneWriter(task: Task, view: View): boolean {
 function earlyMove(change: RowChange, view: View): string | undefined {
   if (change.table !== "volume" || !change.previous || change.row?.home === change.previous.home) return undefined;
   const { id, home, move } = change.previous;
+  if (move === undefined && isOutOfReach(change.previous, view)) return undefined;
   if (move?.phase !== MovePhase.SWITCHING || move.to !== change.row?.home)
     return `volume ${id} moved without a last pass`;
   const left = [...view.table("task").by("node", home)].find(
     (task) => isOnNode(task) && volumeUse(task, view)?.name === id,
   );
   return left && `volume ${id} left ${home}, where task ${left.id} may still run`;
+}
+
+/** Only then may a restore give the volume another home. */
+function isOutOfReach({ home, copy }: Volume, view: View): boolean {
+  const isLost = copy?.state === HomeCopyState.MISSING || copy?.state === HomeCopyState.REPLACED;
+  return isLost || (view.table("node").get(home)?.status?.state ?? NodeState.DOWN) === NodeState.DOWN;
 }
 
 export function policyOf(task: Task, view: View): string | undefined {

@@ -1,9 +1,8 @@
-// Checks that no only copy has two writers on one host, unless its service asked for start-first. Two services may
+// Checks that no only copy has two writers on one host, unless its service allows many. Two services may
 // share a volume, but a service that is removed and created again is the same writer. It looks only at hosts whose
 // containers changed, and only once a task has had an only copy.
 
 import type { Task } from "../../../gen/skep/v1/objects.js";
-import { UpdateOrder } from "../../../gen/skep/v1/specs.js";
 import { localDataOf, shownSlot } from "../../../model/index.js";
 import { type RowChange, specOf, taskSpecOf, type View } from "../../../store/index.js";
 import { containersOf } from "../containers.js";
@@ -19,8 +18,8 @@ interface Owner {
 export class WritersCheck {
   /** The tasks that have only copies, by id. They stay known after their rows are deleted. */
   readonly #owners = new Map<string, Owner>();
-  /** The store's version until which each service had the order start-first. */
-  readonly #startFirstUntil = new Map<string, number>();
+  /** The store's version until which each service allowed many writers. */
+  readonly #manyUntil = new Map<string, number>();
   readonly #lastChangeCounts = new WeakMap<SimHost, number>();
 
   committed(changes: readonly RowChange[], view: View): void {
@@ -29,11 +28,10 @@ export class WritersCheck {
       // The view may be ahead of the change, and lack its revision.
       const service = change.table === "service" ? view.table("service").get(change.id) : undefined;
       if (!service) continue;
-      const { update, rollback } = specOf(view, service);
-      if ([update?.order, rollback?.order].includes(UpdateOrder.START_FIRST)) {
-        this.#startFirstUntil.set(change.id, Number.POSITIVE_INFINITY);
-      } else if (this.#startFirstUntil.get(change.id) === Number.POSITIVE_INFINITY) {
-        this.#startFirstUntil.set(change.id, view.version);
+      if (specOf(view, service).annotations?.labels["skep.data.writers"] === "many") {
+        this.#manyUntil.set(change.id, Number.POSITIVE_INFINITY);
+      } else if (this.#manyUntil.get(change.id) === Number.POSITIVE_INFINITY) {
+        this.#manyUntil.set(change.id, view.version);
       }
     }
   }
@@ -71,8 +69,6 @@ export class WritersCheck {
   }
 
   #mayOverlap(a: Owner, b: Owner): boolean {
-    return (
-      a.serviceId === b.serviceId && (this.#startFirstUntil.get(a.serviceId) ?? 0) >= Math.min(a.createdAt, b.createdAt)
-    );
+    return a.serviceId === b.serviceId && (this.#manyUntil.get(a.serviceId) ?? 0) >= Math.min(a.createdAt, b.createdAt);
   }
 }

@@ -1,0 +1,106 @@
+// Checks that no task starts on other writes than were confirmed, unless a user asked for that. It follows the volume of
+// the plans with data. A write counts as confirmed when it is made on the copy on which the volume's writer last started.
+
+import type { Task } from "../../../gen/skep/v1/objects.js";
+import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import { specOf, taskSpecOf, type View } from "../../../store/index.js";
+import { type Content, type Folder, isSameContent, type Mounted, noWrites } from "../data/disk.js";
+import { policyOf } from "./homes.js";
+
+/** A user's consent to a start on other data. */
+export interface Consent {
+  /** Undefined: any copy. */
+  readonly content: Content | undefined;
+  /** The tasks that had a node when the request ended; undefined until then. The start of a later task ends the consent. */
+  earlierTasks?: ReadonlySet<string>;
+}
+
+export class WritesCheck {
+  #confirmed = noWrites;
+  #current: Folder | undefined;
+  /** The tasks that started as the writer of the data. A further replica is none of them. */
+  readonly #owners = new Set<string>();
+  readonly #consents = new Set<Consent>();
+  /** The tasks on copies that a user gave up. Their hosts may be cut off, and go on with them. */
+  readonly #abandoned = new Set<string>();
+
+  get confirmed(): Content {
+    return this.#confirmed;
+  }
+
+  /** A user begins a request after which a task may start on `content`. */
+  asks(content: Content | undefined): Consent {
+    const consent = { content };
+    this.#consents.add(consent);
+    return consent;
+  }
+
+  /** The request was refused, so it has changed nothing. */
+  refused(consent: Consent): void {
+    this.#consents.delete(consent);
+  }
+
+  /** The request has had its effect, or nobody knows. */
+  ended(consent: Consent, view: View | undefined): void {
+    if (view) consent.earlierTasks = new Set(placedTasks(view).map(({ id }) => id));
+  }
+
+  /** A further replica may share the home's copy. On another node it has a copy of its own, also on a former home. */
+  wrote({ folder, taskId, volume }: Mounted, view: View | undefined): void {
+    if (folder !== this.#current) return;
+    const isAtHome = view?.table("task").get(taskId)?.nodeId === view?.table("volume").get(volume)?.home;
+    if (this.#owners.has(taskId) || isAtHome) this.#confirmed = folder.content;
+  }
+
+  /** The other task that writes the data on the container's copy. */
+  secondWriter({ folder, taskId }: Mounted, all: readonly Mounted[]): string | undefined {
+    if (!this.#owners.has(taskId)) return undefined;
+    return all.find((each) => each.folder === folder && each.taskId !== taskId && this.#owners.has(each.taskId))
+      ?.taskId;
+  }
+
+  /** `others`: the containers that run on any copy of the volume. */
+  started(container: Mounted, others: readonly Mounted[], view: View): string | undefined {
+    const { taskId, folder, host, isWriter } = container;
+    const task = view.table("task").get(taskId);
+    if (task === undefined || this.#abandoned.has(taskId) || !ownsData(task, container, view)) return undefined;
+    const rival = others.find(
+      (each) => this.#owners.has(each.taskId) && each.folder === this.#current && each.folder !== folder,
+    );
+    const isRight = this.#confirmed.count === 0 || (isSameContent(folder.content, this.#confirmed) && !rival);
+    const consent = [...this.#consents].find(({ content }) => !content || isSameContent(content, folder.content));
+    if (!isRight && !consent && !hasFailedOver(task, container, view)) {
+      const truth = rival ? `${rival.host} still writes` : `${this.#confirmed.count} were confirmed`;
+      return `task ${taskId} starts on ${host} with ${folder.content.count} writes, and ${truth}`;
+    }
+    if (!isWriter) return undefined;
+    if (!isRight) for (const { id, nodeId } of placedTasks(view)) if (nodeId !== task.nodeId) this.#abandoned.add(id);
+    for (const each of this.#consents) if (each.earlierTasks?.has(taskId) === false) this.#consents.delete(each);
+    this.#owners.add(taskId);
+    this.#current = folder;
+    this.#confirmed = folder.content;
+    return undefined;
+  }
+}
+
+/** A user who scales up asks for replicas without the data. A reader needs the data once it has a home. */
+export function ownsData(task: Task, { volume, isWriter }: Mounted, view: View): boolean {
+  const row = view.table("volume").get(volume);
+  const service = view.table("service").get(task.serviceId);
+  const isScaledUp = [taskSpecOf(view, task), service && specOf(view, service)].some(hasSeveralReplicas);
+  if (isWriter && !isScaledUp) return true;
+  return Boolean(row?.home) && (!isWriter || task.slot === Math.max(1, row?.slot ?? 1));
+}
+
+/** A user who chooses `prefer` asks for a start without the data, and for a warning. */
+function hasFailedOver(task: Task, { volume }: Mounted, view: View): boolean {
+  return policyOf(task, view) === "prefer" && view.table("volume").get(volume)?.warning !== undefined;
+}
+
+function hasSeveralReplicas(spec: ServiceSpec | undefined): boolean {
+  return spec?.mode?.$case === "replicated" && spec.mode.value.replicas > 1;
+}
+
+function placedTasks(view: View): readonly Task[] {
+  return [...view.table("task").all()].filter(({ nodeId }) => nodeId !== "");
+}

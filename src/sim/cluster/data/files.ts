@@ -1,0 +1,110 @@
+// Carries out the steps of a transfer on a simulated disk. A volume's content travels through the pipes as bytes.
+
+import { SwarmError, sleep } from "../../../base/index.js";
+import type { EngineVolume } from "../../../engine/index.js";
+import { SendScope } from "../../../gen/skep/v1/transfer.js";
+import type { VolumeFiles } from "../../../worker/index.js";
+import type { SimProgram } from "../../program.js";
+import { type Content, type Folder, noWrites, type VolumeDisk } from "./disk.js";
+
+/** Long enough for writes and faults to fall into a step. */
+const stepMs = 100;
+
+type Step = Parameters<VolumeFiles["scan"]>[1];
+
+export function simVolumeFiles(disk: VolumeDisk, program: SimProgram): VolumeFiles {
+  /** The content of each volume at its scans, by pass. A restarted daemon compares with nothing. */
+  const listings = new Map<string, string>();
+  const folderOf = ({ name }: EngineVolume): Folder => {
+    const folder = disk.folderOf(name);
+    if (folder === undefined) throw new SwarmError("Aborted", `ENOENT: the folder of volume ${name} is gone`);
+    return folder;
+  };
+  const slowly = (volume: EngineVolume, { signal }: Step): Promise<Folder> =>
+    sleep(program.clock, stepMs, signal).then(() => folderOf(volume));
+  const send = async (volume: EngineVolume, step: Step) => {
+    await readAll(step.pipe(bytesOf((await slowly(volume, step)).content)));
+    return {};
+  };
+  const receive = async (staging: EngineVolume, step: Step): Promise<void> => {
+    const content = contentOf(await readAll(step.pipe(bytesOf(undefined))));
+    folderOf(staging).content = content;
+  };
+  return {
+    check: async (volume) => void (volume && folderOf(volume)),
+    freeBytes: async () => undefined,
+    prepare: async (staging, { order }) => {
+      const folder = folderOf(staging);
+      if (order.isFresh) Object.assign(folder, { content: noWrites, pass: undefined });
+      const target = disk.folderOf(order.volume);
+      if (target?.installed?.moveId === order.moveId) target.installed = undefined;
+      return { pass: folder.pass ?? "" };
+    },
+    scan: async (volume, step) => {
+      const digest = digestOf((await slowly(volume, step)).content);
+      listings.set(step.order.pass, digest);
+      const isSame = listings.get(step.order.base) === digest;
+      return { runs: isSame ? [] : [{ scope: SendScope.TREE, hasHoles: false, isMostlyHoles: false }] };
+    },
+    send,
+    digest: async (volume, step) => ({ digest: digestOf((await slowly(volume, step)).content) }),
+    receive: (staging, step) => receive(staging, step).then(() => ({})),
+    commit: async (staging, step) => {
+      const folder = await slowly(staging, step);
+      folder.pass = step.order.pass;
+      return { digest: digestOf(folder.content) };
+    },
+    pack: (volume, _facts, step) => send(volume, step),
+    unpack: (staging, step) => receive(staging, step).then(() => ({ isVerified: true })),
+    isEmpty: async (volume) => folderOf(volume).content.count === 0,
+    setAside: async (volume, aside) => rename(folderOf(volume), folderOf(aside)),
+    install: async ({ staging, target, aside }, step) => {
+      const from = await slowly(staging, step);
+      const [to, { pass }] = [folderOf(target), from];
+      if (pass === undefined) throw new SwarmError("Aborted", `the staging copy ${staging.name} is incomplete`);
+      if (aside) rename(to, folderOf(aside));
+      if (to.content.count > 0) throw new SwarmError("Aborted", `ENOTEMPTY: volume ${target.name} has files`);
+      rename(from, to);
+      to.installed = { moveId: step.order.moveId, pass, aside: aside?.name ?? "" };
+    },
+    installed: async (volume, { moveId }) => {
+      const { installed } = folderOf(volume);
+      return installed?.moveId === moveId ? installed : undefined;
+    },
+    discard: async ({ volume, moveId }, staging) => {
+      const target = disk.folderOf(volume);
+      if (target?.installed?.moveId === moveId) target.installed = undefined;
+      if (staging) Object.assign(folderOf(staging), { content: noWrites, pass: undefined });
+    },
+    forgetAllBut: async () => {},
+  };
+}
+
+/** An archive of a simulated volume. */
+export function encodeContent(content: Content): Uint8Array {
+  return Buffer.from(JSON.stringify(content));
+}
+
+export function contentOf(bytes: Uint8Array): Content {
+  if (bytes.length === 0) throw new SwarmError("Aborted", "the stream ended before its first byte");
+  return JSON.parse(Buffer.from(bytes).toString()) as Content;
+}
+
+async function* bytesOf(content: Content | undefined): AsyncIterable<Uint8Array> {
+  if (content) yield encodeContent(content);
+}
+
+async function readAll(source: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
+  const pieces: Uint8Array[] = [];
+  for await (const bytes of source) pieces.push(bytes);
+  return Buffer.concat(pieces);
+}
+
+function digestOf({ count, lastWriter }: Content): string {
+  return `${count} ${lastWriter}`;
+}
+
+function rename(from: Folder, to: Folder): void {
+  to.content = from.content;
+  Object.assign(from, { content: noWrites, pass: undefined, installed: undefined });
+}

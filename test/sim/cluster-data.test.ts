@@ -1,0 +1,157 @@
+// A database whose writes are counted: the checks find planted bugs, and some seeds pass.
+
+import { afterEach, describe, expect, test, vi } from "vitest";
+import { TaskState } from "../../src/gen/skep/v1/objects.js";
+import { HomeCopyState } from "../../src/gen/skep/v1/volume.js";
+import { Copier } from "../../src/manager/transfer/index.js";
+import { Reservations } from "../../src/scheduler/homes/reservations.js";
+import { backUp, restore } from "../../src/sim/cluster/data/archives.js";
+import { dataOf } from "../../src/sim/cluster/data/data.js";
+import { checkReturn } from "../../src/sim/cluster/data/settle.js";
+import { forget, homeHost, prune, removeThroughSkep } from "../../src/sim/cluster/data/workload.js";
+import { drawDataPlan, runPlan, SimCluster, type SimServiceOptions } from "../../src/sim/cluster/index.js";
+import { Model } from "../../src/sim/cluster/model.js";
+import { toDesiredService } from "../../src/sim/cluster/service-options.js";
+import { WriteGate } from "../../src/worker/write-gate.js";
+import { type Plant, planted } from "./plants.js";
+
+afterEach(() => {
+  vi.restoreAllMocks();
+});
+
+const db: SimServiceOptions = { name: "db", volume: "data", nanoCpus: 1e9, stopGraceMs: 1_000, restartDelayMs: 0 };
+const fewerWrites = /no task starts on fewer writes than were confirmed: task \w+ starts on w\d with/;
+
+/** The checks run while the request does. */
+async function after(cluster: SimCluster, request: Promise<unknown>): Promise<void> {
+  await Promise.all([request, cluster.advance(5_000)]);
+}
+
+async function start(options: Partial<SimServiceOptions> = {}, plant?: Plant) {
+  const cluster = await SimCluster.start({ hosts: 2, hasData: true, engine: { cpus: 1 }, ...(plant && { plant }) });
+  await after(cluster, cluster.user.create({ ...db, ...options }));
+  const home = homeHost(cluster) ?? expect.unreachable();
+  const other = cluster.members.find((host) => host !== home) ?? expect.unreachable();
+  return { cluster, home, other, user: cluster.user, data: dataOf(cluster) };
+}
+
+type World = Awaited<ReturnType<typeof start>>;
+
+async function archiveOf({ cluster, data }: World) {
+  await after(cluster, backUp(cluster, "live"));
+  return data.archives.at(-1) ?? expect.unreachable();
+}
+
+/** Prunes the home while the service has no task. */
+async function pruneAtZero({ cluster, user, home }: World): Promise<void> {
+  const model = new Model();
+  model.set("db", toDesiredService(db));
+  await after(cluster, user.scale("db", 0));
+  await after(cluster, prune(cluster, home, model));
+  await after(cluster, user.scale("db", 1));
+}
+
+describe("no task starts on fewer writes than were confirmed", () => {
+  test("a move and the backups of all modes carry the writes", async () => {
+    const { cluster, user, other, data } = await start();
+    const before = data.writes.confirmed.count;
+    await after(cluster, user.moveVolume("data", other.name));
+    for (const mode of ["snapshot", "stop", "live"] as const) await after(cluster, backUp(cluster, mode));
+    expect(cluster.spread("db")).toEqual({ [other.name]: 1 });
+    const counts = [0, before, ...data.archives.map(({ count }) => count), data.writes.confirmed.count];
+    expect(counts).toEqual([...new Set(counts)].sort((a, b) => a - b));
+    expect(counts).toHaveLength(6);
+  });
+
+  test("a move that skips its last pass is found", async () => {
+    const { cluster, user, other } = await start();
+    const { copier } = cluster.leading ?? expect.unreachable();
+    const copy = copier.copy.bind(copier);
+    vi.spyOn(Copier.prototype, "copy").mockImplementation(async (order, onProgress, signal) => {
+      await (order.isFinal ? copier.install(order.to, order, signal) : copy(order, onProgress, signal));
+    });
+    await expect(after(cluster, user.moveVolume("data", other.name))).rejects.toThrow(fewerWrites);
+  });
+
+  /** A scheduler that takes every loss for a reset. */
+  const startsEmpty = planted("scheduler", "volume", (volume, tx) => {
+    const isMissing = volume.copy?.state === HomeCopyState.MISSING;
+    tx.put("volume", isMissing ? { ...volume, copy: { state: HomeCopyState.OPTIONAL, mark: "" } } : volume);
+  });
+
+  test("a task waits after a prune", async () => {
+    const world = await start();
+    await pruneAtZero(world);
+    expect(world.cluster.running("db")).toEqual([]);
+  });
+
+  test.each<[string, (world: World) => Promise<unknown>]>([
+    ["nothing", async () => {}],
+    ["a restore", async (w) => after(w.cluster, restore(w.cluster, await archiveOf(w), { nodeId: undefined }))],
+    ["a forget", (w) => after(w.cluster, forget(w.cluster, true)).then(() => after(w.cluster, w.user.force("db")))],
+    ["a refused forget", (w) => after(w.cluster, forget(w.cluster, false))],
+    [
+      "a removal through Skep",
+      async ({ cluster, user, home }) => {
+        await after(cluster, user.scale("db", 0));
+        await after(cluster, removeThroughSkep(cluster, home));
+        await after(cluster, user.scale("db", 1));
+      },
+    ],
+    ["a second replica", (w) => after(w.cluster, w.user.scale("db", 2))],
+  ])("a start on a pruned volume is found, after %s", async (_, story) => {
+    const world = await start({}, startsEmpty);
+    await story(world);
+    expect(world.cluster.running("db")).not.toEqual([]);
+    const home = homeHost(world.cluster) ?? expect.unreachable();
+    await expect(pruneAtZero({ ...world, home })).rejects.toThrow(fewerWrites);
+  });
+
+  test("a restore is refused while a task starts away from the home under prefer", async () => {
+    const world = await start({ dataPolicy: "prefer", sim: "start=2s" });
+    const { cluster, user, home, other, data } = world;
+    const archive = await archiveOf(world);
+    await cluster.do(user.setAvailability(home.name, "DRAIN"));
+    await cluster.advance(500);
+    await after(cluster, restore(cluster, archive, { nodeId: undefined }));
+    expect([data.counts.restores, homeHost(cluster)?.name]).toEqual([0, other.name]);
+  });
+});
+
+describe("no task that stopped for a copy stays down", () => {
+  async function restoreBesideRival(): Promise<void> {
+    const world = await start();
+    const { cluster, user, home } = world;
+    const archive = await archiveOf(world);
+    await after(cluster, user.create({ name: "rival", nanoCpus: 1e9, constraints: [`node.hostname==${home.name}`] }));
+    await after(cluster, restore(cluster, archive, { nodeId: undefined }));
+    await checkReturn(cluster);
+  }
+
+  test("a rival does not get its room", restoreBesideRival);
+
+  test("a scheduler that reserves no room is found", async () => {
+    vi.spyOn(Reservations.prototype, "sync").mockReturnValue();
+    await expect(restoreBesideRival()).rejects.toThrow(/no task that stopped for a copy stays down: .*insufficient/);
+  });
+});
+
+describe("a copy never has two writers", () => {
+  const startsEarly = planted("orchestrator", "task", (task, tx) =>
+    tx.put("task", task.desiredState === TaskState.READY ? { ...task, desiredState: TaskState.RUNNING } : task),
+  );
+
+  test("start-first that overlaps without the label is found", async () => {
+    const options = { order: "START_FIRST", sim: "hang=stop", nanoCpus: 0 } as const;
+    const { cluster, user } = await start(options, startsEarly);
+    await after(cluster, user.force("db"));
+    vi.spyOn(WriteGate.prototype, "blockerFor").mockReturnValue(undefined);
+    await expect(after(cluster, user.force("db"))).rejects.toThrow(
+      /a copy never has two writers[^]*an only copy has one writer/,
+    );
+  });
+});
+
+test.each([1, 2, 3, 4, 5, 6, 7, 8])("all checks pass for seed %i with data", async (seed) => {
+  expect((await runPlan(drawDataPlan(seed))).failure).toBeUndefined();
+});
