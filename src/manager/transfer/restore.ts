@@ -4,7 +4,7 @@ import { isKind, type Log, SwarmError } from "../../base/index.js";
 import { NodeState } from "../../gen/skep/v1/objects.js";
 import { type TransferResult, TransferStep } from "../../gen/skep/v1/transfer.js";
 import { HomeCopyState, Volume } from "../../gen/skep/v1/volume.js";
-import { type ArchiveResult, abandonedWith, isCopyLost, nodeName } from "../../model/index.js";
+import { type ArchiveResult, abandonedWith, isCopyLost, isOnNode, isWanted, nodeName } from "../../model/index.js";
 import { requireWritable, type Transaction, type View, type Writer } from "../../store/index.js";
 import type { BackupModules } from "./backup.js";
 import type { ProgressReporter } from "./events.js";
@@ -121,6 +121,12 @@ export class Restore {
     const { volume, nodeId } = this.#order;
     const row = view.table("volume").get(volume);
     if (row?.move) throw new SwarmError("FailedPrecondition", `volume ${volume} is being moved, backed up or restored`);
+    // Under `prefer`, a task may be about to start on another copy. It would go on there, and the restore would be lost.
+    const successor = view.table("task").get(row?.successor ?? "");
+    if (successor && isOnNode(successor) && isWanted(successor) && successor.nodeId !== nodeId) {
+      const text = `a task of volume ${volume} is starting on ${this.#modules.jobs.nameOf(successor.nodeId)}, which becomes its home`;
+      throw new SwarmError("FailedPrecondition", `${text}: restore it there, or scale its service to 0 first`);
+    }
     const home = view.table("node").get(row?.home ?? "");
     if (!row?.home || row.home === nodeId || isCopyLost(row)) return row;
     if (home === undefined || home.status?.state === NodeState.DOWN) {
