@@ -11,7 +11,7 @@ export const payloadsStep: MakeTaskStep = (task) => {
     prepare: (config) => payloads.mountedIn(config, task.waits),
     canPrepare: () => payloads.canMount,
     beforeStart: () => payloads.beforeStart(task.waits),
-    afterStart: () => void payloads.afterStart(),
+    afterStart: () => payloads.afterStart(),
     whyNotRunning: () =>
       payloads.areMissing(task.status.state) ? "waits for a manager to send its secrets and configs" : undefined,
     release: () => payloads.release(),

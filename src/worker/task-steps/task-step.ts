@@ -23,7 +23,7 @@ export interface TaskStep {
   guardStart?(start: () => Promise<void>, signal: AbortSignal): Promise<void>;
   /** Runs before each start, also after a reboot. */
   beforeStart?(): Promise<void>;
-  afterStart?(signal: AbortSignal): Promise<void> | undefined;
+  afterStart?(signal: AbortSignal): Promise<void> | void;
   /** Asked about a container that an earlier daemon started. True: it is restarted, and no end is reported. */
   needsRestart?(container: Container): boolean;
   /** Runs before the container is stopped for good. */
