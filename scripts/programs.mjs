@@ -15,6 +15,7 @@ export const programs = {
   "ansible-playbook": { debian: "ansible" },
   bash: { debian: "bash" },
   // The plain busybox cannot run in an image of its own.
+  bindfs: { debian: "bindfs" },
   busybox: { debian: "busybox-static", find: () => whichAll("busybox").find((path) => !succeeds("ldd", path)) },
   cfssl: { debian: "golang-cfssl" },
   chromium: { debian: "chromium" },

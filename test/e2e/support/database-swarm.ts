@@ -5,20 +5,33 @@ import { CountingWriter, postgres } from "./databases.js";
 import { eventually } from "./eventually.js";
 import type { Host } from "./host.js";
 import type { Hosts } from "./hosts.js";
+import type { Result } from "./process.js";
 import { serviceContainers } from "./swarm.js";
 
 export const withinMs = 120_000;
 
-const stackFile = (release: string): string => `
+export interface DatabaseOptions {
+  readonly order?: "start-first" | "stop-first";
+  /** Further keys of `deploy`, as YAML. */
+  readonly deploy?: string;
+  /** Further entries of `volumes`, as YAML. */
+  readonly volumes?: readonly string[];
+}
+
+const stackFile = (release: string, { order = "stop-first", deploy = "", volumes = [] }: DatabaseOptions): string => `
 services:
   db:
     image: ${postgres.name}
     environment: { RELEASE: "${release}" }
-    volumes: [data:/data]
+    volumes: [${["data:/data", ...volumes].join(", ")}]
     ports: ["5432:5432"]
     stop_signal: SIGINT
     stop_grace_period: 2m
-    deploy: { update_config: { monitor: 1ms }, rollback_config: { monitor: 1ms }, restart_policy: { delay: 100ms } }
+    deploy:
+      update_config: { monitor: 1ms, order: ${order} }
+      rollback_config: { monitor: 1ms }
+      restart_policy: { delay: 100ms }
+      ${deploy}
 volumes: { data: }
 `;
 
@@ -27,11 +40,13 @@ export class Database {
   readonly volume = "shop_data";
   readonly writer: CountingWriter;
   readonly #hosts: Hosts;
+  readonly #options: DatabaseOptions;
   /** PostgreSQL draws this number when it makes a new database. */
   #identity = "";
 
-  constructor(hosts: Hosts) {
+  constructor(hosts: Hosts, options: DatabaseOptions = {}) {
     this.#hosts = hosts;
+    this.#options = options;
     this.writer = new CountingWriter(hosts.host(1), 5432);
   }
 
@@ -43,9 +58,10 @@ export class Database {
     await this.writer.start();
   }
 
-  async deploy(release: string): Promise<void> {
-    const command = ["stack", "deploy", "--compose-file", "-", "shop"];
-    await this.#hosts.host(1).skep(command, { input: stackFile(release), timeoutMs: withinMs });
+  deploy(release: string, verb: "deploy" | "plan" = "deploy"): Promise<Result> {
+    const command = ["stack", verb, "--compose-file", "-", "shop"];
+    const options = { input: stackFile(release, this.#options), timeoutMs: withinMs, mayFail: verb === "plan" };
+    return this.#hosts.host(1).skep(command, options);
   }
 
   /** Waits for new commits. Then the database is the first one, has every committed row, and runs once. */

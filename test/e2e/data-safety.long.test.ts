@@ -1,0 +1,195 @@
+// PostgreSQL keeps every confirmed row through the commands that could lose one. Each test has its own swarm.
+
+import { rmSync } from "node:fs";
+import { availableParallelism } from "node:os";
+import { afterEach, describe, expect, test } from "vitest";
+import { needs } from "../support/programs.js";
+import { skepProgram } from "./support/daemon.js";
+import { DataSwarm } from "./support/data-swarm.js";
+import { Database, type DatabaseOptions } from "./support/database-swarm.js";
+import { CountingWriter, postgres } from "./support/databases.js";
+import { busybox, type Host } from "./support/index.js";
+import { onRealHosts } from "./support/on-real-hosts.js";
+import { hasRelease, releasedProgram, secondRelease } from "./support/release.js";
+import { join, nodeStates, serviceContainers } from "./support/swarm.js";
+
+let s: DataSwarm;
+let db: Database;
+
+async function start(count: number, options: DatabaseOptions = {}, program?: readonly string[]): Promise<Host> {
+  s = await DataSwarm.start(count, [postgres, busybox], program);
+  db = new Database(s.hosts, options);
+  await db.create();
+  return (await db.expectWhole()).host;
+}
+
+const archive = (): string => `${s.h(1).folder}/shop.tar`;
+const backUp = () => s.skep(`volume backup ${db.volume} --mode stop -o ${archive()}`);
+const problems = async () => (await s.record(db.volume))?.Problems.map(({ Message }) => Message) ?? [];
+const untilDown = ({ name }: Host) =>
+  s.until(`${name} is down`, async () => (await nodeStates(s.h(1)))[name]?.startsWith("Down"));
+
+/** The host as after a new installation under the same name. */
+async function reinstall(host: Host): Promise<void> {
+  await host.killDaemon();
+  rmSync(host.daemon.dataFolder, { recursive: true });
+  const { stdout } = await s.engine(host, "ps -aq");
+  await s.engine(host, `rm -f ${stdout.trim().split("\n").join(" ")}`);
+  await s.engine(host, `volume rm ${db.volume}`);
+  await host.startDaemon();
+}
+
+onRealHosts("a database", { timeout: 600_000 }, () => {
+  describe(...needs(["postgres", "rsync"], "under a counting writer"), () => {
+    afterEach(() => s?.hosts.end());
+
+    test("is replaced stop-first although its file says start-first", async () => {
+      await start(2, { order: "start-first" });
+      const plan = (await db.deploy("2", "plan")).stdout;
+      let most = 0;
+      const deploying = db.deploy("2").then(() => true);
+      while (!(await Promise.race([deploying, false])))
+        most = Math.max(most, (await serviceContainers(s.hosts, db.service)).length);
+      expect(most).toBe(1);
+      await db.expectWhole();
+      expect(plan).toContain("replaced stop-first");
+    });
+
+    test("is restored beside a home that is only cut off after a question, and its later writes are kept", async () => {
+      const home = await start(3);
+      const other = s.besides(home);
+      await backUp();
+      await db.expectWhole();
+      const local = new CountingWriter(home, 5432);
+      await db.writer.stop();
+      await home.linkDown();
+      await untilDown(home);
+      const restore = `volume restore ${db.volume} -i ${archive()} --node ${other.name}`;
+      expect(await s.attempt(restore, s.h(1), "n\n")).toEqual({
+        code: 1,
+        text: expect.stringContaining(`Is ${home.name} switched off?`),
+      });
+      expect(await db.copies()).toEqual([home.name]);
+      await s.skep(`${restore} --yes`);
+      expect(await local.query("insert into counted values (-1) returning n")).toBe("-1");
+      await s.until("the restored database runs", async () => (await other.containers()).length > 0);
+      await home.linkUp();
+      await s.until(
+        "the later writes are a problem",
+        async () => (await problems()).length > 0 && (await home.containers()).length === 0,
+      );
+      expect(await problems()).toEqual([
+        expect.stringContaining(`${home.name} has returned, and its copy of volume shop_data has writes`),
+      ]);
+      expect((await s.attempt("system status")).text).toContain("1 problem");
+      await s.skep("volume prune -f");
+      expect((await s.attempt(`volume rm --node ${home.name} ${db.volume}`)).code).toBe(1);
+      expect(await db.copies()).toEqual(["h2", "h3"]);
+      await s.skep(`volume dismiss ${db.volume}`);
+      expect(await problems()).toEqual([]);
+    });
+
+    test("waits for its data after the swarm is restored on a fresh host", async () => {
+      const host = await start(1);
+      const before = db.writer.committed();
+      await backUp();
+      await db.expectWhole();
+      await s.skep(`system backup ${host.folder}/swarm.backup`);
+      await db.writer.stop();
+      await reinstall(host);
+      await s.skep(`system restore --advertise-addr ${host.address} ${host.folder}/swarm.backup`);
+      expect(await s.outcomeOf(db.service)).toBe("waiting for its data (volume shop_data is missing on h1)");
+      expect(await db.copies()).toEqual([]);
+      await s.skep(`volume restore ${db.volume} -i ${archive()}`);
+      expect(await s.until("the database answers", () => db.writer.lost(before))).toEqual([]);
+    });
+
+    test("is explained truly while its home is down, and after the home was reinstalled", async () => {
+      const first = await start(3);
+      const home = s.besides(first);
+      await s.skep(`volume move ${db.volume} ${home.name}`);
+      await db.writer.stop();
+      await reinstall(home);
+      await untilDown(home);
+      const explain = async () => (await s.attempt(`service explain ${db.service}`)).text;
+      await s.until("explain names the state", async () => (await explain()).includes("which is down"));
+      expect(await explain()).toContain("volume restore shop_data");
+      await s.until("explain dates the stale copy", async () => (await explain()).includes("stale copy"));
+      const remedies = `volume restore shop_data.*--node ${first.name}.*last written .* ago.*volume forget`;
+      expect(await explain()).toMatch(new RegExp(`bring ${home.name} back.*${remedies}`, "s"));
+      await s.skep(`node rm --force ${home.name}`);
+      await join(home, s.h(1), "worker");
+      await s.until("explain names the state", async () => (await explain()).includes("has joined again without it"));
+      expect(await explain()).toMatch(new RegExp(remedies, "s"));
+      expect(await explain()).not.toMatch(/join h\d again|has left the swarm/);
+    });
+
+    test("keeps running on a drained node while the other node lacks its image", async () => {
+      const home = await start(3);
+      const other = s.besides(home);
+      const { containerId } = await db.expectWhole();
+      await s.engine(other, `rmi ${postgres.name}`);
+      await s.skep(`node update --availability drain ${home.name}`);
+      const record = await s.until("the move ends", async () => {
+        const now = await s.record(db.volume);
+        return (now?.Failure || now?.Home?.Hostname !== home.name) && now;
+      });
+      expect(record).toMatchObject({
+        Home: { Hostname: home.name },
+        Failure: { Message: expect.stringContaining("lacks the image") },
+      });
+      expect((await db.expectWhole()).containerId).toBe(containerId);
+      await other.importImage(postgres);
+      await s.until("the data follows", async () => (await s.record(db.volume))?.Home?.Hostname === other.name);
+      expect((await db.expectWhole()).host).toBe(other);
+    });
+
+    test.each([
+      ["cannot start", { ...busybox, name: postgres.name, changes: ['CMD ["/bin/missing"]'] }],
+      [
+        "writes and fails",
+        {
+          ...busybox,
+          name: postgres.name,
+          changes: ['CMD ["sh", "-c", "touch /data/tried; exit 1"]', "HEALTHCHECK CMD false"],
+        },
+      ],
+    ])("returns to its old home and its room if it %s on the new one", async (how, broken) => {
+      const reservation = (cpus: number) => `resources: { reservations: { cpus: "${cpus}" } }`;
+      const cpus = availableParallelism();
+      const home = await start(3, { deploy: reservation(cpus) });
+      const other = s.besides(home);
+      await other.importImage(broken);
+      await s.skep(
+        `service create -d --name rival --reserve-cpu ${cpus} --constraint node.hostname==${home.name} busybox sleep 9999`,
+      );
+      const moved = await s.attempt(`volume move ${db.volume} ${other.name}`);
+      expect((await s.record(db.volume))?.Home?.Hostname).toBe(home.name);
+      expect(moved).toEqual({ code: 1, text: expect.stringContaining(`shop_db.1 did not start on ${other.name}`) });
+      const { host, containerId } = await db.expectWhole();
+      expect([host, await serviceContainers(s.hosts, "rival")]).toEqual([home, []]);
+      expect((await s.engine(home, `exec ${containerId} ls /data`)).stdout.includes("tried")).toBe(
+        how === "writes and fails",
+      );
+    });
+
+    test.skipIf(!hasRelease(secondRelease))(
+      "follows a drain in an upgraded swarm, before anybody has chosen a policy",
+      async () => {
+        const home = await start(3, {}, releasedProgram(secondRelease));
+        for (const host of s.hosts.all.toReversed()) {
+          await host.killDaemon("SIGTERM");
+          host.daemon.program = skepProgram;
+          await host.startDaemon();
+        }
+        await s.until("the volume has its home", async () => (await s.record(db.volume))?.Home);
+        expect((await s.skep("info")).stdout).toContain("Data Policy: prefer");
+        await s.skep(`node update --availability drain ${home.name}`);
+        await s.until("the database has left", async () => (await s.hostOf(db.service)) !== home);
+        const { stdout } = await s.skep(`service logs ${db.service}`);
+        expect(stdout.match(/STARTED EMPTY/g)).toHaveLength(1);
+        await db.expectWhole();
+      },
+    );
+  });
+});
