@@ -4,7 +4,6 @@
 import { type ServiceSpec, UpdateOrder } from "../gen/skep/v1/specs.js";
 import { canaryWarning } from "./canary.js";
 import { dataName, localDataOf, withReplicas } from "./data.js";
-import { autoscaleLabels } from "./labels/autoscale.js";
 import { labelWarnings } from "./labels/index.js";
 import { dataWriters, singleWriterDataOf } from "./one-writer.js";
 import { isJob, replicasOf } from "./policy.js";
@@ -35,11 +34,9 @@ function stopFirstWarning(spec: ServiceSpec): string | undefined {
 
 /** The replicas of a service that grows do not get the data of the first. One that begins with several has none to miss. */
 function separateDataWarning(spec: ServiceSpec, { before, hasHome }: SpecHistory): string | undefined {
-  const reachOf = (each: ServiceSpec): number =>
-    (replicasOf(each) ?? 0) + Number(autoscaleLabels.some((label) => label.of(each) !== undefined));
-  const grows = reachOf(spec) > Math.max(1, before ? reachOf(before) : 0);
-  if (replicasOf(spec) === undefined || !grows || dataWriters.of(spec) === "many") return undefined;
-  const wasAlone = replicasOf(before ?? spec) === 1;
+  const grows = (replicasOf(spec) ?? 0) > Math.max(1, (before && replicasOf(before)) ?? 0);
+  if (!grows || dataWriters.of(spec) === "many") return undefined;
+  const wasAlone = before !== undefined && replicasOf(before) === 1;
   const shared = localDataOf(withReplicas(spec, 2), "", 1).filter(({ isOwn }) => !isOwn);
   const data = localDataOf(withReplicas(spec, 1), "", 1).find(
     ({ id, isOnlyCopy }) => isOnlyCopy && shared.some((each) => each.id === id) && (wasAlone || hasHome?.(id)),

@@ -23,13 +23,6 @@ test.each<[string, number | undefined, Partial<SimServiceOptions>, boolean, bool
   ["one replica becomes two", 1, { replicas: 2 }, false, true],
   ["a service with a home grows again", 2, { replicas: 3 }, true, true],
   ["a new service has several replicas of a volume with a home", undefined, { replicas: 2 }, true, true],
-  [
-    "a single replica gets an autoscaler",
-    1,
-    { labels: { "skep.autoscale.max": "3", "skep.autoscale.cpu": "50%" } },
-    true,
-    true,
-  ],
   ["a service that never had a home grows", 2, { replicas: 3 }, false, false],
   ["a service keeps its replicas", 2, { replicas: 2 }, true, false],
   ["each slot has its own volume", 1, { replicas: 2, volume: "data{{.Task.Slot}}" }, true, false],

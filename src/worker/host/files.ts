@@ -60,7 +60,11 @@ async function factsOf(path: string): Promise<FolderFacts> {
   const isShared = isOnSharedFileSystem(await readFile("/proc/self/mountinfo", "utf8").catch(() => ""), real);
   // A file, and a folder that the daemon may not read, count as content.
   const folder = await opendir(real).catch(() => undefined);
-  return { isShared, isEmpty: (await folder?.read().finally(() => folder.close())) === null };
+  try {
+    return { isShared, isEmpty: (await folder?.read()) === null };
+  } finally {
+    await folder?.close();
+  }
 }
 
 /** Follows no link below the root, and enters no other file system. */

@@ -94,7 +94,7 @@ test("while an older manager remains, a stored schedule has no effect, and expla
 test.each<[Labels, Labels, string | undefined]>([
   [{ "skep.dta": "pin" }, {}, '"skep.dta" is unknown and has no effect. Did you mean skep.data?'],
   [{ "Skep.Data": "pin" }, {}, "Did you mean skep.data?"],
-  [{ "skep.data.policy": "pin" }, {}, "Did you mean skep.data?"],
+  [{ "skep.data.policy": "pin" }, {}, "Did you mean skep.data or skep.data.writers?"],
   [{ "skep.xyzzy": "" }, {}, "'skep service create --help' lists the labels."],
   [{}, { "skep.data": "pin" }, "Set it on the service, with --label or under deploy.labels."],
   [{ "skep.drain": "1s" }, {}, "Set it on the container"],
