@@ -63,6 +63,74 @@ const mounting = (mount: Partial<Mount>) => (spec: ServiceSpec) => {
   return { ...spec, task: task && { ...task, container } };
 };
 
+describe("the way back of a move", () => {
+  const refuseCreates = (cluster: SimCluster, host: string) =>
+    vi.spyOn(cluster.host(host).engine, "create").mockRejectedValue(new SwarmError("InvalidArgument", "no luck"));
+
+  test("a drain tries the next node at once if one lacks the image, and stops nothing before", async () => {
+    const { cluster, home, row, hostsOf, drain, isUntouched, untilLeft } = await database({}, { hosts: 4 });
+    const [good, ...bad] = cluster.hosts.filter(({ name }) => name !== home).toReversed();
+    for (const { engine } of bad) {
+      vi.spyOn(engine, "hasImage").mockResolvedValue(false);
+      vi.spyOn(engine, "pull").mockRejectedValue(new SwarmError("NotFound", "no such image"));
+    }
+    await drain();
+    await cluster.eventually("the last pass begins", () => row()?.move?.phase === MovePhase.SWITCHING, 15_000);
+    expect([isUntouched(), row()?.move?.to]).toEqual([true, cluster.node(good?.name ?? "").id]);
+    await untilLeft();
+    expect(hostsOf()).toEqual([good?.name]);
+  });
+
+  test("a task that cannot start on its new home returns to the drained node", async () => {
+    const { cluster, home, other, row, hostsOf, drain, untilLeft } = await database({}, { hosts: 2 });
+    const refusal = refuseCreates(cluster, other);
+    await drain();
+    await cluster.eventually("the data is back", () => row()?.failure !== undefined && row()?.move === undefined);
+    expect([row()?.home, row()?.failure?.message]).toEqual([
+      cluster.node(home).id,
+      `db.1 did not start on ${other}: no luck`,
+    ]);
+    await cluster.eventually("db runs at home", () => hostsOf()[0] === home, 20_000);
+    refusal.mockRestore();
+    await untilLeft();
+  });
+
+  test("a waiting task takes the room neither on the target nor after a crash", async () => {
+    const { cluster, home, other, hostsOf, row } = await database({}, { hosts: 2 });
+    const nanoCpus = cluster.node(home).description?.resources?.nanoCpus ?? 0;
+    const resources = { reservations: { nanoCpus, memoryBytes: 0, generic: [] }, limits: undefined };
+    const greedy = (spec: ServiceSpec) => ({ ...spec, task: spec.task && { ...spec.task, resources } }) as ServiceSpec;
+    const rivalOn = async (host: string) => {
+      await cluster.do(cluster.user.create({ name: `rival-${host}`, replicas: 0 }));
+      await cluster.do(
+        cluster.user.update(`rival-${host}`, (spec) => greedy(constrained(`node.hostname==${host}`)(spec))),
+      );
+    };
+    await cluster.do(cluster.user.update("db", greedy));
+    await cluster.advance(15_000);
+    await rivalOn(home);
+    await rivalOn(other);
+    await cluster.do(cluster.user.scale(`rival-${home}`, 1));
+    cluster.killContainer("db");
+    await cluster.throughout("the rival waits", () => hostsOf(`rival-${home}`).length === 0, 20_000);
+    expect(hostsOf()).toEqual([home]);
+
+    await cluster.do((cluster.leading as LeaderRuntime).mover.begin("request", "data", other));
+    await cluster.do(cluster.user.scale(`rival-${other}`, 1));
+    await cluster.eventually("the rival gets the room that is left", () => hostsOf(`rival-${home}`).length === 1);
+    expect([hostsOf(), hostsOf(`rival-${other}`), row()?.arrival]).toEqual([[other], [], undefined]);
+  });
+
+  test("a second writer with another constraint waits, and moves nothing", async () => {
+    const { cluster, other, row, hostsOf, isUntouched } = await database();
+    await cluster.do(cluster.user.create({ name: "import", volume: "data", replicas: 0 }));
+    await cluster.do(cluster.user.update("import", constrained(`node.hostname==${other}`)));
+    await cluster.do(cluster.user.scale("import", 1));
+    await cluster.throughout("db stays", () => isUntouched() && row()?.move === undefined, 30_000);
+    expect(hostsOf("import")).toEqual([]);
+  });
+});
+
 describe("a drain under follow", () => {
   test("copies while the task runs, stops it, and starts it on the new home", async () => {
     const { cluster, home, row, hostsOf, drain, isUntouched, untilLeft } = await database();
