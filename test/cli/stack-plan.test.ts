@@ -21,7 +21,7 @@ async function running(before: Stack, options = {}) {
     `deploy: {placement: {constraints: [node.hostname==${on}]}, ${deploy}}, ${keys}}\n`;
   const stack = (verb: string, services: Stack) =>
     skep(`stack ${verb} --prune --resolve-image=never shop`, {
-      files: { "compose.yaml": `services:\n${Object.entries(services).map(line).join("")}` },
+      files: { "compose.yaml": `services:\n${Object.entries(services).map(line).join("")}volumes: {data: }` },
     });
   expect(await stack("deploy", before)).toMatchObject({ exit: 0, err: "" });
   const stopped = (services: Stack) =>
@@ -32,6 +32,7 @@ async function running(before: Stack, options = {}) {
 const startFirst = "update_config: {order: start-first}";
 const follows = (key: string) => `labels: {skep.affinity: ${key}}`;
 const afterHealthy = (key: string) => `depends_on: {${key}: {condition: service_healthy}}`;
+const withData = "volumes: [data:/data]";
 const healthy = "healthcheck: {test: 'true', interval: 1s}";
 
 const losing: readonly (readonly [string, Stack, Stack])[] = [
@@ -91,6 +92,12 @@ const affinity = [
 const fitting: readonly (readonly [string, Stack, Stack])[] = [
   removal,
   affinity,
+  ["a removed service with data frees the room", { a: {}, b: { share: 60, keys: withData } }, { a: { share: 60 } }],
+  [
+    "a service with data reserves less",
+    { a: {}, b: { share: 60, keys: withData } },
+    { a: { share: 60 }, b: { keys: withData } },
+  ],
   ["a later service reserves less", { a: {}, b: { share: 60 } }, { a: { share: 60 }, b: {} }],
   [
     "a later service has fewer replicas",
@@ -128,6 +135,14 @@ test("a job gives its room to the service that waits for it", async () => {
     a: { share: 60, keys: "depends_on: {job: {condition: service_completed_successfully}}" },
   };
   expect(await stack("deploy", after)).toMatchObject({ exit: 0 });
+});
+
+test("the plan and the deploy show the warnings of each service", async () => {
+  const { stack } = await running({ a: { keys: withData } });
+  const after = { a: { share: 2, keys: withData, deploy: startFirst }, b: {} };
+  const warning = "The tasks of shop_a are replaced stop-first";
+  expect((await stack("plan", after)).out).toContain(warning);
+  expect((await stack("deploy", after)).err).toContain(warning);
 });
 
 describe("with a leader that plans only single services", () => {
