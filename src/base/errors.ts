@@ -105,3 +105,8 @@ export function isKind(error: unknown, kind: ErrorKind): error is SwarmError {
 export function asError(thrown: unknown): Error {
   return thrown instanceof Error ? thrown : new Error(String(thrown));
 }
+
+/** Whether an error of Node, of a program or of the engine comes from a full disk. */
+export function isNoSpace(error: unknown): boolean {
+  return /no space left on device|disk quota exceeded/i.test(messageOf(error));
+}

@@ -18,6 +18,7 @@ import {
   type HostNetwork,
   type Leftover,
   type LocalState,
+  type PauseGuard,
   type PayloadFolder,
   type RoleSockets,
   type TaskSummary,
@@ -62,6 +63,7 @@ export interface MemberModules extends World {
   readonly files?: HostFiles | undefined;
   readonly marks?: VolumeMarks | undefined;
   readonly volumeFiles?: VolumeFiles | undefined;
+  readonly pauseGuard?: PauseGuard | undefined;
   readonly apiSocket?: () => ApiSocket | undefined;
   readonly roleSockets?: RoleSockets | undefined;
   readonly workerState: LocalState & { close(): Promise<void> };
@@ -270,6 +272,7 @@ export class Member {
         files: this.#modules.files,
         marks: this.#modules.marks,
         volumeFiles: this.#modules.volumeFiles,
+        pauseGuard: this.#modules.pauseGuard,
         apiSocket: this.#modules.apiSocket?.(),
         roleSockets: this.#modules.roleSockets,
         dataPath: () => this.#dataPath,

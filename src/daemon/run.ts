@@ -10,10 +10,12 @@ import { DockerEngine, type EmbeddedEngine, type EngineAddress, parseEngineAddre
 import { httpGet } from "../manager/autoscaler/host/index.js";
 import { accessPki, createPki } from "../manager/ca/host/index.js";
 import {
+  HostPauseGuard,
   HostRoleSockets,
   HostVolumeFiles,
   HostVolumeMarks,
   openHostNetwork,
+  privateMemoryFolder,
   RealFiles,
   remoteFiles,
 } from "../worker/host/index.js";
@@ -164,6 +166,7 @@ class Daemon {
         tcp: unreadableMarks,
         embedded: undefined,
       }[address.kind];
+      const inMemory = (prefix: string) => () => privateMemoryFolder(prefix, memoryFolderOf(options));
       const starter = new MemberStarter(
         {
           name: options.name,
@@ -185,7 +188,10 @@ class Daemon {
             apiSocket: () => findApiSocket(options),
           }),
           ...(address.kind !== "embedded" && { files: address.kind === "unix" ? new RealFiles() : remoteFiles }),
-          ...(address.kind === "unix" && { volumeFiles: new HostVolumeFiles(`${options.dataDir}/transfers`) }),
+          ...(address.kind === "unix" && {
+            volumeFiles: new HostVolumeFiles(`${options.dataDir}/transfers`, inMemory("skep-transfers-")),
+            pauseGuard: new HostPauseGuard(address.path, inMemory("skep-pauses-")),
+          }),
           ...(address.kind === "embedded" && { volumeFiles: memoryVolumeFiles(clock) }),
           ...(address.kind !== "tcp" && { roleSockets }),
           payloadFolder: address.kind === "embedded" ? undefined : await openPayloadFolder(options),

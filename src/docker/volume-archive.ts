@@ -17,5 +17,9 @@ export interface ArchiveOutcome {
   readonly Hostname: string;
   /** The volume that has the data from before a restore. */
   readonly Previous?: string;
+  /** How a backup kept the volume's writers still, and for how many nanoseconds. */
+  readonly Quiesced?: { readonly How: "paused" | "stopped"; readonly Duration: number };
+  /** The archive is whole, but a writer does not run again. A warning has the reason. */
+  readonly WriterDown?: boolean;
   readonly Warnings: readonly string[];
 }

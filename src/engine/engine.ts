@@ -184,8 +184,8 @@ export type ContainerState =
       readonly error: string;
     };
 
-/** `none`: the container has no healthcheck. */
-export type Health = "none" | "starting" | "healthy" | "unhealthy";
+/** `none`: the container has no healthcheck. `unchecked`: it is or was paused, and its checks have no result since. */
+export type Health = "none" | "starting" | "healthy" | "unhealthy" | "unchecked";
 
 export interface PublishedPort {
   readonly protocol: "tcp" | "udp" | "sctp";
@@ -311,6 +311,10 @@ export interface Engine {
    * container is not an error.
    */
   stop(id: string, graceSeconds: number | undefined, signal: AbortSignal): Promise<void>;
+  /** Freezes all processes. Fails unless the container runs. */
+  pause(id: string, signal: AbortSignal): Promise<void>;
+  /** A container that is missing or not paused is not an error. */
+  unpause(id: string, signal: AbortSignal): Promise<void>;
   kill(id: string, signalName: string, signal: AbortSignal): Promise<void>;
   /** Removes the container by force, with its anonymous volumes. A missing container is not an error. */
   remove(id: string, signal: AbortSignal): Promise<void>;

@@ -2,7 +2,10 @@
 
 import type { CopyProgress } from "./volume-copier.js";
 
-/** `snapshot`: the tasks stop for the last pass of a copy. `stop`: they stop for the whole backup. `live`: they run. */
+/** @limit Volumes: the pause of a volume's writers for a backup; a longer copy stops them instead */
+export const pauseMsMax = 10_000;
+
+/** `snapshot`: the tasks pause for the last pass of a copy. `stop`: they stop for the whole backup. `live`: they run. */
 export const backupModes = ["snapshot", "stop", "live"] as const;
 export type BackupMode = (typeof backupModes)[number];
 
@@ -22,6 +25,10 @@ export interface ArchiveResult {
   readonly nodeId: string;
   /** A restore: the new name of the previous data. */
   readonly aside?: string;
+  /** A backup: how the volume's writers were kept still. Absent: none ran, or the backup was live. */
+  readonly quiesced?: { readonly how: "paused" | "stopped"; readonly durationMs: number };
+  /** The archive is whole, but a writer does not run again. A warning has the reason. */
+  readonly isWriterDown?: boolean;
   readonly warnings: readonly string[];
 }
 

@@ -17,5 +17,5 @@ export interface VolumeMoves {
   /** Undefined: this leader does not copy for that move. */
   progressOf(moveId: string): CopyProgress | undefined;
   /** Calls `work` once the volume's tasks have stopped. They start again when it ends, or when the leader changes. */
-  hold<T>(volume: string, work: (home: string) => Promise<T>, signal: AbortSignal): Promise<T>;
+  quiesce<T>(volume: string, work: (home: string) => Promise<T>, signal: AbortSignal): Promise<T>;
 }

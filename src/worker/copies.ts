@@ -3,9 +3,9 @@
 import { type Clock, childController, messageOf, millis } from "../base/index.js";
 import type { Engine, EngineVolume } from "../engine/index.js";
 import { CopiesAnswer, type CopiesRequest, type CopyUsage, type CopyUser, VolumeCopy } from "../gen/skep/v1/copies.js";
-import { boundFolderOf, isBindFolder, isLocalVolume } from "../model/index.js";
+import { boundFolderOf, isBindFolder, isLocalVolume, parseCopyName } from "../model/index.js";
 import { taskLabel } from "./container/names.js";
-import type { VolumeFiles } from "./transfer/files.js";
+import { stagingTreePath, type VolumeFiles } from "./transfer/files.js";
 import type { VolumeMarks } from "./volume-marks.js";
 
 /**
@@ -129,6 +129,7 @@ async function withUsage(copies: VolumeCopy[], { files, clock }: Modules, signal
 function hostPathOf({ name, driver, options, mountpoint, containers }: VolumeCopy): string | undefined {
   if (isBindFolder(name)) return name;
   if (!isLocalVolume(driver, options)) return undefined;
-  if (options["device"] === undefined) return mountpoint;
+  if (options["device"] === undefined)
+    return parseCopyName(name)?.kind === "staging" ? stagingTreePath(mountpoint) : mountpoint;
   return boundFolderOf(options) ?? (containers.some(({ isRunning }) => isRunning) ? mountpoint : undefined);
 }

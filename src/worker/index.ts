@@ -46,5 +46,6 @@ export { type LocalContent, type LocalState, MemoryState } from "./state.js";
 export type { TaskSummary } from "./task-summary.js";
 export type { VolumeFiles } from "./transfer/files.js";
 export { memoryVolumeFiles } from "./transfer/memory.js";
+export { type PauseGuard, timerPauseGuard } from "./transfer/pause-guard.js";
 export { removeOnPurpose, unreadableMarks, type VolumeMarks } from "./volume-marks.js";
 export { Worker } from "./worker.js";

@@ -19,8 +19,8 @@ export interface StepInput {
   readonly isConfirmed: boolean;
   /** Whether the machine or its engine restarted while the container ran. Then the task is started again, once. */
   readonly isInterrupted: boolean;
-  /** Whether the container runs with the API socket of an earlier daemon. */
-  readonly hasStaleSocket: boolean;
+  /** Whether the running container must stop and start again, for a backup or for a new API socket. */
+  readonly mustRestart: boolean;
   /** Whether the container was stopped because it was unhealthy. */
   readonly wasUnhealthy: boolean;
   /** Whether the assignment is gone. Then the container is removed, too. */
@@ -75,7 +75,7 @@ export function nextStep(input: StepInput): Step {
   if (desired >= TaskState.SHUTDOWN) return shutdownStep(input);
   // A task that ended keeps its container for the logs, but a running one is stopped.
   if (status.state > TaskState.RUNNING) return isRunning(input.container) ? stop : wait;
-  if (input.hasStaleSocket) return { kind: "interrupt" };
+  if (input.mustRestart) return { kind: "interrupt" };
   switch (status.state) {
     case TaskState.PREPARING:
       return preparingStep(input);
@@ -172,7 +172,7 @@ function startingStep(input: StepInput): Step {
     case "running":
     case "paused":
       if (state.health === "unhealthy") return { kind: "stop", isUnhealthy: true };
-      return state.health === "starting" ? wait : report(TaskState.RUNNING);
+      return state.health === "starting" || state.health === "unchecked" ? wait : report(TaskState.RUNNING);
     case "restarting":
     case "removing":
       return wait;

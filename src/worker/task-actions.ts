@@ -137,7 +137,9 @@ export class TaskActions {
   }
 
   async #interrupt(signal: AbortSignal): Promise<void> {
-    this.#modules.log.info("restarting task with the new API socket", { task: this.#task.name });
+    const isForBackup = this.#steps.some((step) => step.mustStop?.());
+    if (isForBackup) this.#modules.log.info("stopping task for a backup", { task: this.#task.name });
+    else this.#modules.log.info("restarting task with the new API socket", { task: this.#task.name });
     this.#task.markInterrupted();
     await this.#stopContainer(signal);
   }

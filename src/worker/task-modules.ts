@@ -9,6 +9,7 @@ import type { EngineModules } from "./engine-modules.js";
 import type { Images } from "./images.js";
 import type { LeaderContact } from "./leader-contact.js";
 import type { Joining } from "./network/index.js";
+import type { QuiescedVolumes } from "./quiesced-volumes.js";
 import type { RequiredDataModules } from "./required-data.js";
 import type { Semaphore } from "./semaphore.js";
 import type { WriteGate } from "./write-gate.js";
@@ -33,6 +34,7 @@ export interface TaskModules extends EngineModules, Omit<RequiredDataModules, "e
   /** Stores and counts a restart without a leader. The assignment has the new restart record. */
   readonly restarted: (task: TaskAssignment) => void;
   readonly gate: WriteGate;
+  readonly quiesced: QuiescedVolumes;
   /** Creates and starts. Their bound suits the engine. */
   readonly starts: Semaphore;
   /** Stops and removals: they never wait for starts. */

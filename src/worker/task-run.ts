@@ -8,7 +8,7 @@ import { isTerminal, withoutPayloads } from "../model/index.js";
 import { slotName } from "./container/names.js";
 import { LocalTask, type LocalTaskOptions } from "./local-task.js";
 import type { PayloadsById } from "./payloads/files.js";
-import { nextStep, type Step, toFailure } from "./step.js";
+import { isRunning, nextStep, type Step, toFailure } from "./step.js";
 import { TaskActions } from "./task-actions.js";
 import type { ContainerIdentity } from "./task-container.js";
 import type { TaskModules } from "./task-modules.js";
@@ -154,7 +154,8 @@ export class TaskRun {
       container: container.observed,
       isConfirmed,
       isInterrupted,
-      hasStaleSocket: this.#needsRestart,
+      mustRestart:
+        this.#needsRestart || (isRunning(container.observed) && this.#steps.some((step) => step.mustStop?.())),
       wasUnhealthy,
       isRemoved,
       writesData: !this.task.isWanted && writesData(assignment),

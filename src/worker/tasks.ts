@@ -16,6 +16,7 @@ import type { PayloadsById } from "./payloads/files.js";
 import { MemoryFolder, type PayloadFolder } from "./payloads/folder.js";
 import { NodePayloads } from "./payloads/node-payloads.js";
 import { PrePuller } from "./pre-pulls.js";
+import { QuiescedVolumes } from "./quiesced-volumes.js";
 import type { Reporter } from "./reporter.js";
 import { Semaphore } from "./semaphore.js";
 import type { LocalContent, LocalState, LocalTask } from "./state.js";
@@ -76,6 +77,7 @@ export class Tasks {
   readonly payloads: NodePayloads;
   readonly others: OtherContainers;
   readonly prePulls: PrePuller;
+  readonly quiesced = new QuiescedVolumes();
   readonly #containers: ContainerWatch;
   readonly #runs = new Map<string, TaskRun>();
   readonly #taskGauge: Gauge;
@@ -235,6 +237,7 @@ export class Tasks {
       images: new Images(this.#abortFanOut, { engine, clock, log }),
       starts: new Semaphore(() => this.#options.startsMax ?? startConcurrency(engineWatch.info)),
       stops,
+      quiesced: this.quiesced,
       gate: new WriteGate(this.others, () => this.#taskModules.node(), this.#modules.outsideWriters),
       clock,
       random,

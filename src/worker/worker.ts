@@ -36,6 +36,7 @@ import type { TaskSummary } from "./task-summary.js";
 import { Tasks, type TasksOptions } from "./tasks.js";
 import type { VolumeFiles } from "./transfer/files.js";
 import { TransferJobs } from "./transfer/jobs.js";
+import type { PauseGuard } from "./transfer/pause-guard.js";
 import { exposeUsage } from "./usage/metrics.js";
 import { UsageSampler } from "./usage/sampler.js";
 import type { VolumeMarks } from "./volume-marks.js";
@@ -69,6 +70,8 @@ export interface WorkerModules extends World {
   readonly marks?: VolumeMarks | undefined;
   /** Absent: the engine is on another host, so its volumes cannot be copied. */
   readonly volumeFiles?: VolumeFiles | undefined;
+  /** Absent: the engine ends with the daemon. */
+  readonly pauseGuard?: PauseGuard | undefined;
   readonly apiSocket?: ApiSocket | undefined;
   readonly roleSockets?: RoleSockets | undefined;
   /**
@@ -160,7 +163,7 @@ export class Worker {
       reportChanged: () => this.#agent.reportAttachments(),
     });
     this.#logs = new LogReaders(options, modules);
-    this.#transfers = new TransferJobs(modules);
+    this.#transfers = new TransferJobs({ ...modules, quiesced: this.#tasks.quiesced });
     this.#agent = new Agent(options, {
       ...modules,
       contact,

@@ -2,19 +2,23 @@ import { describe, expect, test } from "vitest";
 import { systemClock, systemRandom } from "../../src/base/host/index.js";
 import { silentLog } from "../../src/base/index.js";
 import { NodeState } from "../../src/gen/skep/v1/objects.js";
+import { Quiesce } from "../../src/gen/skep/v1/transfer.js";
 import { Archives } from "../../src/manager/transfer/index.js";
 import { needs } from "../support/programs.js";
 import { sh, transferRig } from "../support/transfers.js";
 import { treePrograms } from "../support/volume-tree.js";
 
-/** `afterHold` runs when the snapshot is complete, and the tasks start again. */
-async function rig(afterHold: () => Promise<unknown>) {
+/** `afterPause` runs when the snapshot is complete. */
+async function rig(afterPause: () => Promise<unknown>) {
   const { a, jobs, copier, signal } = await transferRig();
   sh(a.add("data"), "echo precious > file");
   const store = { table: () => ({ get: (id: string) => ({ id, home: "a", status: { state: NodeState.READY } }) }) };
-  const moves = {
-    describe: () => ({ services: ["db"] }),
-    hold: (_volume: string, work: (home: string) => Promise<void>) => work("a").then(afterHold),
+  const moves = { describe: () => ({ services: ["db"] }) };
+  const run = jobs.run.bind(jobs);
+  jobs.run = async (...args) => {
+    const result = await run(...args);
+    if (args[1].quiesce === Quiesce.PAUSE) await afterPause();
+    return result;
   };
   const world = { clock: systemClock, random: systemRandom, log: silentLog };
   const archives = new Archives({ ...world, store, jobs, copier, moves, signal } as never);

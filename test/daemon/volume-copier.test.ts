@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { systemClock } from "../../src/base/host/index.js";
 import { SwarmError } from "../../src/base/index.js";
-import { SendScope, TransferStep } from "../../src/gen/skep/v1/transfer.js";
+import { Quiesce, SendScope, TransferStep } from "../../src/gen/skep/v1/transfer.js";
 import { openPipe } from "../../src/rpc/services/pipe.js";
 import { needs } from "../support/programs.js";
 import { sh, transferRig } from "../support/transfers.js";
@@ -40,7 +40,7 @@ describe.skipIf(process.geteuid?.() !== 0)(...needs(treePrograms, "the copier, a
   });
 
   const sameTimes = "touch -r ../stamp";
-  test.each([
+  const changes: [string, string][] = [
     [
       "a write that keeps size and time",
       `touch -r large ../stamp; echo x | dd of=large conv=notrunc status=none; ${sameTimes} large`,
@@ -54,10 +54,24 @@ describe.skipIf(process.geteuid?.() !== 0)(...needs(treePrograms, "the copier, a
     ["changed attributes", "setfattr -x user.colour .; setfacl -b large; chown -h 9 absolute fifo; chmod 700 d"],
     ["a new hard link", "ln large y/large"],
     ["a new hole and a shorter file", "truncate -s 100M sparse; truncate -s 10 large"],
-  ])("the final pass copies %s without starting again", async (_title, change) => {
-    const { source, target, copy, seen } = await rig(
-      `${makeTree} mkdir x y; echo 1 > x/f; echo 2 > y/f; touch -r x/f y/f x y`,
-    );
+  ];
+  const changeable = `${makeTree} mkdir x y; echo 1 > x/f; echo 2 > y/f; touch -r x/f y/f x y`;
+
+  test.each([...changes, ["a file deep in unchanged folders", "echo more >> d/deep/other"]])(
+    "a snapshot's pause copies %s",
+    async (_title, change) => {
+      const { a, source, jobs, signal } = await rig(changeable);
+      const common = { ...move, isSnapshot: true, step: TransferStep.SNAPSHOT };
+      await jobs.run("a", { ...common, step: TransferStep.PREPARE }, signal);
+      await jobs.run("a", { ...common, pass: "p1" }, signal);
+      sh(source, change);
+      const { incomplete } = await jobs.run("a", { ...common, pass: "p2", base: "p1", quiesce: Quiesce.PAUSE }, signal);
+      expect([incomplete, sh(join(a.path(staging), "../tree"), printTree)]).toEqual(["", sh(source, printTree)]);
+    },
+  );
+
+  test.each(changes)("the final pass copies %s without starting again", async (_title, change) => {
+    const { source, target, copy, seen } = await rig(changeable);
     await copy(false);
     sh(source, change);
     await copy(true);
@@ -69,7 +83,7 @@ describe.skipIf(process.geteuid?.() !== 0)(...needs(treePrograms, "the copier, a
     const { b, source, target, copy, seen } = await rig("echo 1 > a; ln a b");
     await copy(false);
     sh(source, "rm b; echo 2 > b");
-    sh(b.path(staging), "echo stray > tree/stray");
+    sh(b.path(staging), "echo stray > ../tree/stray");
     await copy(true);
     expect(sh(target, printTree)).toBe(sh(source, printTree));
     expect(seen.isFresh).toBe(true);

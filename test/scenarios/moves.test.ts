@@ -302,7 +302,7 @@ test.each(["its work ends", "the leader changes"])("a hold keeps the task stoppe
   let release = (): void => undefined;
   let during: readonly string[] | undefined;
   const work = () => new Promise<void>((resolve) => ([during, release] = [hostsOf(), resolve]));
-  void (cluster.leading as LeaderRuntime).mover.hold("data", work, new AbortController().signal);
+  void (cluster.leading as LeaderRuntime).mover.quiesce("data", work, new AbortController().signal);
   await cluster.eventually("the work begins", () => during !== undefined);
   await cluster.advance(10_000);
   expect([during, hostsOf()]).toEqual([[], []]);

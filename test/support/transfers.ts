@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
 import { systemClock, systemRandom } from "../../src/base/host/index.js";
-import { silentLog } from "../../src/base/index.js";
+import { silentLog, silentMetrics } from "../../src/base/index.js";
 import type { Engine, EngineVolume } from "../../src/engine/index.js";
 import type { TransferOrder } from "../../src/gen/skep/v1/transfer.js";
 import { NodeCalls } from "../../src/manager/dispatcher/node-calls.js";
@@ -15,6 +15,7 @@ import { pipeBinding } from "../../src/rpc/index.js";
 import { openPipe } from "../../src/rpc/services/pipe.js";
 import type { View } from "../../src/store/index.js";
 import { HostVolumeFiles } from "../../src/worker/host/index.js";
+import { QuiescedVolumes } from "../../src/worker/quiesced-volumes.js";
 import { TransferJobs as NodeJobs } from "../../src/worker/transfer/jobs.js";
 import { sourceOf, testSwarm } from "./pki.js";
 import { testServer } from "./rpc.js";
@@ -43,6 +44,10 @@ export class FolderEngine {
     return join(this.root, "volumes", name, "_data");
   }
 
+  async list() {
+    return [];
+  }
+
   async volumes() {
     return [...this.all.keys()];
   }
@@ -65,10 +70,10 @@ export class FolderEngine {
 export async function transferRig() {
   const folder = mkdtempSync(join(tmpdir(), "skep-transfer-"));
   const life = new AbortController();
-  const world = { clock: systemClock, random: systemRandom, log: silentLog };
+  const world = { clock: systemClock, random: systemRandom, log: silentLog, metrics: silentMetrics };
   const swarm = await testSwarm();
   const hooks = { onOrder: (_nodeId: string, _order: TransferOrder): void => {}, readIndex: async () => {} };
-  const levels: Record<string, number> = { a: 3, b: 3 };
+  const levels: Record<string, number> = { a: 4, b: 4 };
   const store = { table: () => ({ get: (id: string) => ({ id, description: { hostname: id, level: levels[id] } }) }) };
   const calls: NodeCalls = new NodeCalls({
     ...world,
@@ -94,8 +99,13 @@ export async function transferRig() {
   });
   const node = async (id: string) => {
     const engine = new FolderEngine(join(folder, id));
-    const volumeFiles = new HostVolumeFiles(join(folder, id, "transfers"));
-    const own = new NodeJobs({ ...world, engine: engine as unknown as Engine, volumeFiles });
+    const volumeFiles = new HostVolumeFiles(join(folder, id, "transfers"), async () => join(folder, id, "memory"));
+    const own = new NodeJobs({
+      ...world,
+      engine: engine as unknown as Engine,
+      volumeFiles,
+      quiesced: new QuiescedVolumes(),
+    });
     own.run(life.signal).catch(() => undefined);
     return { engine, jobs: own, credentials: await swarm.node(id) };
   };

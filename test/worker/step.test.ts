@@ -388,7 +388,7 @@ describe("the next step of a task", () => {
       isConfirmed: true,
       isInterrupted: false,
       wasUnhealthy: false,
-      hasStaleSocket: false,
+      mustRestart: false,
       isRemoved: false,
       ...but,
     };
@@ -419,7 +419,7 @@ describe("the next step of a task", () => {
               isConfirmed: (flags & 1) > 0,
               isInterrupted: (flags & 2) > 0,
               wasUnhealthy: (flags & 4) > 0,
-              hasStaleSocket: false,
+              mustRestart: false,
               isRemoved: false,
             });
             if (step.kind === "report") expect(step.report.state).toBeGreaterThan(state);

@@ -82,9 +82,16 @@ function framePayload(event: ArchiveEvent, { control }: LeaderCall, id: string |
     const { step: Step, doneBytes: DoneBytes, totalBytes: TotalBytes } = event.value;
     return bytesOf(JSON.stringify({ ...(id && { ID: id }), Step, DoneBytes, TotalBytes } satisfies ArchiveStatus));
   }
-  const { nodeId: NodeID, aside, warnings: Warnings } = event.value;
+  const { nodeId: NodeID, aside, quiesced, isWriterDown, warnings: Warnings } = event.value;
   const node = control.view.table("node").get(NodeID);
   const Hostname = node ? nodeName(node) : NodeID;
-  const outcome: ArchiveOutcome = { NodeID, Hostname, ...(aside && { Previous: aside }), Warnings };
+  const outcome: ArchiveOutcome = {
+    NodeID,
+    Hostname,
+    ...(aside && { Previous: aside }),
+    ...(quiesced && { Quiesced: { How: quiesced.how, Duration: quiesced.durationMs * 1e6 } }),
+    ...(isWriterDown && { WriterDown: true }),
+    Warnings,
+  };
   return bytesOf(JSON.stringify(outcome));
 }

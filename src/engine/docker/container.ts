@@ -21,7 +21,7 @@ export function parseContainer(value: unknown): Container {
     name: withoutSlash(text(json["Name"])),
     image: text(config["Image"]),
     labels: textMap(config["Labels"]),
-    state: parseState(json["State"]),
+    state: parseState(json["State"], config["Healthcheck"]),
     ports: parsePorts(network["Ports"]),
     endpoints: Object.values(object(network["Networks"])).flatMap(parseEndpoint),
     ...lastFailedCheck(object(json["State"])["Health"]),
@@ -65,13 +65,18 @@ function withoutSlash(name: string): string {
   return name.replace(/^\//, "");
 }
 
-function parseState(value: unknown): ContainerState {
+function parseState(value: unknown, healthcheck: unknown): ContainerState {
   const json = object(value);
   const kind = text(json["Status"]);
   switch (kind) {
     case "running":
     case "paused":
-      return { kind, pid: count(json["Pid"]), startedAt: text(json["StartedAt"]), health: parseHealth(json["Health"]) };
+      return {
+        kind,
+        pid: count(json["Pid"]),
+        startedAt: text(json["StartedAt"]),
+        health: parseHealth(json["Health"], healthcheck),
+      };
     case "exited":
     case "dead":
       return {
@@ -90,8 +95,14 @@ function parseState(value: unknown): ContainerState {
 
 const healthStatuses: readonly string[] = ["starting", "healthy", "unhealthy"] satisfies Health[];
 
-function parseHealth(value: unknown): Health {
-  const status = text(object(value)["Status"]);
+const retriesDefault = 3;
+
+/** The engine calls a container unhealthy from a pause until its next good check, without a failed check (moby#46203). */
+function parseHealth(value: unknown, healthcheck: unknown): Health {
+  const { Status, FailingStreak } = object(value);
+  const status = text(Status);
+  const retries = count(object(healthcheck)["Retries"]) || retriesDefault;
+  if (status === "unhealthy" && typeof FailingStreak === "number" && FailingStreak < retries) return "unchecked";
   return healthStatuses.includes(status) ? (status as Health) : "none";
 }
 
@@ -141,6 +152,6 @@ export function parseEvent(value: unknown): ContainerEvent | undefined {
 }
 
 export function parseAction(action: string): ContainerEvent["action"] {
-  if (action.startsWith("health_status")) return "health";
+  if (action.startsWith("health_status") || action === "unpause") return "health";
   return passthroughActions.includes(action) ? (action as ContainerEvent["action"]) : "other";
 }

@@ -144,6 +144,18 @@ export class DockerEngine implements Engine {
     return startExec(config, calls, signal);
   }
 
+  async pause(id: string, signal: AbortSignal): Promise<void> {
+    await this.#send("POST", path`/containers/${id}/pause`, { what: `pause ${id}`, signal, boundMs: bounds.workMs });
+  }
+
+  async unpause(id: string, signal: AbortSignal): Promise<void> {
+    const request = { what: `unpause ${id}`, signal, boundMs: bounds.workMs };
+    await ignoreNotFound(this.#send("POST", path`/containers/${id}/unpause`, request)).catch((error: unknown) => {
+      // Engines differ in the status of this answer.
+      if (!(error instanceof SwarmError && /not (paused|running)/.test(error.message))) throw error;
+    });
+  }
+
   async kill(id: string, signalName: string, signal: AbortSignal): Promise<void> {
     const request = { what: `kill ${id}`, signal, query: { signal: signalName }, boundMs: bounds.workMs };
     await this.#send("POST", path`/containers/${id}/kill`, request);

@@ -117,12 +117,20 @@ export class ContainerTable {
     for (const watcher of [...entry.watchers]) watcher(container);
   }
 
+  /** running ↔ paused. */
+  setPaused({ container }: ContainerEntry, isPaused: boolean): void {
+    const { phase } = container;
+    if (phase.kind !== "running" || (phase.isPaused ?? false) === isPaused) return;
+    this.#emitEvent(container, isPaused ? "pause" : "unpause");
+    this.set({ ...container, phase: { ...phase, isPaused } });
+  }
+
   /** Kills its process now; no change if it does not run. */
   kill({ container }: ContainerEntry, oom = false): void {
     const { phase } = container;
     if (phase.kind !== "running") return;
     const end = { atMs: this.#clock.monotonic(), code: 137, oom };
-    this.set(oom ? { ...container, phase: { ...phase, end } } : withKillAt(container, end.atMs));
+    this.set(oom ? { ...container, phase: { ...phase, end, isPaused: false } } : withKillAt(container, end.atMs));
   }
 
   remove(entry: ContainerEntry): void {

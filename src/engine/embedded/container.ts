@@ -49,6 +49,8 @@ export interface Running {
   /** The number of the program's lines that were written. */
   readonly written: number;
   readonly end: PlannedExit | undefined;
+  /** Nothing happens in a paused container until it is resumed, or is told to end. */
+  readonly isPaused?: boolean;
 }
 
 /** When the container will end, and how, unless something ends it sooner. */
@@ -124,7 +126,7 @@ export function withKillAt(container: EmbeddedContainer, atMs: number): Embedded
 /** When the container will change by itself; monotonic. */
 export function dueMs(container: EmbeddedContainer): number | undefined {
   const { phase } = container;
-  if (phase.kind !== "running") return undefined;
+  if (phase.kind !== "running" || phase.isPaused) return undefined;
   const line = container.program.output[phase.written];
   const dues = [line && phase.startedMs + line.afterMs, phase.health?.probeAtMs, phase.end?.atMs];
   const known = dues.filter((each) => each !== undefined);
@@ -153,7 +155,12 @@ export function containerState({ phase }: EmbeddedContainer): ContainerState {
       return { kind: "created" };
     case "running": {
       const startedAt = rfc3339(phase.startedWallMs);
-      return { kind: "running", pid: phase.pid, startedAt, health: phase.health?.status ?? "none" };
+      return {
+        kind: phase.isPaused ? "paused" : "running",
+        pid: phase.pid,
+        startedAt,
+        health: phase.health?.status ?? "none",
+      };
     }
     case "exited":
       return { kind: "exited", exitCode: phase.code, oomKilled: phase.oom, error: "" };
@@ -199,8 +206,9 @@ function exitCodeOn(container: EmbeddedContainer, signal: number, isStop: boolea
 
 function withEarlierExit(container: EmbeddedContainer, end: PlannedExit): EmbeddedContainer {
   const { phase } = container;
-  if (phase.kind !== "running" || (phase.end && phase.end.atMs <= end.atMs)) return container;
-  return { ...container, phase: { ...phase, end } };
+  if (phase.kind !== "running") return container;
+  const earlier = phase.end && phase.end.atMs <= end.atMs ? phase.end : end;
+  return { ...container, phase: { ...phase, end: earlier, isPaused: false } };
 }
 
 function nextTransition(
@@ -247,5 +255,10 @@ export function containerSummary({ id, name, config, phase }: EmbeddedContainer)
   const writable = (config.HostConfig.Mounts ?? []).flatMap(({ Type, Source, ReadOnly }) =>
     Source && !ReadOnly && (Type === "volume" || Type === "bind") ? [Source] : [],
   );
-  return { id, name, labels: config.Labels, state: phase.kind, writable };
+  return { id, name, labels: config.Labels, state: stateName(phase), writable };
+}
+
+/** Docker's State column. */
+export function stateName(phase: Phase): string {
+  return phase.kind === "running" && phase.isPaused ? "paused" : phase.kind;
 }

@@ -2,7 +2,7 @@
 
 import { humanDuration } from "../../base/index.js";
 import { apiVersionMax } from "../bounds.js";
-import { type EmbeddedContainer, publishedPorts } from "./container.js";
+import { type EmbeddedContainer, publishedPorts, stateName } from "./container.js";
 import type { EmbeddedEngine } from "./engine.js";
 import type { EngineEvent } from "./events.js";
 import { type Image } from "./images.js";
@@ -153,9 +153,9 @@ export function containerJson(container: EmbeddedContainer, imageId: string): ob
 function stateJson({ phase }: EmbeddedContainer): object {
   const isRunning = phase.kind === "running";
   return {
-    Status: phase.kind,
+    Status: stateName(phase),
     Running: isRunning,
-    Paused: false,
+    Paused: stateName(phase) === "paused",
     Restarting: false,
     OOMKilled: phase.kind === "exited" && phase.oom,
     Dead: false,

@@ -140,6 +140,23 @@ export class EmbeddedEngine implements Engine {
     this.#maybeDropResponse();
   }
 
+  async pause(id: string, signal: AbortSignal): Promise<void> {
+    await this.#process.enter(signal);
+    const entry = this.#containerTable.get(id);
+    if (entry.container.phase.kind !== "running") {
+      throw new SwarmError("FailedPrecondition", `container ${entry.container.id} is not running`);
+    }
+    this.#containerTable.setPaused(entry, true);
+    this.#maybeDropResponse();
+  }
+
+  async unpause(id: string, signal: AbortSignal): Promise<void> {
+    await this.#process.enter(signal);
+    const entry = this.#containerTable.find(id);
+    if (entry) this.#containerTable.setPaused(entry, false);
+    this.#maybeDropResponse();
+  }
+
   async kill(id: string, signalName: string, signal: AbortSignal): Promise<void> {
     await this.#process.enter(signal);
     const { container } = this.#containerTable.get(id);

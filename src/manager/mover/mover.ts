@@ -27,8 +27,8 @@ import { judgeArrival } from "./arrival.js";
 import { dueMoves, isBeforeUpdate } from "./due.js";
 import { askForMoves, type MoveFacts } from "./facts.js";
 import { hasLocalVolume, moveGroupOf, mustLeave } from "./group.js";
-import { Holds } from "./holds.js";
 import { Move, type MoveModules } from "./move.js";
+import { Quiesces } from "./quiesces.js";
 import { cancelMove, homedVolume, requestMove } from "./requests.js";
 import { beginMove, beginReturn, dropMove, endArrival, failMove, plainMove } from "./rows.js";
 import { plannedMove } from "./target.js";
@@ -60,7 +60,7 @@ export class Mover implements ControlLoop, VolumeMoves {
   readonly wakeup = new Wake();
   readonly #modules: MoverModules;
   readonly #writes: Writes;
-  readonly #holds: Holds;
+  readonly #quiesces: Quiesces;
   readonly #ended: Counter;
   /** The services that name a local volume. */
   readonly #withVolumes = new Set<string>();
@@ -79,7 +79,7 @@ export class Mover implements ControlLoop, VolumeMoves {
   constructor(modules: MoverModules) {
     this.#modules = modules;
     this.#writes = new Writes(modules);
-    this.#holds = new Holds(modules, () => this.wakeup.notify());
+    this.#quiesces = new Quiesces(modules, () => this.wakeup.notify());
     // @metric On the leader: `moved`, `failed` or `dropped`.
     this.#ended = modules.metrics.counter("skep_volume_moves_total", "Moves of volumes that ended.", ["result"]);
   }
@@ -105,8 +105,8 @@ export class Mover implements ControlLoop, VolumeMoves {
     });
   }
 
-  hold<T>(volume: string, work: (home: string) => Promise<T>, signal: AbortSignal): Promise<T> {
-    return this.#holds.hold(volume, work, signal);
+  quiesce<T>(volume: string, work: (home: string) => Promise<T>, signal: AbortSignal): Promise<T> {
+    return this.#quiesces.quiesce(volume, work, signal);
   }
 
   describe(name: string): ReturnType<VolumeMoves["describe"]> {
@@ -245,7 +245,7 @@ export class Mover implements ControlLoop, VolumeMoves {
     else if (move === undefined) await this.#forgetFailure(volume);
     else if (move.to !== volume.home) this.#run(move, signal);
     // The request that held the volume has ended, or went to an earlier leader.
-    else if (!this.#holds.has(move.id)) await writer.update((tx) => dropMove(tx, move.id));
+    else if (!this.#quiesces.has(move.id)) await writer.update((tx) => dropMove(tx, move.id));
   }
 
   async #followArrival(volume: Volume): Promise<void> {

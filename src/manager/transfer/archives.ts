@@ -1,6 +1,6 @@
 // The backups and restores of this leader. They live in memory, so they end with the leadership.
 //
-// A snapshot is a move to a staging copy on the same node, without INSTALL. A restore is PREPARE, UNPACK, COMMIT and
+// A snapshot is a staging copy on the volume's own node. A restore is PREPARE, UNPACK, COMMIT and
 // INSTALL. Closing the answer ends the work.
 
 import { childController, newId, SwarmError } from "../../base/index.js";
@@ -11,6 +11,7 @@ import {
   type ArchiveResult,
   type BackupMode,
   isBindFolder,
+  isCopyLost,
   type NodeVolumes,
   nodeName,
   parseCopyName,
@@ -31,7 +32,7 @@ export interface ArchivesModules extends RestoreModules {
 export class Archives implements VolumeArchives {
   readonly #modules: ArchivesModules;
   readonly #uploads = new Map<string, Upload>();
-  /** The volumes with a staging copy for a backup or a restore. */
+  /** The volumes with a restore, or with a backup that is not live. */
   readonly #staged = new Set<string>();
   #count = 0;
 
@@ -42,13 +43,23 @@ export class Archives implements VolumeArchives {
   async backup(request: ArchiveRequest, mode: BackupMode, signal: AbortSignal): Promise<AsyncIterable<ArchiveEvent>> {
     const { volume } = request;
     const nodeId = this.#nodeOf(request) ?? (await this.#onlyCopyOf(volume));
-    if (this.#modules.store.table("volume").get(volume)?.move && mode !== "live") {
+    const row = this.#modules.store.table("volume").get(volume);
+    if (row?.home === nodeId && isCopyLost(row)) {
+      const text = `the data of volume ${volume} is no longer on its home ${this.#modules.jobs.nameOf(nodeId)}`;
+      throw new SwarmError("FailedPrecondition", `${text}: restore it, or name a --node that has an older copy`);
+    }
+    if (row?.move && mode !== "live") {
       throw new SwarmError("FailedPrecondition", `volume ${volume} is being moved, backed up or restored`);
     }
     return this.#events(async (reporter) => {
       const run = (): Promise<ArchiveResult> => new Backup(volume, nodeId, reporter, this.#modules).run(mode);
-      const result = await (mode === "snapshot" ? this.#withVolumeLock(volume, run) : run());
-      this.#modules.log.info("volume backed up", { volume, node: this.#modules.jobs.nameOf(nodeId), mode });
+      const result = await (mode === "live" ? run() : this.#withVolumeLock(volume, run));
+      this.#modules.log.info("volume backed up", {
+        volume,
+        node: this.#modules.jobs.nameOf(nodeId),
+        mode,
+        ...result.quiesced,
+      });
       return result;
     }, signal);
   }

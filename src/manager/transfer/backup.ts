@@ -1,13 +1,14 @@
-// Sends a volume as an archive. Unless the backup is live, the archive shows the volume while no container ran on it.
+// Sends a volume as an archive. Unless the backup is live, the archive shows the volume while no container could write to it.
 
-import { type Clock, isKind, newId, type Random, SwarmError, Wake } from "../../base/index.js";
-import { TransferStep } from "../../gen/skep/v1/transfer.js";
+import { type Clock, isKind, isNoSpace, messageOf, newId, type Random, SwarmError, Wake } from "../../base/index.js";
+import { Quiesce, type TransferResult, TransferStep } from "../../gen/skep/v1/transfer.js";
 import type { ArchiveResult, BackupMode, CopyProgress, VolumeMoves } from "../../model/index.js";
 import type { View } from "../../store/index.js";
 import type { Copier } from "./copier.js";
 import type { ProgressReporter } from "./events.js";
 import type { Order, TransferJobs } from "./jobs.js";
 import { type Bytes, Pipes } from "./pipes.js";
+import { Snapshot } from "./snapshot.js";
 
 /** tar's headers for one entry. */
 const entryBytes = 1_536;
@@ -16,12 +17,14 @@ export interface BackupModules {
   readonly store: View;
   readonly jobs: TransferJobs;
   readonly copier: Copier;
-  readonly moves: Pick<VolumeMoves, "hold" | "describe">;
+  readonly moves: Pick<VolumeMoves, "quiesce" | "describe">;
   readonly clock: Clock;
   readonly random: Random;
   /** Aborted when the leadership ends. */
   readonly signal: AbortSignal;
 }
+
+type Outcome = Omit<ArchiveResult, "nodeId">;
 
 export class Backup {
   readonly #key: { readonly volume: string; readonly moveId: string };
@@ -40,62 +43,76 @@ export class Backup {
     const { copier, signal } = this.#modules;
     const nodeId = this.#nodeId;
     try {
-      return { nodeId, warnings: await this.#send(mode) };
+      return { nodeId, ...(await this.#send(mode)) };
     } finally {
       await copier.discard({ ...this.#key, from: nodeId, to: nodeId }, signal);
     }
   }
 
-  /** Returns the warnings. */
-  async #send(mode: BackupMode): Promise<readonly string[]> {
-    const { store, moves } = this.#modules;
+  async #send(mode: BackupMode): Promise<Outcome> {
+    const { store, moves, jobs } = this.#modules;
     const { volume } = this.#key;
     const isHome = store.table("volume").get(volume)?.home === this.#nodeId;
+    const canQuiesce = jobs.can(this.#nodeId, "quiesce");
     if (mode === "snapshot" && isHome && moves.describe(volume).services.length > 0) {
-      await this.#sendSnapshot();
-      return [];
+      const outcome = await (canQuiesce ? this.#takeSnapshot() : this.#takeSnapshotOnOlderNode()).catch(withStopHint);
+      await this.#pack({ isSnapshot: true }, await this.#estimate({ step: TransferStep.PREPARE, isSnapshot: true }));
+      return outcome;
     }
     await this.#step({ step: TransferStep.CHECK });
     const totalBytes = await this.#estimate({ step: TransferStep.SCAN, isFinal: false });
     if (mode === "live") {
       await this.#pack({}, totalBytes);
-      return [
-        "no task was stopped, so the files are from different moments: a database may not start from this backup",
-      ];
+      return { warnings: [liveWarning] };
     }
-    if (isHome) await this.#hold(() => this.#pack({ isFinal: true }, totalBytes));
+    if (isHome && canQuiesce) {
+      this.#reporter.progress("stopping");
+      return outcomeOf("stopped", await this.#pack({ quiesce: Quiesce.STOP }, totalBytes));
+    }
+    if (isHome) await this.#whileTasksAreDown(() => this.#pack({ isFinal: true }, totalBytes));
     else {
-      await this.#step({ step: TransferStep.CHECK, isFinal: true }).catch(withHint("FailedPrecondition", liveHint));
+      await this.#step({ step: TransferStep.CHECK, isFinal: true }).catch(withLiveHint);
       await this.#pack({ isFinal: true }, totalBytes);
     }
-    return [];
+    return { warnings: [] };
   }
 
-  async #sendSnapshot(): Promise<void> {
+  async #takeSnapshot(): Promise<Outcome> {
+    const { copier, random } = this.#modules;
+    await this.#step({ step: TransferStep.CHECK });
+    const { size } = await this.#step({ step: TransferStep.SCAN });
+    const target = await this.#step({ step: TransferStep.PREPARE, isSnapshot: true });
+    copier.checkFreeSpace({ ...this.#key, to: this.#nodeId }, size, target);
+    const snapshot = new Snapshot({ step: (order) => this.#step(order), progress: this.#reporter.progress, random });
+    const { result, whyStopped } = await snapshot.take();
+    if (whyStopped === undefined) return outcomeOf("paused", result);
+    return outcomeOf("stopped", result, [`${whyStopped}, so the tasks were stopped instead`]);
+  }
+
+  /** Such a node can neither pause its tasks nor copy by itself. */
+  async #takeSnapshotOnOlderNode(): Promise<Outcome> {
     const { signal, progress } = this.#reporter;
     const order = { ...this.#key, from: this.#nodeId, to: this.#nodeId, isSnapshot: true };
     const copy = (isFinal: boolean): Promise<void> => {
       const report = ({ doneBytes, totalBytes }: CopyProgress): void =>
         progress(isFinal ? "stopping" : "copying", doneBytes, totalBytes);
-      return this.#modules.copier
-        .copy({ ...order, isFinal }, report, signal)
-        .catch(withHint("ResourceExhausted", stopHint));
+      return this.#modules.copier.copy({ ...order, isFinal }, report, signal);
     };
     await copy(false);
     // The second pass brings what the tasks wrote during the first, so they stop for a shorter time.
     await copy(false);
-    await this.#hold(() => copy(true));
-    await this.#pack({ isSnapshot: true }, await this.#estimate({ step: TransferStep.PREPARE, isSnapshot: true }));
+    await this.#whileTasksAreDown(() => copy(true));
+    return { warnings: [] };
   }
 
-  #hold(work: () => Promise<void>): Promise<void> {
+  async #whileTasksAreDown(work: () => Promise<unknown>): Promise<void> {
     const { volume } = this.#key;
     this.#reporter.progress("stopping");
-    const held = (home: string): Promise<void> => {
+    const atHome = (home: string): Promise<unknown> => {
       if (home !== this.#nodeId) throw new SwarmError("Aborted", `volume ${volume} was moved during the backup`);
       return work();
     };
-    return this.#modules.moves.hold(volume, held, this.#reporter.signal);
+    await this.#modules.moves.quiesce(volume, atHome, this.#reporter.signal);
   }
 
   async #estimate(order: Partial<Order> & Pick<Order, "step">): Promise<number> {
@@ -103,7 +120,7 @@ export class Backup {
     return size ? size.bytes + size.files * entryBytes : 0;
   }
 
-  async #pack(order: Partial<Order>, totalBytes: number): Promise<void> {
+  async #pack(order: Partial<Order>, totalBytes: number): Promise<TransferResult> {
     const { jobs, clock } = this.#modules;
     const { signal, progress, send } = this.#reporter;
     const pipes = new Pipes(clock, signal);
@@ -125,7 +142,7 @@ export class Backup {
       read.notify();
     };
     pass().catch((error: unknown) => pipes.fail(error));
-    await jobs
+    return jobs
       .run(this.#nodeId, { ...this.#key, ...order, step: TransferStep.PACK }, pipes.signal, pipe)
       .finally(() => pipes.close());
   }
@@ -135,11 +152,27 @@ export class Backup {
   }
 }
 
+const liveWarning =
+  "no task was stopped, so the files are from different moments: a database may not start from this backup";
 const liveHint = "Skep stops only the tasks of a volume that has a home. With --mode live, containers keep running.";
 const stopHint = "With --mode stop, a backup needs no space, but the tasks stop until it ends.";
 
-function withHint(kind: SwarmError["kind"], hint: string): (error: unknown) => never {
-  return (error) => {
-    throw isKind(error, kind) ? new SwarmError(kind, `${error.message}\n${hint}`) : error;
+function outcomeOf(
+  how: "paused" | "stopped",
+  { quiescedMs, notResumed }: TransferResult,
+  warnings: readonly string[] = [],
+): Outcome {
+  return {
+    ...(quiescedMs > 0 && { quiesced: { how, durationMs: quiescedMs } }),
+    ...(notResumed === "" ? { warnings } : { warnings: [...warnings, notResumed], isWriterDown: true }),
   };
+}
+
+function withLiveHint(error: unknown): never {
+  throw isKind(error, "FailedPrecondition") ? new SwarmError(error.kind, `${error.message}\n${liveHint}`) : error;
+}
+
+function withStopHint(error: unknown): never {
+  const isFull = isKind(error, "ResourceExhausted") || isNoSpace(error);
+  throw isFull ? new SwarmError("ResourceExhausted", `${messageOf(error)}\n${stopHint}`) : error;
 }

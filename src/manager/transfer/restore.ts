@@ -98,7 +98,7 @@ export class Restore {
     };
     if (this.#checkedRow(store)?.home !== nodeId) return install();
     progress("stopping");
-    return moves.hold(volume, install, signal);
+    return moves.quiesce(volume, install, signal);
   }
 
   /** The restored copy is the data now, whatever other nodes have. */

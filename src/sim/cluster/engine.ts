@@ -24,6 +24,8 @@ export function engineSeenBy(program: SimProgram, engine: Engine, onCall: OnEngi
     create: (name, config, signal) => change("create", name, () => engine.create(name, config, signal)),
     start: (id, signal) => change("start", id, () => engine.start(id, signal)),
     stop: (id, graceSeconds, signal) => change("stop", id, () => engine.stop(id, graceSeconds, signal)),
+    pause: (id, signal) => program.call(() => engine.pause(id, signal)),
+    unpause: (id, signal) => program.call(() => engine.unpause(id, signal)),
     kill: (id, signalName, signal) => change("kill", id, () => engine.kill(id, signalName, signal)),
     remove: (id, signal) => change("remove", id, () => engine.remove(id, signal)),
     inspect: (idOrName, signal) => program.call(() => engine.inspect(idOrName, signal)),

@@ -12,6 +12,7 @@ import {
   MemoryState,
   memoryVolumeFiles,
   type SendProbes,
+  timerPauseGuard,
   Worker,
 } from "../../worker/index.js";
 import { OwnClock } from "../own-clock.js";
@@ -387,6 +388,7 @@ export class SimHost {
         volumeFiles: disk ? simVolumeFiles(disk, program) : memoryVolumeFiles(program.clock),
         marks: disk?.marks,
         files: disk?.files,
+        pauseGuard: timerPauseGuard(this.engine, this.clock),
         clock: program.clock,
         random: random.fork(`daemon ${this.#starts}`),
         log: simLog(program, log.with({ program: this.name })),

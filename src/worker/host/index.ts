@@ -1,8 +1,9 @@
 /** The node's local state on a real disk, the files of its volumes, and the host's part in overlay networks. */
 export { openHostNetwork } from "../network/host/index.js";
+export { HostPauseGuard } from "../transfer/host/pause-guard.js";
 export { HostVolumeFiles } from "../transfer/host/volume-files.js";
 export { RealFiles, remoteFiles } from "./files.js";
 export { LevelState } from "./level.js";
-export { isWritableMemory, TmpfsFolder, type TmpfsFolderOptions } from "./payload-folder.js";
+export { isWritableMemory, privateMemoryFolder, TmpfsFolder, type TmpfsFolderOptions } from "./payload-folder.js";
 export { HostRoleSockets } from "./role-sockets.js";
 export { HostVolumeMarks } from "./volume-marks.js";

@@ -83,6 +83,13 @@ export async function memoryRoot(prefix: string, { name, place }: TmpfsFolderOpt
   throw new Error(`no writable tmpfs at ${places.join(" or ")}: name one with 'skep daemon --secrets-dir'`);
 }
 
+/** The same, but the folder exists, and only the daemon's user can enter it. */
+export async function privateMemoryFolder(prefix: string, options: TmpfsFolderOptions): Promise<string> {
+  const root = await memoryRoot(prefix, options);
+  await mkdir(root, { recursive: true, mode: 0o700 });
+  return requirePrivate(root);
+}
+
 export async function isWritableMemory(path: string): Promise<boolean> {
   try {
     await access(`${path}/`, constants.W_OK);

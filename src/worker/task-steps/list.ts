@@ -2,15 +2,18 @@
 
 import { canaryStep } from "./canary.js";
 import { connectionDrainingStep } from "./connection-draining.js";
+import { healthAfterPauseStep } from "./health-after-pause.js";
 import { hostPortsStep } from "./host-ports.js";
 import { localRestartStep } from "./local-restart.js";
 import { payloadsStep } from "./payloads.js";
+import { quiesceStep } from "./quiesce.js";
 import { requiredDataStep } from "./required-data.js";
 import { apiSocketStep, roleSocketStep } from "./sockets.js";
 import type { MakeTaskStep } from "./task-step.js";
 import { writeGateStep } from "./write-gate.js";
 
 export const taskSteps: readonly MakeTaskStep[] = [
+  quiesceStep,
   writeGateStep,
   payloadsStep,
   roleSocketStep,
@@ -21,4 +24,5 @@ export const taskSteps: readonly MakeTaskStep[] = [
   canaryStep,
   connectionDrainingStep,
   localRestartStep,
+  healthAfterPauseStep,
 ];

@@ -26,6 +26,8 @@ export interface TaskStep {
   afterStart?(signal: AbortSignal): Promise<void> | void;
   /** Asked about a container that an earlier daemon started. True: it is restarted, and no end is reported. */
   needsRestart?(container: Container): boolean;
+  /** True: the running container is stopped, no end is reported, and it starts again when `guardStart` lets it. */
+  mustStop?(): boolean;
   /** Runs before the container is stopped for good. */
   beforeStop?(cause: "unhealthy" | "unwanted", signal: AbortSignal): Promise<void>;
   /** The container of a wanted task has ended with this status. True: it starts again, and no end is reported. */

@@ -21,6 +21,9 @@ export interface Step {
   readonly pipe: (outgoing: Bytes) => Bytes;
 }
 
+/** Runs `work` once, while the volume's writers are as still as the step's order demands. */
+export type WhileStill = <T>(work: (signal: AbortSignal) => Promise<T>) => Promise<T>;
+
 export interface Installation {
   readonly staging: EngineVolume;
   readonly target: EngineVolume;
@@ -34,8 +37,10 @@ export interface VolumeFiles {
   check(volume: EngineVolume | undefined): Promise<void>;
   /** The space for volumes below an engine's data root. Undefined: the host cannot tell. */
   freeBytes(dataRoot: string): Promise<number | undefined>;
-  prepare(staging: EngineVolume, step: Step): Promise<StepResult>;
+  /** The top folder of a new copy gets the owner and the mode of `like`. */
+  prepare(staging: EngineVolume, step: Step, like?: EngineVolume): Promise<StepResult>;
   scan(volume: EngineVolume, step: Step): Promise<StepResult>;
+  snapshot(volume: EngineVolume, staging: EngineVolume, step: Step, whileStill: WhileStill): Promise<StepResult>;
   send(volume: EngineVolume, step: Step): Promise<StepResult>;
   digest(volume: EngineVolume, step: Step): Promise<StepResult>;
   receive(staging: EngineVolume, step: Step): Promise<StepResult>;
@@ -52,4 +57,9 @@ export interface VolumeFiles {
   discard(key: TransferKey, staging: EngineVolume | undefined, signal: AbortSignal): Promise<void>;
   /** Removes the notes of all transfers but those of these moves. */
   forgetAllBut(isKept: (moveId: string) => boolean): Promise<void>;
+}
+
+/** The files of a staging copy lie beside its volume's folder, where no mount reaches them. */
+export function stagingTreePath(mountpoint: string): string {
+  return mountpoint.replace(/[^/]*$/, "tree");
 }

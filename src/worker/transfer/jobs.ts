@@ -1,9 +1,12 @@
 // Runs the steps of transfers that the leader orders. A step lives only while the leader repeats its order.
 
-import { childController, messageOf, SwarmError, sleep, type Timer } from "../../base/index.js";
+import { childController, type Metrics, messageOf, SwarmError, sleep, type Timer } from "../../base/index.js";
 import { type TransferOrder, type TransferReport, TransferStep } from "../../gen/skep/v1/transfer.js";
 import type { EngineModules } from "../engine-modules.js";
+import type { QuiescedVolumes } from "../quiesced-volumes.js";
 import type { OpenPipe, TransferKey, VolumeFiles } from "./files.js";
+import { type PauseGuard, timerPauseGuard } from "./pause-guard.js";
+import { Quiescer } from "./quiescer.js";
 import { TransferSteps } from "./steps.js";
 
 /** Longer than the leader waits for a silent node. */
@@ -14,6 +17,9 @@ const sweepMs = 60 * 60_000;
 export interface TransferJobsModules extends EngineModules {
   /** Absent: the engine is on another host. */
   readonly volumeFiles?: VolumeFiles | undefined;
+  readonly pauseGuard?: PauseGuard | undefined;
+  readonly quiesced: QuiescedVolumes;
+  readonly metrics: Metrics;
 }
 
 /** The session in which an order came. */
@@ -49,14 +55,16 @@ export class TransferJobs {
 
   constructor(modules: TransferJobsModules) {
     this.#modules = modules;
-    const { volumeFiles: files } = modules;
-    this.#steps = files && new TransferSteps({ ...modules, files, isBusy: (moveId) => this.#isBusy(moveId) });
+    const { volumeFiles: files, pauseGuard = timerPauseGuard(modules.engine, modules.clock) } = modules;
+    const quiescer = new Quiescer({ ...modules, pauseGuard });
+    this.#steps = files && new TransferSteps({ ...modules, files, quiescer, isBusy: (moveId) => this.#isBusy(moveId) });
   }
 
   async run(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#modules;
     this.#signal = signal;
     try {
+      await this.#modules.pauseGuard?.resumeLeftOver();
       for (;;) {
         await sleep(clock, sweepMs, signal);
         await this.#steps
@@ -116,7 +124,7 @@ export class TransferJobs {
           return orderer.pipe(order.jobId, outgoing, signal);
         },
       });
-      const texts = { idMapping: "", pass: "", incomplete: "", digest: "", aside: "" };
+      const texts = { idMapping: "", pass: "", incomplete: "", digest: "", aside: "", notResumed: "" };
       return {
         $case: "result",
         value: {

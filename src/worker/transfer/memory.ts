@@ -16,6 +16,8 @@ export function memoryVolumeFiles(clock: Clock): VolumeFiles {
     freeBytes: () => Promise.resolve(undefined),
     prepare: nothing,
     scan: (_volume: EngineVolume, { signal }: Step) => sleep(clock, passMs, signal).then(nothing),
+    snapshot: (_volume, _staging, _step, whileStill) =>
+      whileStill((signal) => sleep(clock, passMs, signal).then(nothing)),
     send: refuse,
     digest: nothing,
     receive: refuse,

@@ -8,14 +8,16 @@
 
 import { messageOf, SwarmError } from "../../base/index.js";
 import type { EngineVolume } from "../../engine/index.js";
-import { TransferStep } from "../../gen/skep/v1/transfer.js";
+import { Quiesce, TransferStep } from "../../gen/skep/v1/transfer.js";
 import { copyName, deepEqual, parseCopyName } from "../../model/index.js";
 import { toCopyUser } from "../copies.js";
 import type { EngineModules } from "../engine-modules.js";
 import type { Step, StepResult, TransferKey, VolumeFiles } from "./files.js";
+import type { QuiesceOutcome, Quiescer } from "./quiescer.js";
 
 export interface TransferStepsModules extends EngineModules {
   readonly files: VolumeFiles;
+  readonly quiescer: Quiescer;
   /** Whether a step of this move runs. */
   readonly isBusy: (moveId: string) => boolean;
 }
@@ -50,6 +52,8 @@ export class TransferSteps {
         return this.#runThenCheckIdle(files.digest(await this.#source(step), step), step);
       case TransferStep.PACK:
         return this.#pack(step);
+      case TransferStep.SNAPSHOT:
+        return this.#snapshot(step);
       case TransferStep.PREPARE:
         return this.#prepare(step);
       case TransferStep.RECEIVE:
@@ -98,7 +102,24 @@ export class TransferSteps {
     const volume = await this.#source(step);
     const facts = { labels: volume.labels, idMapping: idMappingOf(volume) };
     if (step.order.isSnapshot) return files.pack(await this.#staging(step), facts, step);
-    return this.#runThenCheckIdle(files.pack(volume, facts, step), step);
+    const pack = (signal: AbortSignal): Promise<StepResult> => files.pack(volume, facts, { ...step, signal });
+    const { value, ...outcome } = await this.#modules.quiescer.run(volume, step.order.quiesce, pack, step.signal);
+    await this.#source(step);
+    return { ...value, ...outcome };
+  }
+
+  async #snapshot(step: Step): Promise<StepResult> {
+    const { files, quiescer } = this.#modules;
+    const { order, signal } = step;
+    const [volume, staging] = [await this.#source(step), await this.#staging(step)];
+    let outcome: QuiesceOutcome | undefined;
+    const result = await files.snapshot(volume, staging, step, async (work) => {
+      if (order.quiesce === Quiesce.NONE) return work(signal);
+      const { value, ...rest } = await quiescer.run(volume, order.quiesce, work, signal);
+      outcome = rest;
+      return value;
+    });
+    return { ...result, ...outcome };
   }
 
   /** Also refuses if a container was started meanwhile. */
@@ -126,8 +147,12 @@ export class TransferSteps {
       await this.#discardStagings(({ volume, moveId }) => volume === order.volume && !isBusy(moveId), signal);
       staging = await this.#create(stagingName(order), {}, signal);
     }
+    refuseUnmovable(staging);
     await files.check(staging);
-    return { ...(await files.prepare(staging, step)), idMapping: idMappingOf(staging) };
+    return {
+      ...(await files.prepare(staging, step, order.isRestore ? present : undefined)),
+      idMapping: idMappingOf(staging),
+    };
   }
 
   async #install(step: Step): Promise<StepResult> {
@@ -181,11 +206,11 @@ export class TransferSteps {
   async #discard(key: TransferKey, signal: AbortSignal): Promise<void> {
     const { engine, files, log } = this.#modules;
     const staging = await this.#find(stagingName(key), signal);
-    if (staging && staging.containers.length > 0) return;
-    await files.discard(key, staging, signal);
-    if (staging === undefined) return;
-    await engine.removeVolume(staging.name, signal);
-    log.info("staging copy removed", { name: staging.name });
+    const own = staging && isPlain(staging) ? staging : undefined;
+    await files.discard(key, own, signal);
+    if (own === undefined || own.containers.length > 0) return;
+    await engine.removeVolume(own.name, signal);
+    log.info("staging copy removed", { name: own.name });
   }
 
   async #source({ order, signal }: Step): Promise<EngineVolume> {
@@ -199,6 +224,7 @@ export class TransferSteps {
   async #staging({ order, signal }: Step): Promise<EngineVolume> {
     const staging = await this.#find(stagingName(order), signal);
     if (staging === undefined) throw new SwarmError("Aborted", `the staging copy ${stagingName(order)} was removed`);
+    refuseUnmovable(staging);
     return staging;
   }
 
@@ -220,9 +246,14 @@ function stagingName({ volume, moveId }: TransferKey): string {
 }
 
 /** With a driver or an option, the files are not simply a folder of the engine. */
-function refuseUnmovable({ name, driver, options }: EngineVolume): void {
+function isPlain({ driver, options }: EngineVolume): boolean {
+  return driver === "local" && Object.keys(options).length === 0;
+}
+
+function refuseUnmovable(volume: EngineVolume): void {
+  if (isPlain(volume)) return;
+  const { name, driver, options } = volume;
   const keys = Object.keys(options).toSorted().join(", ");
-  if (driver === "local" && keys === "") return;
   const reason = driver === "local" ? `has driver options (${keys})` : `has the driver ${driver}`;
   throw new SwarmError("FailedPrecondition", `volume ${name} ${reason}, and Skep copies only plain local volumes`);
 }

@@ -21,6 +21,11 @@ describe("container states", () => {
       { kind: "running", pid: 7, startedAt: "s", health: "none" },
     ],
     [
+      "resumed, and called unhealthy before its checks have failed often enough",
+      { Status: "running", ...running, Health: { Status: "unhealthy", FailingStreak: 2 } },
+      { kind: "running", pid: 7, startedAt: "s", health: "unchecked" },
+    ],
+    [
       "paused and unhealthy",
       { Status: "paused", ...running, Health: { Status: "unhealthy" } },
       { kind: "paused", pid: 7, startedAt: "s", health: "unhealthy" },
@@ -98,6 +103,7 @@ describe("events", () => {
     ["destroy", "destroy"],
     ["oom", "oom"],
     ["health_status: unhealthy", "health"],
+    ["unpause", "health"],
     ["pause", "other"],
     ["rename", "other"],
   ] as const) {

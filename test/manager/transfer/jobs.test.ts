@@ -1,7 +1,7 @@
 // The leader's and a node's side of a step together, in virtual time.
 
 import { expect, test } from "vitest";
-import { silentLog, sleep } from "../../../src/base/index.js";
+import { silentLog, silentMetrics, sleep } from "../../../src/base/index.js";
 import { EmbeddedEngine } from "../../../src/engine/index.js";
 import { TransferStep } from "../../../src/gen/skep/v1/transfer.js";
 import { NodeCalls } from "../../../src/manager/dispatcher/node-calls.js";
@@ -11,6 +11,7 @@ import { Upload } from "../../../src/manager/transfer/upload.js";
 import { SeededRandom, VirtualClock } from "../../../src/sim/index.js";
 import type { View } from "../../../src/store/index.js";
 import { memoryVolumeFiles } from "../../../src/worker/index.js";
+import { QuiescedVolumes } from "../../../src/worker/quiesced-volumes.js";
 import type { Step } from "../../../src/worker/transfer/files.js";
 import { TransferJobs as NodeJobs } from "../../../src/worker/transfer/jobs.js";
 
@@ -31,7 +32,14 @@ async function rig() {
       return { changedBytes: 7 };
     },
   };
-  const node = new NodeJobs({ engine, volumeFiles, clock, log: silentLog });
+  const node = new NodeJobs({
+    engine,
+    volumeFiles,
+    clock,
+    log: silentLog,
+    metrics: silentMetrics,
+    quiesced: new QuiescedVolumes(),
+  });
   void node.run(never);
   const store = {
     table: () => ({ get: () => ({ id: "n", description: { hostname: "h2", level: 3 } }) }),

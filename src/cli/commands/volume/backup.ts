@@ -20,7 +20,7 @@ export const backup = verb({
   flags: {
     mode: oneOf(
       ["snapshot", "stop", "live"],
-      'Stop the tasks for a moment ("snapshot", the default), until the end ("stop"), or never ("live")',
+      'Pause the tasks for a moment ("snapshot", the default), stop them until the end ("stop"), or neither ("live")',
     ),
     node: nodeFlag("Read the copy on this node instead of the volume's home"),
     output: text("Write to a file, instead of STDOUT", { short: "o", offers: "files" }),
@@ -55,7 +55,11 @@ export const backup = verb({
       stop.abort();
     }
     warn(outcome?.Warnings ?? [], world);
+    const quiesced = outcome?.Quiesced;
+    if (!quiet && quiesced)
+      world.stderr.write(`the tasks were ${quiesced.How} for ${(quiesced.Duration / 1e9).toFixed(2)} s\n`);
     if (!quiet) world.stderr.write(`backed up ${name} from ${outcome?.Hostname}\n`);
+    if (outcome?.WriterDown) throw new CliError(`the archive is complete, but a task of volume ${name} is down`);
   },
 });
 

@@ -186,8 +186,10 @@ export interface TransferResult {
   readonly aside: string;
   /** UNPACK: Skep made the archive, and its checksum is right. Otherwise its labels and ids are unknown. */
   readonly isVerified: boolean;
-  /** SNAPSHOT, PACK: how long the writers were paused or stopped. */
+  /** SNAPSHOT, PACK: how long the writers were paused or stopped. Without `quiesce`: how long a pause would have taken. */
   readonly quiescedMs: number;
+  /** SNAPSHOT, PACK: why a writer does not run again. Empty: all run. */
+  readonly notResumed: string;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -716,6 +718,7 @@ function createBaseTransferResult(): TransferResult {
     aside: "",
     isVerified: false,
     quiescedMs: 0,
+    notResumed: "",
   };
 }
 
@@ -759,6 +762,9 @@ export const TransferResult = {
     }
     if (message.quiescedMs !== 0) {
       writer.uint32(800).uint64(message.quiescedMs);
+    }
+    if (message.notResumed !== "") {
+      writer.uint32(882).string(message.notResumed);
     }
     writeUnknown(message, writer);
     return writer;
@@ -865,6 +871,13 @@ export const TransferResult = {
 
           message.quiescedMs = longToNumber(reader.uint64() as Long);
           continue;
+        case 110:
+          if (tag !== 882) {
+            break;
+          }
+
+          message.notResumed = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -898,6 +911,7 @@ export const TransferResult = {
     message.aside = object.aside ?? "";
     message.isVerified = object.isVerified ?? false;
     message.quiescedMs = object.quiescedMs ?? 0;
+    message.notResumed = object.notResumed ?? "";
     return message;
   },
 };

@@ -46,6 +46,12 @@ export function simVolumeFiles(disk: VolumeDisk, program: SimProgram): VolumeFil
       const isSame = listings.get(step.order.base) === digest;
       return { runs: isSame ? [] : [{ scope: SendScope.TREE, hasHoles: false, isMostlyHoles: false }] };
     },
+    snapshot: (volume, staging, step, whileStill) =>
+      whileStill(async (signal) => {
+        const { content } = folderOf(volume);
+        Object.assign(await slowly(staging, { ...step, signal }), { content, pass: step.order.pass });
+        return {};
+      }),
     send,
     digest: async (volume, step) => ({ digest: digestOf((await slowly(volume, step)).content) }),
     receive: (staging, step) => receive(staging, step).then(() => ({})),

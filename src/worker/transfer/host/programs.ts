@@ -2,21 +2,26 @@
 
 import { spawn } from "node:child_process";
 import { access, constants } from "node:fs/promises";
+import { getPriority } from "node:os";
 import { delimiter, join } from "node:path";
 import type { Duplex, Readable, Writable } from "node:stream";
-import { drained, SwarmError } from "../../../base/index.js";
+import { drained, isNoSpace, SwarmError } from "../../../base/index.js";
 import type { Bytes } from "../files.js";
+import { type Folders, shellArguments, systemFolders } from "./jail.js";
 
 /** Each program with the package that has it. */
 const packages = {
   rsync: "rsync",
   tar: "tar",
   find: "findutils",
-  setpriv: "util-linux",
+  xargs: "findutils",
+  unshare: "util-linux",
+  mount: "mount",
+  chroot: "coreutils",
   sort: "coreutils",
   comm: "coreutils",
   sync: "coreutils",
-  rm: "coreutils",
+  cp: "coreutils",
 } as const;
 const messageLengthMax = 400;
 
@@ -38,13 +43,14 @@ export interface Running {
 
 export interface ProgramOptions {
   readonly signal: AbortSignal;
-  readonly cwd?: string;
+  /** All that the program sees. Absent only for a program that opens nothing in a volume. */
+  readonly folders?: Folders;
   /** Input and output use file descriptor 3, and not the standard streams. */
   readonly usesSocket?: boolean;
 }
 
 export async function requirePrograms(): Promise<void> {
-  const folders = (process.env["PATH"] ?? "").split(delimiter);
+  const folders = searchPath();
   for (const [program, source] of Object.entries(packages)) {
     await Promise.any(folders.map((folder) => access(join(folder, program), constants.X_OK))).catch(() => {
       const text = `${program} is not installed, and volumes need it to be copied: install the package ${source}`;
@@ -54,13 +60,13 @@ export async function requirePrograms(): Promise<void> {
 }
 
 /** The environment is not passed on, because variables such as TAR_OPTIONS would change the result. */
-export function start(command: Command, { signal, cwd, usesSocket = false }: ProgramOptions): Running {
+export function start(command: Command, { signal, folders, usesSocket = false }: ProgramOptions): Running {
   signal.throwIfAborted();
-  const child = spawn("setpriv", ["--pdeathsig", "KILL", "--", ...command], {
-    cwd,
-    env: { PATH: process.env["PATH"], LC_ALL: "C" },
+  const child = spawn("sh", shellArguments(command, folders, getPriority()), {
+    cwd: "/",
+    env: { PATH: searchPath().join(delimiter), LC_ALL: "C" },
     detached: true,
-    stdio: usesSocket ? ["ignore", "ignore", "pipe", "pipe"] : ["pipe", "pipe", "pipe"],
+    stdio: usesSocket ? ["ignore", "ignore", "pipe", "pipe", "pipe"] : ["pipe", "pipe", "pipe", "ignore", "pipe"],
   });
   const input = child.stdio[usesSocket ? 3 : 0] as Duplex;
   const output = child.stdio[usesSocket ? 3 : 1] as Duplex;
@@ -68,6 +74,7 @@ export function start(command: Command, { signal, cwd, usesSocket = false }: Pro
   input.on("error", () => undefined);
   // Node drops the output of an ended program unless somebody listens.
   output.on("readable", () => undefined).on("error", () => undefined);
+  (child.stdio[4] as Duplex).on("error", () => undefined).resume();
   let stderrText = "";
   child.stderr?.on("data", (chunk: Buffer) => {
     if (stderrText.length < messageLengthMax) stderrText += chunk.toString();
@@ -98,7 +105,16 @@ export async function run(
   input.end();
   for await (const chunk of output) await onOutput(chunk as Buffer);
   const ended = await exit;
-  if (ended.code !== 0 && ended.code !== options.tolerated) throw exitError(command[0], ended);
+  if (ended.code === 0) return;
+  const error = exitError(command[0], ended);
+  if (isNoSpace(error)) throw new SwarmError("ResourceExhausted", error.message);
+  if (ended.code !== options.tolerated) throw error;
+}
+
+/** The part of PATH that a confined program sees. A user's PATH often lacks the folder of chroot. */
+function searchPath(): string[] {
+  const isVisible = (folder: string): boolean => systemFolders.some((top) => `${folder}/`.startsWith(`${top}/`));
+  return [...(process.env["PATH"] ?? "").split(delimiter).filter(isVisible), "/usr/sbin", "/sbin"];
 }
 
 /** Connects a program with a pipe to the leader, and returns its exit. The program has ended when this settles. */

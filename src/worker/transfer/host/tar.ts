@@ -6,6 +6,7 @@
 
 import { createHash } from "node:crypto";
 import { SwarmError } from "../../../base/index.js";
+import { Quiesce } from "../../../gen/skep/v1/transfer.js";
 import type { ArchiveFacts, Bytes, Step, StepResult } from "../files.js";
 import { type Exit, exitError, runOnPipe } from "./programs.js";
 
@@ -19,10 +20,10 @@ const preserveFlags = ["--numeric-owner", "--acls", "--xattrs", "--xattrs-includ
 const changedCode = 1;
 
 /** An archive that failed gets no checksum, so no restore takes it. */
-export async function pack(cwd: string, facts: ArchiveFacts, { order, signal, pipe }: Step): Promise<void> {
+export async function pack(volume: string, facts: ArchiveFacts, { order, signal, pipe }: Step): Promise<void> {
   const comment = commentStart + Buffer.from(JSON.stringify(facts)).toString("hex");
   const format = ["--format=posix", "--sparse", `--pax-option=delete=atime,delete=ctime,comment=${comment}`];
-  const mayChange = !order.isFinal && !order.isSnapshot;
+  const mayChange = !order.isFinal && !order.isSnapshot && order.quiesce === Quiesce.NONE;
   const isWhole = ({ code }: Exit): boolean => code === 0 || (code === changedCode && mayChange);
   async function* withChecksum(archive: Bytes, exit: Promise<Exit>): Bytes {
     const hash = createHash("sha256");
@@ -34,14 +35,14 @@ export async function pack(cwd: string, facts: ArchiveFacts, { order, signal, pi
   }
   const exit = await runOnPipe(
     ["tar", "-c", "-f", "-", ...format, ...preserveFlags, "--warning=no-file-ignored", "."],
-    { cwd, signal },
+    { folders: { volume }, signal },
     (archive, ended) => pipe(withChecksum(archive, ended)),
   );
   if (!isWhole(exit)) throw exitError("tar", exit);
 }
 
 /** tar refuses `..` in a path, and makes a link that points outside only after the last file. */
-export async function unpack(cwd: string, { signal, pipe }: Step): Promise<StepResult> {
+export async function unpack(copy: string, { signal, pipe }: Step): Promise<StepResult> {
   const check = new ArchiveCheck();
   async function* verifyChecksum(archive: Bytes): Bytes {
     for await (const bytes of archive) {
@@ -54,7 +55,7 @@ export async function unpack(cwd: string, { signal, pipe }: Step): Promise<StepR
   const keeps = [...preserveFlags, "--same-owner", "--same-permissions", "--delay-directory-restore"];
   const exit = await runOnPipe(
     ["tar", "-x", "-f", "-", ...keeps, "--warning=no-timestamp", "--warning=no-unknown-keyword"],
-    { cwd, signal },
+    { folders: { copy }, signal },
     (output) => verifyChecksum(pipe(output)),
   );
   if (exit.code !== 0) throw check.compressed() ?? corruptArchiveError(exitError("tar", exit).message);

@@ -1,16 +1,31 @@
-// The files of volumes on this host. A staging volume has the copy in its folder `tree`, and the copy's state beside
-// it. The daemon's own folder has the listings of a source, and a note about each installed copy.
+// The files of volumes on this host. A staging copy is the folder `tree` beside its volume's `_data`, with its state next
+// to it. No mount of that volume reaches them, and the engine removes them with the volume.
 
-import { createHash } from "node:crypto";
 import { renameSync } from "node:fs";
-import { chmod, mkdir, open, opendir, readdir, readFile, rename, rm, stat, statfs } from "node:fs/promises";
+import {
+  chmod,
+  chown,
+  mkdir,
+  open,
+  opendir,
+  readdir,
+  readFile,
+  rename,
+  rm,
+  rmdir,
+  stat,
+  statfs,
+} from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { SwarmError } from "../../../base/index.js";
 import type { EngineVolume } from "../../../engine/index.js";
-import { SendScope, type TreeSize } from "../../../gen/skep/v1/transfer.js";
-import type { ArchiveFacts, Installation, Step, StepResult, TransferKey, VolumeFiles } from "../files.js";
-import { type Changes, compare, digestOf, list, measure } from "./listing.js";
+import { Quiesce, SendScope, type TreeSize } from "../../../gen/skep/v1/transfer.js";
+import type { ArchiveFacts, Installation, Step, StepResult, TransferKey, VolumeFiles, WhileStill } from "../files.js";
+import { stagingTreePath } from "../files.js";
+import { type Changes, compare, digestOf, hashOf, list, measure, printDigestTo } from "./listing.js";
+import { copyAll, copyChanges } from "./local-copy.js";
+import { absent, made, Notes } from "./notes.js";
 import { requirePrograms, run } from "./programs.js";
 import { receive, send } from "./rsync.js";
 import { pack, unpack } from "./tar.js";
@@ -35,11 +50,11 @@ interface Installing {
 }
 
 export class HostVolumeFiles implements VolumeFiles {
-  readonly #folder: string;
+  readonly #notes: Notes;
 
-  /** `folder` is made when it is needed. */
-  constructor(folder: string) {
-    this.#folder = resolve(folder);
+  /** The folders of the notes, on the disk and in memory. */
+  constructor(folder: string, memoryFolder: () => Promise<string>) {
+    this.#notes = new Notes(folder, memoryFolder);
   }
 
   async check(volume: EngineVolume | undefined): Promise<void> {
@@ -54,55 +69,90 @@ export class HostVolumeFiles implements VolumeFiles {
     return (await freeBytesAt(join(resolve("/", dataRoot), "volumes")).catch(() => undefined))?.bytes;
   }
 
-  async prepare(staging: EngineVolume, { order, signal }: Step): Promise<StepResult> {
+  async prepare(staging: EngineVolume, { order, signal }: Step, like = staging): Promise<StepResult> {
     const tree = treePath(staging);
-    await chmod(staging.mountpoint, 0o700);
-    await rm(join(this.#notesPath(order), "installing"), { force: true });
+    await rm(join(this.#notes.durablePath(order), "installing"), { force: true });
     if (order.isFresh) await empty(staging, signal);
     const isNew = (await mkdir(tree, { recursive: true })) !== undefined;
+    if (isNew) await copyOwnerAndMode(like.mountpoint, tree);
     const committed = isNew ? undefined : await readNote<Committed>(committedPath(staging));
-    const size = committed?.size ?? (await measure({ cwd: tree, signal, isLive: false }));
+    const size = committed?.size ?? (await measure({ volume: tree, signal, isLive: false }));
     // An interrupted first pass left files whose content nobody knows.
     const pass = committed?.pass ?? ((await isEmpty(tree)) ? "" : "unknown");
     return { pass, size: { bytes: size.bytes, files: size.files }, free: await freeBytesAt(tree) };
   }
 
-  async scan({ mountpoint: cwd }: EngineVolume, { order, signal }: Step): Promise<StepResult> {
-    const notes = await this.#notes(order);
-    const [listing, base] = [listingPath(notes, order.pass), listingPath(notes, order.base)];
-    for (const name of await readdir(notes)) {
-      if (name.startsWith("listing") && join(notes, name) !== base) await rm(join(notes, name));
-    }
-    const { holeBytes, ...size } = await list(listing, { cwd, signal, isLive: !order.isFinal });
-    if (!order.isFinal) await exposeLaterWrites(cwd, signal);
-    const runOf = (scope: SendScope) => ({ scope, hasHoles: holeBytes > 0, isMostlyHoles: holeBytes > size.bytes });
-    if (order.base === "") return { size, changedBytes: size.bytes, runs: [runOf(SendScope.TREE)] };
-    // Without the base's listing, every entry counts as changed.
-    const changes = await compare((await stat(base).catch(absent)) ? base : "/dev/null", listing, signal);
-    return { size, changedBytes: changes.fileBytes, runs: scopesFor(changes).map(runOf) };
+  scan({ mountpoint: volume }: EngineVolume, { order, signal }: Step): Promise<StepResult> {
+    return this.#notes.use(order, async (notes) => {
+      await dropOldListings(notes, order);
+      const place = { volume, notes, signal, isLive: !order.isFinal };
+      const { holeBytes, ...size } = await list(listingName(order.pass), place);
+      if (!order.isFinal) await exposeLaterWrites(volume, signal);
+      const runOf = (scope: SendScope) => ({ scope, hasHoles: holeBytes > 0, isMostlyHoles: holeBytes > size.bytes });
+      if (order.base === "") return { size, changedBytes: size.bytes, runs: [runOf(SendScope.TREE)] };
+      const changes = await changesSinceBase(notes, order, signal);
+      return { size, changedBytes: changes.fileBytes, runs: scopesFor(changes).map(runOf) };
+    });
   }
 
-  async send({ mountpoint }: EngineVolume, step: Step): Promise<StepResult> {
+  async snapshot(
+    { mountpoint: volume }: EngineVolume,
+    staging: EngineVolume,
+    step: Step,
+    whileStill: WhileStill,
+  ): Promise<StepResult> {
+    const { order } = step;
+    const [copy, listing, isLive] = [treePath(staging), listingName(order.pass), order.quiesce === Quiesce.NONE];
+    await rm(committedPath(staging), { force: true });
+    if (order.base === "") await emptyFolder(copy, step.signal);
+    let startedMs = performance.now();
+    const { size, notes } = await whileStill(async (signal) => {
+      const found = await this.#notes.use(order, async (notes) => {
+        await dropOldListings(notes, order);
+        const { bytes, files } = await list(
+          listing,
+          { volume, notes, signal, isLive },
+          isLive ? [] : printDigestTo("digest"),
+        );
+        const changes = order.base === "" ? undefined : await changesSinceBase(notes, order, signal);
+        return { size: { bytes, files }, notes, changes };
+      });
+      const listedMs = performance.now();
+      if (isLive) await exposeLaterWrites(volume, signal);
+      // A pause needs no flush, so the estimate leaves it out.
+      startedMs += performance.now() - listedMs;
+      const pass = { folders: { volume, copy, notes: found.notes }, listing, signal };
+      await (found.changes ? copyChanges(found.changes, pass) : copyAll(pass));
+      return found;
+    });
+    if (isLive) return { size, quiescedMs: Math.round(performance.now() - startedMs) };
+    const original = await hashOf(join(notes, "digest"), step.signal);
+    const { digest } = await this.commit(staging, { ...step, order: { ...order, isFinal: true, size } });
+    const incomplete = `the copy of volume ${order.volume} differs from the original: a process may still write to it`;
+    return digest === original ? { size } : { incomplete };
+  }
+
+  async send({ mountpoint: volume }: EngineVolume, step: Step): Promise<StepResult> {
     const { order } = step;
     if (order.run === undefined) throw new SwarmError("InvalidArgument", "the order names no run");
-    return send(mountpoint, listingPath(await this.#notes(order), order.pass), order.run, step);
+    const notes = await this.#notes.use(order, (path) => Promise.resolve(path));
+    return send({ volume, notes }, listingName(order.pass), order.run, step);
   }
 
-  async digest({ mountpoint: cwd }: EngineVolume, { order, signal }: Step): Promise<StepResult> {
-    return { digest: await digestOf(join(await this.#notes(order), "digest"), { cwd, signal }) };
+  async digest({ mountpoint: volume }: EngineVolume, { order, signal }: Step): Promise<StepResult> {
+    return { digest: await this.#notes.use(order, (notes) => digestOf("digest", { volume, notes, signal })) };
   }
 
   async receive(staging: EngineVolume, step: Step): Promise<StepResult> {
-    const configPath = join(await this.#notes(step.order), "rsyncd.conf");
-    await whileFlushing(staging, receive(treePath(staging), configPath, step), step.signal);
+    await whileFlushing(staging, receive(treePath(staging), step), step.signal);
     return {};
   }
 
   async commit(staging: EngineVolume, { order, signal }: Step): Promise<StepResult> {
-    const place = { cwd: treePath(staging), signal };
+    const volume = treePath(staging);
     const [digest] = await Promise.all([
-      order.isFinal ? digestOf(join(await this.#notes(order), "staging-digest"), place) : "",
-      run(["sync", "--file-system", "."], place),
+      order.isFinal ? this.#notes.use(order, (notes) => digestOf("staging-digest", { volume, notes, signal })) : "",
+      run(["sync", "--file-system", volume], { signal }),
     ]);
     await writeNote<Committed>(committedPath(staging), { pass: order.pass, size: order.size });
     return { digest };
@@ -134,7 +184,7 @@ export class HostVolumeFiles implements VolumeFiles {
     const committed = await readNote<Committed>(committedPath(staging));
     if (committed === undefined) throw new SwarmError("Aborted", `the staging copy ${staging.name} is incomplete`);
     const installing = { pass: committed.pass, aside: aside?.name ?? "", inode: await inodeOf(treePath(staging)) };
-    await writeNote<Installing>(join(await this.#notes(order), "installing"), installing);
+    await writeNote<Installing>(join(await made(this.#notes.durablePath(order)), "installing"), installing);
     signal.throwIfAborted();
     // Nothing may come between these renames, because the volume has no folder there.
     if (aside) renameSync(target.mountpoint, aside.mountpoint);
@@ -149,29 +199,37 @@ export class HostVolumeFiles implements VolumeFiles {
   }
 
   async installed({ mountpoint }: EngineVolume, key: TransferKey): Promise<Installing | undefined> {
-    const installing = await readNote<Installing>(join(this.#notesPath(key), "installing"));
+    const installing = await readNote<Installing>(join(this.#notes.durablePath(key), "installing"));
     return installing && installing.inode === (await inodeOf(mountpoint).catch(absent)) ? installing : undefined;
   }
 
   async discard(key: TransferKey, staging: EngineVolume | undefined, signal: AbortSignal): Promise<void> {
-    await rm(this.#notesPath(key), { recursive: true, force: true });
+    await this.#notes.remove(key);
     if (staging) await empty(staging, signal);
   }
 
-  async forgetAllBut(isKept: (moveId: string) => boolean): Promise<void> {
-    for (const name of (await readdir(this.#folder).catch(absent)) ?? []) {
-      if (!isKept(name.slice(0, name.indexOf("-")))) await rm(join(this.#folder, name), { recursive: true });
-    }
+  forgetAllBut(isKept: (moveId: string) => boolean): Promise<void> {
+    return this.#notes.removeAllBut(isKept);
   }
+}
 
-  async #notes(key: TransferKey): Promise<string> {
-    await mkdir(this.#notesPath(key), { recursive: true, mode: 0o700 });
-    return this.#notesPath(key);
+async function dropOldListings(notes: string, { base }: Step["order"]): Promise<void> {
+  for (const name of await readdir(notes)) {
+    if (name.startsWith("listing") && name !== listingName(base)) await rm(join(notes, name));
   }
+}
 
-  #notesPath({ moveId, volume }: TransferKey): string {
-    return join(this.#folder, `${moveId}-${createHash("sha256").update(volume).digest("hex").slice(0, 16)}`);
-  }
+/** Without the base's listing, every entry counts as changed. */
+async function changesSinceBase(notes: string, order: Step["order"], signal: AbortSignal): Promise<Changes> {
+  const [base, listing] = [join(notes, listingName(order.base)), join(notes, listingName(order.pass))];
+  return compare((await stat(base).catch(absent)) ? base : "/dev/null", listing, signal);
+}
+
+/** An archive need not have an entry for its top folder. */
+async function copyOwnerAndMode(source: string, target: string): Promise<void> {
+  const { uid, gid, mode } = await stat(source);
+  await chown(target, uid, gid);
+  await chmod(target, mode);
 }
 
 /** A removed entry changes its folder. Only a look at the whole tree finds all names of a hard link. */
@@ -184,10 +242,10 @@ function scopesFor({ files, others, hasHardLinks }: Changes): readonly SendScope
  * Makes each write from now on change a ctime. A write through a memory mapping does that only if its page is clean.
  * Some file systems keep whole seconds.
  */
-async function exposeLaterWrites(cwd: string, signal: AbortSignal): Promise<void> {
-  const hasWholeSeconds = (await stat(cwd, { bigint: true })).ctimeNs % 1_000_000_000n === 0n;
+async function exposeLaterWrites(volume: string, signal: AbortSignal): Promise<void> {
+  const hasWholeSeconds = (await stat(volume, { bigint: true })).ctimeNs % 1_000_000_000n === 0n;
   await sleep(tickMs + (hasWholeSeconds ? 1_000 : 0), undefined, { signal });
-  await run(["sync", "--file-system", "."], { cwd, signal });
+  await run(["sync", "--file-system", volume], { signal });
 }
 
 /** A snapshot that was removed and made again is empty, and would give a valid archive without files. */
@@ -201,7 +259,7 @@ async function whileFlushing<T>(staging: EngineVolume, writing: Promise<T>, sign
   const written = new AbortController();
   const keepFlushing = async (): Promise<void> => {
     while (await sleep(flushPeriodMs, true, { signal: written.signal }).catch(() => false)) {
-      await run(["sync", "--file-system", "."], { cwd: staging.mountpoint, signal });
+      await run(["sync", "--file-system", treePath(staging)], { signal });
     }
   };
   // A flush reports a write error only once, so its failure must fail the step.
@@ -212,20 +270,26 @@ async function whileFlushing<T>(staging: EngineVolume, writing: Promise<T>, sign
 }
 
 function treePath(staging: EngineVolume): string {
-  return join(staging.mountpoint, "tree");
+  return stagingTreePath(staging.mountpoint);
 }
 
 function committedPath(staging: EngineVolume): string {
-  return join(staging.mountpoint, "committed");
+  return join(dirname(staging.mountpoint), "committed");
 }
 
-function listingPath(notes: string, pass: string): string {
-  return join(notes, `listing-${pass}`);
+function listingName(pass: string): string {
+  return `listing-${pass}`;
 }
 
 async function empty(staging: EngineVolume, signal: AbortSignal): Promise<void> {
   await rm(committedPath(staging), { force: true });
-  await run(["rm", "-rf", "--one-file-system", "--", treePath(staging)], { signal });
+  await emptyFolder(treePath(staging), signal);
+  await rmdir(treePath(staging)).catch(absent);
+}
+
+async function emptyFolder(copy: string, signal: AbortSignal): Promise<void> {
+  if ((await isEmpty(copy).catch(absent)) !== false) return;
+  await run(["find", ".", "-mindepth", "1", "-delete"], { folders: { copy }, signal });
 }
 
 async function isEmpty(path: string): Promise<boolean> {
@@ -274,9 +338,4 @@ async function flush(path: string): Promise<void> {
   } finally {
     await folder.close();
   }
-}
-
-function absent(error: unknown): undefined {
-  if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
-  return undefined;
 }

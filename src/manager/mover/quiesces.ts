@@ -1,4 +1,5 @@
-// Keeps the tasks of a volume stopped for a while, for a backup or a restore. A hold is a move to the volume's own home.
+// Keeps the tasks of a volume stopped for a while, for a restore, or for a backup on a node that cannot quiesce them
+// itself. The rows record this as a move to the volume's own home.
 
 import { newId, type Random, SwarmError, wallTime } from "../../base/index.js";
 import { MovePhase } from "../../gen/skep/v1/volume.js";
@@ -7,17 +8,17 @@ import { homedVolume } from "./requests.js";
 import { beginMove, plainMove } from "./rows.js";
 import { waitForTasksStopped } from "./stopped.js";
 
-interface HoldsModules extends WriterModules {
+interface QuiescesModules extends WriterModules {
   readonly random: Random;
 }
 
-export class Holds {
-  readonly #modules: HoldsModules;
+export class Quiesces {
+  readonly #modules: QuiescesModules;
   readonly #onEnd: () => void;
   readonly #ids = new Set<string>();
 
-  /** `onEnd` tells the mover, which removes each hold from the rows that this leader does not have. */
-  constructor(modules: HoldsModules, onEnd: () => void) {
+  /** `onEnd` tells the mover, which removes each such move from the rows unless this leader has it. */
+  constructor(modules: QuiescesModules, onEnd: () => void) {
     this.#modules = modules;
     this.#onEnd = onEnd;
   }
@@ -26,7 +27,7 @@ export class Holds {
     return this.#ids.has(id);
   }
 
-  async hold<T>(name: string, work: (home: string) => Promise<T>, signal: AbortSignal): Promise<T> {
+  async quiesce<T>(name: string, work: (home: string) => Promise<T>, signal: AbortSignal): Promise<T> {
     const { store, writer, clock, random } = this.#modules;
     const id = newId(random);
     this.#ids.add(id);

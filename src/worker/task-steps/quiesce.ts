@@ -1,0 +1,93 @@
+// Stops a task's container while a backup needs its volume still, and lets the same task start it again afterwards.
+
+import { TaskState } from "../../gen/skep/v1/objects.js";
+import { stopGraceSeconds } from "../container/config.js";
+import type { LocalTask } from "../local-task.js";
+import type { QuiescibleTask } from "../quiesced-volumes.js";
+import { isIdle } from "../step.js";
+import type { TaskModules } from "../task-modules.js";
+import { writerOfTask, writesData } from "../write-conflicts.js";
+import type { MakeTaskStep, TaskStep } from "./task-step.js";
+
+/** A container that ends sooner after its start did not come back. */
+const settleMs = 1_000;
+/** The engine's grace period for a container without its own. */
+const graceDefaultSeconds = 10;
+const stopMarginMs = 5_000;
+
+export const quiesceStep: MakeTaskStep = (task, modules) =>
+  writesData(task.assignment) ? new QuiescedStart(task, modules) : undefined;
+
+class QuiescedStart implements TaskStep, QuiescibleTask {
+  readonly #task: LocalTask;
+  readonly #modules: TaskModules;
+  /** Until then, a stop that an earlier daemon ordered may still end the container. */
+  readonly #earlierStopEndMs: number;
+  #blocker: string | undefined;
+  isStarting = false;
+
+  constructor(task: LocalTask, modules: TaskModules) {
+    this.#task = task;
+    this.#modules = modules;
+    const stopMs = (stopGraceSeconds(task.assignment) ?? graceDefaultSeconds) * 1000 + stopMarginMs;
+    this.#earlierStopEndMs =
+      task.isInterrupted && !this.isJob ? modules.clock.monotonic() + stopMs : Number.NEGATIVE_INFINITY;
+    modules.quiesced.tasks.add(this);
+  }
+
+  get id(): string {
+    return this.#task.id;
+  }
+
+  get isJob(): boolean {
+    return this.#task.assignment.desiredState === TaskState.COMPLETE;
+  }
+
+  get comeback(): QuiescibleTask["comeback"] {
+    const { status, container, isWanted, isInterrupted, sinceStartMs } = this.#task;
+    if (status.state > TaskState.RUNNING && status.state !== TaskState.SHUTDOWN)
+      return { failure: status.err || "it has ended" };
+    if (!isWanted) return "back";
+    const isServing = status.state === TaskState.RUNNING && isIdle(status, container.observed, isInterrupted) === false;
+    return isServing && sinceStartMs >= settleMs ? "back" : "pending";
+  }
+
+  writes(volume: string): boolean {
+    return writerOfTask(this.#task.assignment, this.#modules.node()).data.includes(volume);
+  }
+
+  wake(): void {
+    this.#task.wake.notify();
+  }
+
+  mustStop(): boolean {
+    return this.#modules.quiesced.mustStop(this);
+  }
+
+  async guardStart(start: () => Promise<void>, signal: AbortSignal): Promise<void> {
+    const volume = this.#modules.quiesced.blockerOf(this);
+    const blocker = volume && `waiting for the backup of volume ${volume}`;
+    if (blocker !== this.#blocker) this.#task.announce(blocker ? { message: blocker } : {});
+    this.#blocker = blocker;
+    if (blocker) return this.#task.wake.wait(signal);
+    this.isStarting = true;
+    await start().finally(() => {
+      this.isStarting = false;
+    });
+  }
+
+  async restartsAfter(): Promise<boolean> {
+    const task = this.#task;
+    if (Number.isFinite(task.sinceStartMs) || this.#modules.clock.monotonic() > this.#earlierStopEndMs) return false;
+    task.markInterrupted();
+    return true;
+  }
+
+  whyNotRunning(): string | undefined {
+    return this.#blocker && `is ${this.#blocker}`;
+  }
+
+  release(): undefined {
+    this.#modules.quiesced.tasks.delete(this);
+  }
+}
