@@ -66,6 +66,8 @@ export interface Convergence extends Verdict {
   readonly Outcome?: "completed" | "failed";
   /** The newest error of a task. */
   readonly Error?: string;
+  /** What endangers the data of the tasks, in whole sentences. */
+  readonly Warnings?: readonly string[];
   /** The task of each slot or node. */
   readonly Tasks: readonly SlotProgress[];
 }

@@ -63,4 +63,5 @@ export type * from "./usage.js";
 export * from "./volume.js";
 export * from "./volume-archive.js";
 export * from "./volume-move.js";
+export { withNestedProblems } from "./volume-problems.js";
 export * from "./volume-record.js";

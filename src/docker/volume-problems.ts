@@ -1,7 +1,7 @@
 // Says what is wrong with a volume, and what would help.
 
 import { humanDuration } from "../base/index.js";
-import { dataName, isBindFolder } from "../model/index.js";
+import { dataName, isBindFolder, type NestedVolume, nestedRemedy, nestedText } from "../model/index.js";
 import type { VolumeNode, VolumeProblem, VolumeRecord } from "./volume.js";
 
 type Facts = Omit<VolumeRecord, "Problems">;
@@ -9,6 +9,20 @@ type Facts = Omit<VolumeRecord, "Problems">;
 /** The worst problem comes first. */
 export function problemsOfVolume(record: Facts, nowMs?: number): readonly VolumeProblem[] {
   return [lostHome(record, nowMs), leftBehind(record), failedMove(record)].flatMap((problem) => problem ?? []);
+}
+
+/** The record with a problem for each anonymous volume that is below it. */
+export function withNestedProblems(record: VolumeRecord, nested: readonly NestedVolume[]): VolumeRecord {
+  const added = nested
+    .filter(({ ids }) => ids.includes(record.Name))
+    .map(
+      (each): VolumeProblem => ({
+        Kind: "anonymous volume",
+        Message: `${nestedText(each)}.`,
+        WouldHelp: [nestedRemedy(each)],
+      }),
+    );
+  return added.length === 0 ? record : { ...record, Problems: [...record.Problems, ...added] };
 }
 
 type ProblemCheck = (record: Facts) => VolumeProblem | undefined;

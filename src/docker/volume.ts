@@ -46,7 +46,7 @@ export interface VolumeRecord {
 }
 
 export interface VolumeProblem {
-  readonly Kind: "lost home" | "left behind" | "failed move";
+  readonly Kind: "lost home" | "left behind" | "failed move" | "anonymous volume";
   /** Whole sentences. */
   readonly Message: string;
   readonly WouldHelp: readonly string[];
@@ -113,13 +113,21 @@ export function stateOfCopy(volume: VolumeRecord, { Role, Presence }: SwarmVolum
   return state === "home" && Presence === "missing" ? "missing" : state;
 }
 
-export function stateOfHome({ Home, Loss, Move, Failure, Warning }: VolumeRecord): (typeof copyStates)[number] {
-  if (Home === undefined) return "forgotten";
+export function stateOfHome({
+  Home,
+  Loss,
+  Move,
+  Failure,
+  Warning,
+  Problems = [],
+}: VolumeRecord): (typeof copyStates)[number] {
+  const lacksFiles = Problems.some(({ Kind }) => Kind === "anonymous volume");
+  if (Home === undefined) return lacksFiles ? "warning" : "forgotten";
   if (Home.State === "down") return "node down";
   if (Home.State === "removed") return "node removed";
   // A backup or a restore stops the tasks through a move to the home itself.
   if (Move) return Move.To.ID === Home.ID ? "backup" : "moving";
   if (Loss) return "missing";
-  if (Warning) return "warning";
+  if (Warning || lacksFiles) return "warning";
   return Failure ? "failed move" : "home";
 }

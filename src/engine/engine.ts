@@ -162,6 +162,25 @@ export interface Container {
   readonly endpoints: readonly ContainerEndpoint[];
   /** The last healthcheck, if it failed. The engine keeps it after the container has ended. */
   readonly failedCheck?: { readonly exitCode: number; readonly output: string };
+  /** Absent: the container can write no anonymous volume, or only a list has shown it. */
+  readonly anonymous?: AnonymousMounts;
+}
+
+/** The anonymous volumes of a container, with the container's times by the engine's clock. */
+export interface AnonymousMounts {
+  readonly mounts: readonly AnonymousMount[];
+  readonly createdMs: number;
+  /** The last start. */
+  readonly startedMs: number;
+}
+
+export interface AnonymousMount {
+  /** The engine's name of the volume. */
+  readonly name: string;
+  /** In the container. */
+  readonly path: string;
+  /** Whether it is below a mount with a source. */
+  readonly isNested: boolean;
 }
 
 export interface ContainerEndpoint {

@@ -15,6 +15,7 @@ export {
   roleNamed,
 } from "./access.js";
 export { type Allowance, allowances, allowancesOf, notAllowed } from "./allowances.js";
+export * from "./anonymous-volumes.js";
 export * from "./attachments.js";
 export * from "./autoscale.js";
 export * from "./canary.js";

@@ -21,6 +21,7 @@ export const firstLevels = {
   verifyVolumes: 4,
   pullForMove: 4,
   quiesce: 4,
+  keepAnonymousVolumes: 4,
 } as const;
 
 export type AgentFeature = keyof typeof firstLevels;

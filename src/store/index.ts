@@ -23,6 +23,12 @@ export {
   releaseCan,
   tooOldText,
 } from "./agent-features.js";
+export {
+  anonymousVolumesOf,
+  nestedVolumes,
+  rowsWithAnonymousPaths,
+  runningAnonymousPaths,
+} from "./anonymous-volumes.js";
 export { type ControlLoop, type LoopModules, runControlLoop, type WriterModules } from "./control-loop.js";
 export type { Transaction } from "./draft.js";
 export { ChangeTooLarge } from "./entry.js";

@@ -7,3 +7,9 @@ export interface EngineModules {
   readonly clock: Clock;
   readonly log: Log;
 }
+
+/** What the parts need that remove the containers of tasks. */
+export interface RemovalModules extends EngineModules {
+  /** Runs before each removal. Absent: the engine's volumes are out of reach. */
+  readonly setAnonymousAside?: ((containerId: string, signal: AbortSignal) => Promise<void>) | undefined;
+}

@@ -7,7 +7,7 @@ import type { ContainerSummary } from "../engine/index.js";
 import type { NodeStandings } from "../gen/skep/v1/dispatcher.js";
 import type { AbortFanOut } from "./abort-fan-out.js";
 import { hasTaskName, nodeFromLabels, taskLabel } from "./container/names.js";
-import type { EngineModules } from "./engine-modules.js";
+import type { RemovalModules } from "./engine-modules.js";
 import type { Semaphore } from "./semaphore.js";
 import { type Writer, type WriterState, writerOfContainer } from "./write-conflicts.js";
 
@@ -16,7 +16,7 @@ const refreshIntervalMs = 2_000;
 /** Bounds the size of a question to the leader. */
 const queriedNodesMax = 100;
 
-export interface OtherContainersModules extends EngineModules {
+export interface OtherContainersModules extends RemovalModules {
   readonly stops: Semaphore;
   readonly abortFanOut: AbortFanOut;
   readonly hasTask: (taskId: string) => boolean;
@@ -152,6 +152,7 @@ export class OtherContainers {
     } catch (error) {
       if (!isKind(error, "NotFound")) throw error;
     }
+    if (this.#modules.setAnonymousAside) await this.#modules.setAnonymousAside(id, signal);
     await engine.remove(id, signal);
     this.#listed?.delete(id);
   }

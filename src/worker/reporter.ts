@@ -27,6 +27,7 @@ export class Reporter {
   readonly #pending = new Set<string>();
   #send: SendReport | undefined;
   #sequence = 0;
+  #level: number | undefined;
   #isInFlight = false;
   #isScheduled = false;
   /** Runs while only steps on the way to RUNNING wait to be reported. */
@@ -60,6 +61,14 @@ export class Reporter {
     if (mayWait && this.#clock) return this.#scheduleDelayed(this.#clock);
     this.#isUrgent = true;
     this.#schedule();
+  }
+
+  /** The store leaves out the anonymous volumes of a status while a manager is too old, so a new level repeats them. */
+  setLevel(level: number): void {
+    const hasRisen = level > (this.#level ?? level);
+    this.#level = level;
+    if (!hasRisen) return;
+    for (const [taskId, status] of this.#statuses) if (status.container?.anonymousVolumes) this.report(taskId, status);
   }
 
   /** The task is gone, and its status is no longer reported. */

@@ -9,7 +9,7 @@ import type { LocalTask } from "./local-task.js";
 import { hasEnded, isRunning, messages, type Report, type Step, toFailure } from "./step.js";
 import type { TaskModules } from "./task-modules.js";
 import { TaskOutages } from "./task-outages.js";
-import { PullProgressThrottle } from "./task-status.js";
+import { PullProgressThrottle, withAnonymousVolumes } from "./task-status.js";
 import type { TaskStep } from "./task-steps/task-step.js";
 
 export class TaskActions {
@@ -58,6 +58,8 @@ export class TaskActions {
     await task.container.inspect(signal);
     const { observed } = task.container;
     if (isRunning(observed)) task.markResumed();
+    const completed = withAnonymousVolumes(task.status, observed);
+    if (completed) task.report({ state: completed.state, message: completed.message }, completed);
     if (!this.#outages.isPossible || "kind" in observed) return;
     if (hasEnded(observed) && shouldBeRunning(task)) {
       const cause = await this.#outages.causeOf(observed.id, task.sinceStartMs, this.#modules.engine, signal);

@@ -109,8 +109,12 @@ export class TaskContainer {
   }
 
   async remove(signal: AbortSignal): Promise<void> {
-    const { engine, stops } = this.#modules;
-    await stops.run(this.#options.order, () => engine.remove(this.#ref, signal), signal);
+    const { engine, stops, setAnonymousAside } = this.#modules;
+    const remove = async (): Promise<void> => {
+      if (setAnonymousAside) await setAnonymousAside(this.#ref, signal);
+      await engine.remove(this.#ref, signal);
+    };
+    await stops.run(this.#options.order, remove, signal);
     this.#observed = absent;
   }
 

@@ -5,7 +5,7 @@ import type { ApiSocket } from "./container/api-socket.js";
 import type { NodeFacts } from "./container/facts.js";
 import type { RoleSockets } from "./container/role-socket.js";
 import type { CountConnections } from "./drain/drain.js";
-import type { EngineModules } from "./engine-modules.js";
+import type { RemovalModules } from "./engine-modules.js";
 import type { Images } from "./images.js";
 import type { LeaderContact } from "./leader-contact.js";
 import type { Joining } from "./network/index.js";
@@ -15,7 +15,7 @@ import type { Semaphore } from "./semaphore.js";
 import type { WriteGate } from "./write-gate.js";
 
 /** The modules that all tasks of a node share. */
-export interface TaskModules extends EngineModules, Omit<RequiredDataModules, "engine"> {
+export interface TaskModules extends RemovalModules, Omit<RequiredDataModules, "engine"> {
   readonly images: Images;
   /** How a task joins its overlay networks. Resolves once all its networks are ready. */
   readonly joining: (task: TaskAssignment, signal: AbortSignal) => Promise<Joining>;

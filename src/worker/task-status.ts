@@ -8,6 +8,9 @@ import type { ObservedContainer, Report } from "./step.js";
 
 /** Time between two reports of a pull's progress. */
 const progressMs = 5_000;
+/** @limit Volumes: anonymous volumes that a task reports, each with a path of at most 256 characters */
+const anonymousPathsMax = 32;
+const pathLengthMax = 256;
 
 export function buildTaskStatus(
   report: Report,
@@ -20,7 +23,7 @@ export function buildTaskStatus(
     state: report.state,
     message: report.message,
     err: report.err ?? "",
-    container: containerStatus(container) ?? previous.container,
+    container: containerStatus(container, previous.container),
     ports: report.state === TaskState.RUNNING && !("kind" in container) ? portStatus(container.ports) : [],
     appliedAt: undefined,
   };
@@ -59,13 +62,28 @@ function megabytes(bytes: number): string {
   return (bytes / 1e6).toFixed(1);
 }
 
-function containerStatus(container: ObservedContainer): ContainerStatus | undefined {
-  if ("kind" in container) return undefined;
-  const { id, state } = container;
-  return { containerId: id, ...pidAndExitCode(state) };
+function containerStatus(
+  container: ObservedContainer,
+  previous: ContainerStatus | undefined,
+): ContainerStatus | undefined {
+  if ("kind" in container) return previous;
+  const anonymousVolumes = anonymousVolumesIn(container) ?? previous?.anonymousVolumes;
+  return { containerId: container.id, ...pidAndExitCode(container.state), anonymousVolumes };
 }
 
-function pidAndExitCode(state: Container["state"]): Omit<ContainerStatus, "containerId"> {
+/** The status of a running task that an earlier release started, with what that release did not report. */
+export function withAnonymousVolumes(status: TaskStatus, container: ObservedContainer): TaskStatus | undefined {
+  if (status.state !== TaskState.RUNNING || "kind" in container || !container.anonymous) return undefined;
+  if (status.container === undefined || status.container.anonymousVolumes) return undefined;
+  return { ...status, container: { ...status.container, anonymousVolumes: anonymousVolumesIn(container) } };
+}
+
+function anonymousVolumesIn({ anonymous }: Container): ContainerStatus["anonymousVolumes"] {
+  const paths = anonymous?.mounts.map(({ path }) => path).filter(({ length }) => length <= pathLengthMax);
+  return paths && { paths: paths.sort().slice(0, anonymousPathsMax) };
+}
+
+function pidAndExitCode(state: Container["state"]): Pick<ContainerStatus, "pid" | "exitCode"> {
   switch (state.kind) {
     case "running":
     case "paused":

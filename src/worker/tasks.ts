@@ -63,6 +63,7 @@ export interface TasksModules extends World {
   readonly payloadFolder?: PayloadFolder | undefined;
   readonly files?: TaskModules["files"];
   readonly marks?: TaskModules["marks"];
+  readonly setAnonymousAside?: TaskModules["setAnonymousAside"];
   readonly apiSocket?: TaskModules["apiSocket"];
   readonly roleSockets?: TaskModules["roleSockets"];
   readonly reporter: Reporter;
@@ -226,6 +227,7 @@ export class Tasks {
       joining,
       publishPorts: this.#modules.publishPorts,
       connections: this.#modules.connections,
+      setAnonymousAside: this.#modules.setAnonymousAside,
       apiSocket: this.#modules.apiSocket,
       roleSockets: this.#modules.roleSockets,
       contact: this.#modules.contact,

@@ -3,7 +3,7 @@
 import { messageOf, SwarmError, sleep } from "../base/index.js";
 import type { VolumePrune, VolumesPruned } from "../gen/skep/v1/dispatcher.js";
 import { toCopyUser } from "./copies.js";
-import type { EngineModules } from "./engine-modules.js";
+import type { RemovalModules } from "./engine-modules.js";
 
 /** The container of a task that has just ended holds its volumes until it is removed. */
 const inUseWaitMs = 10_000;
@@ -17,7 +17,7 @@ const prunedVolumesMax = 1_000;
 /** Never rejects: a failure is part of the answer. */
 export async function pruneVolumes(
   request: VolumePrune,
-  modules: EngineModules,
+  modules: RemovalModules,
   signal: AbortSignal,
 ): Promise<VolumesPruned> {
   const { clock, log } = modules;
@@ -38,7 +38,7 @@ export async function pruneVolumes(
 /** Returns the names of the volumes that the request means, and that exist. */
 async function resolveVolumes(
   request: VolumePrune,
-  { engine }: EngineModules,
+  { engine, setAnonymousAside }: RemovalModules,
   signal: AbortSignal,
 ): Promise<readonly string[]> {
   const { label, value, names } = request;
@@ -48,15 +48,17 @@ async function resolveVolumes(
   const volumes = (await engine.describeVolumes(signal)).filter(({ name }) => wanted.has(name));
   // The containers of ended tasks stay for their logs, and would hold the volume for as long as the history does.
   const free = volumes.filter(({ containers }) => containers.every((each) => toCopyUser(each).hasEnded));
-  for (const id of new Set(free.flatMap(({ containers }) => containers.map(({ id }) => id))))
+  for (const id of new Set(free.flatMap(({ containers }) => containers.map(({ id }) => id)))) {
+    await setAnonymousAside?.(id, signal);
     await engine.remove(id, signal);
+  }
   return volumes.map(({ name }) => name);
 }
 
 async function removeWhenFree(
   name: string,
   untilMs: number,
-  modules: EngineModules,
+  modules: RemovalModules,
   signal: AbortSignal,
 ): Promise<void> {
   for (;;) {

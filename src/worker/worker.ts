@@ -7,6 +7,7 @@ import type { NodeDescription } from "../gen/skep/v1/objects.js";
 import { DockerSwarmGuard } from "../migration/worker/index.js";
 import type { NetworkAttacher } from "../model/index.js";
 import { Agent } from "./agent.js";
+import { AnonymousKeeper } from "./anonymous/keeper.js";
 import type { ApiSocket } from "./container/api-socket.js";
 import type { RoleSockets } from "./container/role-socket.js";
 import type { HostFiles } from "./copies.js";
@@ -101,6 +102,7 @@ export class Worker {
   readonly #attachments: Attachments;
   readonly #logs: LogReaders;
   readonly #transfers: TransferJobs;
+  readonly #anonymous: AnonymousKeeper | undefined;
   readonly #agent: Agent;
   readonly #usage: UsageSampler;
   #runSignal: AbortSignal | undefined;
@@ -119,6 +121,10 @@ export class Worker {
     });
     const name = modules.daemonFacts().name;
     const contact = new LeaderContact(modules.clock, () => this.#agent.probe());
+    const { files, volumeFiles } = modules;
+    const keeper = files && volumeFiles && new AnonymousKeeper({ ...modules, files, volumeFiles });
+    const setAnonymousAside = keeper?.setAside.bind(keeper);
+    this.#anonymous = keeper;
     this.#tasks = new Tasks(
       { ...options, ...(name !== undefined && { name }) },
       {
@@ -126,6 +132,7 @@ export class Worker {
         engineWatch: this.#engineWatch,
         outsideWriters: this.#dockerGuard,
         reporter: this.#reporter,
+        setAnonymousAside,
         contact,
         askNodes: (nodeIds) => this.#agent.askNodes(nodeIds),
         setIdle: (task, isIdle) => this.#networks.setIdle(task, isIdle),
@@ -171,7 +178,7 @@ export class Worker {
       onPrePulls: (pulls) => this.#tasks.prePulls.set(pulls),
       logs: this.#logs,
       transfers: this.#transfers,
-      handlers: requestHandlers(modules, this.#transfers, () => this.#runSignal),
+      handlers: requestHandlers({ ...modules, setAnonymousAside }, this.#transfers, () => this.#runSignal),
       exec: (execId, attach) => {
         if (this.#runSignal) void new ExecRun(execId, modules).run(attach, this.#runSignal);
       },
@@ -181,6 +188,7 @@ export class Worker {
       engineHealth: () => this.#engineWatch.health,
       networks: this.#networks,
       stateChanged: (state) => {
+        this.#reporter.setLevel(state.level ?? 0);
         this.#networks.setLegacyBridges(modules.releaseCan?.(state.level ?? 0, "gatewayBridges") === false);
         this.#setMigration(state.moveIn);
         modules.stateChanged(state);
@@ -257,6 +265,7 @@ export class Worker {
       this.#serve(signal),
       this.#usage.run(signal),
       this.#transfers.run(signal),
+      this.#anonymous?.run(signal),
     ]);
   }
 

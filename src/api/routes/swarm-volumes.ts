@@ -7,8 +7,9 @@ import {
   type SwarmVolumeCopy,
   type SwarmVolumeList,
   type VolumeRemoval,
+  withNestedProblems,
 } from "../../docker/index.js";
-import { Deployer, findNode, requireForgettable, volumeUsers } from "../../manager/control/index.js";
+import { Deployer, findNode, nestedVolumes, requireForgettable, volumeUsers } from "../../manager/control/index.js";
 import { stackIn } from "../../model/index.js";
 import { changesVolume, filteredByHandler } from "../access/deployer-rules.js";
 import { isDeployer, permits } from "../access/permits.js";
@@ -41,9 +42,12 @@ async function list(call: LeaderCall): Promise<ApiResponse> {
 /** Asks no node, so it answers at once. */
 function records({ control: { view } }: LeaderCall): ApiResponse {
   const users = volumeUsers(view);
+  const nested = nestedVolumes(view);
   const namesOf = (id: string) => (users.get(id) ?? []).map(({ service }) => service.name).sort();
   return json(
-    [...view.table("volume").all()].map((row) => encodeVolumeRecord(row, namesOf(row.id), view.table("node"))),
+    [...view.table("volume").all()].map((row) =>
+      withNestedProblems(encodeVolumeRecord(row, namesOf(row.id), view.table("node")), nested),
+    ),
   );
 }
 

@@ -2,7 +2,7 @@
 
 import { SwarmError } from "../../base/index.js";
 import type { SwarmVolume, SwarmVolumeCopy } from "../../docker/index.js";
-import { isBindFolder } from "../../model/index.js";
+import { isAnonymousCopy, isBindFolder } from "../../model/index.js";
 
 /** A file system or an archive may round the times of files. */
 const mtimeToleranceMs = 1_000;
@@ -68,7 +68,7 @@ export function copiesToPrune(volume: SwarmVolume, all: boolean): PruneResult {
 }
 
 function reasonToKeep(volume: SwarmVolume, copy: SwarmVolumeCopy): string | undefined {
-  if (copy.Presence !== "present") return undefined;
+  if (copy.Presence !== "present" || isAnonymousCopy(copy.Name, copy.Labels)) return undefined;
   const problem = homeProblem(volume);
   if (problem !== undefined || !isOlderCopy(copy)) return problem;
   if (isUnexamined(volume, copy)) return unexamined;

@@ -9,10 +9,11 @@ import {
   type SwarmVolumeCopy,
   timeText,
   type VolumeNode,
+  withNestedProblems,
 } from "../../docker/index.js";
 import { VolumeCopy } from "../../gen/skep/v1/copies.js";
 import { Volume } from "../../gen/skep/v1/volume.js";
-import { type View, type VolumeUser, volumeUsers } from "../../manager/control/index.js";
+import { nestedVolumes, type View, type VolumeUser, volumeUsers } from "../../manager/control/index.js";
 import { isLocalVolume, type NodeCopies, parseCopyName } from "../../model/index.js";
 
 interface FoundCopy {
@@ -31,6 +32,7 @@ export function buildSurvey(
   answers: readonly NodeCopies[],
 ): readonly SwarmVolume[] {
   const users = volumeUsers(view);
+  const nested = nestedVolumes(view);
   const nodes = view.table("node");
   const isOwn = (name: string): boolean => users.has(name) || view.table("volume").get(name) !== undefined;
   return [...copiesByVolume(rows, answers, isOwn)].map(([name, found]) => {
@@ -45,7 +47,7 @@ export function buildSurvey(
     );
     const services = named.map(({ service }) => service.name).sort();
     return {
-      ...encodeVolumeRecord(stored ?? Volume.fromPartial({ id: name }), services, nodes),
+      ...withNestedProblems(encodeVolumeRecord(stored ?? Volume.fromPartial({ id: name }), services, nodes), nested),
       Copies: copies.sort((a, b) => Number(b.Role === "home") - Number(a.Role === "home")),
     };
   });

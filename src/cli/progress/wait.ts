@@ -1,5 +1,6 @@
 // Waits after a change of a service, and prints the leader's verdicts in Docker's words until the service has converged
 // or failed. After Ctrl-C the change continues by itself.
+
 import { type Convergence, stallLimitMs } from "../../docker/index.js";
 import type { CommandContext } from "../command.js";
 import { CliError, ConnectionError, DaemonError } from "../errors.js";
@@ -9,6 +10,7 @@ import type { World } from "../world.js";
 import { ConvergencePoller } from "./convergence.js";
 import { Explainer } from "./explainer.js";
 import { ProgressView } from "./render.js";
+import { warningPrinter } from "./warnings.js";
 
 interface WaitOptions {
   readonly id: string;
@@ -33,11 +35,13 @@ export async function waitOnService(
   const view = new ProgressView(quiet ? { ...world.stdout, write: () => undefined } : world.stdout);
   const explainer = new Explainer(id, { client, world, view });
   const poller = new ConvergencePoller({ service: id }, { client, world });
+  const warn = warningPrinter(view, world);
   const onOutage = (error: Error): void => view.note(`waiting: ${error.message}`);
   const isOver = await untilInterrupted(world, async (signal) => {
     for (let before: Convergence | undefined; ; await world.sleep(pollMs, signal)) {
       const [now] = (await retryDuringOutage(() => poller.poll(signal), world, signal, onOutage)).values();
       if (now === undefined) throw new CliError(`no such service: ${name}`);
+      warn(now);
       if (report(view, name, now, before)) return true;
       before = now;
       if (now.MonitorLeftMs === undefined) await explainer.explain(now.IdleMs, signal);

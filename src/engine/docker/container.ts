@@ -25,6 +25,30 @@ export function parseContainer(value: unknown): Container {
     ports: parsePorts(network["Ports"]),
     endpoints: Object.values(object(network["Networks"])).flatMap(parseEndpoint),
     ...lastFailedCheck(object(json["State"])["Health"]),
+    ...parseAnonymous(json),
+  };
+}
+
+/** A volume is anonymous if the container's configuration does not name it. */
+function parseAnonymous(json: ReturnType<typeof object>): Pick<Container, "anonymous"> {
+  const host = object(json["HostConfig"]);
+  const named = items(host["Mounts"])
+    .map(object)
+    .filter((mount) => text(mount["Source"]) !== "");
+  const sources = [
+    ...named.map((mount) => mount["Source"]),
+    ...items(host["Binds"]).map((bind) => text(bind).split(":")[0]),
+  ];
+  const folders = named.map((mount) => text(mount["Target"]).replace(/\/*$/, "/"));
+  const mounts = items(json["Mounts"])
+    .map(object)
+    .filter((mount) => mount["Type"] === "volume" && mount["RW"] === true && !sources.includes(mount["Name"]))
+    .map((mount) => ({ name: text(mount["Name"]), path: text(mount["Destination"]) }))
+    .map((mount) => ({ ...mount, isNested: folders.some((folder) => mount.path.startsWith(folder)) }));
+  if (mounts.length === 0) return {};
+  const msOf = (time: unknown): number => Date.parse(text(time)) || 0;
+  return {
+    anonymous: { mounts, createdMs: msOf(json["Created"]), startedMs: msOf(object(json["State"])["StartedAt"]) },
   };
 }
 

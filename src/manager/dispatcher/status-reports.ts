@@ -2,7 +2,7 @@
 
 import { type Clock, type Counter, type Metrics, wallTime } from "../../base/index.js";
 import { StatusReport } from "../../gen/skep/v1/dispatcher.js";
-import type { Transaction, Writer } from "../../store/index.js";
+import { mayWrite, rowsWithAnonymousPaths, type Transaction, type Writer } from "../../store/index.js";
 import { acceptStatus } from "./accept-status.js";
 
 /** Statuses in one transaction; one report alone may hold more. */
@@ -86,10 +86,16 @@ export class StatusReports {
         if (status === undefined) continue;
         const answer = acceptStatus(tx.table("task").get(taskId), from.nodeId, status, now);
         if (answer.kind === "accepted") tx.setStatus(taskId, answer.status);
+        if (answer.kind === "accepted" || answer.why === "same") rememberAnonymousPaths(tx, taskId);
         const result = answer.kind === "accepted" ? "accepted" : answer.why;
         results.set(result, (results.get(result) ?? 0) + 1);
       }
     }
     return results;
   }
+}
+
+function rememberAnonymousPaths(tx: Transaction, taskId: string): void {
+  const task = mayWrite(tx, "volume.anonymous") ? tx.table("task").get(taskId) : undefined;
+  for (const row of task ? rowsWithAnonymousPaths(tx, task) : []) tx.put("volume", row);
 }

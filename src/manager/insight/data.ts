@@ -7,10 +7,11 @@ import {
   encodeVolumeRecord,
   stateOfHome,
   type VolumeRecord,
+  withNestedProblems,
 } from "../../docker/index.js";
 import type { Service, Task } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
-import type { Volume } from "../../gen/skep/v1/volume.js";
+import { Volume } from "../../gen/skep/v1/volume.js";
 import {
   dataLabel,
   dataPolicyOf,
@@ -21,7 +22,7 @@ import {
   isWanted,
   localDataOf,
 } from "../../model/index.js";
-import { specOf, type View } from "../../store/index.js";
+import { anonymousVolumesOf, nestedVolumes, specOf, type View } from "../../store/index.js";
 import { volumeUsers } from "../control/index.js";
 import { compareNatural } from "./names.js";
 
@@ -31,12 +32,15 @@ import { compareNatural } from "./names.js";
  */
 export const volumesListedMax = 20;
 
+/** A volume without a row has a record only while an anonymous volume is below it. */
 export function volumeRecords(view: View): readonly VolumeRecord[] {
-  if (view.table("volume").size === 0) return [];
+  const nested = nestedVolumes(view);
+  if (view.table("volume").size + nested.length === 0) return [];
   const users = volumeUsers(view);
-  return [...view.table("volume").all()].map((row) => {
+  const rowless = [...new Set(nested.flatMap(({ ids }) => ids))].filter((id) => !view.table("volume").get(id));
+  return [...view.table("volume").all(), ...rowless.map((id) => Volume.fromPartial({ id }))].map((row) => {
     const services = (users.get(row.id) ?? []).map(({ service }) => service.name).sort(compareNatural);
-    return encodeVolumeRecord(row, services, view.table("node"));
+    return withNestedProblems(encodeVolumeRecord(row, services, view.table("node")), nested);
   });
 }
 
@@ -57,8 +61,9 @@ export function explainData(
     }
   }
   if (rows.size === 0) return undefined;
+  const { nested } = anonymousVolumesOf(view, service);
   const records = [...rows]
-    .map((row) => encodeVolumeRecord(row, [service.name], view.table("node"), nowMs))
+    .map((row) => withNestedProblems(encodeVolumeRecord(row, [service.name], view.table("node"), nowMs), nested))
     .sort((a, b) => b.Problems.length - a.Problems.length || compareNatural(a.Name, b.Name));
   return {
     Policy: dataPolicyOf(spec, view.cluster),
@@ -118,11 +123,11 @@ function riskWarning(view: View, atRisk: readonly Service[]): readonly string[] 
   ];
 }
 
-const problemKinds = ["lost home", "left behind", "failed move"] as const;
+const problemKinds = ["lost home", "left behind", "failed move", "anonymous volume"] as const;
 
 /** `read`: undefined while this manager does not lead, so that the swarm has each value once. */
 export function exposeData(metrics: Metrics, read: () => View | undefined): void {
-  // @metric {kind} On the leader: `lost_home`, `failed_move`, or data that a task `left_behind`.
+  // @metric {kind} On the leader: `lost_home`, `failed_move`, an `anonymous_volume` below it, or data that a task `left_behind`.
   metrics.collected("skep_volume_problems", "Volumes with a problem of this kind.", () => {
     const view = read();
     if (view === undefined) return [];

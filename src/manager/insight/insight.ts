@@ -2,7 +2,7 @@
 
 import type { View } from "../../store/index.js";
 import { type Control, type ServiceRequest, type StackRequest } from "../control/index.js";
-import { convergenceOf } from "./convergence.js";
+import { convergenceWithWarnings } from "./anonymous-volumes.js";
 import { type NodeRequest, planNode } from "./drain.js";
 import { explain } from "./explain.js";
 import { type AskedNodes, withMoveFacts } from "./move-facts.js";
@@ -14,7 +14,7 @@ import { planStack } from "./stack-plan.js";
 
 export function createInsight(turn: Turn) {
   return {
-    convergence: convergenceOf,
+    convergence: convergenceWithWarnings,
     explain,
     outputs: outputsOf,
     plan: (control: Control, request: ServiceRequest, nowMs: number, nodes?: AskedNodes) =>

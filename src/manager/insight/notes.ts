@@ -6,6 +6,7 @@ import type { Service } from "../../gen/skep/v1/objects.js";
 import { labelWarnings, type Note, newerLabels } from "../../model/index.js";
 import { clusterLevel, revisionOf, type View } from "../../store/index.js";
 import { idleSocketLabelText } from "./admin-sockets.js";
+import { anonymousNotes } from "./anonymous-volumes.js";
 import { autoscaleForecast } from "./autoscale.js";
 import { canaryForecast } from "./canary.js";
 import { timeText } from "./names.js";
@@ -42,6 +43,7 @@ export function explainNotes(view: View, service: Service): readonly ExplainedNo
     ...[affinityNote, rebalanceObstacleNote]
       .flatMap((noteOf) => noteOf(view, service) ?? [])
       .map((note) => explained(note, millis(meta?.createdAt))),
+    ...anonymousNotes(view, service).map((note) => explained(note, millis(meta?.createdAt))),
     ...oldPayloadNotes(view, spec).map((note) => explained(note, millis(service.meta?.updatedAt))),
     ...labelWarnings(spec).map((warning) => aboutLabel("no-effect", warning)),
     ...(idleSocket === undefined ? [] : [aboutLabel("no-effect", idleSocket)]),

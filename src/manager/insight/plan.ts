@@ -11,6 +11,7 @@ import type { Control, ServiceRequest } from "../control/index.js";
 import { type MoveFacts, noFacts } from "../mover/index.js";
 import { dryRun } from "../orchestrator/index.js";
 import { adminSocketWarnings } from "./admin-sockets.js";
+import { anonymousPlanWarnings } from "./anonymous-volumes.js";
 import { modeName } from "./names.js";
 import { plannedNotes } from "./notes.js";
 import { planPlacements } from "./placing.js";
@@ -100,6 +101,7 @@ export function* planChange(
           hasHome: (id) => !!before.table("volume").get(id)?.home,
         }),
         ...adminSocketWarnings(spec),
+        ...anonymousPlanWarnings(before, draft, service),
         ...places.Warnings,
       ],
     },

@@ -3,9 +3,17 @@
 import { type Node, NodeState } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability } from "../../gen/skep/v1/specs.js";
 import type { Volume } from "../../gen/skep/v1/volume.js";
-import { dataLabel, dataPolicyOf, isBindFolder, isCopyLost, lossText, nodeName } from "../../model/index.js";
+import {
+  dataLabel,
+  dataPolicyOf,
+  isBindFolder,
+  isCopyLost,
+  lossText,
+  nestedText,
+  nodeName,
+} from "../../model/index.js";
 import { firstFilterFailure, nodeInfoOf, placementRequest, replacingOn } from "../../scheduler/index.js";
-import { agentCan, networkIdsOf, type View } from "../../store/index.js";
+import { agentCan, anonymousVolumesOf, networkIdsOf, type View } from "../../store/index.js";
 import { type MoveFacts, noFacts, sourceObstacle, targetObstacle } from "./facts.js";
 import { type Group, isLive, moveGroupOf, type VolumeConsumer } from "./group.js";
 
@@ -52,6 +60,8 @@ function groupObstacle(view: View, { home, volumes, users }: Group): string | un
   if (lost) return `volume ${lost.id} ${lossText(lost, nodeName(node))}`;
   const folder = volumes.find(({ id }) => isBindFolder(id));
   if (folder) return `a task uses it together with the bind folder ${folder.id}, and bind folders are never copied`;
+  const [nested] = users.flatMap(({ service, spec }) => anonymousVolumesOf(view, service, spec).nested);
+  if (nested) return `${nestedText(nested)} ('skep service explain ${nested.service}' has the remedy)`;
   const everywhere = users.find(({ slot, task }) => slot === 0 && task !== undefined);
   return everywhere && `the global service ${everywhere.service.name} uses a volume of that name on each node`;
 }

@@ -21,6 +21,7 @@ import { Backup } from "./backup.js";
 import { type ProgressReporter, streamEvents } from "./events.js";
 import { Restore, type RestoreModules } from "./restore.js";
 import { Upload } from "./upload.js";
+import { requireHarmlessRestore, requireWholeBackup } from "./whole-volume.js";
 
 /** @limit Volumes: backups and restores of volumes at once */
 const archivesMax = 32;
@@ -42,6 +43,7 @@ export class Archives implements VolumeArchives {
 
   async backup(request: ArchiveRequest, mode: BackupMode, signal: AbortSignal): Promise<AsyncIterable<ArchiveEvent>> {
     const { volume } = request;
+    requireWholeBackup(this.#modules.store, volume);
     const nodeId = this.#nodeOf(request) ?? (await this.#onlyCopyOf(volume));
     const row = this.#modules.store.table("volume").get(volume);
     if (row?.home === nodeId && isCopyLost(row)) {
@@ -69,6 +71,7 @@ export class Archives implements VolumeArchives {
     const nodeId = this.#nodeOf(request);
     if (nodeId === undefined) throw new SwarmError("InvalidArgument", `volume ${volume} has no home: name a --node`);
     if (parseCopyName(volume)) throw new SwarmError("InvalidArgument", `${volume} is a name for Skep's own copies`);
+    requireHarmlessRestore(this.#modules.store, volume, nodeId);
     const [id, upload] = [newId(this.#modules.random), new Upload(this.#modules.clock)];
     const restore = new Restore({ ...request, moveId: id, nodeId, upload, totalBytes }, this.#modules);
     const work = (reporter: ProgressReporter): Promise<ArchiveResult> => {

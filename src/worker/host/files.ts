@@ -75,6 +75,7 @@ class Walk {
   #diskBytes = 0;
   #files = 0;
   #newestMs = 0;
+  #changedMs = 0;
   #state: "walking" | "missing" | "whole" = "walking";
   #hasGaps = false;
 
@@ -89,6 +90,7 @@ class Walk {
       diskBytes: this.#diskBytes,
       files: this.#files,
       lastWrite: this.#files > 0 ? wallTime(Math.floor(this.#newestMs)) : undefined,
+      lastChange: this.#files > 0 ? wallTime(Math.floor(this.#changedMs)) : undefined,
       isPartial: this.#hasGaps || this.#state === "walking",
     };
   }
@@ -123,13 +125,14 @@ class Walk {
     }
   }
 
-  #count({ nlink, ino, size, blocks, mtimeMs }: Stats): void {
+  #count({ nlink, ino, size, blocks, mtimeMs, ctimeMs }: Stats): void {
     if (nlink > 1 && this.#linked.has(ino)) return;
     if (nlink > 1) this.#linked.add(ino);
     this.#bytes += size;
     this.#diskBytes += blocks * 512;
     this.#files += 1;
     this.#newestMs = Math.max(this.#newestMs, mtimeMs);
+    this.#changedMs = Math.max(this.#changedMs, ctimeMs);
   }
 }
 

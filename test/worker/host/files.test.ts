@@ -27,7 +27,9 @@ test("adds up the files, and takes the newest time of a file, not of a folder", 
   for (let each = 0; each < 300; each++) write(join(root, `ä/${each}`), 1, 1_500);
   expect(await files.measure(root, never)).toEqual({
     bytes: 420,
+    diskBytes: expect.any(Number),
     files: 302,
+    lastChange: expect.toSatisfy(({ seconds }) => seconds > 2_000),
     lastWrite: { seconds: 2_000, nanos: 0 },
     isPartial: false,
   });
@@ -42,7 +44,7 @@ test("does not follow a link out of the folder", async () => {
 
 test("gives an empty folder no last write, and a missing folder no usage", async () => {
   const root = aFolder();
-  expect(await files.measure(root, never)).toEqual({ bytes: 0, files: 0, lastWrite: undefined, isPartial: false });
+  expect(await files.measure(root, never)).toEqual({ bytes: 0, diskBytes: 0, files: 0, isPartial: false });
   expect(await files.measure(join(root, "missing"), never)).toBeUndefined();
   expect([await files.look(root), await files.look(join(root, "missing"))]).toEqual([
     { isShared: false, isEmpty: true },

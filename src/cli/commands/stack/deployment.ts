@@ -9,6 +9,7 @@ import { ConvergencePoller } from "../../progress/convergence.js";
 import { Explainer } from "../../progress/explainer.js";
 import { ProgressView } from "../../progress/render.js";
 import { pollMs, retryDuringOutage } from "../../progress/wait.js";
+import { warningPrinter } from "../../progress/warnings.js";
 import { humanDuration } from "../../words.js";
 import { sendService } from "./send.js";
 import { type ServiceChange } from "./service-change.js";
@@ -67,9 +68,11 @@ export class Deployment {
     const { signal } = this.#stop;
     const startMs = world.monotonic();
     const poller = new ConvergencePoller({ stack: this.#options.stack }, this.#context);
+    const warn = warningPrinter(this.#view, world);
     await this.#sendReady();
     while (!(this.#options.detaches && this.#allMembers.every(({ sent }) => sent))) {
       this.#record(await retryDuringOutage(() => poller.poll(signal), world, signal));
+      for (const { verdict } of this.#allMembers) if (verdict) warn(verdict);
       await this.#sendReady();
       await this.#show();
       if (this.#allMembers.every(({ verdict }) => isDeployed(verdict))) return this.#view.note(this.#successText());

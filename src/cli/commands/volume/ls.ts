@@ -82,7 +82,7 @@ function listing(nowMs: number): Listing<Line> {
       Size: () => copySizeText(copy),
       LastWrite: () => lastWriteText(copy, nowMs),
       Users: () => usersText(volume, copy).join(","),
-      Error: () => (copy.Role === "home" ? (volume.Warning?.Message ?? volume.Failure?.Message ?? "") : ""),
+      Error: () => errorText(volume, copy),
       Labels: () =>
         Object.entries(copy.Labels)
           .map(([key, value]) => `${key}=${value}`)
@@ -98,6 +98,12 @@ function stateText(volume: SwarmVolume, copy: SwarmVolumeCopy): string {
   const state = stateOfCopy(volume, copy);
   if (state === "moving") return `moving to ${volume.Move?.To.Hostname}`;
   return copy.Role === "home" || copy.Node.State === "ready" ? state : `${state}, node ${copy.Node.State}`;
+}
+
+function errorText({ Warning, Failure, Problems = [] }: SwarmVolume, { Role }: SwarmVolumeCopy): string {
+  const nested = Problems.find(({ Kind }) => Kind === "anonymous volume")?.Message ?? "";
+  if (Role === "home") return Warning?.Message ?? Failure?.Message ?? nested;
+  return Role === "local" || Role === "remote" ? nested : "";
 }
 
 /** No service uses an older copy. */

@@ -108,7 +108,11 @@ export interface CopyUsage {
     | number
     | undefined;
   /** The space that the files take. */
-  readonly diskBytes?: number | undefined;
+  readonly diskBytes?:
+    | number
+    | undefined;
+  /** The newest ctime of a file, which no program can set. Absent: there are no files. */
+  readonly lastChange?: Timestamp | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -715,6 +719,7 @@ function createBaseCopyUsage(): CopyUsage {
     isPartial: false,
     idleMs: undefined,
     diskBytes: undefined,
+    lastChange: undefined,
   };
 }
 
@@ -737,6 +742,9 @@ export const CopyUsage = {
     }
     if (message.diskBytes !== undefined) {
       writer.uint32(808).uint64(message.diskBytes);
+    }
+    if (message.lastChange !== undefined) {
+      Timestamp.encode(message.lastChange, writer.uint32(1042).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -791,6 +799,13 @@ export const CopyUsage = {
 
           message.diskBytes = longToNumber(reader.uint64() as Long);
           continue;
+        case 130:
+          if (tag !== 1042) {
+            break;
+          }
+
+          message.lastChange = Timestamp.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -814,6 +829,9 @@ export const CopyUsage = {
     message.isPartial = object.isPartial ?? false;
     message.idleMs = object.idleMs ?? undefined;
     message.diskBytes = object.diskBytes ?? undefined;
+    message.lastChange = (object.lastChange !== undefined && object.lastChange !== null)
+      ? Timestamp.fromPartial(object.lastChange)
+      : undefined;
     return message;
   },
 };

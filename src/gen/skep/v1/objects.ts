@@ -532,6 +532,14 @@ export interface ContainerStatus {
   readonly containerId: string;
   readonly pid: number;
   readonly exitCode: number;
+  /** Absent: the container has none that it can write, or the node has not looked yet. */
+  readonly anonymousVolumes?: AnonymousVolumes | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface AnonymousVolumes {
+  /** The paths in the container, sorted. */
+  readonly paths: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -3825,7 +3833,7 @@ export const TaskStatus = {
 };
 
 function createBaseContainerStatus(): ContainerStatus {
-  return { containerId: "", pid: 0, exitCode: 0 };
+  return { containerId: "", pid: 0, exitCode: 0, anonymousVolumes: undefined };
 }
 
 export const ContainerStatus = {
@@ -3838,6 +3846,9 @@ export const ContainerStatus = {
     }
     if (message.exitCode !== 0) {
       writer.uint32(24).int64(message.exitCode);
+    }
+    if (message.anonymousVolumes !== undefined) {
+      AnonymousVolumes.encode(message.anonymousVolumes, writer.uint32(1042).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -3871,6 +3882,13 @@ export const ContainerStatus = {
 
           message.exitCode = longToNumber(reader.int64() as Long);
           continue;
+        case 130:
+          if (tag !== 1042) {
+            break;
+          }
+
+          message.anonymousVolumes = AnonymousVolumes.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3889,6 +3907,56 @@ export const ContainerStatus = {
     message.containerId = object.containerId ?? "";
     message.pid = object.pid ?? 0;
     message.exitCode = object.exitCode ?? 0;
+    message.anonymousVolumes = (object.anonymousVolumes !== undefined && object.anonymousVolumes !== null)
+      ? AnonymousVolumes.fromPartial(object.anonymousVolumes)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseAnonymousVolumes(): AnonymousVolumes {
+  return { paths: [] };
+}
+
+export const AnonymousVolumes = {
+  encode(message: AnonymousVolumes, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.paths) {
+      writer.uint32(10).string(v!);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): AnonymousVolumes {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseAnonymousVolumes() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.paths.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<AnonymousVolumes>, I>>(base?: I): AnonymousVolumes {
+    return AnonymousVolumes.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<AnonymousVolumes>, I>>(object: I): AnonymousVolumes {
+    const message = createBaseAnonymousVolumes() as any;
+    copyUnknown(object, message);
+    message.paths = object.paths?.map((e) => e) || [];
     return message;
   },
 };

@@ -87,7 +87,21 @@ export interface Volume {
   /** The last write of each stale copy, while the home's copy is lost. Without a time, the copy is empty. */
   readonly staleWrites: readonly NodeTime[];
   /** The last move, until its tasks have started on the new home. If they cannot, the data returns. */
-  readonly arrival: VolumeArrival | undefined;
+  readonly arrival:
+    | VolumeArrival
+    | undefined;
+  /** The anonymous volumes that the last task of each service had below this volume. */
+  readonly anonymous: readonly AnonymousPath[];
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface AnonymousPath {
+  /** The name of the service. */
+  readonly service: string;
+  /** The path in the container. */
+  readonly path: string;
+  /** False: the service has a mount without a source there. */
+  readonly isFromImage: boolean;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -185,6 +199,7 @@ function createBaseVolume(): Volume {
     abandoned: [],
     staleWrites: [],
     arrival: undefined,
+    anonymous: [],
   };
 }
 
@@ -240,6 +255,9 @@ export const Volume = {
     }
     if (message.arrival !== undefined) {
       VolumeArrival.encode(message.arrival, writer.uint32(826).fork()).ldelim();
+    }
+    for (const v of message.anonymous) {
+      AnonymousPath.encode(v!, writer.uint32(1042).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -371,6 +389,13 @@ export const Volume = {
 
           message.arrival = VolumeArrival.decode(reader, reader.uint32());
           continue;
+        case 130:
+          if (tag !== 1042) {
+            break;
+          }
+
+          message.anonymous.push(AnonymousPath.decode(reader, reader.uint32()));
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -411,6 +436,76 @@ export const Volume = {
     message.arrival = (object.arrival !== undefined && object.arrival !== null)
       ? VolumeArrival.fromPartial(object.arrival)
       : undefined;
+    message.anonymous = object.anonymous?.map((e) => AnonymousPath.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseAnonymousPath(): AnonymousPath {
+  return { service: "", path: "", isFromImage: false };
+}
+
+export const AnonymousPath = {
+  encode(message: AnonymousPath, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.service !== "") {
+      writer.uint32(10).string(message.service);
+    }
+    if (message.path !== "") {
+      writer.uint32(18).string(message.path);
+    }
+    if (message.isFromImage !== false) {
+      writer.uint32(24).bool(message.isFromImage);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): AnonymousPath {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseAnonymousPath() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.service = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.path = reader.string();
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.isFromImage = reader.bool();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<AnonymousPath>, I>>(base?: I): AnonymousPath {
+    return AnonymousPath.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<AnonymousPath>, I>>(object: I): AnonymousPath {
+    const message = createBaseAnonymousPath() as any;
+    copyUnknown(object, message);
+    message.service = object.service ?? "";
+    message.path = object.path ?? "";
+    message.isFromImage = object.isFromImage ?? false;
     return message;
   },
 };

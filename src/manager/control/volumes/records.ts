@@ -4,7 +4,7 @@ import { SwarmError } from "../../../base/index.js";
 import { NodeState } from "../../../gen/skep/v1/objects.js";
 import { HomeCopyState, type Volume } from "../../../gen/skep/v1/volume.js";
 import { abandonedWith, isCopyLost } from "../../../model/index.js";
-import type { Transaction, View } from "../../../store/index.js";
+import { nameKey, type Transaction, type View } from "../../../store/index.js";
 import type { Writes } from "../write.js";
 import { volumeUsers } from "./users.js";
 
@@ -46,6 +46,7 @@ export class VolumeRecords {
   /**
    * Accepts that a task started without the data, a copy that replaced the home's, and the failure of a move that a
    * user asked for. Another failure stays, because it lets the tasks run on a home that they must leave.
+   * It also forgets the anonymous volumes of removed services.
    */
   async dismiss(requestId: string, name: string): Promise<void> {
     await this.#writes.once(requestId, (tx) => {
@@ -54,8 +55,11 @@ export class VolumeRecords {
       const failure = row.failure?.isRequested ? undefined : row.failure;
       const isReplaced = row.copy?.state === HomeCopyState.REPLACED;
       const copy = isReplaced ? { state: HomeCopyState.PRESENT, mark: "" } : row.copy;
-      if (row.warning || isReplaced || failure !== row.failure)
-        tx.put("volume", { ...row, failure, copy, warning: undefined });
+      const anonymous = row.anonymous.filter(
+        ({ service }) => [...tx.table("service").by("name", nameKey(service))].length > 0,
+      );
+      if (row.warning || isReplaced || failure !== row.failure || anonymous.length < row.anonymous.length)
+        tx.put("volume", { ...row, failure, copy, anonymous, warning: undefined });
       else if (isCopyLost(row))
         throw new SwarmError("FailedPrecondition", `volume ${name} is missing: restore it, or forget it`);
       else if (failure) {

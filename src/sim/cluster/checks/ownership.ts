@@ -119,6 +119,7 @@ const owners: Readonly<
       copy: ["scheduler", "mover", "control"],
       abandoned: ["scheduler", "mover", "control"],
       arrival: ["mover"],
+      anonymous: ["dispatcher", "control"],
       staleWrites: ["scheduler"],
       home: ["scheduler", "mover", "control"],
       stale: ["scheduler", "mover", "control"],
