@@ -11,6 +11,8 @@ import { policyOf } from "./homes.js";
 export interface Consent {
   /** Undefined: any copy. */
   readonly content: Content | undefined;
+  /** The copies that had the content when a further replica began to write to them. */
+  readonly changedCopies: Set<Folder>;
   /** The tasks that had a node when the request ended; undefined until then. The start of a later task ends the consent. */
   earlierTasks?: ReadonlySet<string>;
 }
@@ -30,7 +32,7 @@ export class WritesCheck {
 
   /** A user begins a request after which a task may start on `content`. */
   asks(content: Content | undefined): Consent {
-    const consent = { content };
+    const consent = { content, changedCopies: new Set<Folder>() };
     this.#consents.add(consent);
     return consent;
   }
@@ -63,12 +65,16 @@ export class WritesCheck {
   started(container: Mounted, others: readonly Mounted[], view: View): string | undefined {
     const { taskId, folder, host, isWriter } = container;
     const task = view.table("task").get(taskId);
-    if (task === undefined || this.#abandoned.has(taskId) || !ownsData(task, container, view)) return undefined;
+    if (task === undefined || this.#abandoned.has(taskId)) return undefined;
+    const consent = [...this.#consents].find((each) => covers(each, folder));
+    if (!ownsData(task, container, view)) {
+      consent?.changedCopies.add(folder);
+      return undefined;
+    }
     const rival = others.find(
       (each) => this.#owners.has(each.taskId) && each.folder === this.#current && each.folder !== folder,
     );
     const isRight = this.#confirmed.count === 0 || (isSameContent(folder.content, this.#confirmed) && !rival);
-    const consent = [...this.#consents].find(({ content }) => !content || isSameContent(content, folder.content));
     if (!isRight && !consent && !hasFailedOver(task, container, view)) {
       const truth = rival ? `${rival.host} still writes` : `${this.#confirmed.count} were confirmed`;
       return `task ${taskId} starts on ${host} with ${folder.content.count} writes, and ${truth}`;
@@ -81,6 +87,10 @@ export class WritesCheck {
     this.#confirmed = folder.content;
     return undefined;
   }
+}
+
+function covers({ content, changedCopies }: Consent, folder: Folder): boolean {
+  return content === undefined || isSameContent(content, folder.content) || changedCopies.has(folder);
 }
 
 /** A user who scales up asks for replicas without the data. A reader needs the data once it has a home. */
