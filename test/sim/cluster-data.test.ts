@@ -9,6 +9,7 @@ import { backUp, restore } from "../../src/sim/cluster/data/archives.js";
 import { dataOf } from "../../src/sim/cluster/data/data.js";
 import { checkReturn } from "../../src/sim/cluster/data/settle.js";
 import { forget, homeHost, prune, removeThroughSkep } from "../../src/sim/cluster/data/workload.js";
+import { waitsForData } from "../../src/sim/cluster/data-waits.js";
 import { drawDataPlan, runPlan, SimCluster, type SimServiceOptions } from "../../src/sim/cluster/index.js";
 import { Model } from "../../src/sim/cluster/model.js";
 import { toDesiredService } from "../../src/sim/cluster/service-options.js";
@@ -154,4 +155,19 @@ describe("a copy never has two writers", () => {
 
 test.each([1, 2, 3, 4, 5, 6, 7, 8])("all checks pass for seed %i with data", async (seed) => {
   expect((await runPlan(drawDataPlan(seed))).failure).toBeUndefined();
+});
+
+test("only a reader or a newcomer may wait for a home that its constraint excludes", async () => {
+  const { cluster, user, home } = await start();
+  const constraints = [`node.hostname!=${home.name}`];
+  const isExcused = async (options: SimServiceOptions): Promise<boolean> => {
+    waitsForData(options, cluster.tasks("reader"), cluster);
+    await cluster.advance(10_000);
+    return waitsForData(options, cluster.tasks("reader"), cluster);
+  };
+  const reader = { name: "reader", volume: "data", isVolumeReadOnly: true, constraints };
+  await after(cluster, user.create(reader));
+  expect(await isExcused(reader)).toBe(true);
+  // The same wait, as if the volume's own writer had it.
+  expect(await isExcused({ ...db, constraints })).toBe(false);
 });

@@ -59,9 +59,16 @@ function isWaitJustified(
   const node = store.table("node").get(home);
   if (node === undefined || !isMember(home, cluster)) return true;
   const hasFailedMove = [...store.table("volume").by("home", home)].some(({ failure }) => failure !== undefined);
-  if (!satisfiesAll(taskSpecOf(store, task), node)) return policyOf(task, store) === "pin" || hasFailedMove;
+  if (!satisfiesAll(taskSpecOf(store, task), node))
+    return policyOf(task, store) === "pin" || hasFailedMove || isGuest(serviceOptions, cluster);
   const isAlone = serviceOptions.hostPort !== undefined || serviceOptions.maxReplicasPerNode !== undefined;
   return isAlone && tasks.some((other) => other.nodeId === home && isWanted(other) && isOnNode(other));
+}
+
+/** Only a change to a writer moves data. A reader waits, and so does a newcomer to another service's volume. */
+function isGuest({ name, volume = "", isVolumeReadOnly }: SimServiceOptions, { store }: SimCluster): boolean {
+  const owner = store.table("volume").get(volume)?.service ?? name;
+  return isVolumeReadOnly === true || (owner !== name && [...store.table("service").by("name", owner)].length > 0);
 }
 
 function isMember(nodeId: string, { members }: SimCluster): boolean {

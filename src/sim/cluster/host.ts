@@ -19,7 +19,6 @@ import { OwnClock } from "../own-clock.js";
 import { SimProgram } from "../program.js";
 import type { SeededRandom } from "../random.js";
 import { type LocalManager, SimConnector } from "./connector.js";
-import type { SimData } from "./data/data.js";
 import type { VolumeDisk } from "./data/disk.js";
 import { simVolumeFiles } from "./data/files.js";
 import { engineSeenBy, type OnEngineCall } from "./engine.js";
@@ -70,8 +69,8 @@ export interface SimHostModules extends LinkEvents {
   /** Called with the cluster's state from the leader, which includes the node's own row. */
   readonly stateChanged?: (state: SessionState) => void;
   readonly onEngineCall: OnEngineCall;
-  /** Absent: volumes have no content. */
-  readonly data?: SimData | undefined;
+  /** Undefined: volumes have no content. */
+  readonly newDisk?: (engine: EmbeddedEngine) => VolumeDisk | undefined;
   readonly sendProbes?: SendProbes;
   readonly onKernelChange?: (what: string) => void;
   /** The daemon ended with an error, and was not killed. */
@@ -126,7 +125,7 @@ export class SimHost {
       { hostname: options.name, ...options.engine },
       { clock: ownClock, random: random.fork("engine") },
     );
-    this.disk = modules.data?.addDisk(options.name, this.engine);
+    this.disk = modules.newDisk?.(this.engine);
     this.kernel = new SimKernel(options.address, { engine: this.engine, onChange: modules.onKernelChange });
     const { isOpen = () => true, own = () => undefined } = managers;
     this.link = new Link(

@@ -147,7 +147,7 @@ export class Machines {
           trace.say(`${name} engine`, `${verb} ${withTaskNames(host, what)}`);
           if (verb === "stop") checks.stops(host, what, this.hosts, this.instant);
         },
-        data: this.#modules.data,
+        newDisk: (hostEngine) => this.#modules.data?.addDisk(name, hostEngine),
         sendProbes: simProbes(name, this.#hosts, this.network),
         onKernelChange: (what) => {
           trace.say(`${name} kernel`, what);

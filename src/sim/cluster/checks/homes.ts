@@ -52,7 +52,7 @@ export function hasOneWriter(task: Task, view: View): boolean {
   if (!mount?.source || mount.readOnly || spec.annotations?.labels["skep.data.writers"] === "many") return false;
   const row = view.table("volume").get(mount.source);
   const keptHome = row !== undefined && row.service === spec.annotations?.name && task.slot === Math.max(1, row.slot);
-  return keptHome || spec.mode?.$case === "global" || volumeUse(task, view)?.isOnlyCopy === true;
+  return keptHome || spec.mode?.$case === "global" || volumeUse(task, view, spec)?.isOnlyCopy === true;
 }
 
 /** A home changes only in the last phase of a move, when no task can write to the old copy any more. */
@@ -102,8 +102,8 @@ interface VolumeUse {
   readonly isOnlyCopy: boolean;
 }
 
-function volumeUse(task: Task, view: View): VolumeUse | undefined {
-  const mount = taskSpecOf(view, task).task?.container?.mounts[0];
+function volumeUse(task: Task, view: View, mounting = taskSpecOf(view, task)): VolumeUse | undefined {
+  const mount = mounting.task?.container?.mounts[0];
   if (!mount?.source) return undefined;
   const spec = currentSpec(task, view);
   const { mode } = spec;

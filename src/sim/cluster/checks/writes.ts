@@ -1,7 +1,7 @@
 // Checks that no task starts on other writes than were confirmed, unless a user asked for that. It follows the volume of
 // the plans with data. A write counts as confirmed when it is made on the copy on which the volume's writer last started.
 
-import type { Task } from "../../../gen/skep/v1/objects.js";
+import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import { specOf, taskSpecOf, type View } from "../../../store/index.js";
 import { type Content, type Folder, isSameContent, type Mounted, noWrites } from "../data/disk.js";
@@ -20,6 +20,10 @@ export interface Consent {
 export class WritesCheck {
   #confirmed = noWrites;
   #current: Folder | undefined;
+  /** No client reaches a database that started empty until the leader knows that its task runs. */
+  #hasServed = false;
+  /** A user who chooses `prefer` accepts a start on any copy, for as long as Skep warns of it. */
+  #hasFailedOver = false;
   /** The tasks that started as the writer of the data. A further replica is none of them. */
   readonly #owners = new Set<string>();
   readonly #consents = new Set<Consent>();
@@ -50,8 +54,10 @@ export class WritesCheck {
   /** A further replica may share the home's copy. On another node it has a copy of its own, also on a former home. */
   wrote({ folder, taskId, volume }: Mounted, view: View | undefined): void {
     if (folder !== this.#current) return;
-    const isAtHome = view?.table("task").get(taskId)?.nodeId === view?.table("volume").get(volume)?.home;
-    if (this.#owners.has(taskId) || isAtHome) this.#confirmed = folder.content;
+    const task = view?.table("task").get(taskId);
+    if (!this.#owners.has(taskId) && task?.nodeId !== view?.table("volume").get(volume)?.home) return;
+    this.#confirmed = folder.content;
+    this.#hasServed ||= task?.status?.state === TaskState.RUNNING;
   }
 
   /** The other task that writes the data on the container's copy. */
@@ -69,19 +75,24 @@ export class WritesCheck {
     const consent = [...this.#consents].find((each) => covers(each, folder));
     if (!ownsData(task, container, view)) {
       consent?.changedCopies.add(folder);
+      const isAtHome = task.nodeId === view.table("volume").get(container.volume)?.home;
+      if (isWriter && isAtHome && isSameContent(folder.content, this.#confirmed)) this.#current = folder;
       return undefined;
     }
     const rival = others.find(
       (each) => this.#owners.has(each.taskId) && each.folder === this.#current && each.folder !== folder,
     );
-    const isRight = this.#confirmed.count === 0 || (isSameContent(folder.content, this.#confirmed) && !rival);
-    if (!isRight && !consent && !hasFailedOver(task, container, view)) {
+    const isRight = !this.#hasServed || (isSameContent(folder.content, this.#confirmed) && !rival);
+    const isWarned = view.table("volume").get(container.volume)?.warning !== undefined;
+    this.#hasFailedOver = isWarned && (this.#hasFailedOver || policyOf(task, view) === "prefer");
+    if (!isRight && !consent && !this.#hasFailedOver) {
       const truth = rival ? `${rival.host} still writes` : `${this.#confirmed.count} were confirmed`;
       return `task ${taskId} starts on ${host} with ${folder.content.count} writes, and ${truth}`;
     }
     if (!isWriter) return undefined;
     if (!isRight) for (const { id, nodeId } of placedTasks(view)) if (nodeId !== task.nodeId) this.#abandoned.add(id);
     for (const each of this.#consents) if (each.earlierTasks?.has(taskId) === false) this.#consents.delete(each);
+    if (folder.content.count === 0) this.#hasServed = false;
     this.#owners.add(taskId);
     this.#current = folder;
     this.#confirmed = folder.content;
@@ -100,11 +111,6 @@ export function ownsData(task: Task, { volume, isWriter }: Mounted, view: View):
   const isScaledUp = [taskSpecOf(view, task), service && specOf(view, service)].some(hasSeveralReplicas);
   if (isWriter && !isScaledUp) return true;
   return Boolean(row?.home) && (!isWriter || task.slot === Math.max(1, row?.slot ?? 1));
-}
-
-/** A user who chooses `prefer` asks for a start without the data, and for a warning. */
-function hasFailedOver(task: Task, { volume }: Mounted, view: View): boolean {
-  return policyOf(task, view) === "prefer" && view.table("volume").get(volume)?.warning !== undefined;
 }
 
 function hasSeveralReplicas(spec: ServiceSpec | undefined): boolean {

@@ -63,6 +63,7 @@ export class SimData {
 
   /** The user has taken the data away, or sent it to a node of the user's choice. */
   excuseStop(): void {
+    this.check();
     this.#stopped = undefined;
   }
 
