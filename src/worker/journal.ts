@@ -11,6 +11,8 @@ interface PendingWrite {
   readonly change: LocalChange;
   /** Called once the change is stored. */
   readonly stored: (() => void) | undefined;
+  /** Called at most once, if the disk does not take the change. */
+  refused: (() => void) | undefined;
 }
 
 export interface JournalModules {
@@ -42,8 +44,8 @@ export class Journal {
     this.#problemLog = new ProblemLog(texts, modules.log);
   }
 
-  write(change: LocalChange, stored?: () => void): void {
-    this.#pending.push({ change, stored });
+  write(change: LocalChange, stored?: () => void, refused?: () => void): void {
+    this.#pending.push({ change, stored, refused });
     if (!this.#isWriting) void this.#writeLoop();
   }
 
@@ -87,6 +89,10 @@ export class Journal {
     this.#problemLog.failed({ error: messageOf(error) });
     if (signal.aborted) return false;
     this.#pending = [...batch, ...this.#pending];
+    for (const write of this.#pending) {
+      write.refused?.();
+      write.refused = undefined;
+    }
     this.#isFailing = true;
     this.#resolveFlushWaiters();
     await sleep(this.#modules.clock, retryMs, signal).catch(() => undefined);

@@ -257,12 +257,17 @@ export class Tasks {
     };
   }
 
-  /** The status is stored first, then reported. So a leader never knows more than the node remembers. */
+  /**
+   * The status is stored first, then reported. So a leader never knows more than the node remembers. Only the end of a
+   * task that the leader told to stop is also reported from a full disk, because the move of its volume waits for that.
+   */
   #report(taskId: string, status: TaskStatus): void {
-    this.journal.write({ kind: "status", taskId, status }, () => {
+    const report = (): void => {
       if (this.#runs.get(taskId)?.task.isRemoved !== false) return;
       this.#modules.reporter.report(taskId, status, this.#taskModules.starts.hasQueue);
-    });
+    };
+    const isOrderedEnd = status.state > TaskState.RUNNING && this.#runs.get(taskId)?.task.isWanted === false;
+    this.journal.write({ kind: "status", taskId, status }, report, isOrderedEnd ? report : undefined);
   }
 
   #restoreTask(task: LocalTask, isRebooted: boolean): void {

@@ -120,7 +120,7 @@ onRealHosts(...needs(treePrograms, "the files of volumes"), () => {
       expect.stringContaining("WARNING: no task was stopped"),
       first,
     ]);
-    expect((await volume("backup", "log", "-o", file("log.tar"))).stderr).not.toContain("WARNING");
+    expect((await volume("backup", "log", "--mode", "stop", "-o", file("log.tar"))).stderr).not.toContain("WARNING");
     const names = (archive: string) => shell(door, door.folder, `tar -tf ${archive} | sort | xargs`);
     expect([await names("live.tar"), await names("log.tar")]).toEqual([
       "./ ./a ./b ./mark ./open\n",

@@ -199,7 +199,7 @@ onRealHosts(...needs(treePrograms, "copies of volumes"), () => {
     for (const mode of ["live", "stop"]) {
       expect(await skep(`volume backup cramped --mode ${mode} -o ${file(mode)}`)).toMatchObject(succeeded);
       expect(readFileSync(file(mode), "latin1")).toContain("precious");
-      expect((await untilRunning(hosts, "cramped", 1, withinMs)).containers[0]?.host).toBe("h2");
+      expect(await skep("service exec cramped cat /data/f")).toMatchObject({ stdout: "precious\n" });
     }
     expect((await skep(`volume backup cramped -o ${file("snapshot")}`)).stderr).toContain("With --mode stop");
     expect(await skep("volume move cramped h1")).toMatchObject(succeeded);

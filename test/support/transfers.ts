@@ -44,6 +44,11 @@ export class FolderEngine {
     return join(this.root, "volumes", name, "_data");
   }
 
+  async inspect(id: string) {
+    const found = [...this.all.values()].flatMap(({ containers }) => containers).find((each) => each.id === id);
+    return found && { state: { kind: found.state } };
+  }
+
   async list() {
     return [];
   }

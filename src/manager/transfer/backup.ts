@@ -154,16 +154,16 @@ export class Backup {
 
 const liveWarning =
   "no task was stopped, so the files are from different moments: a database may not start from this backup";
+const fullDiskWarning =
+  "the node's disk is too full to start a task again, so the tasks were paused and not stopped: the archive is as after a crash";
 const liveHint = "Skep stops only the tasks of a volume that has a home. With --mode live, containers keep running.";
 const stopHint = "With --mode stop, a backup needs no space, but the tasks stop until it ends.";
 
-function outcomeOf(
-  how: "paused" | "stopped",
-  { quiescedMs, notResumed }: TransferResult,
-  warnings: readonly string[] = [],
-): Outcome {
+function outcomeOf(ordered: "paused" | "stopped", result: TransferResult, remarks: readonly string[] = []): Outcome {
+  const { quiescedMs: durationMs, notResumed, isPausedForSpace } = result;
+  const warnings = isPausedForSpace && durationMs > 0 ? [fullDiskWarning] : remarks;
   return {
-    ...(quiescedMs > 0 && { quiesced: { how, durationMs: quiescedMs } }),
+    ...(durationMs > 0 && { quiesced: { how: isPausedForSpace ? "paused" : ordered, durationMs } }),
     ...(notResumed === "" ? { warnings } : { warnings: [...warnings, notResumed], isWriterDown: true }),
   };
 }

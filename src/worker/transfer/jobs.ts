@@ -131,6 +131,7 @@ export class TransferJobs {
           ...texts,
           labels: {},
           isInstalled: false,
+          isPausedForSpace: false,
           isVerified: false,
           size: undefined,
           free: undefined,

@@ -17,7 +17,9 @@ import { taskLabel } from "../container/names.js";
 import type { EngineModules } from "../engine-modules.js";
 import type { QuiescedVolumes, QuiescibleTask } from "../quiesced-volumes.js";
 import { Semaphore } from "../semaphore.js";
+import type { VolumeFiles } from "./files.js";
 import type { PauseGuard } from "./pause-guard.js";
+import { withTrueStates } from "./true-states.js";
 
 const pollMs = 100;
 /** The kernel cannot freeze a process that waits for the disk. */
@@ -31,15 +33,22 @@ const guardMarginMs = 500;
 const startingMsMax = 60_000;
 /** @limit Volumes: a backup's wait for a stopped task to be running and healthy again */
 const comebackMsMax = 4 * 60_000;
+/** With less free space, the engine may be unable to start a container again. So a backup pauses it instead. */
+const startBytesMin = 4 * 1024 * 1024;
+/** @limit Volumes: the pause that takes the place of a backup's stop on a full disk */
+const fullDiskPauseMsMax = 60 * 60_000;
 
 export interface QuiescerModules extends EngineModules {
   readonly metrics: Metrics;
   readonly quiesced: QuiescedVolumes;
   readonly pauseGuard: PauseGuard;
+  readonly volumeFiles?: Pick<VolumeFiles, "freeBytes"> | undefined;
 }
 
 type Work<T> = (signal: AbortSignal) => Promise<T>;
-export type QuiesceOutcome = Pick<TransferResult, "quiescedMs" | "notResumed">;
+export type QuiesceOutcome = Pick<TransferResult, "quiescedMs" | "notResumed"> & {
+  readonly isPausedForSpace?: boolean;
+};
 type Quiesced<T> = QuiesceOutcome & { readonly value: T };
 
 export class Quiescer {
@@ -57,12 +66,20 @@ export class Quiescer {
   /** @throws DeadlineExceeded if a pause cannot keep its bound, Aborted if a writer ran meanwhile */
   async run<T>(volume: EngineVolume, how: Quiesce, work: Work<T>, signal: AbortSignal): Promise<Quiesced<T>> {
     if (how === Quiesce.NONE) return { value: await work(signal), quiescedMs: 0, notResumed: "" };
-    if (how === Quiesce.STOP) return this.#stopped(volume, work, signal);
-    return this.#pauses.run(
-      0,
-      () => this.#whileClosed(volume, () => this.#paused(volume, work, signal), signal),
-      signal,
-    );
+    if (how === Quiesce.STOP && (await this.#hasRoomToStart(signal))) return this.#stopped(volume, work, signal);
+    const isPausedForSpace = how === Quiesce.STOP;
+    const paused = (): Promise<Quiesced<T>> =>
+      this.#paused(volume, work, isPausedForSpace ? fullDiskPauseMsMax : pauseMsMax, signal);
+    return {
+      ...(await this.#pauses.run(0, () => this.#whileClosed(volume, paused, signal), signal)),
+      isPausedForSpace,
+    };
+  }
+
+  async #hasRoomToStart(signal: AbortSignal): Promise<boolean> {
+    const { engine, volumeFiles } = this.#modules;
+    const freeBytes = await volumeFiles?.freeBytes((await engine.info(signal)).dataRoot ?? "");
+    return freeBytes === undefined || freeBytes >= startBytesMin;
   }
 
   async #whileClosed<T>({ name }: EngineVolume, work: () => Promise<T>, signal: AbortSignal): Promise<T> {
@@ -77,16 +94,16 @@ export class Quiescer {
   }
 
   /** A container that a user has paused stays paused. */
-  async #paused<T>(volume: EngineVolume, work: Work<T>, signal: AbortSignal): Promise<Quiesced<T>> {
+  async #paused<T>(volume: EngineVolume, work: Work<T>, boundMs: number, signal: AbortSignal): Promise<Quiesced<T>> {
     const { clock, pauseGuard } = this.#modules;
     const writers = await this.#settledWriters(volume, signal);
     const ids = writers.filter(({ state }) => state === "running").map(({ id }) => id);
     if (ids.length === 0)
       return { value: await this.#whileStill(volume, writers, work, signal), quiescedMs: 0, notResumed: "" };
-    const guard = await pauseGuard.arm(ids, pauseMsMax + guardMarginMs);
+    const guard = await pauseGuard.arm(ids, boundMs + guardMarginMs);
     const [bounded, startedMs] = [childController(signal), clock.monotonic()];
-    const tooLong = new SwarmError("DeadlineExceeded", `the copy needs a pause of more than ${pauseMsMax / 1000} s`);
-    const timer = clock.after(pauseMsMax, () => bounded.abort(tooLong));
+    const tooLong = new SwarmError("DeadlineExceeded", `the copy needs a pause of more than ${boundMs / 1000} s`);
+    const timer = clock.after(boundMs, () => bounded.abort(tooLong));
     const outcome = { quiescedMs: 0, notResumed: "" };
     let value: T;
     try {
@@ -207,10 +224,10 @@ export class Quiescer {
   async #writers({ name, mountpoint }: EngineVolume, signal: AbortSignal): Promise<readonly ContainerSummary[]> {
     const isVolume = (source: string): boolean =>
       source === name || (mountpoint !== "" && `${source}/`.startsWith(`${mountpoint}/`));
-    const all = await this.#modules.engine.list({}, signal);
-    return all.filter(
-      ({ state, writable }) => ["running", "paused", "restarting"].includes(state) && writable.some(isVolume),
-    );
+    const { engine } = this.#modules;
+    const mounting = (await engine.list({}, signal)).filter(({ writable }) => writable.some(isVolume));
+    const found = await withTrueStates(mounting, engine, signal);
+    return found.filter(({ state }) => ["running", "paused", "restarting"].includes(state));
   }
 
   #record({ name }: EngineVolume, how: "paused" | "stopped", startedMs: number): number {

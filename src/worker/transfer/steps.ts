@@ -14,6 +14,7 @@ import { toCopyUser } from "../copies.js";
 import type { EngineModules } from "../engine-modules.js";
 import type { Step, StepResult, TransferKey, VolumeFiles } from "./files.js";
 import type { QuiesceOutcome, Quiescer } from "./quiescer.js";
+import { withTrueStates } from "./true-states.js";
 
 export interface TransferStepsModules extends EngineModules {
   readonly files: VolumeFiles;
@@ -237,7 +238,9 @@ export class TransferSteps {
   }
 
   async #find(name: string, signal: AbortSignal): Promise<EngineVolume | undefined> {
-    return (await this.#modules.engine.describeVolumes(signal, name))[0];
+    const { engine } = this.#modules;
+    const [volume] = await engine.describeVolumes(signal, name);
+    return volume && { ...volume, containers: await withTrueStates(volume.containers, engine, signal) };
   }
 }
 

@@ -190,6 +190,8 @@ export interface TransferResult {
   readonly quiescedMs: number;
   /** SNAPSHOT, PACK: why a writer does not run again. Empty: all run. */
   readonly notResumed: string;
+  /** SNAPSHOT, PACK: the writers were paused in place of a stop, because a full disk would not let them start again. */
+  readonly isPausedForSpace: boolean;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -719,6 +721,7 @@ function createBaseTransferResult(): TransferResult {
     isVerified: false,
     quiescedMs: 0,
     notResumed: "",
+    isPausedForSpace: false,
   };
 }
 
@@ -765,6 +768,9 @@ export const TransferResult = {
     }
     if (message.notResumed !== "") {
       writer.uint32(882).string(message.notResumed);
+    }
+    if (message.isPausedForSpace !== false) {
+      writer.uint32(888).bool(message.isPausedForSpace);
     }
     writeUnknown(message, writer);
     return writer;
@@ -878,6 +884,13 @@ export const TransferResult = {
 
           message.notResumed = reader.string();
           continue;
+        case 111:
+          if (tag !== 888) {
+            break;
+          }
+
+          message.isPausedForSpace = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -912,6 +925,7 @@ export const TransferResult = {
     message.isVerified = object.isVerified ?? false;
     message.quiescedMs = object.quiescedMs ?? 0;
     message.notResumed = object.notResumed ?? "";
+    message.isPausedForSpace = object.isPausedForSpace ?? false;
     return message;
   },
 };
