@@ -161,6 +161,7 @@ describe("info", () => {
         { kind: "SSD", discrete: 3 },
       ],
       inSwarm: false,
+      dataRoot: "",
     });
   });
 });
