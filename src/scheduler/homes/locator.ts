@@ -9,7 +9,8 @@ import type { FolderAnswers } from "./folders.js";
 import { lastPlacedTask } from "./history.js";
 import type { Finding } from "./placement.js";
 import { type DataWarning, putRow, recordStart } from "./record.js";
-import { canListCopies, type HomeQuery, needsVerification, resolveHome } from "./resolve.js";
+import { canListCopies } from "./rejoin.js";
+import { type HomeQuery, needsVerification, resolveHome } from "./resolve.js";
 import { Survey, type SurveyModules } from "./survey.js";
 
 /** The tasks, and the rows, that one step checks. */

@@ -37,6 +37,7 @@ import { type Group, mayExceedLimit } from "../decide/place.js";
 import { comparator } from "../decide/scorers.js";
 import { type FolderAnswers, type FolderNeed, folderNeedOf } from "./folders.js";
 import { lastPlacedTask, successorNode } from "./history.js";
+import { rejoinedNodes } from "./rejoin.js";
 import {
   type DataWait,
   dataWait,
@@ -45,6 +46,7 @@ import {
   type Obstacle,
   obstacleAt,
   obstacleFor,
+  rejoinedHome,
   removedHome,
 } from "./waits.js";
 
@@ -333,6 +335,10 @@ class Decision {
   #tryHome(row: Volume, forgotten: readonly Volume[]): NodeInfo | Obstacle {
     const { nodes, group, view } = this.#context;
     const info = nodes.get(row.home);
+    if (info === undefined || info.node.status?.state === NodeState.DOWN) {
+      this.watched.push(anyNode);
+      if (rejoinedNodes(view, row).length > 0) return rejoinedHome(view, row, info ? "down" : "removed");
+    }
     if (info === undefined) return removedHome(row);
     const stale = forgotten.find((other) => other.stale.includes(row.home));
     if (stale !== undefined)

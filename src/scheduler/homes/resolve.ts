@@ -10,7 +10,6 @@ import {
   isBindFolder,
   isLocalVolume,
   isOnNode,
-  isResponsive,
   isWanted,
   mayStartEmpty,
   nodeName,
@@ -22,6 +21,7 @@ import { agentCan, boundVolumesOf, dataUserOf, mayWrite, nodeNameById, type View
 import { lastPlacedTask } from "./history.js";
 import type { Finding } from "./placement.js";
 import { newVolumeRow, type RowUpdate, unansweredText, withHome, withStale } from "./record.js";
+import { canListCopies, rejoinedNodes } from "./rejoin.js";
 import { type Answers, surveyTickMs } from "./survey.js";
 import { homeName } from "./waits.js";
 
@@ -40,8 +40,6 @@ const restoreLookupTimeoutMs = 60_000;
  * @limit Volumes: time after which a Down node is no longer awaited
  */
 const longDownMs = 300_000;
-/** A node may rejoin this long before the leader marks its former self Down. */
-const rejoinSlackMs = 60_000;
 
 export interface HomeQuery {
   readonly id: string;
@@ -212,16 +210,6 @@ function homeAfterRejoin(view: View, row: Volume, { nodeCopies }: Evidence): Row
   return { row: { ...moved, stale: moved.stale.filter((id) => id !== row.home) } };
 }
 
-/** Nodes with the hostname of a lost home, that joined after it was lost. */
-export function rejoinedNodes(view: View, row: Volume): readonly Node[] {
-  const former = view.table("node").get(row.home);
-  if (row.home === "" || (former !== undefined && former.status?.state !== NodeState.DOWN)) return [];
-  const afterMs = Math.max(millis(row.meta?.createdAt), former ? millis(former.status?.since) - rejoinSlackMs : 0);
-  return [...view.table("node").by("hostname", former?.description?.hostname ?? row.hostname)].filter(
-    (node) => canListCopies(node) && !row.stale.includes(node.id) && millis(node.meta?.createdAt) >= afterMs,
-  );
-}
-
 /** A copy that turns up later wins only if it was written last and no task is on the home. */
 function homeAfterLateAnswer(view: View, row: Volume, evidence: Evidence): RowUpdate | undefined {
   const { copies, nodeCopies } = evidence;
@@ -267,10 +255,6 @@ function writtenAtMs({ usage }: VolumeCopy): number {
 
 function isInUse({ containers }: VolumeCopy): boolean {
   return containers.some(({ isRunning }) => isRunning);
-}
-
-export function canListCopies(node: Node): boolean {
-  return isResponsive(node) && agentCan(node, "listVolumes");
 }
 
 function mayReturn(node: Node, { nowMs }: Evidence): boolean {

@@ -74,6 +74,11 @@ export function lostCopy(view: View, row: Volume): Obstacle {
   return { cause: "missing", text: `${dataName(row.id)} ${lossText(row, homeName(view, row))}` };
 }
 
+/** A node with the lost home's name is Ready, so neither "down" nor "left" would be true to a user. */
+export function rejoinedHome(view: View, row: Volume, cause: DataCause): Obstacle {
+  return { cause, text: `${dataName(row.id)} was on ${homeName(view, row)}, which has joined again without it` };
+}
+
 export function removedHome(row: Volume): Obstacle {
   return { cause: "removed", text: `${dataName(row.id)} is on ${row.hostname || row.home}, which has left the swarm` };
 }

@@ -1,0 +1,24 @@
+// Finds the node that a lost home has become. A host that joins again gets a new id, and keeps its hostname. Pure.
+
+import { millis } from "../../base/index.js";
+import { type Node, NodeState } from "../../gen/skep/v1/objects.js";
+import type { Volume } from "../../gen/skep/v1/volume.js";
+import { isResponsive } from "../../model/index.js";
+import { agentCan, type View } from "../../store/index.js";
+
+/** A node may rejoin this long before the leader marks its former self Down. */
+const rejoinSlackMs = 60_000;
+
+/** Nodes with the hostname of a lost home, that joined after it was lost. */
+export function rejoinedNodes(view: View, row: Volume): readonly Node[] {
+  const former = view.table("node").get(row.home);
+  if (row.home === "" || (former !== undefined && former.status?.state !== NodeState.DOWN)) return [];
+  const afterMs = Math.max(millis(row.meta?.createdAt), former ? millis(former.status?.since) - rejoinSlackMs : 0);
+  return [...view.table("node").by("hostname", former?.description?.hostname ?? row.hostname)].filter(
+    (node) => canListCopies(node) && !row.stale.includes(node.id) && millis(node.meta?.createdAt) >= afterMs,
+  );
+}
+
+export function canListCopies(node: Node): boolean {
+  return isResponsive(node) && agentCan(node, "listVolumes");
+}
