@@ -21,7 +21,7 @@ import type { View } from "./view.js";
 /**
  * The volumes that must leave their home before the slot can run as `spec` asks. Empty: the slot may stay, or its data
  * does not follow it. Until they have moved, the slot's task keeps running at home. A drain takes the data along
- * unless somebody has chosen otherwise.
+ * unless somebody has chosen otherwise. A bind folder never moves, so its task stays on a drained node.
  */
 export function volumesToMove(
   view: View,
@@ -35,15 +35,10 @@ export function volumesToMove(
   const volumes = homedVolumesOf(view, user);
   const home = view.table("node").get(volumes[0]?.home ?? "");
   if (home === undefined || home.status?.state === NodeState.DOWN) return [];
-  if (
-    volumes.some(
-      (volume) => volume.home !== home.id || volume.isUnverified || isBindFolder(volume.id) || isCopyLost(volume),
-    )
-  )
-    return [];
+  if (volumes.some((volume) => volume.home !== home.id || volume.isUnverified || isCopyLost(volume))) return [];
   if (home.spec?.availability === NodeAvailability.DRAIN) return volumes;
   const mayStay = policy !== "follow" || satisfiesAll(home, placementConstraints(spec));
-  if (mayStay) return [];
+  if (mayStay || volumes.some(({ id }) => isBindFolder(id))) return [];
   const decides = (volume: Volume): boolean => decidesPlace(view, user, volume);
   return volumes.some(decides) && volumes.every((volume) => decides(volume) || !hasOwner(view, volume)) ? volumes : [];
 }

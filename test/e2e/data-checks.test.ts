@@ -99,10 +99,22 @@ onRealHosts("the checks before a task gets its data", { timeout: 300_000 }, () =
     const old = await idsOf("files_app");
     await drain(s.h(2));
     expect(await s.outcomeOf("files_app", old)).toContain("folder /srv/own had content on h2");
+    expect(await idsOf("files_app")).toEqual(old);
     expect((await s.attempt("service explain files_app")).text).toContain("copy or mount /srv/own");
     expect((await s.h(3).exec(["ls", "/srv"])).stdout).not.toContain("own");
     await s.h(3).exec(["sh", "-c", "mkdir /srv/own && echo before > /srv/own/log"]);
-    expect(await s.hostOf("files_app")).toBe(s.h(3));
+    await s.until("the task has left", async () => (await s.hostOf("files_app")) === s.h(3));
+  });
+
+  test("a drain leaves a task running with the folder that Skep created for it", async () => {
+    const input = `services: {app: {image: busybox, command: sleep 9999, stop_signal: KILL, volumes: ["/srv/made:/d"], deploy: {update_config: {monitor: 1ms}}}}`;
+    await s.h(1).skep("stack deploy -c - made".split(" "), { input });
+    const [home, old] = [await s.hostOf("made_app"), await idsOf("made_app")];
+    expect((await drain(home)).text).toContain(
+      `The folder /srv/made cannot leave ${home.name}: bind folders are never copied`,
+    );
+    await s.until("the drain is a problem", async () => (await s.record("/srv/made"))?.Problems.length === 1);
+    expect(await idsOf("made_app")).toEqual(old);
   });
 
   const binding = (name: string, folder: string) =>

@@ -2,9 +2,9 @@
 
 import { append } from "../../base/index.js";
 import type { Service, Task } from "../../gen/skep/v1/objects.js";
-import { MountType, type ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import type { Volume } from "../../gen/skep/v1/volume.js";
-import { hasSlotData, isGlobal, isLocalMount, isOnNode, isTerminal, isWanted, stateOf } from "../../model/index.js";
+import { hasLocalMounts, hasSlotData, isGlobal, isOnNode, isTerminal, isWanted, stateOf } from "../../model/index.js";
 import { dataUserForSpec, homedVolumesOf, specOf, taskSpecOf, type View, volumesToMove } from "../../store/index.js";
 
 /** One slot that names local data. A global service counts as one user. */
@@ -53,10 +53,6 @@ export function mustLeave(view: View, volume: Volume): boolean {
   );
 }
 
-export function hasLocalVolume({ task }: ServiceSpec): boolean {
-  return task?.container?.mounts.some((mount) => mount.type === MountType.VOLUME && isLocalMount(mount)) ?? false;
-}
-
 /** The slots that may have data although they have no task. */
 export function slotsWithData(view: View, service: Service): readonly number[] {
   const rows = hasSlotData(specOf(view, service)) ? [...view.table("volume").all()] : [];
@@ -70,7 +66,7 @@ export function isLive(task: Task): boolean {
 
 function consumersOf(view: View, service: Service): readonly VolumeConsumer[] {
   const spec = specOf(view, service);
-  if (!hasLocalVolume(spec)) return [];
+  if (!hasLocalMounts(spec)) return [];
   const slots = new Map<number, Task[]>(
     (isGlobal(spec) ? [0] : slotsWithData(view, service)).map((slot) => [slot, []]),
   );

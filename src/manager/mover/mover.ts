@@ -13,7 +13,7 @@ import {
 } from "../../base/index.js";
 import { NodeState, type Task } from "../../gen/skep/v1/objects.js";
 import { MovePhase, type Volume, type VolumeMove } from "../../gen/skep/v1/volume.js";
-import { type CopyProgress, isJob, type VolumeMoves } from "../../model/index.js";
+import { type CopyProgress, hasLocalMounts, isJob, type VolumeMoves } from "../../model/index.js";
 import {
   type ControlLoop,
   type RowChange,
@@ -26,7 +26,7 @@ import { type RequestHooks, Writes } from "../control/index.js";
 import { judgeArrival } from "./arrival.js";
 import { dueMoves, isBeforeUpdate } from "./due.js";
 import { askForMoves, type MoveFacts } from "./facts.js";
-import { hasLocalVolume, moveGroupOf, mustLeave } from "./group.js";
+import { moveGroupOf, mustLeave } from "./group.js";
 import { Move, type MoveModules } from "./move.js";
 import { Quiesces } from "./quiesces.js";
 import { cancelMove, homedVolume, requestMove } from "./requests.js";
@@ -62,7 +62,7 @@ export class Mover implements ControlLoop, VolumeMoves {
   readonly #writes: Writes;
   readonly #quiesces: Quiesces;
   readonly #ended: Counter;
-  /** The services that name a local volume. */
+  /** The services that name a local volume or a bind folder. */
   readonly #withVolumes = new Set<string>();
   /** The services to check. A service stays here while one of its volumes must leave. */
   readonly #due = new Set<string>();
@@ -177,7 +177,7 @@ export class Mover implements ControlLoop, VolumeMoves {
   #noteService(id: string): void {
     const { store } = this.#modules;
     const service = store.table("service").get(id);
-    if (service === undefined || !hasLocalVolume(specOf(store, service))) return void this.#withVolumes.delete(id);
+    if (service === undefined || !hasLocalMounts(specOf(store, service))) return void this.#withVolumes.delete(id);
     this.#withVolumes.add(id);
     this.#due.add(id);
     this.#noTargetAtMs.clear();

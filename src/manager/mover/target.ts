@@ -59,6 +59,7 @@ function groupObstacle(view: View, { home, volumes, users }: Group): string | un
   const lost = volumes.find(isCopyLost);
   if (lost) return `volume ${lost.id} ${lossText(lost, nodeName(node))}`;
   const folder = volumes.find(({ id }) => isBindFolder(id));
+  if (folder === volumes[0]) return "bind folders are never copied";
   if (folder) return `a task uses it together with the bind folder ${folder.id}, and bind folders are never copied`;
   const [nested] = users.flatMap(({ service, spec }) => anonymousVolumesOf(view, service, spec).nested);
   if (nested) return `${nestedText(nested)} ('skep service explain ${nested.service}' has the remedy)`;

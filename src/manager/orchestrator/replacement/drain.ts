@@ -1,10 +1,11 @@
 // Decides what happens to one task on a drained node (R-206, R-209). A start-first task is replaced first. It stops
-// when the new one runs, or when the node's drain timeout is over. Every other task stops at once.
+// when the new one runs, or when the node's drain timeout is over. A task that alone writes a bind folder stops
+// when its candidate has a node with that folder. Every other task stops at once.
 
 import { millis } from "../../../base/index.js";
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
-import { createdAtMs, isWanted, replicasOf, stateOf } from "../../../model/index.js";
-import { isLost, isYounger, remainingMs, type ServiceContext } from "../service-context.js";
+import { createdAtMs, isWanted, replicasOf, roleOf, stateOf } from "../../../model/index.js";
+import { isLost, isYounger, mayStay, remainingMs, type ServiceContext } from "../service-context.js";
 import { startsFirst } from "./order.js";
 import type { Verdict } from "./verdict.js";
 
@@ -16,6 +17,12 @@ const drainTimeoutDefaultMs = 10 * 60_000;
 
 /** `slot`: all tasks of the task's slot. The task's node is being drained. */
 export function judgeDrain(context: ServiceContext, task: Task, slot: readonly Task[]): Verdict {
+  if (needsFolder(context, task)) {
+    const isPlaced = slot.some(
+      (other) => other.id !== task.id && isWanted(other) && stateOf(other) >= TaskState.ASSIGNED,
+    );
+    return isPlaced ? { kind: "replace" } : { kind: "begin", candidate: { desiredState: TaskState.READY } };
+  }
   if (!isReplacedFirst(context, task, slot) || slot.some((other) => isRunningReplacement(context, task, other)))
     return { kind: "replace" };
   const node = context.node(task.nodeId);
@@ -33,6 +40,13 @@ export function judgeDrain(context: ServiceContext, task: Task, slot: readonly T
     kind: "replace",
     reason: `node ${name} is drained, and no replacement ran within ${durationText(timeoutMs)}`,
   };
+}
+
+/** Whether the task keeps running on its drained node, because no other node may have its folder. */
+export function needsFolder(context: ServiceContext, task: Task): boolean {
+  if (task.filledFolders.length === 0 || roleOf(task) !== "replica" || stateOf(task) !== TaskState.RUNNING)
+    return false;
+  return !mayStay(context, task) && replicasOf(context.spec) !== undefined && context.hasSingleWriter(task.slot);
 }
 
 /**

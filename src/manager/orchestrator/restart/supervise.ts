@@ -24,6 +24,7 @@ import { type Decision, removeStep, type Step, stopStep, tasksAfter } from "../a
 import { mayReplaceOn } from "../global/place.js";
 import { delaysUnplaced, hasSuccessor, newSlotTask, remainingDelayMs } from "../new-task.js";
 import { unaddressedIn } from "../replacement/addresses.js";
+import { needsFolder } from "../replacement/drain.js";
 import { endOutage } from "../replacement/outage.js";
 import { decideReplacement, isOnTrial, replaceAtOnce } from "../replacement/rules.js";
 import {
@@ -140,6 +141,7 @@ function handleExit(context: ServiceContext, task: Task, slot: readonly Task[]):
 
 /** The task is delayed. It starts once its delay is over and no other task of its slot still stops. */
 function handleDelayed(context: ServiceContext, task: Task, slot: readonly Task[]): Decision {
+  if (slot.some((other) => needsFolder(context, other))) return { step: [] };
   if (targetState(context) === TaskState.READY) return { step: [] };
   if (unaddressedIn(context, slot) === task) return monitorTask(context, task, true);
   const stopping = slot.filter((other) => isStopping(context, other));
