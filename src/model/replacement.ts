@@ -65,7 +65,8 @@ export function replacementOf(task: Task): Replacement | undefined {
 }
 
 /** The task as a replacement. It also gets the fields that agents, and managers of the formats 1 to 3, read. */
-export function asReplacement({ isCanary: _, ...task }: Task, replacement: Replacement): Task {
+export function asReplacement(row: Task, replacement: Replacement): Task {
+  const { isCanary: _, ...task } = row;
   const restart = task.restart && { ...task.restart, replaces: replacement.of };
   return { ...task, replacement, restart, ...(replacement.cause === "canary" && { isCanary: true }) };
 }

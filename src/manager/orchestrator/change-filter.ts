@@ -11,6 +11,7 @@ import {
   isResponsive,
   isTerminal,
   isWanted,
+  replacementOf,
   roleOf,
   stateOf,
 } from "../../model/index.js";
@@ -190,7 +191,7 @@ function mattersToSlot(view: View, row: Task, previous: Task | undefined): boole
   if (!isWanted(row)) return false;
   const placedNow = row.nodeId !== "" && previous?.nodeId !== row.nodeId;
   const allocatedNow = before === TaskState.NEW && state !== TaskState.NEW;
-  const preparedNow = state === TaskState.READY && before !== TaskState.READY;
+  const preparedNow = state === TaskState.READY && before !== state && replacementOf(row)?.cause === "rebalance";
   if (row.desiredState === TaskState.READY)
     return previous === undefined || ((placedNow || allocatedNow || preparedNow) && hasOtherWantedTask(view, row));
   // The task it replaces, or one that was to replace it, may have waited for this. Or its restart delay must be reset
