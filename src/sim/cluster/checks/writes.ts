@@ -5,7 +5,6 @@ import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import { specOf, taskSpecOf, type View } from "../../../store/index.js";
 import { type Content, type Folder, isSameContent, type Mounted, noWrites } from "../data/disk.js";
-import { policyOf } from "./homes.js";
 
 /** A user's consent to a start on other data. */
 export interface Consent {
@@ -84,7 +83,7 @@ export class WritesCheck {
     );
     const isRight = !this.#hasServed || (isSameContent(folder.content, this.#confirmed) && !rival);
     const isWarned = view.table("volume").get(container.volume)?.warning !== undefined;
-    this.#hasFailedOver = isWarned && (this.#hasFailedOver || policyOf(task, view) === "prefer");
+    this.#hasFailedOver = isWarned && (this.#hasFailedOver || hasChosenPrefer(container.volume, view));
     if (!isRight && !consent && !this.#hasFailedOver) {
       const truth = rival ? `${rival.host} still writes` : `${this.#confirmed.count} were confirmed`;
       return `task ${taskId} starts on ${host} with ${folder.content.count} writes, and ${truth}`;
@@ -111,6 +110,12 @@ export function ownsData(task: Task, { volume, isWriter }: Mounted, view: View):
   const isScaledUp = [taskSpecOf(view, task), service && specOf(view, service)].some(hasSeveralReplicas);
   if (isWriter && !isScaledUp) return true;
   return Boolean(row?.home) && (!isWriter || task.slot === Math.max(1, row?.slot ?? 1));
+}
+
+/** The volume's readers follow its writer. */
+function hasChosenPrefer(volume: string, view: View): boolean {
+  const [writer] = view.table("service").by("name", view.table("volume").get(volume)?.service ?? "");
+  return writer !== undefined && specOf(view, writer).annotations?.labels["skep.data"] === "prefer";
 }
 
 function hasSeveralReplicas(spec: ServiceSpec | undefined): boolean {

@@ -28,7 +28,7 @@ export async function restore(
   request: Omit<ArchiveRequest, "volume">,
 ): Promise<void> {
   const data = dataOf(cluster);
-  const home = cluster.store.table("volume").get(dataVolume)?.home;
+  const home = cluster.managers.store?.table("volume").get(dataVolume)?.home;
   const isElsewhere = (request.nodeId ?? home) !== home;
   // A user who does not say that the home is off gives up no writes that the home may still confirm.
   const isHomeWriting = cluster.running(database).some(({ nodeId }) => nodeId === home);

@@ -12,7 +12,7 @@ import type { SimCluster } from "../cluster.js";
 import type { Model } from "../model.js";
 import { toDesiredService } from "../service-options.js";
 import { database, dataOf, dataVolume } from "./data.js";
-import { drawDatabase, forget, homeHost, setConstraints, setPulls } from "./workload.js";
+import { drawDatabase, forget, homeHost, removeThroughSkep, setConstraints, setPulls } from "./workload.js";
 
 /** A task has 10 minutes to start on a new home, and a slot that failed often waits up to 5 minutes. */
 const returnMaxMs = 16 * 60_000;
@@ -53,6 +53,11 @@ export async function restartDatabase(cluster: SimCluster, model: Model): Promis
   await wait("the database restarts, or its data is lost", () => isRestarted() || isDataLost(cluster));
   if (isRestarted()) return;
   await cluster.do(forget(cluster, false));
+  // Forgotten data starts empty, so its task needs a node without an older copy.
+  await wait("no container is left on the old copies", () => isRestarted() || cluster.running(database).length === 0);
+  const [first] = cluster.members;
+  if (first && !isRestarted() && cluster.members.every(({ disk }) => disk?.folderOf(dataVolume)))
+    await cluster.do(removeThroughSkep(cluster, first));
   await wait("the database starts anew", isRestarted);
 }
 

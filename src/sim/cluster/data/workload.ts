@@ -245,7 +245,8 @@ async function removeVolume(cluster: SimCluster, host: SimHost, name: string, is
   cluster.trace.say(`${host.name} disk`, `the volume is removed with ${content?.count} writes`);
   data.counts.removals += 1;
   data.emptiedHosts.add(host.name);
-  if (content === undefined || !isSameContent(content, data.writes.confirmed)) return true;
+  const isHome = cluster.managers.store !== undefined && host === homeHost(cluster);
+  if (!isHome && !isSameContent(content ?? noWrites, data.writes.confirmed)) return true;
   data.excuseStop();
   if (isReset) data.writes.ended(data.writes.asks(noWrites), cluster.managers.store);
   return true;
