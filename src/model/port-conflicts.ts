@@ -24,9 +24,9 @@ export function checkPortConflicts(wanted: readonly PortConfig[], others: Iterab
   }
   if (published.size === 0) return;
   for (const other of others) {
-    for (const held of other.ports) {
-      const modes = published.get(portKey(held)) ?? [];
-      if (modes.some((mode) => [mode, held.publishMode].includes(PublishMode.INGRESS))) throw inUse(held, other);
+    for (const taken of other.ports) {
+      const modes = published.get(portKey(taken)) ?? [];
+      if (modes.some((mode) => [mode, taken.publishMode].includes(PublishMode.INGRESS))) throw inUse(taken, other);
     }
   }
 }
@@ -41,11 +41,11 @@ export function portKey({ publishedPort, protocol }: PortConfig): string {
   return `${publishedPort}/${protocol}`;
 }
 
-function inUse(held: PortConfig, holder: PortHolder): SwarmError {
-  const how = held.publishMode === PublishMode.INGRESS ? "an ingress port" : "a host-published port";
+function inUse(taken: PortConfig, holder: PortHolder): SwarmError {
+  const how = taken.publishMode === PublishMode.INGRESS ? "an ingress port" : "a host-published port";
   return new SwarmError(
     "InvalidArgument",
-    `port '${held.publishedPort}' is already in use by service '${holder.name}' (${holder.id}) as ${how}`,
+    `port '${taken.publishedPort}' is already in use by service '${holder.name}' (${holder.id}) as ${how}`,
     { rpc: true },
   );
 }

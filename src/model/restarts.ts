@@ -39,7 +39,7 @@ export function restartRecordAfterExit(policy: EffectiveRestart, task: Task, now
 }
 
 /**
- * How long the replacement of an ended task is held back. Only failures make the delay grow, and only without
+ * How long the replacement of an ended task is delayed. Only failures make the delay grow, and only without
  * `max_attempts`. With it, the limit must be reached after the policy's own delays, and a longer delay would exceed its
  * window.
  */

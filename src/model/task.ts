@@ -107,7 +107,7 @@ export interface NewTask {
   readonly now: WallTime;
   /** For jobs: the execution of the task. */
   readonly jobIteration?: number;
-  /** READY holds the task back until the restart supervisor starts it; RUNNING when absent. */
+  /** READY delays the task until the restart supervisor starts it; RUNNING when absent. */
   readonly desired?: TaskState;
   readonly restart?: RestartRecord;
 }

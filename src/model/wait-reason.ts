@@ -1,4 +1,4 @@
-// Finds out what holds back a task that has a node: the node, the restart delay, or the task it replaces. This is
+// Finds out what delays a task that has a node: the node, the restart delay, or the task it replaces. This is
 // computed on demand, and is not stored.
 
 import { millis, wallTime } from "../base/index.js";
@@ -48,9 +48,9 @@ export function waitReasonOf(
     nodeReason(task, node) ??
     (full && `network ${full.name} has no free address for its node (${full.allocation?.subnet ?? "no subnet"})`);
   if (reason !== undefined) return { stage: "node", reason, untilMs: undefined };
-  const isHeld = stateOf(task) === TaskState.READY && task.desiredState < TaskState.RUNNING;
-  if (isHeld && isStaged(service)) return { stage: "move", reason: stagedText, untilMs: undefined };
-  return (isHeld ? waitAtReady(task, predecessor) : undefined) ?? waitForNode(task);
+  const isDelayed = stateOf(task) === TaskState.READY && task.desiredState < TaskState.RUNNING;
+  if (isDelayed && isStaged(service)) return { stage: "move", reason: stagedText, untilMs: undefined };
+  return (isDelayed ? waitAtReady(task, predecessor) : undefined) ?? waitForNode(task);
 }
 
 /** Why the task's node cannot start it; undefined when it can. */
@@ -77,8 +77,8 @@ export function predecessorWait(task: Task, predecessor: Predecessor | undefined
 }
 
 function waitAtReady(task: Task, predecessor: Predecessor | undefined): WaitReason {
-  const held = predecessorWait(task, predecessor);
-  if (held !== undefined) return held;
+  const delay = predecessorWait(task, predecessor);
+  if (delay !== undefined) return delay;
   const notBefore = task.restart?.notBefore;
   if (notBefore === undefined) return { stage: "restart", reason: "it is held until it may start", untilMs: undefined };
   return {

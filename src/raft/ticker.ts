@@ -1,4 +1,4 @@
-// Turns the clock into ticks and measures their delay. If the process was stopped or its event loop was held up, a tick
+// Turns the clock into ticks and measures their delay. If the process was stopped or its event loop was blocked, a tick
 // comes late. Then another member may lead by now.
 
 import type { Clock, Timer } from "../base/index.js";

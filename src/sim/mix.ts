@@ -65,12 +65,12 @@ export class Mixer {
   /** The time until a message sent now arrives; `leastMs`: the shortest possible time. */
   delayMs(link: string, nowMs: number, leastMs: number): number {
     const earliest = this.mix.isUnordered ? 0 : (this.#lastAt.get(link) ?? 0);
-    const atMs = Math.max(nowMs + leastMs + this.heldUpMs(), earliest);
+    const atMs = Math.max(nowMs + leastMs + this.stallMs(), earliest);
     this.#lastAt.set(link, atMs);
     return atMs - nowMs;
   }
 
-  heldUpMs(): number {
+  stallMs(): number {
     return this.#random.next() * this.mix.delayMsMax;
   }
 

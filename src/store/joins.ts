@@ -45,7 +45,7 @@ export function predecessorOf(
 }
 
 /**
- * The overlay network that holds back an ASSIGNED task. The task's node has no address in it, for example because other
+ * The overlay network that delays an ASSIGNED task. The task's node has no address in it, for example because other
  * nodes took the last ones.
  */
 export function networkLackingNodeAddress(view: View, task: Task): Network | undefined {

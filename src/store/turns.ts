@@ -1,4 +1,4 @@
-// Runs long work in short turns, so that other work of this process is not held up. A turn also shares its pass of the
+// Runs long work in short turns, so that other work of this process need not wait. A turn also shares its pass of the
 // event loop with no more work than fits (`nextTurn`). When a manager begins to lead, many parts read many rows:
 // together they block the loop no longer than one of them would.
 

@@ -6,7 +6,7 @@ import {
   type Assignments,
   type EngineHealth,
   type GoodbyeReason,
-  type HeldAssignment,
+  type KnownAssignment,
   type NodeStandings,
   type PrePull,
   RefusalKind,
@@ -38,7 +38,7 @@ export interface AgentModules extends Omit<World, "metrics"> {
    */
   readonly connect: (signal: AbortSignal, timeoutFactor: number) => Promise<Connection>;
   /** The tasks that this node has, and its description, for a new session. */
-  readonly known: () => readonly HeldAssignment[];
+  readonly known: () => readonly KnownAssignment[];
   readonly describe: () => NodeDescription | undefined;
   readonly engineHealth: () => EngineHealth;
   readonly networks: Pick<Networks, "known" | "apply">;

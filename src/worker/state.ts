@@ -1,6 +1,6 @@
 // What a node remembers of its tasks: assignments, the last status of each, and the boot in which they ran.
 
-import type { MoveInState, NetworkHead, TaskAssignment } from "../gen/skep/v1/dispatcher.js";
+import type { MigrationState, NetworkHead, TaskAssignment } from "../gen/skep/v1/dispatcher.js";
 import type { TaskStatus } from "../gen/skep/v1/objects.js";
 
 export type LocalChange =
@@ -9,7 +9,7 @@ export type LocalChange =
   | { readonly kind: "interrupted" | "resumed"; readonly taskId: string }
   | { readonly kind: "forget"; readonly taskId: string }
   | { readonly kind: "boot"; readonly bootId: string }
-  | { readonly kind: "migration"; readonly migration: MoveInState | undefined }
+  | { readonly kind: "migration"; readonly migration: MigrationState | undefined }
   | {
       readonly kind: "network";
       readonly id: string;
@@ -41,7 +41,7 @@ export interface LocalContent {
   readonly tasks: readonly LocalTask[];
   readonly networks: readonly LocalNetwork[];
   /** The migration from Docker's swarm mode, as a leader last described it. */
-  readonly migration?: MoveInState;
+  readonly migration?: MigrationState;
 }
 
 /**
@@ -60,7 +60,7 @@ export class MemoryState implements LocalState {
   readonly #interrupted = new Set<string>();
   readonly #networks = new Map<string, { readonly head: NetworkHead; readonly rows: Map<string, Uint8Array> }>();
   #bootId: string | undefined;
-  #migration: MoveInState | undefined;
+  #migration: MigrationState | undefined;
 
   load(): Promise<LocalContent> {
     const tasks = [...this.#assignments.values()].map((assignment) => ({

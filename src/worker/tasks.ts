@@ -2,7 +2,7 @@
 
 import { deferred, type Gauge, SwarmError, sleep, type World } from "../base/index.js";
 import type { ContainerEvent, ContainerSummary, Engine, EngineInfo } from "../engine/index.js";
-import type { Assignments, HeldAssignment, TaskAssignment } from "../gen/skep/v1/dispatcher.js";
+import type { Assignments, KnownAssignment, TaskAssignment } from "../gen/skep/v1/dispatcher.js";
 import { TaskState, TaskStatus } from "../gen/skep/v1/objects.js";
 import { usagePeriodMs } from "../model/index.js";
 import { AbortFanOut } from "./abort-fan-out.js";
@@ -131,8 +131,8 @@ export class Tasks {
   }
 
   /** The tasks that this node has, for a new session. */
-  get known(): readonly HeldAssignment[] {
-    const known: HeldAssignment[] = [];
+  get known(): readonly KnownAssignment[] {
+    const known: KnownAssignment[] = [];
     for (const run of this.#runs.values()) {
       if (!run.task.isRemoved) known.push({ id: run.task.id, version: run.knownVersion });
     }

@@ -2,7 +2,7 @@
 
 import type { World } from "../base/index.js";
 import type { Engine } from "../engine/index.js";
-import { GoodbyeReason, type MoveInState, type SessionState } from "../gen/skep/v1/dispatcher.js";
+import { GoodbyeReason, type MigrationState, type SessionState } from "../gen/skep/v1/dispatcher.js";
 import type { NodeDescription } from "../gen/skep/v1/objects.js";
 import { DockerSwarmGuard } from "../migration/worker/index.js";
 import type { NetworkAttacher } from "../model/index.js";
@@ -319,7 +319,7 @@ export class Worker {
   }
 
   /** The node remembers the migration, so that it guards its volumes after a restart without a leader. */
-  #setMigration(migration: MoveInState | undefined): void {
+  #setMigration(migration: MigrationState | undefined): void {
     const wasMigrating = this.#dockerGuard.migration !== undefined;
     if (!this.#dockerGuard.setMigration(migration)) return;
     this.#tasks.journal.write({ kind: "migration", migration });

@@ -3,7 +3,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { systemClock } from "../../src/base/host/index.js";
 import { invariant } from "../../src/base/index.js";
-import { AgentMessage, type HeldAssignment } from "../../src/gen/skep/v1/dispatcher.js";
+import { AgentMessage, type KnownAssignment } from "../../src/gen/skep/v1/dispatcher.js";
 import { PayloadSpec } from "../../src/gen/skep/v1/specs.js";
 import { withoutPayloads } from "../../src/model/index.js";
 import { openSession } from "../../src/rpc/index.js";
@@ -35,7 +35,7 @@ test("a worker that reports the tasks of all nodes gets only its own secret", as
     { addr: manager.addr, credentials: identity.current },
     { clock: systemClock, signal },
   );
-  const tasks: readonly HeldAssignment[] = ready().map(({ id }) => ({ id, version: withoutPayloads }));
+  const tasks: readonly KnownAssignment[] = ready().map(({ id }) => ({ id, version: withoutPayloads }));
   const description = control.view.table("node").get(identity.nodeId)?.description;
   await session.send(
     AgentMessage.fromPartial({ message: { $case: "open", value: { format: 1, description, tasks } } }),

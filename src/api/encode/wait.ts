@@ -24,14 +24,15 @@ export function encodeTaskWait(
 ): TaskWaitJson | undefined {
   const state = stateOf(task);
   if (state >= TaskState.RUNNING || !isWanted(task)) return undefined;
-  if (state >= TaskState.ASSIGNED) return heldTaskWait(task, waitReasonOf(task, node, predecessor(), full(), service));
+  if (state >= TaskState.ASSIGNED)
+    return placedTaskWait(task, waitReasonOf(task, node, predecessor(), full(), service));
   const stage = task.wait && stageNames[task.wait.stage];
   return stage === undefined
     ? undefined
     : { Stage: stage, Reason: task.wait?.reason ?? "", Since: timeText(task.wait?.since) };
 }
 
-function heldTaskWait(task: Task, { stage, reason, untilMs }: WaitReason): TaskWaitJson {
+function placedTaskWait(task: Task, { stage, reason, untilMs }: WaitReason): TaskWaitJson {
   return {
     Stage: stage,
     Reason: reason,

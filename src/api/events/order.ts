@@ -4,8 +4,8 @@ import { type Clock, MergedStream, type Timestamped } from "../../base/index.js"
 
 /** How long an event waits for an older one of the other source. */
 const windowMs = 100;
-/** The maximum number of bytes of events held for a slow reader. */
-const heldBytesMax = 4 * 1024 * 1024;
+/** The maximum number of bytes of events buffered for a slow reader. */
+const bufferedBytesMax = 4 * 1024 * 1024;
 
 interface Line extends Timestamped {
   readonly bytes: Uint8Array;
@@ -20,7 +20,10 @@ export async function* mergeByTime(
   clock: Clock,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array, void, void> {
-  const merged = new MergedStream<Line>({ windowMs, expectMs: 0, bytesMax: heldBytesMax, bytesOf: lineBytes }, clock);
+  const merged = new MergedStream<Line>(
+    { windowMs, expectMs: 0, bytesMax: bufferedBytesMax, bytesOf: lineBytes },
+    clock,
+  );
   let failure: { readonly error: unknown } | undefined;
   for (const [at, source] of sources.entries()) {
     merged.attach(String(at), withTimestamps(source)).catch((error: unknown) => {

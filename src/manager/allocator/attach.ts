@@ -27,9 +27,9 @@ export function reconcileAttachment(context: ReconcileContext, id: string): read
     return [];
   }
   const { spec } = attachment;
-  const held = heldNetwork(tx, id);
-  if (held && (!held.removedAt || spec.running)) return [];
-  if (held) ipam.setNetworks(attachmentOwner(id), [], node.id);
+  const attached = attachedNetwork(tx, id);
+  if (attached && (!attached.removedAt || spec.running)) return [];
+  if (attached) ipam.setNetworks(attachmentOwner(id), [], node.id);
   const network = namedNetwork(tx, spec.network);
   const error = network
     ? (attachmentError(context, network, node) ?? allocate(context, { id, spec, node, network }))
@@ -40,14 +40,14 @@ export function reconcileAttachment(context: ReconcileContext, id: string): read
 
 /** The networks in which plain containers of the node have addresses. */
 export function attachedNetworkIds(view: View, nodeId: string): readonly string[] {
-  return [...view.table("attachment").by("node", nodeId)].flatMap(({ id }) => heldNetwork(view, id)?.id ?? []);
+  return [...view.table("attachment").by("node", nodeId)].flatMap(({ id }) => attachedNetwork(view, id)?.id ?? []);
 }
 
 function attachmentOwner(attachmentId: string): Owner {
   return { $case: "attachmentId", value: attachmentId };
 }
 
-function heldNetwork(view: View, attachmentId: string): Network | undefined {
+function attachedNetwork(view: View, attachmentId: string): Network | undefined {
   const address = [...view.table("address").by("owner", attachmentId)].find(({ endedAt }) => !endedAt);
   return address && view.table("network").get(address.networkId);
 }

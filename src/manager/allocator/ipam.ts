@@ -65,7 +65,7 @@ export class Ipam {
     return this.#next(network) ?? this.#addressOfUnplacedTask(network, group());
   }
 
-  /** The address must be free, past quarantine, or held by an unplaced task, which then loses all its addresses. */
+  /** The address must be free, past quarantine, or belong to an unplaced task, which then loses all its addresses. */
   allocate(network: Network, ip: string, owner: Owner): void {
     const cursor = this.#cursorOf(network);
     const task = owner.$case === "taskId" ? this.#tx.table("task").get(owner.value) : undefined;

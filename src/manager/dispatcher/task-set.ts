@@ -1,7 +1,7 @@
 // Compares the tasks that one agent knows with those it should know, and makes the difference part by part.
 // Synchronous; it does not touch the stream.
 
-import { type Assignments, type HeldAssignment, TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
+import { type Assignments, type KnownAssignment, TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import type { Task } from "../../gen/skep/v1/objects.js";
 import { isWanted, withoutPayloads } from "../../model/index.js";
 import type { View } from "../../store/index.js";
@@ -42,7 +42,7 @@ export class TaskSet {
 
   constructor(
     nodeId: string,
-    known: readonly HeldAssignment[],
+    known: readonly KnownAssignment[],
     view: View,
     isReady: (task: Task) => boolean = () => true,
     isStopDelayed: (task: Task) => boolean = () => false,

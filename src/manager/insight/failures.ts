@@ -44,11 +44,11 @@ function failureOf(view: View, service: Service, tasks: readonly Task[], nowMs: 
   if (last === undefined) return undefined;
   const next = tasks.find((task) => isActive(task) && !isTerminal(stateOf(task)));
   if (next === undefined ? !isNewest(last, tasks) : hasRecovered(next, last, nowMs)) return undefined;
-  // A task that ended while it was held back is replaced when its own delay is over.
-  const held =
+  // A task that ended while it was delayed is replaced when its own delay is over.
+  const pending =
     next ?? tasks.find((task) => isWanted(task) && mayRestart(serviceRestartPolicy(taskSpecOf(view, task)), task));
-  const notBeforeMs = held && stateOf(held) !== TaskState.RUNNING ? millis(held.restart?.notBefore) : 0;
-  const attemptsLeft = held && attemptsLeftOf(view, held);
+  const notBeforeMs = pending && stateOf(pending) !== TaskState.RUNNING ? millis(pending.restart?.notBefore) : 0;
+  const attemptsLeft = pending && attemptsLeftOf(view, pending);
   const exitCode = last.status?.container?.exitCode ?? 0;
   return {
     Task: slotName(view, service.name, last),
@@ -61,7 +61,7 @@ function failureOf(view: View, service: Service, tasks: readonly Task[], nowMs: 
     Ended: ended.length,
     ...(notBeforeMs > nowMs ? { NextAt: timeText(notBeforeMs) } : {}),
     ...(attemptsLeft === undefined ? {} : { AttemptsLeft: attemptsLeft }),
-    GivenUp: held === undefined,
+    GivenUp: pending === undefined,
     ...(ended.length === 1 && next && replacementStarted(next, last, tasks) && { Recovered: true }),
   };
 }

@@ -23,7 +23,7 @@ import { type ServiceChange } from "./trial.js";
 export type Turn = () => Promise<void>;
 
 /**
- * Refuses what the change itself would refuse. With many tasks it works in turns, so that other work is not held up.
+ * Refuses what the change itself would refuse. With many tasks it works in turns, so that other work need not wait.
  */
 export async function plan(
   control: Control,

@@ -101,8 +101,8 @@ export function waitCauseOf(view: View, task: Task): Cause {
       sinceMs: reachedMs,
     };
   }
-  const held = predecessorWait(task, predecessorOf(view, task));
-  if (held !== undefined) return { ...held, sinceMs: reachedMs };
+  const delay = predecessorWait(task, predecessorOf(view, task));
+  if (delay !== undefined) return { ...delay, sinceMs: reachedMs };
   const stage = state === TaskState.NEW ? "allocator" : "scheduler";
   const reason = task.wait?.reason || `the ${stage} has not got to it yet`;
   return { stage, reason, untilMs: undefined, sinceMs: task.wait?.since ? millis(task.wait.since) : reachedMs };

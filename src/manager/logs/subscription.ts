@@ -24,7 +24,7 @@ const firstResponseMs = 5_000;
  */
 const idleTimeoutMs = 5_000;
 /** The maximum number of bytes of lines that wait for their order, for the whole request. */
-const heldBytesMax = 2 * 1024 * 1024;
+const bufferedBytesMax = 2 * 1024 * 1024;
 /** The maximum number of reasons for missing lines that are kept. */
 const reasonsMax = 1_000;
 /** Memory that a line takes besides its bytes. */
@@ -72,7 +72,10 @@ export class Subscription {
     this.#options = options;
     this.#modules = modules;
     const windowMs = options.read.follow ? followWindowMs : historyWindowMs;
-    this.#stream = new MergedStream<SwarmLine>({ windowMs, expectMs, bytesMax: heldBytesMax, bytesOf }, modules.clock);
+    this.#stream = new MergedStream<SwarmLine>(
+      { windowMs, expectMs, bytesMax: bufferedBytesMax, bytesOf },
+      modules.clock,
+    );
   }
 
   get follows(): boolean {

@@ -244,7 +244,7 @@ export class Mover implements ControlLoop, VolumeMoves {
     else if (move === undefined && volume.arrival) await this.#followArrival(volume);
     else if (move === undefined) await this.#forgetFailure(volume);
     else if (move.to !== volume.home) this.#run(move, signal);
-    // The request that held the volume has ended, or went to an earlier leader.
+    // The request that quiesced the volume has ended, or went to an earlier leader.
     else if (!this.#quiesces.has(move.id)) await writer.update((tx) => dropMove(tx, move.id));
   }
 

@@ -2,7 +2,14 @@
 // tasks. Pure.
 
 import { humanDuration } from "../../base/index.js";
-import { NodeState, type Service, type Task, type TaskMove, TaskState, WaitStage } from "../../gen/skep/v1/objects.js";
+import {
+  NodeState,
+  type RequestedStep,
+  type Service,
+  type Task,
+  TaskState,
+  WaitStage,
+} from "../../gen/skep/v1/objects.js";
 import {
   effectiveUpdateConfig,
   isOnNode,
@@ -40,7 +47,7 @@ export interface StepAges {
 
 const wait: Outcome = { kind: "wait" };
 
-export function outcomeOf(view: View, service: Service, step: TaskMove, ages: StepAges): Outcome {
+export function outcomeOf(view: View, service: Service, step: RequestedStep, ages: StepAges): Outcome {
   const slot = [...view.table("task").by("slot", slotKey(service.id, step.slot, ""))];
   if (service.revision !== step.revision || !slot.some(isWanted))
     return { kind: "cancelled", why: "the service has changed" };
@@ -67,13 +74,13 @@ export function outcomeOf(view: View, service: Service, step: TaskMove, ages: St
 }
 
 /** The task that the step replaces, also before the orchestrator has made the new task. */
-export function oldTaskOf({ taskId, fromNodeId }: TaskMove, slot: readonly Task[]): Task | undefined {
+export function oldTaskOf({ taskId, fromNodeId }: RequestedStep, slot: readonly Task[]): Task | undefined {
   const task = slot.find(({ id }) => id === taskId);
   if (task === undefined) return readSlot(slot).replicas.find(({ nodeId }) => nodeId === fromNodeId);
   return slot.find(({ id }) => id === replacementOf(task)?.of);
 }
 
-function failureOf(view: View, task: Task, { toNodeId }: TaskMove, { stepMs }: StepAges): string | undefined {
+function failureOf(view: View, task: Task, { toNodeId }: RequestedStep, { stepMs }: StepAges): string | undefined {
   const { err = "", message = "" } = task.status ?? {};
   if (isTerminal(stateOf(task))) return `the new task ended (${err || message})`;
   if (!isWanted(task)) return "the new task was stopped";

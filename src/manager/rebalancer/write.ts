@@ -1,7 +1,7 @@
 // The rebalancer's writes, which touch no task. Each is decided again inside its transaction, and commits together with its note.
 
 import { plural } from "../../base/index.js";
-import { type Rebalance, type Service, type TaskMove } from "../../gen/skep/v1/objects.js";
+import { type Rebalance, type RequestedStep, type Service } from "../../gen/skep/v1/objects.js";
 import { type Note, withNote, withoutNote } from "../../model/index.js";
 import type { RebalanceStep } from "../../scheduler/index.js";
 import { nodeNameById, type Transaction, type View } from "../../store/index.js";
@@ -106,6 +106,6 @@ function put(
   tx.put("service", withNote({ ...service, rebalance }, { ...note, feature }, nowMs));
 }
 
-function stepText(view: View, { name }: Service, { slot, fromNodeId, toNodeId }: TaskMove): string {
+function stepText(view: View, { name }: Service, { slot, fromNodeId, toNodeId }: RequestedStep): string {
   return `${name}.${slot} from ${nodeNameById(view, fromNodeId)} to ${nodeNameById(view, toNodeId)}`;
 }

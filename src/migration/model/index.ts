@@ -1,6 +1,6 @@
 // Services that come from Docker's swarm mode, while both swarms share their engines.
 
-import type { MoveInState } from "../../gen/skep/v1/dispatcher.js";
+import type { MigrationState } from "../../gen/skep/v1/dispatcher.js";
 import type { DockerConflict, Node, Service } from "../../gen/skep/v1/objects.js";
 import { isStaged, nodeName } from "../../model/index.js";
 
@@ -14,7 +14,7 @@ export function conflictText(node: Node, { message }: DockerConflict): string {
 }
 
 /** What the nodes must know to keep the two swarms from writing the same data. */
-export function stateForNodes(services: Iterable<Service>): MoveInState {
+export function stateForNodes(services: Iterable<Service>): MigrationState {
   const releasedServices: string[] = [];
   const sharedServices: string[] = [];
   for (const service of services) {

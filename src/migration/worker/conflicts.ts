@@ -3,7 +3,7 @@
 // A bind folder counts only within one service, because unrelated services mount folders such as /etc/localtime.
 
 import type { ContainerSummary } from "../../engine/index.js";
-import type { MoveInState } from "../../gen/skep/v1/dispatcher.js";
+import type { MigrationState } from "../../gen/skep/v1/dispatcher.js";
 import { clusterLabel, hasTaskName } from "../../worker/container/names.js";
 import { type Writer, writerOfContainer } from "../../worker/write-conflicts.js";
 
@@ -28,7 +28,7 @@ export function isWriting({ state }: ContainerSummary): boolean {
  * The data that both would write. A folder counts only within one service, because unrelated services mount folders
  * such as /etc/localtime without `readonly`.
  */
-export function sharedData(migration: MoveInState, skep: Writer, docker: Writer): string | undefined {
+export function sharedData(migration: MigrationState, skep: Writer, docker: Writer): string | undefined {
   if (migration.sharedServices.includes(skep.serviceName)) return undefined;
   const isSameService = skep.serviceName === docker.serviceName;
   return skep.data.find((id) => docker.data.includes(id) && (isSameService || !id.startsWith("/")));
@@ -36,7 +36,7 @@ export function sharedData(migration: MoveInState, skep: Writer, docker: Writer)
 
 /** `own`: this node's containers. */
 export function intrudersAmong(
-  migration: MoveInState,
+  migration: MigrationState,
   own: readonly ContainerSummary[],
   all: readonly ContainerSummary[],
 ): readonly Intruder[] {

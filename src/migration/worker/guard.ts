@@ -4,7 +4,7 @@
 
 import { type Counter, childController, messageOf, Wake, type World } from "../../base/index.js";
 import type { ContainerEvent, ContainerSummary, Engine } from "../../engine/index.js";
-import type { MoveInState } from "../../gen/skep/v1/dispatcher.js";
+import type { MigrationState } from "../../gen/skep/v1/dispatcher.js";
 import type { DockerConflict } from "../../gen/skep/v1/objects.js";
 import { dataName, deepEqual } from "../../model/index.js";
 import { taskFromLabels, taskLabel } from "../../worker/container/names.js";
@@ -42,7 +42,7 @@ export class DockerSwarmGuard implements OutsideWriters {
   readonly #migrationChanged = new Wake();
   #removedCounter: Counter | undefined;
   #overlapCounter: Counter | undefined;
-  #migration: MoveInState | undefined;
+  #migration: MigrationState | undefined;
   #signal: AbortSignal | undefined;
   /** Docker's running containers, from the last list before a start. */
   #dockerWriters: readonly Writer[] = [];
@@ -69,7 +69,7 @@ export class DockerSwarmGuard implements OutsideWriters {
   }
 
   /** Undefined: no migration is under way. */
-  get migration(): MoveInState | undefined {
+  get migration(): MigrationState | undefined {
     return this.#migration;
   }
 
@@ -78,7 +78,7 @@ export class DockerSwarmGuard implements OutsideWriters {
   }
 
   /** Returns whether the state differs from the last state. */
-  setMigration(migration: MoveInState | undefined): boolean {
+  setMigration(migration: MigrationState | undefined): boolean {
     if (deepEqual(migration, this.#migration)) return false;
     const wasReleased = this.#migration?.releasedServices ?? [];
     const ended = migration ? wasReleased.filter((name) => !migration.releasedServices.includes(name)) : undefined;

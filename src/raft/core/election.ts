@@ -98,9 +98,9 @@ export class Election {
   takeDeferred(): readonly Message[] {
     this.#isProbing = false;
     this.#probe = undefined;
-    const held = [...this.#deferred.values()];
+    const deferred = [...this.#deferred.values()];
     this.#deferred.clear();
-    return held;
+    return deferred;
   }
 }
 

@@ -170,11 +170,11 @@ export class Roles {
 
   /** Requests that waited for the probe are passed to `step` again, once they can be answered. */
   reportProbe(member: number, outcome: ProbeOutcome, step: (message: Message) => void): void {
-    const held = this.#election.takeDeferred();
+    const deferred = this.#election.takeDeferred();
     const isFollowing = this.#role.kind === "follower" && this.leader === member;
-    if (isFollowing && outcome !== "gone") return this.#rejectPreVotes(held);
+    if (isFollowing && outcome !== "gone") return this.#rejectPreVotes(deferred);
     if (isFollowing) this.forgetLeader();
-    for (const message of held) step(message);
+    for (const message of deferred) step(message);
     // A candidate to which this member promised its vote goes first. Otherwise this member campaigns, if nobody leads
     // yet.
     const isFree = this.#role.kind === "follower" && this.leader === none && !this.#election.isYielding;

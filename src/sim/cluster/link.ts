@@ -66,7 +66,7 @@ export class Link {
   readonly #isOpen: (address: string, direction: Direction) => boolean;
   readonly #wires = new Set<Wire>();
   /** Messages that wait because the line is cut. */
-  #held: { readonly address: string; readonly way: Direction; readonly deliver: () => void }[] = [];
+  #stalled: { readonly address: string; readonly way: Direction; readonly deliver: () => void }[] = [];
   #isCut = false;
 
   constructor(options: LinkOptions, modules: LinkModules) {
@@ -99,9 +99,9 @@ export class Link {
 
   /** The network may work again, so waiting messages are tried. */
   flush(): void {
-    for (const held of this.#held.splice(0)) {
-      if (this.#isOpenTo(held.address, held.way)) held.deliver();
-      else this.#held.push(held);
+    for (const stalled of this.#stalled.splice(0)) {
+      if (this.#isOpenTo(stalled.address, stalled.way)) stalled.deliver();
+      else this.#stalled.push(stalled);
     }
   }
 
@@ -155,7 +155,7 @@ export class Link {
   #transmit(address: string, direction: Direction, deliver: () => void): void {
     this.#clock.after(this.#delayMs, () => {
       if (this.#isOpenTo(address, direction)) deliver();
-      else this.#held.push({ address, way: direction, deliver });
+      else this.#stalled.push({ address, way: direction, deliver });
     });
   }
 

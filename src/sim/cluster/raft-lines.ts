@@ -152,7 +152,7 @@ export class RaftLines {
   }
 
   #delay(times: number): Promise<void> {
-    const delayMs = times * (this.#options.delayMs + this.#mixer.heldUpMs());
+    const delayMs = times * (this.#options.delayMs + this.#mixer.stallMs());
     return new Promise((resolve) => void this.#modules.clock.after(delayMs, resolve));
   }
 }

@@ -193,7 +193,7 @@ class Run {
     const untilFinal = () => cluster.eventually("every service is what its user wants", isFinal, convergeMaxMs);
     await untilFinal()
       .catch(async (error: unknown) => {
-        if (!(await this.#forceHeldBack())) throw error;
+        if (!(await this.#forceCrashers())) throw error;
         return untilFinal();
       })
       .catch((error: unknown) => {
@@ -332,15 +332,15 @@ class Run {
     }
   }
 
-  /** A node may report that a task is held back only after the user has checked. False: no task is held back. */
-  async #forceHeldBack(): Promise<boolean> {
+  /** A node may report that a task crashed its engine only after the user has checked. False: no task crashed its engine. */
+  async #forceCrashers(): Promise<boolean> {
     const { cluster } = this;
-    const held = [...cluster.store.table("service").all()].filter(({ name, revision }) =>
+    const crashers = [...cluster.store.table("service").all()].filter(({ name, revision }) =>
       cluster.tasks(name).some((task) => task.revision === revision && hasCrashedEngine(task)),
     );
-    for (const { name } of held) await cluster.do(cluster.user.force(name));
-    if (held.length > 0) await cluster.advance(leaderReactionMs);
-    return held.length > 0;
+    for (const { name } of crashers) await cluster.do(cluster.user.force(name));
+    if (crashers.length > 0) await cluster.advance(leaderReactionMs);
+    return crashers.length > 0;
   }
 
   /** Removes services from networks that are too small for all of them. */

@@ -84,7 +84,7 @@ export class RaftNetwork {
     const all: Uint8Array[] = [];
     for await (const chunk of chunks) all.push(chunk);
     const arriving = this.#mixer.snapshot(all);
-    const delayMs = this.#mixer.heldUpMs() * (this.#random.pick(snapshotDelays) ?? 1);
+    const delayMs = this.#mixer.stallMs() * (this.#random.pick(snapshotDelays) ?? 1);
     await new Promise<void>((resolve) => void this.#clock.after(delayMs, resolve));
     const end = this.#endpoints.get(message.to);
     if (signal.aborted || !end?.isRunning || !this.#isOpen(message.from, message.to)) throw new Error("not reached");
@@ -93,7 +93,7 @@ export class RaftNetwork {
   }
 
   async probe(from: number, to: number): Promise<ProbeOutcome> {
-    await new Promise<void>((resolve) => void this.#clock.after(this.#mixer.heldUpMs(), resolve));
+    await new Promise<void>((resolve) => void this.#clock.after(this.#mixer.stallMs(), resolve));
     const lie = this.#mixer.lie();
     if (lie !== undefined) return lie;
     if (!this.#isOpen(from, to) || !this.#isOpen(to, from)) return "unknown";

@@ -4,7 +4,7 @@
 
 import { Level } from "level";
 import { SwarmError } from "../../base/index.js";
-import { MoveInState, NetworkHead, TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
+import { MigrationState, NetworkHead, TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { TaskState, TaskStatus } from "../../gen/skep/v1/objects.js";
 import type { LocalChange, LocalContent, LocalState, LocalTask } from "../state.js";
 
@@ -68,7 +68,7 @@ export class LevelState implements LocalState {
       bootId: boot && decodeText(boot),
       tasks: tasks.filter((task) => !incomplete.has(task)),
       networks,
-      ...(migration && { migration: MoveInState.decode(migration) }),
+      ...(migration && { migration: MigrationState.decode(migration) }),
     };
   }
 
@@ -144,7 +144,7 @@ function toOperations(change: LocalChange): Operation[] {
       return [put("boot", encodeText(change.bootId))];
     case "migration":
       return [
-        change.migration ? put("move", MoveInState.encode(change.migration).finish()) : { type: "del", key: "move" },
+        change.migration ? put("move", MigrationState.encode(change.migration).finish()) : { type: "del", key: "move" },
       ];
     case "network": {
       const key = `network/${change.id}`;

@@ -1,7 +1,7 @@
 // The rows of all overlay networks of this node. It applies the leader's changes and saves them in the journal.
 
 import type { Gauge, Metrics } from "../../base/index.js";
-import type { HeldNetwork, NetworkPart, TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
+import type { KnownNetwork, NetworkPart, TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import type { Journal } from "../journal.js";
 import type { LocalNetwork } from "../state.js";
 import { NetworkRows } from "./rows.js";
@@ -22,7 +22,7 @@ export class NetworkSet {
     return this.#networks;
   }
 
-  get digests(): readonly HeldNetwork[] {
+  get digests(): readonly KnownNetwork[] {
     return [...this.#networks.values()].map(({ id, digest }) => ({ id, digest }));
   }
 

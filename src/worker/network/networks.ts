@@ -2,7 +2,7 @@
 // name server.
 
 import { deferred, SwarmError, sleep } from "../../base/index.js";
-import type { HeldNetwork, NetworkChange, TaskAddress, TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
+import type { KnownNetwork, NetworkChange, TaskAddress, TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import type { OverlayAbility } from "../../gen/skep/v1/objects.js";
 import { deepEqual, ipv6Of } from "../../model/index.js";
 import type { Journal } from "../journal.js";
@@ -97,7 +97,7 @@ export class Networks {
   }
 
   /** The networks that this node has, for a new session. */
-  get known(): readonly HeldNetwork[] {
+  get known(): readonly KnownNetwork[] {
     return this.#set.digests;
   }
 

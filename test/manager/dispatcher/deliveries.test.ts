@@ -1,7 +1,7 @@
 // The secrets that a session gets. Its node id comes from the worker's certificate.
 
 import { expect, test } from "vitest";
-import { Assignments, type HeldAssignment } from "../../../src/gen/skep/v1/dispatcher.js";
+import { Assignments, type KnownAssignment } from "../../../src/gen/skep/v1/dispatcher.js";
 import { Payload, TaskState } from "../../../src/gen/skep/v1/objects.js";
 import { TaskSet } from "../../../src/manager/dispatcher/task-set.js";
 import { withoutPayloads } from "../../../src/model/index.js";
@@ -9,7 +9,7 @@ import { aCluster, aService, aTask, memoryStore, putService, type TaskOptions } 
 
 async function partsFor(
   tasks: readonly TaskOptions[],
-  known: readonly HeldAssignment[],
+  known: readonly KnownAssignment[],
   sizes = [10],
 ): Promise<readonly Assignments[]> {
   const { store, writer } = memoryStore();
@@ -36,7 +36,7 @@ const sent = (parts: readonly Assignments[]) =>
   parts.flatMap(({ delivery }) => delivery?.payloads ?? []).map(({ id }) => id);
 const lost = [{ id: "t", version: withoutPayloads }];
 
-test.each<[string, TaskOptions, HeldAssignment[], string[]]>([
+test.each<[string, TaskOptions, KnownAssignment[], string[]]>([
   ["a new task brings its secret", {}, [], ["k0"]],
   ["a task that lost its files gets the secret again", { state: "RUNNING" }, lost, ["k0"]],
   ["a task that has its files gets nothing", {}, [{ id: "t", version: TaskState.READY }], []],

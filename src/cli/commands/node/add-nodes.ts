@@ -144,7 +144,7 @@ async function join(machine: Machine, managerAddress: string, flags: AddFlags, c
   if (member === undefined) {
     const { JoinTokens } = await client.get<Swarm>("/swarm");
     const body: JoinRequest = {
-      // A swarm that moved in from Docker listens on another port.
+      // A swarm that migrated from Docker listens on another port.
       ListenAddr: `0.0.0.0:${splitHostPort(managerAddress, 0)?.port}`,
       AdvertiseAddr: flags["advertise-addr"] ?? "",
       DataPathAddr: flags["data-path-addr"] ?? "",

@@ -1,4 +1,4 @@
-// `skep service rebalance`: shows which tasks move to other nodes, asks for the moves and follows them.
+// `skep service rebalance`: shows the steps of a rebalance, asks for them and follows them.
 
 import { plural } from "../../../base/index.js";
 import type { PlannedRebalance, PlannedTaskMove, RebalanceStatus } from "../../../docker/index.js";

@@ -131,8 +131,8 @@ function freedPorts(
 ): ReadonlyMap<string, string> {
   const freed = services.flatMap((service) => {
     const kept = new Set(wanted.get(objectName(service))?.EndpointSpec?.Ports?.map(portKey));
-    const held = service.Spec.EndpointSpec?.Ports?.map(portKey) ?? [];
-    return held.filter((port) => !kept.has(port)).map((port) => [port, objectName(service)] as const);
+    const published = service.Spec.EndpointSpec?.Ports?.map(portKey) ?? [];
+    return published.filter((port) => !kept.has(port)).map((port) => [port, objectName(service)] as const);
   });
   return new Map(freed);
 }

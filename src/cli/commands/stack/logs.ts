@@ -21,7 +21,7 @@ interface Line {
 /** How long a line waits for earlier lines of a silent service. */
 const followWindowMs = 200;
 const historyWindowMs = 5000;
-const heldBytesMax = 4 * 1024 * 1024;
+const bufferedBytesMax = 4 * 1024 * 1024;
 
 export const logs = verb({
   name: "logs",
@@ -35,7 +35,7 @@ export const logs = verb({
     const isEndless = flags.follow === true;
     const windowMs = isEndless ? followWindowMs : historyWindowMs;
     const merged = new MergedStream<Line>(
-      { windowMs, expectMs: 0, bytesMax: heldBytesMax, bytesOf: ({ text }) => text.length },
+      { windowMs, expectMs: 0, bytesMax: bufferedBytesMax, bytesOf: ({ text }) => text.length },
       worldClock(world),
     );
     let exitCode = 0;
@@ -94,14 +94,14 @@ async function* serviceLogLines(
 
 /** The logs of a service with a terminal have no frames. */
 async function* wholeLines(body: AsyncIterable<Uint8Array>): AsyncGenerator<LogFrame> {
-  let held = Buffer.alloc(0);
+  let rest = Buffer.alloc(0);
   for await (const chunk of body) {
-    held = Buffer.concat([held, chunk]);
-    const end = held.lastIndexOf("\n") + 1;
-    yield { stream: "stdout", payload: held.subarray(0, end) };
-    held = held.subarray(end);
+    rest = Buffer.concat([rest, chunk]);
+    const end = rest.lastIndexOf("\n") + 1;
+    yield { stream: "stdout", payload: rest.subarray(0, end) };
+    rest = rest.subarray(end);
   }
-  yield { stream: "stdout", payload: held };
+  yield { stream: "stdout", payload: rest };
 }
 
 function worldClock(world: World): Clock {

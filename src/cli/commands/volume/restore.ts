@@ -104,14 +104,14 @@ async function send(
 }
 
 async function* toChunks(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-  const held: Uint8Array[] = [];
-  let heldBytes = 0;
+  const buffered: Uint8Array[] = [];
+  let bufferedBytes = 0;
   for await (const chunk of chunks) {
-    held.push(chunk);
-    heldBytes += chunk.length;
-    if (heldBytes < chunkBytes) continue;
-    yield Buffer.concat(held.splice(0));
-    heldBytes = 0;
+    buffered.push(chunk);
+    bufferedBytes += chunk.length;
+    if (bufferedBytes < chunkBytes) continue;
+    yield Buffer.concat(buffered.splice(0));
+    bufferedBytes = 0;
   }
-  yield Buffer.concat(held);
+  yield Buffer.concat(buffered);
 }

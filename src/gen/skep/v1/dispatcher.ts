@@ -107,25 +107,25 @@ export interface AgentOpen {
   /** The version of the protocol that the agent uses. */
   readonly format: number;
   readonly description: NodeDescription | undefined;
-  readonly tasks: readonly HeldAssignment[];
+  readonly tasks: readonly KnownAssignment[];
   /** The address at which other nodes reach this one; empty: the address that the manager sees. */
   readonly advertiseAddr: string;
   readonly engine:
     | EngineHealth
     | undefined;
   /** The overlay networks whose rows it holds: equal ones are not sent again. */
-  readonly networks: readonly HeldNetwork[];
+  readonly networks: readonly KnownNetwork[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
-export interface HeldNetwork {
+export interface KnownNetwork {
   readonly id: string;
   /** As in NetworkPart; 0 if the node is not sure of its rows. */
   readonly digest: number;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
-export interface HeldAssignment {
+export interface KnownAssignment {
   readonly id: string;
   /** 0: the node has lost the task's secrets and configs, and needs the whole task again. */
   readonly version: number;
@@ -243,7 +243,7 @@ export interface SessionState {
     | undefined;
   /** Present while services move in from Docker's swarm mode. The node then accepts an engine in a Docker swarm. */
   readonly moveIn?:
-    | MoveInState
+    | MigrationState
     | undefined;
   /** The volumes and folders whose home this node is. */
   readonly onlyCopies: readonly string[];
@@ -251,7 +251,7 @@ export interface SessionState {
 }
 
 /** The names of imported services. */
-export interface MoveInState {
+export interface MigrationState {
   /** Services that run in Skep, and must not run in Docker's swarm. */
   readonly releasedServices: readonly string[];
   /** Services that may run in both swarms, even on the same data. */
@@ -796,7 +796,7 @@ export const AgentOpen = {
       NodeDescription.encode(message.description, writer.uint32(18).fork()).ldelim();
     }
     for (const v of message.tasks) {
-      HeldAssignment.encode(v!, writer.uint32(26).fork()).ldelim();
+      KnownAssignment.encode(v!, writer.uint32(26).fork()).ldelim();
     }
     if (message.advertiseAddr !== "") {
       writer.uint32(34).string(message.advertiseAddr);
@@ -805,7 +805,7 @@ export const AgentOpen = {
       EngineHealth.encode(message.engine, writer.uint32(42).fork()).ldelim();
     }
     for (const v of message.networks) {
-      HeldNetwork.encode(v!, writer.uint32(50).fork()).ldelim();
+      KnownNetwork.encode(v!, writer.uint32(50).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -837,7 +837,7 @@ export const AgentOpen = {
             break;
           }
 
-          message.tasks.push(HeldAssignment.decode(reader, reader.uint32()));
+          message.tasks.push(KnownAssignment.decode(reader, reader.uint32()));
           continue;
         case 4:
           if (tag !== 34) {
@@ -858,7 +858,7 @@ export const AgentOpen = {
             break;
           }
 
-          message.networks.push(HeldNetwork.decode(reader, reader.uint32()));
+          message.networks.push(KnownNetwork.decode(reader, reader.uint32()));
           continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
@@ -879,22 +879,22 @@ export const AgentOpen = {
     message.description = (object.description !== undefined && object.description !== null)
       ? NodeDescription.fromPartial(object.description)
       : undefined;
-    message.tasks = object.tasks?.map((e) => HeldAssignment.fromPartial(e)) || [];
+    message.tasks = object.tasks?.map((e) => KnownAssignment.fromPartial(e)) || [];
     message.advertiseAddr = object.advertiseAddr ?? "";
     message.engine = (object.engine !== undefined && object.engine !== null)
       ? EngineHealth.fromPartial(object.engine)
       : undefined;
-    message.networks = object.networks?.map((e) => HeldNetwork.fromPartial(e)) || [];
+    message.networks = object.networks?.map((e) => KnownNetwork.fromPartial(e)) || [];
     return message;
   },
 };
 
-function createBaseHeldNetwork(): HeldNetwork {
+function createBaseKnownNetwork(): KnownNetwork {
   return { id: "", digest: 0 };
 }
 
-export const HeldNetwork = {
-  encode(message: HeldNetwork, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+export const KnownNetwork = {
+  encode(message: KnownNetwork, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
     if (message.id !== "") {
       writer.uint32(10).string(message.id);
     }
@@ -905,10 +905,10 @@ export const HeldNetwork = {
     return writer;
   },
 
-  decode(input: _m0.Reader | Uint8Array, length?: number): HeldNetwork {
+  decode(input: _m0.Reader | Uint8Array, length?: number): KnownNetwork {
     const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
     let end = length === undefined ? reader.len : reader.pos + length;
-    const message = createBaseHeldNetwork() as any;
+    const message = createBaseKnownNetwork() as any;
     while (reader.pos < end) {
       const tag = reader.uint32();
       switch (tag >>> 3) {
@@ -935,11 +935,11 @@ export const HeldNetwork = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<HeldNetwork>, I>>(base?: I): HeldNetwork {
-    return HeldNetwork.fromPartial(base ?? ({} as any));
+  create<I extends Exact<DeepPartial<KnownNetwork>, I>>(base?: I): KnownNetwork {
+    return KnownNetwork.fromPartial(base ?? ({} as any));
   },
-  fromPartial<I extends Exact<DeepPartial<HeldNetwork>, I>>(object: I): HeldNetwork {
-    const message = createBaseHeldNetwork() as any;
+  fromPartial<I extends Exact<DeepPartial<KnownNetwork>, I>>(object: I): KnownNetwork {
+    const message = createBaseKnownNetwork() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
     message.digest = object.digest ?? 0;
@@ -947,12 +947,12 @@ export const HeldNetwork = {
   },
 };
 
-function createBaseHeldAssignment(): HeldAssignment {
+function createBaseKnownAssignment(): KnownAssignment {
   return { id: "", version: 0 };
 }
 
-export const HeldAssignment = {
-  encode(message: HeldAssignment, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+export const KnownAssignment = {
+  encode(message: KnownAssignment, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
     if (message.id !== "") {
       writer.uint32(10).string(message.id);
     }
@@ -963,10 +963,10 @@ export const HeldAssignment = {
     return writer;
   },
 
-  decode(input: _m0.Reader | Uint8Array, length?: number): HeldAssignment {
+  decode(input: _m0.Reader | Uint8Array, length?: number): KnownAssignment {
     const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
     let end = length === undefined ? reader.len : reader.pos + length;
-    const message = createBaseHeldAssignment() as any;
+    const message = createBaseKnownAssignment() as any;
     while (reader.pos < end) {
       const tag = reader.uint32();
       switch (tag >>> 3) {
@@ -993,11 +993,11 @@ export const HeldAssignment = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<HeldAssignment>, I>>(base?: I): HeldAssignment {
-    return HeldAssignment.fromPartial(base ?? ({} as any));
+  create<I extends Exact<DeepPartial<KnownAssignment>, I>>(base?: I): KnownAssignment {
+    return KnownAssignment.fromPartial(base ?? ({} as any));
   },
-  fromPartial<I extends Exact<DeepPartial<HeldAssignment>, I>>(object: I): HeldAssignment {
-    const message = createBaseHeldAssignment() as any;
+  fromPartial<I extends Exact<DeepPartial<KnownAssignment>, I>>(object: I): KnownAssignment {
+    const message = createBaseKnownAssignment() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
     message.version = object.version ?? 0;
@@ -1905,7 +1905,7 @@ export const SessionState = {
       writer.uint32(248).uint32(message.level);
     }
     if (message.moveIn !== undefined) {
-      MoveInState.encode(message.moveIn, writer.uint32(402).fork()).ldelim();
+      MigrationState.encode(message.moveIn, writer.uint32(402).fork()).ldelim();
     }
     for (const v of message.onlyCopies) {
       writer.uint32(802).string(v!);
@@ -1975,7 +1975,7 @@ export const SessionState = {
             break;
           }
 
-          message.moveIn = MoveInState.decode(reader, reader.uint32());
+          message.moveIn = MigrationState.decode(reader, reader.uint32());
           continue;
         case 100:
           if (tag !== 802) {
@@ -2009,19 +2009,19 @@ export const SessionState = {
     message.renewalSpreadMs = object.renewalSpreadMs ?? undefined;
     message.level = object.level ?? undefined;
     message.moveIn = (object.moveIn !== undefined && object.moveIn !== null)
-      ? MoveInState.fromPartial(object.moveIn)
+      ? MigrationState.fromPartial(object.moveIn)
       : undefined;
     message.onlyCopies = object.onlyCopies?.map((e) => e) || [];
     return message;
   },
 };
 
-function createBaseMoveInState(): MoveInState {
+function createBaseMigrationState(): MigrationState {
   return { releasedServices: [], sharedServices: [] };
 }
 
-export const MoveInState = {
-  encode(message: MoveInState, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+export const MigrationState = {
+  encode(message: MigrationState, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
     for (const v of message.releasedServices) {
       writer.uint32(10).string(v!);
     }
@@ -2032,10 +2032,10 @@ export const MoveInState = {
     return writer;
   },
 
-  decode(input: _m0.Reader | Uint8Array, length?: number): MoveInState {
+  decode(input: _m0.Reader | Uint8Array, length?: number): MigrationState {
     const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
     let end = length === undefined ? reader.len : reader.pos + length;
-    const message = createBaseMoveInState() as any;
+    const message = createBaseMigrationState() as any;
     while (reader.pos < end) {
       const tag = reader.uint32();
       switch (tag >>> 3) {
@@ -2062,11 +2062,11 @@ export const MoveInState = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<MoveInState>, I>>(base?: I): MoveInState {
-    return MoveInState.fromPartial(base ?? ({} as any));
+  create<I extends Exact<DeepPartial<MigrationState>, I>>(base?: I): MigrationState {
+    return MigrationState.fromPartial(base ?? ({} as any));
   },
-  fromPartial<I extends Exact<DeepPartial<MoveInState>, I>>(object: I): MoveInState {
-    const message = createBaseMoveInState() as any;
+  fromPartial<I extends Exact<DeepPartial<MigrationState>, I>>(object: I): MigrationState {
+    const message = createBaseMigrationState() as any;
     copyUnknown(object, message);
     message.releasedServices = object.releasedServices?.map((e) => e) || [];
     message.sharedServices = object.sharedServices?.map((e) => e) || [];

@@ -342,7 +342,7 @@ export interface Rebalance {
   /** Why the last request ended early. */
   readonly error: string;
   readonly move:
-    | TaskMove
+    | RequestedStep
     | undefined;
   /** The targets on which a move of `failed_revision` has failed. */
   readonly failedNodeIds: readonly string[];
@@ -351,7 +351,7 @@ export interface Rebalance {
 }
 
 /** A move that is under way. */
-export interface TaskMove {
+export interface RequestedStep {
   /** The new task. Empty until the orchestrator has made it. */
   readonly taskId: string;
   readonly slot: number;
@@ -549,7 +549,7 @@ export interface RestartRecord {
   readonly starts: readonly Timestamp[];
   /** The delay before the next restart, in milliseconds. */
   readonly backoffMs: number;
-  /** A task held at READY may start at this time. */
+  /** A delayed task may start at this time. */
   readonly notBefore:
     | Timestamp
     | undefined;
@@ -2379,7 +2379,7 @@ export const Rebalance = {
       writer.uint32(26).string(message.error);
     }
     if (message.move !== undefined) {
-      TaskMove.encode(message.move, writer.uint32(34).fork()).ldelim();
+      RequestedStep.encode(message.move, writer.uint32(34).fork()).ldelim();
     }
     for (const v of message.failedNodeIds) {
       writer.uint32(42).string(v!);
@@ -2424,7 +2424,7 @@ export const Rebalance = {
             break;
           }
 
-          message.move = TaskMove.decode(reader, reader.uint32());
+          message.move = RequestedStep.decode(reader, reader.uint32());
           continue;
         case 5:
           if (tag !== 42) {
@@ -2458,19 +2458,21 @@ export const Rebalance = {
     message.isRequested = object.isRequested ?? false;
     message.moved = object.moved ?? 0;
     message.error = object.error ?? "";
-    message.move = (object.move !== undefined && object.move !== null) ? TaskMove.fromPartial(object.move) : undefined;
+    message.move = (object.move !== undefined && object.move !== null)
+      ? RequestedStep.fromPartial(object.move)
+      : undefined;
     message.failedNodeIds = object.failedNodeIds?.map((e) => e) || [];
     message.failedRevision = object.failedRevision ?? 0;
     return message;
   },
 };
 
-function createBaseTaskMove(): TaskMove {
+function createBaseRequestedStep(): RequestedStep {
   return { taskId: "", slot: 0, revision: 0, fromNodeId: "", toNodeId: "" };
 }
 
-export const TaskMove = {
-  encode(message: TaskMove, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+export const RequestedStep = {
+  encode(message: RequestedStep, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
     if (message.taskId !== "") {
       writer.uint32(10).string(message.taskId);
     }
@@ -2490,10 +2492,10 @@ export const TaskMove = {
     return writer;
   },
 
-  decode(input: _m0.Reader | Uint8Array, length?: number): TaskMove {
+  decode(input: _m0.Reader | Uint8Array, length?: number): RequestedStep {
     const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
     let end = length === undefined ? reader.len : reader.pos + length;
-    const message = createBaseTaskMove() as any;
+    const message = createBaseRequestedStep() as any;
     while (reader.pos < end) {
       const tag = reader.uint32();
       switch (tag >>> 3) {
@@ -2541,11 +2543,11 @@ export const TaskMove = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<TaskMove>, I>>(base?: I): TaskMove {
-    return TaskMove.fromPartial(base ?? ({} as any));
+  create<I extends Exact<DeepPartial<RequestedStep>, I>>(base?: I): RequestedStep {
+    return RequestedStep.fromPartial(base ?? ({} as any));
   },
-  fromPartial<I extends Exact<DeepPartial<TaskMove>, I>>(object: I): TaskMove {
-    const message = createBaseTaskMove() as any;
+  fromPartial<I extends Exact<DeepPartial<RequestedStep>, I>>(object: I): RequestedStep {
+    const message = createBaseRequestedStep() as any;
     copyUnknown(object, message);
     message.taskId = object.taskId ?? "";
     message.slot = object.slot ?? 0;

@@ -1,7 +1,7 @@
 // Compares what one agent knows of overlay networks with what it should know, and makes the difference part by part.
 // Synchronous; it does not touch the stream.
 
-import type { HeldNetwork, NetworkChange, NetworkPart } from "../../../gen/skep/v1/dispatcher.js";
+import type { KnownNetwork, NetworkChange, NetworkPart } from "../../../gen/skep/v1/dispatcher.js";
 import { networkDigest } from "../../../model/index.js";
 import type { NetworkFeed, RowDifference } from "./feed.js";
 import type { NetworkFeeds } from "./feeds.js";
@@ -42,7 +42,7 @@ export class NetworkSet {
   /** The messages that asked for an answer, oldest first. */
   #pendingAcks: readonly { readonly number: number; readonly round: number }[] = [];
 
-  constructor(nodeId: string, known: readonly HeldNetwork[], feeds: NetworkFeeds) {
+  constructor(nodeId: string, known: readonly KnownNetwork[], feeds: NetworkFeeds) {
     this.#nodeId = nodeId;
     this.#feeds = feeds;
     this.#sent = new Map(known.map(({ id, digest }) => [id, { from: undefined, digest }]));

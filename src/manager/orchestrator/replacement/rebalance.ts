@@ -1,7 +1,7 @@
 // Carries out one step of a rebalance. The rebalancer asks for it in `service.rebalance.move`, and withdraws the request
 // if the candidate fails.
 
-import { type Task, type TaskMove, TaskState } from "../../../gen/skep/v1/objects.js";
+import { type RequestedStep, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { effectiveUpdateConfig, hasStaging, readSlot, replacementOf, stateOf } from "../../../model/index.js";
 import { removeStep } from "../action.js";
 import { hasUpdate, isUnreachable, type ServiceContext } from "../service-context.js";
@@ -33,7 +33,7 @@ export function judgeRebalance(context: ServiceContext, old: Task, slot: readonl
   return requeueAfterMs > 0 ? { kind: "wait", requeueAfterMs } : stop(old);
 }
 
-function begin(context: ServiceContext, { toNodeId }: TaskMove, slot: readonly Task[]): Verdict {
+function begin(context: ServiceContext, { toNodeId }: RequestedStep, slot: readonly Task[]): Verdict {
   const id = context.newId();
   const desiredState = startsFirst(context, slot) ? TaskState.RUNNING : TaskState.READY;
   return {
@@ -44,7 +44,7 @@ function begin(context: ServiceContext, { toNodeId }: TaskMove, slot: readonly T
 }
 
 /** A new spec, an update and staging each end the request. */
-function requestOf({ service }: ServiceContext): TaskMove | undefined {
+function requestOf({ service }: ServiceContext): RequestedStep | undefined {
   const request = service.rebalance?.move;
   return request?.revision === service.revision && !hasUpdate(service) && !hasStaging(service) ? request : undefined;
 }

@@ -138,12 +138,12 @@ function doubleAddresses(containers: readonly SimContainer[]): readonly string[]
 
 /** Compares a host's digests with those that the leader sent last. */
 export async function digestMismatch(host: SimHost, view: View): Promise<string | undefined> {
-  const held = await host.storedNetworks();
+  const stored = await host.storedNetworks();
   const ids = networksOf(view, host.nodeId).map(({ id }) => id);
-  const foreign = held.find(({ id }) => !ids.includes(id));
+  const foreign = stored.find(({ id }) => !ids.includes(id));
   if (foreign) return `${host.name} remembers network ${foreign.id}, and has no part in it`;
   for (const id of ids) {
-    const rows = held.find((each) => each.id === id)?.rows ?? [];
+    const rows = stored.find((each) => each.id === id)?.rows ?? [];
     const digest = rows.reduce((sum, row) => networkDigest(sum, networkRowHash(row)), 0);
     const received = host.receivedDigests.get(id);
     // A power cut can take a host back to rows that are right again. Then the leader has nothing to send.
