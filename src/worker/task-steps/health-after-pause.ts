@@ -19,6 +19,8 @@ export const healthAfterPauseStep: MakeTaskStep = (task, { clock }) => {
       if ("kind" in observed || observed.state.kind !== "running" || observed.state.health !== "unchecked") return;
       if (task.isWanted) timer ??= clock.after(pollMs, look);
     },
-    release: () => void timer?.cancel(),
+    release() {
+      timer?.cancel();
+    },
   };
 };
