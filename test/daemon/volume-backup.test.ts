@@ -12,7 +12,9 @@ import { treePrograms } from "../support/volume-tree.js";
 async function rig(afterPause: () => Promise<unknown>) {
   const { a, jobs, copier, signal } = await transferRig();
   sh(a.add("data"), "echo precious > file");
-  const store = { table: () => ({ get: (id: string) => ({ id, home: "a", status: { state: NodeState.READY } }) }) };
+  const store = {
+    table: () => ({ all: () => [], get: (id: string) => ({ id, home: "a", status: { state: NodeState.READY } }) }),
+  };
   const moves = { describe: () => ({ services: ["db"] }) };
   const run = jobs.run.bind(jobs);
   jobs.run = async (...args) => {
