@@ -21,6 +21,7 @@ export function specWarnings(spec: ServiceSpec, history: SpecHistory = {}): read
     traefikWarning(spec),
     stopFirstWarning(spec),
     separateDataWarning(spec, history),
+    otherDataWarning(spec, history),
     canaryWarning(spec),
   ].filter((warning) => warning !== undefined);
 }
@@ -43,4 +44,15 @@ function separateDataWarning(spec: ServiceSpec, { before, hasHome }: SpecHistory
   );
   if (data === undefined) return undefined;
   return `The replicas of ${spec.annotations?.name} do not share the ${dataName(data.id)}: a replica on another node starts without its data, and replicas on one node write to the same files. Put {{.Task.Slot}} into its name to give each replica its own, or accept this with the label ${dataWriters.name}=many.`;
+}
+
+/** A mistyped name gives the task a new volume, and nothing else would tell. */
+function otherDataWarning(spec: ServiceSpec, { before, hasHome }: SpecHistory): string | undefined {
+  const idsOf = (each: ServiceSpec | undefined) =>
+    (each ? localDataOf(each, "", 1) : []).filter(({ isOnlyCopy }) => isOnlyCopy).map(({ id }) => id);
+  const [old, next] = [idsOf(before), idsOf(spec)];
+  const left = old.find((id) => !next.includes(id) && hasHome?.(id));
+  const fresh = next.find((id) => !old.includes(id) && !hasHome?.(id));
+  if (left === undefined || fresh === undefined) return undefined;
+  return `${spec.annotations?.name} gets the ${dataName(fresh)} in place of the ${dataName(left)}, and may start empty. The old data stays, and a rollback returns to it.`;
 }

@@ -8,6 +8,7 @@ import {
   dataPolicyOf,
   dataWriters,
   hasLocalMounts,
+  hasSlotData,
   isCopyLost,
   isGlobal,
   isJob,
@@ -89,6 +90,12 @@ function writesHome(view: View, service: Service, slot: number): boolean {
     const row = view.table("volume").get(id);
     return isWritten && row?.service === service.name && owningSlot(view, service.id, row) === slot;
   });
+}
+
+/** The slots that may have data although they have no task. */
+export function slotsWithData(view: View, service: Service): readonly number[] {
+  const rows = hasSlotData(specOf(view, service)) ? [...view.table("volume").all()] : [];
+  return [...new Set([1, ...rows.flatMap((row) => (row.service === service.name && row.slot > 0 ? row.slot : []))])];
 }
 
 /** The data that the swarm would lose with the node. */

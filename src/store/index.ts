@@ -51,6 +51,7 @@ export {
   isBoundToHome,
   isSingleWriterSlot,
   onlyCopiesOn,
+  slotsWithData,
   slotWithHome,
 } from "./homes.js";
 export {

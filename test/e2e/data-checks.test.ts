@@ -69,6 +69,13 @@ onRealHosts("the checks before a task gets its data", { timeout: 300_000 }, () =
     expect(await startsOf("pruned")).toBe(2);
   });
 
+  test("a service without replicas keeps the volumes of all its slots from a prune", async () => {
+    await create("slots", "--replicas 2 --mount src=slot{{.Task.Slot}},dst=/d");
+    await scaleToZero("slots");
+    expect((await s.attempt("volume prune --all -f --filter name=slot")).text).not.toContain("slot2");
+    expect((await s.attempt("volume rm slot2")).text).toContain("volume is in use by service slots");
+  });
+
   test("another volume of the same name is not the data, until a user accepts it", async () => {
     const { home } = await create("swapped");
     await scaleToZero("swapped");

@@ -34,3 +34,12 @@ test.each<[string, number | undefined, Partial<SimServiceOptions>, boolean, bool
   const warnings = specWarnings(specWith(wish), { before, hasHome: () => hasHome });
   expect(warnings.some((text) => text.includes("do not share the volume data"))).toBe(warns);
 });
+
+test("a warning says when an update swaps a volume with a home for a new one", () => {
+  const specWith = (volume: string) => serviceSpec({ name: "db", volume, replicas: 1 });
+  const history = { before: specWith("data"), hasHome: (id: string) => id === "data" || id === "restored" };
+  expect(specWarnings(specWith("dta"), history)).toEqual([
+    expect.stringContaining("gets the volume dta in place of the volume data"),
+  ]);
+  expect(specWarnings(specWith("restored"), history)).toEqual([]);
+});

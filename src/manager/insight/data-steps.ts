@@ -6,8 +6,15 @@ import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { type Volume, VolumeMove } from "../../gen/skep/v1/volume.js";
 import { hasLocalMounts, isBindFolder, isGlobal, localDataOf } from "../../model/index.js";
 import type { PlannedPlacement } from "../../scheduler/index.js";
-import { dataUserForSpec, isBoundToHome, type Transaction, taskSpecOf, volumesToMove } from "../../store/index.js";
-import { isLive, type MoveFacts, plannedMove, slotsWithData } from "../mover/index.js";
+import {
+  dataUserForSpec,
+  isBoundToHome,
+  slotsWithData,
+  type Transaction,
+  taskSpecOf,
+  volumesToMove,
+} from "../../store/index.js";
+import { isLive, type MoveFacts, plannedMove } from "../mover/index.js";
 import { volumesListedMax } from "./data.js";
 import { compareNatural, hostname, slotName } from "./names.js";
 import type { TaskToPlace } from "./trial.js";
@@ -116,7 +123,7 @@ export class DataPlanner {
     const user = dataUserForSpec(view, task, task.spec);
     for (const data of user.data) {
       const row = view.table("volume").get(data.id);
-      if (!row?.home) {
+      if (!row?.home || row.copy?.isAbsent) {
         if (data.isOnlyCopy && !isBindFolder(data.id))
           this.#steps.push({ Volume: data.id, Task: task.name, Effect: "new" });
       } else if (isBoundToHome(view, user, data, row)) {

@@ -5,8 +5,8 @@ import { NodeState, type Service, type Task, TaskState } from "../../gen/skep/v1
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import type { Volume } from "../../gen/skep/v1/volume.js";
 import { createdAtMs, isGlobal, localDataOf, stateOf } from "../../model/index.js";
-import { specOf, type View, volumesToMove } from "../../store/index.js";
-import { isLive, slotsWithData } from "./group.js";
+import { slotsWithData, specOf, type View, volumesToMove } from "../../store/index.js";
+import { isLive } from "./group.js";
 
 /** The wait after a failed move doubles from the first time to the last, because a move can restart its tasks. */
 const retryFirstMs = 30_000;

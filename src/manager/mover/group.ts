@@ -4,8 +4,16 @@ import { append } from "../../base/index.js";
 import type { Service, Task } from "../../gen/skep/v1/objects.js";
 import { type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import type { Volume } from "../../gen/skep/v1/volume.js";
-import { hasLocalMounts, hasSlotData, isGlobal, isOnNode, isTerminal, isWanted, stateOf } from "../../model/index.js";
-import { dataUserForSpec, homedVolumesOf, specOf, taskSpecOf, type View, volumesToMove } from "../../store/index.js";
+import { hasLocalMounts, isGlobal, isOnNode, isTerminal, isWanted, stateOf } from "../../model/index.js";
+import {
+  dataUserForSpec,
+  homedVolumesOf,
+  slotsWithData,
+  specOf,
+  taskSpecOf,
+  type View,
+  volumesToMove,
+} from "../../store/index.js";
 
 /** One slot that names local data. A global service counts as one user. */
 export interface VolumeConsumer {
@@ -51,12 +59,6 @@ export function mustLeave(view: View, volume: Volume): boolean {
   return moveGroupOf(view, volume).users.some(
     ({ service, spec, slot }) => volumesToMove(view, spec, { serviceId: service.id, slot }).length > 0,
   );
-}
-
-/** The slots that may have data although they have no task. */
-export function slotsWithData(view: View, service: Service): readonly number[] {
-  const rows = hasSlotData(specOf(view, service)) ? [...view.table("volume").all()] : [];
-  return [...new Set([1, ...rows.flatMap((row) => (row.service === service.name && row.slot > 0 ? row.slot : []))])];
 }
 
 /** Whether the task runs or is on its way. */
