@@ -9,6 +9,7 @@ import { skepProgram } from "./support/daemon.js";
 import { busybox, eventually, type Host, type Hosts, startHosts } from "./support/index.js";
 import { onRealHosts } from "./support/on-real-hosts.js";
 import { hasRelease, releasedProgram, thirdRelease } from "./support/release.js";
+import { cgroupOf } from "./support/run-folder.js";
 import { startSwarm, untilRunning } from "./support/swarm.js";
 
 const withinMs = 180_000;
@@ -123,13 +124,24 @@ onRealHosts(...needs(treePrograms, "copies of volumes"), () => {
   });
 
   test("tar has the usual priority, and ends with the daemon", async () => {
-    await restartWorker(() => worker.daemon.start([], ["nice", "-n", "-15", "choom", "-n", "300", "--"]));
+    // The unit's CPUWeight=, under either version of cgroups.
+    const [top, share] = existsSync("/sys/fs/cgroup/cpu")
+      ? ["/sys/fs/cgroup/cpu", "cpu.shares"]
+      : ["/sys/fs/cgroup", "cpu.weight"];
+    const unit = top + cgroupOf(hosts.run, "unit");
+    const inUnit = [
+      "sh",
+      "-c",
+      `mkdir ${unit} && echo 3000 >${unit}/${share} && echo $$ >${unit}/cgroup.procs && exec "$@"`,
+      "sh",
+    ];
+    await restartWorker(() => worker.daemon.start([], [...inUnit, "nice", "-n", "-15", "choom", "-n", "300", "--"]));
     await serve(worker, "large", "head -c 60M /dev/zero > f");
     const tars = async () =>
       await shell(
         worker,
         "/",
-        "for p in $(grep -lx tar /proc/[0-9]*/comm 2>/dev/null); do echo $(cut -d' ' -f19 ${p%comm}stat) $(cat ${p%comm}oom_score_adj); done",
+        "for p in $(grep -lx tar /proc/[0-9]*/comm 2>/dev/null); do echo $(cut -d' ' -f19 ${p%comm}stat) $(cat ${p%comm}oom_score_adj) $(grep -c unit ${p%comm}cgroup); done",
       );
     const backup = shell(
       manager,
@@ -143,7 +155,7 @@ onRealHosts(...needs(treePrograms, "copies of volumes"), () => {
     writeFileSync(file("read"), "");
     await worker.startDaemon();
     await backup;
-    expect(priority).toBe("0 0\n");
+    expect(priority).toBe("0 0 0\n");
   });
 
   test("a host whose setpriv has no --pdeathsig makes backups", async () => {

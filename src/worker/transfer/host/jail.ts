@@ -33,12 +33,20 @@ munge symlinks = no`;
 
 /**
  * Kills the process group when file descriptor 4 closes, as it does when the daemon dies. The program gets the usual
- * umask and OOM score.
+ * umask and OOM score. It leaves a cgroup with a raised share of the processor, such as that of the daemon's unit.
  */
 const supervise = `
 { read -r _ <&4; kill -KILL 0; } >/dev/null 2>&1 3>&- &
 umask 022
 { echo 0 >/proc/self/oom_score_adj; } 2>/dev/null
+while IFS=: read -r _ controllers group; do
+  case ,$controllers, in
+    ,,) top=/sys/fs/cgroup file=cpu.weight usual=100 ;;
+    *,cpu,*) top=/sys/fs/cgroup/cpu file=cpu.shares usual=1024 ;;
+    *) continue ;;
+  esac
+  { read -r share <"$top$group/$file" && [ "$share" -gt $usual ] && echo $$ >$top/cgroup.procs; } 2>/dev/null
+done </proc/self/cgroup
 "$@" 4<&-
 code=$?
 kill $!
