@@ -4,7 +4,7 @@ import { chmodSync, existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { MoveStatus } from "../../src/docker/index.js";
-import { needs, programPath } from "../support/programs.js";
+import { needs } from "../support/programs.js";
 import { Database, withinMs } from "./support/database-swarm.js";
 import { postgres } from "./support/databases.js";
 import { eventually, type Host, type Hosts, startHosts } from "./support/index.js";
@@ -20,22 +20,30 @@ const skep = (line: string, mayFail = false) => hosts.host(1).skep(line.split(" 
 const status = async (door: Host) =>
   (await door.daemon.http.ok("GET", `/skep/v1/volumes/${db.volume}/move`)).json as MoveStatus;
 
+const gatesFolder = "/usr/local/sbin";
+
 /** The daemons find these programs first. While a gate is closed, a call of its program says so and waits. */
 const gates = {
   file: (host: Host, name: string) => join(host.folder, "gates", name),
-  install(host: Host): void {
+  async install(host: Host): Promise<void> {
     mkdirSync(gates.file(host, ""));
-    for (const [name, real] of Object.entries({ rsync: programPath("rsync"), sync: "/bin/sync" })) {
-      const [closed, slow] = [gates.file(host, `${name}.closed`), gates.file(host, `${name}.slow`)];
-      const script = [
-        "#!/bin/sh",
-        `while [ -e ${closed} ]; do touch ${gates.file(host, "reached")}; sleep 0.05; done`,
-        `[ -e ${slow} ] && exec ${real} --bwlimit=1000 "$@"`,
-        `exec ${real} "$@"`,
-      ];
-      writeFileSync(gates.file(host, name), `${script.join("\n")}\n`);
+    const wait = (name: string) =>
+      `while [ -e ${gates.file(host, `${name}.closed`)} ]; do touch ${gates.file(host, "reached")}; sleep 0.05; done`;
+    // A confined program cannot see the gates, so it waits in chroot: ROOT sh -c SCRIPT FOLDER PROGRAM ….
+    const scripts = {
+      sync: [wait("sync"), 'exec /bin/sync "$@"'],
+      chroot: [
+        wait("$6"),
+        `[ "$6" = rsync -a -e ${gates.file(host, "rsync.slow")} ] && set -- "\${@:1:6}" --bwlimit=1000 "\${@:7}"`,
+        'exec /usr/sbin/chroot "$@"',
+      ],
+    };
+    for (const [name, lines] of Object.entries(scripts)) {
+      writeFileSync(gates.file(host, name), `${["#!/bin/bash", ...lines].join("\n")}\n`);
       chmodSync(gates.file(host, name), 0o755);
     }
+    // The daemon runs only programs below the system's folders.
+    await host.exec(["mount", "--bind", gates.file(host, ""), gatesFolder]);
   },
   set: (host: Host, name: string) => writeFileSync(gates.file(host, name), ""),
   reached: (host: Host) => until(`${host.name} waits at a gate`, () => existsSync(gates.file(host, "reached"))),
@@ -47,8 +55,7 @@ const gates = {
   },
 };
 
-const startDaemon = (host: Host) =>
-  host.startDaemon({ before: ["env", `PATH=${gates.file(host, "")}:${process.env["PATH"]}`] });
+const startDaemon = (host: Host) => host.startDaemon({ before: ["env", `PATH=${gatesFolder}:${process.env["PATH"]}`] });
 
 interface Cast {
   readonly source: Host;
@@ -118,7 +125,7 @@ async function expectRunsAtHome(): Promise<Host> {
 onRealHosts(...needs(["postgres", "rsync"], "a move that fails"), () => {
   beforeAll(async () => {
     hosts = await startHosts(3, { images: [postgres] });
-    for (const host of hosts.all) gates.install(host);
+    for (const host of hosts.all) await gates.install(host);
     await Promise.all(hosts.all.map(startDaemon));
     await skep(`swarm init --advertise-addr ${hosts.host(1).address}`);
     for (const host of hosts.all.slice(1)) await joinSwarm(host, hosts.host(1), "manager");
