@@ -119,7 +119,7 @@ export function stateOfHome({
   Move,
   Failure,
   Warning,
-  Problems = [],
+  Problems,
 }: VolumeRecord): (typeof copyStates)[number] {
   const lacksFiles = Problems.some(({ Kind }) => Kind === "anonymous volume");
   if (Home === undefined) return lacksFiles ? "warning" : "forgotten";

@@ -48,7 +48,7 @@ onRealHosts("a database", { timeout: 600_000 }, () => {
       const plan = (await db.deploy("2", "plan")).stdout;
       let most = 0;
       const deploying = db.deploy("2").then(() => true);
-      while (!(await Promise.race([deploying, false])))
+      while (!(await Promise.race([deploying, Promise.resolve(false)])))
         most = Math.max(most, (await serviceContainers(s.hosts, db.service)).length);
       expect(most).toBe(1);
       await db.expectWhole();

@@ -27,5 +27,12 @@ test.each([
 
 test("a table of any text makes no local path shared", () => {
   const check = (text: string, path: string) => !isOnSharedFileSystem(text, `/${path}`);
-  fc.assert(fc.property(fc.string({ unit: fc.constantFrom(..." -/\\047\next4") }), fc.string(), check), { seed: 1 });
+  fc.assert(
+    fc.property(
+      fc.string({ unit: fc.constantFrom(" - ", " ", "/", "\\040", "\\7", "\n", "ext4") }),
+      fc.string(),
+      check,
+    ),
+    { seed: 1 },
+  );
 });

@@ -100,7 +100,7 @@ function stateText(volume: SwarmVolume, copy: SwarmVolumeCopy): string {
   return copy.Role === "home" || copy.Node.State === "ready" ? state : `${state}, node ${copy.Node.State}`;
 }
 
-function errorText({ Warning, Failure, Problems = [] }: SwarmVolume, { Role }: SwarmVolumeCopy): string {
+function errorText({ Warning, Failure, Problems }: SwarmVolume, { Role }: SwarmVolumeCopy): string {
   const nested = Problems.find(({ Kind }) => Kind === "anonymous volume")?.Message ?? "";
   if (Role === "home") return Warning?.Message ?? Failure?.Message ?? nested;
   return Role === "local" || Role === "remote" ? nested : "";
