@@ -83,7 +83,7 @@ export class WritesCheck {
     );
     const isRight = !this.#hasServed || (isSameContent(folder.content, this.#confirmed) && !rival);
     const isWarned = view.table("volume").get(container.volume)?.warning !== undefined;
-    this.#hasFailedOver = isWarned && (this.#hasFailedOver || hasChosenPrefer(container.volume, view));
+    this.#hasFailedOver = isWarned && (this.#hasFailedOver || hasChosenPrefer(task, container.volume, view));
     if (!isRight && !consent && !this.#hasFailedOver) {
       const truth = rival ? `${rival.host} still writes` : `${this.#confirmed.count} were confirmed`;
       return `task ${taskId} starts on ${host} with ${folder.content.count} writes, and ${truth}`;
@@ -112,10 +112,10 @@ export function ownsData(task: Task, { volume, isWriter }: Mounted, view: View):
   return Boolean(row?.home) && (!isWriter || task.slot === Math.max(1, row?.slot ?? 1));
 }
 
-/** The volume's readers follow its writer. */
-function hasChosenPrefer(volume: string, view: View): boolean {
+/** The volume's readers follow its writer. The task of a removed service may still be starting. */
+function hasChosenPrefer(task: Task, volume: string, view: View): boolean {
   const [writer] = view.table("service").by("name", view.table("volume").get(volume)?.service ?? "");
-  return writer !== undefined && specOf(view, writer).annotations?.labels["skep.data"] === "prefer";
+  return (writer ? specOf(view, writer) : taskSpecOf(view, task)).annotations?.labels["skep.data"] === "prefer";
 }
 
 function hasSeveralReplicas(spec: ServiceSpec | undefined): boolean {

@@ -43,9 +43,12 @@ export async function restartDatabase(cluster: SimCluster, model: Model): Promis
   await cluster.do(user.scale(database, 1));
   await cluster.do(user.force(database));
   model.set(database, { ...wanted, replicas: 1, options: { ...wanted.options, constraints: [] } });
-  const { revision } = findService(cluster.store, database);
+  const { id, revision } = findService(cluster.store, database);
   const isRestarted = (): boolean =>
-    cluster.running(database).some(({ taskId }) => cluster.store.table("task").get(taskId)?.revision === revision);
+    cluster.running(database).some(({ taskId }) => {
+      const task = cluster.store.table("task").get(taskId);
+      return task?.serviceId === id && task.revision === revision;
+    });
   const wait = (what: string, isOver: () => boolean) =>
     cluster.eventually(what, isOver, returnMaxMs).catch((error: unknown) => {
       throw new Error(`${messageOf(error)}: ${waitOf(cluster)}`, { cause: error });
