@@ -132,9 +132,12 @@ describe("several managers", () => {
 });
 
 describe("the final checks find", () => {
-  test("an engine that does not stop its containers", async () => {
+  test.each([
+    ["", {}],
+    [", although connection draining has ended", { "skep.drain": "1s" }],
+  ])("an engine that does not stop its containers%s", async (_, containerLabels) => {
     const cluster = await SimCluster.start({ hosts: 1 });
-    await cluster.do(cluster.user.create({ name: "web", replicas: 1, stopGraceMs: 1_000 }));
+    await cluster.do(cluster.user.create({ name: "web", replicas: 1, stopGraceMs: 1_000, containerLabels }));
     await cluster.eventually("it runs", () => cluster.running("web").length === 1);
     const { engine } = cluster.host("w1");
     const inVain = (): Promise<void> => new Promise((resolve) => void cluster.clock.after(1_000, resolve));

@@ -189,6 +189,33 @@ describe("a bug in overlay networks is found", () => {
     );
   });
 
+  test("a leader that does not wait for a sound node's balancer while another node is down", async () => {
+    const cluster = await networked({ hosts: 3 });
+    await cluster.do(cluster.user.scale("web", 3));
+    await cluster.advance(2_000);
+    cluster.host("w3").powerOff();
+    await cluster.advance(10_000);
+    vi.spyOn(Detach.prototype, "delaysStop").mockReturnValue(false);
+    for (const { kernel } of cluster.hosts) kernel.slowDown(400);
+    await expect(cluster.do(cluster.user.scale("web", 1)).then(() => cluster.advance(1_000))).rejects.toThrow(
+      /balancers let go first: .* w[12] still balances/,
+    );
+  });
+
+  test("a balancer that is emptied after one of its backends crashed and was replaced", async () => {
+    let isOn = false;
+    plantInKernels((change) =>
+      isOn && change.kind === "balance" ? [{ ...change, to: { ...change.to, frontends: new Map() } }, change] : change,
+    );
+    const cluster = await networked();
+    cluster.killContainer("web", "w2");
+    await cluster.advance(10_000);
+    isOn = true;
+    await expect(cluster.do(cluster.user.scale("web", 1)).then(() => cluster.advance(3_000))).rejects.toThrow(
+      /balancers stay filled: w2 has no backend/,
+    );
+  });
+
   test("a balancer that is emptied before it is filled again", async () => {
     plantInKernels((change) =>
       change.kind === "balance" ? [{ ...change, to: { ...change.to, frontends: new Map() } }, change] : change,
