@@ -125,7 +125,7 @@ export class Scheduler implements ControlLoop {
     await this.#writing.catch(() => undefined);
     this.#mustRebuild = false;
     this.#locator.scan();
-    this.#verifier.audit();
+    this.#verifier.rebuild();
     await this.#modules.store.turns.run(this.#rebuilding(), signal);
   }
 

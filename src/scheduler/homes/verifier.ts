@@ -8,6 +8,7 @@ import {
   deepEqual,
   isCopyLost,
   isResponsive,
+  isWanted,
   lossText,
   mayStartEmpty,
   type NodeCopies,
@@ -30,6 +31,8 @@ import { isOutOfReach, namedIn, verifiedCopy, withOlderCopy } from "./verify.js"
 const tickMs = 10_000;
 /** @limit Volumes: time until Skep notices that an idle volume is gone */
 const auditMs = 60_000;
+/** A silent home is asked again after this time, while a first task's data is not yet in its row. */
+const retryMs = 1_000;
 /** An answer serves placements for this long. */
 const freshMs = 2_000;
 /**
@@ -46,6 +49,13 @@ interface Question {
   readonly nodeId: string;
 }
 
+interface Confirmation {
+  readonly row: Volume;
+  readonly atMs: number;
+  /** False: the home did not answer in time. */
+  readonly isAnswered: boolean;
+}
+
 type Answered = Question & { readonly answer: NodeCopies | undefined };
 
 export class Verifier {
@@ -54,9 +64,10 @@ export class Verifier {
   /** The questions under way, as `NODE ID`. */
   readonly #open = new Set<string>();
   readonly #answered: Answered[] = [];
-  readonly #confirmed = new Map<string, { readonly row: Volume; readonly atMs: number }>();
+  readonly #confirmed = new Map<string, Confirmation>();
   /** The homes on which a task has got a container, by the id of a row that still allows an empty start. */
   readonly #used = new Map<string, string>();
+  readonly #retries = new Map<string, Timer>();
   #mustReview = false;
   #auditedMs = 0;
   #timer: Timer | undefined;
@@ -74,12 +85,25 @@ export class Verifier {
   isCurrent(row: Volume): boolean {
     if (!this.#canAsk(row, row.home) || row.move !== undefined) return true;
     const confirmed = this.#confirmed.get(row.id);
-    if (confirmed?.row === row && this.#modules.clock.monotonic() - confirmed.atMs < freshMs) return true;
+    if (confirmed?.row === row && this.#modules.clock.monotonic() - confirmed.atMs < freshMs)
+      // The node does not check a row that allows an empty start. So its silence is not enough.
+      return confirmed.isAnswered || !this.#used.has(row.id);
     this.#due.add(row.id);
     return false;
   }
 
-  audit(): void {
+  /** An earlier leader may have seen a first container, and ended before the home had answered. */
+  rebuild(): void {
+    const { store } = this.#modules;
+    for (const row of store.table("volume").all()) {
+      if (!mayStartEmpty(row)) continue;
+      for (const task of store.table("task").by("node", row.home))
+        if (isWanted(task) && stateOf(task) === TaskState.RUNNING) this.#noteTask(task, undefined);
+    }
+    this.#audit();
+  }
+
+  #audit(): void {
     this.#auditedMs = this.#modules.clock.monotonic();
     for (const { id } of this.#modules.store.table("volume").all()) this.#due.add(id);
   }
@@ -116,11 +140,11 @@ export class Verifier {
       });
     });
     for (const warning of warnings) warn(warning);
-    for (const { row: before, nodeId } of answered) {
+    for (const { row: before, nodeId, answer } of answered) {
       const row = store.table("volume").get(before.id);
       this.#open.delete(`${nodeId} ${before.id}`);
       if (row !== undefined && written.has(row.id) && isSameRow(row, written.get(row.id)))
-        this.#confirm(before, row, clock.monotonic());
+        this.#confirm(before, { row, atMs: clock.monotonic(), isAnswered: answer?.copies !== undefined });
       else if (row !== before) this.#due.add(before.id);
       onUpdate(before.id);
     }
@@ -129,6 +153,7 @@ export class Verifier {
   stop(): void {
     this.#isStopped = true;
     this.#timer?.cancel();
+    for (const timer of this.#retries.values()) timer.cancel();
   }
 
   #noteRow(id: string, row: Volume | undefined, previous: Volume | undefined): void {
@@ -228,20 +253,33 @@ export class Verifier {
     return putRow(tx, { row: { ...next, staleWrites, abandoned } }, wallTime(nowMs));
   }
 
-  #confirm(before: Volume, row: Volume, atMs: number): void {
+  #confirm(before: Volume, confirmation: Confirmation): void {
+    const { row } = confirmation;
     const { store, log } = this.#modules;
-    this.#confirmed.set(row.id, { row, atMs });
+    this.#confirmed.set(row.id, confirmation);
+    if (!confirmation.isAnswered && this.#used.has(row.id)) this.#askAgainSoon(row.id);
     if (!isCopyLost(row) || isCopyLost(before)) return;
     this.#due.add(row.id);
     // @log Its tasks wait. `skep service explain` names the ways out.
     log.warn("a home lacks its data", { volume: row.id, reason: lossText(row, nodeNameById(store, row.home)) });
   }
 
+  #askAgainSoon(id: string): void {
+    if (this.#retries.has(id)) return;
+    const { clock, onUpdate } = this.#modules;
+    const retry = (): void => {
+      this.#retries.delete(id);
+      this.#due.add(id);
+      onUpdate(id);
+    };
+    this.#retries.set(id, clock.after(retryMs, retry));
+  }
+
   #tick(): void {
     const { store, clock, onUpdate } = this.#modules;
     this.#timer = undefined;
     if (this.#isStopped || store.table("volume").size === 0) return;
-    if (clock.monotonic() - this.#auditedMs >= auditMs) this.audit();
+    if (clock.monotonic() - this.#auditedMs >= auditMs) this.#audit();
     for (const row of store.table("volume").all())
       if (isCopyLost(row) || row.abandoned.length > 0 || this.#used.has(row.id)) this.#due.add(row.id);
     this.#timer = clock.after(tickMs, () => this.#tick());
