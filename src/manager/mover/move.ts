@@ -3,7 +3,13 @@
 import { childController, isKind, messageOf, SwarmError, sleep, wallTime } from "../../base/index.js";
 import { NodeState } from "../../gen/skep/v1/objects.js";
 import { MovePhase, type VolumeMove } from "../../gen/skep/v1/volume.js";
-import { type CopyProgress, loginAuthFor, type NodeVolumes, type VolumeCopier } from "../../model/index.js";
+import {
+  type CopyProgress,
+  loginAuthFor,
+  mayStartEmpty,
+  type NodeVolumes,
+  type VolumeCopier,
+} from "../../model/index.js";
 import { type LoopModules, mayWrite, nodeNameById, type Transaction, type View } from "../../store/index.js";
 import { mayHaveRun, runningSlots } from "./arrival.js";
 import { askForMoves } from "./facts.js";
@@ -111,6 +117,7 @@ export class Move {
       await writer.update((tx) => this.#switch(tx));
     }
     await waitForTasksStopped(store, clock, { moveId: this.#move.id, home: this.from }, this.#copying.signal);
+    await this.#retrying(() => this.#checkSource());
     if (!(await this.#isUnchangedReturn())) await this.#pass(true);
   }
 
@@ -131,6 +138,21 @@ export class Move {
       const { image = "", registryAuth: own = "" } = spec.task?.container ?? {};
       const registryAuth = loginAuthFor(store.table("login"), image) ?? own;
       await this.#retrying((signal) => copier.pull(this.#order(first.id), { image, registryAuth }, signal));
+    }
+  }
+
+  /** The new home takes what arrives for the data. So the move must not carry a later volume of the same name. */
+  async #checkSource(): Promise<void> {
+    const { store, volumes } = this.#modules;
+    const marked = volumesOfMove(store, this.#move.id).filter((row) => row.copy?.mark && !mayStartEmpty(row));
+    if (marked.length === 0) return;
+    const [answer] = await volumes.list({ names: marked.map(({ id }) => id), nodeIds: [this.from], marks: [] });
+    const home = nodeNameById(store, this.from);
+    if (answer?.copies === undefined) throw new SwarmError("Unavailable", `node ${home} did not list its volumes`);
+    for (const { id, copy } of marked) {
+      const mark = answer.copies.find(({ name }) => name === id)?.mark;
+      if (mark !== undefined && mark !== copy?.mark)
+        throw aborted(`volume ${id} was replaced on ${home} by another of that name`);
     }
   }
 
