@@ -108,6 +108,31 @@ describe("no task starts on fewer writes than were confirmed", () => {
     await expect(pruneAtZero({ ...world, home })).rejects.toThrow(fewerWrites);
   });
 
+  test("a new leader knows that the first task has used its volume", async () => {
+    const cluster = await SimCluster.start({ hosts: 1, hasData: true });
+    const [{ engine }, never] = [cluster.host("w1"), new AbortController().signal];
+    await cluster.do(cluster.user.create(db));
+    await cluster.eventually("db runs", () => cluster.tasks("db")[0]?.status?.state === TaskState.RUNNING);
+    cluster.manager.crash();
+    await cluster.advance(1_000);
+    for (const { id } of engine.containers) await engine.remove(id, never);
+    await engine.removeVolume("data", never);
+    await cluster.startManager();
+    await cluster.advance(20_000);
+    expect(cluster.running("db")).toEqual([]);
+  });
+
+  test("a move does not carry a volume that has replaced the data", async () => {
+    const { cluster, user, home, other } = await start();
+    const never = new AbortController().signal;
+    await after(cluster, user.scale("db", 0));
+    await home.engine.removeVolume("data", never);
+    await home.engine.createVolume("data", {}, never);
+    await after(cluster, user.moveVolume("data", other.name));
+    await after(cluster, user.scale("db", 1));
+    expect([cluster.running("db"), homeHost(cluster)?.name]).toEqual([[], home.name]);
+  });
+
   test("a restore is refused while a task starts away from the home under prefer", async () => {
     const world = await start({ dataPolicy: "prefer", sim: "start=2s" });
     const { cluster, user, home, other, data } = world;

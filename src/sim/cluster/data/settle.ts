@@ -78,7 +78,7 @@ function isKeptDownByUser(cluster: SimCluster): boolean {
 /** Skep's word counts only where the user has removed something. */
 function isDataLost(cluster: SimCluster): boolean {
   const row = cluster.store.table("volume").get(dataVolume);
-  if (!row?.home || row.move) return false;
+  if (row === undefined || row.move) return false;
   const home = homeHost(cluster);
   return home === undefined || (isCopyLost(row) && dataOf(cluster).emptiedHosts.has(home.name));
 }
