@@ -99,6 +99,7 @@ describe("no task starts on fewer writes than were confirmed", () => {
         await after(cluster, user.scale("db", 1));
       },
     ],
+    ["a new service", (w) => after(w.cluster, w.user.remove("db")).then(() => after(w.cluster, w.user.create(db)))],
     ["a second replica", (w) => after(w.cluster, w.user.scale("db", 2))],
   ])("a start on a pruned volume is found, after %s", async (_, story) => {
     const world = await start({}, startsEmpty);

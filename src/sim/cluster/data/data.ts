@@ -3,7 +3,7 @@
 
 import { invariant } from "../../../base/index.js";
 import type { EmbeddedEngine } from "../../../engine/embedded/index.js";
-import { MovePhase } from "../../../gen/skep/v1/volume.js";
+import { HomeCopyState, MovePhase } from "../../../gen/skep/v1/volume.js";
 import { specOf, taskSpecOf, type View } from "../../../store/index.js";
 import type { Checks } from "../checks/checks.js";
 import { ownsData, WritesCheck } from "../checks/writes.js";
@@ -34,6 +34,8 @@ export class SimData {
   readonly emptiedHosts = new Set<string>();
   /** Whether the user waits for a backup or a restore. */
   isArchiving = false;
+  /** No service named the volume, and the home has not been heard since. Skep cannot tell when a removal came. */
+  isOrphan = false;
   readonly counts = { starts: 0, stopsForCopies: 0, backups: 0, restores: 0, removals: 0 };
   readonly #modules: DataModules;
   readonly #disks = new Map<string, VolumeDisk>();
@@ -72,6 +74,9 @@ export class SimData {
     for (const disk of this.#disks.values()) disk.catchUp();
     const view = this.#currentView();
     if (view === undefined) return;
+    if ([...view.table("service").by("name", database)].length === 0) this.isOrphan = true;
+    else if (this.#writer) this.isOrphan = false;
+    if (view.table("volume").get(dataVolume)?.copy?.state === HomeCopyState.PRESENT) this.isOrphan = false;
     const before = this.#writer;
     this.#writer = this.#mounted().find((each) => {
       const task = view.table("task").get(each.taskId);

@@ -203,7 +203,7 @@ function onEngine(command: (cluster: SimCluster, host: SimHost, model: Model) =>
 export async function prune(cluster: SimCluster, host: SimHost, model: Model): Promise<void> {
   await removeContainers(host, ({ phase }) => phase.kind !== "running");
   for (const { name, containers } of await host.engine.describeVolumes(never))
-    if (containers.length === 0) await removeVolume(cluster, host, name, !isNamed(model));
+    if (containers.length === 0) await removeVolume(cluster, host, name, !isNamed(model) || dataOf(cluster).isOrphan);
 }
 
 /** The host comes back with an empty engine, and as the same node. */
