@@ -264,7 +264,7 @@ describe("against a fake daemon", () => {
       Usage,
     };
     const Copies = [copy, { ...copy, Name: "data.skep-staging-m", Node: To, Role: "staging" }];
-    const Volumes = [{ Name: "data", Home: Node, Services: ["db"], Move: { To }, Copies }];
+    const Volumes = [{ Name: "data", Home: Node, Services: ["db"], Problems: [], Move: { To }, Copies }];
     expect((await run("volume ls", answer(200, { Volumes, Warnings: [] }))).out).toMatchInlineSnapshot(`
       "DRIVER    VOLUME NAME   NODE      STATE          SIZE      LAST WRITE      USED BY   ERROR
       local     data          h1        moving to h2   >1.23GB   2 minutes ago   db        

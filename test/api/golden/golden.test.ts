@@ -43,7 +43,7 @@ if (recordFrom) {
       const answer = normalise(await send(fixture.socketPath, each, managerId));
       const { status, body } = recorded[each.name] ?? expect.unreachable("no answer was recorded");
       const added = twoWriters.includes(each.name) && {
-        Warnings: [expect.stringContaining("two tasks of full write")],
+        Warnings: [expect.stringContaining("The tasks of full are replaced stop-first")],
       };
       expect(answer).toEqual({ status, body: added ? { ...(body as object), ...added } : body });
     });
