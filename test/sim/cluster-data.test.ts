@@ -2,7 +2,7 @@
 
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { TaskState } from "../../src/gen/skep/v1/objects.js";
-import { HomeCopyState } from "../../src/gen/skep/v1/volume.js";
+import { HomeCopyState, MovePhase } from "../../src/gen/skep/v1/volume.js";
 import { Copier } from "../../src/manager/transfer/index.js";
 import { Reservations } from "../../src/scheduler/homes/reservations.js";
 import { backUp, restore } from "../../src/sim/cluster/data/archives.js";
@@ -156,6 +156,20 @@ describe("no task that stopped for a copy stays down", () => {
   }
 
   test("a rival does not get its room", restoreBesideRival);
+
+  test("a task starts on a target that was drained during the last pass, if no other node is left", async () => {
+    const { cluster, user, home, other } = await start({ sim: "health=good@2s" });
+    await cluster.do(user.force("db"));
+    await cluster.advance(500);
+    await cluster.do(user.setAvailability(home.name, "DRAIN"));
+    await cluster.eventually(
+      "db stops",
+      () => cluster.store.table("volume").get("data")?.move?.phase === MovePhase.SWITCHING,
+    );
+    await after(cluster, user.setAvailability(other.name, "DRAIN"));
+    await cluster.advance(5_000);
+    expect(cluster.running("db")).toHaveLength(1);
+  });
 
   test("a scheduler that reserves no room is found", async () => {
     vi.spyOn(Reservations.prototype, "sync").mockReturnValue();

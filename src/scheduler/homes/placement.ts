@@ -344,7 +344,7 @@ class Decision {
     if (stale !== undefined)
       return { cause: "stale", text: `${homesText(view, [row])}, which has a stale copy of ${dataName(stale.id)}` };
     // A pause keeps the tasks that a node has. A slot that cannot go elsewhere would otherwise end at its next restart.
-    const ranHere = (this.#last?.nodeId ?? this.#required?.nodeId) === info.id || !!row.failure?.to;
+    const ranHere = (this.#last?.nodeId ?? this.#required?.nodeId) === info.id || this.#hasArrived(row);
     const isResident = ranHere && isOnlyPaused(info.node);
     if (isResident) this.inputs.pausedHome = info.id;
     const isKept = this.#staysUntilMoved(row, info);
@@ -356,7 +356,8 @@ class Decision {
   /** A slot that ran at home restarts there until its data has moved. After a failed move every slot runs there. */
   #staysUntilMoved(row: Volume, { id, node }: NodeInfo): boolean {
     const { view, task } = this.#context;
-    if (task === undefined || !isResponsive(node) || (this.#last?.nodeId !== id && !row.failure?.to)) return false;
+    if (task === undefined || !isResponsive(node) || (this.#last?.nodeId !== id && !this.#hasArrived(row)))
+      return false;
     if (volumesToMove(view, this.#user.spec, task).length === 0) return false;
     // A reader stays on a drained home, but never runs there against its constraints.
     return (
@@ -367,6 +368,11 @@ class Decision {
   /** Whether the node may soon answer again, suit a rule again, or get back what the replaced task holds. */
   #isTransient({ cause }: Pick<Obstacle, "cause">, nodeId: string): boolean {
     return cause === "unavailable" || cause === "affinity" || (cause === "full" && this.#isStoppingOn(nodeId));
+  }
+
+  /** Whether a move failed, or took the data from the slot's last node and found no further node. */
+  #hasArrived({ failure, stale }: Volume): boolean {
+    return failure !== undefined && (failure.to !== "" || stale.includes(this.#last?.nodeId ?? ""));
   }
 
   #isStoppingOn(nodeId: string): boolean {
