@@ -72,8 +72,8 @@ const unknownToLeader: [string, Story][] = [
 ];
 
 // R-1021†: A node starts no task while a container of the same slot can write the same volume or folder, unless the
-// order is start-first. For an only copy, the task also waits for its service's stopping containers, and for containers
-// of removed services and other swarms.
+// order is start-first. An only copy is replaced stop-first. Its task also waits for its service's stopping containers,
+// and for containers of removed services and other swarms.
 test.each<[string, Story]>([
   ...unknownToLeader,
   ["scaling to 0 and back", scaleDownAndUp],
