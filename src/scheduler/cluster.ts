@@ -140,7 +140,9 @@ export class ClusterState {
   }
 
   #newReservations(): Reservations {
-    const needsOf = (task: Task): Needs => this.#requirementsOf(task).needs;
+    // A reservation may precede the task's networks, so it must not fill the cache of its revision.
+    const needsOf = (task: Task): Needs =>
+      this.#intern(needsWithNetworks(this.#view, taskSpecOf(this.#view, task), []), true).needs;
     return new Reservations({ view: this.#view, nodes: this.nodes, needsOf, onFreed: (info) => this.freed.add(info) });
   }
 
@@ -207,7 +209,7 @@ export class ClusterState {
     else this.stale.delete(taskId);
     if (task === undefined) return;
     if (!isWanted(task)) this.reservations.noteRemoved(task);
-    else if (this.#requirementsOf(task).hasLocalMounts) this.reservations.noteSlot(task);
+    else if (hasLocalMounts(taskSpecOf(this.#view, task))) this.reservations.noteSlot(task);
     if (hasStarted(task) && this.#requirementsOf(task).hasLocalMounts) this.#onStarted(taskId);
   }
 
@@ -249,7 +251,10 @@ export class ClusterState {
     this.#requirements.delete(revision);
   }
 
-  /** The needs of a task's revision. A revision never changes, so they are worked out once; equal needs are shared. */
+  /**
+   * The needs of a task's revision. A revision never changes, so they are worked out once; equal needs are shared.
+   * The task must be past NEW, because the allocator gives it its networks.
+   */
   #requirementsOf(task: Task): Requirements {
     const key = revisionId(task.serviceId, task.revision);
     const known = this.#requirements.get(key);

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { silentMetrics } from "../../src/base/index.js";
-import { type Task, TaskState, WaitStage } from "../../src/gen/skep/v1/objects.js";
+import { Network, type Task, TaskState, WaitStage } from "../../src/gen/skep/v1/objects.js";
 import { NodeAvailability } from "../../src/gen/skep/v1/specs.js";
 import { ClusterState } from "../../src/scheduler/cluster.js";
 import { needsOf } from "../../src/scheduler/decide/needs.js";
@@ -75,6 +75,18 @@ describe("the scheduler", () => {
     await m.writer.update((tx) => tx.put("task", aTask({ id: "t2", serviceId: "s", slot: 2, state: "PENDING" })));
     await m.clock.settle();
     expect(task("t2")?.nodeId).toBe("n1");
+  });
+
+  test("counts the networks that a task gets after the scheduler has first seen it", async () => {
+    await given({ tasks: 0 });
+    start();
+    await m.writer.update((tx) => {
+      tx.put("network", Network.fromPartial({ id: "net", spec: { annotations: { name: "net" } } }));
+      tx.put("task", aTask({ id: "t1", serviceId: "s", state: "NEW" }));
+    });
+    await m.clock.settle();
+    await change("t1", { networkIds: ["net"], status: aTask({ state: "PENDING" }).status });
+    expect(task("t1")?.status?.err).toBe("no suitable node (no overlay networks on 1 node)");
   });
 
   test("places a task that is held at READY, and leaves a task that is not PENDING alone", async () => {
