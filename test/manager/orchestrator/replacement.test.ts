@@ -83,3 +83,16 @@ describe("under start-first two tasks overlap, unless both would write to an onl
     expect([decide(contextOf(false)), decide(contextOf(true))]).toEqual([overlapping, alone]);
   });
 });
+
+test("a drained task with a folder of its own runs until its candidate has a node", () => {
+  const old = task("old", { nodeId: "drained", task: { filledFolders: ["/srv/files"] } });
+  const candidate = (options: TaskOptions): Task =>
+    asReplacement(task("new", { desired: "READY", task: { restart: { replaces: "old" } }, ...options }), {
+      of: "old",
+      cause: "drain",
+    });
+  const decide = (...tasks: Task[]) => lines(supervise(contextOf(true), [old, ...tasks]).steps);
+  expect(decide()).toEqual(["create 1 READY r2"]);
+  expect(decide(candidate({ nodeId: "", state: "PENDING" }))).toEqual([]);
+  expect(decide(candidate({ state: "ASSIGNED" }))).toEqual(["old SHUTDOWN"]);
+});

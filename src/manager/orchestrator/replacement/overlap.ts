@@ -5,11 +5,15 @@
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { isJob, isLive, readSlot, stateOf } from "../../../model/index.js";
 import { isTaskDirty, isUnreachable, isYounger, mayStay, type ServiceContext } from "../service-context.js";
+import { needsFolder } from "./drain.js";
 import { isSlotStartFirst } from "./order.js";
 import { stop, type Verdict, wait } from "./verdict.js";
 
+/** A task that waits to leave a drained node with its folder is no rival. The rule for drains stops it. */
 export function hasRival(context: ServiceContext, task: Task, slot: readonly Task[]): boolean {
-  return slot.length > 1 && rivalsIn(context, slot).some(({ id }) => id !== task.id);
+  return (
+    slot.length > 1 && rivalsIn(context, slot).some((other) => other.id !== task.id && !needsFolder(context, other))
+  );
 }
 
 export function judgeOverlap(context: ServiceContext, _task: Task, slot: readonly Task[]): Verdict {
