@@ -43,7 +43,7 @@ function onceTasksAreGone(send: () => Promise<Reply>): Promise<Reply> {
 const varying = new Set(["Version", "CreatedAt", "UpdatedAt", "Endpoint"]);
 
 /** The warnings that only Skep gives (docs/reference/docker-swarm.md). */
-const ownWarning = /^(Traefik loses requests|With the order start-first, two tasks)/;
+const ownWarning = /^(Traefik loses requests|The tasks of \S+ are replaced stop-first)/;
 
 function comparable(key: string, value: unknown): unknown {
   if (key === "Warnings" && Array.isArray(value) && value.length > 0 && value.every((text) => ownWarning.test(text)))
