@@ -93,7 +93,7 @@ onRealHosts("the homes of volumes", () => {
   });
 
   test("a node that leaves and joins again is the home again", { timeout }, async () => {
-    await h(2).skep(["swarm", "leave"]);
+    await h(2).skep(["swarm", "leave", "--force"]);
     await join(h(2), h(1), "worker");
     expect(await untilLog("s_db", 4)).toEqual(["by hand on h2", "h2", "h2", "h2"]);
   });
