@@ -81,7 +81,7 @@ describe("the scheduler", () => {
     await given({ tasks: 0 });
     start();
     await m.writer.update((tx) => {
-      tx.put("network", Network.fromPartial({ id: "net", spec: { annotations: { name: "net" } } }));
+      tx.put("network", Network.fromPartial({ id: "net", spec: {} }));
       tx.put("task", aTask({ id: "t1", serviceId: "s", state: "NEW" }));
     });
     await m.clock.settle();
