@@ -102,6 +102,7 @@ function withoutChance(line: string, command: string): string {
   const even = line
     .replace(/\b(?:[a-z0-9]{25}|(?=[a-z]*\d)[a-z0-9]{12})\b|^[a-z]{12}(?= {3})/g, "ID")
     .replace(/(?:\d+ \w+|about a minute|less than a second) ago/gi, "AGO")
+    .replace(/paused for [\d.]+ s/, "paused for TIME")
     .replace(/[\d.]+[kMG]B\b/g, "SIZE")
     .replace(/Leader|Reachable/, "Manager")
     .replace(/\s+/g, " ")
