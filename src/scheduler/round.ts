@@ -2,6 +2,7 @@
 // their nodes from here on, until the write has ended.
 
 import { type Task, WaitStage } from "../gen/skep/v1/objects.js";
+import { createdAtMs } from "../model/index.js";
 import { dataUserOf, type View } from "../store/index.js";
 import { besideOwnSlot } from "./affinity/slot.js";
 import type { ClusterState } from "./cluster.js";
@@ -17,6 +18,8 @@ import type { Assignment } from "./write.js";
 export const roundMax = 500;
 /** Tasks that one group may place before the next group has its turn. */
 const turnMax = 100;
+/** Nodes mostly answer at once, so a younger task does not say that it waits for an answer. */
+const askingQuietMs = 1_500;
 
 export class Round {
   readonly assignments: Assignment[] = [];
@@ -57,7 +60,8 @@ export class Round {
     this.#cluster.dequeue(task.id);
     if (decision.kind === "node") return this.#assign(reserveOnNode(nodes, group, task.id, decision.info), group);
     const isReported = task.wait?.stage === WaitStage.SCHEDULER && task.wait.reason === decision.wait.reason;
-    if (!isReported && decision.wait.cause !== "asking")
+    const isOverdue = !task.wait?.reason && nowMs - createdAtMs(task) >= askingQuietMs;
+    if (!isReported && (decision.wait.cause !== "asking" || isOverdue))
       this.refused.push({ taskId: task.id, reason: decision.wait.reason });
   }
 

@@ -23,6 +23,17 @@ describe("seeds", () => {
     expect((await runPlan(drawPolicyPlan(seed))).failure).toBeUndefined();
   });
 
+  test("a task says why it waits while its home does not answer", async () => {
+    const steps = [
+      { afterMs: 8_505, kind: "user", what: "create", detail: 2_220_120_473, lastsMs: 7_793 },
+      { afterMs: 13_682, kind: "fault", what: "one-way partition", detail: 36_220_800, lastsMs: 11_547 },
+      { afterMs: 2_676, kind: "user", what: "publish", detail: 423_747_641, lastsMs: 4_775 },
+      { afterMs: 8_342, kind: "fault", what: "kill container", detail: 709_668_727, lastsMs: 2_115 },
+    ] as const;
+    const { failure, transcript } = await runPlan({ ...drawPlan(306), steps }, true);
+    expect([failure, transcript.join("\n")]).toEqual([undefined, expect.stringContaining("waits: waiting for")]);
+  });
+
   const { first, all } = drawSeeds(8);
 
   test(`all checks pass for the seeds from ${first} on`, async () => {

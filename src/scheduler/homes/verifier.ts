@@ -40,6 +40,8 @@ const freshMs = 2_000;
  * @limit Volumes: a task waiting for its home to confirm the data
  */
 const answerMs = 5_000;
+/** Without an answer by this time, the waiting tasks are decided again, so that they say why they wait. */
+const slowMs = 2_000;
 /** The names in one request, and the answers in one write. */
 const batchMax = 100;
 
@@ -222,9 +224,13 @@ export class Verifier {
     for (const each of questions) this.#open.add(`${nodeId} ${each.row.id}`);
     const query = { names: questions.map((each) => each.row.id), nodeIds: [nodeId] };
     const marks = questions.flatMap((each) => each.row.copy?.mark || []);
+    const slow = this.#modules.clock.after(slowMs, () => {
+      if (!this.#isStopped) for (const each of questions) this.#modules.onUpdate(each.row.id);
+    });
     const [answer] = await this.#modules.volumes.list(
       nodeId === row.home ? { ...query, marks, withinMs: answerMs } : { ...query, measure: true },
     );
+    slow.cancel();
     if (this.#isStopped) return;
     for (const each of questions) this.#answered.push({ ...each, answer });
     this.#modules.onUpdate("");
