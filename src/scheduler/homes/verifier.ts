@@ -6,6 +6,7 @@ import { type Node, type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import type { Volume } from "../../gen/skep/v1/volume.js";
 import {
   deepEqual,
+  isBindFolder,
   isCopyLost,
   isResponsive,
   isWanted,
@@ -49,6 +50,8 @@ interface Question {
   /** The row when the question was sent. An answer about an older row is void. */
   readonly row: Volume;
   readonly nodeId: string;
+  /** Whether a task had used the data by then. An answer from before the first use is void too. */
+  readonly wasUsed: boolean;
 }
 
 interface Confirmation {
@@ -135,17 +138,19 @@ export class Verifier {
       written.clear();
       const isNamed = namedIn(tx);
       return answered.flatMap((each) => {
-        if (tx.table("volume").get(each.row.id) !== each.row) return [];
+        if (tx.table("volume").get(each.row.id) !== each.row || this.#isFromBeforeUse(each)) return [];
         const found = this.#write(tx, each, isNamed);
         if (each.nodeId === each.row.home) written.set(each.row.id, tx.table("volume").get(each.row.id));
         return found;
       });
     });
     for (const warning of warnings) warn(warning);
-    for (const { row: before, nodeId, answer } of answered) {
+    for (const each of answered) {
+      const { row: before, nodeId, answer } = each;
       const row = store.table("volume").get(before.id);
       this.#open.delete(`${nodeId} ${before.id}`);
-      if (row !== undefined && written.has(row.id) && isSameRow(row, written.get(row.id)))
+      if (this.#isFromBeforeUse(each)) this.#due.add(before.id);
+      else if (row !== undefined && written.has(row.id) && isSameRow(row, written.get(row.id)))
         this.#confirm(before, { row, atMs: clock.monotonic(), isAnswered: answer?.copies !== undefined });
       else if (row !== before) this.#due.add(before.id);
       onUpdate(before.id);
@@ -158,6 +163,10 @@ export class Verifier {
     for (const timer of this.#retries.values()) timer.cancel();
   }
 
+  #isFromBeforeUse({ row, nodeId, wasUsed }: Question): boolean {
+    return !wasUsed && this.#used.get(row.id) === nodeId;
+  }
+
   #noteRow(id: string, row: Volume | undefined, previous: Volume | undefined): void {
     if (row === undefined || !mayStartEmpty(row)) this.#used.delete(id);
     if (row === undefined) this.#confirmed.delete(id);
@@ -168,10 +177,13 @@ export class Verifier {
   #noteTask(task: Task, previous: Task | undefined): void {
     const hasNewContainer = !!task.status?.container?.containerId && !previous?.status?.container?.containerId;
     const isRejected = stateOf(task) === TaskState.REJECTED && previous?.status?.state !== TaskState.REJECTED;
-    if (!hasNewContainer && !isRejected) return;
+    const hasStarted = stateOf(task) === TaskState.RUNNING && previous?.status?.state !== TaskState.RUNNING;
+    if (!hasNewContainer && !hasStarted && !isRejected) return;
     for (const row of boundVolumesOf(this.#modules.store, task)) {
-      if (row.home !== task.nodeId || (hasNewContainer && row.copy && !mayStartEmpty(row))) continue;
-      if (hasNewContainer && mayStartEmpty(row)) this.#used.set(row.id, row.home);
+      // The engine makes a volume with the container, but a bind folder only at its start.
+      const isUsed = isBindFolder(row.id) ? hasStarted : hasNewContainer;
+      if (row.home !== task.nodeId || (isUsed ? row.copy && !mayStartEmpty(row) : !isRejected)) continue;
+      if (isUsed && mayStartEmpty(row)) this.#used.set(row.id, row.home);
       this.#confirmed.delete(row.id);
       this.#due.add(row.id);
     }
@@ -199,7 +211,9 @@ export class Verifier {
     if (rows.length > 0) this.#timer ??= clock.after(tickMs, () => this.#tick());
     const questions = rows
       .filter(({ move }) => move === undefined)
-      .flatMap((row) => this.#nodesToAsk(row).map((nodeId) => ({ row, nodeId })))
+      .flatMap((row) =>
+        this.#nodesToAsk(row).map((nodeId) => ({ row, nodeId, wasUsed: this.#used.get(row.id) === nodeId })),
+      )
       .filter(({ row, nodeId }) => this.#canAsk(row, nodeId) && !this.#open.has(`${nodeId} ${row.id}`));
     for (const alike of groupBy(questions, ({ row, nodeId }) => `${nodeId} ${row.home === nodeId}`).values())
       for (let at = 0; at < alike.length; at += batchMax) void this.#send(alike.slice(at, at + batchMax));
@@ -238,7 +252,7 @@ export class Verifier {
 
   #write(
     tx: Transaction,
-    { row, nodeId, answer }: Answered,
+    { row, nodeId, answer, wasUsed }: Answered,
     isNamed: (row: Volume) => boolean,
   ): readonly DataWarning[] {
     if (answer?.copies === undefined) return [];
@@ -252,7 +266,6 @@ export class Verifier {
       return [];
     }
     const isRemoved = answer.removedMarks?.includes(row.copy?.mark ?? "") ?? false;
-    const wasUsed = this.#used.get(row.id) === nodeId;
     const next = { ...row, copy: verifiedCopy(tx, row, { copy, isRemoved, wasUsed }, isNamed(row)) };
     const staleWrites = isOutOfReach(tx, next) ? row.staleWrites : [];
     const abandoned = row.abandoned.filter((each) => each.nodeId !== nodeId && tx.table("node").get(each.nodeId));
