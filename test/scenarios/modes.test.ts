@@ -568,10 +568,16 @@ describe("the loops read only the rows that an event concerns", () => {
     expect(replicas(o, "web")).toHaveLength(nodes + 1);
   });
 
-  test("a task that fails on one of many nodes", async () => {
-    await cluster(nodes);
-    await create({ mode: global });
-    const looking = await countReads(async () => void tasksOf(o, "web"));
-    expect((await countReads(failed)) - looking).toBeLessThan(nodes / 2);
+  test("a task that fails costs as many reads among 200 nodes as among 10", async () => {
+    const readsAmong = async (count: number): Promise<number> => {
+      await cluster(count);
+      await create({ mode: global });
+      const looking = await countReads(async () => void tasksOf(o, "web"));
+      return (await countReads(failed)) - looking;
+    };
+    const amongFew = await readsAmong(10);
+    await o.end();
+    expect(o.failures).toEqual([]);
+    expect(await readsAmong(nodes)).toBe(amongFew);
   });
 });
