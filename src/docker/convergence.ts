@@ -214,12 +214,14 @@ function isCounted({ slot, state, desired, isNodeDown }: TaskFacts): boolean {
   return slot !== "" && !isGone && (!isNodeDown || isTerminal(state));
 }
 
-/** The task that stands for each slot: the newest one, but outside of jobs a wanted task before any other. */
+/** The task that stands for each slot: a job's completion, then a wanted task, then the newest task. */
 function slotTasks(oldestFirst: readonly TaskFacts[], isJob: boolean): readonly TaskFacts[] {
   const bySlot = new Map<TaskFacts["slot"], TaskFacts>();
   for (const task of oldestFirst) {
     const other = bySlot.get(task.slot);
-    if (other === undefined || isJob || isWanted(task) || !isWanted(other)) bySlot.set(task.slot, task);
+    if (isJob && other && hasCompleted(other)) continue;
+    if (other === undefined || (isJob && hasCompleted(task)) || isWanted(task) || !isWanted(other))
+      bySlot.set(task.slot, task);
   }
   return [...bySlot.values()];
 }

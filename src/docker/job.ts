@@ -1,7 +1,7 @@
 // The answers of /skep/v1/jobs. Docker has no such calls.
 
 import type { JobRun as JobRunRow } from "../gen/skep/v1/schedule.js";
-import { type RunState, type ScheduledJob as ScheduledJobRow } from "../model/index.js";
+import { isLostRun, type RunState, type ScheduledJob as ScheduledJobRow } from "../model/index.js";
 import { timeText } from "./json/write.js";
 
 /** An element of GET /skep/v1/jobs. */
@@ -37,7 +37,27 @@ export interface JobRun {
   readonly EndedAt?: string;
   readonly ExitCode?: number;
   readonly Message?: string;
+  /** Only in a history: the number of tasks that may have started the program. */
+  readonly AttemptCount?: number;
+  /** The attempts that the task history still has. Those of slots with several attempts come first. */
+  readonly Attempts?: readonly JobAttempt[];
 }
+
+export interface JobAttempt {
+  readonly TaskID: string;
+  /** Absent in a global job. */
+  readonly Slot?: number;
+  /** Counts the attempts of the slot, from 1. */
+  readonly Number: number;
+  readonly Node: string;
+  /** `lost`: the node has not reported the task's end. `stopped`: Skep stopped the task. */
+  readonly State: "running" | "complete" | "failed" | "stopped" | "lost";
+  readonly CreatedAt: string;
+  readonly ExitCode?: number;
+  readonly Message?: string;
+}
+
+export type RunAttempts = Pick<JobRun, "AttemptCount" | "Attempts">;
 
 export function encodeScheduledJob(job: ScheduledJobRow): ScheduledJob {
   const { pattern, timeZone, isPaused, nextRunAt, runs, lastSuccessAt } = job.schedule;
@@ -54,13 +74,19 @@ export function encodeScheduledJob(job: ScheduledJobRow): ScheduledJob {
   };
 }
 
-export function encodeJobHistory(job: ScheduledJobRow): JobHistory {
-  return { ...encodeScheduledJob(job), Runs: job.schedule.runs.map(encodeRun).reverse() };
+/** `attempts`: by the number of the run. */
+export function encodeJobHistory(
+  job: ScheduledJobRow,
+  attempts: ReadonlyMap<number | undefined, RunAttempts>,
+): JobHistory {
+  const Runs = job.schedule.runs.map((run) => ({ ...encodeRun(run), ...attempts.get(run.number) })).reverse();
+  return { ...encodeScheduledJob(job), Runs };
 }
 
-function encodeRun({ state, number, dueAt, lastDueAt, startedAt, endedAt, exitCode, message }: JobRunRow): JobRun {
+function encodeRun(run: JobRunRow): JobRun {
+  const { state, number, dueAt, lastDueAt, startedAt, endedAt, exitCode, message } = run;
   return {
-    State: state as RunState,
+    State: isLostRun(run) ? "lost" : (state as RunState),
     ...(number !== undefined && { Number: number }),
     ...(dueAt && { DueAt: timeText(dueAt) }),
     ...(lastDueAt && { LastDueAt: timeText(lastDueAt) }),

@@ -109,8 +109,9 @@ export interface DrainPlan extends PlannedData {
 
 export interface DrainedService {
   readonly Name: string;
-  /** Tasks of a global service. They stop without a replacement. */
+  /** Tasks of a global service, or of a job that runs at most once. They stop without a replacement. */
   readonly Stopped: number;
+  readonly RunsAtMostOnce?: true;
   readonly Placed: readonly PlacedTasks[];
   /** Replacements that no node would take, and the reason. */
   readonly Unplaced: number;

@@ -35,7 +35,13 @@ export interface ContainerStatus {
   readonly ExitCode: number;
 }
 
-export const strandedText = "node is down: the task is kept if the node returns before a replacement runs";
+/** Why a stranded task waits; undefined for any other task. */
+export function strandedText(row: TaskRow): string | undefined {
+  if (roleOf(row) !== "stranded") return undefined;
+  return row.outage?.isLost
+    ? "node is down: the task is lost until the node reports, and is not started again"
+    : "node is down: the task is kept if the node returns before a replacement runs";
+}
 
 /**
  * A stranded task is shown as Docker shows the tasks of a node that is down. Proxies such as Traefik send requests to
@@ -50,9 +56,7 @@ const taskStatus = table("swarm.TaskStatus", {
   State: computed("string", ({ status }: TaskRow) => stateText(status?.state ?? 0) as TaskState),
   Message: computed("string", ({ status }: TaskRow) => printable(status?.message)),
   /** If there was no other error, this shows why a manager stopped the task, or that it is stranded. */
-  Err: computed("string", (row: TaskRow) =>
-    printable(row.status?.err || (roleOf(row) === "stranded" ? strandedText : row.stopReason)),
-  ),
+  Err: computed("string", (row: TaskRow) => printable(row.status?.err || strandedText(row) || row.stopReason)),
   ContainerStatus: computed("*swarm.ContainerStatus", ({ status }: TaskRow): ContainerStatus | undefined => {
     const container = status?.container;
     return container && { ContainerID: container.containerId, PID: container.pid, ExitCode: container.exitCode };

@@ -17,6 +17,7 @@ export {
 export { type Allowance, allowances, allowancesOf, notAllowed } from "./allowances.js";
 export * from "./anonymous-volumes.js";
 export * from "./attachments.js";
+export * from "./attempts.js";
 export * from "./autoscale.js";
 export * from "./canary.js";
 export * from "./client-address.js";

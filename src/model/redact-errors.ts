@@ -2,6 +2,7 @@
 // forms, so no search for the values could find them all. Instead, only known phrases stay.
 
 import { type Service, type Task, TaskState } from "../gen/skep/v1/objects.js";
+import { interruptedError } from "./attempts.js";
 import { engineCrashedTwiceError } from "./engine-crashes.js";
 import { hiddenValue } from "./redact.js";
 
@@ -13,6 +14,7 @@ const phrases = [
   "dockerexec: (?:unhealthy container|container destroyed|image required)",
   "task: the container was not started",
   engineCrashedTwiceError,
+  interruptedError,
   "starting container failed",
   "failed to initialize logging driver",
   "(?:failed to mount local|error while mounting) volume",
@@ -31,7 +33,7 @@ const phrases = [
   "assigned node no longer meets constraints",
   // The results of a job's run.
   "no node could run it",
-  String.raw`its task(?: on [\w.-]+)? (?:failed|was interrupted)`,
+  String.raw`its task(?: on [\w.-]+)? (?:failed|found no node|was interrupted|was stopped because its (?:node was drained|volume moved))`,
   "the job starts no task, because its replicas or its concurrent tasks are set to 0",
 ].join("|");
 

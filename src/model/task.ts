@@ -60,6 +60,12 @@ export function endedByItself(state: TaskState): boolean {
   return state === TaskState.COMPLETE || state === TaskState.FAILED || state === TaskState.REJECTED;
 }
 
+/** Whether the task ended with an error. A task that was told to stop is SHUTDOWN. */
+export function hasFailed(task: Task): boolean {
+  const state = stateOf(task);
+  return state === TaskState.FAILED || state === TaskState.REJECTED;
+}
+
 /** Whether the task was not told to stop or to go. */
 export function isWanted(task: Task): boolean {
   return task.desiredState <= TaskState.COMPLETE;

@@ -6,6 +6,7 @@
 
 import type { Container, ContainerState } from "../engine/index.js";
 import { TaskState, type TaskStatus } from "../gen/skep/v1/objects.js";
+import { interruptedError } from "../model/index.js";
 
 /** What is known of a task's container. `unknown`: it was not checked yet, or the knowledge may be out of date. */
 export type ObservedContainer = { readonly kind: "unknown" } | { readonly kind: "absent" } | Container;
@@ -19,6 +20,8 @@ export interface StepInput {
   readonly isConfirmed: boolean;
   /** Whether the machine or its engine restarted while the container ran. Then the task is started again, once. */
   readonly isInterrupted: boolean;
+  /** Whether the task is a job's only attempt. Its program never starts a second time. */
+  readonly runsOnce?: boolean;
   /** Whether the running container must stop and start again, for a backup or for a new API socket. */
   readonly mustRestart: boolean;
   /** Whether the container was stopped because it was unhealthy. */
@@ -75,7 +78,9 @@ export function nextStep(input: StepInput): Step {
   if (desired >= TaskState.SHUTDOWN) return shutdownStep(input);
   // A task that ended keeps its container for the logs, but a running one is stopped.
   if (status.state > TaskState.RUNNING) return isRunning(input.container) ? stop : wait;
-  if (input.mustRestart) return { kind: "interrupt" };
+  if (input.runsOnce && input.isInterrupted && hasRunAndStopped(input))
+    return { kind: "report", report: toFailure(status, interruptedError) };
+  if (input.mustRestart && !input.runsOnce) return { kind: "interrupt" };
   switch (status.state) {
     case TaskState.PREPARING:
       return preparingStep(input);
@@ -125,6 +130,11 @@ export function mayRun(status: TaskStatus, container: ObservedContainer, isWante
   if (isRunning(container)) return true;
   if (status.state < TaskState.STARTING || status.state > TaskState.RUNNING) return false;
   return isUnknown(container) || (!isWanted && containerState(container)?.kind === "created");
+}
+
+/** After a power cut, an engine may have forgotten that it started the container. */
+function hasRunAndStopped({ status, container }: StepInput): boolean {
+  return hasEnded(container) || (status.state === TaskState.RUNNING && containerState(container)?.kind === "created");
 }
 
 /** ST6: stops the container of a removed task, then removes it. */

@@ -4,6 +4,7 @@
 import { backoffMs, messageOf, onAbort, SwarmError } from "../base/index.js";
 import type { ContainerSummary } from "../engine/index.js";
 import { TaskState } from "../gen/skep/v1/objects.js";
+import { RestartCondition } from "../gen/skep/v1/specs.js";
 import { isTerminal, withoutPayloads } from "../model/index.js";
 import { slotName } from "./container/names.js";
 import { LocalTask, type LocalTaskOptions } from "./local-task.js";
@@ -154,6 +155,8 @@ export class TaskRun {
       container: container.observed,
       isConfirmed,
       isInterrupted,
+      runsOnce:
+        assignment.desiredState === TaskState.COMPLETE && assignment.spec?.restart?.condition === RestartCondition.NONE,
       mustRestart:
         this.#needsRestart || (isRunning(container.observed) && this.#steps.some((step) => step.mustStop?.())),
       wasUnhealthy,

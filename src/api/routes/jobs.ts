@@ -8,6 +8,7 @@ import type { LeaderCall } from "../call.js";
 import { type ApiResponse, jsonText } from "../http.js";
 import { viewWithPublicErrors } from "../redact/sight.js";
 import { atLeader, type Route } from "../route.js";
+import { attemptsByRun } from "./job-attempts.js";
 
 export const jobRoutes: readonly Route[] = [
   atLeader("GET", "/skep/v1/jobs", ["read", "service", "view"], list),
@@ -27,7 +28,9 @@ function list(call: LeaderCall): ApiResponse {
 }
 
 function history(call: LeaderCall): ApiResponse {
-  return jsonText(JSON.stringify(encodeJobHistory(findScheduledJob(viewWithPublicErrors(call), call.id).job)));
+  const view = viewWithPublicErrors(call);
+  const { job } = findScheduledJob(view, call.id);
+  return jsonText(JSON.stringify(encodeJobHistory(job, attemptsByRun(view, job.id))));
 }
 
 /** `?replace=true` stops a run that has not ended. */

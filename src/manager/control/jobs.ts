@@ -6,6 +6,7 @@ import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import {
   endRun,
   isJob,
+  isLostRun,
   isScheduled,
   isStaged,
   pauseSchedule,
@@ -34,7 +35,8 @@ export class Jobs {
       if (isStaged(job)) throw rpcError("FailedPrecondition", `${job.name} is held until its move has started`);
       const running = runIn(job, "running");
       if (running !== undefined && !replaces) {
-        throw rpcError("AlreadyExists", `run ${running.number} of ${job.name} has not ended: wait, or use --replace`);
+        const state = isLostRun(running) ? "is lost, and may still work" : "has not ended";
+        throw rpcError("AlreadyExists", `run ${running.number} of ${job.name} ${state}: wait, or use --replace`);
       }
       const ended = endRun(job, { state: "replaced", message: "a user started another run" }, inputs);
       return startRun(ended, undefined, inputs);

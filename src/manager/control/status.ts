@@ -1,7 +1,21 @@
 // Counts a service's running, wanted and completed tasks (R-229): Docker's ServiceStatus.
 
+import { groupBy } from "../../base/index.js";
 import { NodeState, type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
-import { isDirty, isJob, isStaged, isTerminal, roleOf, stateOf } from "../../model/index.js";
+import { NodeAvailability, type ServiceSpec } from "../../gen/skep/v1/specs.js";
+import {
+  createdAtMs,
+  hasFailed,
+  isActive,
+  isDirty,
+  isJob,
+  isWanted,
+  placementConstraints,
+  roleOf,
+  satisfiesAll,
+  stateOf,
+  wasCutShort,
+} from "../../model/index.js";
 import { revisionId, specOf, type View } from "../../store/index.js";
 
 export interface ServiceCounts {
@@ -15,26 +29,23 @@ export interface ServiceCounts {
 export function countTasks(view: View, service: Service): ServiceCounts {
   const spec = specOf(view, service);
   const iteration = isJob(spec) ? (service.jobStatus?.iteration ?? 0) : undefined;
-  const counters = { running: 0, toRun: 0, toComplete: 0, completed: 0 };
-  for (const task of view.table("task").by("service", service.id)) {
-    if (iteration === undefined || task.jobIteration === iteration)
-      countTask(counters, task, isTaskRunning(view, task));
-    if (isStaged(service) && task.desiredState === TaskState.READY && !isTerminal(stateOf(task))) {
-      counters.toRun += 1;
-      counters.toComplete += 1;
-    }
-  }
-  const { running, completed } = counters;
+  const tasks = [...view.table("task").by("service", service.id)].filter(
+    (task) => iteration === undefined || task.jobIteration === iteration,
+  );
+  const running = tasks.filter((task) => roleOf(task) !== "stranded" && isTaskRunning(view, task)).length;
+  // After an outage, two tasks of one slot may have completed.
+  const done = tasks.filter((task) => iteration !== undefined && stateOf(task) === TaskState.COMPLETE);
+  const completed = new Set(done.map(({ slot, nodeId }) => slot || nodeId)).size;
   switch (spec.mode?.$case) {
     case "replicatedJob":
       return { running, desired: spec.mode.value.maxConcurrent, completed };
     case "globalJob":
-      return { running, desired: counters.toComplete, completed };
+      return { running, desired: countServedNodes(view, spec, tasks), completed };
     case "replicated":
       return { running, desired: spec.mode.value.replicas, completed: 0 };
     case "global":
     case undefined:
-      return { running, desired: counters.toRun, completed: 0 };
+      return { running, desired: countServedNodes(view, spec, tasks), completed: 0 };
     default:
       return spec.mode satisfies never;
   }
@@ -45,22 +56,20 @@ export function isTaskRunning(view: View, task: Task): boolean {
   return stateOf(task) === TaskState.RUNNING && view.table("node").get(task.nodeId)?.status?.state !== NodeState.DOWN;
 }
 
-/** `toComplete`: tasks that are to complete and have not done so yet. */
-interface TaskCounters {
-  running: number;
-  toRun: number;
-  toComplete: number;
-  completed: number;
-}
-
-function countTask(counters: TaskCounters, task: Task, doesRun: boolean): void {
-  const state = stateOf(task);
-  // As in Docker, a global service wants no task on a node that is down.
-  if (roleOf(task) === "stranded") return;
-  if (doesRun) counters.running += 1;
-  if (state === TaskState.COMPLETE) counters.completed += 1;
-  else if (task.desiredState === TaskState.COMPLETE) counters.toComplete += 1;
-  if (task.desiredState === TaskState.RUNNING && roleOf(task) !== "canary") counters.toRun += 1;
+/** The nodes on which a global service should run a task, or on which a global job has yet to complete. */
+function countServedNodes(view: View, spec: ServiceSpec, tasks: readonly Task[]): number {
+  const own = tasks.filter((task) => roleOf(task) !== "canary");
+  const hasFailedThere = (task: Task): boolean => {
+    const node = view.table("node").get(task.nodeId);
+    if (node?.status?.state !== NodeState.READY || node.spec?.availability === NodeAvailability.DRAIN) return false;
+    return (hasFailed(task) || wasCutShort(task, spec)) && satisfiesAll(node, placementConstraints(spec));
+  };
+  return [...groupBy(own, ({ nodeId }) => nodeId).values()].filter((slot) => {
+    if (isJob(spec) && slot.some((task) => stateOf(task) === TaskState.COMPLETE)) return false;
+    // As in Docker, a node that is down needs no task. But the outcome of a job's only attempt is still open.
+    if (slot.some(isWanted)) return slot.some((task) => isActive(task) || task.outage?.isLost);
+    return hasFailedThere(slot.reduce((a, b) => (createdAtMs(b) > createdAtMs(a) ? b : a)));
+  }).length;
 }
 
 /** Whether the task matches the current spec of its service. */

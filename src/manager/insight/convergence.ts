@@ -25,8 +25,9 @@ import {
   stateOf,
   stateText,
   statusAtMs,
+  wasCutShort,
 } from "../../model/index.js";
-import { specOf, type View } from "../../store/index.js";
+import { specOf, taskSpecOf, type View } from "../../store/index.js";
 import { countTasks, isUpToDate } from "../control/index.js";
 import { dataWaitIn } from "./data-help.js";
 import { hostname } from "./names.js";
@@ -71,16 +72,17 @@ export function convergenceOf(view: View, service: Service, nowMs: number): Conv
 function taskFacts(view: View, task: Task, nowMs: number): TaskFacts {
   const state = stateOf(task);
   const wait = isWanted(task) && state < TaskState.RUNNING ? waitCauseOf(view, task) : undefined;
+  const isCutShort = task.jobIteration !== undefined && wasCutShort(task, taskSpecOf(view, task));
   return {
     slot: task.slot > 0 ? shownSlot(task) : task.nodeId,
     node: task.nodeId === "" ? undefined : hostname(view, task.nodeId),
     isNodeDown: view.table("node").get(task.nodeId)?.status?.state === NodeState.DOWN,
-    state: stateText(state) as TaskFacts["state"],
+    state: isCutShort ? "failed" : (stateText(state) as TaskFacts["state"]),
     desired: shownDesiredState(task),
     createdAtMs: createdAtMs(task),
     sinceMs: wait?.sinceMs ?? statusAtMs(task),
     isRetry: (task.restart?.backoffMs ?? 0) > 0 && !ranPastBackoffReset(task),
-    error: task.status?.err,
+    error: isCutShort ? (task.stopReason ?? task.status?.message) : task.status?.err,
     waitMessage: task.wait || state >= TaskState.ASSIGNED ? wait?.reason : undefined,
     waitCause: wait?.stage === "scheduler" && task.wait ? schedulerCause(view, task, nowMs) : undefined,
   };

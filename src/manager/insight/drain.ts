@@ -3,7 +3,7 @@
 import type { DrainedService, DrainPlan } from "../../docker/index.js";
 import type { Node, Service, Task } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability, type NodeSpec } from "../../gen/skep/v1/specs.js";
-import { isOnNode, isWanted } from "../../model/index.js";
+import { isOnlyAttempt, isOnNode, isWanted } from "../../model/index.js";
 import { buildNodeSetInSteps, type NodeSet, planPlacement } from "../../scheduler/index.js";
 import { specOf, taskSpecOf, type View } from "../../store/index.js";
 import type { Control } from "../control/index.js";
@@ -72,22 +72,24 @@ function planDrainedService(
   { data, ...where }: { readonly nodes: NodeSet; readonly nowMs: number; readonly data: DataPlanner },
 ): DrainedService {
   const spec = specOf(view, service);
-  const global = tasks.filter(({ slot }) => slot === 0);
+  const ends = (task: Task): boolean => task.slot === 0 || isOnlyAttempt(task, taskSpecOf(view, task));
+  const stopped = tasks.filter(ends);
   const moved = data.move(
     service,
     spec,
-    tasks.filter(({ slot }) => slot > 0),
+    tasks.filter((task) => !ends(task)),
   );
   const replacements = tasksToPlace(view, { service, spec }, moved);
   const placements = planPlacement(view, replacements, {
     ...where,
-    leaving: [...global, ...moved].map(({ id }) => id),
+    leaving: [...stopped, ...moved].map(({ id }) => id),
   });
   data.placed(replacements, placements);
   const unplaced = placements.filter(isUnplaced);
   return {
     Name: service.name,
-    Stopped: global.length,
+    Stopped: stopped.length,
+    ...(stopped.some(({ slot }) => slot > 0) && { RunsAtMostOnce: true }),
     Placed: countByNode(view, placements),
     Unplaced: unplaced.length,
     Reason: unplaced[0]?.reason,

@@ -5,15 +5,7 @@ import { type Explanation, encodeScheduledJob, type JobExplanation } from "../..
 import type { Service, Task } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { explainMigration } from "../../migration/insight/index.js";
-import {
-  isActive,
-  isJob,
-  isScheduled,
-  isWanted,
-  placementConstraints,
-  replicasMax,
-  replicasOf,
-} from "../../model/index.js";
+import { isJob, isScheduled, isWanted, placementConstraints, replicasMax, replicasOf } from "../../model/index.js";
 import { slotKeyOf, specOf, type View } from "../../store/index.js";
 import { countTasks, findService, isTaskRunning } from "../control/index.js";
 import { explainClientAddress } from "./client-address.js";
@@ -32,9 +24,9 @@ import { waitsOf } from "./waits.js";
 export function explain(view: View, input: string, nowMs: number): Explanation {
   const service = findService(view, input);
   const spec = specOf(view, service);
-  // The history of a scheduled job has its earlier runs.
+  // The tasks of earlier runs say nothing about the present run of a job.
   const tasks = [...view.table("task").by("service", service.id)].filter(
-    (task) => !isScheduled(service) || task.jobIteration === service.jobStatus?.iteration,
+    (task) => !isJob(spec) || (task.jobIteration ?? 0) === (service.jobStatus?.iteration ?? 0),
   );
   const counts = countTasks(view, service);
   const { waits, leftOut, hints, blocked } = waitsOf(view, service, tasks, nowMs);
@@ -54,7 +46,7 @@ export function explain(view: View, input: string, nowMs: number): Explanation {
     Mode: modeName(spec),
     Verdict: { State, ...(Reason && { Reason }) },
     Running: tasks.filter((task) => isWanted(task) && isTaskRunning(view, task)).length,
-    Desired: Math.max(counts.desired, spec.mode?.$case === "global" ? countServedNodes(tasks) : 0),
+    Desired: counts.desired,
     ...(isJob(spec) ? { Job: jobOf(service, spec, counts.completed) } : {}),
     ...(update === undefined ? {} : { Update: update }),
     Waits: waits,
@@ -70,11 +62,6 @@ export function explain(view: View, input: string, nowMs: number): Explanation {
       ...new Set([...excessHints(service, spec), ...globalHints(view, service, spec), ...hints, ...dataHints]),
     ].slice(0, hintsMax),
   };
-}
-
-/** Docker's count of a global service leaves out a task that waits for its restart. */
-function countServedNodes(tasks: readonly Task[]): number {
-  return new Set(tasks.filter((task) => isActive(task)).map(({ nodeId }) => nodeId)).size;
 }
 
 /**

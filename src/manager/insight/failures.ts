@@ -6,14 +6,15 @@ import type { ExplainedFailure } from "../../docker/index.js";
 import { type Service, type Task, TaskState, UpdateState } from "../../gen/skep/v1/objects.js";
 import {
   effectiveRestartPolicy,
+  hasFailed,
   isActive,
   isTerminal,
   isWanted,
   mayRestart,
   serviceRestartPolicy,
   stateOf,
-  stateText,
   statusAtMs,
+  wasCutShort,
 } from "../../model/index.js";
 import { taskSpecOf, type View } from "../../store/index.js";
 import { compareNatural, hostname, slotName, timeText } from "./names.js";
@@ -39,7 +40,11 @@ export function failuresOf(view: View, service: Service, bySlot: Iterable<readon
 }
 
 function failureOf(view: View, service: Service, tasks: readonly Task[], nowMs: number): ExplainedFailure | undefined {
-  const ended = currentFailures(service, tasks);
+  // A job's slot is done once any of its attempts has completed.
+  if (tasks.some((task) => task.jobIteration !== undefined && stateOf(task) === TaskState.COMPLETE)) return undefined;
+  const isCutShort = (task: Task): boolean =>
+    task.jobIteration !== undefined && wasCutShort(task, taskSpecOf(view, task));
+  const ended = [...currentFailures(service, tasks), ...tasks.filter(isCutShort)];
   const last = ended.at(-1);
   if (last === undefined) return undefined;
   const next = tasks.find((task) => isActive(task) && !isTerminal(stateOf(task)));
@@ -49,20 +54,21 @@ function failureOf(view: View, service: Service, tasks: readonly Task[], nowMs: 
     next ?? tasks.find((task) => isWanted(task) && mayRestart(serviceRestartPolicy(taskSpecOf(view, task)), task));
   const notBeforeMs = pending && stateOf(pending) !== TaskState.RUNNING ? millis(pending.restart?.notBefore) : 0;
   const attemptsLeft = pending && attemptsLeftOf(view, pending);
+  const count = Math.max(ended.length, (last.earlierFailures ?? 0) + 1);
   const exitCode = last.status?.container?.exitCode ?? 0;
   return {
     Task: slotName(view, service.name, last),
     TaskID: last.id,
     Node: hostname(view, last.nodeId),
-    State: stateText(stateOf(last)) as ExplainedFailure["State"],
-    Error: last.status?.err || last.status?.message || "no reason given",
+    State: stateOf(last) === TaskState.REJECTED ? "rejected" : "failed",
+    Error: last.status?.err || last.stopReason || last.status?.message || "no reason given",
     ...(exitCode === 0 ? {} : { ExitCode: exitCode }),
     At: timeText(statusAtMs(last)),
-    Ended: ended.length,
+    Ended: count,
     ...(notBeforeMs > nowMs ? { NextAt: timeText(notBeforeMs) } : {}),
     ...(attemptsLeft === undefined ? {} : { AttemptsLeft: attemptsLeft }),
     GivenUp: pending === undefined,
-    ...(ended.length === 1 && next && replacementStarted(next, last, tasks) && { Recovered: true }),
+    ...(count === 1 && next && replacementStarted(next, last, tasks) && { Recovered: true }),
   };
 }
 
@@ -87,12 +93,6 @@ function replacementStarted(next: Task, last: Task, tasks: readonly Task[]): boo
   const wasMoved = (task: Task): boolean =>
     !isWanted(task) && task.revision === next.revision && statusAtMs(task) > statusAtMs(last);
   return stateOf(next) === TaskState.RUNNING || tasks.some(wasMoved);
-}
-
-/** Whether the task ended by itself. Tasks that were told to stop are SHUTDOWN. */
-function hasFailed(task: Task): boolean {
-  const state = stateOf(task);
-  return state === TaskState.FAILED || state === TaskState.REJECTED;
 }
 
 /** Whether no task followed, and this one stays as history instead of being removed. */

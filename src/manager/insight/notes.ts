@@ -12,7 +12,7 @@ import { canaryForecast } from "./canary.js";
 import { timeText } from "./names.js";
 import { oldPayloadNotes } from "./payload-notes.js";
 import { affinityNote, rebalanceForecast, rebalanceObstacleNote } from "./placement-notes.js";
-import { forecastSchedule } from "./schedule.js";
+import { forecastSchedule, lostTaskNotes } from "./schedule.js";
 
 /** Says what a feature will do with the service. Undefined: the service does not use the feature. */
 type Forecast = (view: View, service: Service, nowMs: number) => Note | undefined;
@@ -43,6 +43,7 @@ export function explainNotes(view: View, service: Service): readonly ExplainedNo
     ...[affinityNote, rebalanceObstacleNote]
       .flatMap((noteOf) => noteOf(view, service) ?? [])
       .map((note) => explained(note, millis(meta?.createdAt))),
+    ...lostTaskNotes(view, service).map(({ note, atMs }) => explained(note, atMs)),
     ...anonymousNotes(view, service).map((note) => explained(note, millis(meta?.createdAt))),
     ...oldPayloadNotes(view, spec).map((note) => explained(note, millis(service.meta?.updatedAt))),
     ...labelWarnings(spec).map((warning) => aboutLabel("no-effect", warning)),

@@ -16,16 +16,7 @@ import {
   type TaskOverview,
 } from "../../docker/index.js";
 import type { Network, Node, Service, Task } from "../../gen/skep/v1/objects.js";
-import {
-  isOnNode,
-  networkWarnings,
-  nodeName,
-  roleOf,
-  shownSlot,
-  stateOf,
-  stateText,
-  statusAtMs,
-} from "../../model/index.js";
+import { isOnNode, networkWarnings, nodeName, shownSlot, stateOf, stateText, statusAtMs } from "../../model/index.js";
 import { networkIdsOf, revisionOf, taskSpecOf, type View } from "../../store/index.js";
 import type { ManagerStatus } from "../control/index.js";
 import { explain } from "./explain.js";
@@ -114,11 +105,7 @@ export function taskOverview(task: Task): TaskOverview {
     State: stateText(stateOf(task)),
     DesiredState: stateText(task.desiredState),
     Since: Math.round(statusAtMs(task)),
-    Error:
-      task.status?.err ||
-      (roleOf(task) === "stranded" ? strandedText : task.stopReason) ||
-      task.wait?.reason ||
-      undefined,
+    Error: task.status?.err || strandedText(task) || task.stopReason || task.wait?.reason || undefined,
   };
 }
 

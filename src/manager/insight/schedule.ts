@@ -1,10 +1,30 @@
-// What a plan says about a scheduled job.
+// What a plan says about a scheduled job, and what an explanation says about a lost run.
 
+import { listSome, millis } from "../../base/index.js";
 import type { Service } from "../../gen/skep/v1/objects.js";
-import { isScheduled, type Note, scheduleText } from "../../model/index.js";
+import { isScheduled, type Note, roleOf, scheduleText } from "../../model/index.js";
 import type { View } from "../../store/index.js";
+import { hostname } from "./names.js";
 
 export function forecastSchedule(_: View, service: Service): Note | undefined {
   if (!isScheduled(service)) return undefined;
   return { feature: "cron", kind: "waiting", reason: "scheduled", message: scheduleText(service) };
+}
+
+const namesMax = 3;
+
+/** For a job without a schedule. A scheduled job stores such a note with its run. */
+export function lostTaskNotes(view: View, service: Service): readonly { readonly note: Note; readonly atMs: number }[] {
+  if (service.jobStatus === undefined || isScheduled(service)) return [];
+  const lost = [...view.table("task").by("service", service.id)].filter(
+    (task) => roleOf(task) === "stranded" && task.outage?.isLost,
+  );
+  if (lost.length === 0) return [];
+  const nodes = listSome([...new Set(lost.map(({ nodeId }) => hostname(view, nodeId)))].sort(), namesMax);
+  const message =
+    `The run is lost: no report from ${nodes}, and restart condition none allows no second attempt. ` +
+    `Wait for the node, or start a new run with 'skep service update --force ${service.name}'.`;
+  return [
+    { note: { feature: "job", kind: "warning", reason: "lost", message }, atMs: millis(lost[0]?.outage?.startedAt) },
+  ];
 }

@@ -4,19 +4,24 @@ import { millis } from "../../base/index.js";
 import { type RestartRecord, type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import {
   backoffMaxMs,
+  countAttempts,
+  hasFailed,
   isGlobal,
   isJob,
   isOnNode,
   isTerminal,
   isWanted,
   newTask,
+  roleOf,
   serviceRestartPolicy,
   stateOf,
 } from "../../model/index.js";
 import { nodeEligibility } from "./global/place.js";
 import {
+  isFromEarlierIteration,
   isLost,
   isStopping,
+  isTaskDirty,
   isUnreachable,
   isYounger,
   iterationOf,
@@ -40,7 +45,7 @@ export function newSlotTask(
     remainingDelayMs(context, restart) > 0 ||
     others.some((task) => isStopping(context, task)) ||
     delaysUnplaced(context, others);
-  return newTask({
+  const task = newTask({
     ...(isJob(context.spec) ? { jobIteration: iterationOf(context) } : {}),
     id: context.newId(),
     serviceId: context.service.id,
@@ -51,6 +56,18 @@ export function newSlotTask(
     desired: isDelayed ? TaskState.READY : targetState(context),
     ...(restart ? { restart } : {}),
   });
+  return { ...task, ...earlierCounts(context, others) };
+}
+
+/** The new task carries the slot's counts on, because the reaper deletes the rows of older tasks. */
+function earlierCounts(context: ServiceContext, others: readonly Task[]): Partial<Task> {
+  const present = others.filter((task) => !isFromEarlierIteration(context, task) && roleOf(task) !== "canary");
+  const failuresUpTo = (task: Task): number => (task.earlierFailures ?? 0) + Number(hasFailed(task));
+  const earlierFailures = present
+    .filter((task) => failuresUpTo(task) > 0 && !isTaskDirty(context, task))
+    .reduce((most, task) => Math.max(most, failuresUpTo(task)), 0);
+  const earlierAttempts = isJob(context.spec) ? countAttempts(present) : 0;
+  return { ...(earlierFailures > 0 && { earlierFailures }), ...(earlierAttempts > 0 && { earlierAttempts }) };
 }
 
 /** How much longer the record delays its task. */

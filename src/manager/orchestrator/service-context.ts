@@ -20,6 +20,7 @@ import {
   isBetweenRuns,
   isDirty,
   isJob,
+  isOnlyAttempt,
   isOnNode,
   isStaged,
   isUpdating,
@@ -180,6 +181,11 @@ export function isDraining(node: Node | undefined): boolean {
 /** Whether nobody knows what the task does now. */
 export function isUnreachable(context: ServiceContext, task: Task): boolean {
   return task.nodeId !== "" && (roleOf(task) === "stranded" || isLost(context.node(task.nodeId)));
+}
+
+/** Whether no task may follow this task, because its job runs at most once. */
+export function isLastAttempt(context: ServiceContext, task: Task): boolean {
+  return task.jobIteration !== undefined && isOnlyAttempt(task, context.specOfTask(task));
 }
 
 /** False on a drained node, unless the task's data is there and has yet to move. */

@@ -7,7 +7,7 @@ import { type Note, withNote } from "../notes.js";
 import { zonedText } from "./due-times.js";
 import type { ScheduleSettings } from "./settings.js";
 
-export type RunEnd = "complete" | "failed" | "timed-out" | "replaced";
+export type RunEnd = "complete" | "failed" | "timed-out" | "replaced" | "lost";
 export type RunState = "queued" | "running" | RunEnd | "missed" | "skipped";
 
 export type ScheduledJob = Service & { readonly schedule: JobSchedule };
@@ -67,20 +67,65 @@ export function queueRun(job: ScheduledJob, dueMs: number, inputs: RunInputs): S
 export function endRun(job: ScheduledJob, result: RunResult, inputs: RunInputs): ScheduledJob {
   const run = runIn(job, "running");
   if (run === undefined) return job;
+  // Nobody can stop a lost run, so it stays lost.
+  const staysLost = isLostRun(run) && (result.state === "replaced" || result.state === "timed-out");
+  return withResult(job, run, staysLost ? { state: "lost", message: run.message } : result, inputs);
+}
+
+/** Whether nobody knows how a task of the run is doing. A lost run stays the present run until the next run starts. */
+export function isLostRun({ state, message }: JobRun): boolean {
+  return state === "lost" || (state === "running" && message !== "");
+}
+
+/** Marks the present run as lost. An empty `text` says that its node has returned. The same object if nothing changes. */
+export function markRunLost(job: ScheduledJob, text: string, inputs: RunInputs): ScheduledJob {
+  const [run, message] = [runIn(job, "running"), truncate(text, runMessageMax)];
+  if (run === undefined || run.message === message) return job;
+  const runs = job.schedule.runs.map((each) => (each === run ? { ...run, message } : each));
+  const note: Omit<Note, "feature"> = message
+    ? { kind: "warning", reason: "lost", message: `Run ${run.number} is lost: ${message}.` }
+    : { kind: "action", reason: "found", message: `The node of run ${run.number} has returned.` };
+  return withCronNote(withRuns(job, runs, inputs), note, inputs.nowMs);
+}
+
+/** Records what a node has told about a run that ended as lost. The note of a later run stays. */
+export function resolveLostRun(
+  job: ScheduledJob,
+  run: JobRun,
+  result: RunResult & { readonly endedMs: number },
+  inputs: RunInputs,
+): ScheduledJob {
+  const resolved = withResult(job, run, result, inputs, result.endedMs);
+  const isLast = job.schedule.runs.findLast(({ endedAt }) => endedAt !== undefined) === run;
+  const isLaterLost = job.schedule.runs.some((each) => each.state === "running" && isLostRun(each));
+  return isLast && !isLaterLost ? resolved : { ...resolved, notes: job.notes };
+}
+
+const endWords = { failed: "failed", lost: "is lost", replaced: "was stopped", "timed-out": "was stopped" } as const;
+
+function withResult(
+  job: ScheduledJob,
+  run: JobRun,
+  result: RunResult,
+  inputs: RunInputs,
+  endedMs = inputs.nowMs,
+): ScheduledJob {
   const { state, exitCode } = result;
-  const [message, endedAt] = [truncate(result.message ?? "", runMessageMax), wallTime(inputs.nowMs)];
+  const [message, endedAt] = [truncate(result.message ?? "", runMessageMax), wallTime(endedMs)];
   const runs = job.schedule.runs.map((each) => (each === run ? { ...run, state, exitCode, message, endedAt } : each));
   const ended = withRuns(job, runs, inputs);
   if (state === "complete") {
-    const took = humanDuration(inputs.nowMs - millis(run.startedAt)).toLowerCase();
+    const took = humanDuration(endedMs - millis(run.startedAt)).toLowerCase();
+    const isLatest = runs.findLast((each) => each.state === "complete")?.number === run.number;
+    const lastSuccessAt = isLatest ? endedAt : job.schedule.lastSuccessAt;
     const note = {
       kind: "action",
       reason: state,
       message: `Run ${run.number} completed after ${took}${message && `, but ${message}`}.`,
     } as const;
-    return withCronNote({ ...ended, schedule: { ...ended.schedule, lastSuccessAt: endedAt } }, note, inputs.nowMs);
+    return withCronNote({ ...ended, schedule: { ...ended.schedule, lastSuccessAt } }, note, inputs.nowMs);
   }
-  const text = `Run ${run.number} ${state === "failed" ? "failed" : "was stopped"}: ${message}.`;
+  const text = `Run ${run.number} ${endWords[state]}: ${message}.`;
   return withCronNote(ended, { kind: "warning", reason: state, message: text }, inputs.nowMs);
 }
 

@@ -210,7 +210,9 @@ function jobProblem(
     (task) => (task.jobIteration ?? 0) === iteration && task.status?.state === TaskState.COMPLETE,
   );
   if (serviceOptions.mode === "replicated-job") {
-    return done.length === replicas ? undefined : `${done.length} of ${replicas} are complete, of ${image}`;
+    // A task that was cut off and its replacement may both have completed.
+    const { size } = new Set(done.map(({ slot }) => slot));
+    return size === replicas ? undefined : `${size} of ${replicas} are complete, of ${image}`;
   }
   const nodes = new Set(done.map(({ nodeId }) => nodeId));
   const missing = eligible(serviceOptions, cluster).filter(({ nodeId }) => !nodes.has(nodeId));

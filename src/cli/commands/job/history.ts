@@ -1,13 +1,15 @@
 // `skep job history`: the kept runs of a scheduled job, newest first.
+
 import { escapeControls } from "../../../base/index.js";
-import type { JobHistory, JobRun } from "../../../docker/index.js";
+import { type JobAttempt, type JobHistory, type JobRun } from "../../../docker/index.js";
 import { type Client, segment } from "../../client.js";
 import { oneArgument, verb } from "../../command.js";
 import { needsNewerManagers } from "../../errors.js";
+import { toggle } from "../../flags/basic.js";
 import { showDuration } from "../../flags/quantities.js";
 import { listFormat } from "../../flags/shared.js";
 import { type Listing, renderListing } from "../../format.js";
-import { humanDuration, parseTimeMs } from "../../words.js";
+import { humanDuration, parseTimeMs, shortId } from "../../words.js";
 
 export const history = verb({
   name: "history",
@@ -15,10 +17,17 @@ export const history = verb({
   about: "Show the last runs of a job, and the runs that did not start",
   args: oneArgument,
   offers: { names: ["service"] },
-  flags: { format: listFormat },
+  flags: { attempts: toggle("List each attempt of the runs"), format: listFormat },
   async run({ flags, args: [name = ""], client, world }) {
     const { Runs, TimeZone } = await readHistory(name, client);
-    world.stdout.write(renderListing(listing(world.now(), TimeZone), Runs, { format: flags.format, quiet: false }));
+    const options = { format: flags.format, quiet: false };
+    if (!flags.attempts) return world.stdout.write(renderListing(listing(world.now(), TimeZone), Runs, options));
+    const attempts = Runs.flatMap(({ Number: Run = 0, Attempts = [] }) => Attempts.map((each) => ({ ...each, Run })));
+    world.stdout.write(renderListing(attemptListing(world.now()), attempts, options));
+    for (const { Number: number, AttemptCount = 0, Attempts = [] } of Runs) {
+      if (AttemptCount > Attempts.length)
+        world.stderr.write(`Run ${number} had ${AttemptCount} attempts, of which ${Attempts.length} are listed.\n`);
+    }
   },
 });
 
@@ -39,11 +48,12 @@ function listing(nowMs: number, timeZone: string): Listing<JobRun> {
       Duration: "DURATION",
       State: "STATE",
       ExitCode: "EXIT CODE",
+      Attempts: "ATTEMPTS",
       Message: "MESSAGE",
     },
     table: "{{.Run}}\t{{.Due}}\t{{.Started}}\t{{.Duration}}\t{{.State}}\t{{.ExitCode}}\t{{.Message}}",
     quiet: "{{.Run}}",
-    columns: ({ Number: number, DueAt, LastDueAt, StartedAt, EndedAt, State, ExitCode, Message = "" }) => ({
+    columns: ({ Number: number, DueAt, LastDueAt, StartedAt, EndedAt, State, ExitCode, ...run }) => ({
       Run: () => number ?? "",
       Due: () => (DueAt ? [DueAt, ...(LastDueAt ? [LastDueAt] : [])].map(local).join(" to ") : "manual"),
       Started: () => (StartedAt ? `${humanDuration(nowMs - parseTimeMs(StartedAt)).toLowerCase()} ago` : ""),
@@ -54,7 +64,51 @@ function listing(nowMs: number, timeZone: string): Listing<JobRun> {
       },
       State: () => State,
       ExitCode: () => ExitCode ?? "",
-      Message: () => escapeControls(Message),
+      Attempts: () => run.AttemptCount ?? "",
+      Message: () => escapeControls([run.Message, repeatsText(run)].filter(Boolean).join("; ")),
+    }),
+  };
+}
+
+const namedMax = 3;
+
+/** `2 attempts: lost on h2, complete on h3`. Empty if no slot had a second attempt. */
+export function repeatsText({ AttemptCount = 0, Attempts = [] }: Pick<JobRun, "AttemptCount" | "Attempts">): string {
+  const slotOf = ({ Slot, Node }: JobAttempt) => Slot ?? Node;
+  const slots = new Set(Attempts.filter((each) => each.Number > 1).map(slotOf));
+  if (slots.size === 0) return "";
+  const named = Attempts.filter((each) => slots.has(slotOf(each))).slice(-namedMax);
+  const ends = named.map(({ State, Node }) => `${State} on ${Node}`);
+  return `${AttemptCount} attempts: ${[...(AttemptCount > named.length ? ["…"] : []), ...ends].join(", ")}`;
+}
+
+function attemptListing(nowMs: number): Listing<JobAttempt & { readonly Run: number }> {
+  return {
+    typeName: "*job.attemptContext",
+    headers: {
+      Run: "RUN",
+      Slot: "SLOT",
+      Attempt: "ATTEMPT",
+      Task: "TASK",
+      Node: "NODE",
+      Created: "CREATED",
+      State: "STATE",
+      ExitCode: "EXIT CODE",
+      Message: "MESSAGE",
+    },
+    table:
+      "{{.Run}}\t{{.Slot}}\t{{.Attempt}}\t{{.Task}}\t{{.Node}}\t{{.Created}}\t{{.State}}\t{{.ExitCode}}\t{{.Message}}",
+    quiet: "{{.Task}}",
+    columns: (attempt) => ({
+      Run: () => attempt.Run,
+      Slot: () => attempt.Slot ?? "",
+      Attempt: () => attempt.Number,
+      Task: () => shortId(attempt.TaskID),
+      Node: () => escapeControls(attempt.Node),
+      Created: () => `${humanDuration(nowMs - parseTimeMs(attempt.CreatedAt)).toLowerCase()} ago`,
+      State: () => attempt.State,
+      ExitCode: () => attempt.ExitCode ?? "",
+      Message: () => escapeControls(attempt.Message ?? ""),
     }),
   };
 }

@@ -9,7 +9,7 @@ import { untilInterrupted } from "../../interrupt.js";
 import { Explainer } from "../../progress/explainer.js";
 import { ProgressView } from "../../progress/render.js";
 import { pollMs, retryDuringOutage } from "../../progress/wait.js";
-import { readHistory } from "./history.js";
+import { readHistory, repeatsText } from "./history.js";
 
 export const run = verb({
   name: "run",
@@ -30,8 +30,13 @@ export const run = verb({
     if (flags.detach === true) return;
     const ended = await untilInterrupted(world, (signal) => untilEnded(name, number, signal, { client, world }));
     if (ended === undefined) return world.stdout.write(`${subject} continues in the background\n`);
-    const message = ended.Message === undefined ? "" : `: ${escapeControls(ended.Message)}`;
+    const details = [ended.Message, repeatsText(ended)].filter(Boolean).join("; ");
+    const message = details && `: ${escapeControls(details)}`;
     if (ended.State === "complete") return world.stdout.write(`${subject} completed${message}\n`);
+    if (ended.State === "lost")
+      throw new CliError(
+        `${subject} is lost${message}\n\`skep job history ${name}\` shows its end once the node reports.`,
+      );
     const outcome = ended.State === "failed" ? "failed" : "was stopped";
     throw new CliError(`${subject} ${outcome}${message}\nUse \`skep job logs ${name} ${number}\` to see its output.`);
   },

@@ -18,10 +18,11 @@ export function nodePlanLines({ Services, LeftOut, Data = [], DataLeftOut = 0 }:
   ];
 }
 
-function* serviceLines({ Name, Stopped, Placed, Unplaced, Reason }: DrainedService): Generator<string> {
+function* serviceLines({ Name, Stopped, RunsAtMostOnce, Placed, Unplaced, Reason }: DrainedService): Generator<string> {
   const places = Placed.map(({ Tasks, Hostname }) => `${plural(Tasks, "task")} to ${Hostname}`);
   if (places.length > 0) yield `${Name} would move ${places.join(", ")}.`;
-  if (Stopped > 0) yield `${Name} is global, so ${plural(Stopped, "task")} would stop without a replacement.`;
+  const kind = RunsAtMostOnce ? "runs at most once" : "is global";
+  if (Stopped > 0) yield `${Name} ${kind}, so ${plural(Stopped, "task")} would stop without a replacement.`;
   if (Unplaced > 0) yield `WARNING: ${plural(Unplaced, "task")} of ${Name} would wait: ${Reason}.`;
 }
 

@@ -493,7 +493,15 @@ export interface Task {
   /** The bind folders in which this task or an earlier task of its slot had content. Skep never creates them again. */
   readonly filledFolders: readonly string[];
   /** Absent in a slot's first task, after a restart, and in rows of the formats 1 to 3. */
-  readonly replacement?: TaskReplacement | undefined;
+  readonly replacement?:
+    | TaskReplacement
+    | undefined;
+  /** How many tasks of this slot failed before this task, with the same spec. Their rows may be gone. */
+  readonly earlierFailures?:
+    | number
+    | undefined;
+  /** How many attempts this slot had before this task, in the same run of a job. */
+  readonly earlierAttempts?: number | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -511,7 +519,11 @@ export interface TaskOutage {
     | Timestamp
     | undefined;
   /** Absent: the node has not returned. */
-  readonly endedAt: Timestamp | undefined;
+  readonly endedAt:
+    | Timestamp
+    | undefined;
+  /** The task gets no replacement, because its job runs at most once. */
+  readonly isLost?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -3335,6 +3347,8 @@ function createBaseTask(): Task {
     targetNodeId: undefined,
     filledFolders: [],
     replacement: undefined,
+    earlierFailures: undefined,
+    earlierAttempts: undefined,
   };
 }
 
@@ -3396,6 +3410,12 @@ export const Task = {
     }
     if (message.replacement !== undefined) {
       TaskReplacement.encode(message.replacement, writer.uint32(1122).fork()).ldelim();
+    }
+    if (message.earlierFailures !== undefined) {
+      writer.uint32(1280).uint64(message.earlierFailures);
+    }
+    if (message.earlierAttempts !== undefined) {
+      writer.uint32(1288).uint64(message.earlierAttempts);
     }
     writeUnknown(message, writer);
     return writer;
@@ -3541,6 +3561,20 @@ export const Task = {
 
           message.replacement = TaskReplacement.decode(reader, reader.uint32());
           continue;
+        case 160:
+          if (tag !== 1280) {
+            break;
+          }
+
+          message.earlierFailures = longToNumber(reader.uint64() as Long);
+          continue;
+        case 161:
+          if (tag !== 1288) {
+            break;
+          }
+
+          message.earlierAttempts = longToNumber(reader.uint64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3583,6 +3617,8 @@ export const Task = {
     message.replacement = (object.replacement !== undefined && object.replacement !== null)
       ? TaskReplacement.fromPartial(object.replacement)
       : undefined;
+    message.earlierFailures = object.earlierFailures ?? undefined;
+    message.earlierAttempts = object.earlierAttempts ?? undefined;
     return message;
   },
 };
@@ -3646,7 +3682,7 @@ export const TaskReplacement = {
 };
 
 function createBaseTaskOutage(): TaskOutage {
-  return { startedAt: undefined, endedAt: undefined };
+  return { startedAt: undefined, endedAt: undefined, isLost: undefined };
 }
 
 export const TaskOutage = {
@@ -3656,6 +3692,9 @@ export const TaskOutage = {
     }
     if (message.endedAt !== undefined) {
       Timestamp.encode(message.endedAt, writer.uint32(18).fork()).ldelim();
+    }
+    if (message.isLost !== undefined) {
+      writer.uint32(24).bool(message.isLost);
     }
     writeUnknown(message, writer);
     return writer;
@@ -3682,6 +3721,13 @@ export const TaskOutage = {
 
           message.endedAt = Timestamp.decode(reader, reader.uint32());
           continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.isLost = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3703,6 +3749,7 @@ export const TaskOutage = {
     message.endedAt = (object.endedAt !== undefined && object.endedAt !== null)
       ? Timestamp.fromPartial(object.endedAt)
       : undefined;
+    message.isLost = object.isLost ?? undefined;
     return message;
   },
 };

@@ -50,7 +50,7 @@ export interface JobRun {
   readonly exitCode?:
     | number
     | undefined;
-  /** Why the run failed or did not start. */
+  /** Why the run failed or did not start. A running run has a message only while it is lost. */
   readonly message: string;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }

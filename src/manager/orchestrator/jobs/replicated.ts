@@ -8,7 +8,7 @@ import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { endedByItself, isBetweenRuns, isWanted, stateOf } from "../../../model/index.js";
 import { removeStep, type Step } from "../action.js";
 import { newSlotTask } from "../new-task.js";
-import { isFromEarlierIteration, isStopping, type ServiceContext } from "../service-context.js";
+import { isFromEarlierIteration, isLastAttempt, isStopping, type ServiceContext } from "../service-context.js";
 import { numberedSlot } from "../slot-ref.js";
 
 export interface JobLimits {
@@ -29,7 +29,7 @@ export function* runJob(
   const open = Math.max(0, limits.totalCompletions - counts.finished);
   const surplus = counts.live.size - Math.min(limits.maxConcurrent, open);
   const missing = Math.min(limits.maxConcurrent - counts.busy, open - counts.live.size);
-  if (surplus > 0) yield* remove(tasks, byKeepPriority(counts.live).slice(-surplus));
+  if (surplus > 0) yield* remove(context, tasks, byKeepPriority(counts.live).slice(-surplus));
   if (missing > 0 && mayGrow) yield* create(context, tasks, counts.phases, missing);
   yield* removeOlderRuns(context, tasks, limits.totalCompletions);
 }
@@ -66,7 +66,7 @@ function countJobSlots(context: ServiceContext, tasks: readonly Task[]): JobCoun
       live.set(task.slot, state === TaskState.RUNNING || live.get(task.slot) === true);
       // A task that ended without being told to has failed for good here. The restart supervisor ran before, and would
       // have replaced it.
-    } else if (endedByItself(state)) phase.isFinished = true;
+    } else if (endedByItself(state) || isLastAttempt(context, task)) phase.isFinished = true;
   }
   let [finished, busy] = [0, 0];
   for (const { isLive, isFinished, hasStoppingTask } of phases.values()) {
@@ -81,9 +81,14 @@ function byKeepPriority(live: ReadonlyMap<number, boolean>): readonly number[] {
   return [...live].sort(([a, aRuns], [b, bRuns]) => Number(bRuns) - Number(aRuns) || a - b).map(([slot]) => slot);
 }
 
-/** Removes the slots with their history, so that none is mistaken for one that failed for good. */
-function remove(tasks: readonly Task[], slots: readonly number[]): readonly Step[] {
+/**
+ * Removes the slots with their history, so that none is mistaken for one that failed for good. A slot's only attempt
+ * runs to its end, because the slot would otherwise start again later.
+ */
+function remove(context: ServiceContext, tasks: readonly Task[], slots: readonly number[]): readonly Step[] {
   const gone = new Set(slots);
+  for (const task of tasks)
+    if (!isFromEarlierIteration(context, task) && isLastAttempt(context, task)) gone.delete(task.slot);
   return tasks
     .filter(({ slot }) => gone.has(slot))
     .map(removeStep)

@@ -1,13 +1,14 @@
 // Decides which old tasks of a slot are deleted.
 
 import { groupBy } from "../../../base/index.js";
-import type { Cluster, Task } from "../../../gen/skep/v1/objects.js";
+import { type Cluster, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import type { JobSchedule } from "../../../gen/skep/v1/schedule.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import {
   defaultHistoryLimit,
   effectiveRestartPolicy,
   endedByItself,
+  isAttempt,
   isTerminal,
   isWanted,
   neverRuns,
@@ -63,7 +64,17 @@ export function isHistory(task: Task): boolean {
  */
 function finalTaskOf(tasks: readonly Task[]): Task | undefined {
   if (tasks.some((task) => isWanted(task) && !isTerminal(stateOf(task)))) return undefined;
-  return tasks
-    .filter((task) => endedByItself(stateOf(task)))
-    .reduce<Task | undefined>((youngest, task) => (youngest && isYounger(youngest, task) ? youngest : task), undefined);
+  // A job's attempt that was stopped is its outcome, too, if the job runs at most once.
+  const outcomes = tasks.filter((task) =>
+    task.jobIteration === undefined ? endedByItself(stateOf(task)) : isAttempt(task),
+  );
+  return outcomes.reduce<Task | undefined>((best, task) => (best && outranks(best, task) ? best : task), undefined);
+}
+
+/** The younger task decides. But within one run of a job, a completion outranks a replacement that it made needless. */
+function outranks(a: Task, b: Task): boolean {
+  const rank = (task: Task): number =>
+    Number(stateOf(task) === TaskState.COMPLETE) + Number(endedByItself(stateOf(task)));
+  const isSameRun = a.jobIteration !== undefined && a.jobIteration === b.jobIteration;
+  return isSameRun && rank(a) !== rank(b) ? rank(a) > rank(b) : isYounger(a, b);
 }

@@ -1,14 +1,15 @@
 // Decides what happens to the tasks of a node that fell silent. Replacements start at once. But stopping a
 // healthy container cannot be undone, so the old task stays wanted until its replacement runs. If the node returns
-// first, the replacement goes.
+// first, the replacement goes. A job that runs at most once gets no replacement, and its task counts as lost.
 
 import { millis } from "../../../base/index.js";
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
-import { isJob, isResponsive, isWanted, roleOf, stateOf } from "../../../model/index.js";
+import { isAttempt, isJob, isResponsive, isWanted, roleOf, stateOf } from "../../../model/index.js";
 import { removeStep, type Step, stopStep } from "../action.js";
 import { mayOutlastOutage } from "../new-task.js";
 import {
   isFromEarlierIteration,
+  isLastAttempt,
   isTaskDirty,
   isUnreachable,
   isYounger,
@@ -26,10 +27,11 @@ export function judgeOutage(context: ServiceContext, task: Task, slot: readonly 
   if (others.some((other) => hasStarted(context, other))) return isStranded ? stop(task) : replace;
   if (!mayOutlastOutage(context, task)) return replace;
   if (others.some((other) => mayOutlastOutage(context, other) && isFurther(other, task))) return replace;
-  const outage = { startedAt: context.now, endedAt: undefined };
+  const isLost = isLastAttempt(context, task);
+  const outage = { startedAt: context.now, endedAt: undefined, ...(isLost && { isLost }) };
   if (!isStranded) return { kind: "begin", step: [{ kind: "outage", taskId: task.id, outage }] };
   // The replacement failed for good. The job counts the slot as over, and gives its place to another slot.
-  return others.length === 0 && task.slot > 0 && isJob(context.spec) ? stop(task) : wait;
+  return !isLost && others.length === 0 && task.slot > 0 && isJob(context.spec) ? stop(task) : wait;
 }
 
 /** The step for a slot whose stranded task has its node back; empty in any other slot. */
@@ -45,7 +47,10 @@ export function endOutage(context: ServiceContext, slot: readonly Task[]): Step 
   if (!isComplete && isReplaced) return [...end, ...stopStep(task)];
   const isDue = isReplacedAnyway(context, task, slot);
   // A stopped replacement would be the slot's youngest task, and would hide how the kept task ends. So it is removed.
-  return [...end, ...others.filter((other) => !isDue || isTaskDirty(context, other)).flatMap(removeStep)];
+  // Only an attempt of a job stays, because it may have done a part of the work.
+  const dismiss = (other: Task): Step =>
+    isJob(context.spec) && isAttempt(other) ? stopStep(other) : removeStep(other);
+  return [...end, ...others.filter((other) => !isDue || isTaskDirty(context, other)).flatMap(dismiss)];
 }
 
 /** A slot keeps one stranded task: the one that got further, then the older. */

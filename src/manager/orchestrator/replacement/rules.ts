@@ -24,7 +24,14 @@ import { type Decision, type Step, stopStep, stopStepWithReason, tasksAfter } fr
 import { hasSuccessor, newSlotTask } from "../new-task.js";
 import type { Slot } from "../replicated/slots.js";
 import { freshRecord, recordAfterReplacement } from "../restart/policy.js";
-import { isRollingBack, isUnreachable, mayStay, type ServiceContext, youngestFirst } from "../service-context.js";
+import {
+  isLastAttempt,
+  isRollingBack,
+  isUnreachable,
+  mayStay,
+  type ServiceContext,
+  youngestFirst,
+} from "../service-context.js";
 import { slotOf } from "../slot-ref.js";
 import { judgeAddresses, waitsForAddresses } from "./addresses.js";
 import { judgeCanary } from "./canary.js";
@@ -135,7 +142,13 @@ function carryOut(
     case "begin":
       return begin(context, cause, task, slot, verdict.candidate);
     case "replace":
-      return replaceAtOnce(context, cause, task, slot, stopStepWithReason(verdict.reason, task));
+      return replaceAtOnce(
+        context,
+        cause,
+        task,
+        slot,
+        stopStepWithReason(verdict.reason ?? endReason(context, cause, task), task),
+      );
     case "stop":
       return verdict.tasks.flatMap(stopStep);
     default:
@@ -143,7 +156,17 @@ function carryOut(
   }
 }
 
-/** Makes a candidate for the old task, unless the slot has one. */
+const endReasons: Partial<Record<ReplacementCause, string>> = {
+  drain: "stopped because its node was drained",
+  move: "stopped because its volume moved",
+};
+
+/** Explains the end of a task that gets no replacement. */
+function endReason(context: ServiceContext, cause: ReplacementCause, task: Task): string | undefined {
+  return isLastAttempt(context, task) ? endReasons[cause] : undefined;
+}
+
+/** Makes a candidate for the old task, unless the slot has one or its job runs at most once. */
 function begin(
   context: ServiceContext,
   cause: ReplacementCause,
@@ -151,7 +174,7 @@ function begin(
   slot: readonly Task[],
   fields?: Partial<Task>,
 ): Step {
-  if (isGlobal(context.spec) || hasSuccessor(context, old, slot)) return [];
+  if (isGlobal(context.spec) || isLastAttempt(context, old) || hasSuccessor(context, old, slot)) return [];
   return create({ ...newSlotTask(context, slotOf(old), slot, recordFor(context, old)), ...fields }, old.id, cause);
 }
 

@@ -10,7 +10,13 @@ import {
   serviceRestartPolicy,
   stateOf,
 } from "../../../model/index.js";
-import { isFromEarlierIteration, isRollingBack, isYounger, type ServiceContext } from "../service-context.js";
+import {
+  isFromEarlierIteration,
+  isLastAttempt,
+  isRollingBack,
+  isYounger,
+  type ServiceContext,
+} from "../service-context.js";
 import { type SlotId, type SlotRef, slotOf } from "../slot-ref.js";
 
 /** A slot that counts as a replica. In a global service it is the slot of a node. */
@@ -87,8 +93,9 @@ function replicaOf(context: ServiceContext, members: readonly Task[]): readonly 
   return youngest !== undefined && isPermanentlyFinished(context, youngest) ? [youngest] : [];
 }
 
-/** Whether the task ended by itself and its policy allows no restart: it is a finished replica. */
+/** Whether the task ended by itself and its policy allows no restart, or it was a job's only attempt. */
 function isPermanentlyFinished(context: ServiceContext, task: Task): boolean {
+  if (isLastAttempt(context, task)) return true;
   return (
     endedByItself(stateOf(task)) &&
     !endedInOutage(task) &&

@@ -6,9 +6,9 @@ import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import {
   effectiveUpdateConfig,
   endedInOutage,
+  isAttempt,
   isJob,
   isLive,
-  isOnNode,
   isStaged,
   isTerminal,
   isWanted,
@@ -22,6 +22,7 @@ import {
 } from "../../../model/index.js";
 import { type Decision, removeStep, type Step, stopStep, tasksAfter } from "../action.js";
 import { mayReplaceOn } from "../global/place.js";
+import { correctWaitingTask } from "../jobs/correction.js";
 import { delaysUnplaced, hasSuccessor, newSlotTask, remainingDelayMs } from "../new-task.js";
 import { unaddressedIn } from "../replacement/addresses.js";
 import { needsFolder } from "../replacement/drain.js";
@@ -94,7 +95,8 @@ function handleEnd(context: ServiceContext, task: Task, slot: readonly Task[]): 
   if (state === TaskState.ORPHANED || (isTerminal(state) && endedInOutage(task)))
     return { step: replaceAtOnce(context, "outage", task, slot) };
   if (isTerminal(state)) return handleExit(context, task, slot);
-  return { step: mustBePreparedAgain(context, task) ? replaceAtOnce(context, "update", task, slot) : [] };
+  if (mustBePreparedAgain(context, task)) return { step: replaceAtOnce(context, "update", task, slot) };
+  return correctWaitingTask(context, task, slot);
 }
 
 function handleProgress(context: ServiceContext, task: Task, slot: readonly Task[]): Decision {
@@ -119,7 +121,8 @@ function monitorTask(context: ServiceContext, task: Task, isUnplaced = false): D
  * only stops it, to keep its logs.
  */
 function finishJobRun(context: ServiceContext, task: Task): Step {
-  if (!isTerminal(stateOf(task))) return context.service.schedule && isOnNode(task) ? stopStep(task) : removeStep(task);
+  if (!isTerminal(stateOf(task)))
+    return context.service.schedule && isAttempt(task) ? stopStep(task) : removeStep(task);
   return isFromEarlierIteration(context, task) && stateOf(task) !== TaskState.COMPLETE ? stopStep(task) : [];
 }
 

@@ -3,7 +3,14 @@
 
 import { Deadlines, millis, type Timer, Wake } from "../../../base/index.js";
 import type { Service } from "../../../gen/skep/v1/objects.js";
-import { isScheduled, isStaged, runIn, scheduleSettingsOf, withSchedule } from "../../../model/index.js";
+import {
+  isScheduled,
+  isStaged,
+  resolveLostRun,
+  runIn,
+  scheduleSettingsOf,
+  withSchedule,
+} from "../../../model/index.js";
 import {
   type ControlLoop,
   type LoopModules,
@@ -16,7 +23,7 @@ import {
 import { serviceContextOf } from "../service-context.js";
 import { take } from "../take.js";
 import { exposeSchedules } from "./metrics.js";
-import { runProgress } from "./progress.js";
+import { lateResult, lossText, runProgress } from "./progress.js";
 import { nextStep, nextStepInMs } from "./step.js";
 
 /** A step of the wall clock is noticed after this time at the latest. */
@@ -68,7 +75,8 @@ export class Cron implements ControlLoop {
       if (table === "service") this.#queueIfJob(row ?? previous);
       else if (table === "task") {
         const { serviceId = "" } = row ?? previous ?? {};
-        if (this.#runs.has(serviceId)) this.#queued.add(serviceId);
+        // A task with an outage may bring the news of a lost run.
+        if (this.#runs.has(serviceId) || (row?.outage && row.jobIteration !== undefined)) this.#queued.add(serviceId);
       } else if (table === "node") for (const id of this.#runs.keys()) this.#queued.add(id);
       else if (table === "cluster" && row?.level !== previous?.level) for (const _ of this.rebuild());
     }
@@ -137,7 +145,14 @@ export class Cron implements ControlLoop {
       waitLeftMs: () => 0,
       isLate: () => false,
     });
-    const run = ageMs === undefined ? undefined : { ageMs, progress: runProgress(context, tasks()) };
+    for (const lost of service.schedule.runs.filter(({ state }) => state === "lost")) {
+      const result = lateResult(context, lost, tasks());
+      if (result) return { row: resolveLostRun(service, lost, result, { settings, nowMs }) };
+    }
+    const run =
+      ageMs === undefined
+        ? undefined
+        : { ageMs, progress: runProgress(context, tasks()), loss: lossText(context, tasks()) };
     const row = nextStep(service, { settings, nowMs, run });
     return row === service ? { againInMs: nextStepInMs(service, { settings, nowMs, run }) } : { row };
   }

@@ -1,35 +1,61 @@
 // Judges the present run of a scheduled job by its tasks.
 
-import { listSome } from "../../../base/index.js";
+import { listSome, millis } from "../../../base/index.js";
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
-import { endedByItself, isWanted, nodeName, type RunResult, stateOf } from "../../../model/index.js";
+import { type JobRun } from "../../../gen/skep/v1/schedule.js";
+import {
+  endedByItself,
+  isAttempt,
+  isOnNode,
+  isTerminal,
+  isWanted,
+  nodeName,
+  type RunResult,
+  roleOf,
+  runIn,
+  stateOf,
+  statusAtMs,
+} from "../../../model/index.js";
 import { nodeEligibility } from "../global/place.js";
 import { bySlot, slotsOf } from "../replicated/slots.js";
 import {
   byAge,
   isDraining,
   isFromEarlierIteration,
+  isLastAttempt,
   isLost,
+  isStopping,
   isUnreachable,
   type ServiceContext,
 } from "../service-context.js";
 
 export type RunProgress =
   | { readonly kind: "working" }
-  /** `stalled`: the run only waits for a restart or for a node. It ends with `result` when the next run is due. */
+  /** `stalled`: the run only waits for a restart, a node or a place. It ends with `result` when the next run is due. */
   | { readonly kind: "stalled" | "ended"; readonly result: RunResult };
 
 const working = { kind: "working" } as const;
 const namesMax = 3;
+/** A task that has just ended frees room, so a task that waits for room may start in a moment. */
+const placingMs = 5_000;
 
 export function runProgress(context: ServiceContext, all: Iterable<Task>): RunProgress {
   const tasks = [...all].filter(
     (task) => !isFromEarlierIteration(context, task) && task.desiredState < TaskState.REMOVE,
   );
   const slots = [...bySlot(tasks)].map((slot) => slot.tasks);
-  const open = slots.filter((slot) => !slot.some((task) => stateOf(task) === TaskState.COMPLETE)).flat();
+  const open = openTasksOf(slots);
   const live = open.filter(isWanted);
-  if (live.some((task) => !awaitsRestart(task) && !(task.slot === 0 && isUnreachable(context, task)))) return working;
+  const hasJustEnded = (task: Task): boolean =>
+    isTerminal(stateOf(task)) && Math.abs(context.nowMs - statusAtMs(task)) < placingMs;
+  const mayFindRoom = tasks.some(hasJustEnded);
+  const waits = (task: Task): boolean =>
+    awaitsRestart(task) || (isOnNode(task) && isUnreachable(context, task)) || (awaitsPlace(task) && !mayFindRoom);
+  // An outage's first write makes the replacement, or marks the task as lost.
+  const isNewOutage = (task: Task): boolean => task.slot > 0 && isOnNode(task) && roleOf(task) === "replica";
+  if (live.some((task) => !waits(task) || (isNewOutage(task) && !awaitsRestart(task)))) return working;
+  // Only its node can tell whether a stopped attempt had started.
+  if (open.some((task) => isStopping(context, task) && isLastAttempt(context, task))) return working;
   const { mode } = context.spec;
   if (mode?.$case !== "replicatedJob") return globalProgress(context, tasks, open);
   const { totalCompletions, maxConcurrent } = mode.value;
@@ -38,10 +64,62 @@ export function runProgress(context: ServiceContext, all: Iterable<Task>): RunPr
     return { kind: "ended", result: { state: "failed", message } };
   }
   const liveSlots = new Set(live.map(({ slot }) => slot)).size;
-  const isOver = (slot: readonly Task[]): boolean => slot.some((task) => endedByItself(stateOf(task)));
+  const isBegun = (slot: readonly Task[]): boolean =>
+    slot.some((task) => isWanted(task) || endedByItself(stateOf(task)) || isLastAttempt(context, task));
   // The orchestrator is about to start further tasks.
-  if (slots.filter(isOver).length < totalCompletions && liveSlots < maxConcurrent) return working;
+  if (slots.filter(isBegun).length < totalCompletions && liveSlots < maxConcurrent) return working;
   return { kind: live.length > 0 ? "stalled" : "ended", result: resultOf(context, open) };
+}
+
+/** Why the present run counts as lost; empty: it does not. */
+export function lossText(context: ServiceContext, all: Iterable<Task>): string {
+  const lost = [...all].filter((task) => !isFromEarlierIteration(context, task) && isLostTask(context, task));
+  return lost.length === 0 ? "" : (lostResult(context, lost).message ?? "");
+}
+
+/** The true end of a run that ended as lost; undefined: a node has not reported yet. */
+export function lateResult(
+  context: ServiceContext,
+  run: JobRun,
+  all: Iterable<Task>,
+): (RunResult & { readonly endedMs: number }) | undefined {
+  const tasks = [...all].filter((task) => task.jobIteration === run.number && isAttempt(task));
+  if (tasks.some((task) => isOnNode(task) || stateOf(task) === TaskState.ORPHANED)) return undefined;
+  // The tasks of a global job go with their node, and then nobody will report.
+  const lost = tasks.find((task) => task.outage !== undefined);
+  if (lost === undefined) return undefined;
+  const slots = [...bySlot(tasks)].map((slot) => slot.tasks);
+  const reportedMs = tasks.reduce((most, task) => Math.max(most, millis(task.status?.timestamp)), 0);
+  const endedMs = Math.max(millis(run.startedAt), Math.min(reportedMs, context.nowMs));
+  const result = resultOf(context, openTasksOf(slots));
+  const { mode } = context.specOfTask(lost);
+  const total = mode?.$case === "replicatedJob" ? mode.value.totalCompletions : 0;
+  if (result.state !== "complete" || slots.length >= total) return { ...result, endedMs };
+  return { state: "failed", message: `only ${slots.length} of ${total} tasks ran`, endedMs };
+}
+
+/** The tasks of the slots that have not completed. */
+function openTasksOf(slots: readonly (readonly Task[])[]): readonly Task[] {
+  return slots.filter((slot) => !slot.some((task) => stateOf(task) === TaskState.COMPLETE)).flat();
+}
+
+/** Whether the task is its slot's only attempt, and nobody knows whether it runs or how it ended. */
+function isLostTask(context: ServiceContext, task: Task): boolean {
+  const isUnknown = stateOf(task) === TaskState.ORPHANED || (isOnNode(task) && isUnreachable(context, task));
+  return isUnknown && isLastAttempt(context, task);
+}
+
+function lostResult(context: ServiceContext, lost: readonly Task[]): RunResult {
+  const nodes = [...new Set(lost.map(({ nodeId }) => context.node(nodeId)))];
+  const names = nodes.map((node) => (node ? nodeName(node) : "a removed node")).sort();
+  return {
+    state: "lost",
+    message: `no report from ${listSome(names, namesMax)}, and restart condition none allows no second attempt`,
+  };
+}
+
+function awaitsPlace(task: Task): boolean {
+  return stateOf(task) < TaskState.ASSIGNED && task.wait !== undefined;
 }
 
 /** `open`: the tasks of the nodes on which the job has not completed. */
@@ -50,6 +128,10 @@ function globalProgress(context: ServiceContext, tasks: readonly Task[], open: r
   const unserved = [...context.nodes()].filter((node) => !served.has(node.id));
   if (unserved.some((node) => nodeEligibility(context, node) === "wanted")) return working;
   if (open.some(isWanted)) return { kind: "stalled", result: resultOf(context, open) };
+  // The tasks of a removed node are deleted, so only the run remembers that it was lost.
+  const loss = runIn(context.service, "running")?.message;
+  if (loss && !tasks.some((task) => task.outage !== undefined || isLostTask(context, task)))
+    return { kind: "ended", result: { state: "lost", message: loss } };
   if (tasks.length === 0) return { kind: "stalled", result: { state: "failed", message: "no node could run it" } };
   const result = resultOf(context, open);
   const down = unserved.filter((node) => isLost(node) && !isDraining(node) && context.fits(node)).map(nodeName);
@@ -63,15 +145,23 @@ function awaitsRestart({ desiredState, restart }: Task): boolean {
 
 /** `open`: the tasks of the slots that have not completed. */
 function resultOf(context: ServiceContext, open: readonly Task[]): RunResult {
+  const lost = open.filter((task) => isLostTask(context, task));
+  if (lost.length > 0) return lostResult(context, lost);
   const last =
     open
       .filter((task) => endedByItself(stateOf(task)))
       .toSorted(byAge)
-      .at(-1) ?? open[0];
+      .at(-1) ??
+    open.find(isAttempt) ??
+    open[0];
   if (last === undefined) return { state: "complete", exitCode: 0 };
   const node = context.node(last.nodeId);
   const where = node === undefined ? "" : ` on ${nodeName(node)}`;
-  if (!endedByItself(stateOf(last))) return { state: "failed", message: `its task${where} was interrupted` };
+  if (awaitsPlace(last)) return { state: "failed", message: last.wait?.reason || "its task found no node" };
+  if (!endedByItself(stateOf(last))) {
+    const what = last.stopReason ?? "interrupted";
+    return { state: "failed", message: `its task${where} was ${what}` };
+  }
   const exitCode = last.status?.container?.exitCode || undefined;
   return { state: "failed", exitCode, message: `${last.status?.err || "its task failed"}${where}` };
 }

@@ -7,6 +7,7 @@ import {
   endRun,
   handledUntil,
   lastDueUntil,
+  markRunLost,
   omitRuns,
   queueRun,
   type RunInputs,
@@ -25,14 +26,16 @@ const clockSkewMaxMs = 60_000;
 const clockStepMaxMs = 24 * 3_600_000;
 
 export interface StepInputs extends RunInputs {
-  /** The present run. Its age is measured with the monotonic clock. */
-  readonly run: { readonly progress: RunProgress; readonly ageMs: number } | undefined;
+  /** The present run. Its age is measured with the monotonic clock. `loss` is empty unless the run is lost. */
+  readonly run: { readonly progress: RunProgress; readonly ageMs: number; readonly loss: string } | undefined;
 }
 
 /** The row after the step; the same object if there is nothing to do. */
 export function nextStep(job: ScheduledJob, inputs: StepInputs): ScheduledJob {
   const { run, settings, nowMs } = inputs;
   if (run?.progress.kind === "ended") return endRun(job, run.progress.result, inputs);
+  const marked = run ? markRunLost(job, run.loss, inputs) : job;
+  if (marked !== job) return marked;
   if (run !== undefined && settings.timeoutMs !== undefined && run.ageMs >= settings.timeoutMs) {
     const message = `it reached its time limit of ${humanDuration(settings.timeoutMs).toLowerCase()}`;
     return endRun(job, { state: "timed-out", message }, inputs);

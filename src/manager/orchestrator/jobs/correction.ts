@@ -1,0 +1,26 @@
+// Gives the current spec to a run that waits. An update of a scheduled job starts no run and stops no program. But a
+// task that has not started may wait for the very mistake that the update corrects.
+
+import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
+import { isAttempt, isScheduled, stateOf } from "../../../model/index.js";
+import { type Decision, removeStep } from "../action.js";
+import { replaceAtOnce } from "../replacement/rules.js";
+import { isTaskDirty, isUnreachable, type ServiceContext } from "../service-context.js";
+
+/**
+ * A task that its node prepares may start at any moment, so it gets this time to do so.
+ * @limit Services: time for a run's task to start with its old spec after an update
+ */
+const startWaitMs = 10_000;
+
+/** For a wanted task of the present run that has not ended. */
+export function correctWaitingTask(context: ServiceContext, task: Task, slot: readonly Task[]): Decision {
+  if (!isScheduled(context.service) || task.revision === context.service.revision) return { step: [] };
+  const state = stateOf(task);
+  // The scheduler also reads the service's labels, which make no task dirty.
+  if (state >= TaskState.ASSIGNED && !isTaskDirty(context, task)) return { step: [] };
+  if (!isAttempt(task)) return { step: replaceAtOnce(context, "update", task, slot, removeStep(task)) };
+  if (state > TaskState.PREPARING || isUnreachable(context, task)) return { step: [] };
+  const requeueAfterMs = context.waitLeftMs(task, startWaitMs);
+  return requeueAfterMs > 0 ? { step: [], requeueAfterMs } : { step: replaceAtOnce(context, "update", task, slot) };
+}
