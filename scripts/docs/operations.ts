@@ -72,6 +72,8 @@ export interface Operations {
   "GET /cluster": { answer: Pick<api.SwarmInfo, "Nodes" | "Managers" | "Cluster"> };
   /** Shows the health of this node and of its swarm. */
   "GET /status": { answer: api.SystemStatus };
+  /** Lists what is wrong in the swarm. */
+  "GET /problems": { query: api.ProblemFilter; answer: api.ProblemList };
   /** Streams the whole cluster in short rows, and then its changes. */
   "GET /overview": { lines: api.OverviewLine };
   /** Streams the audit trail, oldest first. A cursor ends each batch. */

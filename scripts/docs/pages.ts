@@ -7,6 +7,7 @@ import { labelsPage } from "./labels.js";
 import { limitsPage } from "./limits.js";
 import { logLinesPage } from "./log-lines.js";
 import { metricsPage } from "./metrics.js";
+import { problemsPage } from "./problems.js";
 import { readOperations } from "./read-operations.js";
 import { releasesPage } from "./releases.js";
 import { routesPage } from "./routes.js";
@@ -25,6 +26,7 @@ export const generatedPages: Readonly<Record<string, () => string>> = {
   "docs/reference/log-lines.md": () => logLinesPage(sources()),
   "docs/reference/metrics.md": () => metricsPage(sources()),
   "docs/reference/openapi.json": () => openApiDocument(operations()),
+  "docs/reference/problems.md": problemsPage,
   "docs/reference/releases.md": releasesPage,
   "docs/reference/routes.md": routesPage,
 };

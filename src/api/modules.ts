@@ -8,6 +8,8 @@ import type {
   OverviewChange,
   Planned,
   PlannedRebalance,
+  ProblemFilter,
+  ProblemList,
   SystemStatus,
   TaskOutput,
   Usage,
@@ -93,8 +95,10 @@ export interface Insight {
     nodes?: Pick<NodeVolumes, "list">,
   ): Promise<DrainPlan>;
   planRebalance(view: View, serviceIds: readonly string[], nowMs: number): Promise<PlannedRebalance>;
+  /** `visible`: the state with only the errors that the caller may read. */
+  problems(control: Control, visible: View, filter: ProblemFilter, nowMs: number): ProblemList;
   /** For one reader. `changes` first gives all rows, and then the rows that changed since its last call. */
-  overview(control: Pick<Control, "view" | "managerStatuses">): { changes(nowMs: number): Iterable<OverviewChange> };
+  overview(control: Control, visible: View): { changes(nowMs: number): Iterable<OverviewChange> };
 }
 
 /** This node's relation to a swarm. */

@@ -49,6 +49,7 @@ export {
   type PayloadVersion,
   type Rotation,
 } from "./payload.js";
+export type * from "./problem.js";
 export type * from "./rebalance.js";
 export type { ConfigReference, FileTarget, SecretReference } from "./references.js";
 export * from "./service.js";

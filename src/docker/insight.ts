@@ -3,6 +3,7 @@
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
 import type { Verdict } from "./convergence.js";
 import type { ScheduledJob } from "./job.js";
+import type { Problem } from "./problem.js";
 import type { TaskState } from "./task.js";
 import type { VolumeRecord } from "./volume.js";
 
@@ -38,6 +39,10 @@ export interface Explanation {
   readonly NetworkWarnings?: readonly ExplainedNetworkWarning[];
   /** What features did last, and why they do not act. Absent: there are no notes. */
   readonly Notes?: readonly ExplainedNote[];
+  /** The problems of the service, of its nodes and volumes, and of the whole swarm. Absent from an earlier release. */
+  readonly Problems?: readonly Problem[];
+  /** How many other problems the swarm has. */
+  readonly OtherProblems?: number;
   /** How much was left out of the lists above. */
   readonly LeftOut: { readonly Waits: number; readonly Failures: number };
   /** Commands and instructions, the most promising first. */

@@ -3,6 +3,7 @@
 import type { Labels } from "./fields.js";
 import type { Explanation, PlacedTasks, PlannedData, ServiceModeName } from "./insight.js";
 import type { NodeAvailability, NodeRole, NodeState, Reachability } from "./node.js";
+import type { Problem, ProblemSeverity } from "./problem.js";
 import type { UpdateStatus } from "./service.js";
 import type { PortConfig } from "./service-spec.js";
 import type { TaskState } from "./task.js";
@@ -12,7 +13,19 @@ import type { VolumeRecord } from "./volume.js";
  * One line of JSON. The stream consists of batches, and `At` ends a batch. The first batch has all rows, and later
  * batches have the changed rows. Times without a text form are milliseconds since 1970.
  */
-export type OverviewLine = OverviewChange | { readonly At: number };
+export type OverviewLine = OverviewChange | OverviewBatchEnd;
+
+export interface OverviewBatchEnd {
+  readonly At: number;
+  /** The stream has the table `problems`. Absent in the answer of an earlier release. */
+  readonly ListsProblems?: true;
+}
+
+/** A row of an object that can have problems. */
+export interface Judged {
+  /** That of the object's worst problem. Absent in the answer of an earlier release. */
+  readonly Severity?: ProblemSeverity | "none";
+}
 
 export interface OverviewRows {
   readonly nodes: NodeOverview;
@@ -20,6 +33,7 @@ export interface OverviewRows {
   readonly tasks: TaskOverview;
   readonly networks: NetworkOverview;
   readonly volumes: VolumeOverview;
+  readonly problems: Problem;
 }
 
 /** A change without `Row` removes the row. */
@@ -32,7 +46,7 @@ export interface Capacity {
   readonly MemoryBytes: number;
 }
 
-export interface NodeOverview {
+export interface NodeOverview extends Judged {
   readonly ID: string;
   readonly Name: string;
   readonly Role: NodeRole;
@@ -51,7 +65,7 @@ export interface NodeOverview {
   readonly NetworkWarnings?: readonly string[];
 }
 
-export interface ServiceOverview {
+export interface ServiceOverview extends Judged {
   readonly ID: string;
   readonly Name: string;
   /** Empty for a service outside of stacks. */
@@ -94,7 +108,7 @@ export interface NetworkOverview {
 }
 
 /** A volume or a bind folder that has a home, or had one. Its ID is its name. */
-export interface VolumeOverview extends VolumeRecord {
+export interface VolumeOverview extends VolumeRecord, Judged {
   readonly ID: string;
   /** As in `volume ls`. */
   readonly State: string;

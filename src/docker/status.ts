@@ -1,5 +1,7 @@
 // GET /skep/v1/status, the data of `skep system status`. Docker has no such call.
 
+import type { Problem } from "./problem.js";
+
 /** A section is missing where it does not apply: no swarm, no leader, or no manager. `Node` is always present. */
 export interface SystemStatus {
   readonly Swarm?: SwarmStatusSummary;
@@ -11,6 +13,9 @@ export interface SystemStatus {
   /** Absent: no task holds an admin socket, or this node is no manager. */
   readonly AdminSockets?: readonly AdminSocket[];
   readonly Node: LocalNodeStatus;
+  /** The leader's list. Absent: it is unknown, because this node is no manager, or no leader gave a list. */
+  readonly Problems?: readonly Problem[];
+  readonly ProblemsLeftOut?: number;
   /** Whole sentences. Each says what is wrong, and what would help. */
   readonly Warnings: readonly string[];
 }

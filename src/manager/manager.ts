@@ -18,7 +18,7 @@ import type { HttpGet } from "./autoscaler/index.js";
 import { bootstrapSwarm, type NewSwarm } from "./bootstrap.js";
 import type { KeyPair, Pki } from "./ca/index.js";
 import type { Control, ManagerStatuses } from "./control/index.js";
-import { exposeData } from "./insight/index.js";
+import { exposeData, watchProblems } from "./insight/index.js";
 import { LeaderRuntime } from "./leader-runtime.js";
 import { localControl } from "./local-control.js";
 import {
@@ -223,6 +223,11 @@ export class Manager {
     await this.#raft.start();
     this.#checkLogOwner();
     this.#quorum.start();
+    const source = { view: this.store, managerStatuses: this.#managerStatuses };
+    void watchProblems(
+      { ...this.#modules, ...source, isLeading: () => this.leading !== undefined },
+      this.#lifetime.signal,
+    );
   }
 
   /** Hands over leadership if possible, then ends the leading work, then the Raft member. The files on disk stay. */

@@ -42,7 +42,7 @@ export { loginAuthFor, loginId, loginServer } from "./login.js";
 export { validateMount } from "./mounts.js";
 export { generatedName, validateName } from "./names.js";
 export { networkDigest, networkRowHash, networkRowKey } from "./network-rows.js";
-export { networkWarnings } from "./network-warnings.js";
+export { networkWarnings, noKernelText, notProbedText, overlayFault } from "./network-warnings.js";
 export * from "./node-requests.js";
 export * from "./notes.js";
 export { dataWriters, singleWriterDataOf } from "./one-writer.js";

@@ -79,6 +79,7 @@ export const migrationEntries: Readonly<Record<string, string>> = {
   "manager/dispatcher/session-state.ts": "model",
   "manager/insight/explain.ts": "insight",
   "manager/insight/index.ts": "insight",
+  "manager/insight/problems/other-kinds.ts": "insight",
   "manager/service-metrics.ts": "model",
   "worker/worker.ts": "worker",
 };

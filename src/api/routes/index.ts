@@ -18,6 +18,7 @@ import { networkRoutes } from "./networks.js";
 import { nodeRoutes } from "./nodes.js";
 import { overviewRoutes } from "./overview.js";
 import { payloadRoutes } from "./payloads.js";
+import { problemRoutes } from "./problems.js";
 import { rebalanceRoutes } from "./rebalance.js";
 import { registryRoutes } from "./registries.js";
 import { rolloutRoutes } from "./rollouts.js";
@@ -60,6 +61,7 @@ export const routes: readonly Route[] = [
   ...stackRoutes,
   ...insightRoutes,
   ...overviewRoutes,
+  ...problemRoutes,
   ...usageRoutes,
   ...auditRoutes,
   ...backupRoutes,

@@ -55,7 +55,11 @@ async function explain(call: LeaderCall): Promise<ApiResponse> {
   const { control, id, shared, query, request, rights } = call;
   const { clock, node } = shared.modules;
   const insight = await shared.modules.insight();
-  const explanation = insight.explain(viewWithPublicErrors(call), id, clock.now());
+  const [visible, nowMs] = [viewWithPublicErrors(call), clock.now()];
+  const all = insight.problems(control, visible, {}, nowMs);
+  const { Problems } = insight.problems(control, visible, { service: id }, nowMs);
+  const OtherProblems = all.Problems.length + all.LeftOut - Problems.length;
+  const explanation = { ...insight.explain(visible, id, nowMs), Problems, OtherProblems };
   const mayReadLogs = seesService(rights, control.view, findService(control.view, id));
   const logs = query.flag("output") && mayReadLogs ? node.logs() : undefined;
   if (logs === undefined) return jsonText(toJson(explanation));

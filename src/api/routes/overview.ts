@@ -25,8 +25,7 @@ const turnMs = 4;
 async function* batches(call: LeaderCall): AsyncGenerator<Uint8Array, void, void> {
   const { control, request, shared } = call;
   const { clock, node } = shared.modules;
-  const state = { view: viewWithPublicErrors(call), managerStatuses: control.managerStatuses };
-  const overview = (await shared.modules.insight()).overview(state);
+  const overview = (await shared.modules.insight()).overview(control, viewWithPublicErrors(call));
   let sentAtMs = Number.NEGATIVE_INFINITY;
   do {
     let turnAtMs = clock.monotonic();
@@ -42,7 +41,7 @@ async function* batches(call: LeaderCall): AsyncGenerator<Uint8Array, void, void
       turnAtMs = clock.monotonic();
     }
     if (isDue) {
-      yield bytesOf(`${text}${JSON.stringify({ At: clock.now() })}\n`);
+      yield bytesOf(`${text}${JSON.stringify({ At: clock.now(), ListsProblems: true })}\n`);
       sentAtMs = clock.monotonic();
     }
     await sleep(clock, batchEveryMs);

@@ -18,6 +18,7 @@ import { seesHost } from "../redact/sight.js";
 import { atLeader, here, type Route } from "../route.js";
 import { lockedText, twoManagersWarning } from "../texts.js";
 import { readFromLeader } from "../to-leader.js";
+import { problemsFromLeader } from "./problems.js";
 
 /**
  * After this time `/info` and `/version` answer without the engine's or the leader's part, so that neither ever hangs.
@@ -30,13 +31,16 @@ export const systemRoutes: readonly Route[] = [
   here("GET", "/version", ["read", "engine", "view"], version),
   here("GET", "/info", ["read", "engine", "view"], info),
   here("GET", "/events", ["read", "swarm", "view"], swarmEventStream),
-  here("GET", "/skep/v1/status", ["read", "node", "view"], async ({ shared }) =>
-    jsonText(toJson(await shared.modules.status())),
-  ),
+  here("GET", "/skep/v1/status", ["read", "node", "view"], status),
   atLeader("GET", "/skep/v1/cluster", ["read", "swarm", "view"], ({ control, rights }: LeaderCall) =>
     jsonText(toJson(clusterPart(control, rights))),
   ),
 ];
+
+async function status(call: Call): Promise<ApiResponse> {
+  const [own, list] = await Promise.all([call.shared.modules.status(), problemsFromLeader(call)]);
+  return jsonText(toJson({ ...own, ...(list && { Problems: list.Problems, ProblemsLeftOut: list.LeftOut }) }));
+}
 
 async function ping({ request, shared }: Call): Promise<ApiResponse> {
   const { builderVersion } = await shared.probe.known();

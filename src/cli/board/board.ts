@@ -1,6 +1,6 @@
 // The live model of the cluster that `skep top` and `skep ui` show. This file also runs in the browser.
 
-import type { OverviewChange, OverviewRows, Usage } from "../../docker/index.js";
+import type { Judged, OverviewChange, OverviewRows, Usage } from "../../docker/index.js";
 
 /** A board never changes. The next board shares the maps and rows that stayed the same. */
 export interface Board extends Tables {
@@ -11,12 +11,19 @@ export interface Board extends Tables {
   readonly usage: Usage;
   /** Why the rows may be out of date. Empty while they are current. */
   readonly stale: string;
+  /** False: the leader is of an earlier release, and `problems` is empty whatever is wrong. */
+  readonly listsProblems: boolean;
 }
 
 export type Tables = { readonly [T in keyof OverviewRows]: ReadonlyMap<string, OverviewRows[T]> };
 
 /** `busy` ends by itself. `idle` is as asked and does no work. */
 export type Health = "ok" | "idle" | "busy" | "warning" | "failed";
+
+/** The colour of a row's worst problem. Undefined: the leader lists none. */
+export function severityHealth({ Severity }: Judged): Health | undefined {
+  return Severity === "failure" ? "failed" : Severity === "warning" ? "warning" : undefined;
+}
 
 export interface BoardEvent {
   readonly atMs: number;
@@ -38,7 +45,7 @@ export interface BoardUpdate extends Partial<Omit<Board, keyof Tables>> {
 
 /** @limit Logs and boards: events that a board keeps */
 const eventsMax = 500;
-const tableNames = ["nodes", "services", "tasks", "networks", "volumes"] as const;
+const tableNames = ["nodes", "services", "tasks", "networks", "volumes", "problems"] as const;
 
 export const emptyBoard: Board = {
   nodes: new Map(),
@@ -46,6 +53,8 @@ export const emptyBoard: Board = {
   tasks: new Map(),
   networks: new Map(),
   volumes: new Map(),
+  problems: new Map(),
+  listsProblems: false,
   atMs: 0,
   events: [],
   usage: { Nodes: {}, Services: {}, Tasks: {} },
@@ -65,11 +74,11 @@ export function applyUpdate(board: Board, { changes = [], events = [], ...rest }
 
 /** The update that turns an empty board into this board. */
 export function toSnapshotUpdate(board: Board): Required<BoardUpdate> {
-  const { atMs, events, usage, stale } = board;
+  const { atMs, events, usage, stale, listsProblems } = board;
   const changes = tableNames.flatMap((Table) =>
     [...board[Table].values()].map((Row) => ({ Table, ID: Row.ID, Row }) as OverviewChange),
   );
-  return { atMs, events, usage, stale, changes };
+  return { atMs, events, usage, stale, listsProblems, changes };
 }
 
 /** Adds a removal for each row of the board that `all` lacks. */

@@ -21,6 +21,7 @@ export function eventsBetween(before: Board, after: Board, changes: readonly Ove
   };
   const tasks: TaskOverview[] = [];
   for (const { Table, ID, Row } of changes) {
+    if (Table === "problems") continue;
     if (Table === "tasks") {
       if (Row && taskStateLabel(Row) !== "" && taskStateLabel(Row) !== taskStateLabel(before.tasks.get(ID)))
         tasks.push(Row);

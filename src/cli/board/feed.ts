@@ -1,7 +1,7 @@
 // Keeps a board current. It follows the leader's overview, connects again after a break, and marks the board as stale.
 
 import { messageOf } from "../../base/index.js";
-import type { OverviewChange, OverviewLine, Usage } from "../../docker/index.js";
+import type { OverviewBatchEnd, OverviewChange, OverviewLine, Usage } from "../../docker/index.js";
 import type { Client } from "../client.js";
 import { CliError, DaemonError, isNotFound } from "../errors.js";
 import type { World } from "../world.js";
@@ -95,7 +95,7 @@ export class BoardFeed {
       for await (const lines of splitLines(body)) {
         for (const line of lines.map((text) => JSON.parse(text) as OverviewLine)) {
           if ("At" in line) {
-            this.#publishBatch(isFirst ? withRemovals(this.#board, changes) : changes, line.At, stale);
+            this.#publishBatch(isFirst ? withRemovals(this.#board, changes) : changes, line, stale);
             [changes, isFirst] = [[], false];
           } else if (line.Table in emptyBoard) changes.push(line);
         }
@@ -134,10 +134,11 @@ export class BoardFeed {
     }
   }
 
-  #publishBatch(changes: readonly OverviewChange[], atMs: number, stale: string): void {
-    const after = applyUpdate(this.#board, { changes, atMs, stale });
+  #publishBatch(changes: readonly OverviewChange[], end: OverviewBatchEnd, stale: string): void {
+    const update = { changes, atMs: end.At, stale, listsProblems: end.ListsProblems === true };
+    const after = applyUpdate(this.#board, update);
     const events = eventsBetween(this.#board, after, changes);
-    this.#publish({ changes, atMs, stale, events }, applyUpdate(after, { events }));
+    this.#publish({ ...update, events }, applyUpdate(after, { events }));
   }
 
   #publish(update: BoardUpdate, board = applyUpdate(this.#board, update)): void {

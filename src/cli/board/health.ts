@@ -1,7 +1,7 @@
-// Colours the rows of a board, and says why a row is not as asked.
+// Colours the rows of a board, and says why a row is not as asked. The leader judges each row.
+// Only the rows of an earlier release have no `Severity`, and are judged here.
 
-import { plural } from "../../base/index.js";
-import type { NodeOverview, ServiceOverview, TaskOverview, VolumeOverview } from "../../docker/index.js";
+import type { NodeOverview, ProblemObject, ServiceOverview, TaskOverview, VolumeOverview } from "../../docker/index.js";
 import { plain } from "../colour.js";
 import {
   failureLine,
@@ -11,8 +11,8 @@ import {
   updateLines,
   waitLines,
 } from "../commands/service/explain-text.js";
-import type { Board, Health, Tables } from "./board.js";
-import { byName, hasEnded, isDesired } from "./select.js";
+import { type Health, severityHealth, type Tables } from "./board.js";
+import { hasEnded, isDesired } from "./select.js";
 import { volumeHealth, volumeState } from "./volumes.js";
 
 /** A node that has been joining for longer gets a warning. */
@@ -20,6 +20,8 @@ const joinWaitMs = 60_000;
 
 export function nodeHealth(node: NodeOverview, nowMs: number): Health {
   const { State, Manager, Availability, Message, Since, NetworkWarnings } = node;
+  if (node.Severity !== undefined)
+    return severityHealth(node) ?? (State !== "ready" ? "busy" : Availability === "active" ? "ok" : "idle");
   // A node is unknown from its join until its first session.
   if (State === "unknown" && nowMs - Since <= joinWaitMs) return "busy";
   if (State === "down") return "failed";
@@ -36,8 +38,21 @@ export function taskHealth({ nodes }: Tables, task: TaskOverview): Health {
   return task.Error === undefined ? "busy" : "warning";
 }
 
-/** The colour of the leader's verdict. A recent failure is a warning even after the service has converged again. */
-export function serviceHealth({ Explanation }: ServiceOverview): Health {
+export function serviceHealth(service: ServiceOverview): Health {
+  if (service.Severity === undefined) return explainedHealth(service);
+  return severityHealth(service) ?? progressHealth(service);
+}
+
+/** For a service without a problem. */
+function progressHealth({ Explanation: { Verdict, Running, Desired, Waits, Update, Job } }: ServiceOverview): Health {
+  if (Verdict?.Reason === "held" || (Verdict?.Reason === "tasks-missing" && Desired === 0)) return "idle";
+  const isRolling = Update?.State === "updating" || Update?.State === "rollback_started";
+  const isChanging = Verdict?.State === "waiting" || (Verdict?.State === "progressing" && !Job);
+  return isRolling || isChanging || Waits.length > 0 ? "busy" : Running === 0 ? "idle" : "ok";
+}
+
+/** A recent failure is a warning even after the service has converged again. */
+function explainedHealth({ Explanation }: ServiceOverview): Health {
   const { Verdict, Running, Desired, Waits, Failures, Update, Job, Notes = [] } = Explanation;
   const problem = Running === 0 ? "failed" : "warning";
   const healthy = Notes.some(({ Kind }) => Kind === "warning") ? "warning" : Running === 0 ? "idle" : "ok";
@@ -54,9 +69,9 @@ export function serviceHealth({ Explanation }: ServiceOverview): Health {
   return State === "progressing" && !Job ? "warning" : healthy;
 }
 
-/** A node, service or volume that is not as asked. */
+/** The card of an object that is not as asked. */
 export interface Problem {
-  readonly kind: "node" | "service" | "volume";
+  readonly kind: ProblemObject["Type"];
   readonly id: string;
   readonly health: Health;
   /** `web: 2 of 3 tasks running, 1 waiting.` */
@@ -64,29 +79,6 @@ export interface Problem {
   /** Whole sentences, the most important first. */
   readonly reasons: readonly string[];
   readonly wouldHelp: readonly string[];
-}
-
-/** The worst problems come first. Services that only start or roll out come last, as `busy`. A joining node is no problem. */
-export function listProblems({ nodes, services, volumes, atMs }: Board): readonly Problem[] {
-  const isProblem = (health: Health): boolean => health !== "ok" && health !== "idle";
-  const all = [
-    ...byName([...nodes.values()].filter((node) => ["failed", "warning"].includes(nodeHealth(node, atMs)))).map(
-      (node) => nodeProblem(node, atMs),
-    ),
-    ...byName([...services.values()].filter((service) => isProblem(serviceHealth(service)))).map((service) =>
-      serviceProblem(service, atMs),
-    ),
-    ...byName([...volumes.values()].filter((volume) => isProblem(volumeHealth(volume)))).map(volumeProblem),
-  ];
-  return ["failed", "warning", "busy"].flatMap((wanted) => all.filter(({ health }) => health === wanted));
-}
-
-/** `2 services`, or `1 service and 1 volume`. */
-export function changingText(problems: readonly Problem[]): string {
-  const countOf = (wanted: string): number => problems.filter(({ kind }) => kind === wanted).length;
-  return ["service", "volume"]
-    .flatMap((kind) => (countOf(kind) === 0 ? [] : plural(countOf(kind), kind)))
-    .join(" and ");
 }
 
 export function nodeProblem(node: NodeOverview, nowMs: number): Problem {

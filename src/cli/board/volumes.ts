@@ -2,9 +2,12 @@
 
 import type { VolumeOverview } from "../../docker/index.js";
 import { parseTimeMs } from "../words.js";
-import type { Health } from "./board.js";
+import { type Health, severityHealth } from "./board.js";
 
-export function volumeHealth({ Problems, Move, Services }: VolumeOverview): Health {
+export function volumeHealth(volume: VolumeOverview): Health {
+  const { Problems, Move, Services } = volume;
+  const judged = severityHealth(volume);
+  if (judged) return judged;
   if (Problems.length > 0) return Problems.every(({ Kind }) => Kind === "failed move") ? "warning" : "failed";
   if (Move) return "busy";
   return Services.length === 0 ? "idle" : "ok";

@@ -8,7 +8,7 @@ import { type Finding, failure, warning } from "./finding.js";
 import { gather, skepFacts, type Target } from "./gather.js";
 import { probe } from "./probe.js";
 import { judge } from "./rules/judge.js";
-import { daemon, nodeFindings } from "./rules/swarm.js";
+import { daemon, swarmFindings } from "./rules/swarm.js";
 import { type SettingOptions, settingOf } from "./setting.js";
 
 export interface CheckOptions extends SettingOptions {
@@ -68,8 +68,12 @@ export async function checkThroughApi(client: Client): Promise<readonly Finding[
   const message = "Over TCP, only the daemon's own knowledge can be checked";
   return [
     { Host, Check: "access", ...warning("no-shell", message, "Use -H ssh://USER@HOST, or add --all") },
-    ...daemon({ skep, hasCertificates: true }).map((verdict) => ({ Host, Check: "swarm" as const, ...verdict })),
-    ...nodeFindings([skep]),
+    ...daemon({ skep, hasCertificates: true }, [skep]).map((verdict) => ({
+      Host,
+      Check: "swarm" as const,
+      ...verdict,
+    })),
+    ...swarmFindings([skep]),
   ];
 }
 

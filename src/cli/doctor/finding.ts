@@ -25,6 +25,8 @@ export interface Finding {
   readonly Message: string;
   /** Each warning and failure has one. */
   readonly Remedy?: string;
+  /** When a problem of the leader's list began. */
+  readonly Since?: string;
 }
 
 /** What a rule says. Its caller knows the host and the check. */

@@ -1,8 +1,9 @@
 // The pages that are a text to scroll through: problems, events, volumes, a log, a plan, an object and the help.
 
 import type { Board, BoardEvent } from "../board/board.js";
-import { listProblems, type Problem } from "../board/health.js";
+import type { Problem } from "../board/health.js";
 import type { LogEntry } from "../board/log.js";
+import { listProblems } from "../board/problems.js";
 import { byName, nodeNameOf, taskNameOf } from "../board/select.js";
 import { volumeHealth, volumeState } from "../board/volumes.js";
 import { helpLines } from "../commands/service/explain-text.js";
@@ -41,9 +42,10 @@ export function documentLines(board: Board, page: Page, width: number): readonly
 }
 
 export function problemLines({ health, title, reasons, wouldHelp }: Problem, width: number): readonly Line[] {
+  const [first = "", ...rest] = wrap(title, Math.max(1, width - 2)).map((line) => plainText(line).trim());
   return [
-    [mark(health, ` ${title}`)],
-    ...[...reasons, ...helpLines(wouldHelp)].flatMap((text) => wrap(`  ${text}`, width)),
+    [mark(health, ` ${first}`)],
+    ...[...rest, ...reasons, ...helpLines(wouldHelp)].flatMap((text) => wrap(`  ${text}`, width)),
   ];
 }
 

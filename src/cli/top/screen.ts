@@ -2,7 +2,8 @@
 
 import { plural } from "../../base/index.js";
 import type { Board } from "../board/board.js";
-import { changingText, listProblems, type Problem } from "../board/health.js";
+import type { Problem } from "../board/health.js";
+import { changingText, listProblems } from "../board/problems.js";
 import { plain } from "../colour.js";
 import { portRanges } from "../commands/ports.js";
 import { explanationText } from "../commands/service/explain-text.js";
@@ -136,7 +137,8 @@ function factsLine({ services, nodes }: Board, id: string): Line {
 function reasonLines({ board, problems }: Content, id: string | undefined, { rows, columns }: Size): readonly Line[] {
   const service = board.services.get(id ?? "");
   if (service) {
-    const text = explanationText({ ...service.Explanation, At: new Date(board.atMs).toISOString() }, plain);
+    const Problems = [...board.problems.values()].filter((problem) => problem.Object.ID === id);
+    const text = explanationText({ ...service.Explanation, Problems, At: new Date(board.atMs).toISOString() }, plain);
     const lines = text
       .trimEnd()
       .split("\n")

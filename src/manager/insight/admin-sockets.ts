@@ -2,7 +2,7 @@
 
 import { getOrInsert } from "../../base/index.js";
 import type { AdminSocket } from "../../docker/index.js";
-import type { Task } from "../../gen/skep/v1/objects.js";
+import type { Service, Task } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import {
   adminSocketPhrase,
@@ -16,30 +16,34 @@ import { nodeNameById, specOf, taskSpecOf, type View } from "../../store/index.j
 
 const taskNamesMax = 5;
 
-/** Each task counts with the spec that it was made from, because a label does not change a running container. */
 export function adminSockets(view: View): readonly AdminSocket[] {
-  const sourcesBySpec = new Map<ServiceSpec, readonly string[]>();
+  return [...view.table("service").all()].flatMap((service) => adminSocketOf(view, service) ?? []);
+}
+
+/** A stored spec never changes. */
+const sourcesBySpec = new WeakMap<ServiceSpec, readonly string[]>();
+
+/** Each task counts with the spec that it was made from, because a label does not change a running container. */
+export function adminSocketOf(view: View, service: Service): AdminSocket | undefined {
   const sourcesOf = (task: Task): readonly string[] => {
     const spec = taskSpecOf(view, task);
     return getOrInsert(sourcesBySpec, spec, () => adminSocketSources(spec));
   };
-  return [...view.table("service").all()].flatMap((service) => {
-    const tasks = [...view.table("task").by("service", service.id)].filter(
-      (task) => isOnNode(task) && sourcesOf(task).length > 0,
-    );
-    if (tasks.length === 0) return [];
-    const spec = specOf(view, service);
-    const nameOf = ({ slot, nodeId }: Task): string =>
-      `${service.name}${slot === 0 ? "" : `.${slot}`} on ${nodeNameById(view, nodeId)}`;
-    return {
-      Service: service.name,
-      Tasks: tasks.slice(0, taskNamesMax).map(nameOf),
-      TaskCount: tasks.length,
-      Sources: [...new Set(tasks.flatMap(sourcesOf))],
-      IsIntended: socketRole.of(spec) === "admin",
-      Remedy: remedyFor(spec),
-    };
-  });
+  const tasks = [...view.table("task").by("service", service.id)].filter(
+    (task) => isOnNode(task) && sourcesOf(task).length > 0,
+  );
+  if (tasks.length === 0) return undefined;
+  const spec = specOf(view, service);
+  const nameOf = ({ slot, nodeId }: Task): string =>
+    `${service.name}${slot === 0 ? "" : `.${slot}`} on ${nodeNameById(view, nodeId)}`;
+  return {
+    Service: service.name,
+    Tasks: tasks.slice(0, taskNamesMax).map(nameOf),
+    TaskCount: tasks.length,
+    Sources: [...new Set(tasks.flatMap(sourcesOf))],
+    IsIntended: socketRole.of(spec) === "admin",
+    Remedy: remedyFor(spec),
+  };
 }
 
 /** For the tasks that a planned spec makes. */

@@ -76,6 +76,7 @@ export function explainData(
 export function summarizeData(view: View): { summary: DataSummary; warnings: readonly string[] } | undefined {
   const records = volumeRecords(view);
   const atRisk = servicesAtRisk(view);
+  const risk = dataRiskText(view, atRisk);
   if (records.length + atRisk.length === 0) return undefined;
   const problems = records.flatMap(({ Problems }) => Problems);
   const listed = problems
@@ -92,7 +93,7 @@ export function summarizeData(view: View): { summary: DataSummary; warnings: rea
     warnings: [
       ...listed,
       ...(left > 0 ? [`The volumes have ${left} more problems: 'skep volume ls' shows them.`] : []),
-      ...riskWarning(view, atRisk),
+      ...(risk ? [`${risk} 'skep swarm update --data-policy follow' keeps each task with its data.`] : []),
     ],
   };
 }
@@ -112,15 +113,12 @@ function servicesAtRisk(view: View): readonly Service[] {
 }
 
 /** A user who set the label has chosen the risk, and gets no warning. */
-function riskWarning(view: View, atRisk: readonly Service[]): readonly string[] {
+export function dataRiskText(view: View, atRisk = servicesAtRisk(view)): string | undefined {
   const names = atRisk
     .filter((each) => specOf(view, each).annotations?.labels[dataLabel] !== "prefer")
     .map(({ name }) => name);
-  if (names.length === 0) return [];
-
-  return [
-    `${listSome(names, volumesListedMax)} would start without data on another node after a failure, because the swarm's data policy is prefer. 'skep swarm update --data-policy follow' keeps each task with its data.`,
-  ];
+  if (names.length === 0) return undefined;
+  return `${listSome(names, volumesListedMax)} would start without data on another node after a failure, because the swarm's data policy is prefer.`;
 }
 
 const problemKinds = ["lost home", "left behind", "failed move", "anonymous volume"] as const;

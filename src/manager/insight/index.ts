@@ -1,7 +1,7 @@
 /**
  * Answers to users' questions about services: whether one has converged, why one is not as they asked (`skep service explain`) and what a change
  * would do (`skep service plan`). `skep system status` gets its count of all tasks here, and the boards get their
- * overview.
+ * overview. problems/ keeps the one list of problems that all views show.
  *
  * What must stay true:
  * I1  nothing is written: explanations read a view; plans write to a draft that is thrown away.
@@ -19,4 +19,6 @@ export { exposeData, summarizeData } from "./data.js";
 export { explain } from "./explain.js";
 export { createInsight } from "./insight.js";
 export { plan } from "./plan.js";
+export { problemKinds } from "./problems/scan.js";
+export { watchProblems } from "./problems/watch.js";
 export { summarizeTasks } from "./summary.js";

@@ -1,5 +1,6 @@
 // The functions of this area as the API calls them.
 
+import type { ProblemFilter } from "../../docker/index.js";
 import type { View } from "../../store/index.js";
 import { type Control, type ServiceRequest, type StackRequest } from "../control/index.js";
 import { convergenceWithWarnings } from "./anonymous-volumes.js";
@@ -9,6 +10,8 @@ import { type AskedNodes, withMoveFacts } from "./move-facts.js";
 import { outputsOf } from "./output.js";
 import { Overview } from "./overview.js";
 import { plan, type Turn } from "./plan.js";
+import { selectProblems } from "./problems/select.js";
+import { type ProblemSource, trackerOf } from "./problems/tracker.js";
 import { rebalancePlan } from "./rebalance.js";
 import { planStack } from "./stack-plan.js";
 
@@ -39,6 +42,9 @@ export function createInsight(turn: Turn) {
         (planned) => planned,
       ),
     planRebalance: (view: View, ids: readonly string[], nowMs: number) => rebalancePlan(view, ids, nowMs, turn),
-    overview: (control: Pick<Control, "view" | "managerStatuses">) => new Overview(control),
+    problems: (source: ProblemSource, visible: View, filter: ProblemFilter, nowMs: number) =>
+      selectProblems(visible, trackerOf(source).list(nowMs, visible), filter, nowMs),
+    overview: (source: ProblemSource, view: View) =>
+      new Overview({ view, managerStatuses: source.managerStatuses }, (nowMs) => trackerOf(source).list(nowMs, view)),
   };
 }

@@ -1,7 +1,15 @@
 // Finds the rows of the overview that changed since one reader last asked. Stored rows never change, so their identity
 // is compared. A slow reader skips states and needs no queue.
 
-import { type OverviewChange, type ServiceOverview, stateOfHome, type VolumeOverview } from "../../docker/index.js";
+import {
+  type Judged,
+  type OverviewChange,
+  type Problem,
+  type ProblemSeverity,
+  type ServiceOverview,
+  stateOfHome,
+  type VolumeOverview,
+} from "../../docker/index.js";
 import type { Network, Node, Service, Task } from "../../gen/skep/v1/objects.js";
 import { declaredRulesOf, deepEqual } from "../../model/index.js";
 import { nameKey, specOf } from "../../store/index.js";
@@ -21,11 +29,16 @@ export class Overview {
   #volumes: ReadonlyMap<string, VolumeOverview> = new Map();
   /** When each service that changes with time was last explained. */
   readonly #explainedAtMs = new Map<string, number>();
+  readonly #listProblems: (nowMs: number) => readonly Problem[];
+  #list: readonly Problem[] = [];
+  /** That of the worst problem of each object, by `objectKey`. */
+  #severities: ReadonlyMap<string, ProblemSeverity> = new Map();
   #version = -1;
   #managers = "";
 
-  constructor(control: Pick<Control, "view" | "managerStatuses">) {
+  constructor(control: Pick<Control, "view" | "managerStatuses">, listProblems: (nowMs: number) => readonly Problem[]) {
     this.#control = control;
+    this.#listProblems = listProblems;
   }
 
   /** The first call gives all rows. The store may change between two rows, and the next call reports that. */
@@ -37,21 +50,51 @@ export class Overview {
     this.#managers = managersText;
     const serviceIds = new Set<string>();
     for (const [id, atMs] of this.#explainedAtMs) if (Math.abs(nowMs - atMs) >= explainAgainMs) serviceIds.add(id);
+    const volumeIds = new Set<string>();
+    yield* this.#problemChanges(nowMs, { node: nodeIds, service: serviceIds, volume: volumeIds });
     if (view.version !== this.#version) yield* this.#storedChanges(nodeIds, serviceIds);
+    else if (volumeIds.size > 0) yield* this.#volumeChanges(serviceIds);
 
     for (const ID of nodeIds) {
       const node = this.#nodes.get(ID);
-      yield { Table: "nodes", ID, Row: node && nodeOverview(view, node, managers.get(ID)) };
+      yield { Table: "nodes", ID, Row: node && this.#judged("node", nodeOverview(view, node, managers.get(ID))) };
     }
     for (const ID of serviceIds) {
       const service = view.table("service").get(ID);
-      const Row = service && serviceOverview(view, service, nowMs);
+      const Row = service && this.#judged("service", serviceOverview(view, service, nowMs));
       // The tasks of another service can break a rule.
       if (Row && (changesWithTime(Row.Explanation) || declaredRulesOf(specOf(view, service)).length > 0))
         this.#explainedAtMs.set(ID, nowMs);
       else this.#explainedAtMs.delete(ID);
       yield { Table: "services", ID, Row };
     }
+  }
+
+  /** Gives the changed problems. Adds the objects of those problems to the sets. */
+  *#problemChanges(nowMs: number, changed: Readonly<Record<string, Set<string>>>): Generator<OverviewChange, void> {
+    const list = this.#listProblems(nowMs);
+    if (list === this.#list) return;
+    const ended = new Map(this.#list.map((problem) => [problem.ID, problem]));
+    this.#list = list;
+    // Failures come first in the list, so they are set last.
+    this.#severities = new Map(
+      list.toReversed().map(({ Object: { Type, ID }, Severity }) => [objectKey(Type, ID), Severity]),
+    );
+    for (const Row of list) {
+      const old = ended.get(Row.ID);
+      ended.delete(Row.ID);
+      if (deepEqual(old, Row)) continue;
+      changed[Row.Object.Type]?.add(Row.Object.ID);
+      yield { Table: "problems", ID: Row.ID, Row };
+    }
+    for (const { ID, Object: object } of ended.values()) {
+      changed[object.Type]?.add(object.ID);
+      yield { Table: "problems", ID, Row: undefined };
+    }
+  }
+
+  #judged<Row extends { readonly ID: string }>(type: string, row: Row): Row & Required<Judged> {
+    return { ...row, Severity: this.#severities.get(objectKey(type, row.ID)) ?? "none" };
   }
 
   /** Gives the changed tasks and networks. Adds the nodes and services that the changes affect to the sets. */
@@ -83,7 +126,10 @@ export class Overview {
     const { view } = this.#control;
     const before = this.#volumes;
     this.#volumes = new Map(
-      volumeRecords(view).map((each) => [each.Name, { ...each, ID: each.Name, State: stateOfHome(each) }]),
+      volumeRecords(view).map((each) => [
+        each.Name,
+        this.#judged("volume", { ...each, ID: each.Name, State: stateOfHome(each) }),
+      ]),
     );
     for (const ID of new Set([...before.keys(), ...this.#volumes.keys()])) {
       const [old, Row] = [before.get(ID), this.#volumes.get(ID)];
@@ -93,6 +139,10 @@ export class Overview {
       yield { Table: "volumes", ID, Row };
     }
   }
+}
+
+function objectKey(type: string, id: string): string {
+  return `${type} ${id}`;
 }
 
 function changesWithTime({ Verdict, Waits, Failures }: ServiceOverview["Explanation"]): boolean {

@@ -9,6 +9,9 @@ import { conflictText, dockerConflictsOf } from "../model/index.js";
 
 const listedMax = 10;
 
+const movingText =
+  "Services are moving in from Docker's swarm mode: see 'skep move status', and end the move with 'skep move finish'.";
+
 const portNotes: Readonly<Partial<Record<ImportedPorts, string>>> = {
   [ImportedPorts.HELD]: "Its published ports do not lead to Skep's tasks.",
   [ImportedPorts.RULES]: "Its published ports lead IPv4 clients to Skep's tasks, and Skep holds no socket on them.",
@@ -31,10 +34,20 @@ export function migrationWarnings(view: View, ownNodeId: string | undefined): re
   if (view.cluster?.moveIn === undefined) return [];
   const staged = [...view.table("service").all()].filter(isStaged).map(({ name }) => name);
   return [
-    "Services are moving in from Docker's swarm mode: see 'skep move status', and end the move with 'skep move finish'.",
+    movingText,
     ...(staged.length > 0 ? [`Held services do not run in Skep: ${listSome(staged.sort(), listedMax)}.`] : []),
     ...conflicts(view, (nodeId) => nodeId !== ownNodeId),
   ];
+}
+
+/** Undefined: no migration is under way. */
+export function migrationText(view: View): string | undefined {
+  return view.cluster?.moveIn && movingText;
+}
+
+/** The first few conflicts of all nodes. */
+export function migrationConflicts(view: View): readonly string[] {
+  return view.cluster?.moveIn ? conflicts(view, () => true) : [];
 }
 
 function conflicts(view: View, isShown: (nodeId: string, service: string) => boolean): readonly string[] {

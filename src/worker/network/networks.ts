@@ -4,7 +4,7 @@
 import { deferred, SwarmError, sleep } from "../../base/index.js";
 import type { KnownNetwork, NetworkChange, TaskAddress, TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import type { OverlayAbility } from "../../gen/skep/v1/objects.js";
-import { deepEqual, ipv6Of } from "../../model/index.js";
+import { deepEqual, ipv6Of, noKernelText, notProbedText } from "../../model/index.js";
 import type { Journal } from "../journal.js";
 import type { LocalNetwork } from "../state.js";
 import { unable } from "./ability.js";
@@ -54,7 +54,7 @@ export class Networks {
   readonly #set: NetworkSet;
   readonly #reconciler: Reconciler;
   readonly #names: Names;
-  #ability: OverlayAbility = unable("that was not tried yet");
+  #ability: OverlayAbility = unable(notProbedText);
   readonly #probed = deferred();
   /** Resolves once `ability` is known: soon after `run` began. */
   readonly probed = this.#probed.promise;
@@ -248,7 +248,7 @@ export class Networks {
 
   async #probe(): Promise<void> {
     const { kernel, dataPath, log } = this.#modules;
-    this.#ability = kernel ? await kernel.probe(dataPath()) : unable("its engine is no Docker Engine");
+    this.#ability = kernel ? await kernel.probe(dataPath()) : unable(noKernelText);
     const { missing: reason, dataPathAddr } = this.#ability;
     if (reason === "") log.debug("this node can take part in overlay networks", { dataPathAddr });
     // @log `reason` names what is missing. Other tasks still work. Install it, then restart the daemon.

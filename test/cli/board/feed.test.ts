@@ -3,8 +3,8 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { applyUpdate, emptyBoard, toSnapshotUpdate } from "../../../src/cli/board/board.js";
-import { listProblems } from "../../../src/cli/board/health.js";
 import { splitLines } from "../../../src/cli/board/lines.js";
+import { listProblems } from "../../../src/cli/board/problems.js";
 import { groupByStack } from "../../../src/cli/board/select.js";
 import { WaitStage } from "../../../src/gen/skep/v1/objects.js";
 import { workerId } from "../../api/fixture.js";

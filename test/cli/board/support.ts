@@ -8,12 +8,13 @@ import { newId, silentLog, silentMetrics, sleep } from "../../../src/base/index.
 import { BoardFeed } from "../../../src/cli/board/feed.js";
 import { Client } from "../../../src/cli/client.js";
 import type { HttpTransport } from "../../../src/cli/index.js";
+import type { SystemStatus } from "../../../src/docker/index.js";
 import { createInsight } from "../../../src/manager/insight/index.js";
 import { VirtualClock } from "../../../src/sim/index.js";
 import { FakeNode, swarmOfTwo } from "../../api/fixture.js";
 import { answer, chunks, fakeWorld } from "../support/world.js";
 
-export async function boardFixture() {
+export async function boardFixture(status?: () => Promise<SystemStatus>) {
   const over = new AbortController();
   onTestFinished(() => over.abort());
   const clock = new VirtualClock();
@@ -30,7 +31,7 @@ export async function boardFixture() {
       log: silentLog,
       metrics: silentMetrics,
       interfaces: () => [],
-      status: absent,
+      status: status ?? absent,
       newId: () => newId(systemRandom),
       insight: async () => createInsight(async () => undefined),
     },

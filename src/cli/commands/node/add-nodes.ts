@@ -121,8 +121,10 @@ async function check(
     })),
   ];
   const options = { tcpPort, udpPort: swarm.DataPathPort, pools: swarm.DefaultAddrPool ?? undefined };
+  // The problems of the swarm do not hold up a new host, which may be their remedy.
   const findings = (await checkHosts(targets, options, world)).filter(
-    ({ Host, Check, Severity }) => Severity !== "ok" && (Host !== own?.name || Check === "ports" || Check === "mtu"),
+    ({ Host, Check, Severity, Since }) =>
+      Severity !== "ok" && Since === undefined && (Host !== own?.name || Check === "ports" || Check === "mtu"),
   );
   world.stderr.write(findingsText(findings));
   if (!hasRoot)

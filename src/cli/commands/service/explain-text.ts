@@ -11,6 +11,7 @@ import type {
   UpdateExplanation,
 } from "../../../docker/index.js";
 import type { Paint } from "../../colour.js";
+import { problemLine } from "../../problem-text.js";
 import { humanDuration, parseTimeMs } from "../../words.js";
 import { networkWarningLine } from "../node/warnings.js";
 import { dataLines } from "./data-text.js";
@@ -35,9 +36,24 @@ export function explanationText(answer: Explanation, paint: Paint): string {
     ...(explanation.Data === undefined ? [] : dataLines(explanation.Data)),
     ...(explanation.ClientAddress === undefined ? [] : [explanation.ClientAddress]),
     ...(explanation.NetworkWarnings ?? []).map(({ Node, Warnings }) => networkWarningLine(Node, Warnings)),
-    ...helpLines(WouldHelp),
   ];
-  return `${lines.join("\n")}\n`;
+  return `${[...lines, ...problemLines(explanation, lines, nowMs), ...helpLines(WouldHelp)].join("\n")}\n`;
+}
+
+/** Leaves out the problems that the `shown` lines have word for word. Their remedies are in `WouldHelp`. */
+function problemLines(explanation: Explanation, shown: readonly string[], nowMs: number): readonly string[] {
+  const { Problems = [], OtherProblems = 0 } = explanation;
+  const others = `The swarm has ${plural(OtherProblems, "problem")} elsewhere: see 'skep system status'.`;
+  return [
+    ...Problems.filter(({ Message }) => !shown.includes(`WARNING: ${Message}`)).map((problem) =>
+      problemLine(
+        problem,
+        nowMs,
+        problem.Remedies.some((remedy) => !explanation.WouldHelp.includes(remedy)),
+      ),
+    ),
+    ...(OtherProblems > 0 ? [others] : []),
+  ];
 }
 
 /** Escapes each text of an answer, so that no container, image or label can control the terminal. */
@@ -75,6 +91,7 @@ export function headline({
   Failures,
   Verdict,
   Notes = [],
+  Problems = [],
 }: Omit<Explanation, "At">): string {
   const waiting = Waits.reduce((sum, { TaskCount }) => sum + TaskCount, 0) + LeftOut.Waits;
   const restarted = Failures.filter(({ Recovered }) => Recovered).length;
@@ -95,6 +112,7 @@ export function headline({
   if (Verdict?.State === "stalled") return `${Name}: ${parts.join(", ")}. It is stalled.`;
   const isHealthy =
     waiting + failing === 0 &&
+    Problems.every(({ Object: { Type } }) => Type !== "service") &&
     Notes.every(({ Kind }) => Kind === "action") &&
     (Job !== undefined || Running >= Desired);
   return `${Name}: ${parts.join(", ")}.${isHealthy ? " Nothing is waiting." : ""}`;

@@ -1,6 +1,6 @@
 // `skep system status`: the health of the cluster and of the asked node, in a few lines.
 
-import { listSome, plural } from "../../../base/index.js";
+import { escapeControls, listSome, plural } from "../../../base/index.js";
 import type {
   DataSummary,
   LocalNodeStatus,
@@ -11,6 +11,7 @@ import type {
 } from "../../../docker/index.js";
 import { noArguments, verb } from "../../command.js";
 import { inspectFormat } from "../../flags/shared.js";
+import { problemLine, repeatsProblem } from "../../problem-text.js";
 import { humanDuration, parseTimeMs, shortId } from "../../words.js";
 import { renderOne } from "../render-one.js";
 
@@ -28,6 +29,7 @@ export const status = verb({
 });
 
 export function statusText(status: SystemStatus, nowMs: number): string {
+  const { Problems = [], ProblemsLeftOut = 0 } = status;
   const lines = [
     `swarm   ${placeText(status)}`,
     ...(status.Swarm?.Managers.Unreachable ?? []).map(
@@ -37,9 +39,21 @@ export function statusText(status: SystemStatus, nowMs: number): string {
     ...(status.Tasks === undefined ? [] : [`tasks   ${tasksText(status.Tasks, nowMs)}${staleText(status)}`]),
     ...(status.Data === undefined ? [] : [`data    ${dataText(status.Data)}${staleText(status)}`]),
     `this node   ${nodeText(status.Node)}`,
-    ...status.Warnings.map((warning) => `WARNING: ${warning}`),
+    ...problemsLine(status),
+    ...status.Warnings.filter((each) => !repeatsProblem(each, Problems)).map((warning) => `WARNING: ${warning}`),
+    ...Problems.map((problem) => escapeControls(problemLine(problem, nowMs))),
+    ...(ProblemsLeftOut > 0 ? [`… and ${plural(ProblemsLeftOut, "more problem")}: 'skep top' shows all.`] : []),
   ];
   return `${lines.join("\n")}\n`;
+}
+
+/** Without the leader's list the line gives no number. A node outside of a swarm has no line. */
+function problemsLine({ Swarm, Member, Problems, ProblemsLeftOut = 0 }: SystemStatus): readonly string[] {
+  if (Problems !== undefined) return [`health  ${plural(Problems.length + ProblemsLeftOut, "problem")} in the swarm`];
+  if (Member !== undefined) return ["health  unknown on a worker: ask a manager"];
+  if (Swarm === undefined) return [];
+  const cause = Swarm.Leader ? "the leader is of an earlier release, or does not answer" : "there is no leader";
+  return [`health  unknown: ${cause}`];
 }
 
 /** A manager without a leader learns nothing about tasks. */

@@ -1,11 +1,11 @@
 // Applies all rules to all hosts. Pure, as is everything in this folder.
-import { type Context, type Host, skepOf } from "../facts.js";
+import { type Context, type Host, type SkepFacts, skepOf } from "../facts.js";
 import { type Finding, failure, type Verdict, warning } from "../finding.js";
 import { firewall } from "./firewall.js";
 import { clock, disk, engine, kernel, programs } from "./host.js";
 import { mtu, ports } from "./ports.js";
 import { routes } from "./routes.js";
-import { daemon, nodeFindings } from "./swarm.js";
+import { daemon, swarmFindings } from "./swarm.js";
 
 type Rule = (host: Host, context: Context) => readonly Verdict[];
 
@@ -20,7 +20,7 @@ const rules = {
   clock,
   disk,
   routes,
-  swarm: daemon,
+  swarm: (host, context) => daemon(host, daemonsOf(context)),
 } satisfies Record<Finding["Check"], Rule>;
 
 export function judge(context: Context): readonly Finding[] {
@@ -29,7 +29,11 @@ export function judge(context: Context): readonly Finding[] {
       ([Check, rule]) => rule(host, context).map((verdict) => ({ Host: host.name, Check, ...verdict })),
     ),
   );
-  return [...ofHosts, ...nodeFindings(context.hosts.flatMap((host) => skepOf(host) ?? []))];
+  return [...ofHosts, ...swarmFindings(daemonsOf(context))];
+}
+
+function daemonsOf({ hosts }: Context): readonly SkepFacts[] {
+  return hosts.flatMap((host) => skepOf(host) ?? []);
 }
 
 function access({ isRoot }: Host): readonly Verdict[] {

@@ -1,14 +1,20 @@
 // The rules for what the daemons know: the state of a node, and the managers' view of all nodes.
 import { plural } from "../../../base/index.js";
-import { managerErrorOf, type Node } from "../../../docker/index.js";
+import { managerErrorOf, type Node, type Problem, type SystemStatus } from "../../../docker/index.js";
+import { repeatsProblem } from "../../problem-text.js";
 import { type Host, hasFailed, type SkepFacts } from "../facts.js";
 import { type Finding, failure, ok, orOk, type Verdict, warning } from "../finding.js";
 import { adminSocketVerdict } from "./admin-sockets.js";
+import { problemFindings } from "./problems.js";
 
 const readLog = "Read the daemon's log on that host: journalctl -u skep";
+const readyText = "The node is Ready, and reports no fault";
 
-export function daemon({ skep, hasCertificates }: Pick<Host, "skep" | "hasCertificates">): readonly Verdict[] {
-  if (!hasFailed(skep)) return memberVerdicts(skep);
+export function daemon(
+  { skep, hasCertificates }: Pick<Host, "skep" | "hasCertificates">,
+  daemons: readonly SkepFacts[],
+): readonly Verdict[] {
+  if (!hasFailed(skep)) return memberVerdicts(skep, listAmong(daemons, skep)?.Problems);
   if (skep.isAbsent && hasCertificates) {
     const message = "The host is a node of a swarm, and its daemon does not run";
     return [failure("daemon-down", message, `Run: systemctl start skep.socket skep. ${readLog}`)];
@@ -17,7 +23,14 @@ export function daemon({ skep, hasCertificates }: Pick<Host, "skep" | "hasCertif
   return [failure("daemon-silent", `Skep does not answer: ${skep.error}`, `Run the check as root. ${readLog}`)];
 }
 
-function memberVerdicts({ status, info, nodes }: SkepFacts): readonly Verdict[] {
+/** The first status with the leader's problems. `own`: only a status of that daemon's swarm counts. */
+function listAmong(daemons: readonly SkepFacts[], own?: SkepFacts): SystemStatus | undefined {
+  const swarmId = own?.status.Swarm?.ID ?? own?.status.Member?.ClusterID;
+  return daemons.find(({ status }) => status.Problems && (own === undefined || status.Swarm?.ID === swarmId))?.status;
+}
+
+/** What the daemon knows, except for what `listed` has. */
+function memberVerdicts({ status, info, nodes }: SkepFacts, listed?: readonly Problem[]): readonly Verdict[] {
   const { Node: node, Swarm, Member } = status;
   const problems: Verdict[] = [];
   if (node.State === "locked") problems.push(failure("locked", "The node is locked", "Run: skep swarm unlock"));
@@ -38,11 +51,17 @@ function memberVerdicts({ status, info, nodes }: SkepFacts): readonly Verdict[] 
   const network = [
     ...new Set([...(node.NetworkWarnings ?? []), ...warningsOf(nodes.find(({ ID }) => ID === node.NodeID))]),
   ];
-  problems.push(...network.map(networkFault));
-  for (const text of status.Warnings.filter((each) => !network.includes(each))) {
+  const isListed = (text: string) =>
+    listed?.some(({ Object: { ID }, Message }) => ID === node.NodeID && Message.includes(text));
+  problems.push(...network.filter((text) => !isListed(text)).map(networkFault));
+  for (const text of status.Warnings.filter((each) => !network.includes(each) && !repeatsProblem(each, listed ?? []))) {
     problems.push(warning("status-warning", text, "Follow this text, and look at: skep system status"));
   }
-  if (Swarm?.Managers.Total === 2) {
+  if (Swarm?.Leader !== undefined && listed === undefined) {
+    const message = "The leader gave no list of problems, so services were not checked";
+    problems.push(warning("problems-unknown", message, "Upgrade the managers, or look at: skep top"));
+  }
+  if (Swarm?.Managers.Total === 2 && listed === undefined) {
     const message = "Two managers are worse than one, because both must run";
     problems.push(warning("two-managers", message, "Promote a third node, or demote one manager"));
   }
@@ -63,8 +82,29 @@ function networkFault(text: string): Verdict {
   );
 }
 
-/** What the first manager among `daemons` knows of each node. The daemons have reported their own warnings. */
-export function nodeFindings(daemons: readonly SkepFacts[]): readonly Finding[] {
+/** The leader's problems, and a line for each node that has none and was not asked. */
+export function swarmFindings(daemons: readonly SkepFacts[]): readonly Finding[] {
+  const status = listAmong(daemons);
+  if (status?.Problems === undefined) return nodeFindings(daemons);
+  const named = new Set([
+    ...status.Problems.map(({ Object: { ID } }) => ID),
+    ...daemons.map((each) => each.status.Node.NodeID),
+  ]);
+  const nodes = status.ProblemsLeftOut ? [] : (daemons.find((each) => each.status === status)?.nodes ?? []);
+  const on = (Host: string, verdict: Verdict): Finding => ({ Host, Check: "swarm", ...verdict });
+  return [
+    ...nodes
+      .filter(({ ID, Status }) => !named.has(ID) && Status.State === "ready")
+      .map(({ ID, Description }) => on(Description.Hostname || ID, ok(readyText))),
+    ...problemFindings(status),
+    ...(status.AdminSockets ?? [])
+      .filter(({ IsIntended }) => IsIntended)
+      .map((each) => on(status.Node.Hostname, adminSocketVerdict(each))),
+  ];
+}
+
+/** Without the leader's list: what the first manager among `daemons` knows of each node. */
+function nodeFindings(daemons: readonly SkepFacts[]): readonly Finding[] {
   const asked = new Map(daemons.map((each) => [each.status.Node.NodeID, each]));
   const nodes = daemons.find((each) => each.nodes.length > 0)?.nodes ?? [];
   const ofNodes = nodes.flatMap((node) => {
@@ -72,7 +112,7 @@ export function nodeFindings(daemons: readonly SkepFacts[]): readonly Finding[] 
     const reported = own === undefined ? [] : memberVerdicts(own).map(({ Message }) => Message);
     const Host = node.Description.Hostname || node.ID;
     const verdicts = nodeVerdicts(node, Host).filter(({ Message }) => !reported.includes(Message));
-    const all = own === undefined ? orOk(verdicts, "The node is Ready, and reports no fault") : verdicts;
+    const all = own === undefined ? orOk(verdicts, readyText) : verdicts;
     return all.map((verdict) => ({ Host, Check: "swarm" as const, ...verdict }));
   });
   const status = daemons.find((each) => each.status.AdminSockets)?.status;

@@ -3,7 +3,8 @@
 import { plural } from "../../../../base/index.js";
 import type { Capacity } from "../../../../docker/index.js";
 import type { Board } from "../../../board/board.js";
-import { changingText, listProblems, type Problem, serviceHealth } from "../../../board/health.js";
+import { type Problem, serviceHealth } from "../../../board/health.js";
+import { changingText, listProblems } from "../../../board/problems.js";
 import { byName, countWaiting } from "../../../board/select.js";
 import { replicas, serviceState } from "../format.js";
 import { Mark, PageHead, Section } from "../parts/basics.js";
@@ -30,7 +31,7 @@ export function ClusterPage({ board }: { board: Board }) {
               const service = board.services.get(problem.id);
               if (service && activeRollout(service) && problem.health === "busy")
                 return <Rollout key={problem.id} service={service} />;
-              return <ProblemCard key={problem.id} problem={problem} isShort />;
+              return <ProblemCard key={`${problem.id} ${problem.title}`} problem={problem} isShort />;
             })}
           </div>
           {more}

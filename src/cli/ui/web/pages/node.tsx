@@ -1,7 +1,8 @@
 // One node: its state, its resources and its tasks.
 
 import type { NodeOverview } from "../../../../docker/index.js";
-import { nodeHealth, nodeProblem } from "../../../board/health.js";
+import { nodeHealth } from "../../../board/health.js";
+import { problemsOf } from "../../../board/problems.js";
 import { isAdmin } from "../../rights.js";
 import { nodeRole, nodeState } from "../format.js";
 import { Facts, PageHead, Status } from "../parts/basics.js";
@@ -26,7 +27,9 @@ export function NodePage({ board, allowsChanges, identity, node }: Session & { n
           <ChangeButton kind={node.Availability === "active" ? "drain" : "activate"} of={node} />
         )}
       </PageHead>
-      {(health === "failed" || health === "warning") && <ProblemCard problem={nodeProblem(node, board.atMs)} />}
+      {problemsOf(board, "node", node.ID).map((problem) => (
+        <ProblemCard problem={problem} />
+      ))}
       <div class="tiles">
         <ResourceTiles capacity={node.Capacity} reserved={node.Reserved} used={board.usage.Nodes[node.ID]} />
       </div>

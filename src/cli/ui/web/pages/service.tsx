@@ -1,7 +1,9 @@
 // One service: its rollout, the reasons why tasks wait, and tabs for the details.
 
 import type { ExplainedWait, ServiceOverview } from "../../../../docker/index.js";
+import type { Board } from "../../../board/board.js";
 import { serviceHealth, serviceProblem } from "../../../board/health.js";
+import { problemsOf } from "../../../board/problems.js";
 import { familiarImage } from "../../../commands/image.js";
 import { portRanges } from "../../../commands/ports.js";
 import { dataLines } from "../../../commands/service/data-text.js";
@@ -58,7 +60,7 @@ export function ServicePage({
         dataLines(service.Explanation.Data).map((text, at) => (
           <p class={at === 0 ? "note idle" : "note warning"}>{text}</p>
         ))}
-      <Reasons service={service} nowMs={board.atMs} />
+      <Reasons board={board} service={service} />
       <Notes service={service} nowMs={board.atMs} />
       <nav class="tabs" aria-label="Service">
         {tabs
@@ -93,18 +95,26 @@ function Changes({ service }: { service: ServiceOverview }) {
 }
 
 /** The short waits of a healthy rollout are left out, because the page would jump with each task. */
-function Reasons({ service, nowMs }: { service: ServiceOverview; nowMs: number }) {
+function Reasons({ board, service }: { board: Board; service: ServiceOverview }) {
   const { Update: _, Notes: __, ...Explanation } = service.Explanation;
-  const problem = serviceProblem({ ...service, Explanation }, nowMs);
-  if (problem.reasons.length === 0 || (activeRollout(service) && problem.health === "busy")) return null;
+  const details = serviceProblem({ ...service, Explanation }, board.atMs);
+  const hasDetails = details.reasons.length > 0 && !(activeRollout(service) && details.health === "busy");
+  const listed = board.listsProblems ? problemsOf(board, "service", service.ID) : [];
   // Tasks of two revisions wait separately, but the nodes often refuse them for the same reasons.
   const distinct = new Map(Explanation.Waits.map((wait) => [JSON.stringify(wait.Nodes), wait]));
   return (
-    <ProblemCard problem={problem}>
-      {[...distinct.values()].map((wait) => (
-        <Refusals wait={wait} />
+    <>
+      {listed.map((problem) => (
+        <ProblemCard problem={problem} />
       ))}
-    </ProblemCard>
+      {hasDetails && (
+        <ProblemCard problem={listed.length > 0 ? { ...details, wouldHelp: [] } : details}>
+          {[...distinct.values()].map((wait) => (
+            <Refusals wait={wait} />
+          ))}
+        </ProblemCard>
+      )}
+    </>
   );
 }
 

@@ -4,7 +4,7 @@
 import { useState } from "preact/hooks";
 import type { SwarmVolumeCopy, SwarmVolumeList, VolumeOverview } from "../../../../docker/index.js";
 import type { Board, Health } from "../../../board/board.js";
-import { volumeProblem } from "../../../board/health.js";
+import { problemsOf } from "../../../board/problems.js";
 import { volumeHealth, volumeState } from "../../../board/volumes.js";
 import { capitalize, compareNatural, parseTimeMs } from "../../../words.js";
 import { ago, bytes } from "../format.js";
@@ -36,10 +36,7 @@ export function VolumesPage({ board }: { board: Board }) {
     matches(name, node?.Hostname ?? "", state, ...services),
   );
   const [lines, more] = useLimit(found, 100);
-  const [troubled, moreTroubled] = useLimit(
-    homes.filter(({ Problems }) => Problems.length > 0),
-    3,
-  );
+  const [troubled, moreTroubled] = useLimit(problemsOf(board, "volume"), 3);
   const none = value === undefined ? "Waiting for the nodes …" : "No node has a named volume.";
   return (
     <>
@@ -52,8 +49,8 @@ export function VolumesPage({ board }: { board: Board }) {
       {troubled.length > 0 && (
         <section aria-label="Problems">
           <div class="problems">
-            {troubled.map((volume) => (
-              <ProblemCard key={volume.ID} problem={volumeProblem(volume)} />
+            {troubled.map((problem) => (
+              <ProblemCard problem={problem} />
             ))}
           </div>
           {moreTroubled}

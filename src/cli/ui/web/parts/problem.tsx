@@ -21,7 +21,7 @@ export function ProblemCard({
     <article class={`card problem ${health}`}>
       <div class="row">
         <Mark health={health} />
-        <a class="name clamp" href={linkTo(kind, id)}>
+        <a class="name clamp" href={kind === "swarm" || kind === "registry" ? "#/" : linkTo(kind, id)}>
           {title}
         </a>
       </div>

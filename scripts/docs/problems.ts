@@ -1,0 +1,18 @@
+// The page of the kinds of problems, from their declarations.
+
+import { problemKinds } from "../../src/manager/insight/index.js";
+import { code, page, table } from "./markdown.js";
+
+export function problemsPage(): string {
+  const rows = Object.entries(problemKinds).flatMap(([object, kinds]) =>
+    Object.entries<{ readonly about: string }>(kinds).map(([kind, { about }]) => [code(kind), object, about]),
+  );
+  return page(
+    "Problems",
+    "The leader keeps one list of problems. `skep system status`, `top`, `ui`, `doctor` and `service explain` show it. " +
+      "`GET /skep/v1/problems` gives each problem with its id, object, start, message and remedies. " +
+      "The metric `skep_problems` counts them by kind. " +
+      "`skep doctor` exits with 1 only for a failure of a node.",
+    table(["kind", "object", "meaning"], rows),
+  );
+}

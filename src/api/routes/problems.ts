@@ -1,0 +1,31 @@
+// /skep/v1/problems: the leader's list of what is wrong in the swarm. Docker has no such call.
+
+import { type ProblemFilter, type ProblemList, toJson } from "../../docker/index.js";
+import type { Call, LeaderCall } from "../call.js";
+import { jsonText } from "../http.js";
+import { viewWithPublicErrors } from "../redact/sight.js";
+import { atLeader, type Route } from "../route.js";
+import { readFromLeader } from "../to-leader.js";
+
+const path = "/skep/v1/problems";
+/** @limit Requests: wait of `system status` for the leader's problems */
+const leaderAnswerMs = 3_000;
+
+export const problemRoutes: readonly Route[] = [
+  atLeader("GET", path, ["read", "swarm", "view"], async (call) => {
+    const { query } = call;
+    const filter = { kind: query.get("kind"), node: query.get("node"), service: query.get("service") };
+    return jsonText(toJson(await problemsFor(call, filter)));
+  }),
+];
+
+/** For an answer that must come without a leader too. Undefined: no leader gave a list, or this node is no manager. */
+export async function problemsFromLeader(call: Call): Promise<ProblemList | undefined> {
+  const control = call.shared.modules.node.control();
+  return control ? problemsFor({ ...call, control }, {}) : readFromLeader(call, path, leaderAnswerMs);
+}
+
+async function problemsFor(call: LeaderCall, filter: ProblemFilter): Promise<ProblemList> {
+  const { insight, clock } = call.shared.modules;
+  return (await insight()).problems(call.control, viewWithPublicErrors(call), filter, clock.now());
+}

@@ -1,0 +1,64 @@
+// The cards of a board: the leader's problems, and then the objects that only change.
+
+import { plural } from "../../base/index.js";
+import type { Problem as Listed } from "../../docker/index.js";
+import { startText } from "../problem-text.js";
+import type { Board } from "./board.js";
+import { nodeHealth, nodeProblem, type Problem, serviceHealth, serviceProblem, volumeProblem } from "./health.js";
+import { byName } from "./select.js";
+import { volumeHealth } from "./volumes.js";
+
+const types = ["swarm", "node", "service", "volume", "registry"];
+
+/** The worst problems come first. Objects that only start, roll out or move come last, as `busy`. */
+export function listProblems(board: Board): readonly Problem[] {
+  const { nodes, services, volumes, atMs, listsProblems } = board;
+  // The board judges the rows itself only for a leader of an earlier release, which has no list.
+  const shown = listsProblems ? ["busy"] : ["failed", "warning", "busy"];
+  const all = [
+    ...leaderProblems(board),
+    ...byName([...nodes.values()].filter((node) => shown.includes(nodeHealth(node, atMs))))
+      .map((node) => nodeProblem(node, atMs))
+      .filter(({ health }) => health !== "busy"),
+    ...byName([...services.values()].filter((service) => shown.includes(serviceHealth(service)))).map((service) =>
+      serviceProblem(service, atMs),
+    ),
+    ...byName([...volumes.values()].filter((volume) => shown.includes(volumeHealth(volume)))).map(volumeProblem),
+  ];
+  return ["failed", "warning", "busy"].flatMap((wanted) => all.filter(({ health }) => health === wanted));
+}
+
+/** The problems of one object, or of all objects of a type. */
+export function problemsOf(board: Board, type: Problem["kind"], id?: string): readonly Problem[] {
+  return listProblems(board).filter(
+    (each) => each.kind === type && each.id === (id ?? each.id) && each.health !== "busy",
+  );
+}
+
+/** `2 services`, or `1 service and 1 volume`. */
+export function changingText(problems: readonly Problem[]): string {
+  const countOf = (wanted: string): number => problems.filter(({ kind }) => kind === wanted).length;
+  return ["service", "volume"]
+    .flatMap((kind) => (countOf(kind) === 0 ? [] : plural(countOf(kind), kind)))
+    .join(" and ");
+}
+
+function leaderProblems({ problems, atMs }: Board): readonly Problem[] {
+  const rank = ({ Object: { Type } }: Listed): number => types.indexOf(Type);
+  return byName([...problems.values()].map((problem) => ({ ID: problem.ID, Name: problem.Object.Name, problem })))
+    .map(({ problem }) => problem)
+    .sort((a, b) => rank(a) - rank(b))
+    .map((problem) => {
+      const { Severity, Object: object, Message, Remedies } = problem;
+      // The first sentence is the title.
+      const end = Message.indexOf(". ") + 1 || Message.length;
+      return {
+        kind: object.Type,
+        id: object.ID,
+        health: Severity === "failure" ? "failed" : "warning",
+        title: Message.slice(0, end),
+        reasons: [`${Message.slice(end)} ${startText(problem, atMs)}`.trim()],
+        wouldHelp: Remedies,
+      };
+    });
+}

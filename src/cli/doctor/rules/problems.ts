@@ -1,0 +1,31 @@
+// Shows the leader's list of problems as findings.
+import { plural } from "../../../base/index.js";
+import type { Problem, SystemStatus } from "../../../docker/index.js";
+import { remedyText } from "../../problem-text.js";
+import { type Finding, failure, warning } from "../finding.js";
+
+/** A node's problem has that node as its host. The others have the manager that was asked. */
+export function problemFindings({ Node, Problems = [], ProblemsLeftOut = 0 }: SystemStatus): readonly Finding[] {
+  const more = warning(
+    "more-problems",
+    `The swarm has ${plural(ProblemsLeftOut, "more problem")}`,
+    "Remove the problems above, and check again",
+  );
+  return [
+    ...Problems.map((problem) => findingOf(problem, Node.Hostname)),
+    ...(ProblemsLeftOut > 0 ? [{ Host: Node.Hostname, Check: "swarm" as const, ...more }] : []),
+  ];
+}
+
+/** The exit code says whether the hosts work, so a broken service or volume is only a warning. */
+function findingOf(problem: Problem, manager: string): Finding {
+  const { Kind, Severity, Object: object, Message, Since } = problem;
+  const isOfNode = object.Type === "node";
+  const verdict = isOfNode && Severity === "failure" ? failure : warning;
+  return {
+    Host: isOfNode ? object.Name : manager,
+    Check: "swarm",
+    ...verdict(Kind, Message, remedyText(problem)),
+    Since,
+  };
+}

@@ -1,0 +1,141 @@
+// The kinds of problems of a node.
+
+import { millis } from "../../../base/index.js";
+import { type Node, NodeState } from "../../../gen/skep/v1/objects.js";
+import { networkWarnings, nodeName, overlayFault } from "../../../model/index.js";
+import { type ProblemKinds, startGraceMs } from "./kind.js";
+
+/** A node renews its certificate before the last fifth of its life. So this share is left only if the renewal fails. */
+const overdueShare = 0.1;
+const overdueMaxMs = 7 * 24 * 3_600_000;
+const warningsShownMax = 3;
+
+export const nodeKinds = {
+  "node-not-ready": {
+    about: "A node is down, or has not connected within a minute.",
+    find(node, { nowMs }) {
+      const { state = NodeState.UNKNOWN, message = "" } = node.status ?? {};
+      if (state === NodeState.READY) return undefined;
+      if (!isDown(node) && Math.abs(nowMs - statusSinceMs(node)) <= startGraceMs) return undefined;
+      const name = nodeName(node);
+      const removal = `${node.manager ? `'skep node demote ${name}' and ` : ""}'skep node rm ${name}'`;
+      return {
+        severity: "failure",
+        message: `${name} is ${isDown(node) ? "down" : "unknown"}${message && `: ${message}`}.`,
+        remedies: [`start the daemon and the engine of ${name}`, `${removal} if it is gone for good`],
+        sinceMs: statusSinceMs(node),
+      };
+    },
+  },
+  "node-suspended": {
+    about: "A node gets no new tasks, because its engine is silent, its daemon restarts or its release is too old.",
+    find(node) {
+      if (node.status?.state !== NodeState.READY || !node.status.suspended) return undefined;
+      return {
+        severity: "warning",
+        message: `${nodeName(node)} gets no new tasks: ${node.status.message}.`,
+        remedies: [`'skep doctor' on ${nodeName(node)}`],
+        sinceMs: statusSinceMs(node),
+      };
+    },
+  },
+  "manager-unreachable": {
+    about: "The leader cannot reach a manager, so the swarm survives one failure less.",
+    find(node, { managers }) {
+      const manager = managers.get(node.id);
+      if (manager?.reachability !== "unreachable") return undefined;
+      const name = nodeName(node);
+      return {
+        severity: "failure",
+        message: `The manager ${name} is unreachable.`,
+        remedies: [`start the daemon of ${name}`, `open ${manager.addr}/tcp to the managers`],
+        sinceMs: isDown(node) ? statusSinceMs(node) : undefined,
+      };
+    },
+  },
+  "manager-broken": {
+    about: "A node should be a manager, and its manager does not run.",
+    find(node) {
+      const error = node.description?.managerError;
+      if (!error || isDown(node)) return undefined;
+      return {
+        severity: "failure",
+        message: `The manager of ${nodeName(node)} does not run: ${error}.`,
+        remedies: [`'journalctl -u skep' on ${nodeName(node)}`, `'skep node demote ${nodeName(node)}'`],
+        sinceMs: changedAtMs(node),
+      };
+    },
+  },
+  "network-warning": {
+    about: "A node reports a fault of its overlay networks or published ports.",
+    find(node) {
+      const all = networkWarnings(node);
+      if (all.length === 0) return undefined;
+      const more = all.length > warningsShownMax ? `; and ${all.length - warningsShownMax} more` : "";
+      return {
+        severity: "failure",
+        message: `The network of ${nodeName(node)} has a fault: ${all.slice(0, warningsShownMax).join("; ")}${more}.`,
+        remedies: [
+          `'skep node inspect --pretty ${nodeName(node)}', and see 'Node warnings' in docs/guides/networks.md`,
+        ],
+        sinceMs: changedAtMs(node),
+      };
+    },
+  },
+  "no-overlay": {
+    about: "A node takes no part in overlay networks and in the routing mesh.",
+    find(node) {
+      const missing = overlayFault(node);
+      if (!missing || isDown(node)) return undefined;
+      return {
+        severity: "failure",
+        message: `${nodeName(node)} takes no part in overlay networks: ${missing}.`,
+        remedies: [`remove that cause, and restart the daemon of ${nodeName(node)}`],
+        sinceMs: changedAtMs(node),
+      };
+    },
+  },
+  "legacy-bridge": {
+    about: "A node has a bridge of an earlier release.",
+    find(node) {
+      const [notice] = node.description?.overlay?.warnings?.notices ?? [];
+      if (notice === undefined || isDown(node)) return undefined;
+      return {
+        severity: "warning",
+        message: `On ${nodeName(node)}, ${notice}.`,
+        remedies: [`'skep node update --availability drain ${nodeName(node)}' once`],
+        sinceMs: changedAtMs(node),
+      };
+    },
+  },
+  "node-certificate-expiring": {
+    about: "A node has not renewed its certificate in time.",
+    find(node, { view, nowMs }) {
+      const endMs = millis(node.certificate?.notAfter);
+      const overdueMs = Math.min(overdueMaxMs, millis(view.cluster?.spec?.ca?.nodeCertExpiry) * overdueShare);
+      if (endMs === 0 || nowMs < endMs - overdueMs) return undefined;
+      const name = nodeName(node);
+      const hasExpired = nowMs >= endMs;
+      return {
+        severity: hasExpired ? "failure" : "warning",
+        message: `The certificate of ${name} ${hasExpired ? "expired" : "expires"} at ${new Date(endMs).toISOString()}, and was not renewed.`,
+        remedies: [`'journalctl -u skep' on ${name} to see why`, `join ${name} again`],
+        sinceMs: endMs - overdueMs,
+      };
+    },
+  },
+} satisfies ProblemKinds<Node>;
+
+/** A node that is down reports nothing, so its last reports may be out of date. */
+function isDown({ status }: Node): boolean {
+  return status?.state === NodeState.DOWN;
+}
+
+function statusSinceMs({ status, meta }: Node): number {
+  return millis(status?.since ?? meta?.createdAt);
+}
+
+/** A report without a time of its own is at least as old as the node's row. */
+function changedAtMs({ meta }: Node): number {
+  return millis(meta?.updatedAt);
+}

@@ -1,0 +1,99 @@
+// The kinds of problems of volumes, of registry logins and of the whole swarm.
+
+import { millis } from "../../../base/index.js";
+import type { ProblemSeverity, VolumeProblem, VolumeRecord } from "../../../docker/index.js";
+import type { Login } from "../../../gen/skep/v1/login.js";
+import { type Cluster, NodeState } from "../../../gen/skep/v1/objects.js";
+import { migrationConflicts, migrationText } from "../../../migration/insight/index.js";
+import { dataRiskText } from "../data.js";
+import type { Finding, ProblemKinds } from "./kind.js";
+
+export const volumeKinds = {
+  "volume-lost": {
+    about: "The home of a volume is down, has left the swarm or lacks the data.",
+    find(record, { view }) {
+      const home = view.table("node").get(record.Home?.ID ?? "")?.status;
+      const since =
+        home?.state === NodeState.DOWN ? home.since : view.table("volume").get(record.Name)?.meta?.updatedAt;
+      return volumeFinding(record, "lost home", "failure", millis(since));
+    },
+  },
+  "volume-left-behind": {
+    about: "A task has started without its data.",
+    find: (record) => volumeFinding(record, "left behind", "failure", record.Warning && Date.parse(record.Warning.At)),
+  },
+  "volume-move-failed": {
+    about: "A volume could not move to another node.",
+    find: (record) => volumeFinding(record, "failed move", "warning", record.Failure && Date.parse(record.Failure.At)),
+  },
+  "volume-anonymous": {
+    about: "An anonymous volume lies below a volume, so its files neither move nor get into a backup.",
+    find: (record) => volumeFinding(record, "anonymous volume", "failure", undefined),
+  },
+} satisfies ProblemKinds<VolumeRecord>;
+
+export const registryKinds = {
+  "login-failed": {
+    about: "The credential helper of a registry fails, so the stored login may expire.",
+    // The failure may quote the helper's output, which only admins may read.
+    find: ({ id, failure, meta }) =>
+      failure === ""
+        ? undefined
+        : {
+            severity: "warning",
+            message: `The login for ${id} could not be refreshed.`,
+            remedies: ["'skep registry ls' to see the error of the credential helper"],
+            sinceMs: millis(meta?.updatedAt),
+          },
+  },
+} satisfies ProblemKinds<Login>;
+
+export const swarmKinds = {
+  "two-managers": {
+    about: "The swarm has two managers, so it stops when either fails.",
+    find: (_, { managers }) =>
+      managers.size === 2
+        ? {
+            severity: "warning",
+            message: "Two managers are worse than one, because both must run.",
+            remedies: ["promote a third node", "demote one manager"],
+          }
+        : undefined,
+  },
+  "data-at-risk": {
+    about: "The swarm's data policy is `prefer`, so a service would start without its data after a failure.",
+    find(_, { view }) {
+      const message = dataRiskText(view);
+      if (message === undefined) return undefined;
+      return { severity: "warning", message, remedies: ["'skep swarm update --data-policy follow'"] };
+    },
+  },
+  "migration-unfinished": {
+    about: "A migration from Docker's swarm mode has begun, and has not ended.",
+    find(_, { view }) {
+      const message = migrationText(view);
+      if (message === undefined) return undefined;
+      return { severity: "warning", message, remedies: ["'skep move finish'", "'skep move back'"] };
+    },
+  },
+  "migration-conflict": {
+    about: "Docker's swarm runs a service beside Skep.",
+    find(_, { view }) {
+      const conflicts = migrationConflicts(view);
+      if (conflicts.length === 0) return undefined;
+      return { severity: "failure", message: conflicts.join(" "), remedies: ["'skep move status'"] };
+    },
+  },
+} satisfies ProblemKinds<Cluster>;
+
+function volumeFinding(
+  { Name, Problems }: VolumeRecord,
+  kind: VolumeProblem["Kind"],
+  severity: ProblemSeverity,
+  sinceMs: number | undefined,
+): Finding | undefined {
+  const found = Problems.filter(({ Kind }) => Kind === kind);
+  if (found.length === 0) return undefined;
+  const [first = `'skep volume inspect ${Name}'`, ...others] = new Set(found.flatMap(({ WouldHelp }) => WouldHelp));
+  return { severity, message: found.map(({ Message }) => Message).join(" "), remedies: [first, ...others], sinceMs };
+}

@@ -1,0 +1,63 @@
+// Asks every kind about every object. Pure. The cost grows with the number of rows.
+
+import type { ProblemObject } from "../../../docker/index.js";
+import type { Service } from "../../../gen/skep/v1/objects.js";
+import { nodeName } from "../../../model/index.js";
+import { volumeRecords } from "../data.js";
+import type { Finding, ProblemKinds, SwarmFacts } from "./kind.js";
+import { nodeKinds } from "./node-kinds.js";
+import { registryKinds, swarmKinds, volumeKinds } from "./other-kinds.js";
+import { ServiceFacts } from "./service-facts.js";
+import { serviceKinds } from "./service-kinds.js";
+
+export interface Found extends Finding {
+  readonly id: string;
+  readonly kind: string;
+  readonly object: ProblemObject;
+}
+
+/** By the type of their object, in the order of the list. */
+export const problemKinds = {
+  swarm: swarmKinds,
+  node: nodeKinds,
+  service: serviceKinds,
+  volume: volumeKinds,
+  registry: registryKinds,
+} satisfies Record<ProblemObject["Type"], object>;
+
+export function scan(swarm: SwarmFacts): readonly Found[] {
+  const { view } = swarm;
+  const { cluster } = view;
+  return [
+    ...(cluster ? ask(swarmKinds, cluster, { Type: "swarm", ID: cluster.id, Name: "swarm" }, swarm) : []),
+    ...[...view.table("node").all()].flatMap((node) =>
+      ask(nodeKinds, node, { Type: "node", ID: node.id, Name: nodeName(node) }, swarm),
+    ),
+    ...[...view.table("service").all()].flatMap((service) => scanService(service, swarm)),
+    ...volumeRecords(view).flatMap((record) =>
+      ask(volumeKinds, record, { Type: "volume", ID: record.Name, Name: record.Name }, swarm),
+    ),
+    ...[...view.table("login").all()].flatMap((login) =>
+      ask(registryKinds, login, { Type: "registry", ID: login.id, Name: login.id }, swarm),
+    ),
+  ];
+}
+
+export function scanService(service: Service, swarm: SwarmFacts): readonly Found[] {
+  const object = { Type: "service", ID: service.id, Name: service.name } as const;
+  return ask(serviceKinds, new ServiceFacts(service, swarm), object, swarm);
+}
+
+/** Of two findings with the same key, the first counts. */
+function ask<S>(kinds: ProblemKinds<S>, subject: S, object: ProblemObject, swarm: SwarmFacts): readonly Found[] {
+  const found: Found[] = [];
+  for (const kind in kinds) {
+    const findings = kinds[kind]?.find(subject, swarm);
+    if (findings === undefined) continue;
+    for (const finding of [findings].flat()) {
+      const id = `${kind}:${object.ID}${finding.key === undefined ? "" : `:${finding.key}`}`;
+      if (!found.some((each) => each.id === id)) found.push({ ...finding, id, kind, object });
+    }
+  }
+  return found;
+}

@@ -1,0 +1,45 @@
+// The part of the list of problems that one answer has.
+
+import type { Problem, ProblemFilter, ProblemList } from "../../../docker/index.js";
+import { isActive, isGlobal } from "../../../model/index.js";
+import { specOf, type View } from "../../../store/index.js";
+import { findNode, findService, volumeUsers } from "../../control/index.js";
+import { timeText } from "../names.js";
+
+/** @limit Logs and boards: problems in one answer */
+const listedMax = 200;
+
+export function selectProblems(view: View, all: readonly Problem[], filter: ProblemFilter, nowMs: number): ProblemList {
+  const nodeId = filter.node ? findNode(view, filter.node).id : undefined;
+  const concerns = filter.service ? concernOf(view, filter.service) : () => true;
+  const matching = all.filter(
+    (problem) =>
+      (!filter.kind || problem.Kind === filter.kind) &&
+      (nodeId === undefined || problem.Object.ID === nodeId) &&
+      concerns(problem),
+  );
+  return {
+    At: timeText(nowMs),
+    Problems: matching.slice(0, listedMax),
+    LeftOut: Math.max(0, matching.length - listedMax),
+  };
+}
+
+/**
+ * A service has its own problems, those of its volumes and of the whole swarm, and those of the nodes that have or had
+ * its tasks. While a task looks for a node, every node concerns it.
+ */
+function concernOf(view: View, input: string): (problem: Problem) => boolean {
+  const service = findService(view, input);
+  const tasks = [...view.table("task").by("service", service.id)];
+  const nodeIds = new Set(tasks.map(({ nodeId }) => nodeId));
+  const needsAnyNode = isGlobal(specOf(view, service)) || tasks.some((task) => isActive(task) && task.nodeId === "");
+  let users: ReturnType<typeof volumeUsers> | undefined;
+  return ({ Object: { Type, ID } }) => {
+    if (Type === "service") return ID === service.id;
+    if (Type === "node") return needsAnyNode || nodeIds.has(ID);
+    if (Type !== "volume") return true;
+    users ??= volumeUsers(view);
+    return users.get(ID)?.some((user) => user.service.id === service.id) ?? false;
+  };
+}

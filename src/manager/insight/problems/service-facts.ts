@@ -1,0 +1,54 @@
+// The facts that the kinds of problems share about one service. The costly facts are computed when a kind asks.
+
+import { groupBy } from "../../../base/index.js";
+import type { Convergence, ExplainedFailure, ExplainedNote } from "../../../docker/index.js";
+import { type Service, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
+import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import { isActive, isJob, isWanted, stateOf } from "../../../model/index.js";
+import { slotKeyOf, specOf } from "../../../store/index.js";
+import { isTaskRunning } from "../../control/index.js";
+import { convergenceOf } from "../convergence.js";
+import { failuresOf } from "../failures.js";
+import { explainNotes } from "../notes.js";
+import type { SwarmFacts } from "./kind.js";
+
+export class ServiceFacts {
+  readonly service: Service;
+  readonly spec: ServiceSpec;
+  /** Of a job, only the tasks of its last run. */
+  readonly tasks: readonly Task[];
+  /** The tasks that should run, and have not started yet. */
+  readonly waiting: readonly Task[];
+  readonly running: number;
+  readonly #swarm: SwarmFacts;
+  #verdict: Convergence | undefined;
+  #failures: readonly ExplainedFailure[] | undefined;
+  #warnings: readonly ExplainedNote[] | undefined;
+
+  constructor(service: Service, swarm: SwarmFacts) {
+    const { view } = swarm;
+    this.#swarm = swarm;
+    this.service = service;
+    this.spec = specOf(view, service);
+    const all = [...view.table("task").by("service", service.id)];
+    const run = service.jobStatus?.iteration ?? 0;
+    this.tasks = isJob(this.spec) ? all.filter(({ jobIteration = 0 }) => jobIteration === run) : all;
+    this.waiting = this.tasks.filter((task) => isActive(task) && stateOf(task) < TaskState.RUNNING);
+    this.running = this.tasks.filter((task) => isWanted(task) && isTaskRunning(view, task)).length;
+  }
+
+  get verdict(): Convergence {
+    return (this.#verdict ??= convergenceOf(this.#swarm.view, this.service, this.#swarm.nowMs));
+  }
+
+  get failures(): readonly ExplainedFailure[] {
+    const { view, nowMs } = this.#swarm;
+    return (this.#failures ??= this.tasks.some((task) => stateOf(task) > TaskState.SHUTDOWN)
+      ? failuresOf(view, this.service, groupBy(this.tasks, slotKeyOf).values(), nowMs).failures
+      : []);
+  }
+
+  get warnings(): readonly ExplainedNote[] {
+    return (this.#warnings ??= explainNotes(this.#swarm.view, this.service).filter(({ Kind }) => Kind === "warning"));
+  }
+}

@@ -1,0 +1,209 @@
+// The kinds of problems of a service. A service that starts or rolls out at its normal pace has none.
+
+import { listSome, millis, plural } from "../../../base/index.js";
+import type { ExplainedFailure, ExplainedNote, ProblemSeverity } from "../../../docker/index.js";
+import { type Task, TaskState, UpdateState } from "../../../gen/skep/v1/objects.js";
+import { isGlobal, isJob, isScheduled, isStaged, replicasOf, stateOf } from "../../../model/index.js";
+import { adminSocketOf } from "../admin-sockets.js";
+import { dataWaitIn } from "../data-help.js";
+import { explain } from "../explain.js";
+import { slotName } from "../names.js";
+import { waitCauseOf } from "../waits.js";
+import { type Finding, type ProblemKinds, type SwarmFacts, startGraceMs } from "./kind.js";
+import type { ServiceFacts } from "./service-facts.js";
+
+/** The orchestrator fills an empty slot within this time. */
+const refillMs = 5_000;
+
+export const serviceKinds = {
+  "tasks-failing": {
+    about: "Tasks of a service have failed, and their replacements have not run for five minutes yet.",
+    find(facts) {
+      const { service, spec, failures } = facts;
+      const worst = failures.find(({ Recovered }) => !Recovered) ?? failures[0];
+      if (worst === undefined || isJob(spec)) return undefined;
+      const more = failures.length > 1 ? " Other slots have failed too." : "";
+      return {
+        severity: severityOf(facts),
+        message: `${countText(facts)}. ${failureText(worst)}${more}`,
+        remedies: worst.GivenUp
+          ? [`'skep service update --force ${service.name}' to start it again`]
+          : [`'skep service logs ${service.name}' to find the cause`],
+        sinceMs: firstFailureMs(facts),
+      };
+    },
+  },
+  "tasks-unschedulable": {
+    about: "No node can take a task.",
+    find: (facts, swarm) => waitFinding(facts, swarm, (task) => blockOf(task, swarm) === "nodes"),
+  },
+  "data-unavailable": {
+    about: "A task waits for data that is out of its reach.",
+    find: (facts, swarm) => waitFinding(facts, swarm, (task) => blockOf(task, swarm) === "data"),
+  },
+  "replicas-missing": {
+    about:
+      "A service lacks tasks for another reason, such as a start that takes over a minute, or a program that exits.",
+    find(facts, swarm) {
+      const { service, spec, running, waiting, failures } = facts;
+      if (isStaged(service) || failures.some(({ Recovered }) => !Recovered)) return undefined;
+      const late = waitFinding(facts, swarm, (task) => isLate(task, swarm) && blockOf(task, swarm) === undefined);
+      if (late !== undefined || isJob(spec) || waiting.some((task) => blockOf(task, swarm))) return late;
+      const hasEnded = facts.tasks.some((task) => stateOf(task) === TaskState.COMPLETE);
+      const isFull = isGlobal(spec) ? running > 0 && !hasEnded : running >= (replicasOf(spec) ?? 0);
+      if (isFull && waiting.length === 0 && !hasEnded) return undefined;
+      const { State, Reason, IdleMs, Error } = facts.verdict;
+      const isShort = Reason === "restarting" || (Reason === "tasks-missing" && IdleMs >= refillMs);
+      if (!isShort && State !== "stalled" && !(State === "failed" && Reason === "tasks-ended")) return undefined;
+      const isUnplaced = isGlobal(spec) && facts.verdict.Total === 0;
+      return {
+        severity: isUnplaced ? "warning" : severityOf(facts),
+        message: isUnplaced
+          ? `${service.name} runs nowhere, because no node matches it.`
+          : `${countText(facts)}${Error ? `: ${Error}` : ""}.`,
+        ...helpFor(facts, swarm),
+        sinceMs: swarm.nowMs - IdleMs,
+      };
+    },
+  },
+  "update-paused": {
+    about: "A failure has paused an update or a rollback.",
+    find(facts) {
+      const { name, updateStatus: update } = facts.service;
+      const isPaused = update?.state === UpdateState.PAUSED || update?.state === UpdateState.ROLLBACK_PAUSED;
+      if (!isPaused || update.isPausedByUser || update.canary) return undefined;
+      // An update counts a task that exits with 0 as a failure, even if the service is meant to run once.
+      if (facts.verdict.Outcome === "completed") return undefined;
+      const isRollback = update.state === UpdateState.ROLLBACK_PAUSED;
+      return {
+        severity: "failure",
+        message: `The ${isRollback ? "rollback" : "update"} of ${name} is paused: ${update.message}.`,
+        remedies: [
+          `'skep service update ${name}' with a correction`,
+          ...(isRollback ? [] : [`'skep service rollback ${name}'`]),
+        ],
+        sinceMs: millis(update.startedAt),
+      };
+    },
+  },
+  "update-rolled-back": {
+    about: "An update has failed, and the service went back to its previous spec. The next update ends this.",
+    find({ service: { name, updateStatus: update, rolledBack } }) {
+      const isBack = update?.state === UpdateState.ROLLBACK_STARTED || update?.state === UpdateState.ROLLBACK_COMPLETED;
+      if (!isBack || !rolledBack?.isAutomatic) return undefined;
+      return {
+        severity: "warning",
+        message: `The last update of ${name} failed and was rolled back${update.cause ? `: ${update.cause}` : ""}.`,
+        remedies: ["deploy a corrected release", `'skep service update ${name}' to keep the previous spec`],
+        sinceMs: millis(update.startedAt),
+      };
+    },
+  },
+  "job-failed": {
+    about: "The last run of a job has failed or timed out, or its tasks fail now.",
+    find(facts) {
+      const { service, spec } = facts;
+      if (!isJob(spec)) return undefined;
+      const [note, [failure]] = [facts.warnings.find(isAboutFailedRun), facts.failures];
+      const text = note?.Message ?? (failure && failureText(failure));
+      if (text === undefined) return undefined;
+      const again = isScheduled(service) ? "skep job run" : "skep service update --force";
+      return {
+        severity: note || failure?.GivenUp ? "failure" : "warning",
+        message: `The job ${service.name} has failed. ${text}`,
+        remedies: [`'skep service logs ${service.name}' to find the cause, and '${again} ${service.name}'`],
+        sinceMs: note ? Date.parse(note.At) : firstFailureMs(facts),
+      };
+    },
+  },
+  "service-warning": {
+    about: "A feature warns about a service: a skipped run, an autoscaler at its maximum, an old secret and the like.",
+    find({ service, warnings }) {
+      return warnings
+        .filter((note) => !isAboutFailedRun(note))
+        .map(({ Feature, Reason, Message, At }) => ({
+          key: `${Feature}.${Reason}`,
+          severity: "warning",
+          message: `${service.name}: ${Message}`,
+          remedies: [`'skep service explain ${service.name}' for more`],
+          sinceMs: Date.parse(At),
+        }));
+    },
+  },
+  "admin-socket": {
+    about: "Tasks hold the socket of the engine or of Skep, and the label `skep.socket` does not ask for that.",
+    find({ service }, { view }) {
+      const socket = adminSocketOf(view, service);
+      if (socket === undefined || socket.IsIntended) return undefined;
+      const { Tasks, TaskCount, Sources, Remedy } = socket;
+      const who = `${listSome(Tasks, Tasks.length, TaskCount)} ${TaskCount === 1 ? "holds" : "hold"}`;
+      return {
+        severity: "warning",
+        message: `${who} an admin socket through ${Sources.join(" and ")}.`,
+        remedies: [Remedy],
+        sinceMs: millis(service.meta?.updatedAt),
+      };
+    },
+  },
+} satisfies ProblemKinds<ServiceFacts>;
+
+function severityOf({ running }: ServiceFacts): ProblemSeverity {
+  return running === 0 ? "failure" : "warning";
+}
+
+/** `web runs 1 of 3 tasks` */
+function countText(facts: ServiceFacts): string {
+  const { service, spec, running } = facts;
+  if (isJob(spec)) return `The job ${service.name} runs ${plural(running, "task")}`;
+  return `${service.name} runs ${running} of ${plural(replicasOf(spec) ?? facts.verdict.Total, "task")}`;
+}
+
+function failureText({ Task, State, Node, Error }: ExplainedFailure): string {
+  return `${Task} ${State === "rejected" ? "was rejected" : State} on ${Node}: ${Error}.`;
+}
+
+function firstFailureMs({ failures }: ServiceFacts): number {
+  return Math.min(...failures.map(({ At }) => Date.parse(At)));
+}
+
+function isAboutFailedRun({ Feature, Reason }: ExplainedNote): boolean {
+  return Feature === "cron" && (Reason === "failed" || Reason === "timed-out");
+}
+
+/** What the scheduler lacks for a task. Undefined: the task does not wait there, or its wait ends by itself. */
+function blockOf(task: Task, { view, nowMs }: SwarmFacts): "nodes" | "data" | undefined {
+  if (!task.wait || waitCauseOf(view, task).stage !== "scheduler") return undefined;
+  const cause = dataWaitIn(view, task, nowMs)?.cause;
+  if (cause === undefined) return "nodes";
+  return cause === "asking" || cause === "moving" || cause === "unavailable" ? undefined : "data";
+}
+
+/** A wait with a known end, such as a restart delay, is as the user asked. */
+function isLate(task: Task, { view, nowMs }: SwarmFacts): boolean {
+  const { sinceMs, untilMs = 0 } = waitCauseOf(view, task);
+  return Math.abs(nowMs - sinceMs) > startGraceMs && untilMs <= nowMs;
+}
+
+function waitFinding(facts: ServiceFacts, swarm: SwarmFacts, isMeant: (task: Task) => boolean): Finding | undefined {
+  const { service, waiting } = facts;
+  const waits = (isStaged(service) ? [] : waiting.filter(isMeant)).map((task) => ({
+    task,
+    ...waitCauseOf(swarm.view, task),
+  }));
+  if (waits.length === 0) return undefined;
+  const { task, reason, sinceMs } = waits.reduce((a, b) => (b.sinceMs < a.sinceMs ? b : a));
+  const who = waits.length === 1 ? "waits" : `and ${waits.length - 1} more wait`;
+  return {
+    severity: severityOf(facts),
+    message: `${countText(facts)}. ${slotName(swarm.view, service.name, task)} ${who}: ${reason}.`,
+    ...helpFor(facts, swarm),
+    sinceMs,
+  };
+}
+
+function helpFor({ service }: ServiceFacts, { view, nowMs }: SwarmFacts): Pick<Finding, "remedies" | "hints"> {
+  return {
+    remedies: [`'skep service explain ${service.name}' for more`],
+    hints: () => explain(view, service.id, nowMs).WouldHelp,
+  };
+}

@@ -1,0 +1,133 @@
+// Keeps the list of problems of one store, and the start of each problem. Nothing is written. Every manager keeps the
+// starts by itself, so a new leader knows them too.
+
+import { getOrInsert, truncate } from "../../../base/index.js";
+import type { Problem } from "../../../docker/index.js";
+import type { View } from "../../../store/index.js";
+import type { Control } from "../../control/index.js";
+import { compareNatural, timeText } from "../names.js";
+import type { SwarmFacts } from "./kind.js";
+import { type Found, problemKinds, scan, scanService } from "./scan.js";
+
+/** Time alone can begin or end a problem, so a scan of an unchanged store is repeated after this time. */
+const rescanMs = 1_000;
+/**
+ * A large swarm reuses its last scan, so that readers cannot keep the leader busy.
+ * @limit Logs and boards: age of the list of problems, for each 1,000 tasks
+ */
+const reuseMs = 200;
+/** @limit Logs and boards: problems that get remedies from a trial placement */
+const hintedMax = 20;
+/** @limit Logs and boards: characters in the message of a problem */
+const messageMax = 1_000;
+const remediesMax = 8;
+
+export type ProblemSource = Pick<Control, "view" | "managerStatuses">;
+
+const trackers = new WeakMap<View, ProblemTracker>();
+
+/** The routes and the metric of a manager share one tracker, through all its terms. */
+export function trackerOf(source: ProblemSource): ProblemTracker {
+  return getOrInsert(trackers, source.view, () => new ProblemTracker(source));
+}
+
+interface Scan {
+  readonly swarm: SwarmFacts;
+  readonly state: string;
+  readonly found: readonly Found[];
+  readonly startsMs: ReadonlyMap<string, number>;
+  /** The list for each reader's view. */
+  readonly lists: WeakMap<View, readonly Problem[]>;
+}
+
+class ProblemTracker {
+  readonly #source: ProblemSource;
+  #last: Scan | undefined;
+
+  constructor(source: ProblemSource) {
+    this.#source = source;
+  }
+
+  /** All problems, as the same array until the next scan. `visible`: the store with the errors that the reader may see. */
+  list(nowMs: number, visible: View): readonly Problem[] {
+    const current = this.#current(nowMs);
+    return getOrInsert(current.lists, visible, () => {
+      const found = visible === this.#source.view ? current.found : asSeenIn(visible, current);
+      let hinted = 0;
+      return found.toSorted(byUrgency).map((each) => {
+        const hints = each.hints && hinted++ < hintedMax && this.#exists(each) ? each.hints() : [];
+        return encode(each, hints, current.startsMs.get(each.id) ?? nowMs);
+      });
+    });
+  }
+
+  /** The kind of each problem. */
+  kinds(nowMs: number): readonly string[] {
+    return this.#current(nowMs).found.map(({ kind }) => kind);
+  }
+
+  /** Notes the starts and ends. A healthy swarm at rest costs nothing, because what time alone begins has a stored start. */
+  observe(nowMs: number): void {
+    if (this.#last?.found.length !== 0 || this.#last.state !== this.#state()) this.#current(nowMs);
+  }
+
+  #current(nowMs: number): Scan {
+    const { view, managerStatuses } = this.#source;
+    const [last, state] = [this.#last, this.#state()];
+    const validMs = Math.max(
+      Math.floor(view.table("task").size / 1_000) * reuseMs,
+      last?.state === state ? rescanMs : 0,
+    );
+    if (last !== undefined && Math.abs(nowMs - last.swarm.nowMs) < validMs) return last;
+    const swarm = { view, managers: managerStatuses.all(), nowMs };
+    const found = scan(swarm);
+    // A clock that was set back must not leave a start in the future.
+    const startOf = ({ id, sinceMs }: Found): number => Math.min(last?.startsMs.get(id) ?? (sinceMs || nowMs), nowMs);
+    const startsMs = new Map(found.map((each) => [each.id, startOf(each)]));
+    this.#last = { swarm, state, found, startsMs, lists: new WeakMap() };
+    return this.#last;
+  }
+
+  #state(): string {
+    const { view, managerStatuses } = this.#source;
+    return JSON.stringify([view.version, ...managerStatuses.all()]);
+  }
+
+  /** A reused scan may name a service that is gone. */
+  #exists({ object }: Found): boolean {
+    return object.Type !== "service" || this.#source.view.table("service").get(object.ID) !== undefined;
+  }
+}
+
+/** Only the problems of services quote errors, so only they are worded again. */
+function asSeenIn(view: View, { found, swarm }: Scan): readonly Found[] {
+  const ids = new Set(found.flatMap(({ object }) => (object.Type === "service" ? object.ID : [])));
+  return [
+    ...found.filter(({ object }) => object.Type !== "service"),
+    ...[...ids]
+      .flatMap((id) => view.table("service").get(id) ?? [])
+      .flatMap((service) => scanService(service, { ...swarm, view })),
+  ];
+}
+
+const types = Object.keys(problemKinds);
+
+function byUrgency(a: Found, b: Found): number {
+  return (
+    Number(b.severity === "failure") - Number(a.severity === "failure") ||
+    types.indexOf(a.object.Type) - types.indexOf(b.object.Type) ||
+    compareNatural(a.object.Name, b.object.Name)
+  );
+}
+
+function encode(found: Found, hints: readonly string[], startMs: number): Problem {
+  return {
+    ID: found.id,
+    Kind: found.kind,
+    Severity: found.severity,
+    Object: found.object,
+    Since: timeText(startMs),
+    Message: truncate(found.message, messageMax),
+    Remedies: (hints.length > 0 ? hints : found.remedies).slice(0, remediesMax),
+  };
+}

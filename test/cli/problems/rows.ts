@@ -1,0 +1,211 @@
+// For each kind of problem, a change of the store that causes it. A kind without a row does not compile, and fails a test.
+
+import { wallTime } from "../../../src/base/index.js";
+import { Login } from "../../../src/gen/skep/v1/login.js";
+import { Cluster, Node, NodeState, Service, UpdateState, WaitStage } from "../../../src/gen/skep/v1/objects.js";
+import { type DeepPartial, MountType } from "../../../src/gen/skep/v1/specs.js";
+import { HomeCopyState, Volume } from "../../../src/gen/skep/v1/volume.js";
+import type { ManagerStatus } from "../../../src/manager/control/index.js";
+import type { problemKinds } from "../../../src/manager/insight/index.js";
+import type { Transaction } from "../../../src/store/index.js";
+import { workerId } from "../../api/fixture.js";
+import { aService, aTask, putService, type ServiceOptions, type TaskOptions } from "../../support/memory.js";
+
+type Kinds = typeof problemKinds;
+type KindName = { [Type in keyof Kinds]: keyof Kinds[Type] }[keyof Kinds];
+
+/** The service web has one task, which runs on the worker h2. */
+export interface Scene {
+  readonly tx: Transaction;
+  readonly nowMs: number;
+  readonly managers: Map<string, ManagerStatus>;
+}
+
+export interface Row {
+  /** A part of the problem's message. */
+  readonly says: string;
+  cause(scene: Scene): void;
+}
+
+export const rows: Record<KindName, Row> = {
+  "two-managers": {
+    says: "Two managers are worse than one",
+    cause: ({ managers }) =>
+      managers.set(workerId, { addr: "10.0.0.2:2377", leader: false, reachability: "reachable" }),
+  },
+  "data-at-risk": {
+    says: "web would start without data",
+    cause(scene) {
+      const { tx } = scene;
+      tx.put("cluster", Cluster.fromPartial({ ...tx.cluster, spec: { ...tx.cluster?.spec, dataPolicy: "prefer" } }));
+      putWeb(scene, withData({}));
+    },
+  },
+  "migration-unfinished": { says: "Services are moving in", cause: beginMigration },
+  "migration-conflict": {
+    says: "On h2, Docker runs web too.",
+    cause(scene) {
+      beginMigration(scene);
+      describeWorker(scene, { dockerSwarm: { conflicts: [{ service: "web", message: "Docker runs web too." }] } });
+    },
+  },
+  "node-not-ready": {
+    says: "h2 is down: heartbeat failure.",
+    cause: (scene) => changeWorker(scene, { status: { state: NodeState.DOWN, message: "heartbeat failure" } }),
+  },
+  "node-suspended": {
+    says: "h2 gets no new tasks: engine does not answer.",
+    cause: (scene) =>
+      changeWorker(scene, { status: { state: NodeState.READY, suspended: true, message: "engine does not answer" } }),
+  },
+  "manager-unreachable": {
+    says: "The manager h2 is unreachable.",
+    cause: ({ managers }) =>
+      managers.set(workerId, { addr: "10.0.0.2:2377", leader: false, reachability: "unreachable" }),
+  },
+  "manager-broken": {
+    says: "The manager of h2 does not run: damaged log.",
+    cause: (scene) => describeWorker(scene, { managerError: "damaged log" }),
+  },
+  "network-warning": {
+    says: "The network of h2 has a fault: no answer from h1.",
+    cause: (scene) => describeWorker(scene, { overlay: { warnings: { texts: ["no answer from h1"] } } }),
+  },
+  "no-overlay": {
+    says: "h2 takes no part in overlay networks: no vxlan.",
+    cause: (scene) => describeWorker(scene, { overlay: { missing: "no vxlan" } }),
+  },
+  "legacy-bridge": {
+    says: "On h2, the bridge is old.",
+    cause: (scene) => describeWorker(scene, { overlay: { warnings: { notices: ["the bridge is old"] } } }),
+  },
+  "node-certificate-expiring": {
+    says: "The certificate of h2 expires at",
+    cause: (scene) => changeWorker(scene, { certificate: { notAfter: wallTime(scene.nowMs + 3_600_000) } }),
+  },
+  "tasks-failing": {
+    says: "web runs 0 of 1 task. web.1 failed on h2: task: non-zero exit (1).",
+    cause: failTask,
+  },
+  "tasks-unschedulable": {
+    says: "web.1 waits: no suitable node.",
+    cause: (scene) => putWaitingTask(scene, "no suitable node"),
+  },
+  "data-unavailable": {
+    says: "web.1 waits: waiting for its data.",
+    cause(scene) {
+      putData(scene, { home: "gone", hostname: "h9" });
+      putWaitingTask(scene, "waiting for its data");
+    },
+  },
+  "replicas-missing": {
+    says: "web runs 0 of 1 task. web.1 waits:",
+    cause: (scene) => putTask(scene, { state: "PREPARING", atMs: scene.nowMs - 61_000 }),
+  },
+  "update-paused": {
+    says: "The update of web is paused: a task failed.",
+    cause: (scene) => changeWeb(scene, { updateStatus: { state: UpdateState.PAUSED, message: "a task failed" } }),
+  },
+  "update-rolled-back": {
+    says: "The last update of web failed and was rolled back",
+    cause: (scene) =>
+      changeWeb(scene, { updateStatus: { state: UpdateState.ROLLBACK_COMPLETED }, rolledBack: { isAutomatic: true } }),
+  },
+  "job-failed": {
+    says: "The job web has failed.",
+    cause(scene) {
+      const value = { maxConcurrent: 1, totalCompletions: 1 };
+      putWeb(scene, { restart: "NONE", spec: { mode: { $case: "replicatedJob", value } } });
+      failTask(scene);
+    },
+  },
+  "service-warning": {
+    says: "web: The load is high.",
+    cause: (scene) =>
+      changeWeb(scene, {
+        notes: [{ feature: "autoscale", kind: "warning", reason: "no-room", message: "The load is high." }],
+      }),
+  },
+  "admin-socket": {
+    says: "web.1 on h2 holds an admin socket",
+    cause(scene) {
+      const mounts = [{ type: MountType.BIND, source: "/var/run/docker.sock", target: "/s" }];
+      putWeb(scene, { spec: { task: { container: { image: "web", mounts } } } });
+    },
+  },
+  "volume-lost": {
+    says: "The volume data of web is missing on h2.",
+    cause: (scene) => putData(scene, { copy: { state: HomeCopyState.MISSING } }),
+  },
+  "volume-left-behind": {
+    says: "web.1 started without its data.",
+    cause: (scene) => putData(scene, { warning: { message: "web.1 started without its data", at: wallTime(1_000) } }),
+  },
+  "volume-move-failed": {
+    says: "The volume data cannot move: no room.",
+    cause: (scene) => putData(scene, { failure: { message: "no room", count: 1, at: wallTime(1_000) } }),
+  },
+  "volume-anonymous": {
+    says: "/data/sub",
+    cause(scene) {
+      const mounts = [dataMount, { type: MountType.VOLUME, source: "", target: "/data/sub" }];
+      putWeb(scene, { spec: { task: { container: { image: "web", mounts } } } });
+    },
+  },
+  "login-failed": {
+    says: "The login for ghcr.io could not be refreshed.",
+    cause: ({ tx }) => tx.put("login", Login.fromPartial({ id: "ghcr.io", helper: "pass", failure: "locked" })),
+  },
+};
+
+export function putWeb({ tx }: Scene, options: ServiceOptions = {}): void {
+  const built = aService({ id: "s1", name: "web", ...options });
+  const [meta, revision] = [tx.table("service").get("s1")?.meta, tx.table("revision").get(built.revision.id)];
+  putService(tx, {
+    ...built,
+    service: { ...built.service, meta },
+    revision: { ...built.revision, meta: revision?.meta },
+  });
+}
+
+export function putTask({ tx, nowMs }: Scene, options: TaskOptions = {}): void {
+  const task = aTask({ id: "t1", serviceId: "s1", nodeId: workerId, state: "RUNNING", atMs: nowMs, ...options });
+  tx.put("task", { ...task, meta: tx.table("task").get(task.id)?.meta });
+}
+
+export function changeWorker({ tx }: Scene, changes: DeepPartial<Node>): void {
+  tx.put("node", Node.fromPartial({ ...tx.table("node").get(workerId), ...changes }));
+}
+
+export function describeWorker(scene: Scene, changes: DeepPartial<NonNullable<Node["description"]>>): void {
+  changeWorker(scene, { description: { ...scene.tx.table("node").get(workerId)?.description, ...changes } });
+}
+
+export function changeWeb({ tx }: Scene, changes: DeepPartial<Service>): void {
+  tx.put("service", Service.fromPartial({ ...tx.table("service").get("s1"), ...changes }));
+}
+
+export function failTask(scene: Scene, err = "task: non-zero exit (1)"): void {
+  const { status } = aTask({ state: "FAILED", atMs: scene.nowMs });
+  putTask(scene, { desired: "SHUTDOWN", task: { status: { ...status, err } } });
+}
+
+function putWaitingTask(scene: Scene, reason: string): void {
+  putTask(scene, { state: "PENDING", nodeId: "", task: { wait: { stage: WaitStage.SCHEDULER, reason } } });
+}
+
+function beginMigration({ tx }: Scene): void {
+  tx.put("cluster", Cluster.fromPartial({ ...tx.cluster, moveIn: {} }));
+}
+
+const dataMount = { type: MountType.VOLUME, source: "data", target: "/data" };
+
+function withData(labels: Readonly<Record<string, string>>): ServiceOptions {
+  const annotations = { name: "web", labels };
+  return { spec: { annotations, task: { container: { image: "web", mounts: [dataMount] } } } };
+}
+
+function putData(scene: Scene, changes: DeepPartial<Volume>): void {
+  putWeb(scene, withData({ "skep.data": "pin" }));
+  scene.tx.put("volume", Volume.fromPartial({ id: "data", home: workerId, hostname: "h2", ...changes }));
+}

@@ -1,0 +1,77 @@
+// A healthy swarm in memory, and the text of each view of it.
+
+import { onTestFinished } from "vitest";
+import { type Collect, silentLog, silentMetrics } from "../../../src/base/index.js";
+import { applyUpdate, emptyBoard } from "../../../src/cli/board/board.js";
+import { listProblems } from "../../../src/cli/board/problems.js";
+import { plain } from "../../../src/cli/colour.js";
+import { explanationText } from "../../../src/cli/commands/service/explain-text.js";
+import { statusText } from "../../../src/cli/commands/system/status.js";
+import { daemon, swarmFindings } from "../../../src/cli/doctor/rules/swarm.js";
+import { pageLines } from "../../../src/cli/top/screen.js";
+import { firstState } from "../../../src/cli/top/state.js";
+import { plainText } from "../../../src/cli/top/text.js";
+import { firstMessage } from "../../../src/cli/ui/board-messages.js";
+import { displayJson } from "../../../src/cli/ui/display-json.js";
+import type { Explanation, ProblemList, SystemStatus } from "../../../src/docker/index.js";
+import { Cluster } from "../../../src/gen/skep/v1/objects.js";
+import { watchProblems } from "../../../src/manager/insight/index.js";
+import { newestLevel } from "../../../src/store/index.js";
+import { boardFixture } from "../board/support.js";
+import { skepWith } from "../doctor/support.js";
+import { putTask, putWeb, type Scene } from "./rows.js";
+
+export const ownStatus = {
+  Swarm: {
+    ID: "swarm",
+    Nodes: { Total: 2, Down: 0 },
+    Managers: { Total: 1, Reachable: 1, Unreachable: [] },
+    Leader: { NodeID: "n1", Hostname: "h1" },
+  },
+  Node: { Hostname: "h1", Version: "0.4.0", IsManager: true, IsWorker: true, State: "active", Engine: { Address: "" } },
+  Warnings: [],
+} satisfies SystemStatus;
+
+export async function healthySwarm() {
+  const fixture = await boardFixture(async () => ownStatus);
+  const { clock, control, client, writer } = fixture;
+  const managers = new Map(control.managerStatuses.all());
+  control.managerStatuses.all = () => managers;
+  const change = (cause: (scene: Scene) => void) =>
+    writer.update((tx) => void cause({ tx, managers, nowMs: clock.now() }));
+  await change(({ tx }) => tx.put("cluster", Cluster.fromPartial({ ...tx.cluster, level: newestLevel })));
+  await change((scene) => {
+    putWeb(scene);
+    putTask(scene);
+  });
+  await clock.advance(120_000);
+
+  let collect: Collect = () => [];
+  const metrics = { ...silentMetrics, collected: (_: string, __: string, read: Collect) => void (collect = read) };
+  const over = new AbortController();
+  onTestFinished(() => over.abort());
+  const source = { view: control.view, managerStatuses: control.managerStatuses };
+  void watchProblems({ ...source, clock, metrics, log: silentLog, isLeading: () => true }, over.signal);
+
+  const list = (query = {}) => client.get<ProblemList>("/skep/v1/problems", { query });
+  async function views() {
+    const { board } = await fixture.openFeed();
+    const status = await client.get<SystemStatus>("/skep/v1/status");
+    const skep = { ...skepWith(), status, nodes: [] };
+    const page = { ...firstState.page, subject: { kind: "problems" } as const };
+    const inBrowser = applyUpdate(emptyBoard, JSON.parse(displayJson(firstMessage(board, {} as never))).update);
+    return {
+      status: statusText(status, clock.now()),
+      top: pageLines(board, page, { rows: 500, columns: 2_000 }).map(plainText).join(" ").replace(/\s+/g, " "),
+      ui: listProblems(inBrowser)
+        .map(({ title, reasons, wouldHelp }) => [title, ...reasons, ...wouldHelp].join(" "))
+        .join("\n"),
+      explain: explanationText(await client.get<Explanation>("/skep/v1/services/web/explain"), plain),
+      doctor: [...daemon({ skep, hasCertificates: true }, [skep]), ...swarmFindings([skep])]
+        .flatMap(({ Code, Message, Remedy }) => (Code === "ok" ? [] : `${Code}: ${Message} ${Remedy}`))
+        .join("\n"),
+    };
+  }
+  const counted = (kind: string) => [...collect()].find(({ labels }) => labels["kind"] === kind)?.value;
+  return { ...fixture, change, list, views, counted };
+}

@@ -1,0 +1,44 @@
+// Every view, the route and the metric have each kind of problem.
+
+import { expect, test } from "vitest";
+import { problemKinds } from "../../../src/manager/insight/index.js";
+import { type Row, rows } from "./rows.js";
+import { healthySwarm } from "./support.js";
+
+const kinds = Object.values(problemKinds).flatMap((each) => Object.keys(each));
+
+test("a healthy swarm has no problem in any view", async () => {
+  const { list, views, counted } = await healthySwarm();
+  expect(await list()).toMatchObject({ Problems: [], LeftOut: 0 });
+  expect(await views()).toMatchObject({
+    status: expect.stringContaining("health  0 problems"),
+    top: expect.stringContaining("All is well"),
+    ui: "",
+    explain: "web: 1 of 1 task running. Nothing is waiting.\n",
+    doctor: "",
+  });
+  expect(kinds.map(counted)).toEqual(kinds.map(() => 0));
+});
+
+test("no two kinds have the same name", () => {
+  expect([...new Set(kinds)]).toEqual(kinds);
+});
+
+test.each(kinds)("every view has the problem %s, with its remedy", async (kind) => {
+  const row = (rows as Record<string, Row | undefined>)[kind];
+  if (row === undefined) throw new Error(`add a row for ${kind} to test/cli/problems/rows.ts`);
+  const { change, list, views, counted } = await healthySwarm();
+  await change(row.cause);
+  const { Problems } = await list({ kind });
+  expect(Problems).toMatchObject([{ Kind: kind, Message: expect.stringContaining(row.says) }]);
+  expect(counted(kind)).toBe(1);
+  const shown = await views();
+  for (const [view, text] of Object.entries(shown)) {
+    expect(text, view).toContain(Problems[0]?.Message);
+    expect(text, view).toContain(Problems[0]?.Remedies[0]);
+  }
+  const count = `${(await list()).Problems.length} problem`;
+  expect(shown.status).toContain(`health  ${count}`);
+  expect(shown.top).toContain(count);
+  expect(shown.doctor).toContain(`${kind}: `);
+});
