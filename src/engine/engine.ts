@@ -253,6 +253,8 @@ export interface EngineInfo {
   readonly inSwarm: boolean;
   /** The engine's `data-root`, on its host. */
   readonly dataRoot?: string;
+  /** Under `userns-remap`: the host's ids of a container's root. */
+  readonly remappedRoot?: { readonly uid: number; readonly gid: number };
 }
 
 /** The counters of a running container since its start, and its current memory. */

@@ -248,8 +248,8 @@ export class Tasks {
       node: () => {
         const { info } = engineWatch;
         if (!info) throw new SwarmError("Unavailable", "the engine has not answered yet");
-        const { hostname, architecture, os } = info;
-        return { nodeId, clusterId, hostname: name ?? hostname, architecture, os };
+        const { hostname, architecture, os, remappedRoot } = info;
+        return { nodeId, clusterId, hostname: name ?? hostname, architecture, os, remappedRoot };
       },
       report: (taskId, status) => this.#report(taskId, status),
       remember: (taskId, kind) => this.journal.write({ kind, taskId }),

@@ -66,6 +66,17 @@ describe("a template", () => {
   });
 });
 
+test("under userns-remap, the owners count from the container's root", () => {
+  const secrets = [use("key"), { id: "key", file: { name: "own", uid: "70", gid: "71" } }];
+  const remapped = { ...node, remappedRoot: { uid: 100_000, gid: 200_000 } };
+  const { files } = renderTaskContent(
+    aTask({ spec: { container: { secrets } } }),
+    remapped,
+    new Map([given("key", "")]),
+  );
+  expect(files.map(({ uid, gid }) => `${uid}:${gid}`)).toEqual(["100000:200000", "100070:200071"]);
+});
+
 test("a removed secret rejects the task", () => {
   const task = aTask({ spec: { container: { secrets: [use("key")] } } });
   expect(() => renderTaskContent(task, node, new Map())).toThrow("secret key not found");

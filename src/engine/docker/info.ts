@@ -1,7 +1,7 @@
 // Turns the answer of `GET /info` into the engine's description.
 
 import type { EngineInfo } from "../engine.js";
-import { count, items, object, text } from "./json.js";
+import { count, items, type JsonObject, object, text } from "./json.js";
 
 export function parseInfo(value: unknown, apiVersion: string): EngineInfo {
   const json = object(value);
@@ -19,7 +19,15 @@ export function parseInfo(value: unknown, apiVersion: string): EngineInfo {
     genericResources: items(json["GenericResources"]).flatMap(parseGenericResource),
     inSwarm: inSwarm(json["Swarm"]),
     dataRoot: text(json["DockerRootDir"]),
+    ...parseRemappedRoot(json),
   };
+}
+
+/** The engine tells the ids only in the name of its folder: `/var/lib/docker/100000.100000`. */
+function parseRemappedRoot(json: JsonObject): Pick<EngineInfo, "remappedRoot"> {
+  const isRemapped = items(json["SecurityOptions"]).map(text).includes("name=userns");
+  const [, uid, gid] = /\/(\d+)\.(\d+)$/.exec(text(json["DockerRootDir"])) ?? [];
+  return isRemapped && uid && gid ? { remappedRoot: { uid: Number(uid), gid: Number(gid) } } : {};
 }
 
 /** `["key=value", "flag"]`. */

@@ -6,4 +6,6 @@ export interface NodeFacts {
   /** In the engine's spelling: `x86_64`, `linux`. */
   readonly architecture: string;
   readonly os: string;
+  /** Under `userns-remap`: the host's ids of a container's root. */
+  readonly remappedRoot?: { readonly uid: number; readonly gid: number } | undefined;
 }

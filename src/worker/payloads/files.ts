@@ -40,14 +40,16 @@ export function renderTaskContent(task: TaskAssignment, node: NodeFacts, given: 
     if (payload === undefined) throw new SwarmError("NotFound", `${use.kind} ${use.name} not found`);
     return payload.isTemplate ? expandPayload(use, payload.data, sources) : payload.data;
   };
+  // Docker also counts the owners from the remapped root.
+  const root = node.remappedRoot ?? { uid: 0, gid: 0 };
   const files = uses.flatMap((use) => {
     if (use.file === undefined) return [];
     const { uid, gid, mode } = use.file;
     return {
       target: targetPath(use.kind, use.file),
       data: payloadData(use),
-      uid: Number(uid),
-      gid: Number(gid),
+      uid: root.uid + Number(uid),
+      gid: root.gid + Number(gid),
       mode: mode & 0o777,
     };
   });

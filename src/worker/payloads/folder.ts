@@ -4,6 +4,7 @@ export interface TaskFile {
   /** The path in the container. */
   readonly target: string;
   readonly data: Uint8Array;
+  /** The owner on the host. */
   readonly uid: number;
   readonly gid: number;
   readonly mode: number;

@@ -164,6 +164,13 @@ describe("info", () => {
       dataRoot: "",
     });
   });
+
+  test.each([
+    [["name=seccomp,profile=default", "name=userns"], { uid: 100_000, gid: 200_000 }],
+    [["name=seccomp,profile=default"], undefined],
+  ])("with the options %j, the remapped root is %j", (SecurityOptions, root) => {
+    expect(parseInfo({ SecurityOptions, DockerRootDir: "/data/100000.200000" }, "1.50").remappedRoot).toEqual(root);
+  });
 });
 
 describe("logs", () => {
