@@ -20,9 +20,28 @@ export function decodeText(bytes: Uint8Array): string {
 }
 
 /**
- * Only the text between the BEGIN and END lines of a PEM file counts. So a comment in an old code page is not an error.
+ * For a file with comments, which may be in an old code page. The caller asks `hasInvalidBytes` about each part that it
+ * uses, because a password with a replaced letter is another password.
  */
-export function decodePem(bytes: Uint8Array): string {
+export function decodeMarkingInvalid(bytes: Uint8Array): string {
+  if (detectEncoding(bytes) !== "utf-8" || tryDecode(bytes, "utf-8") !== undefined) return decodeText(bytes);
+  return decodeLeniently(bytes).replaceAll("\uFFFD", invalidMark);
+}
+
+export function hasInvalidBytes(part: string): boolean {
+  return /\p{Surrogate}/u.test(part);
+}
+
+export const invalidBytesText = "is not valid UTF-8: save the file as UTF-8";
+
+/** Half a surrogate pair, which no valid text has. */
+const invalidMark = "\uDFFF";
+
+/**
+ * Replaces invalid bytes, as Go's readers of JSON do. For files in which only ASCII counts: PEM, checksums, and
+ * Docker's JSON files.
+ */
+export function decodeLeniently(bytes: Uint8Array): string {
   return validateText(new TextDecoder(detectEncoding(bytes)).decode(bytes));
 }
 
@@ -31,7 +50,7 @@ export type PemKind = "certificate" | "private key";
 /** Refuses a file without such a block, or with half a block.
  * With an empty CA file, Node would trust all public roots instead. */
 export function decodePemWith(kind: PemKind, bytes: Uint8Array): string {
-  const text = decodePem(bytes);
+  const text = decodeLeniently(bytes);
   if (!text.includes(` ${kind.toUpperCase()}-----`)) throw new TextError(`it has no PEM ${kind}`);
   if (hasTruncatedPemBlock(text)) throw new TextError("it is cut off: a PEM block has no END line");
   return text;

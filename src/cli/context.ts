@@ -1,5 +1,5 @@
 // Chooses the daemon for a command, also from Docker's contexts. It only reads the files that `docker context` writes.
-import { isRecord, messageOf, tryParseJson } from "../base/index.js";
+import { decodeLeniently, isRecord, messageOf, tryParseJson } from "../base/index.js";
 import { otherManagers, readAccessVariable } from "./access-file.js";
 import { Client } from "./client.js";
 import { CliError, ConnectionError, ignoreCliError } from "./errors.js";
@@ -90,7 +90,7 @@ export function dockerConfigFolder(env: World["env"]): string {
 /** Docker also ignores a file that it cannot read. */
 async function currentContext(world: World): Promise<string> {
   const config = tryParseJson(
-    await readTextFile(`${dockerConfigFolder(world.env)}/config.json`, world).catch(() => ""),
+    await readTextFile(`${dockerConfigFolder(world.env)}/config.json`, world, decodeLeniently).catch(() => ""),
   );
   const name = isRecord(config) ? config["currentContext"] : undefined;
   return typeof name === "string" && name !== "" ? name : "default";
@@ -101,7 +101,7 @@ async function readContext(name: string, world: World): Promise<Endpoint> {
   const id = createHash("sha256").update(name).digest("hex");
   const folder = `${dockerConfigFolder(world.env)}/contexts`;
   const file = `${folder}/meta/${id}/meta.json`;
-  const text = await readTextFile(file, world).catch((error: unknown) => {
+  const text = await readTextFile(file, world, decodeLeniently).catch((error: unknown) => {
     throw new CliError(`context ${JSON.stringify(name)}: context not found: ${fileErrorText(file, error)}`);
   });
   const meta = tryParseJson(text);

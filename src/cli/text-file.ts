@@ -11,7 +11,7 @@ export const textFileBytesMax = 16 * 1024 * 1024;
 
 export type Decode = (bytes: Uint8Array) => string;
 
-/** `decode`: use `decodePem` for certificates and keys. */
+/** `decode`: base/decode-text.ts has the readers for files that may have comments in an old code page. */
 export async function readTextFile(
   file: string,
   { openFile }: Pick<World, "openFile">,

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { decodePem, decodeText, TextError } from "../../src/base/index.js";
+import { decodeLeniently, decodeText, TextError } from "../../src/base/index.js";
 
 const text = "NAME=Zoë 一 Ā 🐝\r\n\tB=2";
 const utf16le = Buffer.from(text, "utf16le");
@@ -15,7 +15,7 @@ describe("text is read in the encoding it was saved in", () => {
     ["UTF-16BE without a BOM", utf16be],
   ])("%s", (_, bytes) => {
     expect(decodeText(bytes)).toBe(text);
-    expect(decodePem(bytes)).toBe(text);
+    expect(decodeLeniently(bytes)).toBe(text);
   });
 
   it.each([[""], ["a"], ["ab"], ["\n"]])("%j is short", (short) => {
@@ -61,6 +61,6 @@ it.each([
 
 it("a comment of a PEM file may be in an old code page", () => {
   const pem = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
-  expect(decodePem(Buffer.from(`friendlyName: Schlüssel\n${pem}`, "latin1"))).toContain(`\n${pem}`);
-  expect(() => decodePem(Buffer.of(0x30, 0x82, 0, 0))).toThrow(TextError);
+  expect(decodeLeniently(Buffer.from(`friendlyName: Schlüssel\n${pem}`, "latin1"))).toContain(`\n${pem}`);
+  expect(() => decodeLeniently(Buffer.of(0x30, 0x82, 0, 0))).toThrow(TextError);
 });

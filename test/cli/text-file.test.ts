@@ -63,6 +63,27 @@ describe("a text file in UTF-16 is decoded", () => {
   });
 });
 
+describe("a byte of an old code page does no harm where nothing reads it", () => {
+  it("in a comment of --env-file", async () => {
+    const files = { "x.env": Buffer.concat([Buffer.from("# Grüße\n", "latin1"), Buffer.from("NAME=Zoë")]) };
+    const { body } = await bodyOf([...create, "--env-file", "x.env", "img"], { files });
+    expect(body).toMatchObject({ TaskTemplate: { ContainerSpec: { Env: ["NAME=Zoë"] } } });
+  });
+
+  it("beside the logins of docker", async () => {
+    const config = Buffer.from('{"auths":{"r.io":{"auth":"dTpw","email":"zoë@r.io"}}}', "latin1");
+    const files = { "/nonexistent/.docker/config.json": config };
+    const { auth = "" } = await bodyOf([...create, "--with-registry-auth", "r.io/img"], { files });
+    expect(JSON.parse(Buffer.from(auth, "base64url").toString())).toMatchObject({ username: "u", password: "p" });
+  });
+
+  it("in a comment of a seccomp profile", async () => {
+    const files = { "p.json": Buffer.from('{"defaultAction":"SCMP_ACT_ALLOW","comment":"für alle"}', "latin1") };
+    const answered = await bodyOf([...create, "--security-opt", "seccomp=p.json", "img"], { files });
+    expect(answered).toMatchObject({ exit: 0, err: "" });
+  });
+});
+
 describe("an error for an unreadable file names the file", () => {
   it.each([
     [

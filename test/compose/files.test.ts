@@ -19,6 +19,29 @@ describe("saved files", () => {
     expect(await webOf({ "compose.yaml": content })).toHaveProperty("environment", { CITY: "Zürich", TEXT: "a\nb\n" });
   });
 
+  const latin1 = (lines: string) => Buffer.from(lines, "latin1");
+
+  test("with Latin-1 in the comments and unused values of env files, as Compose takes them", async () => {
+    const files = {
+      "compose.yaml": web("env_file: a.env\nlabel_file: a.env\nlabels: {OWN: y}\nenvironment: {B: $B, OWN: x}"),
+      ".env": Buffer.concat([latin1("# Grüße\nUNUSED=é\nALSO=$UNUSED\n"), Buffer.from("B=Zoë")]),
+      "a.env": latin1('# é\r\nA=1 # é\r\nQ="2" # é\r\nOWN=é\r\n'),
+    };
+    const service = await webOf(files);
+    expect(service?.["environment"]).toEqual({ A: "1", Q: "2", B: "Zoë", OWN: "x" });
+    expect(service?.["labels"]).toEqual({ A: "1", Q: "2", OWN: "y" });
+  });
+
+  test.each([
+    ["user: $B", { ".env": latin1("A=é\nB=x$A") }, ".env:2: B: the value is not valid UTF-8: save the file as UTF-8"],
+    ["environment: [A]", { ".env": latin1("A=é") }, ".env:1: A: the value is not valid UTF-8"],
+    ["env_file: e", { e: latin1("A=1\nB='a #é'") }, "e:2: B: the value is not valid UTF-8"],
+    ["env_file: [{path: e, format: raw}]", { e: latin1("A=1 # é") }, "e:1: A: the value is not valid UTF-8"],
+    ["env_file: e", { e: latin1("é=1") }, "e:1: the name is not valid UTF-8"],
+  ])("%s refuses Latin-1 that would reach the task", async (lines, files, message) => {
+    await expect(load({ "compose.yaml": web(lines), ...files })).rejects.toThrow(message);
+  });
+
   test.each([
     [
       "environment: {A: 0440, B: yes, C: 1:30, D: 1.10, E: 1e3, F: 2026-01-02}",

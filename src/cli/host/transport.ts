@@ -2,7 +2,7 @@
 import { Agent, type IncomingMessage, request as plainRequest, type RequestOptions } from "node:http";
 import { request as tlsRequest } from "node:https";
 import { pipeline, Readable } from "node:stream";
-import { decodePem, decodePemWith } from "../../base/index.js";
+import { decodeLeniently, decodePemWith } from "../../base/index.js";
 import { CliError } from "../errors.js";
 import { fileErrorText, readTextFile } from "../text-file.js";
 import type { Address, HttpRequest, HttpResponse, HttpTransport, TlsFiles } from "../world.js";
@@ -47,7 +47,7 @@ async function tlsOptions({ verify, ca, cert, key, texts }: TlsFiles): Promise<R
 
 function readPem(name: string, path: string): Promise<string> {
   const decode = (bytes: Uint8Array): string =>
-    name === "ca" ? decodePemWith("certificate", bytes) : decodePem(bytes);
+    name === "ca" ? decodePemWith("certificate", bytes) : decodeLeniently(bytes);
   return readTextFile(path, { openFile }, decode).catch((error: unknown) => {
     const other = `--tls${name === "ca" ? "cacert" : name} selects another file`;
     throw new CliError(`could not read the TLS ${name} file: ${fileErrorText(path, error)} (${other})`);

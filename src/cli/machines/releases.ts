@@ -1,6 +1,6 @@
 // Finds the package to send to a host: a file of a release with a matching checksum, or a copy of an installed release.
 import { basename, dirname, join } from "node:path";
-import { readAll } from "../../base/index.js";
+import { decodeLeniently, readAll } from "../../base/index.js";
 import { CliError, ignoreCliError } from "../errors.js";
 import { fileErrorText, fileFailure, readTextFile } from "../text-file.js";
 import type { World } from "../world.js";
@@ -93,7 +93,7 @@ async function filesAt(path: string, world: World): Promise<readonly Offer[]> {
   const isFile = /\.(tar\.gz|deb)$/.test(path);
   const folder = isFile ? dirname(path) : path;
   const sumsFile = join(folder, "SHA256SUMS");
-  const sums = await readTextFile(sumsFile, world).catch((error: unknown) => {
+  const sums = await readTextFile(sumsFile, world, decodeLeniently).catch((error: unknown) => {
     throw new CliError(`--release needs the release's checksums: ${fileErrorText(sumsFile, error)}`);
   });
   const offers: Offer[] = [];

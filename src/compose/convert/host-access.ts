@@ -1,5 +1,5 @@
 // Devices, GPUs, privileges and namespaces of the host. A node must allow each of them.
-import { definedFields } from "../../base/index.js";
+import { decodeLeniently, definedFields } from "../../base/index.js";
 import type { DeviceRequest, HostAccess } from "../../docker/index.js";
 import { resolvePath } from "../paths.js";
 import type { Scope } from "./scope.js";
@@ -65,7 +65,9 @@ async function securityOptions(service: Value, { reading }: Scope): Promise<read
     if (noNewPrivileges.test(text)) continue;
     const option = text === "disable" ? "label=disable" : text.replace(/^([\w-]+):/, "$1=");
     const file = /^seccomp=(?!unconfined$|builtin$|\{)(.+)/.exec(option)?.[1];
-    options.push(file ? `seccomp=${await reading.files.text(resolvePath(reading.folder, file), place)}` : option);
+    options.push(
+      file ? `seccomp=${await reading.files.text(resolvePath(reading.folder, file), place, decodeLeniently)}` : option,
+    );
   }
   return options;
 }

@@ -19,7 +19,7 @@ import {
   withKeys,
 } from "../tree.js";
 import { withAbsoluteDevices } from "./devices.js";
-import { parseDotenv } from "./dotenv.js";
+import { type DotenvValue, parseDotenv, readDotenvText, usedText } from "./dotenv.js";
 import { withEnvironment } from "./environment.js";
 import type { Files } from "./files.js";
 import type { Includes } from "./includes.js";
@@ -86,12 +86,16 @@ export async function withDotenv(given: readonly Source[], reading: ReadContext)
   const readsDefault = given.length === 0 && !reading.quirks?.has("dotenv");
   const sources: readonly Source[] =
     readsDefault && (await files.exists(defaultPath)) ? [{ path: defaultPath }] : given;
-  const values = new Map<string, string>();
-  const lookup: Lookup = (name) => reading.lookup(name) ?? values.get(name);
+  const values = new Map<string, DotenvValue>();
+  const inFiles = { ...reading, lookup: (name: string) => reading.lookup(name) ?? values.get(name)?.text };
   for (const { path, from } of sources) {
-    const read = parseDotenv(await files.text(path, from), files.name(path), { ...reading, lookup });
-    for (const [name, value] of read) values.set(name, value.text);
+    const read = parseDotenv(await readDotenvText(files, path, from), files.name(path), inFiles);
+    for (const [name, value] of read) values.set(name, value);
   }
+  const lookup: Lookup = (name) => {
+    const value = values.get(name);
+    return reading.lookup(name) ?? (value && usedText(value));
+  };
   // With the same function, `Includes` sees that the variables are the same.
   return [...values.keys()].every((name) => reading.lookup(name) !== undefined) ? reading.lookup : lookup;
 }

@@ -1,11 +1,23 @@
 // Reads `.env` and the files of `env_file`. An error never quotes a line, because values may be secret.
+import { decodeMarkingInvalid, hasInvalidBytes, invalidBytesText } from "../../base/index.js";
 import { refuse } from "../messages.js";
 import type { Place } from "../tree.js";
+import type { Files } from "./files.js";
 import { interpolate, type Variables } from "./interpolate.js";
 
 export interface DotenvValue {
   readonly text: string;
   readonly place: Place;
+}
+
+/** As for Compose, a comment or an unused value may be in an old code page. So read each value with `usedText`. */
+export function readDotenvText(files: Files, path: string, from: Place | undefined): Promise<string> {
+  return files.text(path, from, decodeMarkingInvalid);
+}
+
+/** Compose would replace the invalid bytes, and so give the program another value than the user wrote. */
+export function usedText({ text, place }: DotenvValue): string {
+  return hasInvalidBytes(text) ? refuse(place, `the value ${invalidBytesText}`) : text;
 }
 
 /** `isRaw`: quotes, `#` and `$` are part of the value, as for `docker run --env-file`. */
@@ -17,6 +29,7 @@ export function parseDotenv(text: string, file: string, outer: Variables, isRaw 
     if (/^\s*(#|$)/.test(line)) continue;
     const [, key = "", rest] = /^(?:export\s+)?([\p{L}\p{N}_.[\]/-]+)\s*(?:[=:](.*))?$/su.exec(line.trimStart()) ?? [];
     const place = { file, line: at + 1, key };
+    if (key === "" && hasInvalidBytes(line.replace(/[=:].*/s, ""))) refuse(place, `the name ${invalidBytesText}`);
     if (key === "") refuse(place, "must be NAME=value, with a name of letters, digits and _ . -");
     outer.budget.spend(place, 0);
     const value = rest === undefined ? outer.lookup(key) : isRaw ? rest : parseValue(rest, lines, place, variables);

@@ -12,7 +12,7 @@ import {
   textAt,
   withKeys,
 } from "../tree.js";
-import { type DotenvValue, parseDotenv } from "./dotenv.js";
+import { type DotenvValue, parseDotenv, readDotenvText, usedText } from "./dotenv.js";
 import type { Files } from "./files.js";
 import type { Variables } from "./interpolate.js";
 
@@ -75,11 +75,13 @@ async function mergeEnvFiles(
   for (const source of itemsOf(sources)) {
     const path = textAt(source, "path") ?? "";
     if (textAt(source, "required") === "false" && !(await files.exists(path, source.place))) continue;
-    const text = await files.text(path, source.place);
+    const text = await readDotenvText(files, path, source.place);
     const isRaw = textAt(source, "format") === "raw" || parts.quirks?.has("envFile");
     const read = parseDotenv(text, files.name(path), variables, isRaw);
     for (const [name, value] of read) values.set(name, value);
   }
-  const fromFiles = [...values].map(([name, { place, text }]) => [name, scalar(place, text)] as const);
+  const fromFiles = [...values].map(
+    ([name, value]) => [name, scalar(value.place, child(own, name) ? "" : usedText(value))] as const,
+  );
   return mapping(sources.place, [...fromFiles, ...entriesOf(own)]);
 }

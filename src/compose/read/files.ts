@@ -46,9 +46,9 @@ export class Files {
     return bytes;
   }
 
-  async text(path: string, from?: Place): Promise<string> {
+  async text(path: string, from?: Place, decode = decodeText): Promise<string> {
     try {
-      return decodeText(await this.bytes(path, from));
+      return decode(await this.bytes(path, from));
     } catch (error) {
       if (error instanceof TextError) refuse(this.#filePlace(path), error.message);
       throw error;

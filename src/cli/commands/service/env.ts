@@ -1,4 +1,5 @@
 // `--env` and `--env-file`. A name without a value gets it from the environment of the command.
+import { decodeMarkingInvalid, hasInvalidBytes, invalidBytesText } from "../../../base/index.js";
 import { CliError } from "../../errors.js";
 import { fileFailure, readTextFile } from "../../text-file.js";
 import type { World } from "../../world.js";
@@ -25,11 +26,12 @@ function resolveEnvEntry(entry: string, world: World): string | undefined {
 }
 
 async function readEnvFile(file: string, world: World): Promise<string[]> {
-  const text = await readTextFile(file, world).catch(fileFailure(file));
+  const text = await readTextFile(file, world, decodeMarkingInvalid).catch(fileFailure(file));
   const entries: string[] = [];
   for (const [index, raw] of text.split("\n").entries()) {
     const line = raw.replace(/\r$/, "").replace(/^\s+/, "");
     if (line === "" || line.startsWith("#")) continue;
+    if (hasInvalidBytes(line)) throw new CliError(`${file}: line ${index + 1} ${invalidBytesText}`);
     const name = line.split("=")[0] ?? "";
     if (name === "") throw new CliError(`invalid env file (${file}): no variable name on line '${line}'`);
     if (/\s/.test(name))

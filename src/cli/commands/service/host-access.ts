@@ -1,6 +1,6 @@
 // The flags that give a service's tasks access to their host. They are those of `docker run`.
 
-import { messageOf } from "../../../base/index.js";
+import { decodeLeniently, messageOf } from "../../../base/index.js";
 import type { DeviceMapping, DeviceRequest, HostAccess } from "../../../docker/index.js";
 import { CliError } from "../../errors.js";
 import { list, listOf, oneOf, toggle } from "../../flags/basic.js";
@@ -112,7 +112,7 @@ function changedOptions(before: readonly string[], added: readonly string[], rem
 async function withProfile(option: string, world: World): Promise<string> {
   const file = /^seccomp[=:](?!(?:unconfined|builtin)$)(.+)/s.exec(option)?.[1];
   if (file === undefined) return option;
-  const profile = await readTextFile(file, world).catch((error: unknown) => {
+  const profile = await readTextFile(file, world, decodeLeniently).catch((error: unknown) => {
     throw new CliError(`opening seccomp profile failed: ${fileErrorText(file, error)}`);
   });
   try {

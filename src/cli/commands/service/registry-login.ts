@@ -1,6 +1,6 @@
 // Finds the login for an image's registry where the docker CLI looks: DOCKER_AUTH_CONFIG, a credential helper, and
 // config.json.
-import { authConfigOf, encodeAuthConfig, messageOf, registryServer } from "../../../base/index.js";
+import { authConfigOf, decodeLeniently, encodeAuthConfig, messageOf, registryServer } from "../../../base/index.js";
 import type { AuthConfig } from "../../../docker/index.js";
 import { dockerConfigFolder } from "../../context.js";
 import { fileErrorText, readTextFile } from "../../text-file.js";
@@ -45,7 +45,7 @@ function configInEnv(world: World): DockerConfig {
 /** Without the file there is no login. If the file cannot be read, the user is told that no login is sent. */
 async function readConfig(file: string, world: World): Promise<DockerConfig> {
   try {
-    return parseConfig((await readTextFile(file, world)).trim() || "{}");
+    return parseConfig((await readTextFile(file, world, decodeLeniently)).trim() || "{}");
   } catch (error) {
     const isAbsent = error instanceof Error && "code" in error && error.code === "ENOENT";
     // The parser's error quotes the text, which contains passwords.

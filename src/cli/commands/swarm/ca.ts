@@ -1,5 +1,5 @@
 // `skep swarm ca`: shows the root certificate, or makes the cluster change to a new one.
-import { decodePem } from "../../../base/index.js";
+import { decodeLeniently } from "../../../base/index.js";
 import type { Swarm } from "../../../docker/index.js";
 import { noArguments, verb } from "../../command.js";
 import { CliError } from "../../errors.js";
@@ -86,7 +86,7 @@ function rootText({ TLSInfo }: Swarm): string {
 }
 
 async function readPem(file: string, world: World): Promise<string> {
-  const text = await readTextFile(file, world, decodePem).catch(fileFailure(file, 125));
+  const text = await readTextFile(file, world, decodeLeniently).catch(fileFailure(file, 125));
   // The daemon would take an empty text for a missing option.
   if (text.trim() === "") throw new CliError(`${file} is empty: file contents must be in PEM format`, 125);
   return text;

@@ -1,5 +1,5 @@
 // The flags for the cluster's settings, and the spec that they produce from the current one.
-import { decodePem } from "../../../base/index.js";
+import { decodeLeniently } from "../../../base/index.js";
 import type { ExternalCA, SwarmSpec } from "../../../docker/index.js";
 import { CliError } from "../../errors.js";
 import { int, oneOf, uint } from "../../flags/basic.js";
@@ -89,7 +89,7 @@ async function readExternalCas(
 }
 
 async function readCert(file: string, world: World): Promise<string> {
-  return readTextFile(file, world, decodePem).catch((error: unknown) => {
+  return readTextFile(file, world, decodeLeniently).catch((error: unknown) => {
     throw new CliError(`unable to read CA cert for external CA: ${fileErrorText(file, error)}`, 125);
   });
 }

@@ -1,6 +1,6 @@
 // Finds the DNS settings that a container without an overlay network gets from its engine and its host. Pure.
 
-import { decodeText } from "../../../base/index.js";
+import { decodeLeniently } from "../../../base/index.js";
 import { type DnsSettings, isAddress } from "../../../model/index.js";
 
 /** The engine's resolver uses this many servers. */
@@ -73,7 +73,7 @@ export function firstGiven(...lists: readonly (readonly string[] | undefined)[])
 
 function objectIn(bytes: Uint8Array): Readonly<Record<string, unknown>> {
   try {
-    return { ...(JSON.parse(decodeText(bytes)) as object) };
+    return { ...(JSON.parse(decodeLeniently(bytes)) as object) };
   } catch {
     return {};
   }
