@@ -1,14 +1,17 @@
 import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import fc from "fast-check";
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, onTestFinished } from "vitest";
 import { singleChunk } from "../../src/base/index.js";
 import { runProcess } from "../../src/cli/host/process.js";
 import { shellLine } from "../../src/cli/host/ssh/quote.js";
 import { ensureDaemon } from "../../src/cli/machines/install.js";
 import { machineAt, machineBeside } from "../../src/cli/machines/machine.js";
 import { Releases } from "../../src/cli/machines/releases.js";
-import { readBuild } from "../../src/cli/machines/send-package.js";
+import { installPackage, readBuild } from "../../src/cli/machines/send-package.js";
 import { parseSshUrl, sshUrl } from "../../src/cli/ssh-url.js";
 import { needs, programPath } from "../support/programs.js";
 import { fakeWorld } from "./support/world.js";
@@ -120,6 +123,36 @@ describe("choosing a package", () => {
     };
     const found = { name: "x", kind: "tarball", bytes: new Uint8Array(1), sha256: sum("other") } as const;
     await expect(readBuild(asUser, found)).rejects.toThrow("the package arrived damaged");
+  });
+});
+
+describe.skipIf(existsSync("/usr/lib/skep/release.json"))("the first installation of a .deb", () => {
+  /** `answers`: the lines of a `case` over the number of the call and its verb. Returns the calls of apt-get. */
+  async function install(answers: string): Promise<readonly string[]> {
+    const bin = mkdtempSync(join(tmpdir(), "skep-apt-"));
+    onTestFinished(() => rmSync(bin, { recursive: true }));
+    const apt = `echo "$*" >> ${bin}/calls; case "$(wc -l < ${bin}/calls) $1" in ${answers} esac`;
+    for (const [name, script] of Object.entries({ "apt-get": apt, sleep: ":" }))
+      writeFileSync(join(bin, name), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+    const run = (command: readonly string[], options = {}) =>
+      here.run(["env", `PATH=${bin}:${process.env["PATH"]}`, ...command], { ...options, asRoot: false });
+    const sha256 = createHash("sha256").update("deb").digest("hex");
+    await installPackage({ ...here, run }, { name: "x", kind: "deb", bytes: Buffer.from("deb"), sha256 });
+    return readFileSync(join(bin, "calls"), "utf8").trim().split("\n");
+  }
+
+  it("updates the package lists first, and waits for every lock", async () => {
+    const calls = await install('[12]" update" | "4 install") echo "E: Could not get lock /var/lib/x"; exit 100;;');
+    expect(calls.map((call) => call.split(" ")[0])).toEqual(["update", "update", "update", "install", "install"]);
+    expect(calls.at(-1)).toContain("-o DPkg::Lock::Timeout=600");
+  });
+
+  it("needs no mirror, but names a failed update if the installation fails", async () => {
+    const noMirror = '*update) echo "E: Failed to fetch"; exit 100;;';
+    expect(await install(noMirror)).toHaveLength(2);
+    await expect(install(`${noMirror} *) echo "E: Unmet dependencies"; exit 100;;`)).rejects.toThrow(
+      "E: Failed to fetch\nE: Unmet dependencies",
+    );
   });
 });
 

@@ -20,13 +20,34 @@ if [ "$2" = tarball ]; then mkdir skep; tar -xzf skep.tarball -C skep --strip-co
 const describe = `${receive}
 if [ "$2" = tarball ]; then cat skep/release.json; else dpkg-deb -x skep.deb . && cat usr/lib/skep/release.json; fi`;
 
-/** The output goes to a file, so that a lost connection does not end the installation halfway. */
+/**
+ * A new host often installs its updates, and holds the locks of apt meanwhile.
+ * @limit Requests: waiting for the package manager of a host
+ */
+const lockWaitMs = 10 * 60_000;
+
+/**
+ * The output goes to a file, so that a lost connection does not end the installation halfway. apt waits only for the
+ * lock of dpkg, and dpkg for none, so the script also repeats them. A new host has no package lists, or old ones. Their
+ * update may fail, because a host without a mirror can have all dependencies.
+ */
 const install = `${receive}
 export DEBIAN_FRONTEND=noninteractive
-if [ "$2" = tarball ]; then sh skep/install.sh
-elif [ -e /usr/lib/skep/release.json ]; then dpkg --install skep.deb
-else apt-get install --yes --quiet ./skep.deb
-fi >log 2>&1 </dev/null || { tail -n 20 log >&2; exit 1; }`;
+uptime_s() { cut -d. -f1 /proc/uptime; }
+end=$(($(uptime_s) + ${lockWaitMs / 1000}))
+when_unlocked() {
+  until "$@" >log 2>&1 </dev/null; do
+    grep -Eq '^(E: Could not get lock|dpkg: .* locked by another process)' log && [ "$(uptime_s)" -lt "$end" ] || return 1
+    sleep 2
+  done
+}
+if [ "$2" = tarball ]; then sh skep/install.sh >log 2>&1 </dev/null
+elif [ -e /usr/lib/skep/release.json ]; then when_unlocked dpkg --install skep.deb
+else
+  when_unlocked apt-get update --quiet -o Acquire::http::Timeout=20 -o Acquire::Retries=1 || true
+  grep -E '^[EW]: ' log | tail -n 5 >update-log
+  when_unlocked apt-get install --yes --quiet -o DPkg::Lock::Timeout=${lockWaitMs / 1000} ./skep.deb
+fi || { [ ! -e update-log ] || cat update-log >&2; tail -n 20 log >&2; exit 1; }`;
 
 /** Under systemd, a first installation starts the daemon, and a later one restarts a running daemon. */
 export async function installPackage(machine: Machine, found: Package): Promise<void> {

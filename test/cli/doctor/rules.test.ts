@@ -25,6 +25,21 @@ describe("one host", () => {
     ["the oldest engine", { engine: engineWith({ ServerVersion: "20.10.24+dfsg1" }) }, undefined],
     ["another engine's version", { engine: engineWith({ ServerVersion: "4.9.3" }) }, undefined],
     ["a rootless engine", { engine: engineWith({ SecurityOptions: ["name=rootless"] }) }, /failure engine-rootless/],
+    [
+      "Docker's snap",
+      { engine: engineWith({ DockerRootDir: "/var/snap/docker/common/var-lib-docker" }) },
+      /failure engine-snap.*docker-ce/,
+    ],
+    [
+      "a snap with another data root",
+      { engine: engineWith({ OperatingSystem: "Ubuntu Core 22" }) },
+      /failure engine-snap/,
+    ],
+    [
+      "Ubuntu's package",
+      { engine: engineWith({ OperatingSystem: "Ubuntu 24.04.1 LTS", DockerRootDir: "/var/lib/docker" }) },
+      undefined,
+    ],
     ["a Docker swarm", inDockerSwarm, /failure engine-in-swarm.*skep move/],
     ["a Docker swarm before a move", inDockerSwarm, undefined, { besideDockerSwarm: true }],
     ["a Docker swarm during a move", { ...inDockerSwarm, skep: skepWith() }, /warning engine-in-swarm/],

@@ -24,6 +24,14 @@ export function engine(host: Host, { besideDockerSwarm }: Context): readonly Ver
   if (Array.isArray(security) && security.includes("name=rootless")) {
     problems.push(failure("engine-rootless", "The engine is rootless", "Use an engine that runs as root"));
   }
+  // A snap sees the files of its base, Ubuntu Core, in place of those of the host.
+  const { DockerRootDir: root = "", OperatingSystem: system = "" } = host.engine;
+  if (root.startsWith("/var/snap/") || system.startsWith("Ubuntu Core")) {
+    const message = "The engine is Docker's snap, which cannot see the files that Skep mounts into tasks";
+    const remedy =
+      "Save the engine's volumes, run 'snap remove docker', and install the package docker-ce or docker.io";
+    problems.push(failure("engine-snap", message, remedy));
+  }
   // A node of Skep that shares its engine with Docker's swarm is either migrating, or reported as Down.
   const isExpected = skepOf(host)?.status.Node.State === "active";
   if (!["", "inactive"].includes(Swarm?.LocalNodeState ?? "") && !besideDockerSwarm) {
