@@ -15,6 +15,8 @@ export interface ClientOptions {
 export interface Handshake {
   readonly apiVersion: string;
   readonly isSkep: boolean;
+  /** The daemon's own newest version, which this client may not know. */
+  readonly offeredVersion: string;
 }
 
 export type Query = Readonly<Record<string, string | number | boolean | undefined>>;
@@ -113,6 +115,7 @@ export class Client {
     return {
       apiVersion: pinned === undefined || pinned === "" ? common : pinned,
       isSkep: headers["skep-version"] !== undefined,
+      offeredVersion: offered,
     };
   }
 

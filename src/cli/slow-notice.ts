@@ -1,4 +1,4 @@
-// After a second of waiting, prints a line to stderr that says what the command waits for.
+// Prints lines to stderr that say what a slow command waits for.
 import type { World } from "./world.js";
 
 const slowNoticeMs = 1000;
@@ -15,4 +15,34 @@ export async function withSlowNotice<T>(what: string, work: Promise<T>, world: W
     done.abort();
     await notice;
   }
+}
+
+/** @limit Migration: time without output */
+export const silenceMaxMs = 10_000;
+
+/** For work that can take minutes, and that asks no question. The line repeats, with the time so far. */
+export async function withRepeatedNotice<T>(what: string, work: Promise<T>, world: World): Promise<T> {
+  const startMs = world.monotonic();
+  const stop = repeat(silenceMaxMs, world, () =>
+    world.stderr.write(`still ${what} (${Math.floor((world.monotonic() - startMs) / 1000)} s)\n`),
+  );
+  return await work.finally(stop);
+}
+
+/** Calls `tick` after each period, until the returned function is called. */
+export function repeat(periodMs: number, world: Pick<World, "sleep">, tick: () => void): () => void {
+  const stopped = new AbortController();
+  const { signal } = stopped;
+  const next = (): void => {
+    world.sleep(periodMs, signal).then(
+      () => {
+        if (signal.aborted) return;
+        tick();
+        next();
+      },
+      () => undefined,
+    );
+  };
+  next();
+  return () => stopped.abort();
 }

@@ -1,9 +1,11 @@
 // The steps of `skep move check`: the survey of `start`, and whether Skep could be made to run on each host.
+
 import { groupBy } from "../../base/index.js";
 import { CliError, ignoreCliError } from "../../cli/errors.js";
 import { type InstallFlags, planDaemon } from "../../cli/machines/install.js";
 import { Releases } from "../../cli/machines/releases.js";
 import { mapAtMost } from "../../cli/parallel.js";
+import { withRepeatedNotice } from "../../cli/slow-notice.js";
 import type { World } from "../../cli/world.js";
 import type { Task } from "../../docker/index.js";
 import type { MigrationHosts } from "./hosts.js";
@@ -44,7 +46,7 @@ export async function installFindings(
   world: World,
 ): Promise<readonly Finding[]> {
   const releases = new Releases(flags.release, world);
-  const obstacles = await mapAtMost(
+  const asking = mapAtMost(
     nodes.filter(({ isReady }) => isReady),
     16,
     async (node) => {
@@ -59,5 +61,6 @@ export async function installFindings(
       }
     },
   );
+  const obstacles = await withRepeatedNotice("looking for Skep on the hosts", asking, world);
   return [...new Set(obstacles.flat())].map(blocks);
 }

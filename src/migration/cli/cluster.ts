@@ -6,6 +6,7 @@ import { CliError } from "../../cli/errors.js";
 import { ensureDaemon, type InstallFlags } from "../../cli/machines/install.js";
 import { mapAtMost } from "../../cli/parallel.js";
 import { pollMs, retryDuringOutage } from "../../cli/progress/wait.js";
+import { withRepeatedNotice } from "../../cli/slow-notice.js";
 import type { World } from "../../cli/world.js";
 import type { InitRequest, JoinRequest, Node, NodeSpec, Swarm, SwarmInfo } from "../../docker/index.js";
 import { swarmInfo } from "./connect.js";
@@ -32,7 +33,7 @@ export async function startCluster(
   { hosts, flags, world }: { readonly hosts: MigrationHosts; readonly flags: InstallFlags; readonly world: World },
 ): Promise<SwarmRecord> {
   let installs = 0;
-  const members = await mapAtMost(
+  const starting = mapAtMost(
     plan.nodes.filter(({ isReady }) => isReady),
     hostsAtOnce,
     async (node): Promise<Member> => {
@@ -45,17 +46,18 @@ export async function startCluster(
       return { node, host, info: await swarmInfo(host.skep) };
     },
   );
+  const members = await withRepeatedNotice("installing and starting Skep on the nodes", starting, world);
   if (installs > 0) world.stdout.write(`Installed Skep on ${plural(installs, "node")}.\n`);
-  const sponsor = await findOrInit(plan, members, hosts.first);
-  const { skep } = sponsor.host;
-  await retryDuringOutage(() => skep.post("/skep/v1/move/begin", { body: { DockerClusterID: plan.swarmId } }), world);
-  const waiting = members.filter((member) => member !== sponsor && member.info.LocalNodeState === "inactive");
-  const { JoinTokens } = await skep.get<Swarm>("/swarm");
-  // The consensus takes one new member at a time.
-  for (const member of waiting.filter(isManager)) await join(member, sponsor, JoinTokens.Manager, world);
-  const workers = waiting.filter((member) => !isManager(member));
-  await mapAtMost(workers, hostsAtOnce, (member) => join(member, sponsor, JoinTokens.Worker, world));
-  const ids = await untilReady(members, skep, world);
+  const skep = await withRepeatedNotice(
+    "joining the nodes to Skep's swarm",
+    formSwarm(plan, members, hosts.first, world),
+    world,
+  );
+  const ids = await withRepeatedNotice(
+    "waiting until all nodes are ready in Skep",
+    untilReady(members, skep, world),
+    world,
+  );
   const earlier = known?.nodes ?? [];
   const added = members.filter(({ node }) => !earlier.some((each) => each.skepId === ids.get(node.id)));
   const records = await mapAtMost(added, hostsAtOnce, async ({ node }): Promise<NodeRecord> => {
@@ -78,6 +80,25 @@ export function updateNode(skep: Client, id: string, change: Partial<NodeSpec>):
       body: { ...Spec, ...change },
     });
   });
+}
+
+/** Returns the manager through which the others have joined. */
+async function formSwarm(
+  plan: MigrationPlan,
+  members: readonly Member[],
+  first: MigrationHost,
+  world: World,
+): Promise<Client> {
+  const sponsor = await findOrInit(plan, members, first);
+  const { skep } = sponsor.host;
+  await retryDuringOutage(() => skep.post("/skep/v1/move/begin", { body: { DockerClusterID: plan.swarmId } }), world);
+  const waiting = members.filter((member) => member !== sponsor && member.info.LocalNodeState === "inactive");
+  const { JoinTokens } = await skep.get<Swarm>("/swarm");
+  // The consensus takes one new member at a time.
+  for (const member of waiting.filter(isManager)) await join(member, sponsor, JoinTokens.Manager, world);
+  const workers = waiting.filter((member) => !isManager(member));
+  await mapAtMost(workers, hostsAtOnce, (member) => join(member, sponsor, JoinTokens.Worker, world));
+  return skep;
 }
 
 /** An earlier run may have begun on another host. */

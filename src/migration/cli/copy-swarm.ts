@@ -3,6 +3,7 @@
 import { plural } from "../../base/index.js";
 import type { Client } from "../../cli/client.js";
 import { CliError } from "../../cli/errors.js";
+import { withRepeatedNotice } from "../../cli/slow-notice.js";
 import { alignTable } from "../../cli/table.js";
 import type { World } from "../../cli/world.js";
 import type { Node, Service, Task } from "../../docker/index.js";
@@ -54,9 +55,17 @@ export async function copySwarm(
   await copyLabels(plan, pairs, skep);
   await storeLogins(logins, skep);
   const nodeIds = new Map([...pairs].map(([id, { ID }]) => [id, ID]));
-  const ids = await createObjects(plan, hosts, skep, nodeIds, world, { isCopy: true });
-  const serviceIds = await createStaged(plan.services, ids, skep);
-  const tasks = await placedTasks(skep, new Set(serviceIds.values()), world);
+  const ids = await withRepeatedNotice(
+    "copying secrets, configs and networks",
+    createObjects(plan, hosts, skep, nodeIds, world, { isCopy: true }),
+    world,
+  );
+  const serviceIds = await withRepeatedNotice("creating the services", createStaged(plan.services, ids, skep), world);
+  const tasks = await withRepeatedNotice(
+    "placing the tasks",
+    placedTasks(skep, new Set(serviceIds.values()), world),
+    world,
+  );
   const rows = dataRows(plan, pairs, nodes, serviceIds, tasks).map((cells) => cells.map(shown).join("\t"));
   world.stdout.write(
     `Copied and verified ${plural(plan.secrets.length, "secret")}. Skep holds ${plural(plan.services.length, "service")}.\n` +

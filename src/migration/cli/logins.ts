@@ -1,9 +1,11 @@
 // Finds the registries that need a login, and takes it from the user. Docker's API shows none of the logins that it has.
+
 import { authConfigOf, encodeAuthConfig, groupBy, listSome, parseImage, registryServer } from "../../base/index.js";
 import { type Client, segment } from "../../cli/client.js";
 import { registryAuth } from "../../cli/commands/service/registry-login.js";
 import { DaemonError } from "../../cli/errors.js";
 import { mapAtMost } from "../../cli/parallel.js";
+import { withRepeatedNotice } from "../../cli/slow-notice.js";
 import type { World } from "../../cli/world.js";
 import type { AuthConfig, RegistryLogin } from "../../docker/index.js";
 import { explain } from "./objects.js";
@@ -50,10 +52,11 @@ export async function findLogins(
     ({ name, domain }) =>
       !options.without.includes(domain) && !stored.some(({ Registry }) => `${name}/`.startsWith(`${Registry}/`)),
   );
-  const registries = await mapAtMost([...groupBy(open, ({ domain }) => domain)], 8, async ([domain, all]) => ({
+  const asking = mapAtMost([...groupBy(open, ({ domain }) => domain)], 8, async ([domain, all]) => ({
     domain,
     answers: await askRegistry(all, undefined, options.engine, world),
   }));
+  const registries = await withRepeatedNotice("asking the registries for the images", asking, world);
   const logins = new Map<string, AuthConfig>();
   const findings: Finding[] = [];
   for (const { domain, answers } of registries) {
@@ -147,7 +150,11 @@ async function chooseLogin(
   let best: Awaited<ReturnType<typeof chooseLogin>> = { denied: closed };
   const attempt = async (login: AuthConfig | undefined): Promise<void> => {
     if (!login?.password && !login?.identitytoken) return;
-    const answers = await askRegistry(closed, login, engine, world);
+    const answers = await withRepeatedNotice(
+      `logging in to ${shown(domain)}`,
+      askRegistry(closed, login, engine, world),
+      world,
+    );
     const denied = answers.flatMap(({ access, repository }) =>
       access === "denied" || access === "silent" ? repository : [],
     );

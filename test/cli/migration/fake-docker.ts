@@ -54,6 +54,7 @@ export class FakeDocker {
   readonly services: FakeService[] = [];
   readonly networks: { readonly Id: string }[] = [];
   tasks: FakeTask[] = [];
+  apiVersion = "1.47";
   /** How long a container needs to end after its signal. */
   exitMs = 200;
   /** The names of the services whose tasks never start. */
@@ -134,7 +135,7 @@ export class FakeDocker {
     const { pathname, searchParams } = new URL(url.replace(/^\/v[\d.]+/, ""), "http://engine");
     const [, kind = "", id, verb] = pathname.split("/");
     const filters = JSON.parse(searchParams.get("filters") ?? "{}");
-    if (kind === "_ping") return answer(200, undefined, { "api-version": "1.47" });
+    if (kind === "_ping") return answer(200, undefined, { "api-version": this.apiVersion });
     if (kind === "info") return answer(200, { Swarm: this.#swarmInfo(node) });
     if (kind === "containers" && id === "json") {
       const own = this.tasks.filter((task) => task.NodeID === node.ID && this.#hasContainer(task));
@@ -162,6 +163,11 @@ export class FakeDocker {
     if (Number(searchParams.get("version")) !== Version.Index)
       return answer(500, { message: "rpc error: code = Unknown desc = update out of sequence" });
     const Spec = JSON.parse(body ?? "");
+    // Engine 29 drops the fields that are newer than the request.
+    if (!/^\/v1\.5[2-9]\//.test(url)) {
+      delete Spec.TaskTemplate?.Resources?.SwapBytes;
+      delete Spec.TaskTemplate?.Resources?.MemorySwappiness;
+    }
     if (kind === "services") this.update((row as FakeService).Spec.Name, Spec);
     else Object.assign(row, { Spec, Version: { Index: Version.Index + 1 } });
     return answer(200, {});

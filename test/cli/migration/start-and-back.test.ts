@@ -28,6 +28,41 @@ const database =
   (docker: FakeDocker) =>
     docker.addService(service("db", { container: { ...volume("data"), ...container } }));
 
+test("engine 29's swap settings reach Skep, and return to Docker", async () => {
+  const Resources = { Limits: { MemoryBytes: 64 << 20 }, SwapBytes: 0, MemorySwappiness: 10 };
+  const swarms = await TwoSwarms.start((docker) => {
+    docker.apiVersion = "1.54";
+    docker.addService(service("db", { task: { Resources }, container: volume("data") }));
+    docker.addService(service("web", { task: { Resources } }));
+  });
+  const original = specsOf(swarms);
+  expect(await swarms.run("start")).toMatchObject({ exit: 0, err: "" });
+  const [inSkep] = JSON.parse((await swarms.skep("service inspect db")).out);
+  expect(inSkep.Spec.TaskTemplate.Resources).toMatchObject(Resources);
+  expect(await swarms.run("back")).toMatchObject({ exit: 0, err: "" });
+  expect(specsOf(swarms)).toEqual(original);
+});
+
+describe("a slow move says what it does every 10 s", () => {
+  test.each([
+    ["/swarm/join", "err", /^still joining the nodes to Skep's swarm \(30 s\)$/m],
+    ["/networks/create", "err", /^still copying secrets, configs and networks \(30 s\)$/m],
+    ["/move/services", "out", /^shop {2}carrying out the step "import" \(\d\d s\)$/m],
+  ] as const)("while %s takes long", async (slowPath, stream, line) => {
+    const swarms = await TwoSwarms.start(shop);
+    const result = await swarms.run("start", { slowPath });
+    expect(result.exit).toBe(0);
+    expect(result[stream]).toMatch(line);
+  });
+
+  test("while a container does not stop", async () => {
+    const swarms = await TwoSwarms.start(database());
+    swarms.docker.exitMs = 45_000;
+    const { out } = await swarms.run("start");
+    expect(out.match(/^db {2}stopping db in Docker \(\d+ s\)$/gm)).toHaveLength(4);
+  });
+});
+
 test("a swarm migrates and goes back, and each command does nothing the second time", async () => {
   const swarms = await TwoSwarms.start(both);
   swarms.docker.node("w2").Spec.Labels = { disk: "ssd" };

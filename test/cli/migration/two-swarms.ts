@@ -22,6 +22,8 @@ export interface RunOptions {
   readonly flags?: object;
   readonly stdin?: string;
   readonly isTerminal?: boolean;
+  /** A write to a path with this text takes 35 s. */
+  readonly slowPath?: string;
   /** Called after each write has been carried out. "kill" ends the command before it gets the answer. */
   readonly onWrite?: (write: string, interrupt: () => void) => "kill" | undefined | void;
 }
@@ -91,7 +93,7 @@ export class TwoSwarms {
   /** Starts a command. It makes progress while the cluster's clock runs. */
   begin(
     verb: "start" | "back" | "status",
-    { names = [], flags = { yes: true }, onWrite, ...terminal }: RunOptions = {},
+    { names = [], flags = { yes: true }, onWrite, slowPath, ...terminal }: RunOptions = {},
   ) {
     const { clock } = this.cluster;
     const writes: string[] = [];
@@ -102,6 +104,7 @@ export class TwoSwarms {
     const transport = async (address: Address, request: HttpRequest) => {
       if (isKilled) return never;
       const [side = "", host = ""] = (address as { path: string }).path.split(" ");
+      if (slowPath && request.method === "POST" && request.path.includes(slowPath)) await world.sleep(35_000);
       const response = await this.#answer(side, host, request);
       if (request.method === "POST" || request.method === "DELETE") {
         writes.push(`${side} ${request.path.replace(/^\/v[\d.]+|\?.*/g, "")} ${request.body ?? ""}`.trim());

@@ -7,6 +7,7 @@ import { confirm } from "../../../cli/commands/confirm.js";
 import { CliError } from "../../../cli/errors.js";
 import { toggle } from "../../../cli/flags/basic.js";
 import { mapAtMost } from "../../../cli/parallel.js";
+import { withRepeatedNotice } from "../../../cli/slow-notice.js";
 import type { World } from "../../../cli/world.js";
 import { type Service } from "../../../docker/index.js";
 import { isParked, type JournalEntry, type MigrationStatus } from "../../docker/index.js";
@@ -48,7 +49,11 @@ export const finish = verb({
     const journal = await readJournal(skep);
     refuseUnmigrated(migration, journal);
     if (journal !== undefined) {
-      const hosts = await reachNodes(journal.swarm, first, flags, world);
+      const hosts = await withRepeatedNotice(
+        "connecting to the hosts",
+        reachNodes(journal.swarm, first, flags, world),
+        world,
+      );
       const entries = await skep.get<JournalEntry[]>(`${migrationPath}/journal`);
       const isCopied = entries.some(({ Key }) => Key === copiedKey);
       if (!isCopied) await refuseLosses(migration, journal, hosts, flags.force ?? false);
@@ -61,12 +66,16 @@ export const finish = verb({
         refuseUnmigrated(current, await readJournal(skep));
         await refuseLosses(current, journal, hosts, flags.force ?? false);
         const saved: SavedMigration = { move: current, entries: entries.filter(({ Key }) => Key !== "command") };
-        await mapAtMost(hosts, hostsAtOnce, (host) => copySwarmFolder(host, saved));
+        await withRepeatedNotice(
+          "copying Docker's swarm",
+          mapAtMost(hosts, hostsAtOnce, (host) => copySwarmFolder(host, saved)),
+          world,
+        );
         await writer.check();
         await skep.post(`${migrationPath}/journal/${copiedKey}`, { body: true });
       }
-      await dissolve(hosts, skep, say);
-      await untilNoticed(skep, world);
+      await withRepeatedNotice("leaving Docker's swarm", dissolve(hosts, skep, say), world);
+      await withRepeatedNotice("waiting until the nodes notice the end", untilNoticed(skep, world), world);
       const folders = new Set(await mapAtMost(hosts, hostsAtOnce, ({ engine }) => copyFolderOf(engine)));
       say(`Each node has a copy of Docker's swarm in ${[...folders].join(" or ")}, for 'skep move reopen'.`);
       say("The copies hold keys, secrets and logins. Delete them when you no longer need a way back.");

@@ -1,5 +1,7 @@
 // Reads a Docker swarm, its hosts and its registries, and makes the plan with all findings. It changes nothing.
+
 import type { Client } from "../../../cli/client.js";
+import { withRepeatedNotice } from "../../../cli/slow-notice.js";
 import type { World } from "../../../cli/world.js";
 import type { MigrationHosts } from "../hosts.js";
 import { findLogins, type Logins } from "../logins.js";
@@ -23,15 +25,21 @@ export async function surveySwarm(
   world: World,
 ): Promise<{ readonly plan: MigrationPlan; readonly logins: Logins }> {
   const { engine } = hosts.first;
-  const swarm = await readSwarm(engine);
+  const swarm = await withRepeatedNotice("reading Docker's swarm", readSwarm(engine), world);
   const ready = planNodes(swarm.nodes).filter(({ isReady }) => isReady);
   const attachable = new Set(swarm.networks.filter(({ Attachable }) => Attachable).map(({ Id }) => Id));
-  const facts = await readHosts(ready, attachable, hosts);
+  const facts = await withRepeatedNotice("reading the hosts", readHosts(ready, attachable, hosts), world);
   const plan = makePlan(swarm, facts, options);
   const reached = ready.filter((_, at) => facts[at]?.failure === undefined);
   const without = options.choices["no-login"] ?? [];
   // A cluster that runs already reports its own problems.
-  const ofHosts = options.skep ? [] : await doctorFindings(reached, plan, hosts, world);
+  const ofHosts = options.skep
+    ? []
+    : await withRepeatedNotice(
+        "checking the hosts and their network",
+        doctorFindings(reached, plan, hosts, world),
+        world,
+      );
   const { logins, findings } = await findLogins(plan, { ...options, engine, without }, world);
   return { plan: { ...plan, findings: [...plan.findings, ...ofHosts, ...findings] }, logins };
 }

@@ -19,9 +19,16 @@ export async function retryIfStale<T>(write: (tries: number) => Promise<T>): Pro
   }
 }
 
-/** Fails if the service has changed since it was read. */
+/**
+ * Fails if the service has changed since it was read. An engine shows all fields of a spec to every client, but drops
+ * the fields that are newer than a request, such as engine 29's swap settings. So the write uses the engine's version.
+ */
 export async function updateService(engine: Client, { ID, Version }: Service, spec: ServiceSpec): Promise<void> {
-  await engine.post(`/services/${segment(ID)}/update`, { query: { version: Version.Index }, body: spec });
+  const { offeredVersion } = await engine.negotiate();
+  await engine.post(`/v${offeredVersion}/services/${segment(ID)}/update`, {
+    query: { version: Version.Index },
+    body: spec,
+  });
 }
 
 /** Writes the spec, whatever the service has now. */

@@ -50,6 +50,7 @@ export class Driver {
    */
   async forward(group: GroupRecord, onWatch: () => void): Promise<boolean> {
     const { progress } = this.#parts;
+    progress.activity(group.name, "looking at both swarms");
     await this.#record(group, "moving");
     const downtime = new Downtime("forward");
     const failure = await this.#follow(group, "forward", downtime, this.#parts.timeoutMs, onWatch);
@@ -67,6 +68,7 @@ export class Driver {
   /** Whether the group now runs in Docker. */
   async back(given: GroupRecord, earlier?: Downtime): Promise<boolean> {
     const { progress } = this.#parts;
+    progress.activity(given.name, "looking at both swarms");
     const group =
       given.state === "returning"
         ? given
@@ -125,6 +127,7 @@ export class Driver {
         if (step.kind !== "wait") {
           if (nowMs - sinceMs > Math.max(timeoutMs, outageMinMs)) return `the step "${step.kind}" has no effect`;
           this.#warnOfRevived(group, step, direction);
+          progress.activity(group.name, `carrying out the step "${step.kind}"`);
           await perform(step, group, this.#migration, importer);
           for (const key of keysOf(step)) done.add(key);
         } else if (step.endsAfterMs !== undefined && nowMs - sinceMs >= step.endsAfterMs) {
@@ -145,6 +148,7 @@ export class Driver {
         failingSinceMs ??= world.monotonic();
         const isOver = world.monotonic() - failingSinceMs > Math.max(timeoutMs, outageMinMs);
         if (!isTemporary(error) || isOver) return messageOf(error).replaceAll("\n", " ");
+        progress.activity(group.name, `trying again: ${messageOf(error).replaceAll("\n", " ")}`);
         await world.sleep(pollMs);
       }
     }

@@ -1,6 +1,9 @@
-// Shows the groups on their way. A terminal gets lines that are redrawn, and other output gets a line for each change.
+// Shows the groups on their way. A terminal gets lines that are redrawn, and other output gets a line for each change,
+// and again while nothing changes.
+
 import { plural } from "../../../base/index.js";
 import { ProgressView } from "../../../cli/progress/render.js";
+import { repeat, silenceMaxMs } from "../../../cli/slow-notice.js";
 import type { World } from "../../../cli/world.js";
 import { shown } from "../plan-text.js";
 
@@ -14,6 +17,9 @@ export class MigrationProgress {
   readonly #steps = new Map<string, { readonly text: string; readonly sinceMs: number }>();
   readonly #nameWidth: number;
   readonly #total: number;
+  /** The step of each group that was last printed as a line. */
+  readonly #noted = new Map<string, string>();
+  readonly #stopTicks: () => void;
   #done = 0;
 
   constructor(groups: readonly { readonly name: string }[], world: World) {
@@ -21,13 +27,22 @@ export class MigrationProgress {
     this.#view = new ProgressView(world.stdout);
     this.#nameWidth = Math.min(nameWidthMax, Math.max(0, ...groups.map(({ name }) => shown(name).length)));
     this.#total = groups.length;
+    const { isTerminal } = world.stdout;
+    this.#stopTicks = repeat(isTerminal ? 1000 : silenceMaxMs, world, () =>
+      isTerminal ? this.#draw() : this.#remind(),
+    );
   }
 
   step(group: string, text: string): void {
-    const isNew = this.#steps.get(group)?.text !== text;
-    if (isNew) this.#steps.set(group, { text, sinceMs: this.#world.monotonic() });
+    this.activity(group, text);
     if (this.#world.stdout.isTerminal) this.#draw();
-    else if (isNew) this.#view.note(this.#line(group, text));
+    else if (this.#noted.get(group) !== text) this.#view.note(this.#line(group, text));
+    this.#noted.set(group, text);
+  }
+
+  /** A step that is usually over at once. It is shown only if it lasts. */
+  activity(group: string, text: string): void {
+    if (this.#steps.get(group)?.text !== text) this.#steps.set(group, { text, sinceMs: this.#world.monotonic() });
   }
 
   done(group: string, text: string): void {
@@ -40,6 +55,7 @@ export class MigrationProgress {
 
   problem(group: string, text: string): void {
     this.#steps.delete(group);
+    this.#noted.delete(group);
     this.warn(this.#line(group, text));
   }
 
@@ -51,17 +67,29 @@ export class MigrationProgress {
 
   /** Takes the redrawn lines off the screen. */
   close(): void {
+    this.#stopTicks();
     this.#steps.clear();
     this.#view.erase();
   }
 
   #draw(): void {
     if (!this.#world.stdout.isTerminal || this.#steps.size === 0) return;
+    this.#view.show(
+      [...this.#timedLines(), `overall progress: ${this.#done} out of ${plural(this.#total, "group")}`],
+      [],
+      [],
+    );
+  }
+
+  #remind(): void {
+    for (const line of this.#timedLines()) this.#view.note(line);
+  }
+
+  #timedLines(): readonly string[] {
     const nowMs = this.#world.monotonic();
-    const lines = [...this.#steps]
+    return [...this.#steps]
       .slice(0, liveLinesMax)
       .map(([group, { text, sinceMs }]) => `${this.#line(group, text)} (${Math.floor((nowMs - sinceMs) / 1000)} s)`);
-    this.#view.show([...lines, `overall progress: ${this.#done} out of ${plural(this.#total, "group")}`], [], []);
   }
 
   #line(group: string, text: string): string {
