@@ -20,10 +20,10 @@ import { LogReaders } from "./logs/index.js";
 import type { ContainerHost, DataPath, Kernel, NameHost } from "./network/index.js";
 import {
   Attachments,
-  type Listen,
   Networks,
   NodeLocalNetworks,
   PortListeners,
+  type PortSockets,
   type SendProbes,
   Warnings,
 } from "./network/index.js";
@@ -61,7 +61,7 @@ export interface WorkerModules extends World {
   readonly connections?: CountConnections;
   readonly containers?: ContainerHost;
   readonly sendProbes?: SendProbes;
-  readonly listen?: Listen;
+  readonly portSockets?: PortSockets;
   readonly dataPath?: () => DataPath;
   readonly state: LocalState;
   /** Absent: the engine has no real containers, so secrets and configs need no real files. */
@@ -146,8 +146,16 @@ export class Worker {
     );
     const dataPath = modules.dataPath ?? (() => ({ address: options.advertiseAddr, towards: "" }));
     this.#warnings = new Warnings({ ...modules, changed: () => this.factsChanged() });
+    this.#listeners = new PortListeners({
+      ...modules,
+      networks: () => this.#networks.rows.values(),
+      warnings: this.#warnings,
+      isEngineShared,
+      changed: () => this.#networks.portsChanged(),
+    });
     this.#networks = new Networks({
       ...modules,
+      ...(modules.portSockets && { ports: this.#listeners }),
       warnings: this.#warnings,
       kernel: modules.kernel,
       isEngineShared,
@@ -163,7 +171,6 @@ export class Worker {
       rowsChanged: () => this.#listeners.rowsChanged(),
     });
     this.#nodeLocal = new NodeLocalNetworks({ ...modules, isEngineShared, tasks: () => this.#tasks.assignments });
-    this.#listeners = new PortListeners(this.#networkWatcherModules);
     this.#attachments = new Attachments(options, {
       ...modules,
       networks: this.#networks,
@@ -305,11 +312,6 @@ export class Worker {
     if (!this.#engineWatch.isUnresponsive) await this.#networks.listed;
     signal.throwIfAborted();
     await this.#agent.run(signal);
-  }
-
-  /** The modules of the parts that follow the networks' rows and raise warnings. */
-  get #networkWatcherModules() {
-    return { ...this.#modules, networks: () => this.#networks.rows.values(), warnings: this.#warnings };
   }
 
   #describe(): NodeDescription | undefined {

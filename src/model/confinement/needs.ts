@@ -80,7 +80,7 @@ const serviceFields: Decisions<ServiceSpec> = {
   showsTopLevelNetworks: harmless,
 };
 
-/** A published port takes the connections of a host's program with that port, also in the routing mesh. */
+/** A host's program cannot start on a published port, and its clients then reach the task. */
 const portFields: Decisions<PortConfig> = {
   name: harmless,
   protocol: harmless,

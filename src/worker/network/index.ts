@@ -10,6 +10,7 @@
  * - Names need no daemon either. Their server is a process of its own (names.ts, dns/, host/name-server/).
  * - Unknown bridges and entries stay until a leader has sent all networks.
  * - Devices, rules and entries of other programs are never changed.
+ * - A published port takes no clients from a program that listens there (port-listeners.ts).
  * - A round can stop at any command. The next round reads the kernel and applies the rest.
  * - A sweep repairs everything that another program changed. So all that is written must also be read back.
  * - The leader gets its answer to a change only after the kernel has that change.
@@ -55,5 +56,5 @@ export type { HostNetwork, NameHost } from "./names.js";
 export { type Joining, Networks, notJoining, type Place } from "./networks.js";
 export { NodeLocalNetworks } from "./node-local.js";
 export type { SendProbes } from "./path-probe.js";
-export { type Listen, PortListeners } from "./port-listeners.js";
+export { PortListeners, type PortSockets } from "./port-listeners.js";
 export { Warnings } from "./warnings.js";

@@ -24,7 +24,7 @@ import { Shadowing, type ShadowingModules, type WriteResolvConf } from "./dns/sh
 import { ZoneFeed } from "./dns/zone-feed.js";
 import type { Kernel } from "./kernel.js";
 import type { SendProbes } from "./path-probe.js";
-import type { Listen } from "./port-listeners.js";
+import type { PortSockets } from "./port-listeners.js";
 import type { Warnings } from "./warnings.js";
 
 /** A connection to the name server's process. */
@@ -51,7 +51,7 @@ export interface HostNetwork {
   readonly connections: CountConnections;
   readonly containers: ContainerHost;
   readonly sendProbes: SendProbes;
-  readonly listen: Listen;
+  readonly portSockets: PortSockets;
 }
 
 /** The containers of this node, as far as their DNS settings matter. */

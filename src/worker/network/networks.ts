@@ -148,6 +148,11 @@ export class Networks {
     await this.#reconciler.progress.waitFor("attempted", signal).catch(() => signal.throwIfAborted());
   }
 
+  /** Another program has taken or released a published port. */
+  portsChanged(): void {
+    this.#reconciler.schedule();
+  }
+
   /** A leader has sent all networks of this node. */
   confirm(): void {
     this.#reconciler.confirm();

@@ -1,18 +1,28 @@
-// Listens on the published ports of the routing mesh. The kernel balances only IPv4, so the socket on [::] relays IPv6
-// clients to the balancer. The IPv4 socket only holds the port, and so shows when another program has it.
+// Listens on the published ports of the routing mesh, and so decides which of them lead to the balancer. The kernel's
+// rule for a port would take the clients of every program that listens there. So a port gets its rule only with its
+// sockets. The IPv4 socket only holds the port. The socket on [::] relays IPv6 clients, which the kernel cannot balance.
 
-import { type Clock, messageOf, Wake } from "../../base/index.js";
+import { type Clock, messageOf, sleep, Wake } from "../../base/index.js";
 import { PortProtocol } from "../../gen/skep/v1/specs.js";
+import { deepEqual } from "../../model/index.js";
 import type { KnownNetwork } from "./rows.js";
+import { portRule } from "./tables.js";
 import type { Warnings } from "./warnings.js";
 
-/** Time until a port that another program holds is tried again. */
+/** Time until a port that did not open is tried again. */
 const retryMs = 2_000;
+/**
+ * A port that another program has held must be free for this long. So that program can restart.
+ * @limit Networks: wait for a published port that became free
+ */
+const freeMs = 5_000;
 /**
  * The maximum number of ports with sockets. Each socket is a file descriptor of the daemon.
  * @limit Networks: ports published over IPv6
  */
 const portsMax = 2_000;
+/** @limit Networks: addresses that serve a port beside another program */
+const addressesMax = 32;
 
 export interface ListenAt {
   readonly protocol: "tcp" | "udp";
@@ -20,78 +30,210 @@ export interface ListenAt {
   readonly port: number;
 }
 
-/** Resolves with a function that closes the socket. Rejects with a clause for users. */
-export type Listen = (at: ListenAt) => Promise<() => void>;
+/** Its message is a clause for users. `absent`: the host lacks the address, or all of IPv6. */
+export class ListenError extends Error {
+  override readonly name = "ListenError";
+  readonly reason: "held" | "absent";
+
+  constructor(reason: "held" | "absent") {
+    super(reason === "held" ? "is held by another program" : "has no address on this host");
+    this.reason = reason;
+  }
+}
+
+export interface PortSockets {
+  /** Resolves with a function that closes the socket. Rejects with a clause for users. */
+  listen(at: ListenAt): Promise<() => void>;
+  /** The host's IPv4 addresses, without those of the loopback. */
+  addresses(): readonly string[];
+}
 
 export interface PortListenersModules {
-  readonly listen?: Listen;
+  /** Absent: the host has no other programs, and every port gets its rule. */
+  readonly portSockets?: PortSockets;
   readonly networks: () => Iterable<KnownNetwork>;
   readonly warnings: Pick<Warnings, "set">;
   readonly clock: Clock;
+  /** Whether the engine may also be in a Docker swarm. */
+  readonly isEngineShared: () => boolean;
+  /** Called when `allowed` gives another result for the same rows. */
+  readonly changed: () => void;
 }
+
+/** A port with a host address opens on no other address. */
+interface Port {
+  /** Its element of `FirewallRules.ports`. */
+  readonly rule: string;
+  readonly protocol: ListenAt["protocol"];
+  readonly port: number;
+  readonly hostIp: string | undefined;
+  /** False: its sockets are only tried, and then closed. */
+  readonly keepsSockets: boolean;
+}
+
+type PortState =
+  | { readonly kind: "open"; readonly close: () => void }
+  /** The host lacks the port's address. The rule waits for it, because an address can move between hosts. */
+  | { readonly kind: "absent" }
+  /** `rules` lead the clients of the addresses that the other program leaves free. */
+  | { readonly kind: "held"; readonly warning: string; readonly rules: readonly string[]; readonly freeAtMs?: number }
+  | { readonly kind: "failed"; readonly warning: string };
 
 export class PortListeners {
   readonly #modules: PortListenersModules;
-  readonly #open = new Map<string, () => void>();
-  readonly #wake = new Wake();
+  /** By rule. */
+  readonly #ports = new Map<string, { readonly port: Port; readonly state: PortState }>();
+  /** The rules of the ports that need no sockets. */
+  #unchecked: ReadonlySet<string> = new Set();
+  readonly #hasRetries = new Wake();
+  #isRunning = false;
+  #isQueued = false;
+  #isRetryDue = false;
+  #lastCheck: Promise<void> = Promise.resolve();
 
   constructor(modules: PortListenersModules) {
     this.#modules = modules;
   }
 
   rowsChanged(): void {
-    this.#wake.notify();
+    const { portSockets } = this.#modules;
+    if (!portSockets || this.#isQueued) return;
+    this.#isQueued = true;
+    this.#lastCheck = this.#lastCheck.then(() => this.#check(portSockets));
+  }
+
+  /** Resolves when `allowed` knows the present rows. */
+  current(): Promise<void> {
+    return this.#lastCheck;
+  }
+
+  /**
+   * The rules that take no clients from another program. In doubt, a port stays as the kernel has it. During a
+   * migration a port also keeps its rule, because Docker releases its socket only some time after the switch.
+   */
+  allowed(wanted: ReadonlySet<string>, inKernel: ReadonlySet<string> | undefined): ReadonlySet<string> {
+    if (!this.#modules.portSockets) return wanted;
+    const rulesOf = (rule: string): readonly string[] => {
+      const state = this.#ports.get(rule)?.state;
+      if (this.#unchecked.has(rule) || state?.kind === "open" || state?.kind === "absent") return [rule];
+      if (inKernel?.has(rule) && (state?.kind !== "held" || this.#modules.isEngineShared())) return [rule];
+      return state?.kind === "held" ? state.rules : [];
+    };
+    return new Set([...wanted].flatMap(rulesOf));
   }
 
   /** Runs until the signal is aborted, and then closes all sockets. */
   async run(signal: AbortSignal): Promise<void> {
-    const { listen, networks, warnings, clock } = this.#modules;
-    if (!listen) return;
+    if (!this.#modules.portSockets) return;
+    this.#isRunning = true;
     try {
       for (;;) {
-        const ports = publishedIn(networks());
-        const failures = await this.#reconcile(listen, ports.slice(0, portsMax).flat());
-        const surplus = `only the lowest ${portsMax} of ${ports.length} published ports answer over IPv6`;
-        warnings.set("port", ports.length > portsMax ? [surplus, ...failures] : failures);
-        await (failures.length > 0 ? this.#wake.waitAtMost(clock, retryMs, signal) : this.#wake.wait(signal));
+        this.rowsChanged();
+        await this.#hasRetries.wait(signal);
+        await sleep(this.#modules.clock, retryMs, signal);
+        this.#isRetryDue = true;
       }
     } finally {
-      await this.#reconcile(listen, []);
+      this.#isRunning = false;
+      await this.#lastCheck;
+      this.#closeAllBut([]);
     }
   }
 
-  /** Returns a sentence for each socket that did not open. */
-  async #reconcile(listen: Listen, sockets: readonly ListenAt[]): Promise<readonly string[]> {
-    const wanted = new Map(sockets.map((at) => [`${at.port}/${at.protocol} on ${at.address}`, at]));
-    for (const [name, close] of this.#open) {
-      if (wanted.has(name)) continue;
-      close();
-      this.#open.delete(name);
+  async #check(sockets: PortSockets): Promise<void> {
+    const { networks, warnings, changed } = this.#modules;
+    const isRetry = this.#isRetryDue;
+    this.#isQueued = this.#isRetryDue = false;
+    if (!this.#isRunning) return;
+    const { ports, unchecked } = publishedIn(networks());
+    this.#unchecked = unchecked;
+    this.#closeAllBut(ports);
+    let isChanged = false;
+    for (const port of ports) {
+      const before = this.#ports.get(port.rule)?.state;
+      if (before && (before.kind === "open" || !isRetry)) continue;
+      const state = await this.#open(sockets, port, before);
+      this.#ports.set(port.rule, { port, state });
+      isChanged ||= before !== undefined && !deepEqual(before, state);
     }
-    const failures: string[] = [];
-    for (const [name, at] of wanted) {
+    const states = [...this.#ports.values()].map(({ state }) => state);
+    const failures = states.flatMap((state) => ("warning" in state ? state.warning : []));
+    const surplus = `only the lowest ${portsMax} of ${ports.length} published ports answer over IPv6`;
+    warnings.set("port", ports.length > portsMax ? [surplus, ...failures] : failures);
+    if (isChanged) changed();
+    if (states.some(({ kind }) => kind !== "open")) this.#hasRetries.notify();
+  }
+
+  #closeAllBut(ports: readonly Port[]): void {
+    const wanted = new Map(ports.map((port) => [port.rule, port]));
+    for (const [rule, { port, state }] of this.#ports) {
+      if (deepEqual(wanted.get(rule), port)) continue;
+      if (state.kind === "open") state.close();
+      this.#ports.delete(rule);
+    }
+  }
+
+  /** Opens all sockets of the port or none, because `localhost` leads the other program's clients to both families. */
+  async #open(sockets: PortSockets, port: Port, before: PortState | undefined): Promise<PortState> {
+    const { clock, isEngineShared } = this.#modules;
+    const opened: (() => void)[] = [];
+    const close = (): void => {
+      for (const closeSocket of opened.splice(0)) closeSocket();
+    };
+    for (const address of port.hostIp ? [port.hostIp] : ["0.0.0.0", "::"]) {
       try {
-        if (!this.#open.has(name)) this.#open.set(name, await listen(at));
+        opened.push(await sockets.listen({ protocol: port.protocol, address, port: port.port }));
       } catch (error) {
-        failures.push(`published port ${name} ${messageOf(error)}`);
+        const reason = error instanceof ListenError ? error.reason : undefined;
+        if (reason === "absent" && address === "::") continue;
+        close();
+        if (reason === "absent") return { kind: "absent" };
+        const warning = `published port ${port.port}/${port.protocol} on ${address} ${messageOf(error)}`;
+        return reason ? { kind: "held", warning, rules: await freeRules(sockets, port) } : { kind: "failed", warning };
       }
     }
-    return failures;
+    if (before?.kind === "held" && !isEngineShared()) {
+      const { freeAtMs = clock.monotonic() } = before;
+      if (clock.monotonic() - freeAtMs < freeMs) {
+        close();
+        return { ...before, freeAtMs };
+      }
+    }
+    if (!port.keepsSockets) close();
+    return { kind: "open", close };
   }
 }
 
-/** The sockets of each port. A port with a host address opens on no other address. */
-function publishedIn(networks: Iterable<KnownNetwork>): readonly (readonly ListenAt[])[] {
-  return [...networks]
+/** A resolver on 127.0.0.53 must not close port 53 of the other addresses. The whole loopback stays with the program. */
+async function freeRules(sockets: PortSockets, { rule, protocol, port }: Port): Promise<readonly string[]> {
+  const rules: string[] = [];
+  const isOnAllAddresses = rule === `${protocol}/${port}`;
+  for (const address of isOnAllAddresses ? sockets.addresses().slice(0, addressesMax) : []) {
+    const close = await sockets.listen({ protocol, address, port }).catch(() => undefined);
+    close?.();
+    if (close) rules.push(`${rule}/${address}`);
+  }
+  return rules;
+}
+
+/** Node opens no SCTP sockets. A migration takes ports over while Docker still has their sockets. */
+function publishedIn(networks: Iterable<KnownNetwork>): { ports: readonly Port[]; unchecked: ReadonlySet<string> } {
+  const all = [...networks]
     .flatMap((network) => (network.head.ingress ? [...network.services()] : []))
-    .filter(({ hasNoSockets }) => !hasNoSockets)
-    .flatMap(({ ports }) => ports.filter(({ protocol }) => protocol !== PortProtocol.SCTP))
-    .sort((a, b) => a.published - b.published)
-    .map(({ protocol, published: port, hostIp }) =>
-      (hostIp ? [hostIp] : ["0.0.0.0", "::"]).map((address) => ({
-        protocol: protocol === PortProtocol.UDP ? "udp" : "tcp",
-        address,
-        port,
-      })),
+    .flatMap(({ ports, hasNoSockets }) =>
+      ports.map((port) => ({ port, isChecked: !hasNoSockets && port.protocol !== PortProtocol.SCTP })),
     );
+  const ports = all
+    .flatMap(({ port, isChecked }) => (isChecked ? port : []))
+    .sort((a, b) => a.published - b.published)
+    .map(
+      (port, at): Port => ({
+        rule: portRule(port),
+        protocol: port.protocol === PortProtocol.UDP ? "udp" : "tcp",
+        port: port.published,
+        hostIp: port.hostIp || undefined,
+        keepsSockets: at < portsMax,
+      }),
+    );
+  return { ports, unchecked: new Set(all.flatMap(({ port, isChecked }) => (isChecked ? [] : portRule(port)))) };
 }

@@ -9,6 +9,7 @@ import { type Publisher, withHostPorts } from "./host-ports/wanted.js";
 import { bridgeName, type Kernel, type Tables } from "./kernel.js";
 import { KernelTables } from "./kernel-tables.js";
 import { ChangeOver } from "./legacy/change-over.js";
+import type { PortListeners } from "./port-listeners.js";
 import { Progress } from "./progress.js";
 import type { NetworkRows } from "./rows.js";
 import { wantedTables, withUnknown } from "./tables.js";
@@ -37,6 +38,8 @@ export interface ReconcilerModules extends World {
   readonly warnings: Pick<Warnings, "set">;
   /** The containers with published ports. Undefined: the engine has not listed them yet. */
   readonly publishers: () => readonly Publisher[] | undefined;
+  /** Absent: every published port gets its rule. */
+  readonly ports?: Pick<PortListeners, "current" | "allowed">;
   /** Called whenever the engine's bridges were compared with the rows, or could not be. */
   readonly bridgesSeen: () => void;
   /** Whether the engine may also be in a Docker swarm. */
@@ -259,6 +262,7 @@ export class Reconciler {
 
   async #program(kernel: Kernel): Promise<void> {
     const { generation } = this.progress;
+    await this.#modules.ports?.current();
     await this.#tables.reconcile(kernel, (have) => {
       if (have.hasUplink) this.#uplinkReady.resolve();
       return this.#wanted(have);
@@ -281,7 +285,7 @@ export class Reconciler {
       this.bridges.isListed ? this.bridges.isLegacy(id) : !have.gateways.bridges.has(head.vni);
     const bridged = [...networks.values()].filter(hasBridge);
     const routed = bridged.filter((network) => !isLegacy(network));
-    const known = withGateways(wantedTables(bridged, local()), routed);
+    const known = withGateways(this.#withAllowedPorts(wantedTables(bridged, local()), have), routed);
     const heads = routed.map(({ head }) => head);
     const all = withHostPorts(
       this.#isConfirmed ? known : withUnknown(known, have),
@@ -294,6 +298,12 @@ export class Reconciler {
     const isInUse = (vni: number): boolean =>
       !this.#isConfirmed || vnis.has(vni) || this.bridges.mayUse(bridgeName(vni));
     return withBridgesInUse({ ...all, firewall: all.firewall && { ...all.firewall, engineBridges } }, have, isInUse);
+  }
+
+  #withAllowedPorts(want: Tables, have: Tables): Tables {
+    const { ports } = this.#modules;
+    if (!ports || !want.firewall) return want;
+    return { ...want, firewall: { ...want.firewall, ports: ports.allowed(want.firewall.ports, have.firewall?.ports) } };
   }
 
   #invalidateCaches(): void {

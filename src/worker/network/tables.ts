@@ -1,5 +1,6 @@
 // Derives the tables that the kernel should have from the rows of this node.
 
+import type { MeshPort } from "../../gen/skep/v1/dispatcher.js";
 import { ipv6Of, isEncrypted } from "../../model/index.js";
 import { type Balancer, noBalancer, parseFrontend } from "./balancer/tables.js";
 import { isBalancer, portFrontend, wantedBalancer } from "./balancer/wanted.js";
@@ -58,11 +59,12 @@ function remote6Of({ head }: KnownNetwork, remote: NetworkTable["remote"]): Pick
 }
 
 function portsOf(ingress: KnownNetwork): readonly string[] {
-  return [...ingress.services()]
-    .flatMap(({ ports }) => ports)
-    .map((port) =>
-      port.hostIp && port.hostIp !== "0.0.0.0" ? `${portFrontend(port)}/${port.hostIp}` : portFrontend(port),
-    );
+  return [...ingress.services()].flatMap(({ ports }) => ports).map(portRule);
+}
+
+/** The port's element of `FirewallRules.ports`. */
+export function portRule(port: MeshPort): string {
+  return port.hostIp && port.hostIp !== "0.0.0.0" ? `${portFrontend(port)}/${port.hostIp}` : portFrontend(port);
 }
 
 function isolationOf(ingress: KnownNetwork, { interfaces }: Balancer): IngressIsolation {

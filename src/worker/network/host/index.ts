@@ -19,7 +19,7 @@ export function openHostNetwork(dataDir: string): HostNetwork {
     kernel: new HostKernel(),
     containers: containerHost,
     sendProbes: (targets) => probes.send(targets),
-    listen: (at) => relay.listen(at),
+    portSockets: relay,
     names: {
       connect: connectToNameServer,
       settings: () => resolvers.read(),

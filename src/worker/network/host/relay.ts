@@ -3,7 +3,8 @@
 import { createSocket, type RemoteInfo, type Socket as UdpSocket } from "node:dgram";
 import { once } from "node:events";
 import { connect, createServer, isIPv6, type Socket } from "node:net";
-import type { ListenAt } from "../port-listeners.js";
+import { networkInterfaces } from "node:os";
+import { type ListenAt, ListenError, type PortSockets } from "../port-listeners.js";
 
 /**
  * The maximum number of TCP connections of all ports together, and the maximum number of UDP clients.
@@ -29,7 +30,7 @@ interface UdpFlow {
   close(): void;
 }
 
-export class Relay {
+export class Relay implements PortSockets {
   readonly #options: RelayOptions;
   #connections = 0;
   /** By port and client. The most recently used flow comes last. */
@@ -45,9 +46,19 @@ export class Relay {
       return await (at.protocol === "tcp" ? this.#listenTcp(at) : this.#listenUdp(at));
     } catch (error) {
       const { code } = error as NodeJS.ErrnoException;
-      // A host without IPv6, or without the port's address, has nothing to open.
-      if (code === "EAFNOSUPPORT" || code === "EADDRNOTAVAIL") return () => {};
-      throw new Error(code === "EADDRINUSE" ? "is held by another program" : `cannot be opened (${code})`);
+      if (code === "EAFNOSUPPORT" || code === "EADDRNOTAVAIL") throw new ListenError("absent");
+      throw code === "EADDRINUSE" ? new ListenError("held") : new Error(`cannot be opened (${code})`);
+    }
+  }
+
+  addresses(): readonly string[] {
+    try {
+      return Object.values(networkInterfaces())
+        .flatMap((all = []) => all)
+        .flatMap(({ family, address }) => (family === "IPv4" && !address.startsWith("127.") ? address : []));
+    } catch {
+      // The daemon has no free file descriptor. The next try comes soon.
+      return [];
     }
   }
 
