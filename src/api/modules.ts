@@ -264,6 +264,8 @@ export interface EngineRequest {
   readonly query: string;
   /** The body. */
   readonly json?: string;
+  /** The value of X-Registry-Auth. Secret. */
+  readonly registryAuth?: string;
   readonly signal: AbortSignal;
 }
 

@@ -66,7 +66,9 @@ function routeKey(method: string, segments: readonly string[]): string {
 }
 
 function pathSegments(path: string): readonly string[] {
-  return path.slice(1).split("/");
+  // The name of an image has slashes.
+  const image = /^\/distribution\/(.+)\/json$/.exec(path)?.[1];
+  return image === undefined ? path.slice(1).split("/") : ["distribution", image, "json"];
 }
 
 export function unescape(segment: string): string | undefined {

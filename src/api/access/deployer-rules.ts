@@ -34,7 +34,7 @@ export interface DeployerRule {
 export const checkedInWrite: DeployerRule = {};
 /** The handler leaves out the objects of others. */
 export const filteredByHandler: DeployerRule = {};
-/** The handler asks a route of the leader that has a rule. It asks the engine only for an admin. */
+/** The handler asks a route of the leader that has a rule. It passes only an admin's request to the engine. */
 export const delegated: DeployerRule = {};
 /** The handler accepts only the caller that created the exec. */
 export const ownExecOnly: DeployerRule = {};

@@ -44,12 +44,12 @@ export function engineHttp(address: EngineAddress): EngineHttp {
 
 function fetchFrom(connection: Connection, name: string, asked: EngineRequest): Promise<EngineResponse> {
   return new Promise((resolve, reject) => {
-    const { method, path, query, json, signal } = asked;
+    const { method, path, query, json, registryAuth, signal } = asked;
     const outgoing = httpRequest({
       createConnection: () => connectDraining(connection),
       method,
       path: query === "" ? path : `${path}?${query}`,
-      headers: { Host: "docker", ...(json !== undefined && { "Content-Type": "application/json" }) },
+      headers: { Host: "docker", ...(json !== undefined && { "Content-Type": "application/json" }), ...(registryAuth && { "X-Registry-Auth": registryAuth }) },
       signal,
     });
     outgoing.on("response", (incoming) => resolve(toEngineResponse(incoming)));

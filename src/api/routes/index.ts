@@ -8,6 +8,7 @@ import { accessRoutes } from "./access.js";
 import { auditRoutes } from "./audit.js";
 import { backupRoutes } from "./backup.js";
 import { containerRoutes } from "./containers.js";
+import { distributionRoutes } from "./distribution.js";
 import { execRoutes } from "./exec.js";
 import { historyRoutes } from "./history.js";
 import { insightRoutes } from "./insight.js";
@@ -49,6 +50,7 @@ export const routes: readonly Route[] = [
   ...logRoutes,
   ...execRoutes,
   ...registryRoutes,
+  ...distributionRoutes,
   ...accessRoutes,
   ...containerRoutes,
   ...networkRoutes,

@@ -2,8 +2,9 @@
 
 import { expect, onTestFinished } from "vitest";
 import { Api } from "../../../src/api/index.js";
+import type { EngineRequest } from "../../../src/api/modules.js";
 import { systemRandom } from "../../../src/base/host/index.js";
-import { newId, SwarmError, silentLog, silentMetrics, wallTime } from "../../../src/base/index.js";
+import { newId, SwarmError, silentLog, silentMetrics, singleChunk, wallTime } from "../../../src/base/index.js";
 import { AccessRole, Credential } from "../../../src/gen/skep/v1/access.js";
 import { VolumeCopy } from "../../../src/gen/skep/v1/copies.js";
 import { createInsight } from "../../../src/manager/insight/index.js";
@@ -57,13 +58,18 @@ export async function twoStacks() {
     prune: async () => [],
   });
   const engineChanges: string[] = [];
+  /** The engine's answers, by the path without its version. */
+  const engine: { answer?: (path: string, request: EngineRequest) => readonly [number, unknown] | undefined } = {};
   const api = new Api(
     { version: "0.1.0" },
     {
       node,
       engine: {
         address: "none",
-        async fetch({ method, path }) {
+        async fetch(request) {
+          const { method, path } = request;
+          const [status, json] = engine.answer?.(path.replace(/^\/v[\d.]+/, ""), request) ?? [];
+          if (status) return { status, headers: {}, body: singleChunk(Buffer.from(JSON.stringify(json))) };
           if (method !== "GET" && method !== "HEAD") engineChanges.push(`${method} ${path}`);
           throw new SwarmError("Unavailable", "no engine in this test");
         },
@@ -146,6 +152,7 @@ export async function twoStacks() {
     control,
     node,
     worker,
+    engine,
     engineChanges,
     admin,
     ci,

@@ -8,14 +8,17 @@ import { changeLines } from "./change-lines.js";
 import { stepLines } from "./data-text.js";
 import { helpLines, waitLines } from "./explain-text.js";
 
+/** `isUnchecked`: the registry gave no answer about the image. */
+type ShownPlan = Plan & { readonly isUnchecked?: boolean | undefined };
+
 /** `end`: the last sentences. By default they name the command that makes the change. */
-export function planText(plan: Plan, paint: Paint, end = endText(plan)): string {
+export function planText(plan: ShownPlan, paint: Paint, end = endText(plan)): string {
   const last = sentences([...(plan.Rollout === undefined ? [] : [failureText(plan.Rollout)]), ...end]);
   return `${[...planLines(plan, paint), last].filter((line) => line !== "").join("\n")}\n`;
 }
 
 /** The changes, and their effect on the tasks. */
-export function planLines(plan: Plan, paint: Paint): readonly string[] {
+export function planLines(plan: ShownPlan, paint: Paint): readonly string[] {
   return [
     ...changeLines(plan.Changes, paint),
     sentences([...tasksText(plan), ...(plan.Rollout === undefined ? [] : rolloutText(plan.Rollout))]),
@@ -32,10 +35,11 @@ function sentences(parts: readonly string[]): string {
   return parts.join(" ");
 }
 
-function tasksText({ Action, Name, Tasks, Changes }: Plan): readonly string[] {
+function tasksText({ Action, Name, Tasks, Changes, isUnchecked }: ShownPlan): readonly string[] {
   if (Action === "create") return [`${Name} would be created with ${plural(Tasks.After, "task")}.`];
   const { Added, Removed, Replaced, Kept, Running } = Tasks;
   const none = Added + Removed + Replaced === 0;
+  if (none && Changes.length === 0 && isUnchecked) return [`Nothing would change, and the image of ${Name} was not checked.`];
   if (none && Changes.length === 0)
     return [`Nothing would change: ${Name} is up to date, ${plural(Running, "task")} running.`];
   if (none) return [`No task would be replaced: ${plural(Kept, "task")} would stay unchanged.`];

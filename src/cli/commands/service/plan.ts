@@ -23,22 +23,29 @@ export const plan = verb({
   offers: { names: ["service"] },
   flags: { ...planFlags, format: inspectFormat },
   async run({ flags: { format, ...flags }, args: [name = ""], client, world }) {
-    const { service, spec } = await withNotFoundError(name, updateRequest(flags, name, { client, world }));
+    const { service, spec, isUnchecked } = await withNotFoundError(name, updateRequest(flags, name, { client, world }));
     const request = {
       Service: service.ID,
       Version: service.Version.Index,
       Rollback: flags.rollback === true,
       Spec: spec,
     };
-    return showPlan(request, { client, world, format });
+    return showPlan(request, { client, world, format, isUnchecked });
   },
 });
 
+interface PlanOutput {
+  readonly client: Client;
+  readonly world: World;
+  readonly format?: string | undefined;
+  readonly isUnchecked?: boolean | undefined;
+}
+
 export async function showPlan(
   request: PlanRequest,
-  { client, world, format }: { readonly client: Client; readonly world: World; readonly format?: string | undefined },
+  { client, world, format, isUnchecked }: PlanOutput,
 ): Promise<undefined> {
   const answer = await client.post<Plan>("/skep/v1/services/plan", { body: request });
-  world.stdout.write(format === undefined ? planText(answer, paintFor(world)) : renderOne(format, answer));
+  world.stdout.write(format === undefined ? planText({ ...answer, isUnchecked }, paintFor(world)) : renderOne(format, answer));
   return undefined;
 }

@@ -2,7 +2,7 @@
 import type { DistributionInspect, ServiceSpec } from "../../../docker/index.js";
 import { type Client, segment } from "../../client.js";
 import type { CommandContext } from "../../command.js";
-import { ignoreCliError } from "../../errors.js";
+import { CliError } from "../../errors.js";
 import { hasDigest, taggedImage } from "../image.js";
 import { withContainer, withTemplate } from "../stack/specs.js";
 
@@ -10,6 +10,8 @@ export interface RegistryOptions {
   readonly resolves: boolean;
   /** The value of X-Registry-Auth. */
   readonly auth: string | undefined;
+  /** Called with the reason if the registry gives no answer. */
+  readonly onFailure?: (reason: string) => void;
 }
 
 /**
@@ -18,7 +20,7 @@ export interface RegistryOptions {
  */
 export async function withResolvedImage(
   spec: ServiceSpec,
-  { resolves, auth }: RegistryOptions,
+  { resolves, auth, onFailure }: RegistryOptions,
   { client, world }: CommandContext,
 ): Promise<ServiceSpec> {
   const given = spec.TaskTemplate.ContainerSpec?.Image ?? "";
@@ -26,7 +28,8 @@ export async function withResolvedImage(
   const tagged = withContainer(spec, { Image: image });
   if (!resolves) return tagged;
   const answer = await queryRegistry(image, auth, client);
-  if (answer === undefined) {
+  if (answer instanceof CliError) {
+    onFailure?.(answer.message);
     world.stderr.write(`${unpinnedWarning(image)}\n`);
     return tagged;
   }
@@ -37,10 +40,13 @@ async function queryRegistry(
   image: string,
   auth: string | undefined,
   client: Client,
-): Promise<DistributionInspect | undefined> {
+): Promise<DistributionInspect | CliError> {
   const headers = auth === undefined ? {} : { "X-Registry-Auth": auth };
   const path = `/distribution/${image.split("/").map(segment).join("/")}/json`;
-  return client.get<DistributionInspect>(path, { headers }).catch(ignoreCliError);
+  return client.get<DistributionInspect>(path, { headers }).catch((error: unknown) => {
+    if (error instanceof CliError) return error;
+    throw error;
+  });
 }
 
 function pinToDigest(spec: ServiceSpec, image: string, answer: DistributionInspect): ServiceSpec {

@@ -7,15 +7,19 @@ import type {
   ServiceSpec,
   ServiceUpdateResponse,
 } from "../../../docker/index.js";
+import { deepEqual } from "../../../model/index.js";
 import { type Client, segment } from "../../client.js";
 import type { CommandContext } from "../../command.js";
 import { CliError } from "../../errors.js";
+import { hasDigest } from "../image.js";
+import { imageOf, isJob } from "../stack/specs.js";
 import { parseEnvironment } from "./env.js";
 import { changedHostAccess } from "./host-access.js";
 import { requireKnownLabels } from "./label-flags.js";
 import { attachments, configReferences, networkId, secretReferences, sortedByTarget } from "./references.js";
 import { withResolvedImage } from "./registry.js";
 import { registryAuth } from "./registry-login.js";
+import { isLocalImage, loginRemedy, uncheckedText } from "./unchecked-image.js";
 import type { UpdateValues } from "./update-flags.js";
 import { type UpdateResolved, updatedSpec } from "./update-spec.js";
 
@@ -25,6 +29,8 @@ export interface UpdateRequest {
   readonly spec: ServiceSpec;
   /** The X-Registry-Auth header. Secret. */
   readonly auth: string | undefined;
+  /** The registry gave no answer about the image of `--image`. */
+  readonly isUnchecked?: boolean;
 }
 
 export async function updateRequest(
@@ -43,7 +49,24 @@ export async function updateRequest(
   const auth = flags["with-registry-auth"] === true ? await registryAuth(image, world) : undefined;
   if (flags.image === undefined) return { service, spec, auth };
   const resolves = flags["no-resolve-image"] !== true;
-  return { service, spec: await withResolvedImage(spec, { resolves, auth }, { client, world }), auth };
+  const reasons: string[] = [];
+  const onFailure = (reason: string): number => reasons.push(reason);
+  const resolved = await withResolvedImage(spec, { resolves, auth, onFailure }, { client, world });
+  for (const reason of reasons) await refuseUncheckedImage(service.Spec, resolved, reason, client);
+  return { service, spec: resolved, auth, isUnchecked: reasons.length > 0 };
+}
+
+/** New tasks pull their tag. Without new tasks, the update would succeed while the old image still runs. */
+async function refuseUncheckedImage(stored: ServiceSpec, spec: ServiceSpec, reason: string, client: Client): Promise<void> {
+  const image = imageOf(spec);
+  const getsNewTasks =
+    isJob(spec) ||
+    image !== imageOf(stored) ||
+    spec.TaskTemplate.ForceUpdate !== stored.TaskTemplate.ForceUpdate ||
+    !deepEqual(spec.TaskTemplate.ContainerSpec, stored.TaskTemplate.ContainerSpec);
+  if (getsNewTasks || hasDigest(image) || (await isLocalImage(image, client))) return;
+  const text = uncheckedText(stored.Name ?? "the service", { image, reason, isLocal: false });
+  throw new CliError(`${text}\n${loginRemedy} With --force, new tasks pull the tag again.`);
 }
 
 export function sendUpdate(

@@ -122,6 +122,7 @@ async function toCandidate(service: StackService, present: Service | undefined, 
     spec: present && hasClientLabel(present.Spec) ? withClientLabel(spec) : spec,
     present,
     auth: await images.auth(imageOf(spec)),
+    unchecked: await images.unchecked(service.spec, present?.Spec),
   };
 }
 

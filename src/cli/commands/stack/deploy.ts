@@ -7,6 +7,7 @@ import { quietProgress } from "../../flags/shared.js";
 import { changeFlags, stackChanges } from "./changes.js";
 import { Deployment } from "./deployment.js";
 import { fileFlags, readStack } from "./files.js";
+import { uncheckedImagesError } from "./images.js";
 import { capacityLossError } from "./losses.js";
 import { objectName } from "./members.js";
 import { applyResources } from "./resources.js";
@@ -49,5 +50,8 @@ export const deploy = verb({
       timeoutMs: flags.timeout ? flags.timeout / 1e6 : undefined,
     };
     await new Deployment(options, parts).run();
+    // It comes last, so that an outage of the registry holds back no other change.
+    const doubt = uncheckedImagesError(services);
+    if (doubt !== undefined) throw new CliError(doubt);
   },
 });

@@ -5,7 +5,9 @@ import { withSlowNotice } from "../../slow-notice.js";
 import { hasDigest, taggedImage } from "../image.js";
 import { withResolvedImage } from "../service/registry.js";
 import { registryAuth } from "../service/registry-login.js";
-import { imageOf, withContainer, withTemplate } from "./specs.js";
+import { isLocalImage, loginRemedy, type UncheckedImage, uncheckedText } from "../service/unchecked-image.js";
+import type { ServiceChange } from "./service-change.js";
+import { imageOf, isJob, withContainer, withTemplate } from "./specs.js";
 
 export interface ImageOptions {
   /** `always`, `changed` or `never` */
@@ -17,6 +19,8 @@ export class Images {
   readonly #options: ImageOptions;
   readonly #context: CommandContext;
   readonly #resolved = new Map<string, Promise<ServiceSpec>>();
+  /** By image: why its registry gave no answer. */
+  readonly #failures = new Map<string, string>();
   readonly #logins = new Map<string, Promise<string>>();
 
   constructor(options: ImageOptions, parts: CommandContext) {
@@ -48,6 +52,16 @@ export class Images {
     });
   }
 
+  /** Call it after `pin`. Present if the service keeps its image only because the registry gave no answer. */
+  async unchecked(spec: ServiceSpec, present: ServiceSpec | undefined): Promise<UncheckedImage | undefined> {
+    const image = taggedImage(imageOf(spec)) ?? imageOf(spec);
+    const reason = this.#failures.get(image);
+    if (reason === undefined || present === undefined || this.#options.resolve !== "always") return undefined;
+    const [had, digest] = (taggedImage(imageOf(present)) ?? "").split("@");
+    if (had !== image) return undefined;
+    return { image, reason, isLocal: digest === undefined && (await isLocalImage(image, this.#context.client)) };
+  }
+
   #queryRegistry(image: string): Promise<ServiceSpec> {
     const answer =
       this.#resolved.get(image) ??
@@ -58,10 +72,27 @@ export class Images {
 
   async #resolve(Image: string): Promise<ServiceSpec> {
     const bare = { Labels: {}, Mode: {}, TaskTemplate: { ForceUpdate: 0, ContainerSpec: { Image } } };
-    return withResolvedImage(bare, { resolves: true, auth: await this.auth(Image) }, this.#context);
+    const onFailure = (reason: string): unknown => this.#failures.set(Image, reason);
+    return withResolvedImage(bare, { resolves: true, auth: await this.auth(Image), onFailure }, this.#context);
   }
 }
 
 function isAnswered(answer: ServiceSpec, image: string): boolean {
   return imageOf(answer) !== image || answer.TaskTemplate.Placement !== undefined;
+}
+
+/** Names the services that may still run an old image after the deploy. Undefined: there are none. */
+export function uncheckedImagesError(changes: readonly ServiceChange[]): string | undefined {
+  const lines = changes.flatMap((change) => {
+    const { name, unchecked } = change;
+    return unchecked && !unchecked.isLocal && !pullsTag(change) ? uncheckedText(name, unchecked) : [];
+  });
+  const remedy = `${loginRemedy} Or name the image with its digest. With --resolve-image changed, services keep their images.`;
+  return lines.length === 0 ? undefined : [...lines, remedy].join("\n");
+}
+
+/** Each new task pulls its tag, unless the spec has a digest. */
+function pullsTag({ action, spec, plan }: ServiceChange): boolean {
+  if (action === "keep" || hasDigest(imageOf(spec))) return false;
+  return action === "replace" || isJob(spec) || Boolean(plan.Rollout);
 }

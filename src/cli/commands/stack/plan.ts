@@ -3,6 +3,7 @@ import type { Plan, VolumeRecord } from "../../../docker/index.js";
 import { adminSocketPhrase } from "../../../model/index.js";
 import { type Paint, paintFor } from "../../colour.js";
 import { verb } from "../../command.js";
+import { CliError } from "../../errors.js";
 import { inspectFormat } from "../../flags/shared.js";
 import { fetchVolumeRecords } from "../node/plan.js";
 import { renderOne } from "../render-one.js";
@@ -10,6 +11,7 @@ import { dataName } from "../service/data-text.js";
 import { planLines } from "../service/plan-text.js";
 import { changeFlags, type StackChanges, stackChanges } from "./changes.js";
 import { fileFlags, readStack } from "./files.js";
+import { uncheckedImagesError } from "./images.js";
 import { capacityLossError } from "./losses.js";
 import { objectName } from "./members.js";
 
@@ -40,6 +42,8 @@ export const plan = verb({
       Refusal ? `The deploy would be refused:\n${Refusal}` : end,
     ];
     world.stdout.write(flags.format === undefined ? `${lines.join("\n")}\n` : renderOne(flags.format, answer));
+    const doubt = uncheckedImagesError(changes.services);
+    if (doubt !== undefined) throw new CliError(doubt);
   },
 });
 

@@ -15,7 +15,8 @@ export async function sendService(change: ServiceChange, { client, world }: Comm
   const warn = ({ Warnings }: Partial<ServiceUpdateResponse>): void =>
     Warnings?.forEach((text) => world.stderr.write(`${text}\n`));
   if (present && action === "keep") {
-    world.stdout.write(`Service ${name} is up to date\n`);
+    const state = change.unchecked ? "is unchanged, and its image was not checked" : "is up to date";
+    world.stdout.write(`Service ${name} ${state}\n`);
     return present.ID;
   }
   if (present && action === "update") {

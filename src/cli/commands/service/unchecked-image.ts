@@ -1,0 +1,36 @@
+// A tag whose registry gave no digest. Nobody knows then whether a service runs the newest image of that tag.
+import { escapeControls, truncate } from "../../../base/index.js";
+import type { Client } from "../../client.js";
+import { ignoreCliError } from "../../errors.js";
+
+export interface UncheckedImage {
+  /** With its tag. */
+  readonly image: string;
+  readonly reason: string;
+  /** The image seems to come from no registry, so the missing answer is no failure. */
+  readonly isLocal: boolean;
+}
+
+interface ImageSummary {
+  readonly RepoTags?: readonly string[] | null;
+  readonly RepoDigests?: readonly string[] | null;
+}
+
+/**
+ * Whether an image that was never pinned was built or loaded on the hosts. No user can push to a name without a slash.
+ * For other names, the engine knows whether it has pulled or pushed the image.
+ */
+export async function isLocalImage(image: string, client: Client): Promise<boolean> {
+  if (!image.includes("/")) return true;
+  const all = await client.get<readonly ImageSummary[]>("/images/json").catch(ignoreCliError);
+  const repository = image.slice(0, image.lastIndexOf(":"));
+  const found = all?.find(({ RepoTags }) => RepoTags?.includes(image));
+  return found !== undefined && !found.RepoDigests?.some((each) => each.startsWith(`${repository}@`));
+}
+
+export function uncheckedText(service: string, { image, reason }: UncheckedImage): string {
+  const why = truncate(escapeControls(reason.trim()), 300);
+  return `cannot tell whether ${service} runs the newest ${image}, because the registry gave no digest: ${why}`;
+}
+
+export const loginRemedy = "If the registry needs a login, run 'docker login' and add --with-registry-auth.";
