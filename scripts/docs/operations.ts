@@ -113,6 +113,8 @@ export interface Operations {
     answer: api.CreatedCredential;
     status: 201;
   };
+  /** Changes the grants and stacks of a deployer. */
+  "POST /access/{id}/update": { body: api.CredentialUpdate; answer: api.AccessCredential };
   /** Revokes a credential. */
   "DELETE /access/{id}": { status: 204 };
 

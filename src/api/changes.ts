@@ -3,6 +3,7 @@
 
 import { SwarmError } from "../base/index.js";
 import { differences, encodeNode, encodeSwarm, toJson } from "../docker/index.js";
+import type { Rights } from "../gen/skep/v1/access.js";
 import {
   findCredential,
   findNetwork,
@@ -63,6 +64,7 @@ interface Snapshot {
   readonly id?: string;
   readonly name?: string | undefined;
   readonly spec?: ReturnType<typeof specOf>;
+  readonly rights?: Rights | undefined;
   /** The settings of another object, as `inspect` shows them. */
   readonly settings?: unknown;
 }
@@ -74,11 +76,21 @@ const changesMax = 20;
 /** `image`, `Availability active → drain`, `Labels.zone` */
 export function changesBetween(before: Snapshot, after: Snapshot): readonly string[] {
   if (before.spec && after.spec) return specChanges(before.spec, after.spec);
+  if (before.rights && after.rights) return rightsChanges(before.rights, after.rights);
   const json = ({ settings = {} }: Snapshot): unknown => JSON.parse(toJson(settings));
   const all = differences(json(before), json(after)).map(({ Field, Old, New }) =>
     loggableFields.includes(Field) ? `${Field} ${String(Old)} → ${String(New)}` : Field,
   );
   return all.length > changesMax ? [...all.slice(0, changesMax), "…"] : all;
+}
+
+/** `added grant gpus`, `removed stack shop` */
+function rightsChanges(before: Rights, after: Rights): readonly string[] {
+  const only = (verb: string, one: Rights, other: Rights): readonly string[] => [
+    ...one.grants.filter((each) => !other.grants.includes(each)).map((each) => `${verb} grant ${each}`),
+    ...one.stacks.filter((each) => !other.stacks.includes(each)).map((each) => `${verb} stack ${each}`),
+  ];
+  return [...only("added", after, before), ...only("removed", before, after)];
 }
 
 /** Undefined if there is no such object, or the handler will refuse the name. */
@@ -93,9 +105,13 @@ export function snapshot(view: View, object: ObjectKind, input: string): Snapsho
       const service = findService(view, input);
       return { id: service.id, name: service.name, spec: specOf(view, service) };
     }
-    if (object === "network" || object === "credential") {
-      const { id, name } = object === "network" ? findNetwork(view, input) : findCredential(view, input);
+    if (object === "network") {
+      const { id, name } = findNetwork(view, input);
       return { id, name };
+    }
+    if (object === "credential") {
+      const { id, name, rights } = findCredential(view, input);
+      return { id, name, rights };
     }
     if (object === "secret" || object === "config") {
       const payload = findPayload(view, object, input);

@@ -17,6 +17,13 @@ export interface AccessCredential extends AccessRights {
   readonly Expired: boolean;
 }
 
+export interface CredentialUpdate {
+  readonly AddGrants?: readonly string[] | undefined;
+  readonly RemoveGrants?: readonly string[] | undefined;
+  readonly AddStacks?: readonly string[] | undefined;
+  readonly RemoveStacks?: readonly string[] | undefined;
+}
+
 export interface CreatedCredential extends AccessCredential {
   /** PEM: the client's certificate, and the authority that signs the managers' certificates. */
   readonly Certificate: string;

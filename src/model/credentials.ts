@@ -1,9 +1,9 @@
 // What a new credential may be, and the cryptography that it needs.
 
-import { goQuote, isAddress, SwarmError } from "../base/index.js";
+import { goQuote, isAddress, listSome, SwarmError, truncate } from "../base/index.js";
 import { AccessRole, type Rights } from "../gen/skep/v1/access.js";
 import type { AccessCa } from "../gen/skep/v1/objects.js";
-import { roleName } from "./access.js";
+import { managesStack, roleName } from "./access.js";
 import { validateGrants } from "./confinement/grants.js";
 
 export interface CredentialRequest {
@@ -54,6 +54,41 @@ export function validateCredential({ name, rights, validMs, serverNames }: Crede
 /** Whether a certificate can hold the text as the name of its server. */
 export function isServerName(text: string): boolean {
   return isAddress(text) ? !text.includes("%") : hostName.test(text) && !/^[\d.]+$/.test(text);
+}
+
+export interface RightsChange {
+  readonly addGrants: readonly string[];
+  readonly removeGrants: readonly string[];
+  readonly addStacks: readonly string[];
+  readonly removeStacks: readonly string[];
+}
+
+/** Refuses the removal of a right that the credential lacks, because a typing error would leave the real right in place. */
+export function changedRights(rights: Rights, change: RightsChange): Rights {
+  const changed = (noun: string, had: readonly string[], add: readonly string[], remove: readonly string[]) => {
+    const unknown = remove.find((each) => !had.includes(each));
+    if (unknown !== undefined)
+      throw invalid(
+        `the credential has no ${noun} ${goQuote(truncate(unknown, 80))}: it has ${listSome(had, 10) || "none"}`,
+      );
+    const both = remove.find((each) => add.includes(each));
+    if (both !== undefined) throw invalid(`the ${noun} ${goQuote(both)} is both added and removed`);
+    return [...new Set([...had.filter((each) => !remove.includes(each)), ...add])];
+  };
+  const grants = changed("grant", rights.grants, change.addGrants, change.removeGrants);
+  const stacks = changed("stack", rights.stacks, change.addStacks, change.removeStacks);
+  if (stacks.length === 0 && rights.stacks.length > 0)
+    throw invalid("a deployer without stacks manages all stacks: keep one stack, or revoke the credential");
+  const after = { ...rights, grants, stacks };
+  validateRights(after);
+  return after;
+}
+
+/** Whether a credential has lost a grant or a stack. */
+export function hasLostRights(before: Rights, after: Rights): boolean {
+  const losesStack =
+    before.stacks.length === 0 ? after.stacks.length > 0 : before.stacks.some((stack) => !managesStack(after, stack));
+  return losesStack || before.grants.some((grant) => !after.grants.includes(grant));
 }
 
 function validateRights({ role, stacks, grants }: Rights): void {

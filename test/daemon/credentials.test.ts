@@ -217,6 +217,51 @@ describe("the managers' port", () => {
   });
 });
 
+describe("access update", () => {
+  const create =
+    "service create -d --no-resolve-image --replicas 0 --label com.docker.stack.namespace=shop --network host --name";
+
+  test("changes the rights at once, ends streams only after a loss, and is audited", async () => {
+    const [second] = await threeManagers();
+    const ci = await credential("--role deployer --stack shop ci", second);
+    const events = await open(second, ci, swarmEvents);
+    const end = ended(events);
+    expect((await skep(ci.variable, `${create} shop_a a`)).err).toContain("needs the grant host-network");
+    expect(await skep(first, "access update --grant-add host-network --stack-add blog ci")).toEqual({
+      exit: 0,
+      out: "ci\n",
+      err: "WARNING: ci can become root on the nodes through: host-network\n",
+    });
+    expect(await skep(ci.variable, `${create} shop_a a`)).toMatchObject({ exit: 0 });
+    expect(events.destroyed).toBe(false);
+    await skep(first, "access update --grant-rm host-network --stack-rm blog ci");
+    await end;
+    expect((await skep(ci.variable, `${create} shop_b a`)).err).toContain("needs the grant host-network");
+    const trail = (await skep(first, "audit")).out;
+    expect(trail).toMatch(/update +credential +ci +ok +added grant host-network, added stack blog\n/);
+    expect(trail).toMatch(/update +credential +ci +ok +removed grant host-network, removed stack blog\n/);
+  });
+
+  test("refuses bad input and a deployer, and changes nothing", async () => {
+    const ci = await credential("--role deployer --stack shop --grant bind=/srv ci");
+    await credential("--role viewer ana");
+    const before = (await skep(first, "access ls --format {{.Stacks}}{{.Grants}}")).out;
+    for (const [line, text] of [
+      ["ci", "one of --grant-add"],
+      ["--grant-add root ci", 'invalid grant "root"'],
+      ["--grant-add bind=/srv/www ci", "could replace this path with a link"],
+      ["--grant-rm bind=/srv:ro ci", "it has bind=/srv"],
+      ["--grant-rm bind=/srv --grant-add bind=/srv ci", "both added and removed"],
+      ["--stack-rm shop ci", "manages all stacks"],
+      ["--grant-add gpus ana", "only a deployer"],
+      ["--grant-add gpus nobody", "credential nobody not found"],
+    ] as const)
+      expect(await skep(first, `access update ${line}`)).toMatchObject({ exit: 1, err: expect.stringContaining(text) });
+    expect((await skep(ci.variable, "access update --grant-add gpus ci")).err).toContain("needs the role admin");
+    expect((await skep(first, "access ls --format {{.Stacks}}{{.Grants}}")).out).toBe(before);
+  });
+});
+
 describe("a revocation", () => {
   test("ends streams and idle connections at a follower, and leaves other credentials alone", async () => {
     const [second] = await threeManagers();

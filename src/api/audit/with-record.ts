@@ -48,7 +48,7 @@ export async function withRecord(
 }
 
 /** Adds what the path does not tell: the rows that the transaction has written. */
-function withWrites(tx: Transaction, { object }: Declaration, subject: Subject): Subject {
+function withWrites(tx: Transaction, { action, object }: Declaration, subject: Subject): Subject {
   if (object === "service" && subject.name) return subject;
   const names: string[] = [];
   const services: string[] = [];
@@ -62,7 +62,7 @@ function withWrites(tx: Transaction, { object }: Declaration, subject: Subject):
     else if (table === "service") (object === "service" ? names : services).push(row.name);
     else if (table === "network" && object === "network") ({ id, name } = row);
     else if (table === "volume" && row.move) changes.push(`to ${hostnameOf(tx, row.move.to)}`);
-    else if (table === "credential" && row.rights) {
+    else if (table === "credential" && action === "create" && row.rights) {
       const { role, stacks, grants } = row.rights;
       changes.push(`role ${roleName(role)}`, ...listed("stacks", stacks), ...listed("grants", grants));
     }

@@ -21,6 +21,7 @@ export const accessRoutes: readonly Route[] = [
   here("GET", "/skep/v1/access/whoami", ["read", "credential", "view"], whoami),
   atLeader("GET", "/skep/v1/access", ["read", "credential", "admin"], list),
   atLeader("POST", "/skep/v1/access/create", ["create", "credential", "admin"], create),
+  atLeader("POST", "/skep/v1/access/{id}/update", ["update", "credential", "admin"], update),
   atLeader("DELETE", "/skep/v1/access/{id}", ["revoke", "credential", "admin"], revoke),
 ];
 
@@ -68,6 +69,20 @@ async function create(call: LeaderCall): Promise<ApiResponse> {
     Hosts: hosts.slice(0, addressesMax).map((each) => `tcp://${each}`),
   };
   return jsonText(JSON.stringify(created), 201);
+}
+
+async function update({ control, request, id, shared }: LeaderCall): Promise<ApiResponse> {
+  const body = readBody(request, "CredentialUpdate");
+  const change = {
+    addGrants: body.texts("AddGrants"),
+    removeGrants: body.texts("RemoveGrants"),
+    addStacks: body.texts("AddStacks"),
+    removeStacks: body.texts("RemoveStacks"),
+  };
+  if (Object.values(change).every(({ length }) => length === 0))
+    throw invalid("one of AddGrants, RemoveGrants, AddStacks and RemoveStacks is required");
+  const credential = await control.credentials.update(request.id, id, change);
+  return jsonText(JSON.stringify(encode(credential, shared.modules.clock.now())));
 }
 
 async function revoke({ control, request, id }: LeaderCall): Promise<ApiResponse> {

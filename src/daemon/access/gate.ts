@@ -1,12 +1,14 @@
-// Admits the connections of clients with a credential, and ends them when the credential is no longer valid.
+// Admits the connections of clients with a credential, and ends them when the credential is no longer valid, or
+// has lost a right.
 
 import type { TLSSocket } from "node:tls";
 import type { AcceptedClient } from "../../api/host/index.js";
 import type { Caller } from "../../api/index.js";
 import { type Counter, invariant, peerWarningMs, ThrottledLog, type Timer, type World } from "../../base/index.js";
+import type { Rights } from "../../gen/skep/v1/access.js";
 import { issueServerCertificate } from "../../manager/ca/host/index.js";
 import { serverNamesIn } from "../../manager/control/index.js";
-import { isServerName } from "../../model/index.js";
+import { hasLostRights, isServerName } from "../../model/index.js";
 import { type ApiClients, CallRateLimiter, type TlsIdentity } from "../../rpc/index.js";
 import type { View } from "../../store/index.js";
 import { Freshness, type FreshnessModules } from "./freshness.js";
@@ -45,6 +47,8 @@ interface Holder {
   readonly sockets: Set<TLSSocket>;
   /** The last check found the credential invalid. */
   isEnding: boolean;
+  /** The rights at the last check. */
+  rights: Rights | undefined;
 }
 
 export class AccessGate implements ApiClients {
@@ -143,7 +147,8 @@ export class AccessGate implements ApiClients {
     const { view, clock, api } = this.#modules;
     const problem = claimProblem(claim, view, clock.now());
     if (problem !== undefined) return this.#refuse(socket, problem, caller);
-    const holder = this.#holders.get(claim.id) ?? { claim, sockets: new Set(), isEnding: false };
+    const holder = this.#holders.get(claim.id) ?? { claim, sockets: new Set(), isEnding: false, rights: undefined };
+    this.#followRights(holder);
     if (holder.sockets.size >= connectionsPerCredentialMax || this.#admittedCount >= credentialConnectionsMax)
       return this.#refuse(socket, "crowded", caller);
     this.#holders.set(claim.id, holder);
@@ -187,11 +192,20 @@ export class AccessGate implements ApiClients {
       const isInvalid = this.#freshness.isCutOff || claimProblem(holder.claim, view, clock.now()) !== undefined;
       if (isInvalid && holder.isEnding) for (const socket of holder.sockets) socket.destroy();
       holder.isEnding = isInvalid;
+      this.#followRights(holder);
       if (holder.sockets.size === 0) this.#holders.delete(id);
     }
     if (this.#holders.size === 0 && !this.#freshness.isAsking) return;
     this.#freshness.ask();
     this.#scheduleCheck();
+  }
+
+  /** A stream of logs or an exec is checked only when it opens. So it ends when the credential loses a right. */
+  #followRights(holder: Holder): void {
+    const rights = this.#modules.view.table("credential").get(holder.claim.id)?.rights;
+    if (rights === undefined || rights === holder.rights) return;
+    if (holder.rights && hasLostRights(holder.rights, rights)) for (const socket of holder.sockets) socket.destroy();
+    holder.rights = rights;
   }
 }
 

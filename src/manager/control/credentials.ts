@@ -1,9 +1,15 @@
-// Creates and revokes credentials. The store keeps the hash of a credential's public key, and no certificate.
+// Creates, changes and revokes credentials. The store keeps the hash of a credential's public key, and no certificate.
 
 import { millis, newId, SwarmError, wallTime } from "../../base/index.js";
 import type { Credential } from "../../gen/skep/v1/access.js";
 import type { AccessCa } from "../../gen/skep/v1/objects.js";
-import { type AccessPki, type CredentialRequest, validateCredential } from "../../model/index.js";
+import {
+  type AccessPki,
+  type CredentialRequest,
+  changedRights,
+  type RightsChange,
+  validateCredential,
+} from "../../model/index.js";
 import { nameKey, requireWritable, type Transaction, type View } from "../../store/index.js";
 import type { PartModules } from "./write.js";
 
@@ -49,6 +55,17 @@ export class Credentials {
     const subject = { id, name: credential.name, nowMs: clock.now(), expiresAtMs: millis(credential.expiresAt) };
     const certificate = await accessPki.issue(authority, request.publicKey, subject);
     return { credential, certificate, authority: authority.certificate };
+  }
+
+  /** The certificate stays valid, because it holds no rights. */
+  async update(requestId: string, nameOrId: string, change: RightsChange): Promise<Credential> {
+    const { store, writes } = this.#modules;
+    const id = await writes.once(requestId, (tx) => {
+      const credential = findCredential(tx, nameOrId);
+      tx.put("credential", { ...credential, rights: credential.rights && changedRights(credential.rights, change) });
+      return credential.id;
+    });
+    return findCredential(store, id);
   }
 
   async revoke(requestId: string, nameOrId: string): Promise<void> {

@@ -77,6 +77,10 @@ export const examples: readonly (readonly [RegExp, (context: Context) => Example
   [/\/volumes\/.*\/backup$/, ({ random }) => ({ query: some(random, { mode: "live", node: "h2" }) })],
   [/\/volumes\/.*\/restore$/, () => ({ query: { size: "1024" } })],
   [/\/restores\//, () => ({ query: { offset: "0" } })],
+  [
+    /\/access\/.*\/update$/,
+    () => ({ body: { AddGrants: ["gpus"], RemoveGrants: [], AddStacks: ["shop"], RemoveStacks: [] } }),
+  ],
   [/\/usage$/, ({ random }) => ({ query: some(random, { service: "web", node: "h2" }) })],
   [
     /\/registries\/log/,

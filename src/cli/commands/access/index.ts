@@ -3,10 +3,11 @@ import type { Noun } from "../../command.js";
 import { create } from "./create.js";
 import { ls } from "./ls.js";
 import { revoke } from "./revoke.js";
+import { update } from "./update.js";
 import { whoami } from "./whoami.js";
 
 export const access: Noun = {
   name: "access",
   about: "Manage credentials and their roles",
-  verbs: [create, ls, revoke, whoami],
+  verbs: [create, ls, revoke, update, whoami],
 };
