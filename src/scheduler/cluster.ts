@@ -3,7 +3,16 @@
 
 import { invariant } from "../base/index.js";
 import { type Service, type Task, TaskState } from "../gen/skep/v1/objects.js";
-import { hasLocalMounts, hasStaging, isOnNode, isTerminal, isWanted, stateOf, statusAtMs } from "../model/index.js";
+import {
+  deepEqual,
+  hasLocalMounts,
+  hasStaging,
+  isOnNode,
+  isTerminal,
+  isWanted,
+  stateOf,
+  statusAtMs,
+} from "../model/index.js";
 import { type RowChange, revisionId, taskSpecOf, type View } from "../store/index.js";
 import { homesOf } from "./affinity/census.js";
 import { RuleIndex } from "./affinity/rule-index.js";
@@ -88,6 +97,12 @@ export class ClusterState {
 
   note(changes: readonly RowChange[]): void {
     for (const change of changes) {
+      if (
+        change.table === "service" &&
+        change.previous &&
+        !deepEqual(change.row?.confinement, change.previous.confinement)
+      )
+        this.#noteConfinement(change.id);
       if (change.table === "node") this.#noteNode(change.id);
       else if (change.table === "task") this.#noteTask(change.id, change.row, change.previous);
       else if (change.table === "revision" && change.row === undefined) this.#forgetRevision(change.id);
@@ -142,7 +157,7 @@ export class ClusterState {
   #newReservations(): Reservations {
     // A reservation may precede the task's networks, so it must not fill the cache of its revision.
     const needsOf = (task: Task): Needs =>
-      this.#intern(needsWithNetworks(this.#view, taskSpecOf(this.#view, task), []), true).needs;
+      this.#intern(needsWithNetworks(this.#view, task.serviceId, taskSpecOf(this.#view, task), []), true).needs;
     return new Reservations({ view: this.#view, nodes: this.nodes, needsOf, onFreed: (info) => this.freed.add(info) });
   }
 
@@ -162,17 +177,25 @@ export class ClusterState {
   #noteRules(id: string, name?: string): void {
     const before = this.#rules.concernedBy(id, name);
     if (!this.#rules.sync(id) && name === undefined) return;
-    for (const serviceId of new Set([...before, ...this.#rules.concernedBy(id, name)])) {
-      const waiting = [...this.#view.table("task").by("service", serviceId)].filter(
-        (task) => isSchedulable(task) && !this.inFlight.has(task.id),
-      );
-      for (const task of waiting) {
-        this.#removeWaiting(task.id);
-        // The group may still hold a task whose deletion comes later in this batch, and would keep its old rules.
-        this.pending.deleteGroup(revisionId(serviceId, task.revision));
-      }
-      for (const task of waiting) this.#syncTask(task.id, task);
+    for (const serviceId of new Set([...before, ...this.#rules.concernedBy(id, name)])) this.#regroup(serviceId);
+  }
+
+  /** The checks of a deployer's mounts need a newer agent, and they can change without a new revision. */
+  #noteConfinement(serviceId: string): void {
+    for (const { id } of this.#view.table("revision").by("service", serviceId)) this.#requirements.delete(id);
+    this.#regroup(serviceId);
+  }
+
+  #regroup(serviceId: string): void {
+    const waiting = [...this.#view.table("task").by("service", serviceId)].filter(
+      (task) => isSchedulable(task) && !this.inFlight.has(task.id),
+    );
+    for (const task of waiting) {
+      this.#removeWaiting(task.id);
+      // The group may still hold a task whose deletion comes later in this batch, and would keep its old rules.
+      this.pending.deleteGroup(revisionId(serviceId, task.revision));
     }
+    for (const task of waiting) this.#syncTask(task.id, task);
   }
 
   #noteNode(id: string): void {
@@ -262,7 +285,7 @@ export class ClusterState {
     const spec = taskSpecOf(this.#view, task);
     // A slot may require a node even without mounts, so it takes the same path.
     const hasHomes = hasLocalMounts(spec) || hasStaging(this.#view.table("service").get(task.serviceId));
-    const requirements = this.#intern(needsWithNetworks(this.#view, spec, task.networkIds), hasHomes);
+    const requirements = this.#intern(needsWithNetworks(this.#view, task.serviceId, spec, task.networkIds), hasHomes);
     this.#requirements.set(key, requirements);
     invariant(this.#requirements.size <= revisionsMax, "revisions that are gone are forgotten", {
       revisions: this.#requirements.size,

@@ -33,7 +33,10 @@ export function placementRequest(
   networkIds: readonly string[],
   census = censusOf(view),
 ): PlacementRequest {
-  return { serviceId, needs: ruleIndexOf(view).apply(needsWithNetworks(view, spec, networkIds), serviceId, census) };
+  return {
+    serviceId,
+    needs: ruleIndexOf(view).apply(needsWithNetworks(view, serviceId, spec, networkIds), serviceId, census),
+  };
 }
 
 /** The group of a service's new tasks. Its rules follow the changes of `nodes`. */
@@ -58,7 +61,7 @@ export function nodeInfoOf(view: View, node: Node, known: Map<string, Needs> = n
     const { id: taskId, serviceId, assignedGeneric: generic } = task;
     if (!isOnNode(task)) continue;
     const key = revisionId(serviceId, task.revision);
-    const needs = known.get(key) ?? needsWithNetworks(view, taskSpecOf(view, task), task.networkIds);
+    const needs = known.get(key) ?? needsWithNetworks(view, serviceId, taskSpecOf(view, task), task.networkIds);
     known.set(key, needs);
     info.add({ taskId, serviceId, needs, generic, isActive: isWanted(task) });
   }

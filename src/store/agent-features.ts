@@ -22,6 +22,7 @@ export const firstLevels = {
   pullForMove: 4,
   quiesce: 4,
   keepAnonymousVolumes: 4,
+  checkMounts: 4,
 } as const;
 
 export type AgentFeature = keyof typeof firstLevels;
@@ -46,7 +47,8 @@ const requirements: readonly (AgentRequirement & { readonly isUsed: (spec: Servi
   { feature: "roleSockets", part: "the label skep.socket", isUsed: ({ task }) => task?.socket !== undefined },
 ];
 
-/** The part that needs the newest agent; undefined: any agent will do. */
-export function agentRequirementOf(spec: ServiceSpec): AgentRequirement | undefined {
+/** The part that needs the newest agent; undefined: any agent will do. `isConfined`: the node must check mounts. */
+export function agentRequirementOf(spec: ServiceSpec, isConfined = false): AgentRequirement | undefined {
+  if (isConfined) return { feature: "checkMounts", part: "a deployer's volume or read-only bind mount" };
   return requirements.findLast(({ isUsed }) => isUsed(spec));
 }

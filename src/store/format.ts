@@ -40,6 +40,7 @@ export const additions = {
   "enum ImportedPorts.IMPORTED_PORTS_RULES": 3,
   "enum ImportedPorts.IMPORTED_PORTS_OPEN": 3,
   "service.rolledBack": 3,
+  "service.confinement": 4,
   "revision.spec.task.container.shmSize": 2,
   "revision.spec.task.container.hostAccess": 2,
   "revision.spec.task.container.secrets": 2,

@@ -5,6 +5,7 @@ import type { Engine, EngineVolume } from "../engine/index.js";
 import { CopiesAnswer, type CopiesRequest, type CopyUsage, type CopyUser, VolumeCopy } from "../gen/skep/v1/copies.js";
 import { boundFolderOf, isBindFolder, isLocalVolume, parseCopyName } from "../model/index.js";
 import { taskLabel } from "./container/names.js";
+import type { HostMount } from "./file-systems.js";
 import { stagingTreePath, type VolumeFiles } from "./transfer/files.js";
 import type { VolumeMarks } from "./volume-marks.js";
 
@@ -27,6 +28,8 @@ export interface HostFiles {
   look(path: string): Promise<FolderFacts | undefined>;
   /** Resolves with a partial result when the signal is aborted. Undefined: the path is not visible. */
   measure(path: string, signal: AbortSignal): Promise<CopyUsage | undefined>;
+  /** Undefined: the path does not exist. Absent: the daemon cannot see the host's mounts. */
+  submounts?(path: string): Promise<readonly HostMount[] | undefined>;
 }
 
 export type FolderFacts = Pick<VolumeCopy, "isShared" | "isEmpty">;

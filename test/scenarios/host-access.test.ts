@@ -1,8 +1,8 @@
 // Tasks with host access run only on nodes that allow it, and only with agents that know it.
 
 import { afterEach, expect, test } from "vitest";
-import { Node, TaskState } from "../../src/gen/skep/v1/objects.js";
-import { HostAccess, NodeAvailability, TaskSocket } from "../../src/gen/skep/v1/specs.js";
+import { Confinement, Node, TaskState } from "../../src/gen/skep/v1/objects.js";
+import { HostAccess, MountType, NodeAvailability, TaskSocket } from "../../src/gen/skep/v1/specs.js";
 import { isWanted, stateOf } from "../../src/model/index.js";
 import { aCluster, aNode, aService, putService } from "../support/memory.js";
 import { type Orchestration, orchestration } from "../support/orchestration.js";
@@ -51,6 +51,26 @@ test("a task waits until one node allows all of its access", async () => {
   expect(places()).toEqual(["no suitable node (host access not allowed on 2 nodes)"]);
   await putNode("n2", ["privileged", "pid"]);
   expect(places()).toEqual(["n2"]);
+});
+
+test("a deployer's volume waits for an agent that checks it, also if the deployer made no revision", async () => {
+  o = orchestration();
+  const spec = {
+    task: { container: { image: "web", mounts: [{ type: MountType.VOLUME, source: "data", target: "/d" }] } },
+  };
+  await o.writer.update((tx) => {
+    tx.put("cluster", aCluster());
+    putService(tx, aService({ id: "web", replicas: 1, spec }));
+  });
+  await o.clock.advance(10_000);
+  await o.writer.update((tx) => {
+    const row = tx.table("service").get("web");
+    if (row) tx.put("service", { ...row, confinement: Confinement.fromPartial({ volumes: ["data"] as const }) });
+  });
+  await putNode("n1", [], { level: 3 });
+  expect(places()).toEqual(["no suitable node (Skep is too old on 1 node)"]);
+  await putNode("n1", [], { level: 4 });
+  expect(places()).toEqual(["n1"]);
 });
 
 test("a task with a role's socket waits until the agent is upgraded", async () => {

@@ -31,5 +31,7 @@ async function handleUnder(rule: DeployerRule, route: LeaderRoute, call: LeaderC
     // The handler must find the objects that the rule saw, so nothing is awaited between them.
     check();
   }
-  return route.handle({ ...call, control: call.control.forDeployer(call.rights) });
+  const { caller } = call.request;
+  const credentialId = caller.kind === "remote" ? caller.credentialId : undefined;
+  return route.handle({ ...call, control: call.control.forDeployer(call.rights, credentialId) });
 }

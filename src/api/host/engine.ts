@@ -49,7 +49,11 @@ function fetchFrom(connection: Connection, name: string, asked: EngineRequest): 
       createConnection: () => connectDraining(connection),
       method,
       path: query === "" ? path : `${path}?${query}`,
-      headers: { Host: "docker", ...(json !== undefined && { "Content-Type": "application/json" }), ...(registryAuth && { "X-Registry-Auth": registryAuth }) },
+      headers: {
+        Host: "docker",
+        ...(json !== undefined && { "Content-Type": "application/json" }),
+        ...(registryAuth && { "X-Registry-Auth": registryAuth }),
+      },
       signal,
     });
     outgoing.on("response", (incoming) => resolve(toEngineResponse(incoming)));

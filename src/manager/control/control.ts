@@ -90,8 +90,11 @@ export class Control {
   }
 
   /** The same control for one request of a deployer. Each write is checked against these rights (C6). */
-  forDeployer(rights: Rights): Control {
-    return new Control({ signal: this.signal }, { ...this.#modules, guard: (tx) => guardedFor(rights, tx) });
+  forDeployer(rights: Rights, credentialId = ""): Control {
+    return new Control(
+      { signal: this.signal },
+      { ...this.#modules, guard: (tx) => guardedFor(rights, credentialId, tx) },
+    );
   }
 
   /** The applied state. Synchronous: read everything for one answer without an await in between. */

@@ -3,8 +3,16 @@
 import type { TaskAddress, TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import type { TaskSpec } from "../../gen/skep/v1/specs.js";
-import { isWanted, loginAuthFor, roleOf, shownSlot, stateOf, withSocketPlaceholders } from "../../model/index.js";
-import { taskSpecOf, type View } from "../../store/index.js";
+import {
+  isWanted,
+  loginAuthFor,
+  roleOf,
+  shownSlot,
+  stateOf,
+  withSocketPlaceholders,
+  withTaggedImage,
+} from "../../model/index.js";
+import { confinementOf, taskSpecOf, type View } from "../../store/index.js";
 import { ipOf } from "./networks/rows.js";
 import { taskData } from "./task-data.js";
 
@@ -27,6 +35,9 @@ export function assignmentVersion(task: Task): number {
  */
 export function taskAssignment(view: View, task: Task): TaskAssignment {
   const spec = taskSpecOf(view, task);
+  const isOfDeployer = view.table("service").get(task.serviceId)?.confinement !== undefined;
+  const taskSpec = isOfDeployer ? withTaggedImage(spec.task) : spec.task;
+  const confinement = isOfDeployer ? confinementOf(view, task.serviceId, spec) : undefined;
   return {
     id: task.id,
     version: assignmentVersion(task),
@@ -35,7 +46,7 @@ export function taskAssignment(view: View, task: Task): TaskAssignment {
     serviceLabels: spec.annotations?.labels ?? {},
     slot: shownSlot(task),
     desiredState: task.desiredState,
-    spec: withSocketPlaceholders(mayPull(task) ? withLogin(view, spec.task) : spec.task),
+    spec: withSocketPlaceholders(mayPull(task) ? withLogin(view, taskSpec) : taskSpec),
     endpoint: spec.endpoint,
     logDriver: spec.task?.logDriver ?? view.cluster?.spec?.taskDefaults?.logDriver,
     assignedGeneric: task.assignedGeneric,
@@ -48,6 +59,7 @@ export function taskAssignment(view: View, task: Task): TaskAssignment {
     restart: task.restart?.backoffMs ? task.restart : undefined,
     data: taskData(view, task, spec),
     ...(roleOf(task) === "canary" && { isCanary: true }),
+    ...(confinement && { confinement }),
   };
 }
 

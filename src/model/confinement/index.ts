@@ -4,4 +4,5 @@ export { type Grant, grantKinds, isGranted, rootGrants, validateGrants } from ".
 export * from "./name-pattern.js";
 export * from "./need.js";
 export { isPlainVolume, networkNeeds, type SwarmFacts, serviceNeeds } from "./needs.js";
+export * from "./node-checks.js";
 export * from "./stacks.js";

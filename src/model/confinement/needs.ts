@@ -18,6 +18,7 @@ import {
   SeccompMode,
   type ServiceSpec,
   type TaskSpec,
+  type Ulimit,
   type VolumeOptions,
 } from "../../gen/skep/v1/specs.js";
 import { type Allowance, allowancesOf } from "../allowances.js";
@@ -100,7 +101,7 @@ const taskFields: Decisions<TaskSpec> = {
     needIf(reservations?.generic.some(({ kind }) => /gpu/i.test(kind)) ?? false, "a reserved GPU", "gpus"),
   restart: harmless,
   placement: harmless,
-  logDriver: logDriverNeeds,
+  logDriver: (driver) => [...logDriverNeeds(driver), ...logTemplateNeeds(driver)],
   networks: (networks, context) => networks.flatMap((each) => decide(attachmentFields, each, context)),
   forceUpdate: harmless,
   socket: ({ deploysStack }) => [
@@ -110,6 +111,21 @@ const taskFields: Decisions<TaskSpec> = {
 
 const fileLogDrivers = ["", "json-file", "local", "none"];
 const plainLogOptions = /^(?:max-size|max-file|compress|mode|max-buffer-size|tag|(?:labels|env)(?:-regex)?)$/;
+
+/** The values that describe the container itself. */
+const ownLogValue =
+  /\{\{ *(?:\.(?:(?:Image)?(?:ID|FullID|Name)|Container(?:Image)?(?:ID|Name)|DaemonName|Hostname)|index \.ContainerLabels "[\w./-]+") *\}\}/g;
+
+/** The engine runs the template of a tag. Its data includes the engine's own log options, such as a token. */
+function logTemplateNeeds({ options }: LogDriver): readonly Need[] {
+  return Object.entries(options).flatMap(([key, text]) =>
+    needIf(
+      text.replace(ownLogValue, "_").includes("{{"),
+      `a template beyond names and ids, such as {{.Name}}, in the log option ${key}`,
+      undefined,
+    ),
+  );
+}
 
 /** Other drivers make the engine connect to any socket or address, or read a file of the host. */
 function logDriverNeeds({ name, options }: LogDriver): readonly Need[] {
@@ -138,9 +154,31 @@ const defaultCapabilities = [
 /** The kernel keeps these settings for each network namespace or IPC namespace. */
 const namespacedSysctl = /^(?:(?:net|fs\.mqueue)(?:\.[\w-]+)+|kernel\.(?:sem|shm\w+|msg\w+|domainname))$/;
 
+/** Above these values, a ulimit allows what otherwise needs a capability. */
+const capableUlimits: ReadonlyMap<string, readonly [harmlessMax: number, capability: string]> = new Map([
+  ["rtprio", [0, "SYS_NICE"]],
+  // 20 stands for the nice value 0.
+  ["nice", [20, "SYS_NICE"]],
+  ["memlock", [64 * 1024 * 1024, "IPC_LOCK"]],
+]);
+
+function ulimitNeeds({ name, soft, hard }: Ulimit): readonly Need[] {
+  // The engine ignores the case of the name. A negative value means no limit.
+  const key = name.toUpperCase().toLowerCase();
+  const [max, capability] = capableUlimits.get(key) ?? [];
+  if (max === undefined || [soft, hard].every((value) => value >= 0 && value <= max)) return [];
+  return [{ what: `the ulimit ${key} above ${max}`, grant: `cap-add=${capability}` }];
+}
+
+/** An id, or its start, names any image of a node, also an untagged stage of a build. */
+function imageNeeds(image: string, id: RegExp): readonly Need[] {
+  return needIf(id.test(image), `the image id ${truncate(image, 19)}, in place of a name with a tag,`, undefined);
+}
+
 const containerFields: Decisions<ContainerSpec> = {
   // The swarm's logins go only to their own registry, and no client can read them.
-  image: harmless,
+  // A shorter name, such as `db`, gets its tag from `withTaggedImage`.
+  image: (image) => imageNeeds(image, /^(?:sha\d+:[0-9a-f]+|[0-9a-f]{4,})$/),
   registryAuth: harmless,
   labels: (labels, { spec }) => containerLabelNeeds(labels, spec),
   command: harmless,
@@ -169,7 +207,7 @@ const containerFields: Decisions<ContainerSpec> = {
       .map((name) => name.toUpperCase().replace(/^CAP_/, ""))
       .flatMap((name) => needIf(!defaultCapabilities.includes(name), `the capability ${name}`, `cap-add=${name}`)),
   capabilityDrop: harmless,
-  ulimits: harmless,
+  ulimits: (ulimits) => ulimits.flatMap(ulimitNeeds),
   // The kernel would end the host's own programs first.
   oomScoreAdj: (score) => needIf(score < 0, "a negative OOM score", "privileged"),
   isolation: harmless,
@@ -227,13 +265,15 @@ const mountFields: Decisions<Mount> = {
   image: harmless,
 };
 
-function sourceNeeds({ type, source, readOnly, bind }: Mount): readonly Need[] {
-  if (type === MountType.TMPFS || type === MountType.IMAGE) return [];
+export function sourceNeeds({ type, source, readOnly, bind }: Mount): readonly Need[] {
+  if (type === MountType.TMPFS) return [];
+  if (type === MountType.IMAGE) return imageNeeds(source, /^(?:sha\d+:)?[0-9a-f]+$|\{\{/);
   if (type === MountType.VOLUME || type === MountType.CLUSTER)
     return needIf(!hasPlainTemplates(source), `the template in the volume name ${source}`, "volume-options");
   const path = source.replace(/(?<=.)\/$/, "");
   if (dockerSocketPaths.includes(path)) return [{ what: `the socket ${path}`, grant: "socket=admin" }];
-  const access = readOnly && !bind?.readOnlyNonRecursive ? ":ro" : "";
+  // A mount that the host makes later propagates into the container, and is writable there.
+  const access = readOnly && !bind?.readOnlyNonRecursive && !/slave/i.test(bind?.propagation ?? "") ? ":ro" : "";
   return [{ what: `the bind mount of ${source}`, grant: `bind=${isCleanPath(path) ? path : "*"}${access}` }];
 }
 

@@ -69,7 +69,7 @@ export interface Plugin {
 export function needsOf(
   spec: ServiceSpec,
   networkDrivers: readonly string[] = [],
-  { overlayMtu = 0, encryption = false } = {},
+  { overlayMtu = 0, encryption = false, isConfined = false } = {},
 ): Needs {
   const reserved = spec.task?.resources?.reservations;
   const placement = spec.task?.placement;
@@ -85,7 +85,7 @@ export function needsOf(
     hostPorts: hostPortsOf(spec),
     maxReplicas: placement?.maxReplicas ?? 0,
     engine: engineRequirementOf(spec.task?.container),
-    agent: agentRequirementOf(spec),
+    agent: agentRequirementOf(spec, isConfined),
     allowances: allowancesOf(spec),
     overlayMtu,
     encryption,

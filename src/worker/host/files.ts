@@ -5,7 +5,7 @@ import { lstat, opendir, readFile, realpath, stat } from "node:fs/promises";
 import { SwarmError, wallTime } from "../../base/index.js";
 import type { CopyUsage } from "../../gen/skep/v1/copies.js";
 import type { FolderFacts, HostFiles } from "../copies.js";
-import { isOnSharedFileSystem } from "../file-systems.js";
+import { type HostMount, isOnSharedFileSystem, mountsBelow } from "../file-systems.js";
 import { Semaphore } from "../semaphore.js";
 
 /** Node has four threads for files, and the Raft log needs them too. */
@@ -28,6 +28,14 @@ export class RealFiles implements HostFiles {
       this.#reads.run(-1, check, new AbortController().signal).finally(() => this.#checks.delete(path));
     this.#checks.set(path, answer);
     return answer;
+  }
+
+  submounts(path: string): Promise<readonly HostMount[] | undefined> {
+    const read = async (): Promise<readonly HostMount[] | undefined> => {
+      const real = await realpath(path).catch(goneIsUndefined);
+      return real === undefined ? undefined : mountsBelow(await readFile("/proc/self/mountinfo", "utf8"), real);
+    };
+    return this.#reads.run(-1, read, new AbortController().signal);
   }
 
   async measure(path: string, signal: AbortSignal): Promise<CopyUsage | undefined> {

@@ -1,6 +1,7 @@
 // The steps of a task, in the order in which their hooks run.
 
 import { canaryStep } from "./canary.js";
+import { confinedMountsStep } from "./confined-mounts.js";
 import { connectionDrainingStep } from "./connection-draining.js";
 import { healthAfterPauseStep } from "./health-after-pause.js";
 import { hostPortsStep } from "./host-ports.js";
@@ -21,6 +22,7 @@ export const taskSteps: readonly MakeTaskStep[] = [
   hostPortsStep,
   // It comes after the steps that may wait, so that the engine acts right after the check.
   requiredDataStep,
+  confinedMountsStep,
   canaryStep,
   connectionDrainingStep,
   localRestartStep,

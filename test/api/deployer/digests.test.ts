@@ -32,7 +32,11 @@ async function start() {
   const transport = apiTransport(api, { kind: "remote", address: "10.0.0.9", credentialId });
   const skep = async (line: string, fields = `image: ${image}`) => {
     const files = { [resolve("compose.yaml")]: `services: {app: {${fields}}}` };
-    const world = fakeWorld({ transport, files, env: { SKEP_HOST: "unix:///skep.sock", DOCKER_AUTH_CONFIG: ownLogin } });
+    const world = fakeWorld({
+      transport,
+      files,
+      env: { SKEP_HOST: "unix:///skep.sock", DOCKER_AUTH_CONFIG: ownLogin },
+    });
     return { exit: await runCli(line.split(" "), world), out: world.out(), err: world.err() };
   };
   const stored = () => [...store.table("service").by("name", "shop_app")].map((row) => specOf(store, row))[0]?.task;

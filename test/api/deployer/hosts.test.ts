@@ -18,6 +18,8 @@ const labelled = (labels: object, container: object = {}) =>
   app(container, {}, { Labels: { ...inStack("shop"), ...labels } });
 const port = (PublishedPort: number, PublishMode = "ingress") =>
   app({}, {}, { EndpointSpec: { Ports: [{ TargetPort: 80, PublishedPort, PublishMode }] } });
+const ulimit = (Name: string, Soft: number, Hard: number) => app({ Ulimits: [{ Name, Soft, Hard }] });
+const logTag = (tag: string, Name = "") => app({}, { LogDriver: { Name, Options: { tag } } });
 const rootOfHost = { DriverConfig: { Options: { type: "none", o: "bind", device: "/" } } };
 const dockerSocket = { Mounts: [{ Type: "bind", Source: "/var/run/docker.sock", Target: "/var/run/docker.sock" }] };
 const scaledByQuery = {
@@ -33,6 +35,7 @@ describe("a service", () => {
     ["bind=/srv/shop", bind("/srv/shop/")],
     ["bind=/srv/shop:ro", bind("/srv/shop", { ReadOnly: true })],
     ["bind=/srv/shop", bind("/srv/shop", { ReadOnly: true, BindOptions: { ReadOnlyNonRecursive: true } })],
+    ["bind=/srv/shop", bind("/srv/shop", { ReadOnly: true, BindOptions: { Propagation: "rslave" } })],
     ["bind=*", bind("/srv/shop/../../etc")],
     ["bind=*", bind("/srv/{{.Service.Name}}")],
     ["bind=*", mount({ Type: "npipe", Source: "pipe" })],
@@ -66,6 +69,10 @@ describe("a service", () => {
       ),
     ],
     ["cap-add=SYS_ADMIN", app({ CapabilityAdd: ["cap_sys_admin"] })],
+    ["cap-add=SYS_NICE", ulimit("rtprio", 0, 99)],
+    ["cap-add=SYS_NICE", ulimit("RTPRIO", -1, -1)],
+    ["cap-add=SYS_NICE", ulimit("nice", 40, 40)],
+    ["cap-add=IPC_LOCK", ulimit("memlock", -1, -1)],
     ["cap-add=ALL", app({ CapabilityAdd: ["all"] })],
     ["privileged", app(privileged)],
     ["privileged", host({ SecurityOpt: ["systempaths=unconfined"] })],
@@ -103,6 +110,20 @@ describe("a service", () => {
     ["a container label of the stack blog", app({ Labels: inStack("blog") })],
     ["a volume label of the stack blog", app(volume("shop_data", { Labels: inStack("blog") }))],
     ["syslog-address without a log driver", app({}, { LogDriver: { Options: { "syslog-address": "a" } } })],
+    ...[
+      "{{.Config}}",
+      "{{json .}}",
+      "{{.Name}}{{.}}",
+      '{{index .Config "splunk-token"}}',
+      "{{.Name | print .}}",
+    ].flatMap((tag): [string, object][] =>
+      ["", "json-file"].map((name) => ["in the log option tag", logTag(tag, name)]),
+    ),
+    ...[`sha256:${"ab".repeat(32)}`, "sha256:a", "0123456789ab"].map((Image): [string, object] => [
+      "in place of a name with a tag,",
+      app({ Image }),
+    ]),
+    ["in place of a name with a tag,", mount({ Type: "image", Source: "ab" })],
   ])("needs an admin for %s", async (what, spec) => {
     const { ci } = await twoStacks();
     expect(await ci("POST /services/create", spec)).toMatchObject(refused(`${what} needs the role admin`));
@@ -117,6 +138,11 @@ describe("a service", () => {
     [app(volume(""))],
     [tmpfs(["noexec"], ["size", "64m"])],
     [port(443)],
+    [ulimit("nofile", 65_536, 65_536)],
+    [ulimit("rtprio", 0, 0)],
+    [logTag('{{.ImageName}}/{{ .Name }}/{{index .ContainerLabels "com.docker.swarm.service.name"}}')],
+    [app({ Image: "cafe:latest" })],
+    [app({ Image: `web@sha256:${"ab".repeat(32)}` })],
     [port(8080, "host")],
     [app({}, { LogDriver: { Options: { "max-size": "1m" } }, Networks: [{ Target: "none" }] })],
   ])("needs no grant for ordinary settings, case %#", async (spec) => {

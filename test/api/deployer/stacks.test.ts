@@ -48,7 +48,10 @@ describe("routes", () => {
     expect(() => requireRule(route, shopRights)).toThrow("POST /new needs the role admin");
   });
 
-  const ofOneObject = confined.filter(({ path, action }) => path.includes("{id}") && action !== "stream");
+  // An image in a registry belongs to no stack. digests.test.ts covers its route.
+  const ofOneObject = confined.filter(
+    ({ path, action }) => path.includes("{id}") && action !== "stream" && !path.startsWith("/distribution/"),
+  );
 
   test.each(ofOneObject)("$method $path refuses an object of another stack", async ({ method, path, object }) => {
     const swarm = await twoStacks();

@@ -238,7 +238,7 @@ test("a node-local network needs its driver, and stays while a service names it"
   const description = { engine: { plugins: [{ type: "Network", name: "macvlan" }] } };
   await c.writer.update((tx) => tx.put("node", aNode({ id: "lan-node", node: { description } })));
   const id = await create({ name: "lan", driver: "macvlan" });
-  expect(needsWithNetworks(c.store, joins(id), [id])).toMatchObject({
+  expect(needsWithNetworks(c.store, "", joins(id), [id])).toMatchObject({
     plugins: [{ type: "Network", name: "macvlan" }],
     overlayMtu: 0,
   });

@@ -39,7 +39,8 @@ function tasksText({ Action, Name, Tasks, Changes, isUnchecked }: ShownPlan): re
   if (Action === "create") return [`${Name} would be created with ${plural(Tasks.After, "task")}.`];
   const { Added, Removed, Replaced, Kept, Running } = Tasks;
   const none = Added + Removed + Replaced === 0;
-  if (none && Changes.length === 0 && isUnchecked) return [`Nothing would change, and the image of ${Name} was not checked.`];
+  if (none && Changes.length === 0 && isUnchecked)
+    return [`Nothing would change, and the image of ${Name} was not checked.`];
   if (none && Changes.length === 0)
     return [`Nothing would change: ${Name} is up to date, ${plural(Running, "task")} running.`];
   if (none) return [`No task would be replaced: ${plural(Kept, "task")} would stay unchanged.`];

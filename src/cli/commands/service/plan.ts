@@ -46,6 +46,8 @@ export async function showPlan(
   { client, world, format, isUnchecked }: PlanOutput,
 ): Promise<undefined> {
   const answer = await client.post<Plan>("/skep/v1/services/plan", { body: request });
-  world.stdout.write(format === undefined ? planText({ ...answer, isUnchecked }, paintFor(world)) : renderOne(format, answer));
+  world.stdout.write(
+    format === undefined ? planText({ ...answer, isUnchecked }, paintFor(world)) : renderOne(format, answer),
+  );
   return undefined;
 }

@@ -57,7 +57,12 @@ export async function updateRequest(
 }
 
 /** New tasks pull their tag. Without new tasks, the update would succeed while the old image still runs. */
-async function refuseUncheckedImage(stored: ServiceSpec, spec: ServiceSpec, reason: string, client: Client): Promise<void> {
+async function refuseUncheckedImage(
+  stored: ServiceSpec,
+  spec: ServiceSpec,
+  reason: string,
+  client: Client,
+): Promise<void> {
   const image = imageOf(spec);
   const getsNewTasks =
     isJob(spec) ||

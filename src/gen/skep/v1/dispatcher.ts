@@ -14,6 +14,7 @@ import { LogSubscriptions } from "./logs.js";
 import {
   AttachmentRefusal,
   AttachmentSpec,
+  Confinement,
   Network,
   Node,
   NodeDescription,
@@ -329,7 +330,11 @@ export interface TaskAssignment {
     | TaskData
     | undefined;
   /** The task was a canary when it was assigned. */
-  readonly isCanary?: boolean | undefined;
+  readonly isCanary?:
+    | boolean
+    | undefined;
+  /** The mounts of this task that the node checks before each start. */
+  readonly confinement?: Confinement | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -2372,6 +2377,7 @@ function createBaseTaskAssignment(): TaskAssignment {
     restart: undefined,
     data: undefined,
     isCanary: undefined,
+    confinement: undefined,
   };
 }
 
@@ -2430,6 +2436,9 @@ export const TaskAssignment = {
     }
     if (message.isCanary !== undefined) {
       writer.uint32(488).bool(message.isCanary);
+    }
+    if (message.confinement !== undefined) {
+      Confinement.encode(message.confinement, writer.uint32(642).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -2571,6 +2580,13 @@ export const TaskAssignment = {
 
           message.isCanary = reader.bool();
           continue;
+        case 80:
+          if (tag !== 642) {
+            break;
+          }
+
+          message.confinement = Confinement.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2620,6 +2636,9 @@ export const TaskAssignment = {
       : undefined;
     message.data = (object.data !== undefined && object.data !== null) ? TaskData.fromPartial(object.data) : undefined;
     message.isCanary = object.isCanary ?? undefined;
+    message.confinement = (object.confinement !== undefined && object.confinement !== null)
+      ? Confinement.fromPartial(object.confinement)
+      : undefined;
     return message;
   },
 };

@@ -323,7 +323,23 @@ export interface Service {
     | ImportedService
     | undefined;
   /** Present while the current revision is one that a rollback returned to. */
-  readonly rolledBack?: RolledBack | undefined;
+  readonly rolledBack?:
+    | RolledBack
+    | undefined;
+  /** Present once a deployer has changed the service. An admin's change keeps it. */
+  readonly confinement?: Confinement | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** The mounts of a service that only their node can judge, because a deployer has no grant for all that they may reach. */
+export interface Confinement {
+  /** The credential of the last deployer. Empty: the deployer was a task. */
+  readonly credentialId: string;
+  /** The deployer's stacks. Empty: all stacks. */
+  readonly stacks: readonly string[];
+  /** The sources of the mounts, as the spec has them. */
+  readonly volumes: readonly string[];
+  readonly readOnlyBinds: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -2085,6 +2101,7 @@ function createBaseService(): Service {
     rebalance: undefined,
     imported: undefined,
     rolledBack: undefined,
+    confinement: undefined,
   };
 }
 
@@ -2137,6 +2154,9 @@ export const Service = {
     }
     if (message.rolledBack !== undefined) {
       RolledBack.encode(message.rolledBack, writer.uint32(562).fork()).ldelim();
+    }
+    if (message.confinement !== undefined) {
+      Confinement.encode(message.confinement, writer.uint32(642).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -2261,6 +2281,13 @@ export const Service = {
 
           message.rolledBack = RolledBack.decode(reader, reader.uint32());
           continue;
+        case 80:
+          if (tag !== 642) {
+            break;
+          }
+
+          message.confinement = Confinement.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2306,6 +2333,89 @@ export const Service = {
     message.rolledBack = (object.rolledBack !== undefined && object.rolledBack !== null)
       ? RolledBack.fromPartial(object.rolledBack)
       : undefined;
+    message.confinement = (object.confinement !== undefined && object.confinement !== null)
+      ? Confinement.fromPartial(object.confinement)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseConfinement(): Confinement {
+  return { credentialId: "", stacks: [], volumes: [], readOnlyBinds: [] };
+}
+
+export const Confinement = {
+  encode(message: Confinement, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.credentialId !== "") {
+      writer.uint32(10).string(message.credentialId);
+    }
+    for (const v of message.stacks) {
+      writer.uint32(18).string(v!);
+    }
+    for (const v of message.volumes) {
+      writer.uint32(26).string(v!);
+    }
+    for (const v of message.readOnlyBinds) {
+      writer.uint32(34).string(v!);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): Confinement {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseConfinement() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.credentialId = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.stacks.push(reader.string());
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.volumes.push(reader.string());
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.readOnlyBinds.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<Confinement>, I>>(base?: I): Confinement {
+    return Confinement.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<Confinement>, I>>(object: I): Confinement {
+    const message = createBaseConfinement() as any;
+    copyUnknown(object, message);
+    message.credentialId = object.credentialId ?? "";
+    message.stacks = object.stacks?.map((e) => e) || [];
+    message.volumes = object.volumes?.map((e) => e) || [];
+    message.readOnlyBinds = object.readOnlyBinds?.map((e) => e) || [];
     return message;
   },
 };

@@ -7,6 +7,7 @@ import { type PayloadKind, payloadName, permissionDenied, stackOf } from "../../
 import { type Rows, specOf, type TableName, type Transaction } from "../../../store/index.js";
 import { versionsOf } from "../payloads/versions.js";
 import { Deployer } from "./deployer.js";
+import { withConfinement } from "./mark.js";
 
 /** `after` is undefined for a deletion. The deployer's view does not have the write yet. */
 type Rule<Row> = (deployer: Deployer, before: Row | undefined, after: Row | undefined) => void;
@@ -26,7 +27,9 @@ const rules: { readonly [T in TableName]?: Rule<Rows[T]> } = {
 };
 
 /** A transaction whose writes throw PermissionDenied unless the deployer may make them. */
-export function guardedFor(rights: Rights, tx: Transaction): Transaction {
+export function guardedFor(asked: Rights, credentialId: string, tx: Transaction): Transaction {
+  // An admin may have changed the credential while the request waited.
+  const rights = tx.table("credential").get(credentialId)?.rights ?? asked;
   function check<T extends TableName>(table: T, id: string, after: Rows[T] | undefined): void {
     const rule: Rule<Rows[T]> | undefined = rules[table];
     if (rule === undefined) throw permissionDenied(`a change of a ${table} needs the role admin`, "needs-role-admin");
@@ -43,7 +46,8 @@ export function guardedFor(rights: Rights, tx: Transaction): Transaction {
     table: (name) => tx.table(name),
     put(table, row) {
       check(table, row.id, row);
-      tx.put(table, row);
+      if (table === "service") tx.put("service", withConfinement(tx, row as Service, rights, credentialId));
+      else tx.put(table, row);
     },
     delete(table, id) {
       check(table, id, undefined);

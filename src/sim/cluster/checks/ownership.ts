@@ -55,6 +55,7 @@ const owners: Readonly<
       previousRevision: ["control", "orchestrator"],
       lastRevision: ["control"],
       imported: ["control"],
+      confinement: ["control"],
       rolledBack: ["control", "orchestrator"],
       endpoint: ["allocator"],
       updateStatus: ["orchestrator", "control"],

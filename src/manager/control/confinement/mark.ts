@@ -1,0 +1,22 @@
+// Notes in a service's row which of its mounts the nodes must check for a deployer.
+
+import type { Rights } from "../../../gen/skep/v1/access.js";
+import type { Service } from "../../../gen/skep/v1/objects.js";
+import { confinementOfSpec, mountsToCheck } from "../../../model/index.js";
+import { specOf, type View } from "../../../store/index.js";
+
+/** The mounts of earlier revisions stay listed, because their tasks may start again and a rollback may return to them. */
+export function withConfinement(
+  view: View,
+  service: Service,
+  { stacks, grants }: Rights,
+  credentialId: string,
+): Service {
+  const earlier = [...view.table("revision").by("service", service.id)].flatMap(
+    ({ spec }) => (spec && confinementOfSpec(service.confinement, spec, grants)) ?? [],
+  );
+  const all = [mountsToCheck(specOf(view, service), grants), ...earlier];
+  const volumes = [...new Set(all.flatMap((each) => each.volumes))];
+  const readOnlyBinds = [...new Set(all.flatMap((each) => each.readOnlyBinds))];
+  return { ...service, confinement: { credentialId, stacks, volumes, readOnlyBinds } };
+}

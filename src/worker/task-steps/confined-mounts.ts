@@ -1,0 +1,46 @@
+// Checks the mounts of a deployer's task before each create and each start. A create already writes into a volume, and
+// only a container keeps its volume from being replaced.
+
+import type { EngineMount } from "../../engine/index.js";
+import { MountType } from "../../gen/skep/v1/specs.js";
+import { expandSource } from "../../model/index.js";
+import { readOnlyBindOptions, requireOwnVolume } from "../confined-mounts.js";
+import { templateFacts } from "../container/templates.js";
+import type { MakeTaskStep } from "./task-step.js";
+
+export const confinedMountsStep: MakeTaskStep = (task, modules) => {
+  if (task.assignment.confinement === undefined) return undefined;
+
+  /** Returns the further options of the read-only bind mounts, by their source. */
+  const check = async (): Promise<ReadonlyMap<string | undefined, EngineMount["BindOptions"]>> => {
+    const { assignment, waits } = task;
+    const { stacks = [], volumes = [], readOnlyBinds = [] } = assignment.confinement ?? {};
+    const expanded = (source: string): string =>
+      expandSource(source, templateFacts(assignment, modules.node())) ?? source;
+    for (const name of volumes.map(expanded)) {
+      const isKnown = Object.hasOwn(assignment.data?.required ?? {}, name);
+      await requireOwnVolume({ name, stacks, isKnown }, modules, waits);
+    }
+    const options = new Map<string, EngineMount["BindOptions"]>();
+    for (const { type, source, readOnly, bind } of assignment.spec?.container?.mounts ?? []) {
+      const isSafe = bind?.nonRecursive || bind?.readOnlyForceRecursive;
+      if (type === MountType.BIND && readOnly && !isSafe && readOnlyBinds.includes(source))
+        options.set(expanded(source), await readOnlyBindOptions(expanded(source), modules, waits));
+    }
+    return options;
+  };
+
+  return {
+    async prepare(config) {
+      const options = await check();
+      if (options.size === 0) return config;
+      const Mounts = (config.HostConfig.Mounts ?? []).map((mount) => {
+        const more =
+          mount.Type === "bind" && mount.ReadOnly && !mount.BindOptions?.["NonRecursive"] && options.get(mount.Source);
+        return more ? { ...mount, BindOptions: { ...mount.BindOptions, ...more } } : mount;
+      });
+      return { ...config, HostConfig: { ...config.HostConfig, Mounts } };
+    },
+    beforeStart: async () => void (await check()),
+  };
+};
