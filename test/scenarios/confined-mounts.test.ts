@@ -2,17 +2,21 @@
 
 import { expect, test } from "vitest";
 import { AccessRole } from "../../src/gen/skep/v1/access.js";
-import { MountType, ServiceSpec } from "../../src/gen/skep/v1/specs.js";
+import { Mount, MountType, ServiceSpec } from "../../src/gen/skep/v1/specs.js";
 import { findService } from "../../src/manager/control/index.js";
 import { stackLabel } from "../../src/model/index.js";
 import { SimCluster } from "../../src/sim/cluster/index.js";
 
 const hostFolder = { DriverConfig: { Options: { type: "none", o: "bind", device: "/srv/other" } } };
 
+const mountsOf = (source: string): readonly Mount[] => [
+  Mount.fromPartial({ type: MountType.VOLUME, source, target: "/data" }),
+];
+
 const specWith = (source: string) =>
   ServiceSpec.fromPartial({
     annotations: { name: "shop_db", labels: { [stackLabel]: "shop" } },
-    task: { container: { image: "db:1", mounts: [{ type: MountType.VOLUME, source, target: "/data" }] as const } },
+    task: { container: { image: "db:1", mounts: mountsOf(source) } },
     mode: { $case: "replicated", value: { replicas: 1 } },
   });
 

@@ -1,7 +1,7 @@
 // Tasks with host access run only on nodes that allow it, and only with agents that know it.
 
 import { afterEach, expect, test } from "vitest";
-import { Confinement, Node, TaskState } from "../../src/gen/skep/v1/objects.js";
+import { Node, TaskState } from "../../src/gen/skep/v1/objects.js";
 import { HostAccess, MountType, NodeAvailability, TaskSocket } from "../../src/gen/skep/v1/specs.js";
 import { isWanted, stateOf } from "../../src/model/index.js";
 import { aCluster, aNode, aService, putService } from "../support/memory.js";
@@ -65,7 +65,11 @@ test("a deployer's volume waits for an agent that checks it, also if the deploye
   await o.clock.advance(10_000);
   await o.writer.update((tx) => {
     const row = tx.table("service").get("web");
-    if (row) tx.put("service", { ...row, confinement: Confinement.fromPartial({ volumes: ["data"] as const }) });
+    if (row)
+      tx.put("service", {
+        ...row,
+        confinement: { credentialId: "", stacks: [], volumes: ["data"], readOnlyBinds: [] },
+      });
   });
   await putNode("n1", [], { level: 3 });
   expect(places()).toEqual(["no suitable node (Skep is too old on 1 node)"]);
