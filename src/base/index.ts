@@ -4,6 +4,7 @@
  * machine. Start at clock.ts.
  */
 
+export { Ages, sortableMs } from "./ages.js";
 export * from "./async.js";
 export * from "./backoff.js";
 export * from "./bytes.js";

@@ -162,9 +162,24 @@ describe("a run starts once", () => {
     await until(3619);
     expect(runs()).toEqual(["10 complete", "20-3600 missed", "3610 complete"]);
     cluster.clock.jumpWall(-hourMs);
-    await cluster.advance(30_000);
-    expect(runs()).toHaveLength(3);
+    await until(39);
+    expect(runs()).toEqual(["10 complete", "20-20 missed", "3610 complete", "30 complete"]);
     expect(notes()).toContain("warning clock-set-back");
+  });
+
+  test.each([
+    ["runs no time twice if the clock goes back by an hour", 1, 1],
+    ["runs at the right time although it ran for that time a day early", 24, 2],
+  ])("a daily job %s", async (_title, hours, count) => {
+    const { cluster, until, runs } = await start({}, { labels: { "skep.cron": "30 0 0 * * *" } });
+    await until(35);
+    cluster.clock.jumpWall(24 * hourMs - 10_000);
+    await cluster.advance(15_000);
+    cluster.clock.jumpWall(-hours * hourMs);
+    await cluster.advance(10_000);
+    cluster.clock.jumpWall(wallStartMs + 24 * hourMs - cluster.clock.now());
+    await cluster.advance(40_000);
+    expect(runs()).toEqual(["30 complete", ...Array(count).fill("86430 complete")]);
   });
 
   test("but a wrong date does not end the schedule", async () => {

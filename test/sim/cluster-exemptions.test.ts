@@ -363,7 +363,7 @@ cases("hard affinity holds at placement", {
 });
 
 cases("every due run starts exactly once or is recorded as missed", {
-  "the handled times go back by less than a day": {
+  "the handled times go back by less than a minute": {
     service: {
       mode: "replicated-job",
       sim: "exit=0@100ms",
@@ -371,7 +371,7 @@ cases("every due run starts exactly once or is recorded as missed", {
       labels: { "skep.cron": "*/5 * * * * *" },
     },
     bug: planted("cron", "service", ({ schedule, ...service }, tx) => {
-      const handledUntil = wallTime(millis(schedule?.handledUntil) - 23 * 3_600_000);
+      const handledUntil = wallTime(millis(schedule?.handledUntil) - 59_000);
       tx.put("service", { ...service, schedule: schedule && { ...schedule, handledUntil } });
     }),
     after: createOther,

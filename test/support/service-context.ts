@@ -49,6 +49,7 @@ export function aServiceContext(options: ContextOptions = {}): ServiceContext {
     bindingVolumes: () => [],
     volumesToMove: () => [],
     switchingVolume: () => undefined,
+    ageMs: (_, sinceMs) => Math.max(0, atMs - sinceMs),
     waitLeftMs: (_, maxMs) => Math.max(0, maxMs - (options.stopWaitedMs ?? 0)),
     newId: () => `new-${++ids}`,
   };

@@ -1,6 +1,6 @@
 // The node's current identity. It is renewed in time, and replaced without a restart.
 
-import { invariant, messageOf, ProblemLog, SwarmError, Wake } from "../../base/index.js";
+import { invariant, messageOf, ProblemLog, SwarmError, sleep, Wake } from "../../base/index.js";
 import type { TlsInfo } from "../../gen/skep/v1/objects.js";
 import type { NodeRole } from "../../gen/skep/v1/specs.js";
 import type { NewCluster } from "../../manager/ca/index.js";
@@ -12,6 +12,8 @@ import { renewalAtMs, renewalRetryMs } from "./schedule.js";
 
 /** The schedule is checked this often. A timer cannot run longer than 24 days, and the wall clock may jump. */
 const checkIntervalMs = 3_600_000;
+/** A certificate that a step of the wall clock has made invalid is noticed after this time. */
+const validityCheckMs = 5_000;
 /** Requests that come within this time lead to one renewal, such as a new role and a new root. */
 const coalesceMs = 100;
 /** The bound of one renewal, with all the managers it asks. */
@@ -26,8 +28,10 @@ export class NodeIdentity implements CredentialSource {
   readonly #modules: IdentityModules;
   readonly #listeners = new Set<(credentials: Credentials) => void>();
   #credentials: TimedCredentials;
-  /** Wall time of the next renewal. */
+  /** Wall time of the next scheduled renewal. */
   #dueMs: number;
+  /** Monotonic time of a requested renewal, or of the next try. It takes the place of the schedule. */
+  #next: { readonly atMs: number; readonly wasValid: boolean } | undefined;
   readonly #wake = new Wake();
   #storing: Promise<void> = Promise.resolve();
 
@@ -99,13 +103,13 @@ export class NodeIdentity implements CredentialSource {
 
   /** Renews as soon as possible, because the role or the root has changed. Needs `run`. */
   renewSoon(): void {
-    this.#dueMs = Math.min(this.#dueMs, this.#modules.clock.now() + coalesceMs);
+    this.#renewIn(Math.min(this.#leftMs, coalesceMs));
     this.#wake.notify();
   }
 
   /** Renews on schedule until the signal is aborted. */
   async run(issuers: Issuers, signal: AbortSignal): Promise<void> {
-    const { clock, random, log } = this.#modules;
+    const { random, log } = this.#modules;
     const texts = {
       // @log Check that the node can reach a manager. Skep retries, at least once an hour. After `validUntil` it tries
       // every 30 s.
@@ -127,8 +131,16 @@ export class NodeIdentity implements CredentialSource {
         const store = issuers.store?.();
         const canSelfRenew = !this.isValidNow && !isRejection(error) && failures >= selfRenewAfterFailures;
         if (store && canSelfRenew && (await this.#selfRenew(store))) failures = 0;
-        else this.#dueMs = clock.now() + renewalRetryMs(failures, this.isValidNow, random);
+        else this.#renewIn(renewalRetryMs(failures, this.isValidNow, random));
       }
+    }
+  }
+
+  /** Makes `run` renew soon after the clock was set to a time at which the certificate is not valid. */
+  async watchValidity(signal: AbortSignal): Promise<never> {
+    for (;;) {
+      await sleep(this.#modules.clock, validityCheckMs, signal);
+      if (this.#leftMs <= 0) this.#wake.notify();
     }
   }
 
@@ -169,6 +181,7 @@ export class NodeIdentity implements CredentialSource {
     const { random, log } = this.#modules;
     await this.#store(() => withRoots(credentials, this.#credentials.root));
     this.#dueMs = renewalAtMs(credentials, random.next());
+    this.#next = undefined;
     log.info("node certificate renewed", { validUntil: new Date(credentials.notAfterMs).toISOString() });
     this.#notify();
   }
@@ -202,13 +215,23 @@ export class NodeIdentity implements CredentialSource {
     return this.#storing;
   }
 
+  #renewIn(delayMs: number): void {
+    this.#next = { atMs: this.#modules.clock.monotonic() + delayMs, wasValid: this.isValidNow };
+  }
+
+  /** A certificate that has become invalid is renewed at once. It may have been made while the clock was ahead. */
+  get #leftMs(): number {
+    const { clock } = this.#modules;
+    if (!this.isValidNow && this.#next?.wasValid !== false) return 0;
+    return this.#next ? this.#next.atMs - clock.monotonic() : this.#dueMs - clock.now();
+  }
+
   async #untilDue(signal: AbortSignal): Promise<void> {
     const { clock } = this.#modules;
     for (;;) {
       signal.throwIfAborted();
-      const leftMs = this.#dueMs - clock.now();
-      // If a certificate was made while the clock was ahead, its renewal seems to be years away.
-      if (leftMs <= 0 || (leftMs > checkIntervalMs && !this.isValidNow)) return;
+      const leftMs = this.#leftMs;
+      if (leftMs <= 0) return;
       await this.#wake.waitAtMost(clock, Math.min(leftMs, checkIntervalMs), signal);
     }
   }

@@ -1,12 +1,16 @@
-// The contents of certificates: names, role, and when they are valid, all as in Docker's swarm mode.
+// The contents of certificates: names, role, and when they are valid. Only the start differs from Docker's.
 
 import { NodeRole } from "../../gen/skep/v1/specs.js";
 
+const backdateMinMs = 3_600_000;
 /**
- * Certificates are valid from an hour before now, so that a node whose clock is behind can use its own at once.
- * @limit Nodes: a node's clock may be behind by
+ * A certificate is valid from before it was made. So a node with a wrong clock still connects, and the leader can name
+ * it. Nodes renew after half of the whole validity, so only a small share of that may lie in the past.
+ * @limit Nodes: a node's clock may be behind by, at most a tenth of `--cert-expiry` but at least 1 h
  */
-export const backdateMs = 3_600_000;
+const backdateMaxMs = 7 * 24 * 3_600_000;
+/** What nobody can renew is valid since the year 2000, because the clock may be ahead when it is made. */
+const longAgoMs = Date.UTC(2000, 0);
 
 /**
  * Docker's shortest and default validity of a node's certificate.
@@ -42,13 +46,15 @@ export function nodeProfile(options: NodeProfileOptions): CertificateProfile {
   const { nodeId, clusterId, role, nowMs } = options;
   const organizationalUnit = unitOf(role);
   const authority = role === NodeRole.MANAGER ? ["swarm-ca"] : [];
+  const expiryMs = expiryOf(options.expiryMs);
+  const backdateMs = Math.max(backdateMinMs, Math.min(backdateMaxMs, expiryMs / 10));
   return {
     organization: clusterId,
     organizationalUnit,
     commonName: nodeId,
     dnsNames: [organizationalUnit, nodeId, ...authority],
     notBeforeMs: wholeSeconds(nowMs - backdateMs),
-    notAfterMs: wholeSeconds(nowMs + expiryOf(options.expiryMs)),
+    notAfterMs: wholeSeconds(nowMs + expiryMs),
   };
 }
 
@@ -58,7 +64,8 @@ export function unitOf(role: NodeRole): CertificateProfile["organizationalUnit"]
 
 /** The validity of a new root. */
 export function rootValidity(nowMs: number): { readonly notBeforeMs: number; readonly notAfterMs: number } {
-  return { notBeforeMs: wholeSeconds(nowMs - backdateMs), notAfterMs: wholeSeconds(nowMs + rootExpiryMs) };
+  const notBeforeMs = Math.min(longAgoMs, wholeSeconds(nowMs - backdateMinMs));
+  return { notBeforeMs, notAfterMs: wholeSeconds(nowMs + rootExpiryMs) };
 }
 
 function expiryOf(expiryMs: number): number {

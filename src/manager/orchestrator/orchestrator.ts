@@ -76,6 +76,7 @@ export class Orchestrator implements ControlLoop {
         nowMs: clock.now(),
         newId: () => newId(random),
         waitLeftMs: (task: Task, maxMs: number) => this.#stopWaits.leftMs(task, maxMs),
+        ageMs: (task: Task, atMs: number) => this.#stopWaits.ages.of(task.id, atMs),
       };
       const result = await writer.update((tx) => {
         const endMs = clock.monotonic() + reconcileMs;

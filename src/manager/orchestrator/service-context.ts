@@ -85,6 +85,8 @@ export interface ServiceContext {
   runsOtherSlots(slot: number): boolean;
   /** How much longer to wait for a task that stops, or to watch a wanted task, if the whole wait is `maxMs`. */
   waitLeftMs(task: Task, maxMs: number): number;
+  /** The time since a stored time of a task that has not ended. A step of the wall clock does not change it. */
+  ageMs(task: Task, atMs: number): number;
   newId(): string;
 }
 
@@ -93,6 +95,8 @@ export interface ReconcileInputs {
   readonly nowMs: number;
   readonly newId: () => string;
   readonly waitLeftMs: (task: Task, maxMs: number) => number;
+  /** Absent: the wall clock tells. */
+  readonly ageMs?: (task: Task, atMs: number) => number;
   /** Whether the reconcile took so long that it must begin no further work. */
   readonly isLate: () => boolean;
 }
@@ -109,7 +113,7 @@ export function serviceContextOf(view: View, service: Service, inputs: Reconcile
 }
 
 function contextWithSpec(view: View, service: Service, spec: ServiceSpec, inputs: ReconcileInputs): ServiceContext {
-  const { nowMs, newId, waitLeftMs } = inputs;
+  const { nowMs, newId, waitLeftMs, ageMs = (_task, atMs) => Math.max(0, nowMs - atMs) } = inputs;
   const nodes = view.table("node");
   let constraints: readonly Constraint[] | undefined;
   let mayLackAddresses: boolean | undefined;
@@ -146,6 +150,7 @@ function contextWithSpec(view: View, service: Service, spec: ServiceSpec, inputs
       return others.length > 0 && runsEachReplica(others, (replicasOf(spec) ?? 0) - 1);
     },
     waitLeftMs,
+    ageMs,
     newId,
   };
 }

@@ -3,7 +3,7 @@
 // two leaders differ. So a new leader waits the whole time again. A wait ends sooner only if the task is seen to end,
 // or its host is given up. The time for which a rebalance watches its candidate is measured in the same way.
 
-import type { Clock } from "../../base/index.js";
+import { Ages, type Clock } from "../../base/index.js";
 import type { Task } from "../../gen/skep/v1/objects.js";
 import { isTerminal, isWanted, stateOf } from "../../model/index.js";
 import type { RowChange, View } from "../../store/index.js";
@@ -15,12 +15,15 @@ interface Wait {
 }
 
 export class StopWaits {
+  /** The age of a stored time of each task that has not ended. */
+  readonly ages: Ages;
   readonly #clock: Clock;
   /** The wait for each task: by node, then by task. */
   readonly #waits = new Map<string, Map<string, Wait>>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
+    this.ages = new Ages(clock);
   }
 
   /** The rest of a wait of `maxMs`. The first call begins the wait, and so does the first after the order to stop. */
@@ -33,7 +36,6 @@ export class StopWaits {
 
   /** Forgets tasks that ended. If a host was given up and comes back, the wait for its tasks begins then. */
   note(changes: readonly RowChange[]): void {
-    if (this.#waits.size === 0) return;
     for (const change of changes) {
       if (change.table === "node" && isLost(change.row)) this.#waits.delete(change.id);
       if (change.table === "task" && hasEnded(change.row)) this.#forget(change.row ?? change.previous);
@@ -49,6 +51,7 @@ export class StopWaits {
         yield;
       }
     }
+    for (const id of this.ages.keys()) if (hasEnded(view.table("task").get(id))) this.ages.forget(id);
     for (const [nodeId, tasks] of this.#waits) if (tasks.size === 0) this.#waits.delete(nodeId);
   }
 
@@ -60,6 +63,7 @@ export class StopWaits {
 
   #forget(task: Task | undefined): void {
     if (task === undefined) return;
+    this.ages.forget(task.id);
     const tasks = this.#waits.get(task.nodeId);
     tasks?.delete(task.id);
     if (tasks?.size === 0) this.#waits.delete(task.nodeId);

@@ -47,10 +47,17 @@ export function handledUntil(job: ScheduledJob, { settings, nowMs }: RunInputs, 
   return { ...job, schedule: { ...job.schedule, handledUntil: wallTime(atMs), nextRunAt } };
 }
 
-/** Continues from the present time after the clock was far ahead. Times that are still to come were not missed. */
+/**
+ * A due time that has had its run gets no second run, unless the clock was set back to more than this before it.
+ * @limit Services: step back of the clock that repeats no scheduled run
+ */
+const earlyMinMs = 3 * 3_600_000;
+
+/** Continues from the present time after the clock was set back. Times that are still to come were not missed. */
 export function restartSchedule(job: ScheduledJob, inputs: RunInputs): ScheduledJob {
   const { settings, nowMs } = inputs;
   const runs = job.schedule.runs.flatMap((run) => {
+    if (run.number !== undefined && millis(run.dueAt) > nowMs + earlyMinMs) return { ...run, wasEarly: true };
     if (run.number !== undefined || millis(run.lastDueAt ?? run.dueAt) <= nowMs) return run;
     const firstMs = millis(run.dueAt);
     return firstMs > nowMs ? [] : { ...run, lastDueAt: wallTime(lastDueUntil(settings, firstMs, nowMs)) };

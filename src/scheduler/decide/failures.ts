@@ -1,6 +1,6 @@
 // Counts recent failures of tasks: a node with many failures of one service and revision is chosen last (R-504).
 
-import { getOrInsert } from "../../base/index.js";
+import { getOrInsert, sortableMs } from "../../base/index.js";
 import type { NodeInfo } from "./node-info.js";
 
 /** This many failures of a service's revision make a node the last choice. Each counts for `failureWindowMs`. */
@@ -9,9 +9,14 @@ export const failureWindowMs = 5 * 60_000;
 /** A failure counts for at least this many times the current restart delay. */
 const delaysMin = 12;
 
+interface Failure {
+  readonly atMs: number;
+  readonly endMs: number;
+}
+
 export class Failures {
-  /** The times at which the failures cease to count: by service and revision, then by node. */
-  readonly #expiries = new Map<string, Map<NodeInfo, number[]>>();
+  /** When each failure was, and when it ceases to count: by service and revision, then by node. */
+  readonly #expiries = new Map<string, Map<NodeInfo, Failure[]>>();
   #sweepAtMs = 0;
 
   /** `backoffMs`: the delay before the next task starts. */
@@ -19,7 +24,7 @@ export class Failures {
     if (atMs >= this.#sweepAtMs) this.#sweep(atMs);
     const nodes = getOrInsert(this.#expiries, key, () => new Map());
     const ends = getOrInsert(nodes, info, () => []);
-    for (let n = failureWeight(backoffMs); n > 0; n--) ends.push(atMs + failureTtlMs(backoffMs));
+    for (let n = failureWeight(backoffMs); n > 0; n--) ends.push({ atMs, endMs: atMs + failureTtlMs(backoffMs) });
   }
 
   /** The nodes with so many failures that they count, and their number: fewer is better. */
@@ -29,7 +34,8 @@ export class Failures {
     const penalties = new Map<NodeInfo, number>();
     for (const [info, ends] of nodes) {
       if (ends.length < failuresMax) continue;
-      const recent = ends.filter((end) => end > nowMs).length;
+      // A failure in the future was before the clock was set back.
+      const recent = ends.filter(({ atMs, endMs }) => endMs > nowMs && sortableMs(atMs, nowMs) === atMs).length;
       if (recent >= failuresMax) penalties.set(info, recent);
     }
     return penalties;
@@ -49,7 +55,7 @@ export class Failures {
     this.#sweepAtMs = nowMs + failureWindowMs;
     for (const [key, nodes] of this.#expiries) {
       for (const [info, ends] of nodes) {
-        const recent = ends.filter((end) => end > nowMs);
+        const recent = ends.filter(({ endMs }) => endMs > nowMs);
         if (recent.length > 0) nodes.set(info, recent);
         else nodes.delete(info);
       }

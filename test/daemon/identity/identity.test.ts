@@ -159,7 +159,7 @@ describe("renewing", () => {
     const stop = new AbortController();
     const running = local.identity.run({ local: () => local.ca, managers: () => [] }, stop.signal).catch(() => {});
     const first = local.identity.notAfterMs;
-    await clock.advance(44 * dayMs);
+    await clock.advance(41 * dayMs);
     expect(local.identity.notAfterMs).toBe(first);
     const from = clock.monotonic();
     while (local.identity.notAfterMs === first && clock.monotonic() - from < 30 * dayMs) {
@@ -169,11 +169,28 @@ describe("renewing", () => {
       clock.step();
       await clock.settle();
     }
-    const days = 44 + (clock.monotonic() - from) / dayMs;
-    expect(days).toBeGreaterThan(44);
-    expect(days).toBeLessThan(73);
+    const days = 41 + (clock.monotonic() - from) / dayMs;
+    expect(days).toBeGreaterThan(41);
+    expect(days).toBeLessThan(71);
     stop.abort(new Error("enough"));
     await running;
+  });
+
+  test("happens within seconds if the clock is set back to before the certificate's start", async () => {
+    const clock = new VirtualClock();
+    const local = await startManager(clock);
+    const stop = new AbortController();
+    const issuers = { local: () => local.ca, managers: () => [] };
+    const running = [local.identity.run(issuers, stop.signal), local.identity.watchValidity(stop.signal)];
+    const first = local.identity.notAfterMs;
+    await clock.advance(1_000);
+    clock.jumpWall(-30 * dayMs);
+    expect(local.identity.isValidNow).toBe(false);
+    await clock.advance(5_000);
+    await renewed(local.identity, first);
+    expect(local.identity.isValidNow).toBe(true);
+    stop.abort(new Error("enough"));
+    await Promise.allSettled(running);
   });
 
   test("is retried after a failure, and the old certificate stays valid", async () => {

@@ -39,7 +39,7 @@ describe("the root", () => {
       issuer: "CN=swarm-ca",
       isAuthority: true,
       curve: { namedCurve: "prime256v1" },
-      from: nowMs - hourMs,
+      from: Date.UTC(2000, 0),
       to: nowMs + 20 * yearMs,
     });
   });
@@ -82,7 +82,7 @@ describe("a node's certificate", () => {
       nodeId: "node-1",
       clusterId: "cluster-1",
       role,
-      notBeforeMs: nowMs - hourMs,
+      notBeforeMs: nowMs - 7 * 24 * hourMs,
       notAfterMs: nowMs + 90 * 24 * hourMs,
       fingerprint: issued.fingerprint,
     });

@@ -15,7 +15,7 @@ export interface JobSchedule {
   /** The labels from which `next_run_at` was computed. */
   readonly pattern: string;
   readonly timeZone: string;
-  /** Every due time up to this time has been handled. Only the correction of a far wrong clock lowers it. */
+  /** Every due time up to this time has been handled. Only a clock that is set back lowers it. */
   readonly handledUntil:
     | Timestamp
     | undefined;
@@ -52,6 +52,8 @@ export interface JobRun {
     | undefined;
   /** Why the run failed or did not start. A running run has a message only while it is lost. */
   readonly message: string;
+  /** The run started hours before `due_at`, because the clock was ahead. So that time is still due. */
+  readonly wasEarly?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -192,6 +194,7 @@ function createBaseJobRun(): JobRun {
     endedAt: undefined,
     exitCode: undefined,
     message: "",
+    wasEarly: undefined,
   };
 }
 
@@ -220,6 +223,9 @@ export const JobRun = {
     }
     if (message.message !== "") {
       writer.uint32(66).string(message.message);
+    }
+    if (message.wasEarly !== undefined) {
+      writer.uint32(560).bool(message.wasEarly);
     }
     writeUnknown(message, writer);
     return writer;
@@ -288,6 +294,13 @@ export const JobRun = {
 
           message.message = reader.string();
           continue;
+        case 70:
+          if (tag !== 560) {
+            break;
+          }
+
+          message.wasEarly = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -319,6 +332,7 @@ export const JobRun = {
       : undefined;
     message.exitCode = object.exitCode ?? undefined;
     message.message = object.message ?? "";
+    message.wasEarly = object.wasEarly ?? undefined;
     return message;
   },
 };

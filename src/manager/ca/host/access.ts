@@ -6,7 +6,7 @@ import { promisify } from "node:util";
 import { SwarmError } from "../../../base/index.js";
 import type { AccessPki } from "../../../model/index.js";
 import type { KeyPair } from "../pki.js";
-import { backdateMs, rootValidity } from "../profile.js";
+import { rootValidity } from "../profile.js";
 import { createRoot, issueForOneUse } from "./x509.js";
 
 const publicKeyPem = /^-----BEGIN PUBLIC KEY-----\r?\n([A-Za-z0-9+/=\r\n]{1,1000})-----END PUBLIC KEY-----\s*$/;
@@ -19,7 +19,7 @@ export const accessPki: AccessPki = {
       use: "clientAuth",
       subject: { O: "skep-access", OU: id, CN: name },
       hosts: [],
-      notBeforeMs: nowMs - backdateMs,
+      notBeforeMs: rootValidity(nowMs).notBeforeMs,
       notAfterMs: expiresAtMs,
     }),
 };

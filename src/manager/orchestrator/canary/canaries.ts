@@ -21,7 +21,7 @@ import { mayUpdate } from "../global/nodes.js";
 import { mayOverlap } from "../replacement/order.js";
 import { beginCanary } from "../replacement/rules.js";
 import type { Slot } from "../replicated/slots.js";
-import { isStopping, isTaskDirty, remainingMs, type ServiceContext } from "../service-context.js";
+import { isStopping, isTaskDirty, type ServiceContext } from "../service-context.js";
 import type { UpdateResult } from "../update/update.js";
 
 const causeMax = 400;
@@ -87,7 +87,7 @@ function judge(context: ServiceContext, status: UpdateStatus, wanted: number, ru
   const promoteAfterMs = canaryPromoteAfter.of(context.spec);
   const waitMs = promoteAfterMs ?? effectiveUpdateConfig(context.spec, false).monitorMs;
   const dueMs = Math.max(...running.map(statusAtMs)) + waitMs;
-  const leftMs = remainingMs(dueMs, context.nowMs, waitMs);
+  const leftMs = Math.max(0, waitMs - Math.min(...running.map((task) => context.ageMs(task, statusAtMs(task)))));
   const run = `${canariesText(wanted)} ${wanted === 1 ? "runs" : "run"}`;
   const asName = `${run} beside the old tasks, as ${canaryName(name)}.`;
   if (promoteAfterMs === undefined) {

@@ -1,6 +1,6 @@
 // Decides which old tasks of a slot are deleted (R-601 to R-603).
 
-import { groupBy } from "../../../base/index.js";
+import { groupBy, sortableMs } from "../../../base/index.js";
 import { type Cluster, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import type { JobSchedule } from "../../../gen/skep/v1/schedule.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
@@ -14,6 +14,7 @@ import {
   neverRuns,
   roleOf,
   stateOf,
+  statusAtMs,
 } from "../../../model/index.js";
 import { byAge, isYounger } from "../service-context.js";
 
@@ -38,19 +39,29 @@ export function historyLimit(cluster: Cluster | undefined, spec: ServiceSpec, is
 }
 
 /** The oldest tasks beyond `limit` that have ended or never ran. The slot's outcome is never among them. */
-export function excessHistory(tasks: readonly Task[], limit: number): readonly Task[] {
+export function excessHistory(
+  tasks: readonly Task[],
+  limit: number,
+  nowMs = Number.POSITIVE_INFINITY,
+): readonly Task[] {
   if (limit < 0 || tasks.length <= limit) return [];
   const kept = finalTaskOf(tasks.filter((task) => roleOf(task) !== "canary"));
   const over = tasks.filter((task) => isHistory(task) && task !== kept);
-  return over.sort(byAge).slice(0, tasks.length - limit);
+  const endedMs = (task: Task): number => sortableMs(statusAtMs(task), nowMs);
+  return over.sort((a, b) => endedMs(a) - endedMs(b) || byAge(a, b)).slice(0, tasks.length - limit);
 }
 
 /** A scheduled job keeps the tasks of the runs in its history, because they hold the logs. `limit` counts for each run. */
-export function excessRunHistory(tasks: readonly Task[], { runs }: JobSchedule, limit: number): readonly Task[] {
+export function excessRunHistory(
+  tasks: readonly Task[],
+  { runs }: JobSchedule,
+  limit: number,
+  nowMs: number,
+): readonly Task[] {
   const kept = new Set(runs.map(({ number }) => number));
   const perRun = Math.max(1, Math.min(limit, Math.floor(slotTasksMax / kept.size)));
   return [...groupBy(tasks, ({ jobIteration }) => jobIteration)].flatMap(([number, ofRun]) =>
-    kept.has(number) ? excessHistory(ofRun, perRun) : ofRun.filter(isHistory),
+    kept.has(number) ? excessHistory(ofRun, perRun, nowMs) : ofRun.filter(isHistory),
   );
 }
 

@@ -83,7 +83,7 @@ export class Reaper implements ControlLoop {
       const slots = takeEntries(this.#slots, deletionsMax);
       const services = this.#areRevisionsDue ? take(this.#services, deletionsMax) : [];
       const left = await this.#modules.writer.update((tx) => {
-        const reap = new ReapBatch(tx);
+        const reap = new ReapBatch(tx, this.#modules.clock.now());
         for (const id of tasks) reap.task(id);
         for (const [key, serviceId] of slots) reap.history(key, serviceId);
         for (const id of services) reap.revisions(id);
@@ -119,12 +119,14 @@ class ReapBatch {
   readonly slotsLeft: [string, string][] = [];
   readonly servicesLeft: string[] = [];
   readonly #tx: Transaction;
+  readonly #nowMs: number;
   /** Rows read so far. */
   rowsRead = 0;
   #deleted = 0;
 
-  constructor(tx: Transaction) {
+  constructor(tx: Transaction, nowMs: number) {
     this.#tx = tx;
+    this.#nowMs = nowMs;
   }
 
   task(id: string): void {
@@ -143,7 +145,9 @@ class ReapBatch {
     const tasks = [...this.#tx.table("task").by("slot", key)];
     this.rowsRead += 1 + tasks.length;
     const { schedule } = service;
-    const excess = schedule && !isFull ? excessRunHistory(tasks, schedule, limit) : excessHistory(tasks, limit);
+    const nowMs = this.#nowMs;
+    const excess =
+      schedule && !isFull ? excessRunHistory(tasks, schedule, limit, nowMs) : excessHistory(tasks, limit, nowMs);
     for (const task of excess) this.#delete("task", task.id);
   }
 

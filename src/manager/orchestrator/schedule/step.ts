@@ -20,10 +20,8 @@ import {
 } from "../../../model/index.js";
 import type { RunProgress } from "./progress.js";
 
-/** A clock that is further behind the handled times gets a warning. The clocks of two leaders differ by less. */
+/** If the clock is further behind the handled times, the schedule continues from it. Two leaders differ by less. */
 const clockSkewMaxMs = 60_000;
-/** After a larger step back, the earlier clock counts as wrong. Otherwise one wrong date would end all runs. */
-const clockStepMaxMs = 24 * 3_600_000;
 
 export interface StepInputs extends RunInputs {
   /** The present run. Its age is measured with the monotonic clock. `loss` is empty unless the run is lost. */
@@ -68,7 +66,8 @@ function handleDue(job: ScheduledJob, dueMs: number, inputs: StepInputs): Schedu
   if (latestMs > dueMs) return omit("missed", lastDueUntil(settings, dueMs, latestMs - 1), cause);
   const handled = handledUntil(job, inputs, dueMs);
   // Only a correction of the clock brings a time back.
-  if (job.schedule.runs.some((each) => each.number !== undefined && millis(each.dueAt) === dueMs)) return handled;
+  const runs = job.schedule.runs.filter(({ number, wasEarly }) => number !== undefined && !wasEarly);
+  if (runs.some(({ dueAt }) => millis(dueAt) === dueMs)) return handled;
   if (run === undefined) return startRun(handled, dueMs, inputs);
   if (run.progress.kind === "stalled") return endRun(job, run.progress.result, inputs);
   if (settings.overlap === "replace")
@@ -81,7 +80,7 @@ function handleClockStep(job: ScheduledJob, inputs: StepInputs): ScheduledJob {
   const { settings, nowMs } = inputs;
   const behindMs = millis(job.schedule.handledUntil) - nowMs;
   if (behindMs <= clockSkewMaxMs || dueAfter(settings, nowMs) >= millis(job.schedule.nextRunAt)) return job;
-  const after = behindMs > clockStepMaxMs ? restartSchedule(job, inputs) : job;
+  const after = restartSchedule(job, inputs);
   const message = `The leader's clock was set back. The next run is at ${timeIn(job, millis(after.schedule.nextRunAt))}.`;
   return withCronNote(after, { kind: "warning", reason: "clock-set-back", message }, nowMs);
 }

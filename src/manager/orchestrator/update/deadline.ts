@@ -27,9 +27,7 @@ export function overdueInMs(context: ServiceContext, task: Task, isUnplaced = fa
 
 /** Milliseconds until a task that does not run has made no progress for too long. */
 export function deadlineLeftMs(context: ServiceContext, task: Task): number {
-  const deadlineMs = deadlineOf(context, task);
-  // If the clock was set back, the whole wait begins again, so that no task is late because of it.
-  return Math.min(deadlineMs, Math.max(0, progressAtMs(task) + deadlineMs - context.nowMs));
+  return Math.max(0, deadlineOf(context, task) - context.ageMs(task, progressAtMs(task)));
 }
 
 /** The step that counts an overdue task. */

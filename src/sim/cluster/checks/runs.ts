@@ -8,7 +8,7 @@ import type { JobRun, JobSchedule } from "../../../gen/skep/v1/schedule.js";
 import { type RowChange, specOf, type View } from "../../../store/index.js";
 
 /** A clock that is set back further was wrong, and its times count as not handled. */
-const wrongClockMinMs = 24 * 3_600_000;
+const wrongClockMinMs = 60_000;
 
 /** `view` includes the changes. */
 export function runViolations(changes: readonly RowChange[], view: View): readonly string[] {
@@ -43,8 +43,8 @@ function dueViolations(before: JobSchedule, after: JobSchedule, added: readonly 
 }
 
 /** An older row of skipped runs may reach around a queued run. */
-function covers({ dueAt, lastDueAt, state }: JobRun, atMs: number, before: JobSchedule): boolean {
-  if (dueAt === undefined) return false;
+function covers({ dueAt, lastDueAt, state, wasEarly }: JobRun, atMs: number, before: JobSchedule): boolean {
+  if (dueAt === undefined || wasEarly) return false;
   const isQueued = atMs <= millis(before.handledUntil);
   if (isQueued || (state !== "missed" && state !== "skipped")) return millis(dueAt) === atMs;
   return millis(dueAt) <= atMs && atMs <= millis(lastDueAt ?? dueAt);
