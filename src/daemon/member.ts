@@ -14,6 +14,7 @@ import { newestLevel, releaseCan } from "../store/index.js";
 import {
   type ApiSocket,
   type DataPath,
+  type HostDisks,
   type HostFiles,
   type HostNetwork,
   type Leftover,
@@ -61,6 +62,7 @@ export interface MemberModules extends World {
   readonly network?: HostNetwork;
   readonly payloadFolder?: PayloadFolder | undefined;
   readonly files?: HostFiles | undefined;
+  readonly disks?: HostDisks | undefined;
   readonly marks?: VolumeMarks | undefined;
   readonly volumeFiles?: VolumeFiles | undefined;
   readonly pauseGuard?: PauseGuard | undefined;
@@ -107,6 +109,7 @@ export class Member {
     const { identity, supervisor } = this.#modules;
     this.#scope.start("worker", (signal) => this.#worker.run(signal));
     this.#scope.start("certificate renewal", (signal) => identity.run(this.#issuers, signal));
+    this.#scope.start("certificate validity", (signal) => identity.watchValidity(signal));
     this.#scope.start("root certificates", (signal) => this.#roots.run(signal));
     this.#scope.start("manager part", (signal) => supervisor.run(signal));
   }
@@ -270,6 +273,7 @@ export class Member {
         ...network,
         payloadFolder: this.#modules.payloadFolder,
         files: this.#modules.files,
+        disks: this.#modules.disks,
         marks: this.#modules.marks,
         volumeFiles: this.#modules.volumeFiles,
         pauseGuard: this.#modules.pauseGuard,

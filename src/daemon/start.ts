@@ -9,7 +9,15 @@ import { parseUnlockKey } from "../manager/ca/index.js";
 import type { AccessPki } from "../model/index.js";
 import type { ForwardHandler, RelayHandler } from "../rpc/index.js";
 import { LevelState } from "../worker/host/index.js";
-import type { ApiSocket, HostFiles, HostNetwork, PayloadFolder, RoleSockets, VolumeMarks } from "../worker/index.js";
+import type {
+  ApiSocket,
+  HostDisks,
+  HostFiles,
+  HostNetwork,
+  PayloadFolder,
+  RoleSockets,
+  VolumeMarks,
+} from "../worker/index.js";
 import type { ClientApi } from "./access/index.js";
 import { hostOf } from "./connection/address.js";
 import { Connector } from "./connection/connector.js";
@@ -43,6 +51,7 @@ export interface MemberStarterModules extends Omit<IdentityModules, "keyAtRest">
   /** Absent: the engine has no real containers, so secrets and configs need no real files. */
   readonly payloadFolder?: PayloadFolder | undefined;
   readonly files?: HostFiles | undefined;
+  readonly disks?: HostDisks | undefined;
   readonly marks?: VolumeMarks | undefined;
   readonly apiSocket?: () => ApiSocket | undefined;
   readonly accessPki?: AccessPki;

@@ -15,11 +15,23 @@ export interface UsageSum extends UsageSample {
   readonly Tasks: number;
 }
 
+/** The file system of one folder of a node. Both folders may be on the same file system. */
+export interface DiskUsage {
+  /** Whose folder it is. */
+  readonly Use: "skep" | "engine";
+  readonly Path: string;
+  readonly TotalBytes: number;
+  /** Without the blocks that only root may use, as in `df`. */
+  readonly FreeBytes: number;
+}
+
 /** The newest samples by id. An object without a recent sample is absent. */
 export interface Usage {
   readonly Nodes: Readonly<Record<string, UsageSum>>;
   readonly Services: Readonly<Record<string, UsageSum>>;
   readonly Tasks: Readonly<Record<string, UsageSample>>;
+  /** By the id of a node that is ready. Absent if no node has reported a disk, or with a filter by service. */
+  readonly Disks?: Readonly<Record<string, readonly DiskUsage[]>>;
 }
 
 /** Up to an hour in columns of equal length, oldest first. Null marks a time without a sample. */

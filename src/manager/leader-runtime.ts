@@ -72,7 +72,8 @@ export class LeaderRuntime {
     this.execs = new ExecBroker({ ...modules, offer: (nodeId, id) => this.dispatcher.offerExec(nodeId, id) });
     this.usage = new UsageCollector(modules);
     const usageReported = this.usage.report.bind(this.usage);
-    this.dispatcher = new Dispatcher({ ...modulesOf("dispatcher"), ...agentSources, usageReported });
+    const disksReported = this.usage.reportDisks.bind(this.usage);
+    this.dispatcher = new Dispatcher({ ...modulesOf("dispatcher"), ...agentSources, usageReported, disksReported });
     this.transfers = new TransferJobs({ ...modules, calls: this.dispatcher.calls });
     this.copier = new Copier({ ...modules, jobs: this.transfers });
     this.control = new Control({ signal: this.#scope.signal }, { ...modulesOf("control"), ca: this.ca });

@@ -2,6 +2,7 @@
 
 import { millis } from "../base/index.js";
 import { type Node, NodeState, type Task } from "../gen/skep/v1/objects.js";
+import { diskFaultOf } from "./node-faults.js";
 import { statusAtMs } from "./task.js";
 
 /** A node that is back has this long to inspect its containers, and to report those that ended meanwhile. */
@@ -14,7 +15,7 @@ export function endedInOutage(task: Task): boolean {
   return outage.endedAt === undefined || Math.abs(statusAtMs(task) - millis(outage.endedAt)) <= reportGraceMs;
 }
 
-/** Whether both the node's daemon and its engine answer. */
+/** Whether both the node's daemon and its engine answer. They also do with a full disk. */
 export function isResponsive(node: Node | undefined): boolean {
-  return node?.status?.state === NodeState.READY && !node.status.suspended;
+  return node?.status?.state === NodeState.READY && (!node.status.suspended || diskFaultOf(node) !== undefined);
 }

@@ -106,7 +106,7 @@ export function isStale(task: Task): boolean {
 function stillAccepts(tx: Transaction, { info, needs, inputs }: Assignment): boolean {
   const node = tx.table("node").get(info.id);
   // `info` may be newer than the decision: the node's labels may have changed in between.
-  if (inputs?.keptHome === info.id) return isResponsive(node);
+  if (inputs?.keptHome === info.id) return isResponsive(node) && !node?.status?.suspended;
   if (node === undefined || !needs.matches(node)) return false;
   return acceptsTasks(node) || (inputs?.pausedHome === node.id && isOnlyPaused(node));
 }

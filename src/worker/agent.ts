@@ -4,6 +4,7 @@ import { messageOf, ProblemLog, sleep, untilAborted, Wake, type World } from "..
 import {
   type AgentOpen,
   type Assignments,
+  type DiskReport,
   type EngineHealth,
   type GoodbyeReason,
   type KnownAssignment,
@@ -41,6 +42,7 @@ export interface AgentModules extends Omit<World, "metrics"> {
   readonly known: () => readonly KnownAssignment[];
   readonly describe: () => NodeDescription | undefined;
   readonly engineHealth: () => EngineHealth;
+  readonly diskReport?: () => DiskReport;
   readonly networks: Pick<Networks, "known" | "apply">;
   readonly attachments: Pick<Attachments, "report" | "refused">;
   readonly assigned: (assignments: Assignments) => void;
@@ -74,6 +76,8 @@ export class Agent {
   #acceptedAtMs: number | undefined;
   /** Whether something changed between opening the session and its acceptance. It is reported afterwards. */
   #hasUnreportedChange = false;
+  /** The last report that the current session has carried. */
+  #sentDisks: DiskReport | undefined;
   #isStopped = false;
   readonly #disconnectLog: ProblemLog;
 
@@ -119,6 +123,14 @@ export class Agent {
     const description = this.#modules.describe();
     if (description) this.#session?.send({ $case: "description", value: description });
     this.#session?.send({ $case: "engine", value: this.#modules.engineHealth() });
+  }
+
+  /** The free space or the fault of a disk changed. */
+  reportDisks(): void {
+    const report = this.#modules.diskReport?.();
+    if (!report || report === this.#sentDisks || !this.#isAccepted) return;
+    this.#sentDisks = report;
+    this.#session?.send({ $case: "disks", value: report });
   }
 
   /** Sends the leader a heartbeat, if there is a session. */
@@ -180,6 +192,7 @@ export class Agent {
         this.#isAccepted = true;
         this.#acceptedAtMs = clock.monotonic();
         if (this.#hasUnreportedChange) this.reportEngine();
+        this.reportDisks();
         this.#modules.attachments.refused({ refusals: {} });
         this.#modules.onPrePulls?.([]);
         this.reportAttachments();
@@ -212,6 +225,7 @@ export class Agent {
 
   #openMessage(): AgentOpen {
     this.#hasUnreportedChange = false;
+    this.#sentDisks = this.#modules.diskReport?.();
     return {
       format: agentFormat,
       description: this.#modules.describe(),
@@ -219,6 +233,7 @@ export class Agent {
       advertiseAddr: this.#options.advertiseAddr,
       engine: this.#modules.engineHealth(),
       networks: this.#modules.networks.known,
+      disks: this.#sentDisks,
     };
   }
 

@@ -21,6 +21,7 @@
 export type { ApiSocket } from "./container/api-socket.js";
 export type { RoleSockets } from "./container/role-socket.js";
 export type { HostFiles } from "./copies.js";
+export type { HostDisks } from "./disks.js";
 export type {
   Balancer,
   BalancerChange,

@@ -1,18 +1,23 @@
 // Writes to the local state, one batch at a time and in order. Changes that come meanwhile go into the next batch. If
-// the disk is full, the batch waits for room.
+// the disk is full, the batch waits for room, and its writers hear of that.
 
 import { type Clock, InvariantError, type Log, messageOf, ProblemLog, sleep } from "../base/index.js";
 import type { LocalChange, LocalState } from "./state.js";
 
 /** Time between two tries to write a batch that failed. */
 const retryMs = 1_000;
+/**
+ * A write that takes longer counts as failed until it ends.
+ * @limit Nodes: wait for a disk before it counts as unusable
+ */
+const stallMs = 20_000;
 
 interface PendingWrite {
   readonly change: LocalChange;
   /** Called once the change is stored. */
   readonly stored: (() => void) | undefined;
-  /** Called at most once, if the disk does not take the change. */
-  refused: (() => void) | undefined;
+  /** Called whenever the disk does not take the change, until it returns true. */
+  refused: (() => boolean) | undefined;
 }
 
 export interface JournalModules {
@@ -21,6 +26,8 @@ export interface JournalModules {
   readonly log: Log;
   /** Called after a bug; nothing is written afterwards. */
   readonly onBug: (error: unknown) => void;
+  /** Called when `error` has changed. */
+  readonly onWriteErrorChange?: (() => void) | undefined;
 }
 
 export class Journal {
@@ -31,20 +38,26 @@ export class Journal {
   #isWriting = false;
   /** The last write failed. */
   #isFailing = false;
+  #error: string | undefined;
   #flushWaiters: (() => void)[] = [];
 
   constructor(modules: JournalModules) {
     this.#modules = modules;
     const texts = {
       level: "error",
-      // @log The disk is full. Containers continue, but Skep replaces tasks only when there is space.
-      failureMessage: "writing task state to disk failed: status reports are delayed",
+      // @log The disk is full. Containers continue, and the node still reports them. It gets no new tasks.
+      failureMessage: "writing task state to disk failed",
       recoveryMessage: "writing task state to disk recovered",
     } as const;
     this.#problemLog = new ProblemLog(texts, modules.log);
   }
 
-  write(change: LocalChange, stored?: () => void, refused?: () => void): void {
+  /** Why the disk takes no writes; undefined: it takes them. */
+  get error(): string | undefined {
+    return this.#error;
+  }
+
+  write(change: LocalChange, stored?: () => void, refused?: () => boolean): void {
     this.#pending.push({ change, stored, refused });
     if (!this.#isWriting) void this.#writeLoop();
   }
@@ -69,7 +82,7 @@ export class Journal {
       const batch = this.#pending;
       this.#pending = [];
       try {
-        await this.#modules.state.write(batch.map(({ change }) => change));
+        await this.#store(batch);
       } catch (error) {
         if (error instanceof InvariantError) return this.#modules.onBug(error);
         if (!(await this.#retry(batch, error))) break;
@@ -77,10 +90,38 @@ export class Journal {
       }
       this.#isFailing = false;
       this.#problemLog.recovered();
+      this.#setError(undefined);
       for (const { stored } of batch) stored?.();
     }
     this.#isWriting = false;
     this.#resolveFlushWaiters();
+  }
+
+  async #store(batch: readonly PendingWrite[]): Promise<void> {
+    const { state, clock } = this.#modules;
+    // The wait is counted in steps, so that a frozen daemon does not blame its disk.
+    const check = (waitedMs: number): void => {
+      if (waitedMs >= stallMs) this.#refuse([...batch, ...this.#pending], `no answer for ${stallMs / 1000} s`);
+      timer = clock.after(retryMs, () => check(waitedMs + retryMs));
+    };
+    let timer = clock.after(retryMs, () => check(retryMs));
+    try {
+      await state.write(batch.map(({ change }) => change));
+    } finally {
+      timer.cancel();
+    }
+  }
+
+  #refuse(writes: readonly PendingWrite[], error: string): void {
+    // The first cause stays, because the texts of later tries name other files.
+    this.#setError(this.#error ?? error);
+    for (const write of writes) if (write.refused?.()) write.refused = undefined;
+  }
+
+  #setError(error: string | undefined): void {
+    if (error === this.#error) return;
+    this.#error = error;
+    this.#modules.onWriteErrorChange?.();
   }
 
   /** Puts the batch back and waits; false when another try would be useless. */
@@ -89,10 +130,7 @@ export class Journal {
     this.#problemLog.failed({ error: messageOf(error) });
     if (signal.aborted) return false;
     this.#pending = [...batch, ...this.#pending];
-    for (const write of this.#pending) {
-      write.refused?.();
-      write.refused = undefined;
-    }
+    this.#refuse(this.#pending, messageOf(error));
     this.#isFailing = true;
     this.#resolveFlushWaiters();
     await sleep(this.#modules.clock, retryMs, signal).catch(() => undefined);

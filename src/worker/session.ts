@@ -114,7 +114,7 @@ export class AgentSession {
   /** Sends a heartbeat, which the leader answers at once. */
   probe(): void {
     this.#heartbeatNumber += 1;
-    this.send({ $case: "heartbeat", value: { number: this.#heartbeatNumber } });
+    this.send({ $case: "heartbeat", value: { number: this.#heartbeatNumber, wallMs: this.#clock.now() } });
   }
 
   /**

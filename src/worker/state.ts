@@ -5,9 +5,9 @@ import type { TaskStatus } from "../gen/skep/v1/objects.js";
 
 export type LocalChange =
   | { readonly kind: "assignment"; readonly assignment: TaskAssignment }
-  | { readonly kind: "status"; readonly taskId: string; readonly status: TaskStatus }
+  | { readonly kind: "status"; readonly taskId: string; readonly status: TaskStatus; readonly mustSync?: boolean }
   | { readonly kind: "interrupted" | "resumed"; readonly taskId: string }
-  | { readonly kind: "forget"; readonly taskId: string }
+  | { readonly kind: "forget"; readonly taskId: string; readonly mustSync?: boolean }
   | { readonly kind: "boot"; readonly bootId: string }
   | { readonly kind: "migration"; readonly migration: MigrationState | undefined }
   | {
@@ -42,6 +42,8 @@ export interface LocalContent {
   readonly networks: readonly LocalNetwork[];
   /** The migration from Docker's swarm mode, as a leader last described it. */
   readonly migration?: MigrationState;
+  /** A leader may know of an end that is missing in `tasks`. */
+  readonly isOutdated?: boolean;
 }
 
 /**
@@ -51,6 +53,8 @@ export interface LocalState {
   load(): Promise<LocalContent>;
   /** Writes all changes or none. */
   write(changes: readonly LocalChange[]): Promise<void>;
+  /** Sets `isOutdated`, even on a full disk. It survives a power cut. Absent: the state has no such mark. */
+  setOutdated?(isOutdated: boolean): Promise<void>;
 }
 
 /** An in-memory state that lasts as long as the object, for simulations. */
@@ -60,6 +64,7 @@ export class MemoryState implements LocalState {
   readonly #interrupted = new Set<string>();
   readonly #networks = new Map<string, { readonly head: NetworkHead; readonly rows: Map<string, Uint8Array> }>();
   #bootId: string | undefined;
+  #isOutdated = false;
   #migration: MigrationState | undefined;
 
   load(): Promise<LocalContent> {
@@ -74,7 +79,13 @@ export class MemoryState implements LocalState {
       tasks,
       networks,
       ...(this.#migration && { migration: this.#migration }),
+      ...(this.#isOutdated && { isOutdated: true }),
     });
+  }
+
+  setOutdated(isOutdated: boolean): Promise<void> {
+    this.#isOutdated = isOutdated;
+    return Promise.resolve();
   }
 
   write(changes: readonly LocalChange[]): Promise<void> {

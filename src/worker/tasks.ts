@@ -20,6 +20,7 @@ import { QuiescedVolumes } from "./quiesced-volumes.js";
 import type { Reporter } from "./reporter.js";
 import { Semaphore } from "./semaphore.js";
 import type { LocalContent, LocalState, LocalTask } from "./state.js";
+import { StatusWriter } from "./status-writer.js";
 import type { TaskModules } from "./task-modules.js";
 import { TaskRun } from "./task-run.js";
 import { summarizeTasks, type TaskSummary } from "./task-summary.js";
@@ -67,6 +68,7 @@ export interface TasksModules extends World {
   readonly apiSocket?: TaskModules["apiSocket"];
   readonly roleSockets?: TaskModules["roleSockets"];
   readonly reporter: Reporter;
+  readonly onWriteErrorChange?: () => void;
 }
 
 export class Tasks {
@@ -79,6 +81,7 @@ export class Tasks {
   readonly others: OtherContainers;
   readonly prePulls: PrePuller;
   readonly quiesced = new QuiescedVolumes();
+  readonly #statuses: StatusWriter;
   readonly #containers: ContainerWatch;
   readonly #runs = new Map<string, TaskRun>();
   readonly #taskGauge: Gauge;
@@ -104,6 +107,12 @@ export class Tasks {
     this.#modules = modules;
 
     this.journal = new Journal({ ...modules, onBug: (error) => this.#fatalError.reject(error) });
+    this.#statuses = new StatusWriter({
+      ...modules,
+      journal: this.journal,
+      abortFanOut: this.#abortFanOut,
+      report: (taskId, status) => modules.reporter.report(taskId, status, this.#taskModules.starts.hasQueue),
+    });
     const stops = new Semaphore(() => stopsMax);
     this.others = new OtherContainers(options, {
       ...modules,
@@ -160,9 +169,10 @@ export class Tasks {
   }
 
   /** Loads what the node remembers. Call it before anything else. */
-  restore({ bootId, tasks }: LocalContent): void {
+  restore(content: LocalContent): void {
+    const { bootId } = content;
     const isRebooted = Boolean(bootId) && this.#options.bootId !== "" && bootId !== this.#options.bootId;
-    for (const task of tasks) this.#restoreTask(task, isRebooted);
+    for (const task of this.#statuses.trusted(content)) this.#restoreTask(task, isRebooted);
     // The same batch marks the tasks that the reboot interrupted.
     if (this.#options.bootId !== "") this.journal.write({ kind: "boot", bootId: this.#options.bootId });
   }
@@ -257,17 +267,9 @@ export class Tasks {
     };
   }
 
-  /**
-   * The status is stored first, then reported. So a leader never knows more than the node remembers. Only the end of a
-   * task that the leader told to stop is also reported from a full disk, because the move of its volume waits for that.
-   */
   #report(taskId: string, status: TaskStatus): void {
-    const report = (): void => {
-      if (this.#runs.get(taskId)?.task.isRemoved !== false) return;
-      this.#modules.reporter.report(taskId, status, this.#taskModules.starts.hasQueue);
-    };
-    const isOrderedEnd = status.state > TaskState.RUNNING && this.#runs.get(taskId)?.task.isWanted === false;
-    this.journal.write({ kind: "status", taskId, status }, report, isOrderedEnd ? report : undefined);
+    const run = this.#runs.get(taskId);
+    if (run) this.#statuses.write(run.task, status);
   }
 
   #restoreTask(task: LocalTask, isRebooted: boolean): void {

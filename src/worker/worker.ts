@@ -12,6 +12,7 @@ import type { ApiSocket } from "./container/api-socket.js";
 import type { RoleSockets } from "./container/role-socket.js";
 import type { HostFiles } from "./copies.js";
 import { type DaemonFacts, describeNode } from "./description.js";
+import { DiskWatch, type HostDisks } from "./disks.js";
 import type { CountConnections } from "./drain/drain.js";
 import { EngineWatch } from "./engine-watch.js";
 import { ExecRun } from "./exec.js";
@@ -67,6 +68,7 @@ export interface WorkerModules extends World {
   /** Absent: the engine has no real containers, so secrets and configs need no real files. */
   readonly payloadFolder?: PayloadFolder | undefined;
   readonly files?: HostFiles | undefined;
+  readonly disks?: HostDisks | undefined;
   /** Absent: the engine's volumes end with the daemon, so no task waits for a missing volume. */
   readonly marks?: VolumeMarks | undefined;
   /** Absent: the engine is on another host, so its volumes cannot be copied. */
@@ -93,6 +95,7 @@ export class Worker {
   readonly #modules: WorkerModules;
   readonly #reporter: Reporter;
   readonly #engineWatch: EngineWatch;
+  readonly #diskWatch: DiskWatch;
   readonly #dockerGuard: DockerSwarmGuard;
   readonly #tasks: Tasks;
   readonly #networks: Networks;
@@ -113,6 +116,12 @@ export class Worker {
     this.#reporter = new Reporter(modules.clock);
     const isEngineShared = (): boolean => this.#dockerGuard.migration !== undefined;
     this.#engineWatch = new EngineWatch({ ...modules, isEngineShared, onChange: () => this.#engineChanged() });
+    this.#diskWatch = new DiskWatch({
+      ...modules,
+      engineFolder: () => this.#engineWatch.info?.dataRoot,
+      writeError: () => this.#tasks.journal.error,
+      onChange: () => this.#agent.reportDisks(),
+    });
     this.#dockerGuard = new DockerSwarmGuard({
       ...modules,
       isOwn: (container) => this.#tasks.others.isOwn(container),
@@ -134,6 +143,7 @@ export class Worker {
         reporter: this.#reporter,
         setAnonymousAside,
         contact,
+        onWriteErrorChange: () => this.#diskWatch.update(),
         askNodes: (nodeIds) => this.#agent.askNodes(nodeIds),
         setIdle: (task, isIdle) => this.#networks.setIdle(task, isIdle),
         publishPorts: (container, signal) => this.#attachments.publishPorts(container, signal),
@@ -193,6 +203,7 @@ export class Worker {
       known: () => this.#tasks.known,
       describe: () => this.#describe(),
       engineHealth: () => this.#engineWatch.health,
+      diskReport: () => this.#diskWatch.report,
       networks: this.#networks,
       stateChanged: (state) => {
         this.#reporter.setLevel(state.level ?? 0);
@@ -263,6 +274,7 @@ export class Worker {
     this.#tasks.restore(content);
     await Promise.all([
       this.#engineWatch.run(signal),
+      this.#engineWatch.firstCheck.then(() => this.#diskWatch.run(signal)),
       this.#dockerGuard.run(signal),
       this.#networks.run(signal),
       this.#nodeLocal.run(signal),

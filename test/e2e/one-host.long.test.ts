@@ -128,7 +128,7 @@ onRealHosts("one host", () => {
     await host.skep(["service", "rm", "mine", "calm"]);
   });
 
-  test("a worker with a full disk stays in the swarm, and reports its task changes once there is space", async () => {
+  test("a worker with a full disk stays in the swarm, and gets tasks again once there is space", async () => {
     await host.exec(["sh", "-c", "mkdir /run/narrow && mount -t tmpfs -o size=4m tmpfs /run/narrow"]);
     const narrow = new OneMoreDaemon(host, { name: "narrow", dataDir: "/run/narrow/data" });
     await narrow.start();

@@ -474,7 +474,7 @@ describe("the node's stored state", () => {
     expect(bench.told).toEqual(["t1 ACCEPTED accepted"]);
   });
 
-  test("can be unwritable for an hour: tasks still run, and are reported once it is writable", async () => {
+  test("can be unwritable for an hour: tasks still run and are reported, and are stored once it is writable", async () => {
     const memory = new MemoryState();
     let isFull = false;
     const state: LocalState = {
@@ -486,9 +486,9 @@ describe("the node's stored state", () => {
     await bench.assign(task("t1"));
     await bench.clock.advance(3_600_000);
     expect(bench.containers("running")).toEqual(["web.1.t1"]);
-    expect(bench.told).toEqual([]);
+    expect(bench.statuses.get("t1")?.state).toBe(RUNNING);
     isFull = false;
-    await bench.until(RUNNING, "t1");
+    await bench.clock.advance(2_000);
     expect((await memory.load()).tasks.map(({ status }) => status?.state)).toEqual([RUNNING]);
   });
 });

@@ -1,7 +1,7 @@
 // Decides whether an agent's report on a task is stored (R-1010). Pure.
 
 import { truncate, type WallTime } from "../../base/index.js";
-import { type Task, type TaskStatus } from "../../gen/skep/v1/objects.js";
+import { type Task, TaskState, type TaskStatus } from "../../gen/skep/v1/objects.js";
 import { deepEqual, mayTransition, stateOf } from "../../model/index.js";
 
 /** Longer texts are cut, because lists show them. */
@@ -21,6 +21,9 @@ export function acceptStatus(
   if (task === undefined) return { kind: "dropped", why: "unknown" };
   if (task.nodeId !== nodeId) return { kind: "dropped", why: "foreign" };
   if (!mayTransition("agent", stateOf(task), reported.state)) return { kind: "dropped", why: "stale" };
+  // A node that could not store the completion finds the container gone, and calls that a failure.
+  if (stateOf(task) === TaskState.COMPLETE && reported.state === TaskState.FAILED)
+    return { kind: "dropped", why: "stale" };
   const status = {
     ...reported,
     message: truncate(reported.message, textLengthMax),

@@ -1,8 +1,14 @@
 // The dispatcher on the leader. It sends changes of the store to sessions, tracks which nodes are alive, and stores
 // the agents' reports.
 
-import { childController, type Gauge, type Random, sleep, Wake, wallTime } from "../../base/index.js";
-import type { AgentMessage, ManagerMessage, ManagerPeer, UsageReport } from "../../gen/skep/v1/dispatcher.js";
+import { Ages, childController, type Gauge, millis, type Random, sleep, Wake, wallTime } from "../../base/index.js";
+import type {
+  AgentMessage,
+  DiskReport,
+  ManagerMessage,
+  ManagerPeer,
+  UsageReport,
+} from "../../gen/skep/v1/dispatcher.js";
 import { type Attachment, type Node, NodeState, type Service, type Task } from "../../gen/skep/v1/objects.js";
 import { hasStaging, type SessionPeer } from "../../model/index.js";
 import { type LoopModules, type RowChange, runControlLoop, type TableName } from "../../store/index.js";
@@ -39,6 +45,7 @@ export interface DispatcherModules extends LoopModules {
   /** The logs that nodes are asked for; absent: none. */
   readonly logs?: LogRequests;
   readonly usageReported?: (nodeId: string, report: UsageReport) => void;
+  readonly disksReported?: (nodeId: string, report: DiskReport | undefined) => void;
 }
 
 export class Dispatcher {
@@ -56,6 +63,8 @@ export class Dispatcher {
   readonly #sessionsCount: Gauge;
   readonly #downCount: Gauge;
   readonly #down = new Set<string>();
+  /** How long each of them has been down. */
+  readonly #downAges: Ages;
   /** Nodes whose row may be out of date. */
   readonly #dirtyNodes = new Set<string>();
   /** Nodes whose tasks will be orphaned. */
@@ -64,6 +73,7 @@ export class Dispatcher {
   constructor(modules: DispatcherModules) {
     this.#modules = modules;
     const { store, metrics } = modules;
+    this.#downAges = new Ages(modules.clock);
     this.#rows = new NodeRows({ ...modules, liveness: this.#liveness });
     this.#reports = new StatusReports(modules);
     this.#states = new SessionStates(store, () => modules.managers());
@@ -188,6 +198,7 @@ export class Dispatcher {
   /** The swarm's format level rose: nodes whose description was cut are written again. */
   #noteLevel(): void {
     for (const nodeId of this.#rows.deferredNodeIds()) this.#dirtyNodes.add(nodeId);
+    for (const nodeId of this.#liveness.clocks.skewedNodeIds()) this.#dirtyNodes.add(nodeId);
     this.#wakeup.notify();
   }
 
@@ -220,8 +231,13 @@ export class Dispatcher {
   }
 
   #countDown(nodeId: string, node: Node | undefined): void {
-    if (node?.status?.state === NodeState.DOWN) this.#down.add(nodeId);
-    else this.#down.delete(nodeId);
+    if (node?.status?.state === NodeState.DOWN) {
+      this.#down.add(nodeId);
+      this.#downAges.of(nodeId, millis(node.status.since));
+    } else {
+      this.#down.delete(nodeId);
+      this.#downAges.forget(nodeId);
+    }
   }
 
   #refreshStates(): void {
@@ -257,7 +273,7 @@ export class Dispatcher {
     const [nodeId] = this.#nodesToOrphan;
     if (nodeId === undefined) return;
     const { writer, clock, log } = this.#modules;
-    const count = await writer.update((tx) => orphanBatch(tx, nodeId, wallTime(clock.now())));
+    const count = await writer.update((tx) => orphanBatch(tx, nodeId, wallTime(clock.now()), this.#downAges));
     if (count === 0) this.#nodesToOrphan.delete(nodeId);
     // @log The node was Down for a day. Its replaced tasks are now ORPHANED.
     else log.warn("tasks marked as orphaned", { node: nodeId, count, reason: "its node is down for 24 h" });
@@ -304,7 +320,7 @@ export class Dispatcher {
   async #scanForOrphans(signal: AbortSignal): Promise<never> {
     const { store, clock } = this.#modules;
     for (;;) {
-      const scan = findNodesToOrphan(store, clock.now(), (nodeId) => this.#nodesToOrphan.add(nodeId));
+      const scan = findNodesToOrphan(store, this.#downAges, (nodeId) => this.#nodesToOrphan.add(nodeId));
       await store.turns.run(scan, signal);
       if (this.#nodesToOrphan.size > 0) this.#wakeup.notify();
       await sleep(clock, orphanPeriodMs, signal);

@@ -2,6 +2,7 @@
 
 import type { EngineHealth } from "../../gen/skep/v1/dispatcher.js";
 import { type Node, NodeState } from "../../gen/skep/v1/objects.js";
+import { ClockOffsets } from "./clock-offsets.js";
 import {
   engineOutage,
   expected,
@@ -15,6 +16,7 @@ import {
   restartAnnounced,
   restartingFromStatus,
   verdictOf,
+  withDiskFault,
 } from "./presence.js";
 
 /** A node is lost after this many heartbeat periods without a beat. */
@@ -34,7 +36,9 @@ const reconnectPerNodeMs = 40;
 const massFailureNodesMin = 4;
 
 export class Liveness {
+  readonly clocks = new ClockOffsets();
   readonly #nodes = new Map<string, Presence>();
+  readonly #diskFaults = new Map<string, string>();
   /** The time at which the last expected node came. */
   #lastArrivalMs = Number.NEGATIVE_INFINITY;
   /** No node is lost before this time, because the agents are looking for this leader again. */
@@ -75,6 +79,13 @@ export class Liveness {
     if (before?.kind === "present") this.#nodes.set(nodeId, { ...before, engine: engineOutage(health, nowMs) });
   }
 
+  /** `fault` is empty if the node can use its disks. Returns whether that is news. */
+  disks(nodeId: string, fault: string): boolean {
+    if (fault === (this.#diskFaults.get(nodeId) ?? "")) return false;
+    this.#diskFaults.set(nodeId, fault);
+    return true;
+  }
+
   restart(nodeId: string, nowMs: number, wallMs: number): void {
     this.#nodes.set(nodeId, restartAnnounced(nowMs, wallMs));
   }
@@ -90,12 +101,15 @@ export class Liveness {
   /** The node's row is gone. */
   forget(nodeId: string): void {
     this.#nodes.delete(nodeId);
+    this.#diskFaults.delete(nodeId);
+    this.clocks.forget(nodeId);
   }
 
   /** What the node's status should say; undefined: nothing new is known. */
   verdict(nodeId: string, nowMs: number): NodeVerdict | undefined {
     const presence = this.#nodes.get(nodeId);
-    return presence && verdictOf(presence, nowMs);
+    const verdict = presence && verdictOf(presence, nowMs);
+    return verdict && withDiskFault(verdict, this.#diskFaults.get(nodeId));
   }
 
   /** This leader was stalled for `stallMs`, so the nodes' messages of that time are still unread. */

@@ -3,7 +3,8 @@
 import { wallTime } from "../../base/index.js";
 import { type Node, type NodeDescription, NodeState, type NodeStatus } from "../../gen/skep/v1/objects.js";
 import { deepEqual } from "../../model/index.js";
-import { asStored, type LoopModules, type View } from "../../store/index.js";
+import { asStored, type LoopModules, mayWrite, type View } from "../../store/index.js";
+import { withClockOffset } from "./clock-offsets.js";
 import type { Liveness } from "./liveness.js";
 import { type NodeVerdict, withVerdict } from "./presence.js";
 
@@ -37,7 +38,7 @@ export class NodeRows {
     const node = view.table("node").get(nodeId);
     if (this.#deferred.has(nodeId)) return true;
     const verdict = this.#verdict(nodeId);
-    return node !== undefined && verdict !== undefined && this.#status(node, verdict, {}) !== node.status;
+    return node !== undefined && verdict !== undefined && this.#status(view, node, verdict, {}) !== node.status;
   }
 
   /** Resolves once the row is up to date; it writes only if needed. True if the row exists. */
@@ -47,7 +48,7 @@ export class NodeRows {
       const reported = report.description ?? this.#deferred.get(nodeId);
       this.#deferred.delete(nodeId);
       if (node === undefined) return { found: false };
-      const status = this.#status(node, this.#verdict(nodeId), report);
+      const status = this.#status(tx, node, this.#verdict(nodeId), report);
       const { description: readable } = asStored(tx, "node", { ...node, description: reported });
       if (reported && readable !== reported) this.#deferred.set(nodeId, reported);
       const description = merged(node.description, readable);
@@ -63,9 +64,11 @@ export class NodeRows {
     return this.#modules.liveness.verdict(nodeId, this.#modules.clock.monotonic());
   }
 
-  #status(node: Node, verdict: NodeVerdict | undefined, { addr }: NodeReport): NodeStatus | undefined {
+  #status(view: View, node: Node, verdict: NodeVerdict | undefined, { addr }: NodeReport): NodeStatus | undefined {
     const now = wallTime(this.#modules.clock.now());
-    const status = verdict ? withVerdict(node.status, verdict, now) : node.status;
+    const judged = verdict ? withVerdict(node.status, verdict, now) : node.status;
+    const offsetMs = mayWrite(view, "node.status.clockSkew") ? this.#modules.liveness.clocks.of(node.id) : undefined;
+    const status = judged && offsetMs !== undefined ? withClockOffset(judged, offsetMs, now) : judged;
     return status && addr !== undefined && addr !== status.addr ? { ...status, addr } : status;
   }
 
@@ -75,8 +78,8 @@ export class NodeRows {
     // @log The node missed 3 heartbeats, or its engine did not answer for 15 s. Skep starts replacements, and stops
     // each old task once its replacement runs.
     if (state === NodeState.DOWN) this.#modules.log.warn("node down", { node: nodeId, ...reason });
-    // @log The daemon restarts or is too old, or its engine does not answer. The node keeps its tasks and gets no new
-    // tasks.
+    // @log The daemon restarts or is too old, its engine does not answer, or a disk is unusable. The node keeps its
+    // tasks and gets no new tasks.
     else if (suspended) this.#modules.log.warn("node suspended", { node: nodeId, ...reason });
     else this.#modules.log.info("node ready", { node: nodeId, ...reason });
   }

@@ -2,7 +2,7 @@
 // `node.status.since`, so a new leader continues it. A stranded task is spared: nothing runs in its place, and its node
 // would remove a healthy container on its return.
 
-import { millis, type WallTime } from "../../base/index.js";
+import { type Ages, millis, type WallTime } from "../../base/index.js";
 import { type Node, NodeState, type Task } from "../../gen/skep/v1/objects.js";
 import { isOnNode, orphanedStatus, roleOf } from "../../model/index.js";
 import type { Transaction, View } from "../../store/index.js";
@@ -12,10 +12,10 @@ export const orphanTimeoutMs = 24 * 3_600_000;
 const tasksMax = 500;
 
 /** Finds nodes that have been down for a day and still have tasks, in steps. */
-export function* findNodesToOrphan(view: View, nowMs: number, found: (nodeId: string) => void): Iterable<void> {
+export function* findNodesToOrphan(view: View, ages: Ages, found: (nodeId: string) => void): Iterable<void> {
   for (const node of view.table("node").all()) {
     yield;
-    if (!isPastOrphanTimeout(node, nowMs)) continue;
+    if (!isPastOrphanTimeout(node, ages)) continue;
     for (const task of view.table("task").by("node", node.id)) {
       yield;
       if (!mayBeOrphaned(task)) continue;
@@ -26,9 +26,9 @@ export function* findNodesToOrphan(view: View, nowMs: number, found: (nodeId: st
 }
 
 /** Orphans some tasks of the node, if it is still down. Returns how many. */
-export function orphanBatch(tx: Transaction, nodeId: string, now: WallTime): number {
+export function orphanBatch(tx: Transaction, nodeId: string, now: WallTime, ages: Ages): number {
   const node = tx.table("node").get(nodeId);
-  if (node === undefined || !isPastOrphanTimeout(node, millis(now))) return 0;
+  if (node === undefined || !isPastOrphanTimeout(node, ages)) return 0;
   const taskIds = orphansOf(tx, nodeId, tasksMax);
   const message = "Task belonged to a node that is down for 24 h";
   for (const id of taskIds) tx.setStatus(id, orphanedStatus(tx.table("task").get(id), now, message));
@@ -39,10 +39,9 @@ function mayBeOrphaned(task: Task): boolean {
   return isOnNode(task) && roleOf(task) !== "stranded";
 }
 
-function isPastOrphanTimeout({ status }: Node, nowMs: number): boolean {
-  return (
-    status?.state === NodeState.DOWN && status.since !== undefined && nowMs - millis(status.since) >= orphanTimeoutMs
-  );
+function isPastOrphanTimeout({ id, status }: Node, ages: Ages): boolean {
+  if (status?.state !== NodeState.DOWN || status.since === undefined) return false;
+  return ages.of(id, millis(status.since)) >= orphanTimeoutMs;
 }
 
 function orphansOf(view: View, nodeId: string, max: number): readonly string[] {

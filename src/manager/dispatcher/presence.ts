@@ -1,8 +1,9 @@
 // Whether one node is alive, as far as the leader knows, and what follows for its status. Pure.
 
-import { millis, type WallTime } from "../../base/index.js";
+import { millis, truncate, type WallTime } from "../../base/index.js";
 import type { EngineHealth } from "../../gen/skep/v1/dispatcher.js";
 import { NodeState, type NodeStatus } from "../../gen/skep/v1/objects.js";
+import { diskFaultPrefix } from "../../model/index.js";
 import { tooOldText } from "../../store/index.js";
 
 /**
@@ -21,6 +22,7 @@ export const heartbeatFailure = "heartbeat failure";
 const leftMessage = "node is shutting down or leaving the swarm";
 const restartOverdue = `daemon did not come back within ${restartGraceMs / 1000} s of its restart`;
 const restartingPrefix = "daemon restarting since ";
+const faultLengthMax = 1_000;
 
 /** All times are monotonic milliseconds of this leader. */
 export type Presence =
@@ -159,6 +161,12 @@ function engineVerdict({ downAtMs, error }: EngineOutage, nowMs: number): NodeVe
   return { ...ready(message), suspended: true };
 }
 
+/** A node that cannot use a disk keeps its tasks, and gets no new tasks. */
+export function withDiskFault(verdict: NodeVerdict, fault: string | undefined): NodeVerdict {
+  if (!fault || verdict.state !== NodeState.READY || verdict.suspended) return verdict;
+  return { ...ready(diskFaultPrefix + truncate(fault, faultLengthMax)), suspended: true };
+}
+
 function ready(message: string): NodeVerdict {
   return { state: NodeState.READY, message, suspended: false };
 }
@@ -169,5 +177,10 @@ function ready(message: string): NodeVerdict {
 export function withVerdict(status: NodeStatus | undefined, verdict: NodeVerdict, now: WallTime): NodeStatus {
   const { state, message, suspended } = verdict;
   if (status?.state === state && status.message === message && status.suspended === suspended) return status;
-  return { ...verdict, addr: status?.addr ?? "", since: now };
+  return {
+    ...verdict,
+    addr: status?.addr ?? "",
+    since: now,
+    ...(status?.clockSkew && { clockSkew: status.clockSkew }),
+  };
 }

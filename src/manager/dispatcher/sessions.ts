@@ -13,8 +13,10 @@ import {
 } from "../../base/index.js";
 import {
   type AgentGoodbye,
+  type AgentHeartbeat,
   type AgentMessage,
   type AgentOpen,
+  type DiskReport,
   GoodbyeReason,
   type ManagerMessage,
   type Refusal,
@@ -53,6 +55,7 @@ export interface SessionsModules extends Omit<LoopModules, "writer"> {
   readonly states: SessionStates;
   readonly logs: LogRequests;
   readonly usageReported?: (nodeId: string, report: UsageReport) => void;
+  readonly disksReported?: (nodeId: string, report: DiskReport | undefined) => void;
   readonly calls: NodeCalls;
   readonly feeds: NetworkFeeds;
   readonly attachments: AttachmentReports;
@@ -192,6 +195,7 @@ export class Sessions {
     const { store, clock, random, states, logs, liveness, feeds, detach } = this.#modules;
     this.#byNode.get(nodeId)?.refuse(superseded);
     liveness.open(nodeId, clock.monotonic(), heartbeatPeriodMs(store), open.engine);
+    this.#noteDisks(nodeId, open.disks);
     const session = new Session(newId(random), nodeId, open, {
       view: store,
       clusterId: store.cluster?.id ?? "",
@@ -247,7 +251,7 @@ export class Sessions {
       case "open":
         return session.fail(new SwarmError("InvalidArgument", "the session is already open"));
       case "heartbeat":
-        return this.#handleHeartbeat(session, message.value.number);
+        return this.#handleHeartbeat(session, message.value);
       case "statuses": {
         const isWithinLimits = session.reported() && this.#modules.reports.add(session, message.value);
         if (!isWithinLimits) session.fail(new SwarmError("ResourceExhausted", "too many task statuses at once"));
@@ -259,6 +263,9 @@ export class Sessions {
       case "engine":
         this.#modules.liveness.engine(session.nodeId, this.#modules.clock.monotonic(), message.value);
         return this.#storeNode(session, {});
+      case "disks":
+        if (this.#noteDisks(session.nodeId, message.value)) this.#storeNode(session, {});
+        return;
       case "networksDone":
         return session.networksDone(message.value.number);
       case "attachments":
@@ -277,11 +284,20 @@ export class Sessions {
     }
   }
 
-  #handleHeartbeat(session: Session, number: number): void {
+  /** True if the node's status changes. */
+  #noteDisks(nodeId: string, report: DiskReport | undefined): boolean {
+    this.#modules.disksReported?.(nodeId, report);
+    return this.#modules.liveness.disks(nodeId, report?.fault ?? "");
+  }
+
+  #handleHeartbeat(session: Session, { number, wallMs }: AgentHeartbeat): void {
     const { liveness, clock, store } = this.#modules;
     const periodMs = Math.max(session.beat(number), heartbeatPeriodMs(store));
     const silentMs = liveness.beat(session.nodeId, clock.monotonic(), periodMs);
     if (silentMs !== undefined && silentMs >= 2 * periodMs) this.#lateHeartbeats.add();
+    const offsetMs = wallMs === undefined ? 0 : wallMs - clock.now();
+    const isNews = liveness.clocks.sample(session.nodeId, offsetMs, clock.monotonic());
+    if (isNews && this.#modules.rows.isStale(store, session.nodeId)) this.#storeNode(session, {});
   }
 
   #storeNode(session: Session, report: Parameters<NodeRows["write"]>[1]): void {

@@ -1,8 +1,8 @@
 // Holds the newest usage report of each node, and adds the totals to the history at each tick.
 
 import { type Clock, sleep, Wake } from "../../base/index.js";
-import type { Usage, UsageHistory, UsageSample } from "../../docker/index.js";
-import type { TaskUsage, UsageReport } from "../../gen/skep/v1/dispatcher.js";
+import type { DiskUsage, Usage, UsageHistory, UsageSample } from "../../docker/index.js";
+import type { DiskReport, TaskUsage, UsageReport } from "../../gen/skep/v1/dispatcher.js";
 import { NodeState, TaskState } from "../../gen/skep/v1/objects.js";
 import { usagePeriodMs, usageTasksMax } from "../../model/index.js";
 import type { Store } from "../../store/index.js";
@@ -23,6 +23,9 @@ const sumHistoriesMax = 1_000;
  */
 const taskHistoriesMax = 10_000;
 
+/** A node has Skep's folder and the engine's. */
+const disksMax = 2;
+
 const tables = ["node", "service", "task"] as const;
 
 export interface UsageCollectorModules {
@@ -39,6 +42,7 @@ export class UsageCollector {
   readonly #modules: UsageCollectorModules;
   readonly #wakeup = new Wake();
   readonly #reports = new Map<string, { readonly tasks: readonly TaskUsage[]; readonly validUntilMs: number }>();
+  readonly #disks = new Map<string, readonly DiskUsage[]>();
   readonly #histories = {
     node: new Histories({ seriesMax: sumHistoriesMax, ticksPerPoint: 1 }),
     service: new Histories({ seriesMax: sumHistoriesMax, ticksPerPoint: 1 }),
@@ -58,15 +62,32 @@ export class UsageCollector {
     this.#wakeup.notify();
   }
 
+  /** Replaces the node's disks. They count for as long as the node is ready. */
+  reportDisks(nodeId: string, report: DiskReport | undefined): void {
+    const disks = (report?.disks ?? []).slice(0, disksMax).map(({ use, path, totalBytes, freeBytes }): DiskUsage => {
+      return { Use: use === "skep" ? "skep" : "engine", Path: path, TotalBytes: totalBytes, FreeBytes: freeBytes };
+    });
+    if (disks.length > 0) this.#disks.set(nodeId, disks);
+    else this.#disks.delete(nodeId);
+  }
+
   /** Counts only the tasks that match the filter. */
   current(filter: Filter): Usage {
     const totals = new Totals();
     for (const _ of this.#count(totals, filter)) continue;
+    const disks = filter.serviceId === undefined ? this.#disksOf(filter.nodeId) : [];
     return {
       Nodes: Object.fromEntries(totals.node),
       Services: Object.fromEntries(totals.service),
       Tasks: Object.fromEntries(totals.task),
+      ...(disks.length > 0 && { Disks: Object.fromEntries(disks) }),
     };
+  }
+
+  #disksOf(nodeId: string | undefined): readonly (readonly [string, readonly DiskUsage[]])[] {
+    const nodes = this.#modules.store.table("node");
+    for (const id of this.#disks.keys()) if (nodes.get(id) === undefined) this.#disks.delete(id);
+    return [...this.#disks].filter(([id]) => (nodeId ?? id) === id && nodes.get(id)?.status?.state === NodeState.READY);
   }
 
   /** The samples of all tasks by their id. It yields to other work meanwhile. */

@@ -356,6 +356,7 @@ class Decision {
   /** A slot that ran at home restarts there until its data has moved. After a failed move every slot runs there. */
   #staysUntilMoved(row: Volume, { id, node }: NodeInfo): boolean {
     const { view, task } = this.#context;
+    if (node.status?.suspended) return false;
     if (task === undefined || !isResponsive(node) || (this.#last?.nodeId !== id && !this.#hasArrived(row)))
       return false;
     if (volumesToMove(view, this.#user.spec, task).length === 0) return false;

@@ -7,7 +7,6 @@ import type { SessionState } from "../../gen/skep/v1/dispatcher.js";
 import { newestLevel } from "../../store/index.js";
 import {
   type LocalContent,
-  type LocalState,
   MemoryFolder,
   MemoryState,
   memoryVolumeFiles,
@@ -95,6 +94,8 @@ export class SimHost {
   readonly receivedDigests = new Map<string, number>();
   /** The open connections that each of its containers has from clients. */
   connections = 0;
+  /** While set, the local state takes no writes. On a read-only disk it cannot even be marked as outdated. */
+  diskFault: "full" | "read-only" | undefined;
   /** The clock of the daemon and the engine. */
   readonly clock: OwnClock;
   readonly #options: SimHostOptions;
@@ -102,7 +103,7 @@ export class SimHost {
   readonly payloads = new MemoryFolder();
   readonly #modules: SimHostModules;
   readonly #connector: SimConnector;
-  readonly #state: LocalState = new MemoryState();
+  readonly #state = new MemoryState();
   #daemon: Daemon | undefined;
   #isPowered = true;
   #boots = 1;
@@ -362,6 +363,7 @@ export class SimHost {
     const { nodeId, clusterId, address } = this.#options;
     const { disk } = this;
     const state = this.#state;
+    const refuse = () => Promise.reject(new Error(this.diskFault === "full" ? "ENOSPC" : "EIO"));
     return new Worker(
       { nodeId, clusterId, bootId: `${this.name} boot ${this.#boots}`, advertiseAddr: address },
       {
@@ -371,7 +373,8 @@ export class SimHost {
         connections: () => program.call(() => Promise.resolve(this.connections)),
         state: {
           load: () => program.call(() => state.load()),
-          write: (changes) => program.call(() => state.write(changes)),
+          write: (changes) => program.call(() => (this.diskFault ? refuse() : state.write(changes))),
+          setOutdated: (is) => program.call(() => (this.diskFault === "read-only" ? refuse() : state.setOutdated(is))),
         },
         // Simulated containers send no requests, so their sockets need no server.
         roleSockets: {

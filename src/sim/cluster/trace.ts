@@ -110,6 +110,8 @@ function agentText(message: AgentMessageBody): string | undefined {
       return message.value.silentFor ? `its engine is silent: ${message.value.error}` : "its engine answers";
     case "networksDone":
       return `networks ${message.value.number} are programmed`;
+    case "disks":
+      return `disks: ${message.value.fault || "usable"}`;
     default:
       return message satisfies never;
   }

@@ -2,6 +2,7 @@
 export { openHostNetwork } from "../network/host/index.js";
 export { HostPauseGuard } from "../transfer/host/pause-guard.js";
 export { HostVolumeFiles } from "../transfer/host/volume-files.js";
+export { measureDisk } from "./disks.js";
 export { RealFiles, remoteFiles } from "./files.js";
 export { LevelState } from "./level.js";
 export { isWritableMemory, privateMemoryFolder, TmpfsFolder, type TmpfsFolderOptions } from "./payload-folder.js";

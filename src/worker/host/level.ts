@@ -7,6 +7,7 @@ import { SwarmError } from "../../base/index.js";
 import { MigrationState, NetworkHead, TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { TaskState, TaskStatus } from "../../gen/skep/v1/objects.js";
 import type { LocalChange, LocalContent, LocalState, LocalTask } from "../state.js";
+import { OutdatedMark } from "./outdated-mark.js";
 
 /** Format of the keys and values below. */
 const localFormat = 1;
@@ -21,12 +22,14 @@ interface Compactable {
 
 export class LevelState implements LocalState {
   readonly #db: Level<string, Uint8Array>;
+  readonly #mark: OutdatedMark;
   /** A write failed. LevelDB would not find later entries of the same log at the next start. */
   #needsReopen = false;
   #isClosed = false;
 
-  private constructor(db: Level<string, Uint8Array>) {
+  private constructor(db: Level<string, Uint8Array>, mark: OutdatedMark) {
     this.#db = db;
+    this.#mark = mark;
   }
 
   /** Opens or creates the database in `folder`. It holds the specs of tasks, so the caller keeps the folder private. */
@@ -34,7 +37,7 @@ export class LevelState implements LocalState {
     const db = new Level<string, Uint8Array>(folder, { valueEncoding: "view" });
     await db.open();
     await checkFormat(db, folder);
-    return new LevelState(db);
+    return new LevelState(db, await OutdatedMark.open(folder));
   }
 
   async load(): Promise<LocalContent> {
@@ -69,7 +72,12 @@ export class LevelState implements LocalState {
       tasks: tasks.filter((task) => !incomplete.has(task)),
       networks,
       ...(migration && { migration: MigrationState.decode(migration) }),
+      ...((await this.#mark.isSet()) && { isOutdated: true }),
     };
+  }
+
+  setOutdated(isOutdated: boolean): Promise<void> {
+    return this.#mark.set(isOutdated);
   }
 
   /** Removes the logins that an older release stored, also from replaced and deleted entries in LevelDB's files. */
@@ -85,13 +93,14 @@ export class LevelState implements LocalState {
   }
 
   /**
-   * The change survives the end of the process at any point. It is not synced. After a power cut, the containers and
-   * the leader know what was lost.
+   * The change survives the end of the process at any point. It is synced only if a change asks for that. After a
+   * power cut, the containers and the leader know what was lost.
    */
   async write(changes: readonly LocalChange[]): Promise<void> {
     if (this.#needsReopen) await this.#reopen();
     try {
-      await this.#db.batch(changes.flatMap(toOperations));
+      const sync = changes.some((change) => "mustSync" in change && change.mustSync);
+      await this.#db.batch(changes.flatMap(toOperations), { sync } as object);
     } catch (error) {
       this.#needsReopen = true;
       throw error;

@@ -13,3 +13,9 @@ export function clockAhead(days: number): readonly string[] {
   const library = programPath("libfaketime");
   return [...ownSharedMemory, "env", `LD_PRELOAD=${library}`, `FAKETIME=+${days}d`, "DONT_FAKE_MONOTONIC=1"];
 }
+
+/** The words before a command whose clock is off by what `file` says at each moment, such as "+1d" or "+0". */
+export function clockFromFile(file: string): readonly string[] {
+  const settings = [`FAKETIME_TIMESTAMP_FILE=${file}`, "FAKETIME_CACHE_DURATION=1", "DONT_FAKE_MONOTONIC=1"];
+  return [...ownSharedMemory, "env", `LD_PRELOAD=${programPath("libfaketime")}`, ...settings];
+}

@@ -13,6 +13,7 @@ describe("a task status from an agent", () => {
     { task: { state: "RUNNING" }, reported: "FAILED", answer: "accepted" },
     { task: { state: "RUNNING" }, reported: "PREPARING", answer: "stale" },
     { task: { state: "COMPLETE" }, reported: "RUNNING", answer: "stale" },
+    { task: { state: "COMPLETE" }, reported: "FAILED", answer: "stale" },
     { task: { state: "ORPHANED" }, reported: "SHUTDOWN", answer: "stale" },
     { task: { state: "PENDING" }, reported: "RUNNING", answer: "stale" },
     { task: { state: "RUNNING" }, reported: "ORPHANED", answer: "stale" },

@@ -120,3 +120,14 @@ test("refuses data that a newer version wrote", async () => {
   await db.close();
   await expect(LevelState.open(folder)).rejects.toThrow("has format 99; this version reads up to 1: use a newer skep");
 });
+
+test("the mark of an outdated state outlives the daemon, until it is cleared", async () => {
+  for (const isOutdated of [true, true, false]) {
+    const state = await LevelState.open(folder);
+    await state.setOutdated(isOutdated);
+    await state.close();
+    const next = await LevelState.open(folder);
+    expect((await next.load()).isOutdated ?? false).toBe(isOutdated);
+    await next.close();
+  }
+});

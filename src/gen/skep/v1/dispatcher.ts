@@ -99,6 +99,7 @@ export interface AgentMessage {
     | { readonly $case: "usage"; readonly value: UsageReport }
     | { readonly $case: "askNodes"; readonly value: NodeQuestion }
     | { readonly $case: "transfer"; readonly value: TransferReport }
+    | { readonly $case: "disks"; readonly value: DiskReport }
     | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
@@ -116,6 +117,25 @@ export interface AgentOpen {
     | undefined;
   /** The overlay networks whose rows it holds: equal ones are not sent again. */
   readonly networks: readonly KnownNetwork[];
+  readonly disks?: DiskReport | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** Sent when it has changed. Only `fault` is stored, in the node's status. Older leaders skip it. */
+export interface DiskReport {
+  readonly disks: readonly DiskSpace[];
+  /** Names each folder that the node cannot write to, and why. Empty: there is none. */
+  readonly fault: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** The file system of one folder. */
+export interface DiskSpace {
+  /** "skep" or "engine". */
+  readonly use: string;
+  readonly path: string;
+  readonly totalBytes: number;
+  readonly freeBytes: number;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -135,6 +155,8 @@ export interface KnownAssignment {
 
 export interface AgentHeartbeat {
   readonly number: number;
+  /** The node's wall clock, in milliseconds since 1970. Older agents send none. */
+  readonly wallMs?: number | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -610,6 +632,9 @@ export const AgentMessage = {
       case "transfer":
         TransferReport.encode(message.message.value, writer.uint32(402).fork()).ldelim();
         break;
+      case "disks":
+        DiskReport.encode(message.message.value, writer.uint32(562).fork()).ldelim();
+        break;
     }
     writeUnknown(message, writer);
     return writer;
@@ -713,6 +738,13 @@ export const AgentMessage = {
 
           message.message = { $case: "transfer", value: TransferReport.decode(reader, reader.uint32()) };
           continue;
+        case 70:
+          if (tag !== 562) {
+            break;
+          }
+
+          message.message = { $case: "disks", value: DiskReport.decode(reader, reader.uint32()) };
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -777,6 +809,9 @@ export const AgentMessage = {
     if (object.message?.$case === "transfer" && object.message?.value !== undefined && object.message?.value !== null) {
       message.message = { $case: "transfer", value: TransferReport.fromPartial(object.message.value) };
     }
+    if (object.message?.$case === "disks" && object.message?.value !== undefined && object.message?.value !== null) {
+      message.message = { $case: "disks", value: DiskReport.fromPartial(object.message.value) };
+    }
     return message;
   },
 };
@@ -789,6 +824,7 @@ function createBaseAgentOpen(): AgentOpen {
     advertiseAddr: "",
     engine: undefined,
     networks: [],
+    disks: undefined,
   };
 }
 
@@ -811,6 +847,9 @@ export const AgentOpen = {
     }
     for (const v of message.networks) {
       KnownNetwork.encode(v!, writer.uint32(50).fork()).ldelim();
+    }
+    if (message.disks !== undefined) {
+      DiskReport.encode(message.disks, writer.uint32(562).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -865,6 +904,13 @@ export const AgentOpen = {
 
           message.networks.push(KnownNetwork.decode(reader, reader.uint32()));
           continue;
+        case 70:
+          if (tag !== 562) {
+            break;
+          }
+
+          message.disks = DiskReport.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -890,6 +936,147 @@ export const AgentOpen = {
       ? EngineHealth.fromPartial(object.engine)
       : undefined;
     message.networks = object.networks?.map((e) => KnownNetwork.fromPartial(e)) || [];
+    message.disks = (object.disks !== undefined && object.disks !== null)
+      ? DiskReport.fromPartial(object.disks)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseDiskReport(): DiskReport {
+  return { disks: [], fault: "" };
+}
+
+export const DiskReport = {
+  encode(message: DiskReport, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.disks) {
+      DiskSpace.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    if (message.fault !== "") {
+      writer.uint32(18).string(message.fault);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): DiskReport {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseDiskReport() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.disks.push(DiskSpace.decode(reader, reader.uint32()));
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.fault = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<DiskReport>, I>>(base?: I): DiskReport {
+    return DiskReport.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<DiskReport>, I>>(object: I): DiskReport {
+    const message = createBaseDiskReport() as any;
+    copyUnknown(object, message);
+    message.disks = object.disks?.map((e) => DiskSpace.fromPartial(e)) || [];
+    message.fault = object.fault ?? "";
+    return message;
+  },
+};
+
+function createBaseDiskSpace(): DiskSpace {
+  return { use: "", path: "", totalBytes: 0, freeBytes: 0 };
+}
+
+export const DiskSpace = {
+  encode(message: DiskSpace, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.use !== "") {
+      writer.uint32(10).string(message.use);
+    }
+    if (message.path !== "") {
+      writer.uint32(18).string(message.path);
+    }
+    if (message.totalBytes !== 0) {
+      writer.uint32(24).uint64(message.totalBytes);
+    }
+    if (message.freeBytes !== 0) {
+      writer.uint32(32).uint64(message.freeBytes);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): DiskSpace {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseDiskSpace() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.use = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.path = reader.string();
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.totalBytes = longToNumber(reader.uint64() as Long);
+          continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.freeBytes = longToNumber(reader.uint64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<DiskSpace>, I>>(base?: I): DiskSpace {
+    return DiskSpace.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<DiskSpace>, I>>(object: I): DiskSpace {
+    const message = createBaseDiskSpace() as any;
+    copyUnknown(object, message);
+    message.use = object.use ?? "";
+    message.path = object.path ?? "";
+    message.totalBytes = object.totalBytes ?? 0;
+    message.freeBytes = object.freeBytes ?? 0;
     return message;
   },
 };
@@ -1011,13 +1198,16 @@ export const KnownAssignment = {
 };
 
 function createBaseAgentHeartbeat(): AgentHeartbeat {
-  return { number: 0 };
+  return { number: 0, wallMs: undefined };
 }
 
 export const AgentHeartbeat = {
   encode(message: AgentHeartbeat, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
     if (message.number !== 0) {
       writer.uint32(8).uint64(message.number);
+    }
+    if (message.wallMs !== undefined) {
+      writer.uint32(561).double(message.wallMs);
     }
     writeUnknown(message, writer);
     return writer;
@@ -1037,6 +1227,13 @@ export const AgentHeartbeat = {
 
           message.number = longToNumber(reader.uint64() as Long);
           continue;
+        case 70:
+          if (tag !== 561) {
+            break;
+          }
+
+          message.wallMs = reader.double();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1053,6 +1250,7 @@ export const AgentHeartbeat = {
     const message = createBaseAgentHeartbeat() as any;
     copyUnknown(object, message);
     message.number = object.number ?? 0;
+    message.wallMs = object.wallMs ?? undefined;
     return message;
   },
 };

@@ -278,7 +278,18 @@ export interface NodeStatus {
   /** READY, but it gets no new tasks: the daemon restarts or the engine is silent, and `message` says which. */
   readonly suspended: boolean;
   /** DOWN, because the node said that it shuts down or leaves. Absent: its containers may still run. */
-  readonly hasLeft?: boolean | undefined;
+  readonly hasLeft?:
+    | boolean
+    | undefined;
+  /** Absent: the node's clock agrees with the leader's, or the node's release does not tell its time. */
+  readonly clockSkew?: ClockSkew | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface ClockSkew {
+  /** The node's clock minus the leader's. */
+  readonly offsetMs: number;
+  readonly since: Timestamp | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1920,6 +1931,7 @@ function createBaseNodeStatus(): NodeStatus {
     since: undefined,
     suspended: false,
     hasLeft: undefined,
+    clockSkew: undefined,
   };
 }
 
@@ -1942,6 +1954,9 @@ export const NodeStatus = {
     }
     if (message.hasLeft !== undefined) {
       writer.uint32(48).bool(message.hasLeft);
+    }
+    if (message.clockSkew !== undefined) {
+      ClockSkew.encode(message.clockSkew, writer.uint32(562).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -1996,6 +2011,13 @@ export const NodeStatus = {
 
           message.hasLeft = reader.bool();
           continue;
+        case 70:
+          if (tag !== 562) {
+            break;
+          }
+
+          message.clockSkew = ClockSkew.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2019,6 +2041,69 @@ export const NodeStatus = {
       : undefined;
     message.suspended = object.suspended ?? false;
     message.hasLeft = object.hasLeft ?? undefined;
+    message.clockSkew = (object.clockSkew !== undefined && object.clockSkew !== null)
+      ? ClockSkew.fromPartial(object.clockSkew)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseClockSkew(): ClockSkew {
+  return { offsetMs: 0, since: undefined };
+}
+
+export const ClockSkew = {
+  encode(message: ClockSkew, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.offsetMs !== 0) {
+      writer.uint32(9).double(message.offsetMs);
+    }
+    if (message.since !== undefined) {
+      Timestamp.encode(message.since, writer.uint32(18).fork()).ldelim();
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ClockSkew {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseClockSkew() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 9) {
+            break;
+          }
+
+          message.offsetMs = reader.double();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.since = Timestamp.decode(reader, reader.uint32());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<ClockSkew>, I>>(base?: I): ClockSkew {
+    return ClockSkew.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<ClockSkew>, I>>(object: I): ClockSkew {
+    const message = createBaseClockSkew() as any;
+    copyUnknown(object, message);
+    message.offsetMs = object.offsetMs ?? 0;
+    message.since = (object.since !== undefined && object.since !== null)
+      ? Timestamp.fromPartial(object.since)
+      : undefined;
     return message;
   },
 };

@@ -1,0 +1,126 @@
+// Watches the disks of Skep's folder and of the engine's folder, and says when the node cannot use one of them.
+
+import { type Clock, type Log, sleep } from "../base/index.js";
+import type { DiskReport, DiskSpace } from "../gen/skep/v1/dispatcher.js";
+
+const samplePeriodMs = 2_000;
+/**
+ * A disk with less room is full. It counts as usable again with twice as much.
+ * @limit Nodes: free bytes below which a disk is full, or 2% of a small disk
+ */
+const freeBytesMin = 32 * 1024 * 1024;
+/** @limit Nodes: free inodes below which a disk is full, or 2% of a small disk */
+const freeInodesMin = 256;
+const freeShareMin = 0.02;
+/** The leader hears of a change of the free space once it is this share of the disk. */
+const reportedShareMin = 0.001;
+
+export interface DiskFacts {
+  readonly totalBytes: number;
+  /** Without the blocks that only root may use, as in `df`. */
+  readonly freeBytes: number;
+  /** 0: the file system has no fixed number of inodes. */
+  readonly totalInodes: number;
+  readonly freeInodes: number;
+  readonly isReadOnly: boolean;
+}
+
+export interface HostDisks {
+  readonly dataDir: string;
+  /** False: the engine's folder is on another host, or there is none. */
+  readonly seesEngine: boolean;
+  /** Undefined: the daemon cannot see the folder. */
+  measure(path: string): Promise<DiskFacts | undefined>;
+}
+
+export interface DiskWatchModules {
+  readonly clock: Clock;
+  readonly log: Log;
+  /** Absent: only a failed write shows a fault. */
+  readonly disks?: HostDisks | undefined;
+  readonly engineFolder: () => string | undefined;
+  /** Why the node cannot store the states of its tasks; undefined: it can. */
+  readonly writeError: () => string | undefined;
+  readonly onChange: () => void;
+}
+
+interface Sample {
+  readonly space: DiskSpace;
+  readonly fault: string | undefined;
+}
+
+export class DiskWatch {
+  readonly #modules: DiskWatchModules;
+  #samples: readonly Sample[] = [];
+  #report: DiskReport = { disks: [], fault: "" };
+
+  constructor(modules: DiskWatchModules) {
+    this.#modules = modules;
+  }
+
+  get report(): DiskReport {
+    return this.#report;
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    const { disks, engineFolder, clock } = this.#modules;
+    while (disks) {
+      const own = await this.#sample(disks, "skep", disks.dataDir);
+      const engine = await this.#sample(disks, "engine", disks.seesEngine ? engineFolder() : undefined);
+      this.#samples = [...own, ...engine];
+      this.update();
+      await sleep(clock, samplePeriodMs, signal);
+    }
+  }
+
+  /** Call it when the result of `writeError` has changed. */
+  update(): void {
+    const { log, onChange } = this.#modules;
+    const before = this.#report;
+    const disks = this.#samples.map(({ space }) => space);
+    const fault = this.#fault;
+    const isSame = disks.length === before.disks.length && disks.every((disk, at) => isNear(disk, before.disks[at]));
+    if (isSame && fault === before.fault) return;
+    this.#report = { disks, fault };
+    // @log The node keeps its tasks and gets no new tasks. Free some space, or repair the file system.
+    if (fault !== "" && fault !== before.fault) log.error("disk unusable", { error: fault });
+    if (fault === "" && before.fault !== "") log.info("disk usable again");
+    onChange();
+  }
+
+  get #fault(): string {
+    const { disks, writeError } = this.#modules;
+    const faults = this.#samples.flatMap(({ space, fault }) => (fault ? `${folderText(space)} ${fault}` : []));
+    const error = writeError();
+    const isExplained = this.#samples.some(({ space, fault }) => space.use === "skep" && fault);
+    if (error !== undefined && !isExplained)
+      faults.unshift(`${folderText({ use: "skep", path: disks?.dataDir ?? "" })} takes no writes (${error})`);
+    return faults.join(", and ");
+  }
+
+  async #sample(disks: HostDisks, use: "skep" | "engine", path: string | undefined): Promise<readonly Sample[]> {
+    const facts = path ? await disks.measure(path) : undefined;
+    if (!path || !facts) return [];
+    const wasFaulty = this.#samples.some(({ space, fault }) => space.use === use && fault);
+    const space = { use, path, totalBytes: facts.totalBytes, freeBytes: facts.freeBytes };
+    return [{ space, fault: faultOf(facts, wasFaulty ? 2 : 1) }];
+  }
+}
+
+/** `factor` raises the bounds for a disk that was full, so that the node's state does not flap. */
+function faultOf(facts: DiskFacts, factor: number): string | undefined {
+  const isLow = (free: number, total: number, min: number): boolean =>
+    free < factor * Math.min(min, total * freeShareMin);
+  if (facts.isReadOnly) return "is read-only";
+  if (isLow(facts.freeBytes, facts.totalBytes, freeBytesMin)) return "is full";
+  return isLow(facts.freeInodes, facts.totalInodes, freeInodesMin) ? "has no free inodes" : undefined;
+}
+
+function folderText({ use, path }: Pick<DiskSpace, "use" | "path">): string {
+  return `${use === "skep" ? "Skep's" : "the engine's"} folder ${path}`.trimEnd();
+}
+
+function isNear(now: DiskSpace, before: DiskSpace | undefined): boolean {
+  if (now.path !== before?.path || now.totalBytes !== before.totalBytes) return false;
+  return Math.abs(now.freeBytes - before.freeBytes) <= now.totalBytes * reportedShareMin;
+}

@@ -1,0 +1,124 @@
+// Nodes that answer, but have an unusable disk or a wrong clock: whole clusters on virtual time.
+
+import { describe, expect, test } from "vitest";
+import { TaskState, UpdateState } from "../../src/gen/skep/v1/objects.js";
+import { findService } from "../../src/manager/control/index.js";
+import { diskFaultOf, isWanted, stateOf, statusAtMs } from "../../src/model/index.js";
+import { SimCluster, type SimServiceOptions } from "../../src/sim/cluster/index.js";
+
+const dayMs = 24 * 3_600_000;
+
+async function running(options: Partial<SimServiceOptions> = {}) {
+  const cluster = await SimCluster.start({ hosts: 2 });
+  const service = { name: "web", image: "app:1", replicas: 1, stopGraceMs: 500, restartDelayMs: 100, ...options };
+  await cluster.do(cluster.user.create(service));
+  await cluster.eventually("it runs", () => cluster.running("web").length === service.replicas);
+  await cluster.advance(2_000);
+  const host = cluster.host(cluster.running("web")[0]?.host ?? "");
+  return { cluster, host, row: () => findService(cluster.store, "web") };
+}
+
+describe("a node that cannot store its tasks", () => {
+  test("reports a dead container, names the disk, and gets no tasks until there is room", async () => {
+    const { cluster, host } = await running({ replicas: 2 });
+    host.diskFault = "full";
+    cluster.killContainer("web", host.name);
+    await cluster.eventually("it is replaced", () => cluster.running("web").length === 2, 5_000);
+    expect(diskFaultOf(cluster.node(host.name))).toBe("Skep's folder takes no writes (ENOSPC)");
+    await cluster.restartManager();
+    await cluster.advance(5_000);
+    await cluster.do(cluster.user.scale("web", 4));
+    await cluster.advance(5_000);
+    expect(Object.values(cluster.spread("web"))).toEqual([4]);
+    host.diskFault = undefined;
+    await cluster.eventually("it is usable", () => !cluster.node(host.name).status?.suspended, 5_000);
+    await cluster.do(cluster.user.scale("web", 5));
+    await cluster.eventually("it gets a task", () => cluster.spread("web")[host.name] === 1);
+  });
+
+  describe.each(["full", "read-only"] as const)("on a %s disk", (fault) => {
+    test("never starts a task again whose volume has moved, also after a reboot without a leader", async () => {
+      const { cluster, host } = await running({ volume: "data" });
+      host.diskFault = fault;
+      await cluster.do(cluster.user.setAvailability(host.name, "DRAIN"));
+      const hasMoved = () => cluster.running("web").some((each) => each.host !== host.name);
+      await cluster.eventually("the volume has moved", hasMoved, 60_000);
+      host.powerOff();
+      host.diskFault = undefined;
+      host.powerOn();
+      host.cutLine();
+      await cluster.throughout("the old copy has no writer", () => !cluster.spread("web")[host.name], 60_000);
+      host.healLine();
+      await cluster.advance(20_000);
+      expect(cluster.running("web")).toHaveLength(1);
+    });
+
+    test("does not run a completed job again after a reboot", async () => {
+      const { cluster, host } = await running({ mode: "replicated-job", sim: "exit=0@10s" });
+      host.diskFault = fault;
+      const isComplete = () => cluster.tasks("web").every((task) => stateOf(task) === TaskState.COMPLETE);
+      await cluster.eventually("it is complete", isComplete);
+      host.powerOff();
+      host.diskFault = undefined;
+      host.powerOn();
+      await cluster.throughout("it stays ended", () => cluster.running("web").length === 0, 30_000);
+    });
+  });
+});
+
+describe("a wrong clock", () => {
+  test.each([dayMs, -dayMs])("is stored with one write if it is off by %d ms, until it is right", async (offsetMs) => {
+    const { cluster, host } = await running();
+    const skew = () => cluster.node(host.name).status?.clockSkew;
+    host.clock.wallOffsetMs = offsetMs;
+    await cluster.eventually("the leader sees it", () => skew() !== undefined, 10_000);
+    expect(Math.abs((skew()?.offsetMs ?? 0) - offsetMs)).toBeLessThan(1_000);
+    const { meta } = cluster.node(host.name);
+    await cluster.restartManager();
+    await cluster.advance(60_000);
+    expect(cluster.node(host.name).meta).toEqual(meta);
+    host.clock.wallOffsetMs = 0;
+    await cluster.eventually("it is right", () => skew() === undefined, 10_000);
+  });
+
+  test.each([dayMs, -dayMs])("neither shortens nor prolongs a canary's wait, with a step of %d ms", async (byMs) => {
+    const labels = { "skep.canary": "1", "skep.canary.promote-after": "1m" };
+    const { cluster, row } = await running({ replicas: 2, labels });
+    await cluster.do(cluster.user.setImage("web", "app:2"));
+    await cluster.advance(10_000);
+    cluster.clock.jumpWall(byMs);
+    await cluster.do(cluster.user.steer("pause", "web"));
+    await cluster.do(cluster.user.steer("resume", "web"));
+    await cluster.throughout("the canary waits", () => row().updateStatus?.canary !== undefined, 40_000);
+    await cluster.eventually("the update ends", () => row().updateStatus?.state === UpdateState.COMPLETED, 60_000);
+  });
+
+  test("that is a day ahead does not orphan the tasks of a node that has just gone down", async () => {
+    const { cluster, host } = await running();
+    host.powerOff();
+    await cluster.advance(20_000);
+    cluster.clock.jumpWall(dayMs);
+    await cluster.advance(120_000);
+    expect(cluster.tasks("web").map(stateOf)).not.toContain(TaskState.ORPHANED);
+  });
+
+  test("that was a day ahead prolongs no backoff, and its tasks leave the history first", async () => {
+    const { cluster } = await running({ restartDelayMs: 2_000 });
+    const crash = async (): Promise<void> => {
+      cluster.killContainer("web");
+      await cluster.eventually("it runs again", () => cluster.running("web").length === 1, 400_000);
+      await cluster.advance(1_000);
+    };
+    cluster.clock.jumpWall(dayMs);
+    for (let n = 0; n < 4; n++) await crash();
+    cluster.killContainer("web");
+    await cluster.advance(1_000);
+    cluster.clock.jumpWall(-dayMs);
+    await cluster.restartManager();
+    await cluster.eventually("it runs again", () => cluster.running("web").length === 1, 60_000);
+    await cluster.advance(1_000);
+    await crash();
+    const past = cluster.tasks("web").filter((task) => !isWanted(task) && statusAtMs(task) <= cluster.clock.now());
+    expect(past).toHaveLength(1);
+  });
+});

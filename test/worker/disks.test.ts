@@ -1,0 +1,67 @@
+import { expect, test } from "vitest";
+import { silentLog } from "../../src/base/index.js";
+import { TaskState } from "../../src/gen/skep/v1/objects.js";
+import { VirtualClock } from "../../src/sim/index.js";
+import { type DiskFacts, DiskWatch } from "../../src/worker/disks.js";
+import { MemoryState } from "../../src/worker/state.js";
+import { Bench } from "./bench.js";
+import { anAssignment } from "./support.js";
+
+const mib = 1024 * 1024;
+const roomy = { totalBytes: 9_000 * mib, freeBytes: 5_000 * mib, totalInodes: 1e6, freeInodes: 1e5, isReadOnly: false };
+
+function watching() {
+  const clock = new VirtualClock();
+  const facts: Record<string, Partial<DiskFacts>> = {};
+  let reports = 0;
+  const watch = new DiskWatch({
+    clock,
+    log: silentLog,
+    disks: { dataDir: "/skep", seesEngine: true, measure: async (path) => ({ ...roomy, ...facts[path] }) },
+    engineFolder: () => "/docker",
+    writeError: () => undefined,
+    onChange: () => (reports += 1),
+  });
+  void watch.run(new AbortController().signal);
+  const faultWith = async (path: string, now: Partial<DiskFacts>): Promise<string> => {
+    facts[path] = now;
+    await clock.advance(2_500);
+    return watch.report.fault;
+  };
+  return { faultWith, reports: () => reports };
+}
+
+test.each([
+  ["/skep", { freeBytes: 0 }, "Skep's folder /skep is full"],
+  ["/docker", { freeBytes: 31 * mib }, "the engine's folder /docker is full"],
+  ["/docker", { freeInodes: 3 }, "the engine's folder /docker has no free inodes"],
+  ["/skep", { isReadOnly: true }, "Skep's folder /skep is read-only"],
+  ["/docker", { totalInodes: 0, freeInodes: 0 }, ""],
+  ["/skep", { totalBytes: 4 * mib, freeBytes: 2 * mib }, ""],
+])("%s with %j has the fault %j", async (path, facts, fault) => {
+  expect(await watching().faultWith(path, facts)).toBe(fault);
+});
+
+test("a full disk counts as usable only with twice the room", async () => {
+  const { faultWith } = watching();
+  await faultWith("/skep", { freeBytes: 0 });
+  expect(await faultWith("/skep", { freeBytes: 40 * mib })).not.toBe("");
+  expect(await faultWith("/skep", { freeBytes: 70 * mib })).toBe("");
+});
+
+test("a small change of the free space is not reported", async () => {
+  const { faultWith, reports } = watching();
+  await faultWith("/skep", {});
+  await faultWith("/skep", { freeBytes: 4_999 * mib });
+  expect(reports()).toBe(1);
+  await faultWith("/skep", { freeBytes: 4_900 * mib });
+  expect(reports()).toBe(2);
+});
+
+test("a disk that hangs counts as unusable, and holds back no report", async () => {
+  const state = { load: () => new MemoryState().load(), write: () => new Promise<void>(() => {}) };
+  const bench = await Bench.start({ state });
+  await bench.assign(anAssignment());
+  await bench.until(TaskState.RUNNING, "t1");
+  expect(bench.tasks.journal.error).toBe("no answer for 20 s");
+});
