@@ -43,7 +43,7 @@ export { validateMount } from "./mounts.js";
 export { generatedName, validateName } from "./names.js";
 export { networkDigest, networkRowHash, networkRowKey } from "./network-rows.js";
 export { networkWarnings, noKernelText, notProbedText, overlayFault } from "./network-warnings.js";
-export { diskFaultOf, diskFaultPrefix } from "./node-faults.js";
+export { clockSkewMinMs, diskFaultOf, diskFaultPrefix } from "./node-faults.js";
 export * from "./node-requests.js";
 export * from "./notes.js";
 export { dataWriters, singleWriterDataOf } from "./one-writer.js";

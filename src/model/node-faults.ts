@@ -2,6 +2,12 @@
 
 import { type Node, NodeState } from "../gen/skep/v1/objects.js";
 
+/**
+ * A smaller difference is no fault. A skewed clock counts as right again below half of this.
+ * @limit Nodes: difference between two clocks that counts as a problem
+ */
+export const clockSkewMinMs = 30_000;
+
 /** The status of a suspended node begins with this text if its disk is the cause. Every release can store that. */
 export const diskFaultPrefix = "disk unusable: ";
 

@@ -23,6 +23,7 @@ export const firstLevels = {
   quiesce: 4,
   keepAnonymousVolumes: 4,
   checkMounts: 4,
+  tellTime: 4,
 } as const;
 
 export type AgentFeature = keyof typeof firstLevels;

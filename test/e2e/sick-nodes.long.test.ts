@@ -28,6 +28,7 @@ const create = (flags: string) =>
 const placesOf = async (service: string) => (await serviceContainers(hosts, service)).map((each) => each.host).sort();
 const runsOn = (service: string, ...names: string[]) =>
   until(`${service} runs on ${names.join()}`, async () => expect(await placesOf(service)).toEqual(names));
+const problems = async () => (await host(1).skep(["system", "status"], { mayFail: true })).stdout;
 const messageIs = (text: string) =>
   until(`h2 says "${text}"`, async () => expect(await skep("node inspect -f {{.Status.Message}} h2")).toBe(text));
 
@@ -78,6 +79,7 @@ onRealHosts("a worker's disk", () => {
       await runsOn("web", "h1", "h2");
       await sh(2, script(folder));
       await messageIs(`disk unusable: ${use === "skep" ? "Skep's" : "the engine's"} folder ${folder} ${fault}`);
+      await until("it is a problem", async () => expect(await problems()).toContain("h2 gets no new tasks, because"));
       const [container] = await host(2).containers();
       await host(2).docker(["kill", container?.id ?? ""], { to: "engine", mayFail: true });
       await runsOn("web", "h1", "h1");
@@ -138,6 +140,26 @@ onRealHosts(...needs(["libfaketime"], "a clock"), () => {
       await joinSwarm(host(3), host(1), "worker");
     }, timeout);
     afterAll(() => hosts?.end());
+
+    test.each([
+      [1, "-1d", "behind"],
+      [2, "+1d", "ahead of"],
+      [3, "-1d", "behind"],
+    ])("on h%d by %s is a problem of that node, also after its daemon restarts", async (number, offset, how) => {
+      setClock(number, offset);
+      if (number > 1)
+        await host(number)
+          .killDaemon()
+          .then(() => start(number));
+      await until("it is named", async () =>
+        expect((await problems()).match(/The clock of .*?nodes/g)).toEqual([
+          `The clock of h${number} is 24 hours ${how} the other nodes`,
+        ]),
+      );
+      await areReady();
+      setClock(number, "+0");
+      await until("it is right", async () => expect(await problems()).not.toContain("The clock of"));
+    });
 
     test("on the leader leaves credentials and schedules working once it is right", async () => {
       const flags = "service create -d --no-resolve-image --mode replicated-job --name tick --label".split(" ");

@@ -3,6 +3,7 @@
 import { describe, expect, test } from "vitest";
 import { TaskState, UpdateState } from "../../src/gen/skep/v1/objects.js";
 import { findService } from "../../src/manager/control/index.js";
+import { scan } from "../../src/manager/insight/problems/scan.js";
 import { diskFaultOf, isWanted, stateOf, statusAtMs } from "../../src/model/index.js";
 import { SimCluster, type SimServiceOptions } from "../../src/sim/cluster/index.js";
 
@@ -79,6 +80,22 @@ describe("a wrong clock", () => {
     expect(cluster.node(host.name).meta).toEqual(meta);
     host.clock.wallOffsetMs = 0;
     await cluster.eventually("it is right", () => skew() === undefined, 10_000);
+  });
+
+  test.each(["the leader", "a follower", "a worker"])("on %s is a problem of that node alone", async (role) => {
+    const cluster = await SimCluster.start({ managers: 3, hosts: 1 });
+    const leader = cluster.managers.leader?.name;
+    const roleOf = (name: string) =>
+      name === leader ? "the leader" : cluster.node(name).manager ? "a follower" : "a worker";
+    const wrong = cluster.host(cluster.members.find(({ name }) => roleOf(name) === role)?.name ?? "");
+    const messages = () =>
+      scan({ view: cluster.store, managers: new Map(), nowMs: cluster.clock.now() }).map(({ message }) => message);
+    wrong.clock.wallOffsetMs = dayMs;
+    await cluster.advance(10_000);
+    expect(messages()).toEqual([`The clock of ${wrong.name} is 24 hours ahead of the other nodes.`]);
+    wrong.clock.wallOffsetMs = 0;
+    await cluster.advance(3_000);
+    expect(messages()).toEqual([]);
   });
 
   test.each([dayMs, -dayMs])("neither shortens nor prolongs a canary's wait, with a step of %d ms", async (byMs) => {

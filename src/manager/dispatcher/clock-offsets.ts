@@ -2,12 +2,8 @@
 
 import type { WallTime } from "../../base/index.js";
 import type { NodeStatus } from "../../gen/skep/v1/objects.js";
+import { clockSkewMinMs } from "../../model/index.js";
 
-/**
- * A smaller difference is no fault. A skewed clock counts as right again below half of this.
- * @limit Nodes: difference between two clocks that counts as a problem
- */
-const skewMinMs = 30_000;
 /** A new offset counts once it has lasted this long. After a stall the leader reads old heartbeats, but all at once. */
 const steadyMs = 3_000;
 
@@ -25,7 +21,8 @@ export class ClockOffsets {
     if (!Number.isFinite(offsetMs)) return false;
     const node = this.#nodes.get(nodeId) ?? { offsetMs: undefined, candidate: undefined };
     this.#nodes.set(nodeId, node);
-    const seenMs = Math.abs(offsetMs) < (node.offsetMs ? skewMinMs / 2 : skewMinMs) ? 0 : Math.round(offsetMs);
+    const seenMs =
+      Math.abs(offsetMs) < (node.offsetMs ? clockSkewMinMs / 2 : clockSkewMinMs) ? 0 : Math.round(offsetMs);
     if (node.offsetMs !== undefined && isSame(seenMs, node.offsetMs)) {
       node.candidate = undefined;
       return false;
@@ -60,5 +57,5 @@ export function withClockOffset(status: NodeStatus, offsetMs: number, now: WallT
 }
 
 function isSame(aMs: number, bMs: number): boolean {
-  return Math.abs(aMs - bMs) < skewMinMs / 2;
+  return Math.abs(aMs - bMs) < clockSkewMinMs / 2;
 }

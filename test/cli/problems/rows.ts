@@ -58,6 +58,17 @@ export const rows: Record<KindName, Row> = {
     cause: (scene) =>
       changeWorker(scene, { status: { state: NodeState.READY, suspended: true, message: "engine does not answer" } }),
   },
+  "disk-unusable": {
+    says: "h2 gets no new tasks, because Skep's folder /var/lib/skep is full.",
+    cause(scene) {
+      const message = "disk unusable: Skep's folder /var/lib/skep is full";
+      changeWorker(scene, { status: { state: NodeState.READY, suspended: true, message } });
+    },
+  },
+  "clock-skew": {
+    says: "The clock of h2 is 24 hours behind",
+    cause: (scene) => changeWorker(scene, { status: { state: NodeState.READY, clockSkew: { offsetMs: -86_400_000 } } }),
+  },
   "manager-unreachable": {
     says: "The manager h2 is unreachable.",
     cause: ({ managers }) =>

@@ -2,7 +2,8 @@
 
 import { millis } from "../../../base/index.js";
 import { type Node, NodeState } from "../../../gen/skep/v1/objects.js";
-import { networkWarnings, nodeName, overlayFault } from "../../../model/index.js";
+import { diskFaultOf, networkWarnings, nodeName, overlayFault } from "../../../model/index.js";
+import { clockSkewFinding } from "./clock-skew.js";
 import { type ProblemKinds, startGraceMs } from "./kind.js";
 
 /** A node renews its certificate before the last fifth of its life. So this share is left only if the renewal fails. */
@@ -30,7 +31,7 @@ export const nodeKinds = {
   "node-suspended": {
     about: "A node gets no new tasks, because its engine is silent, its daemon restarts or its release is too old.",
     find(node) {
-      if (node.status?.state !== NodeState.READY || !node.status.suspended) return undefined;
+      if (node.status?.state !== NodeState.READY || !node.status.suspended || diskFaultOf(node)) return undefined;
       return {
         severity: "warning",
         message: `${nodeName(node)} gets no new tasks: ${node.status.message}.`,
@@ -38,6 +39,28 @@ export const nodeKinds = {
         sinceMs: statusSinceMs(node),
       };
     },
+  },
+  "disk-unusable": {
+    about:
+      "The disk of Skep's folder or of the engine's folder is full, has no inodes, is read-only or does not answer.",
+    find(node) {
+      const fault = diskFaultOf(node);
+      if (fault === undefined) return undefined;
+      const name = nodeName(node);
+      return {
+        severity: "failure",
+        message: `${name} gets no new tasks, because ${fault}.`,
+        remedies: [
+          `free some space on ${name}, for example with 'docker image prune -a'`,
+          `'df -h', 'df -i' and 'dmesg' on ${name}`,
+        ],
+        sinceMs: statusSinceMs(node),
+      };
+    },
+  },
+  "clock-skew": {
+    about: "A node's clock differs from most other clocks by 30 s or more.",
+    find: clockSkewFinding,
   },
   "manager-unreachable": {
     about: "The leader cannot reach a manager, so the swarm survives one failure less.",
