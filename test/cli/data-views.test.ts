@@ -171,6 +171,7 @@ describe("a task that waits for its home", () => {
       "db: 0 of 1 task running, 1 waiting.
       db.1 has been waiting in the scheduler since …: waiting for its data (volume data is on w1, which is drained).
       Data (policy pin): volume data is on w1.
+      WARNING: db: 0 of 1 task running, 1 waiting. db.1 has been waiting: waiting for its data (volume data is on w1, which is drained). It began 14 seconds ago.
       Possible fix: 'skep node update --availability active w1', or 'skep volume move data NODE'.
       "
     `);

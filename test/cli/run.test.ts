@@ -174,6 +174,7 @@ describe("system status", () => {
         "        manager h2 (10.0.0.2:2377) unreachable since 09:20:11",
         "tasks   41 running · 2 pending (2 in the scheduler, oldest 41 seconds) · 0 failing",
         "this node   h1 · manager and worker · engine 20.10.24 answers in 3 ms · certificate until 2027-02-18 · VXLAN ok, nft not installed",
+        "health  unknown: the leader is of an earlier release, or does not answer",
         "WARNING: two managers can lose none",
         "",
       ].join("\n"),

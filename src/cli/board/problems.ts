@@ -43,20 +43,21 @@ export function changingText(problems: readonly Problem[]): string {
     .join(" and ");
 }
 
-function leaderProblems({ problems, atMs }: Board): readonly Problem[] {
+function leaderProblems({ problems, volumes, atMs }: Board): readonly Problem[] {
   const rank = ({ Object: { Type } }: Listed): number => types.indexOf(Type);
   return byName([...problems.values()].map((problem) => ({ ID: problem.ID, Name: problem.Object.Name, problem })))
     .map(({ problem }) => problem)
     .sort((a, b) => rank(a) - rank(b))
     .map((problem) => {
       const { Severity, Object: object, Message, Remedies } = problem;
-      // The first sentence is the title.
-      const end = Message.indexOf(". ") + 1 || Message.length;
+      // The first sentence is the title, except for the long sentences about volumes.
+      const volume = object.Type === "volume" ? volumes.get(object.ID) : undefined;
+      const end = volume ? 0 : Message.indexOf(". ") + 1 || Message.length;
       return {
         kind: object.Type,
         id: object.ID,
         health: Severity === "failure" ? "failed" : "warning",
-        title: Message.slice(0, end),
+        title: volume ? volumeProblem(volume).title : Message.slice(0, end),
         reasons: [`${Message.slice(end)} ${startText(problem, atMs)}`.trim()],
         wouldHelp: Remedies,
       };

@@ -112,8 +112,13 @@ function servicesAtRisk(view: View): readonly Service[] {
     .sort((a, b) => compareNatural(a.name, b.name));
 }
 
+/** Undefined: no service is at risk, or a user has chosen the swarm's policy. */
+export function unchosenRiskText(view: View): string | undefined {
+  return view.cluster?.spec?.dataPolicy ? undefined : dataRiskText(view, servicesAtRisk(view));
+}
+
 /** A user who set the label has chosen the risk, and gets no warning. */
-export function dataRiskText(view: View, atRisk = servicesAtRisk(view)): string | undefined {
+function dataRiskText(view: View, atRisk: readonly Service[]): string | undefined {
   const names = atRisk
     .filter((each) => specOf(view, each).annotations?.labels[dataLabel] !== "prefer")
     .map(({ name }) => name);

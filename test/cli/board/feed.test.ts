@@ -2,11 +2,12 @@
 
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { wallTime } from "../../../src/base/index.js";
 import { applyUpdate, emptyBoard, toSnapshotUpdate } from "../../../src/cli/board/board.js";
 import { splitLines } from "../../../src/cli/board/lines.js";
 import { listProblems } from "../../../src/cli/board/problems.js";
 import { groupByStack } from "../../../src/cli/board/select.js";
-import { WaitStage } from "../../../src/gen/skep/v1/objects.js";
+import { NodeState, WaitStage } from "../../../src/gen/skep/v1/objects.js";
 import { workerId } from "../../api/fixture.js";
 import { aNode, aService, aTask, putService } from "../../support/memory.js";
 import { chunks } from "../support/world.js";
@@ -33,12 +34,14 @@ test("the first board has all rows, and survives JSON", async () => {
 });
 
 test("a joining node becomes a problem only after a minute", async () => {
-  const { writer, openFeed } = await boardFixture();
-  await writer.update((tx) => tx.put("node", aNode({ id: "h3", state: "UNKNOWN" })));
-  const { board } = await openFeed();
-  const joinedMs = board.nodes.get("h3")?.Since ?? 0;
-  expect(listProblems({ ...board, atMs: joinedMs + 60_000 })).toEqual([]);
-  expect(listProblems({ ...board, atMs: joinedMs + 60_001 })).toMatchObject([{ title: "h3 is unknown." }]);
+  const { writer, clock, openFeed } = await boardFixture();
+  const status = { state: NodeState.UNKNOWN, since: wallTime(clock.now()) };
+  await writer.update((tx) => tx.put("node", aNode({ id: "h3", node: { status } })));
+  const feed = await openFeed();
+  await clock.advance(59_000);
+  expect(listProblems(feed.board)).toEqual([]);
+  await clock.advance(3_000);
+  expect(listProblems(feed.board)).toMatchObject([{ title: "h3 is unknown." }]);
 });
 
 test("a quiet cluster sends no rows, and a changed task sends only the rows that it affects", async () => {
@@ -49,7 +52,7 @@ test("a quiet cluster sends no rows, and a changed task sends only the rows that
   expect([sent, feed.board.stale]).toEqual([[], ""]);
   await writer.update((tx) => tx.delete("task", "t2"));
   await clock.advance(200);
-  expect(sent).toEqual(["t2", workerId, "s1"]);
+  expect(sent).toEqual(["replicas-missing:s1", "t2", workerId, "s1"]);
   expect([...feed.board.tasks.keys()]).toEqual(["t1"]);
 });
 

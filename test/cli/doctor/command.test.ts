@@ -116,7 +116,9 @@ test("a script that breaks off is a failure", async () => {
 });
 
 test("over TCP it reports what the daemon knows", async () => {
-  const { status, info, nodes } = skepWith({}, {}, [node(1), node(2, { Status: { State: "down" } })]);
+  const down = { Kind: "node-not-ready", Severity: "failure", Message: "h2 is down.", Remedies: ["start it"] };
+  const Problems = [{ ...down, Object: { Type: "node", ID: "n2", Name: "h2" } }];
+  const { status, info, nodes } = skepWith({ Problems }, {}, [node(1), node(2, { Status: { State: "down" } })]);
   const answers: Record<string, unknown> = { status, info, nodes, networks: [] };
   const transport: FakeWorldOptions["transport"] = async (_, { path }) =>
     answer(200, answers[path.split("/").at(-1) ?? ""], { "api-version": "1.50", "skep-version": "0.1.0" });

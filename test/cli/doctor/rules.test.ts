@@ -86,7 +86,7 @@ describe("one host", () => {
     ["a broken node", { skep: skepWith({}, { State: "error" }) }, /failure not-active/],
     ["no leader", { skep: skepWith({ Swarm: { Nodes: {}, Managers: {} } }) }, /failure no-leader/],
     ["a lone worker", { skep: skepWith({ Swarm: undefined, Member: { Managers: ["a:1"] } }) }, /no-session.*a:1/],
-    ["two managers", { skep: skepWith({ Swarm: { Nodes: {}, Managers: { Total: 2 }, Leader: {} } }) }, /two-managers/],
+    ["a leader without a list of problems", { skep: skepWith({ Problems: undefined }) }, /warning problems-unknown/],
     ["a warning of the status", { skep: skepWith({ Warnings: ["Look."] }) }, /warning status-warning: Look/],
     [
       "a network warning that node and manager both know",
@@ -102,7 +102,7 @@ describe("one host", () => {
   });
 });
 
-test("a manager reports the nodes that were not asked", () => {
+test("a manager of an earlier release reports the nodes that were not asked", () => {
   const overlay = (Overlay: object) => ({ Description: { Hostname: "far", Overlay } });
   const nodes = [
     node(1),
@@ -110,8 +110,11 @@ test("a manager reports the nodes that were not asked", () => {
     node(3, overlay({ Missing: "no nft", Warnings: ["lost"], Notices: ["old bridge"] })),
     node(4, { ManagerStatus: { Reachability: "unreachable", Addr: "10.30.0.4:2377" } }),
   ];
-  expect(faultsOf([goodHost(1, { skep: skepWith({}, {}, nodes) })])).toEqual(
+  const Swarm = { Nodes: {}, Managers: { Total: 2 }, Leader: {} };
+  expect(faultsOf([goodHost(1, { skep: skepWith({ Problems: undefined, Swarm }, {}, nodes) })])).toEqual(
     matching([
+      /problems-unknown/,
+      /two-managers/,
       /far failure node-not-ready: The node is down: heartbeat failure.*node rm n2/,
       /network-warning: lost/,
       /no-overlay.*no nft/,

@@ -55,7 +55,7 @@ export function skepWith(status: object = {}, own: object = {}, nodes = [node(1)
   const Node = { NodeID: "n1", Hostname: "h1", Version: "0.1.0", IsManager: true, State: "active", ...own };
   const Swarm = { Nodes: { Total: nodes.length }, Managers: { Total: 1 }, Leader: { NodeID: "n1" } };
   return {
-    status: { Node, Swarm, Warnings: [], ...status } as unknown as SystemStatus,
+    status: { Node, Swarm, Warnings: [], Problems: [], ...status } as unknown as SystemStatus,
     info: { Swarm: { Error: "", NodeAddr: "10.30.0.1", RemoteManagers: [] } } as unknown as Info,
     networks: [],
     nodes,

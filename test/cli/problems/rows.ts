@@ -37,7 +37,7 @@ export const rows: Record<KindName, Row> = {
     says: "web would start without data",
     cause(scene) {
       const { tx } = scene;
-      tx.put("cluster", Cluster.fromPartial({ ...tx.cluster, spec: { ...tx.cluster?.spec, dataPolicy: "prefer" } }));
+      tx.put("cluster", Cluster.fromPartial({ ...tx.cluster, spec: { ...tx.cluster?.spec, dataPolicy: undefined } }));
       putWeb(scene, withData({}));
     },
   },
@@ -50,7 +50,7 @@ export const rows: Record<KindName, Row> = {
     },
   },
   "node-not-ready": {
-    says: "h2 is down: heartbeat failure.",
+    says: "h2 is down. Status: heartbeat failure.",
     cause: (scene) => changeWorker(scene, { status: { state: NodeState.DOWN, message: "heartbeat failure" } }),
   },
   "node-suspended": {
@@ -95,22 +95,29 @@ export const rows: Record<KindName, Row> = {
     cause: (scene) => changeWorker(scene, { certificate: { notAfter: wallTime(scene.nowMs + 3_600_000) } }),
   },
   "tasks-failing": {
-    says: "web runs 0 of 1 task. web.1 failed on h2: task: non-zero exit (1).",
+    says: "web: 0 of 1 task running, 1 failing. web.1 failed on h2: task: non-zero exit (1).",
     cause: failTask,
   },
+  "tasks-exiting": {
+    says: "web.1 exits with 0 and starts again.",
+    cause(scene) {
+      for (const id of ["t2", "t3"]) putTask(scene, { id, state: "COMPLETE", desired: "SHUTDOWN" });
+      putTask(scene, { task: { restart: { backoffMs: 10_000 } } });
+    },
+  },
   "tasks-unschedulable": {
-    says: "web.1 waits: no suitable node.",
+    says: "web.1 has been waiting: no suitable node.",
     cause: (scene) => putWaitingTask(scene, "no suitable node"),
   },
   "data-unavailable": {
-    says: "web.1 waits: waiting for its data.",
+    says: "web.1 has been waiting: waiting for its data.",
     cause(scene) {
       putData(scene, { home: "gone", hostname: "h9" });
       putWaitingTask(scene, "waiting for its data");
     },
   },
   "replicas-missing": {
-    says: "web runs 0 of 1 task. web.1 waits:",
+    says: "web: 0 of 1 task running, 1 waiting. web.1 has been waiting:",
     cause: (scene) => putTask(scene, { state: "PREPARING", atMs: scene.nowMs - 61_000 }),
   },
   "update-paused": {

@@ -28,8 +28,14 @@ export const status = verb({
   },
 });
 
+/** @limit Logs and boards: problems in the text of `system status` */
+const problemsShown = 20;
+
 export function statusText(status: SystemStatus, nowMs: number): string {
   const { Problems = [], ProblemsLeftOut = 0 } = status;
+  const shown = Problems.slice(0, problemsShown);
+  const more = Problems.length + ProblemsLeftOut - shown.length;
+  const own = status.Warnings.filter((each) => !repeatsProblem(each, shown));
   const lines = [
     `swarm   ${placeText(status)}`,
     ...(status.Swarm?.Managers.Unreachable ?? []).map(
@@ -39,17 +45,22 @@ export function statusText(status: SystemStatus, nowMs: number): string {
     ...(status.Tasks === undefined ? [] : [`tasks   ${tasksText(status.Tasks, nowMs)}${staleText(status)}`]),
     ...(status.Data === undefined ? [] : [`data    ${dataText(status.Data)}${staleText(status)}`]),
     `this node   ${nodeText(status.Node)}`,
-    ...problemsLine(status),
-    ...status.Warnings.filter((each) => !repeatsProblem(each, Problems)).map((warning) => `WARNING: ${warning}`),
-    ...Problems.map((problem) => escapeControls(problemLine(problem, nowMs))),
-    ...(ProblemsLeftOut > 0 ? [`… and ${plural(ProblemsLeftOut, "more problem")}: 'skep top' shows all.`] : []),
+    ...problemsLine(status, own.length),
+    ...own.map((warning) => `WARNING: ${warning}`),
+    ...shown.map((problem) => escapeControls(problemLine(problem, nowMs))),
+    ...(more > 0 ? [`… and ${plural(more, "more problem")}: 'skep top' shows all.`] : []),
   ];
   return `${lines.join("\n")}\n`;
 }
 
 /** Without the leader's list the line gives no number. A node outside of a swarm has no line. */
-function problemsLine({ Swarm, Member, Problems, ProblemsLeftOut = 0 }: SystemStatus): readonly string[] {
-  if (Problems !== undefined) return [`health  ${plural(Problems.length + ProblemsLeftOut, "problem")} in the swarm`];
+function problemsLine(
+  { Swarm, Member, Problems, ProblemsLeftOut = 0 }: SystemStatus,
+  warnings: number,
+): readonly string[] {
+  const own = warnings === 0 ? "" : ` · ${plural(warnings, "other warning")}`;
+  if (Problems !== undefined)
+    return [`health  ${plural(Problems.length + ProblemsLeftOut, "problem")} in the swarm${own}`];
   if (Member !== undefined) return ["health  unknown on a worker: ask a manager"];
   if (Swarm === undefined) return [];
   const cause = Swarm.Leader ? "the leader is of an earlier release, or does not answer" : "there is no leader";

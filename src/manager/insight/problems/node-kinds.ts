@@ -22,7 +22,7 @@ export const nodeKinds = {
       const removal = `${node.manager ? `'skep node demote ${name}' and ` : ""}'skep node rm ${name}'`;
       return {
         severity: "failure",
-        message: `${name} is ${isDown(node) ? "down" : "unknown"}${message && `: ${message}`}.`,
+        message: `${name} is ${isDown(node) ? "down" : "unknown"}.${message && ` Status: ${message}.`}`,
         remedies: [`start the daemon and the engine of ${name}`, `${removal} if it is gone for good`],
         sinceMs: statusSinceMs(node),
       };

@@ -5,7 +5,7 @@ import type { ProblemSeverity, VolumeProblem, VolumeRecord } from "../../../dock
 import type { Login } from "../../../gen/skep/v1/login.js";
 import { type Cluster, NodeState } from "../../../gen/skep/v1/objects.js";
 import { migrationConflicts, migrationText } from "../../../migration/insight/index.js";
-import { dataRiskText } from "../data.js";
+import { unchosenRiskText } from "../data.js";
 import type { Finding, ProblemKinds } from "./kind.js";
 
 export const volumeKinds = {
@@ -61,9 +61,9 @@ export const swarmKinds = {
         : undefined,
   },
   "data-at-risk": {
-    about: "The swarm's data policy is `prefer`, so a service would start without its data after a failure.",
+    about: "An upgraded swarm has no data policy yet, so a service would start without its data after a failure.",
     find(_, { view }) {
-      const message = dataRiskText(view);
+      const message = unchosenRiskText(view);
       if (message === undefined) return undefined;
       return { severity: "warning", message, remedies: ["'skep swarm update --data-policy follow'"] };
     },

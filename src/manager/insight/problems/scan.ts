@@ -25,6 +25,8 @@ export const problemKinds = {
   registry: registryKinds,
 } satisfies Record<ProblemObject["Type"], object>;
 
+export const kindNames = Object.values(problemKinds).flatMap((kinds) => Object.keys(kinds));
+
 export function scan(swarm: SwarmFacts): readonly Found[] {
   const { view } = swarm;
   const { cluster } = view;

@@ -1,15 +1,22 @@
 // The part of the list of problems that one answer has.
 
+import { rpcError, truncate } from "../../../base/index.js";
 import type { Problem, ProblemFilter, ProblemList } from "../../../docker/index.js";
 import { isActive, isGlobal } from "../../../model/index.js";
 import { specOf, type View } from "../../../store/index.js";
 import { findNode, findService, volumeUsers } from "../../control/index.js";
 import { timeText } from "../names.js";
+import { kindNames } from "./scan.js";
 
 /** @limit Logs and boards: problems in one answer */
 const listedMax = 200;
 
 export function selectProblems(view: View, all: readonly Problem[], filter: ProblemFilter, nowMs: number): ProblemList {
+  if (filter.kind && !kindNames.includes(filter.kind))
+    throw rpcError(
+      "InvalidArgument",
+      `invalid kind "${truncate(filter.kind, 60)}": the kinds are ${kindNames.join(", ")}`,
+    );
   const nodeId = filter.node ? findNode(view, filter.node).id : undefined;
   const concerns = filter.service ? concernOf(view, filter.service) : () => true;
   const matching = all.filter(

@@ -3,7 +3,16 @@
 import { listSome, millis, plural } from "../../../base/index.js";
 import type { ExplainedFailure, ExplainedNote, ProblemSeverity } from "../../../docker/index.js";
 import { type Task, TaskState, UpdateState } from "../../../gen/skep/v1/objects.js";
-import { isGlobal, isJob, isScheduled, isStaged, replicasOf, stateOf } from "../../../model/index.js";
+import {
+  isActive,
+  isGlobal,
+  isJob,
+  isScheduled,
+  isStaged,
+  replicasOf,
+  stateOf,
+  statusAtMs,
+} from "../../../model/index.js";
 import { adminSocketOf } from "../admin-sockets.js";
 import { dataWaitIn } from "../data-help.js";
 import { explain } from "../explain.js";
@@ -25,11 +34,28 @@ export const serviceKinds = {
       const more = failures.length > 1 ? " Other slots have failed too." : "";
       return {
         severity: severityOf(facts),
-        message: `${countText(facts)}. ${failureText(worst)}${more}`,
+        message: `${countText(facts)} ${failureText(worst)}${more}`,
         remedies: worst.GivenUp
           ? [`'skep service update --force ${service.name}' to start it again`]
           : [`'skep service logs ${service.name}' to find the cause`],
         sinceMs: firstFailureMs(facts),
+      };
+    },
+  },
+  "tasks-exiting": {
+    about: "The program of a service keeps exiting with 0, and is started again.",
+    find(facts, { view, nowMs }) {
+      const { name } = facts.service;
+      const last = lastExit(facts, nowMs);
+      if (last === undefined) return undefined;
+      return {
+        severity: "warning",
+        message: `${countText(facts)} ${slotName(view, name, last)} exits with 0 and starts again.`,
+        remedies: [
+          "keep the program in the foreground",
+          `'skep service update --restart-condition on-failure ${name}' to run it once`,
+        ],
+        sinceMs: statusAtMs(last),
       };
     },
   },
@@ -42,27 +68,30 @@ export const serviceKinds = {
     find: (facts, swarm) => waitFinding(facts, swarm, (task) => blockOf(task, swarm) === "data"),
   },
   "replicas-missing": {
-    about:
-      "A service lacks tasks for another reason, such as a start that takes over a minute, or a program that exits.",
+    about: "A service lacks tasks for another reason, such as a start that takes over a minute.",
     find(facts, swarm) {
       const { service, spec, running, waiting, failures } = facts;
       if (isStaged(service) || failures.some(({ Recovered }) => !Recovered)) return undefined;
+      if (lastExit(facts, swarm.nowMs)) return undefined;
       const late = waitFinding(facts, swarm, (task) => isLate(task, swarm) && blockOf(task, swarm) === undefined);
-      if (late !== undefined || isJob(spec) || waiting.some((task) => blockOf(task, swarm))) return late;
+      // A slow start may still succeed.
+      if (late) return facts.verdict.State === "stalled" ? late : { ...late, severity: "warning" };
+      if (isJob(spec) || waiting.some((task) => blockOf(task, swarm))) return undefined;
       const hasEnded = facts.tasks.some((task) => stateOf(task) === TaskState.COMPLETE);
       const isFull = isGlobal(spec) ? running > 0 && !hasEnded : running >= (replicasOf(spec) ?? 0);
       if (isFull && waiting.length === 0 && !hasEnded) return undefined;
-      const { State, Reason, IdleMs, Error } = facts.verdict;
-      const isShort = Reason === "restarting" || (Reason === "tasks-missing" && IdleMs >= refillMs);
-      if (!isShort && State !== "stalled" && !(State === "failed" && Reason === "tasks-ended")) return undefined;
+      const { State, Reason, Error } = facts.verdict;
+      const isShort = Reason === "tasks-missing" || (State === "failed" && Reason === "tasks-ended");
+      const sinceMs = changedAtMs(facts, swarm);
+      if ((!isShort && State !== "stalled") || Math.abs(swarm.nowMs - sinceMs) < refillMs) return undefined;
       const isUnplaced = isGlobal(spec) && facts.verdict.Total === 0;
       return {
         severity: isUnplaced ? "warning" : severityOf(facts),
         message: isUnplaced
           ? `${service.name} runs nowhere, because no node matches it.`
-          : `${countText(facts)}${Error ? `: ${Error}` : ""}.`,
+          : `${countText(facts)}${Error ? ` The last error: ${Error}.` : ""}`,
         ...helpFor(facts, swarm),
-        sinceMs: swarm.nowMs - IdleMs,
+        sinceMs,
       };
     },
   },
@@ -151,11 +180,37 @@ function severityOf({ running }: ServiceFacts): ProblemSeverity {
   return running === 0 ? "failure" : "warning";
 }
 
-/** `web runs 1 of 3 tasks` */
+/** `web: 1 of 3 tasks running, 2 waiting.` */
 function countText(facts: ServiceFacts): string {
-  const { service, spec, running } = facts;
-  if (isJob(spec)) return `The job ${service.name} runs ${plural(running, "task")}`;
-  return `${service.name} runs ${running} of ${plural(replicasOf(spec) ?? facts.verdict.Total, "task")}`;
+  const { service, spec, running, waiting, failures } = facts;
+  const restarted = failures.filter(({ Recovered }) => Recovered).length;
+  const others = Object.entries({ waiting: waiting.length, failing: failures.length - restarted, restarted });
+  const tasks = isJob(spec)
+    ? plural(running, "task")
+    : `${running} of ${plural(replicasOf(spec) ?? facts.verdict.Total, "task")}`;
+  return `${service.name}: ${tasks} running${others.map(([word, count]) => (count === 0 ? "" : `, ${count} ${word}`)).join("")}.`;
+}
+
+/** The newest task that exited with 0, while its service starts it again and again. */
+function lastExit({ tasks, spec }: ServiceFacts, nowMs: number): Task | undefined {
+  const exits = isJob(spec) ? [] : tasks.filter((task) => stateOf(task) === TaskState.COMPLETE);
+  if (exits.length < 2) return undefined;
+  const last = exits.reduce((a, b) => (statusAtMs(b) > statusAtMs(a) ? b : a));
+  const isRetry = (task: Task): boolean =>
+    isActive(task) &&
+    task.revision === last.revision &&
+    (task.restart?.backoffMs ?? 0) > 0 &&
+    (stateOf(task) < TaskState.RUNNING || Math.abs(nowMs - statusAtMs(task)) < startGraceMs);
+  return tasks.some(isRetry) ? last : undefined;
+}
+
+/** When the service, one of its tasks or the state of their nodes last changed. */
+function changedAtMs({ service, tasks }: ServiceFacts, { view }: SwarmFacts): number {
+  const nodeChange = ({ nodeId }: Task) => millis(view.table("node").get(nodeId)?.status?.since);
+  return tasks.reduce(
+    (most, task) => Math.max(most, statusAtMs(task), nodeChange(task)),
+    millis(service.meta?.updatedAt),
+  );
 }
 
 function failureText({ Task, State, Node, Error }: ExplainedFailure): string {
@@ -192,10 +247,10 @@ function waitFinding(facts: ServiceFacts, swarm: SwarmFacts, isMeant: (task: Tas
   }));
   if (waits.length === 0) return undefined;
   const { task, reason, sinceMs } = waits.reduce((a, b) => (b.sinceMs < a.sinceMs ? b : a));
-  const who = waits.length === 1 ? "waits" : `and ${waits.length - 1} more wait`;
+  const who = waits.length === 1 ? "has been waiting" : `and ${waits.length - 1} more have been waiting`;
   return {
     severity: severityOf(facts),
-    message: `${countText(facts)}. ${slotName(swarm.view, service.name, task)} ${who}: ${reason}.`,
+    message: `${countText(facts)} ${slotName(swarm.view, service.name, task)} ${who}: ${reason}.`,
     ...helpFor(facts, swarm),
     sinceMs,
   };

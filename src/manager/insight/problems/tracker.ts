@@ -13,7 +13,7 @@ import { type Found, problemKinds, scan, scanService } from "./scan.js";
 const rescanMs = 1_000;
 /**
  * A large swarm reuses its last scan, so that readers cannot keep the leader busy.
- * @limit Logs and boards: age of the list of problems, for each 1,000 tasks
+ * @limit Logs and boards: age of the list of problems, for each 1,000 tasks and services
  */
 const reuseMs = 200;
 /** @limit Logs and boards: problems that get remedies from a trial placement */
@@ -75,7 +75,7 @@ class ProblemTracker {
     const { view, managerStatuses } = this.#source;
     const [last, state] = [this.#last, this.#state()];
     const validMs = Math.max(
-      Math.floor(view.table("task").size / 1_000) * reuseMs,
+      Math.floor((view.table("task").size + view.table("service").size) / 1_000) * reuseMs,
       last?.state === state ? rescanMs : 0,
     );
     if (last !== undefined && Math.abs(nowMs - last.swarm.nowMs) < validMs) return last;

@@ -1,7 +1,7 @@
 // Follows the problems on every manager, and offers their numbers to Prometheus on the leader.
 
 import { type Clock, type Log, type Metrics, sleep } from "../../../base/index.js";
-import { problemKinds } from "./scan.js";
+import { kindNames } from "./scan.js";
 import { type ProblemSource, trackerOf } from "./tracker.js";
 
 /** @limit Logs and boards: time between two scans for problems, while nobody reads the list */
@@ -22,9 +22,7 @@ export async function watchProblems(modules: ProblemWatchModules, signal: AbortS
   metrics.collected("skep_problems", "Problems of this kind in the swarm.", () => {
     if (signal.aborted || !isLeading()) return [];
     const found = tracker.kinds(clock.now());
-    return Object.values(problemKinds)
-      .flatMap((kinds) => Object.keys(kinds))
-      .map((kind) => ({ labels: { kind }, value: found.filter((each) => each === kind).length }));
+    return kindNames.map((kind) => ({ labels: { kind }, value: found.filter((each) => each === kind).length }));
   });
   for (;;) {
     await sleep(clock, observeEveryMs, signal).catch(() => undefined);

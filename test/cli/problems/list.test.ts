@@ -1,0 +1,185 @@
+// The list of problems: its ids and starts, its bounds, its filters, and what each caller may read.
+
+import { expect, test } from "vitest";
+import { wallTime } from "../../../src/base/index.js";
+import { applyUpdate } from "../../../src/cli/board/board.js";
+import { serviceHealth } from "../../../src/cli/board/health.js";
+import { listProblems } from "../../../src/cli/board/problems.js";
+import { statusText } from "../../../src/cli/commands/system/status.js";
+import { swarmFindings } from "../../../src/cli/doctor/rules/swarm.js";
+import type { Explanation, OverviewChange, SystemStatus } from "../../../src/docker/index.js";
+import { AccessRole, Credential } from "../../../src/gen/skep/v1/access.js";
+import { NodeState, UpdateState, WaitStage } from "../../../src/gen/skep/v1/objects.js";
+import { createInsight } from "../../../src/manager/insight/index.js";
+import { stackLabel } from "../../../src/model/index.js";
+import { aNode, aService, aTask, putService } from "../../support/memory.js";
+import { skepWith } from "../doctor/support.js";
+import { changeWeb, describeWorker, failTask, putTask, putWeb, rows } from "./rows.js";
+import { healthySwarm, ownStatus } from "./support.js";
+
+test("a problem keeps its id and its start while its words change, and starts anew after it has ended", async () => {
+  const { change, list, clock } = await healthySwarm();
+  const startMs = clock.now();
+  await change((scene) => failTask(scene));
+  const [first] = (await list()).Problems;
+  expect(first).toMatchObject({ ID: "tasks-failing:s1", Since: new Date(startMs).toISOString() });
+  await clock.advance(60_000);
+  await change((scene) => failTask(scene, "task: non-zero exit (2)"));
+  expect((await list()).Problems).toMatchObject([
+    { ID: first?.ID, Since: first?.Since, Message: expect.stringContaining("(2)") },
+  ]);
+  // Nobody reads the list between the end and the next start.
+  await change(putTask);
+  await clock.advance(20_000);
+  await change((scene) => failTask(scene));
+  expect((await list()).Problems).toMatchObject([{ Since: new Date(clock.now()).toISOString() }]);
+});
+
+test("no start lies in the future after the clock was set back", async () => {
+  const { change, control, clock } = await healthySwarm();
+  await change((scene) => failTask(scene));
+  const at = (nowMs: number) => createInsight(async () => undefined).problems(control, control.view, {}, nowMs);
+  at(clock.now());
+  const earlier = at(clock.now() - 86_400_000);
+  expect(earlier.Problems).toMatchObject([{ Since: earlier.At }]);
+});
+
+test("a task that starts, a user's pause and a user's rollback are no problems", async () => {
+  const { change, list, clock } = await healthySwarm();
+  await change((scene) => putTask(scene, { state: "PREPARING" }));
+  await change((scene) => changeWeb(scene, { updateStatus: { state: UpdateState.PAUSED, isPausedByUser: true } }));
+  await clock.advance(59_000);
+  expect((await list()).Problems).toEqual([]);
+  await change(putTask);
+  await change((scene) =>
+    changeWeb(scene, { updateStatus: { state: UpdateState.ROLLBACK_COMPLETED }, rolledBack: {} }),
+  );
+  expect((await list()).Problems).toEqual([]);
+});
+
+test("filters select by kind, node and service, and explain counts the other problems", async () => {
+  const { change, list, client, views } = await healthySwarm();
+  await change(({ tx }) => tx.put("node", aNode({ id: "n3", hostname: "h3", state: "DOWN" })));
+  await change(rows["no-overlay"].cause);
+  await change(rows["service-warning"].cause);
+  const kinds = async (query: object) => (await list(query)).Problems.map(({ Kind }) => Kind);
+  expect(await kinds({})).toEqual(["no-overlay", "node-not-ready", "service-warning"]);
+  expect(await kinds({ node: "h3" })).toEqual(["node-not-ready"]);
+  expect(await kinds({ service: "web" })).toEqual(["no-overlay", "service-warning"]);
+  await expect(list({ service: "wbe" })).rejects.toThrow("wbe not found");
+  await expect(list({ kind: "down" })).rejects.toThrow(/invalid kind "down".*node-not-ready/);
+  expect(await client.get<Explanation>("/skep/v1/services/web/explain")).toMatchObject({ OtherProblems: 1 });
+  expect((await views()).explain).toContain("The swarm has 1 problem elsewhere");
+});
+
+test.each([
+  ["a viewer", AccessRole.VIEWER, [], false],
+  ["the deployer of another stack", AccessRole.DEPLOYER, ["blog"], false],
+  ["the deployer of its stack", AccessRole.DEPLOYER, ["shop"], true],
+])("%s reads the error of a service only if it manages that service", async (_, role, stacks, reads) => {
+  const { change, list, views, link } = await healthySwarm();
+  await change((scene) => {
+    putWeb(scene, { spec: { annotations: { name: "web", labels: { [stackLabel]: "shop" } } } });
+    failTask(scene, 'exec: "hunter2": not found');
+    rows["login-failed"].cause(scene);
+    const credential = { id: "c1", name: "guest", rights: { role, stacks }, expiresAt: wallTime(4e12) };
+    scene.tx.put("credential", Credential.fromPartial(credential));
+  });
+  const forAdmin = (await list()).Problems;
+  expect(forAdmin[0]?.Message).toContain("hunter2");
+  link.caller = { kind: "remote", address: "10.0.0.9", credentialId: "c1" };
+  const answer = await list();
+  expect(answer.Problems).toMatchObject(forAdmin.map(({ ID, Since }) => ({ ID, Since })));
+  for (const [view, text] of Object.entries({ ...(await views()), route: JSON.stringify(answer) })) {
+    expect([view, text.includes("web.1 failed"), text.includes("hunter2")]).toEqual([view, true, reads]);
+    expect(text).not.toContain("locked");
+  }
+});
+
+test("a node's report cannot control the terminal, or make a message long", async () => {
+  const { change, list, views } = await healthySwarm();
+  await change((scene) => describeWorker(scene, { managerError: `\x1b[2J${"x".repeat(5_000)}` }));
+  expect((await list()).Problems[0]?.Message).toHaveLength(1_000);
+  const { status, explain, ui } = await views();
+  expect(status + explain + ui).not.toContain("\x1b");
+});
+
+test("a large swarm gives a bounded answer, counts all problems, and does not scan for each reader", async () => {
+  const { change, list, counted, control, clock, views, openFeed } = await healthySwarm();
+  const wait = { stage: WaitStage.SCHEDULER, reason: "no suitable node" };
+  await change(({ tx }) => {
+    for (let at = 0; at < 600; at++) {
+      putService(tx, aService({ id: `big${at}`, constraints: ["node.labels.disk==ssd"] }));
+      tx.put("task", aTask({ serviceId: `big${at}`, state: "PENDING", task: { wait } }));
+    }
+  });
+  const { Problems, LeftOut } = await list();
+  expect([Problems.length, LeftOut, counted("tasks-unschedulable")]).toEqual([200, 400, 600]);
+  expect(Problems.filter(({ Remedies }) => Remedies.join().includes("--label-add"))).toHaveLength(20);
+  expect((await list({ service: "big599" })).Problems).toHaveLength(1);
+
+  let scans = 0;
+  const table = control.view.table.bind(control.view);
+  control.view.table = (name) => {
+    if (name === "login") scans += 1;
+    return table(name);
+  };
+  for (let write = 0; write < 10; write++) {
+    await change(putTask);
+    await list();
+    await clock.advance(50);
+  }
+  expect(scans).toBe(2);
+
+  const { status, doctor } = await views();
+  expect(status).toMatch(/health {2}600 problems.*and 580 more problems/s);
+  expect(doctor).toContain("The swarm has 400 more problems");
+  const { board } = await openFeed();
+  expect([...board.services.values()].filter((service) => serviceHealth(service) === "failed")).toHaveLength(600);
+});
+
+test("a board takes back the colour and the card when a problem ends by time alone", async () => {
+  const { change, openFeed, clock } = await healthySwarm();
+  await change((scene) => failTask(scene));
+  await change((scene) => putTask(scene, { id: "t2", atMs: scene.nowMs + 1 }));
+  const feed = await openFeed();
+  const shown = () => [...[...feed.board.services.values()].map(serviceHealth), listProblems(feed.board).length];
+  expect(shown()).toEqual(["warning", 1]);
+  await clock.advance(302_000);
+  expect(shown()).toEqual(["ok", 0]);
+});
+
+test("doctor fails for a broken node, and only warns about a broken service", async () => {
+  const { change, client } = await healthySwarm();
+  await change((scene) => failTask(scene));
+  await change(rows["no-overlay"].cause);
+  const status = await client.get<SystemStatus>("/skep/v1/status");
+  expect(swarmFindings([{ ...skepWith(), nodes: [], status }])).toMatchObject([
+    { Host: "h2", Code: "no-overlay", Severity: "failure" },
+    { Host: "h1", Code: "tasks-failing", Severity: "warning" },
+  ]);
+});
+
+test("without a leader the status gives no number", async () => {
+  const { node, client } = await healthySwarm();
+  node.leading = undefined;
+  const status = await client.get<SystemStatus>("/skep/v1/status");
+  expect(statusText(status, 0)).toContain("health  unknown: the leader is of an earlier release, or does not answer");
+  const { Leader: _, ...Swarm } = ownStatus.Swarm;
+  expect(statusText({ ...status, Swarm }, 0)).toContain("health  unknown: there is no leader");
+});
+
+test("a board judges the rows of an earlier release itself", async () => {
+  const { change, openFeed } = await healthySwarm();
+  await change(({ tx }) => tx.put("node", aNode({ hostname: "h3", node: { status: { state: NodeState.DOWN } } })));
+  await change((scene) => failTask(scene));
+  const { board } = await openFeed();
+  const changes = (["nodes", "services"] as const).flatMap((Table) =>
+    [...board[Table].values()].map(({ Severity: _, ...Row }) => ({ Table, ID: Row.ID, Row }) as OverviewChange),
+  );
+  const older = applyUpdate({ ...board, problems: new Map() }, { changes, listsProblems: false });
+  expect(listProblems(older)).toMatchObject([
+    { title: "h3 is down." },
+    { title: expect.stringContaining("web: 0 of 1 task running, 1 failing.") },
+  ]);
+});
