@@ -82,7 +82,12 @@ test.each([
     putWeb(scene, { spec: { annotations: { name: "web", labels: { [stackLabel]: "shop" } } } });
     failTask(scene, 'exec: "hunter2": not found');
     rows["login-failed"].cause(scene);
-    const credential = { id: "c1", name: "guest", rights: { role, stacks }, expiresAt: wallTime(4e12) };
+    const credential = {
+      id: "c1",
+      name: "guest",
+      rights: { role, stacks: stacks as readonly string[] },
+      expiresAt: wallTime(4e12),
+    };
     scene.tx.put("credential", Credential.fromPartial(credential));
   });
   const forAdmin = (await list()).Problems;
