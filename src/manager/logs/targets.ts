@@ -41,5 +41,6 @@ function mayHaveLogs(task: Task, selector: LogSelector, follow: boolean): boolea
   // time.
   if (selector.kind === "service" && state === TaskState.ORPHANED) return false;
   if (follow || selector.kind === "task") return true;
-  return state >= TaskState.RUNNING && task.desiredState !== TaskState.REMOVE;
+  // A rollback stops tasks that have no node yet.
+  return task.nodeId !== "" && state >= TaskState.RUNNING && task.desiredState !== TaskState.REMOVE;
 }
