@@ -10,8 +10,13 @@ import type { TaskState } from "./task.js";
  * @limit Stacks: service or deploy without progress, plus its own delays
  */
 export const stallLimitMs = 5 * 60_000;
+/**
+ * A task that keeps failing gets the tries that fit into this time. Then a command stops waiting for it.
+ * @limit Stacks: tries of a failing task that a deploy waits for
+ */
+const crashLoopMs = 50_000;
 /** Tasks must run this long before their service has converged. It is also Docker's default monitor time. */
-const stableMs = 5000;
+export const stableMs = 5000;
 /** After this time a starting container has been started, and an ended task has been replaced. */
 const settledMs = 2000;
 /** The tasks of a larger service are only counted. */
@@ -66,6 +71,10 @@ export interface Convergence extends Verdict {
   readonly Outcome?: "completed" | "failed";
   /** The newest error of a task. */
   readonly Error?: string;
+  /** Only while a task keeps failing, and its next try comes too late to wait for. Its restarts continue. */
+  readonly CrashLoop?: { readonly FailedAgoMs: number };
+  /** Why the service may not work although its tasks run, in whole sentences. */
+  readonly Hints?: readonly string[];
   /** What endangers the data of the tasks, in whole sentences. */
   readonly Warnings?: readonly string[];
   /** The task of each slot or node. */
@@ -79,6 +88,8 @@ export interface SlotProgress {
   readonly Node?: string;
   /** Why the task does not run, for people. */
   readonly Message?: string;
+  /** Set for a restart that has not run for long. */
+  readonly IsRetry?: boolean;
   /** How long the task has been in its state. */
   readonly AgeMs: number;
 }
@@ -108,6 +119,8 @@ export interface TaskFacts {
   readonly sinceMs: number;
   /** Whether the task is a restart that has not run for long. */
   readonly isRetry: boolean;
+  /** When the task's restart delay ends. */
+  readonly notBeforeMs?: number | undefined;
   readonly error: string | undefined;
   readonly waitMessage: string | undefined;
   readonly waitCause: WaitCause | undefined;
@@ -159,13 +172,18 @@ export function judgeConvergence(service: ServiceFacts, nowMs: number): Converge
     const isStalled = !(isJob && running > 0) && idleMs >= stallLimitMs + configuredDelaysMs(spec);
     return { State: isStalled ? "stalled" : "progressing", Reason: convergenceReason(slots, isUpdating) };
   };
+  const judged = verdict();
+  const isOpen = (judged.State === "progressing" || judged.State === "stalled") && !update?.Canary && idleMs > 0;
+  const patienceMs = crashLoopMs + (isUpdating ? configuredDelaysMs(spec) : 0);
+  const loop = { changedAtMs, nowMs, deadlineMs: nowMs - idleMs + patienceMs };
+  const failedAtMs = isOpen ? crashLoopFailureAtMs(slots, tasks, loop) : undefined;
   const monitorMs = msOf(spec.UpdateConfig?.Monitor) || stableMs;
   const error = lastError(spec, tasks);
   const hasStarted = ({ state, sinceMs }: TaskFacts): boolean =>
     ["running", "complete", "failed"].includes(state) || (state === "starting" && age(sinceMs) >= settledMs);
   return {
     ID: service.id,
-    ...verdict(),
+    ...judged,
     ...(update && { Update: update }),
     Mode: spec.Mode,
     Done: done,
@@ -175,6 +193,7 @@ export function judgeConvergence(service: ServiceFacts, nowMs: number): Converge
     IdleMs: idleMs,
     ...(isComplete && !isJob && !update?.Canary && { MonitorLeftMs: Math.max(0, monitorMs - quietMs) }),
     ...(outcome && { Outcome: outcome }),
+    ...(failedAtMs !== undefined && { CrashLoop: { FailedAgoMs: age(failedAtMs) } }),
     ...(error && !isComplete && { Error: error }),
     Tasks:
       total > listedTasksMax
@@ -252,6 +271,43 @@ function convergenceReason(slots: readonly TaskFacts[], isUpdating: boolean): Co
   return live.some((task) => !isRunning(task) || task.desired === "complete") ? "starting" : "tasks-missing";
 }
 
+/**
+ * When the last try failed, among the slots whose next try would end after the deadline. A try under way is never given
+ * up, so a program may start as slowly as its healthcheck allows.
+ */
+function crashLoopFailureAtMs(
+  slots: readonly TaskFacts[],
+  oldestFirst: readonly TaskFacts[],
+  { changedAtMs, nowMs, deadlineMs }: Readonly<Record<"changedAtMs" | "nowMs" | "deadlineMs", number>>,
+): number | undefined {
+  const lastEnded = new Map(oldestFirst.filter((task) => !isWanted(task)).map((task) => [task.slot, task]));
+  const failures = slots.filter(waitsForRetry).filter((next) => {
+    const last = lastEnded.get(next.slot);
+    // The task was moved, or its program did its work and is meant to run again.
+    if (last && !hasFailed(last) && !(hasCompleted(last) && tryMs(last) < stableMs)) return false;
+    // The change deserves a try of its own.
+    if (next.createdAtMs < changedAtMs) return nowMs > deadlineMs;
+    // The deadline counts from the end of the first try, and the next try takes as long as the last one.
+    return Math.max(nowMs, next.notBeforeMs ?? 0) + 2 * (last ? tryMs(last) : 0) > deadlineMs;
+  });
+  // A pull fails while its task waits out the delay.
+  const times = failures.map(
+    (next) => (hasFailed(next) ? next : lastEnded.get(next.slot))?.sinceMs ?? next.createdAtMs,
+  );
+  return times.length === 0 ? undefined : times.reduce((most, atMs) => Math.max(most, atMs));
+}
+
+function waitsForRetry(task: TaskFacts): boolean {
+  const isTrying = ["preparing", "starting", "running"].includes(task.state);
+  return task.isRetry && isWanted(task) && !isTrying && !hasCompleted(task) && task.waitCause === undefined;
+}
+
+/** How long an ended task was tried. The time until a first crash does not count, because it may have been a pull. */
+function tryMs(task: TaskFacts): number {
+  if (!task.isRetry && hasFailed(task) && !task.error?.includes("unhealthy container")) return 0;
+  return Math.max(0, task.sinceMs - Math.max(task.createdAtMs, task.notBeforeMs ?? 0));
+}
+
 function lastError(spec: ServiceSpec, tasks: readonly TaskFacts[]): string | undefined {
   const last = tasks.findLast((task) => task.error || (repeats(spec) && hasCompleted(task)));
   return last && (last.error || 'exits with 0 and starts again: to run it once, set restart: "no"');
@@ -289,6 +345,7 @@ function slotProgress(Label: string, task: TaskFacts, age: (atMs: number) => num
     State: task.state,
     ...(task.node !== undefined && task.node !== Label && { Node: task.node }),
     ...(message && { Message: message }),
+    ...(task.isRetry && { IsRetry: true }),
     AgeMs: age(task.sinceMs),
   };
 }

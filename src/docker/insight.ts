@@ -43,6 +43,8 @@ export interface Explanation {
   readonly Problems?: readonly Problem[];
   /** How many other problems the swarm has. */
   readonly OtherProblems?: number;
+  /** Why the service may not work although its tasks run, in whole sentences. Absent: there are no hints. */
+  readonly Hints?: readonly string[];
   /** How much was left out of the lists above. */
   readonly LeftOut: { readonly Waits: number; readonly Failures: number };
   /** Commands and instructions, the most promising first. */
@@ -157,6 +159,13 @@ export interface UpdateExplanation {
   readonly Failed: number;
   /** The number of canaries. Absent: none wait. */
   readonly Canaries?: number;
+  /** The task whose failure paused the update or rolled it back. */
+  readonly FailedTask?: {
+    readonly Task: string;
+    readonly TaskID: string;
+    readonly Node: string;
+    readonly Error: string;
+  };
   /** What happens next by itself, or what a user has to do. */
   readonly Next: string;
 }

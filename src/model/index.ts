@@ -51,7 +51,7 @@ export { onlyCopiesRefusal, onlyCopiesText } from "./only-copies.js";
 export { endedInOutage, isResponsive } from "./outage.js";
 export { expandPayload, type PayloadSources } from "./payload-template.js";
 export * from "./payloads.js";
-export { normalizeArchitecture, supportsAnyPlatform } from "./platform.js";
+export { isPlatform, normalizeArchitecture, supportsAnyPlatform } from "./platform.js";
 export * from "./policy.js";
 export { checkPortConflicts, dynamicPorts, ingressPortsOf, type PortHolder, portKey } from "./port-conflicts.js";
 export type { Quorum, QuorumManager } from "./quorum.js";
@@ -60,7 +60,13 @@ export * from "./redact-errors.js";
 export { withRemovedNode } from "./removed.js";
 export * from "./replacement.js";
 export * from "./resources.js";
-export { backoffMaxMs, mayRestart, ranPastBackoffReset, restartRecordAfterExit } from "./restarts.js";
+export {
+  backoffMaxMs,
+  mayRestart,
+  ranPastBackoffReset,
+  recordAfterDeploy,
+  restartRecordAfterExit,
+} from "./restarts.js";
 export * from "./roles.js";
 export { certificatesIn, trustedRoots } from "./roots.js";
 export * from "./schedule/index.js";
@@ -77,6 +83,7 @@ export * from "./task.js";
 export * from "./task-names.js";
 export * from "./task-socket.js";
 export { expandContainer, expandSource, type TemplateFacts } from "./templates.js";
+export { misplacedTraefikLabels } from "./traefik.js";
 export * from "./underlay.js";
 export { usagePeriodMs, usageTasksMax } from "./usage.js";
 export * from "./validation/attached-networks.js";

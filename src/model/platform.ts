@@ -9,6 +9,11 @@ export function normalizeArchitecture(name: string): string {
   return aliases[name] ?? name;
 }
 
+/** BuildKit lists the attestations of an image as `unknown/unknown`, but nothing can run them. */
+export function isPlatform(os: string | undefined, architecture: string | undefined): boolean {
+  return os !== "unknown" || architecture !== "unknown";
+}
+
 /** Whether a node runs images for one of these platforms. An empty field accepts any (R-509). */
 export function supportsAnyPlatform(node: Platform | undefined, platforms: readonly Platform[]): boolean {
   const os = node?.os ?? "";

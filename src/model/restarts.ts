@@ -5,7 +5,7 @@ import { type RestartRecord, type Task, TaskState } from "../gen/skep/v1/objects
 import { RestartCondition } from "../gen/skep/v1/specs.js";
 import { hasCrashedEngine } from "./engine-crashes.js";
 import type { EffectiveRestart } from "./policy.js";
-import { stateOf, statusAtMs } from "./task.js";
+import { createdAtMs, stateOf, statusAtMs } from "./task.js";
 import { attemptsMax } from "./validation/limits.js";
 
 /**
@@ -53,6 +53,25 @@ function delayMs(policy: EffectiveRestart, task: Task): number {
 function nextBackoffMs(policy: EffectiveRestart, delay: number): number {
   if (policy.maxAttempts > 0) return Math.max(1, policy.delayMs);
   return Math.max(policy.delayMs, Math.min(backoffMaxMs, Math.max(backoffFirstMs, delay * 2)));
+}
+
+/**
+ * The task's record with only the policy's own delay, if the service was updated since the delay grew. The user may have
+ * repaired the cause, even without a change of the spec. Undefined: the record stays.
+ */
+export function recordAfterDeploy(
+  policy: EffectiveRestart,
+  task: Task,
+  specVersion: number,
+  nowMs: number,
+): RestartRecord | undefined {
+  const { restart } = task;
+  const backoffMs = Math.max(1, policy.delayMs);
+  if (restart === undefined || restart.backoffMs <= backoffMs) return undefined;
+  // An older release stores no version, but a task's row does not change while it waits.
+  if ((restart.specVersion ?? task.meta?.version ?? specVersion) >= specVersion) return undefined;
+  const notBeforeMs = Math.min(millis(restart.notBefore), Math.max(nowMs, createdAtMs(task) + policy.delayMs));
+  return { ...restart, backoffMs, notBefore: restart.notBefore && wallTime(notBeforeMs) };
 }
 
 /** Whether the task ran for so long that earlier failures no longer count. */

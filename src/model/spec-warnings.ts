@@ -7,7 +7,7 @@ import { dataName, localDataOf, withReplicas } from "./data.js";
 import { labelWarnings } from "./labels/index.js";
 import { dataWriters, singleWriterDataOf } from "./one-writer.js";
 import { isJob, replicasOf } from "./policy.js";
-import { traefikWarning } from "./traefik.js";
+import { misplacedTraefikLabels, traefikWarning } from "./traefik.js";
 
 export interface SpecHistory {
   /** The spec that this one replaces. */
@@ -19,6 +19,7 @@ export function specWarnings(spec: ServiceSpec, history: SpecHistory = {}): read
   return [
     ...labelWarnings(spec),
     traefikWarning(spec),
+    misplacedTraefikLabels(spec),
     stopFirstWarning(spec),
     separateDataWarning(spec, history),
     otherDataWarning(spec, history),

@@ -28,6 +28,19 @@ export function traefikWarning(spec: ServiceSpec): string | undefined {
   return `Traefik loses requests for up to 15 s when a task of ${spec.annotations?.name} is replaced. Add ${remedy}.`;
 }
 
+/** Undefined unless the container has labels for Traefik that the service lacks. */
+export function misplacedTraefikLabels({ annotations, task }: ServiceSpec): string | undefined {
+  const ofService = new Set(Object.keys(annotations?.labels ?? {}).map((key) => key.toLowerCase()));
+  const [first] = Object.entries(task?.container?.labels ?? {})
+    .map(([key, value]) => [key.toLowerCase(), value] as const)
+    .filter(
+      ([key, value]) =>
+        key.startsWith("traefik.") && !ofService.has(key) && (key !== "traefik.enable" || isTrue(value)),
+    );
+  if (first === undefined) return undefined;
+  return `The containers of ${annotations?.name} have traefik.* labels, but in a swarm Traefik reads only the service's labels. Move them to deploy.labels, or use --label.`;
+}
+
 function isRouted(labels: ReadonlyMap<string, string>): boolean {
   const enable = labels.get("traefik.enable");
   if (enable !== undefined && !isTrue(enable)) return false;

@@ -53,6 +53,8 @@ export const additions = {
   "revision.author": 3,
   "task.status.ports.hostIp": 2,
   "task.status.container.anonymousVolumes": 4,
+  "task.status.container.closedPorts": 4,
+  "task.restart.specVersion": 4,
   "task.outage": 3,
   "task.isCanary": 3,
   "task.targetNodeId": 3,

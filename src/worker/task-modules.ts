@@ -8,6 +8,7 @@ import type { CountConnections } from "./drain/drain.js";
 import type { RemovalModules } from "./engine-modules.js";
 import type { Images } from "./images.js";
 import type { LeaderContact } from "./leader-contact.js";
+import type { ReadSockets } from "./listeners/sockets.js";
 import type { Joining } from "./network/index.js";
 import type { QuiescedVolumes } from "./quiesced-volumes.js";
 import type { RequiredDataModules } from "./required-data.js";
@@ -23,6 +24,8 @@ export interface TaskModules extends RemovalModules, Omit<RequiredDataModules, "
   readonly publishPorts: ((container: string, signal: AbortSignal) => Promise<void>) | undefined;
   /** Undefined: tasks do not wait for their connections. */
   readonly connections: CountConnections | undefined;
+  /** Undefined: tasks do not report their closed ports. */
+  readonly readSockets?: ReadSockets | undefined;
   /** Undefined: a task that mounts Docker's socket gets the engine's socket. */
   readonly apiSocket: ApiSocket | undefined;
   /** Undefined: a task whose socket has a role is rejected. */

@@ -54,6 +54,7 @@ export interface TasksModules extends World {
   readonly joining: TaskModules["joining"];
   readonly publishPorts?: TaskModules["publishPorts"];
   readonly connections?: TaskModules["connections"];
+  readonly readSockets?: TaskModules["readSockets"];
   readonly contact?: TaskModules["contact"];
   readonly setIdle?: TaskModules["setIdle"];
   readonly askNodes?: OtherContainersModules["askNodes"];
@@ -237,6 +238,7 @@ export class Tasks {
       joining,
       publishPorts: this.#modules.publishPorts,
       connections: this.#modules.connections,
+      readSockets: this.#modules.readSockets,
       setAnonymousAside: this.#modules.setAnonymousAside,
       apiSocket: this.#modules.apiSocket,
       roleSockets: this.#modules.roleSockets,

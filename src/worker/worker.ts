@@ -17,6 +17,7 @@ import type { CountConnections } from "./drain/drain.js";
 import { EngineWatch } from "./engine-watch.js";
 import { ExecRun } from "./exec.js";
 import { LeaderContact } from "./leader-contact.js";
+import type { ReadSockets } from "./listeners/sockets.js";
 import { LogReaders } from "./logs/index.js";
 import type { ContainerHost, DataPath, Kernel, NameHost } from "./network/index.js";
 import {
@@ -60,6 +61,8 @@ export interface WorkerModules extends World {
   readonly names?: NameHost;
   /** Absent: tasks do not wait for their connections before they stop. */
   readonly connections?: CountConnections;
+  /** Absent: tasks do not report their closed ports. */
+  readonly readSockets?: ReadSockets;
   readonly containers?: ContainerHost;
   readonly sendProbes?: SendProbes;
   readonly portSockets?: PortSockets;

@@ -2,6 +2,7 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { skepFlags } from "../../src/cli/commands/service/container-fields.js";
+import { rollbackFlags } from "../../src/cli/commands/service/fail-on-rollback.js";
 import { accessCreateFlags, accessUpdateFlags } from "../../src/cli/commands/service/host-access.js";
 import { labelFlags } from "../../src/cli/commands/service/label-flags.js";
 import { swapFlags } from "../../src/cli/commands/service/swap.js";
@@ -133,7 +134,7 @@ const ours: Readonly<Record<string, readonly string[]>> = {
   ],
   "swarm init": linesOf({ "data-policy": specFlags["data-policy"], rebalance: specFlags.rebalance }),
   "swarm update": linesOf({ "data-policy": specFlags["data-policy"], rebalance: specFlags.rebalance }),
-  "service update": linesOf({ ...skepFlags, ...swapFlags, ...labelFlags, ...accessUpdateFlags }),
+  "service update": linesOf({ ...skepFlags, ...swapFlags, ...labelFlags, ...accessUpdateFlags, ...rollbackFlags }),
   "service rollback": [
     "--to uint Revision to roll back to, see 'skep service history' (default the previous revision)",
   ],

@@ -35,8 +35,8 @@ describe.each([false, true])("waiting, with an older leader: %s", (isOlderLeader
     ["--mode global --restart-condition none a true", 0, "verify: Service ID completed"],
     ["--restart-max-attempts 1 a true", 1, "starts no more tasks: exits with 0"],
     ["--restart-condition none a false", 1, "starts no more tasks: task: non-zero exit (1)"],
-    ["a false", 1, "has made no progress for 5 minutes"],
-    ["a true", 1, "has made no progress for 5 minutes"],
+    ["a false", 1, "keep failing: task: non-zero exit (1)"],
+    ["a true", 1, "keep failing: exits with 0"],
     ["--constraint node.labels.disk==ssd a", 1, "has made no progress for 5 minutes"],
   ])("service create %s exits with %i", async (flags, code, text) => {
     const { skep } = await start({ isOlderLeader });
@@ -55,7 +55,7 @@ describe.each([false, true])("waiting, with an older leader: %s", (isOlderLeader
   test("a task that keeps exiting ends the wait with a history limit of 1", async () => {
     const { skep } = await start({ isOlderLeader });
     expect(await skep("swarm update --task-history-limit 1")).toMatchObject(success);
-    expect(await skep("service create --no-resolve-image a true")).toMatchObject(failure("no progress"));
+    expect(await skep("service create --no-resolve-image a true")).toMatchObject(failure("keep failing"));
   });
 
   test("a deploy follows the conditions, and fails at a rollback", async () => {
@@ -179,7 +179,8 @@ describe("deploy", () => {
     const { cluster, deploy, containersOf } = await start();
     const broken = shop.replace("sleep 1", "'false'");
     expect((await deploy(broken)).err).toMatchInlineSnapshot(`
-      "the deploy of shop failed:
+      "shop_migrate.1 failed on w2: task: non-zero exit (1)
+      the deploy of shop failed:
         shop_migrate: failed: task: non-zero exit (1)
         shop_web: not created yet, waits for shop_migrate
       The changes so far stay. See 'skep stack logs shop' and 'skep service explain SERVICE', then deploy again.

@@ -18,7 +18,7 @@ onRealHosts("service explain", () => {
     const check = ["--health-cmd", "curl -f http://localhost/", "--health-interval", "1s"];
     await create("sick", [...check, "--health-retries", "2"], "exec sleep 1000");
     await create("slow", [...check, "--health-start-period", "1h"], "echo migrating; exec sleep 1000");
-    const words = String.raw`seq 30; echo "login $(cat /run/secrets/db) refused"; printf '\033[2Jbye\a\n'; exit 3`;
+    const words = String.raw`seq 60; echo "login $(cat /run/secrets/db) refused"; printf '\033[2Jbye\a\n'; exit 3`;
     await create("crash", ["--secret", "db"], words);
   });
   afterAll(() => hosts?.end());
@@ -40,7 +40,7 @@ onRealHosts("service explain", () => {
   });
 
   test("shows the last log lines of a crashed task, escaped and without its secret", async () => {
-    const lines = [23, 24, 25, 26, 27, 28, 29, 30, "login *** refused", String.raw`\x1b[2Jbye\x07`];
+    const lines = [...Array.from({ length: 38 }, (_, at) => at + 23), "login *** refused", String.raw`\x1b[2Jbye\x07`];
     await expect
       .poll(() => explain("crash"), patiently)
       .toContain(`The last log lines of crash.1 on h2:\n${lines.map((line) => `  | ${line}\n`).join("")}`);

@@ -61,6 +61,21 @@ describe("why a node refuses a task, with figures", () => {
         asks: { spec: { task: { placement: { platforms: [{ os: "linux", architecture: "arm64" }] } } } },
         why: "platform: it runs linux/amd64, but the image needs linux/arm64",
       },
+      {
+        asks: {
+          spec: {
+            task: {
+              placement: {
+                platforms: [
+                  { os: "unknown", architecture: "unknown" },
+                  { os: "linux", architecture: "s390x" },
+                ],
+              },
+            },
+          },
+        },
+        why: "platform: it runs linux/amd64, but the image needs linux/s390x",
+      },
       { runs: { hostPorts: [80] }, asks: { hostPorts: [80] }, why: "host port: port 80/tcp is held by task holder" },
       {
         asks: { maxReplicas: 1 },

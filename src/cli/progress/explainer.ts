@@ -2,7 +2,7 @@
 import type { Explanation } from "../../docker/index.js";
 import { paintFor } from "../colour.js";
 import type { CommandContext } from "../command.js";
-import { explanationText } from "../commands/service/explain-text.js";
+import { explanationText, failureText } from "../commands/service/explain-text.js";
 import { ignoreCliError } from "../errors.js";
 import type { ProgressView } from "./render.js";
 
@@ -44,13 +44,28 @@ export class Explainer {
     view.leave();
     world.stderr.write(`${explanationText(explanation, paintFor({ ...world, stdout: world.stderr }))}${this.lastLine}`);
   }
+
+  /** Prints the errors of the failed tasks, and the last lines of their programs. */
+  async explainFailure(signal: AbortSignal): Promise<void> {
+    const { client, world, view } = this.parts;
+    const explanation = await client
+      .get<Explanation>(`/skep/v1/services/${this.id}/explain`, { query: { output: true }, signal })
+      .catch(ignoreCliError);
+    if (explanation === undefined) return;
+    view.leave();
+    world.stderr.write(failureText(explanation));
+  }
 }
 
 /** Leaves out times and counts, which change by themselves. "": nothing holds up the service. */
-function causesKey({ Waits, Failures, Lacking }: Explanation): string {
+function causesKey({ Waits, Failures, Lacking, Verdict }: Explanation): string {
+  // A task that keeps failing waits for its restart, and then for its node, again and again.
+  const isRestarting = Failures.length > 0 || Verdict?.Reason === "restarting";
+  const waits = Waits.filter(({ Stage }) => !isRestarting || (Stage !== "restart" && Stage !== "node"));
   const causes = [
-    ...Waits.map(({ Stage, Reason }) => `${Stage} ${Reason}`),
+    ...waits.map(({ Stage, Reason }) => `${Stage} ${Reason}`),
     ...Failures.map(({ State, Error }) => `${State} ${Error}`),
+    ...(isRestarting ? ["restarting"] : []),
     ...Lacking.map(({ Reason }) => Reason),
   ];
   return [...new Set(causes)].sort().join("\n");

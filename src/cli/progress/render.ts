@@ -27,7 +27,9 @@ export class ProgressView {
     if (this.output.isTerminal)
       return this.redraw([...summary, ...tasks.map((task) => this.barLine(task)), ...verify, ...notes]);
     summary.forEach((text, index) => this.once(`summary ${index}`, text));
-    for (const { Label, State, Node, Message, AgeMs } of tasks) {
+    for (const { Label, State, Node, Message, AgeMs, IsRetry } of tasks) {
+      // The steps of each restart would bury the error.
+      if (IsRetry && stateProgress(State) < 1) continue;
       const why = Message && AgeMs >= shortWaitMs ? ` (${ellipsis(escapeControls(Message), reasonCharactersMax)})` : "";
       this.once(Label, `${Label}: ${State}${Node === undefined ? "" : ` on ${Node}`}${why}`);
     }

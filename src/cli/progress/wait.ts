@@ -1,6 +1,7 @@
 // Waits after a change of a service, and prints the leader's verdicts in Docker's words until the service has converged
 // or failed. After Ctrl-C the change continues by itself.
 
+import { escapeControls } from "../../base/index.js";
 import { type Convergence, stallLimitMs } from "../../docker/index.js";
 import type { CommandContext } from "../command.js";
 import { CliError, ConnectionError, DaemonError } from "../errors.js";
@@ -10,13 +11,15 @@ import type { World } from "../world.js";
 import { ConvergencePoller } from "./convergence.js";
 import { Explainer } from "./explainer.js";
 import { ProgressView } from "./render.js";
-import { warningPrinter } from "./warnings.js";
+import { printHints, warningPrinter } from "./warnings.js";
 
 interface WaitOptions {
   readonly id: string;
   /** The service's name as the user typed it, for the last line. */
   readonly name: string;
   readonly quiet: boolean;
+  /** Absent: a rollback is no surprise. Otherwise its cause is printed. */
+  readonly onRollback?: "explain" | "fail";
 }
 
 const backgroundNotice = "Operation continuing in background.";
@@ -29,7 +32,7 @@ const outageMaxMs = 30_000;
 
 /** Returns the exit code. @throws CliError when the service has failed or is stalled, or the daemon stays away */
 export async function waitOnService(
-  { id, name, quiet }: WaitOptions,
+  { id, name, quiet, onRollback }: WaitOptions,
   { client, world }: CommandContext,
 ): Promise<number> {
   const view = new ProgressView(quiet ? { ...world.stdout, write: () => undefined } : world.stdout);
@@ -37,18 +40,30 @@ export async function waitOnService(
   const poller = new ConvergencePoller({ service: id }, { client, world });
   const warn = warningPrinter(view, world);
   const onOutage = (error: Error): void => view.note(`waiting: ${error.message}`);
-  const isOver = await untilInterrupted(world, async (signal) => {
+  const lastVerdict = async (signal: AbortSignal): Promise<Convergence> => {
     for (let before: Convergence | undefined; ; await world.sleep(pollMs, signal)) {
       const [now] = (await retryDuringOutage(() => poller.poll(signal), world, signal, onOutage)).values();
       if (now === undefined) throw new CliError(`no such service: ${name}`);
       warn(now);
-      if (report(view, name, now, before)) return true;
+      const isOver = report(view, name, now, before);
+      const failure = failureOf(name, now, isOver);
+      if (failure !== undefined) {
+        if (now.State !== "waiting") await explainer.explainFailure(signal);
+        throw new CliError(failure);
+      }
+      // The leader may still count a failure at the very end of the monitor time.
+      if (isOver && !(onRollback === "fail" && now.Update?.State === "updating" && !now.Update.Canary)) return now;
       before = now;
       if (now.MonitorLeftMs === undefined) await explainer.explain(now.IdleMs, signal);
-      if (now.State !== "stalled" || now.IdleMs < stallLimitMs) continue;
-      const stalled = `service ${name} has not converged, and has made no progress for ${humanDuration(now.IdleMs)}.`;
-      throw new CliError(`${stalled}\n${backgroundNotice}\nUse \`skep service explain ${name}\` to see why.`);
     }
+  };
+  const isOver = await untilInterrupted(world, async (signal) => {
+    const verdict = await lastVerdict(signal);
+    printHints(verdict, view, world);
+    if (onRollback === undefined || !verdict.Update?.State?.startsWith("rollback")) return true;
+    await explainer.explainFailure(signal);
+    if (onRollback === "fail") throw new CliError(`the update of service ${name} was rolled back`);
+    return true;
   });
   if (!isOver) view.note(`${backgroundNotice}\nUse \`skep service ps ${name}\` to check progress.`);
   return 0;
@@ -59,15 +74,15 @@ function report(view: ProgressView, name: string, now: Convergence, before: Conv
   const { State: update = "", Message = "" } = now.Update ?? {};
   const isRollback = update.startsWith("rollback");
   const wasVerifying = before?.MonitorLeftMs !== undefined;
-  if (now.Reason === "held") throw new CliError(`service ${name} is held: 'skep move start' releases it`);
-  if (now.Reason === "update-paused")
-    throw new CliError(`service ${isRollback ? "rollback" : "update"} paused: ${Message}`);
+  if (now.Reason === "held" || now.Reason === "update-paused") return false;
   if (now.Update?.Canary) {
     const { Running, Wanted } = now.Update.Canary;
     view.show([`canaries: ${Running} out of ${Wanted} running`], [], [Message]);
     return update === "paused";
   }
-  const isUpdateOver = update.endsWith("completed") && !wasVerifying;
+  // An update also completes if it tolerates failures, but its tasks must still run.
+  const isFailing = now.Error !== undefined || (Boolean(now.Update?.Failed) && now.State === "verifying");
+  const isUpdateOver = update.endsWith("completed") && !wasVerifying && (isRollback || !isFailing);
   if (isRollback && (isUpdateOver || (update === "rollback_started" && before?.Update?.State !== update)))
     view.note(`rollback: ${Message}`);
   if (isUpdateOver) return true;
@@ -83,8 +98,24 @@ function report(view: ProgressView, name: string, now: Convergence, before: Conv
     return true;
   }
   show(...(wasVerifying ? ["verify: Detected task failure"] : []));
-  if (now.State !== "failed") return false;
-  throw new CliError(`service ${name} has failed, and its restart policy starts no more tasks: ${now.Error ?? ""}`);
+  return false;
+}
+
+/** Why the wait ends with an error. Undefined: it has succeeded, or continues. */
+function failureOf(name: string, now: Convergence, isOver: boolean): string | undefined {
+  if (isOver) return undefined;
+  const { State, Reason, Update, IdleMs } = now;
+  const error = escapeControls(now.Error ?? "");
+  if (Reason === "held") return `service ${name} is held: 'skep move start' releases it`;
+  if (Reason === "update-paused")
+    return `service ${Update?.State?.startsWith("rollback") ? "rollback" : "update"} paused: ${Update?.Message ?? ""}`;
+  if (State === "failed" && !Update?.Canary)
+    return `service ${name} has failed, and its restart policy starts no more tasks: ${error}`;
+  const advice = `${backgroundNotice}\nUse \`skep service explain ${name}\` to see why.`;
+  if (now.CrashLoop)
+    return `service ${name} has not converged, because its tasks keep failing${error ? `: ${error}` : "."}\n${advice}`;
+  if (State !== "stalled" || IdleMs < stallLimitMs) return undefined;
+  return `service ${name} has not converged, and has made no progress for ${humanDuration(IdleMs)}.\n${advice}`;
 }
 
 function summary({ Mode, Done, Total, Running }: Convergence, isRollback: boolean): readonly string[] {

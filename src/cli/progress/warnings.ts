@@ -4,6 +4,12 @@ import type { Convergence } from "../../docker/index.js";
 import type { World } from "../world.js";
 import type { ProgressView } from "./render.js";
 
+/** For the last verdict of a wait, because an earlier hint may be about a task that was still starting. */
+export function printHints({ Hints = [] }: Convergence, view: ProgressView, { stderr }: World): void {
+  view.leave();
+  for (const hint of Hints) stderr.write(`Hint: ${escapeControls(hint)}\n`);
+}
+
 /** The function that it returns prints each warning once, on stderr. */
 export function warningPrinter(view: ProgressView, { stderr }: World): (verdict: Convergence) => void {
   const printed = new Set<string>();

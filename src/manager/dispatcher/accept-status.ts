@@ -34,5 +34,13 @@ export function acceptStatus(
   const isSame =
     reported.state === task.status?.state && deepEqual({ ...status, appliedAt: task.status.appliedAt }, task.status);
   if (isSame) return { kind: "dropped", why: "same" };
-  return { kind: "accepted", status };
+  // News of the ports must not make a running task look younger.
+  const isOnlyPorts =
+    reported.state === task.status?.state &&
+    deepEqual(withoutClosedPorts({ ...status, appliedAt: task.status.appliedAt }), withoutClosedPorts(task.status));
+  return { kind: "accepted", status: isOnlyPorts ? { ...status, appliedAt: task.status?.appliedAt } : status };
+}
+
+function withoutClosedPorts(status: TaskStatus): TaskStatus {
+  return { ...status, container: status.container && { ...status.container, closedPorts: undefined } };
 }

@@ -13,12 +13,14 @@ import {
   replacedText,
 } from "../../model/index.js";
 import { anonymousVolumesOf, runningAnonymousPaths, specOf, type View } from "../../store/index.js";
+import { closedPortHints } from "./closed-ports.js";
 import { convergenceOf } from "./convergence.js";
 
 export function convergenceWithWarnings(view: View, service: Service, nowMs: number): Convergence {
   const verdict = convergenceOf(view, service, nowMs);
   const Warnings = anonymousVolumesOf(view, service).nested.map(nestedWarning);
-  return Warnings.length === 0 ? verdict : { ...verdict, Warnings };
+  const Hints = closedPortHints(view, service);
+  return { ...verdict, ...(Warnings.length > 0 && { Warnings }), ...(Hints.length > 0 && { Hints }) };
 }
 
 /** `before`: the view without the change, whose tasks know the image's volumes. */

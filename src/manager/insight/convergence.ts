@@ -83,6 +83,7 @@ function taskFacts(view: View, task: Task, nowMs: number): TaskFacts {
     sinceMs: wait?.sinceMs ?? statusAtMs(task),
     isRetry: (task.restart?.backoffMs ?? 0) > 0 && !ranPastBackoffReset(task),
     error: isCutShort ? (task.stopReason ?? task.status?.message) : task.status?.err,
+    notBeforeMs: task.restart?.notBefore && millis(task.restart.notBefore),
     waitMessage: task.wait || state >= TaskState.ASSIGNED ? wait?.reason : undefined,
     waitCause: wait?.stage === "scheduler" && task.wait ? schedulerCause(view, task, nowMs) : undefined,
   };

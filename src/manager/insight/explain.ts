@@ -5,15 +5,26 @@ import { type Explanation, encodeScheduledJob, type JobExplanation } from "../..
 import type { Service, Task } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { explainMigration } from "../../migration/insight/index.js";
-import { isJob, isScheduled, isWanted, placementConstraints, replicasMax, replicasOf } from "../../model/index.js";
+import {
+  isJob,
+  isScheduled,
+  isWanted,
+  misplacedTraefikLabels,
+  placementConstraints,
+  replicasMax,
+  replicasOf,
+} from "../../model/index.js";
 import { slotKeyOf, specOf, type View } from "../../store/index.js";
 import { countTasks, findService, isTaskRunning } from "../control/index.js";
 import { explainClientAddress } from "./client-address.js";
+import { closedPortHints } from "./closed-ports.js";
 import { convergenceOf } from "./convergence.js";
 import { explainData } from "./data.js";
+import { failedTaskOfUpdate } from "./failed-update.js";
 import { failuresOf } from "./failures.js";
 import { hintsMax, typoHints } from "./help.js";
 import { lackingNodes } from "./lacking.js";
+import { loginHints } from "./login-hints.js";
 import { modeName, timeText } from "./names.js";
 import { explainNetworkWarnings } from "./network-warnings.js";
 import { explainNotes } from "./notes.js";
@@ -39,6 +50,12 @@ export function explain(view: View, input: string, nowMs: number): Explanation {
   const Move = explainMigration(view, service);
   const NetworkWarnings = explainNetworkWarnings(view, spec);
   const Notes = explainNotes(view, service);
+  const FailedTask = update && failedTaskOfUpdate(view, service, tasks);
+  const pullHints = loginHints(view, [
+    ...failures.filter(({ Recovered }) => !Recovered),
+    ...(FailedTask ? [FailedTask] : []),
+  ]);
+  const Hints = [...closedPortHints(view, service), misplacedTraefikLabels(spec) ?? []].flat();
   return {
     At: timeText(nowMs),
     ID: service.id,
@@ -48,7 +65,7 @@ export function explain(view: View, input: string, nowMs: number): Explanation {
     Running: tasks.filter((task) => isWanted(task) && isTaskRunning(view, task)).length,
     Desired: counts.desired,
     ...(isJob(spec) ? { Job: jobOf(service, spec, counts.completed) } : {}),
-    ...(update === undefined ? {} : { Update: update }),
+    ...(update === undefined ? {} : { Update: { ...update, ...(FailedTask && { FailedTask }) } }),
     Waits: waits,
     Failures: failures,
     Lacking: spec.mode?.$case === "global" ? lackingNodes(view, service, spec, tasks) : [],
@@ -57,9 +74,16 @@ export function explain(view: View, input: string, nowMs: number): Explanation {
     ...(Move && { Move }),
     ...(NetworkWarnings.length > 0 && { NetworkWarnings }),
     ...(Notes.length > 0 && { Notes }),
+    ...(Hints.length > 0 && { Hints }),
     LeftOut: { Waits: leftOut, Failures: failuresLeftOut },
     WouldHelp: [
-      ...new Set([...excessHints(service, spec), ...globalHints(view, service, spec), ...hints, ...dataHints]),
+      ...new Set([
+        ...excessHints(service, spec),
+        ...globalHints(view, service, spec),
+        ...pullHints,
+        ...hints,
+        ...dataHints,
+      ]),
     ].slice(0, hintsMax),
   };
 }

@@ -12,7 +12,11 @@ import { bySlot, hostname, slotName } from "./names.js";
 /** @limit Logs and boards: tasks whose output `service explain` shows */
 export const outputTasksMax = 3;
 /** @limit Logs and boards: lines of each log and healthcheck in `service explain` */
-export const outputLinesMax = 10;
+export const outputLinesMax = 40;
+/** @limit Logs and boards: log lines that `service explain` reads, before it shortens stack traces */
+const readLinesMax = 400;
+/** The frames of a stack trace that stay. A long trace would push its error out of the last lines. */
+const framesMax = 3;
 /** @limit Logs and boards: characters in each line of output in `service explain` */
 export const outputLineMax = 300;
 /** A shorter line of a secret would match ordinary words. */
@@ -33,17 +37,17 @@ export async function outputsOf(view: View, explanation: Explanation, read: Read
 }
 
 /** Failed tasks come first, and among them one task for each error. */
-function tasksToSample(view: View, { ID, Failures, Update }: Explanation): readonly Task[] {
+function tasksToSample(view: View, { ID, Failures, Update, Verdict }: Explanation): readonly Task[] {
   const tasks = [...view.table("task").by("service", ID)].filter(({ status }) => status?.container?.containerId);
   const failed = tasks.filter((task) => stateOf(task) === TaskState.FAILED);
   const listed = Failures.flatMap(({ TaskID }) => failed.find(({ id }) => id === TaskID) ?? []);
   const distinct = listed.filter((task) => listed.find((each) => each.status?.err === task.status?.err) === task);
   if (distinct.length > 0) return distinct.slice(0, outputTasksMax);
-  // The task that stopped an update is no longer listed once an older task runs in its slot.
-  const lastFailed = failed.sort((a, b) => statusAtMs(a) - statusAtMs(b)).at(-1);
-  const isRolledBack = Update?.State.startsWith("rollback") === true;
-  if (isRolledBack && lastFailed !== undefined && lastFailed.revision !== view.table("service").get(ID)?.revision)
-    return [lastFailed];
+  const ofUpdate = tasks.find(({ id }) => id === Update?.FailedTask?.TaskID);
+  if (ofUpdate !== undefined) return [ofUpdate];
+  // A program that keeps exiting with 0 may say why.
+  const exited = Verdict?.Reason === "restarting" ? tasks.filter((task) => stateOf(task) === TaskState.COMPLETE) : [];
+  if (exited.length > 0) return exited.sort((a, b) => statusAtMs(b) - statusAtMs(a)).slice(0, 1);
   const starting = tasks.filter((task) => isWanted(task) && stateOf(task) === TaskState.STARTING);
   return starting.sort(bySlot).slice(0, 1);
 }
@@ -57,7 +61,7 @@ async function outputOf(view: View, { Name }: Explanation, task: Task, read: Rea
   return {
     ...named,
     ...(check && { Healthcheck: { ExitCode: check.healthcheckExitCode ?? 0, Output } }),
-    Log: log.map(lineText).map(shown),
+    Log: withShortTraces(log.map(lineText)).slice(-outputLinesMax).map(shown),
     ...(missing !== undefined && { Missing: missing }),
   };
 }
@@ -69,7 +73,7 @@ interface LastLines {
 }
 
 async function lastLines(taskId: string, read: ReadLogs): Promise<LastLines> {
-  const options = { follow: false, tail: outputLinesMax, since: "", stdout: true, stderr: true, healthcheck: true };
+  const options = { follow: false, tail: readLinesMax, since: "", stdout: true, stderr: true, healthcheck: true };
   const found: LastLines = { log: [] };
   try {
     for await (const part of read(taskId, options)) {
@@ -77,7 +81,7 @@ async function lastLines(taskId: string, read: ReadLogs): Promise<LastLines> {
       for (const { content } of part.kind === "lines" ? part.lines : []) {
         if (content.$case !== "line") continue;
         if (content.line.healthcheckExitCode === undefined)
-          found.log = [...found.log, content.line].slice(-outputLinesMax);
+          found.log = [...found.log, content.line].slice(-readLinesMax);
         else found.check = content.line;
       }
     }
@@ -85,6 +89,20 @@ async function lastLines(taskId: string, read: ReadLogs): Promise<LastLines> {
     found.missing = messageOf(error);
   }
   return found;
+}
+
+/** The frames of Node, Java and .NET, of Ruby, and of PHP. They follow their error. */
+const frame = /^(?:\s+at |\s+from \S+:\d+|#\d+ )/;
+
+function withShortTraces(lines: readonly string[]): readonly string[] {
+  const kept: string[] = [];
+  let frames = 0;
+  for (const line of lines) {
+    frames = frame.test(line) ? frames + 1 : 0;
+    if (frames <= framesMax + 1) kept.push(line);
+    else kept[kept.length - 1] = `    … ${frames - framesMax} more frames`;
+  }
+  return kept;
 }
 
 function lineText(line: LogLine | undefined): string {

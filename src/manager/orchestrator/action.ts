@@ -86,6 +86,8 @@ export function tasksAfter(slot: readonly Task[], step: Step): readonly Task[] {
     if (action.kind === "delete") return tasks.filter(({ id }) => id !== action.taskId);
     if (action.kind === "promoteTask")
       return tasks.map((task) => (task.id === action.taskId ? promoted(task, action.of) : task));
+    if (action.kind === "record")
+      return tasks.map((task) => (task.id === action.taskId ? { ...task, restart: action.restart } : task));
     if (action.kind !== "desire" && action.kind !== "outage") return tasks;
     const changed = action.kind === "desire" ? { desiredState: action.desired } : { outage: action.outage };
     return tasks.map((task) => (task.id === action.taskId ? { ...task, ...changed } : task));

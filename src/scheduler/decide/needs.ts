@@ -15,6 +15,7 @@ import {
   constraintsMatcher,
   type EngineRequirement,
   engineRequirementOf,
+  isPlatform,
   placementConstraints,
   spreadDescriptors,
 } from "../../model/index.js";
@@ -81,7 +82,7 @@ export function needsOf(
     plugins: pluginsOf(spec, networkDrivers),
     constraints,
     matches: constraintsMatcher(constraints),
-    platforms: placement?.platforms ?? [],
+    platforms: placement?.platforms.filter(({ os, architecture }) => isPlatform(os, architecture)) ?? [],
     hostPorts: hostPortsOf(spec),
     maxReplicas: placement?.maxReplicas ?? 0,
     engine: engineRequirementOf(spec.task?.container),

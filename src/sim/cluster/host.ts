@@ -96,6 +96,8 @@ export class SimHost {
   connections = 0;
   /** While set, the local state takes no writes. On a read-only disk it cannot even be marked as outdated. */
   diskFault: "full" | "read-only" | undefined;
+  /** The sockets of each of its containers. Undefined: they cannot be read. */
+  sockets: { readonly tcp: string; readonly udp: string } | undefined;
   /** The clock of the daemon and the engine. */
   readonly clock: OwnClock;
   readonly #options: SimHostOptions;
@@ -371,6 +373,7 @@ export class SimHost {
         kernel: this.kernel.seenBy(program, this.clock),
         ...(sendProbes && { sendProbes: (targets) => program.call(() => sendProbes(targets)) }),
         connections: () => program.call(() => Promise.resolve(this.connections)),
+        readSockets: () => program.call(() => Promise.resolve(this.sockets)),
         state: {
           load: () => program.call(() => state.load()),
           write: (changes) => program.call(() => (this.diskFault ? refuse() : state.write(changes))),

@@ -15,6 +15,7 @@ import type { AttachedContainer } from "../../engine/index.js";
 import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { deepEqual, dnsSourceLabel } from "../../model/index.js";
 import type { CountConnections } from "../drain/drain.js";
+import type { ReadSockets } from "../listeners/sockets.js";
 import type { ContainerHost } from "./attach/adapt.js";
 import type { Bridges } from "./bridges.js";
 import type { HostDns } from "./dns/host-settings.js";
@@ -49,6 +50,7 @@ export interface HostNetwork {
   readonly kernel: Kernel;
   readonly names: NameHost;
   readonly connections: CountConnections;
+  readonly readSockets: ReadSockets;
   readonly containers: ContainerHost;
   readonly sendProbes: SendProbes;
   readonly portSockets: PortSockets;

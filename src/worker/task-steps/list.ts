@@ -1,6 +1,7 @@
 // The steps of a task, in the order in which their hooks run.
 
 import { canaryStep } from "./canary.js";
+import { closedPortsStep } from "./closed-ports.js";
 import { confinedMountsStep } from "./confined-mounts.js";
 import { connectionDrainingStep } from "./connection-draining.js";
 import { healthAfterPauseStep } from "./health-after-pause.js";
@@ -27,4 +28,5 @@ export const taskSteps: readonly MakeTaskStep[] = [
   connectionDrainingStep,
   localRestartStep,
   healthAfterPauseStep,
+  closedPortsStep,
 ];

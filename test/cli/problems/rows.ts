@@ -120,6 +120,14 @@ export const rows: Record<KindName, Row> = {
     says: "web: 0 of 1 task running, 1 waiting. web.1 has been waiting:",
     cause: (scene) => putTask(scene, { state: "PREPARING", atMs: scene.nowMs - 61_000 }),
   },
+  "port-closed": {
+    says: "web.1 does not answer on the published target port 80/tcp. The program listens on 3000/tcp",
+    cause(scene) {
+      const { status } = aTask({ state: "RUNNING", atMs: scene.nowMs - 61_000 });
+      const container = { closedPorts: { ports: ["80/tcp"], listening: ["3000/tcp"] } };
+      putTask(scene, { task: { status: { ...status, container } } });
+    },
+  },
   "update-paused": {
     says: "The update of web is paused: a task failed.",
     cause: (scene) => changeWeb(scene, { updateStatus: { state: UpdateState.PAUSED, message: "a task failed" } }),

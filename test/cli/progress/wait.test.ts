@@ -27,6 +27,7 @@ function play(
         options.onLook?.(look);
         return answer(404, { message: "page not found" });
       }
+      if (path.startsWith("/skep/v1/")) return answer(404, { message: "page not found" });
       if (path.startsWith("/services/")) {
         const { trouble } = scenario();
         if (trouble !== undefined && look >= 0) return answer(trouble.status, { message: trouble.message });

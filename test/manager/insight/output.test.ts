@@ -40,10 +40,21 @@ test("one task is asked for each error, and at most three", async () => {
   expect(found.map(({ Task }) => Task)).toEqual(["web.1", "web.3", "web.4"]);
 });
 
-test("a node that sends too much is cut to ten lines of 300 characters", async () => {
+test("a node that sends too much is cut to 40 lines of 300 characters", async () => {
   const lines = Array.from({ length: 50 }, (_, at) => `${at}`.padEnd(10_000, "x"));
   const [output] = await outputs(["a"], lines);
-  expect(output?.Log).toEqual(lines.slice(40).map((line) => `${line.slice(0, 300)}…`));
+  expect(output?.Log).toEqual(lines.slice(10).map((line) => `${line.slice(0, 300)}…`));
+});
+
+test("a long stack trace does not push out its error", async () => {
+  const frames = Array.from({ length: 120 }, (_, at) => `\tat shop.Main.step${at}(Main.java:1)`);
+  const [output] = await outputs(["a"], ["java.io.IOException: no config", ...frames, "Exiting"]);
+  expect(output?.Log).toEqual([
+    "java.io.IOException: no config",
+    ...frames.slice(0, 3),
+    "    … 117 more frames",
+    "Exiting",
+  ]);
 });
 
 test("the values in a secret are masked, also at the place of a cut", async () => {
@@ -54,8 +65,11 @@ test("the values in a secret are masked, also at the place of a cut", async () =
 test("after a rollback, the task that caused it is asked", async () => {
   const found = await outputs(["a"], ["x"], (tx) => {
     putService(tx, aService({ id: "web", number: 2 }));
+    const failed = tx.table("task").get("t0");
+    if (failed) tx.put("task", { ...failed, revision: 3 });
+    putService(tx, aService({ id: "web", number: 3 }));
     const updateStatus = UpdateStatus.fromPartial({ state: UpdateState.ROLLBACK_COMPLETED });
-    tx.put("service", { ...findService(tx, "web"), updateStatus });
+    tx.put("service", { ...findService(tx, "web"), revision: 2, lastRevision: 3, updateStatus });
     tx.put("task", aTask({ serviceId: "web", slot: 1, nodeId: "h1", state: "RUNNING", task: { revision: 2 } }));
   });
   expect(found).toMatchObject([{ TaskID: "t0", Log: ["x"] }]);

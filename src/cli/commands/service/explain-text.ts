@@ -30,12 +30,14 @@ export function explanationText(answer: Explanation, paint: Paint): string {
     ...explanation.Waits.flatMap((wait) => waitLines(wait, nowMs, paint)),
     ...moreLine(LeftOut.Waits, "task is waiting", "tasks are waiting"),
     ...explanation.Failures.map((failure) => failureLine(failure, explanation, nowMs)),
+    ...(Update?.FailedTask && explanation.Failures.length === 0 ? [failedTaskLine(Update.FailedTask)] : []),
     ...moreLine(LeftOut.Failures, "slot is failing", "slots are failing"),
     ...(explanation.Outputs ?? []).flatMap(outputLines),
     ...explanation.Lacking.map(shortageLine),
     ...(explanation.Data === undefined ? [] : dataLines(explanation.Data)),
     ...(explanation.ClientAddress === undefined ? [] : [explanation.ClientAddress]),
     ...(explanation.NetworkWarnings ?? []).map(({ Node, Warnings }) => networkWarningLine(Node, Warnings)),
+    ...(explanation.Hints ?? []).map((hint) => `Hint: ${hint}`),
   ];
   return `${[...lines, ...problemLines(explanation, lines, nowMs), ...helpLines(WouldHelp)].join("\n")}\n`;
 }
@@ -54,6 +56,22 @@ function problemLines(explanation: Explanation, shown: readonly string[], nowMs:
     ),
     ...(OtherProblems > 0 ? [others] : []),
   ];
+}
+
+/** Only the errors of the tasks, their last output and the fixes. "": no task has failed. */
+export function failureText(answer: Explanation): string {
+  const { Failures, Update, Outputs = [], WouldHelp } = escapeTexts(answer);
+  const failed = [
+    ...Failures.filter(({ Recovered }) => !Recovered),
+    ...(Update?.FailedTask ? [Update.FailedTask] : []),
+  ];
+  const distinct = failed.filter((each) => failed.find(({ Error }) => Error === each.Error) === each);
+  const lines = [...distinct.map(failedTaskLine), ...Outputs.flatMap(outputLines)];
+  return lines.length === 0 ? "" : `${[...lines, ...helpLines(WouldHelp)].join("\n")}\n`;
+}
+
+function failedTaskLine({ Task, Node, Error }: Pick<ExplainedFailure, "Task" | "Node" | "Error">): string {
+  return `${Task} failed on ${Node}: ${Error}`;
 }
 
 /** Escapes each text of an answer, so that no container, image or label can control the terminal. */

@@ -1,5 +1,6 @@
 // Asks the registry for an image's digest, which replaces the tag in the spec.
 import type { DistributionInspect, ServiceSpec } from "../../../docker/index.js";
+import { isPlatform } from "../../../model/index.js";
 import { type Client, segment } from "../../client.js";
 import type { CommandContext } from "../../command.js";
 import { CliError } from "../../errors.js";
@@ -52,10 +53,12 @@ async function queryRegistry(
 function pinToDigest(spec: ServiceSpec, image: string, answer: DistributionInspect): ServiceSpec {
   const digest = answer.Descriptor?.digest ?? "";
   const named = digest === "" || hasDigest(image) ? spec : withContainer(spec, { Image: `${image}@${digest}` });
-  const platforms = (answer.Platforms ?? []).map(({ architecture, os }) => ({
-    ...(architecture.toLowerCase() === "arm" ? {} : { Architecture: architecture }),
-    OS: os,
-  }));
+  const platforms = (answer.Platforms ?? [])
+    .filter(({ os, architecture }) => isPlatform(os, architecture))
+    .map(({ architecture, os }) => ({
+      ...(architecture.toLowerCase() === "arm" ? {} : { Architecture: architecture }),
+      OS: os,
+    }));
   if (platforms.length === 0) return named;
   return withTemplate(named, { Placement: { ...named.TaskTemplate.Placement, Platforms: platforms } });
 }

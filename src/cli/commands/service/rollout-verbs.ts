@@ -4,6 +4,7 @@ import { segment } from "../../client.js";
 import { type CommandContext, oneArgument, verb } from "../../command.js";
 import { detach, quietProgress } from "../../flags/shared.js";
 import { waitOnService } from "../../progress/wait.js";
+import { onRollbackOf, rollbackFlags } from "./fail-on-rollback.js";
 
 export const promote = continuing("promote", "Accept the canaries of a service, and continue its update");
 export const resume = continuing("resume", "Continue a paused update or rollback");
@@ -28,11 +29,12 @@ function continuing(action: "promote" | "resume", about: string) {
     about,
     args: oneArgument,
     offers: { names: ["service"] },
-    flags: { detach, quiet: quietProgress },
+    flags: { detach, quiet: quietProgress, ...rollbackFlags },
     async run({ flags, args: [name = ""], client, world }) {
+      const onRollback = onRollbackOf(flags);
       const id = await send(action, name, { client, world });
       if (flags.detach === true) return undefined;
-      return waitOnService({ id, name, quiet: flags.quiet ?? false }, { client, world });
+      return waitOnService({ id, name, quiet: flags.quiet ?? false, onRollback }, { client, world });
     },
   });
 }

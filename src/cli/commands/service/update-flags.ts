@@ -14,12 +14,14 @@ import type { FlagValues } from "../../flags/flag.js";
 import { mounts } from "../../flags/mount.js";
 import { ports } from "../../flags/publish.js";
 import { fileReferences, networkReferences } from "../../flags/references.js";
+import { rollbackFlags } from "./fail-on-rollback.js";
 import { commonFlags, genericResourceCheck } from "./flags.js";
 import { accessUpdateFlags } from "./host-access.js";
 
 export const updateFlags = {
   ...commonFlags(false),
   ...accessUpdateFlags,
+  ...rollbackFlags,
   args: command("Service command args"),
   "config-add": fileReferences("config", "Add or update a config file on a service"),
   "config-rm": list("Remove a configuration file", { offers: { names: ["config"] } }),

@@ -1,6 +1,7 @@
 // `skep service update`
 import { oneArgument, verb } from "../../command.js";
 import { waitOnService } from "../../progress/wait.js";
+import { onRollbackOf } from "./fail-on-rollback.js";
 import { updateFlags } from "./update-flags.js";
 import { sendUpdate, updateRequest } from "./update-request.js";
 
@@ -12,11 +13,13 @@ export const update = verb({
   offers: { names: ["service"] },
   flags: updateFlags,
   async run({ flags, args: [name = ""], client, world }) {
+    const onRollback = onRollbackOf(flags);
     const request = await updateRequest(flags, name, { client, world });
     const answer = await sendUpdate(client, request, flags.rollback === true);
     for (const warning of answer.Warnings ?? []) world.stderr.write(`${warning}\n`);
     world.stdout.write(`${name}\n`);
     if (flags.detach === true) return undefined;
-    return waitOnService({ id: request.service.ID, name, quiet: flags.quiet ?? false }, { client, world });
+    const wait = { id: request.service.ID, name, quiet: flags.quiet ?? false };
+    return waitOnService(flags.rollback === true ? wait : { ...wait, onRollback }, { client, world });
   },
 });

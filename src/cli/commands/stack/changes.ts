@@ -227,5 +227,7 @@ function stateCauses(service: Service, { auth }: Candidate, snapshot: StackSnaps
   if (snapshot.verdicts.get(service.ID)?.Outcome === "completed") return [];
   const isDeliberate = UpdateStatus?.Canary !== undefined || UpdateStatus?.PausedByUser;
   if (UpdateStatus?.State?.endsWith("paused") && !isDeliberate) return ["the last update is paused"];
+  const isRestarting = !isDeliberate && !isJob(Spec) && snapshot.verdicts.get(service.ID)?.Reason === "restarting";
+  if (isRestarting) return ["a task waits for its restart, and the deploy ends its backoff"];
   return auth === undefined ? [] : ["the registry login is sent again"];
 }

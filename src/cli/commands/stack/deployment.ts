@@ -2,14 +2,14 @@
 
 import { escapeControls } from "../../../base/index.js";
 import type { Dependency } from "../../../compose/index.js";
-import { type Convergence, stallLimitMs } from "../../../docker/index.js";
+import { type Convergence, stableMs, stallLimitMs } from "../../../docker/index.js";
 import type { CommandContext } from "../../command.js";
 import { CliError } from "../../errors.js";
 import { ConvergencePoller } from "../../progress/convergence.js";
 import { Explainer } from "../../progress/explainer.js";
 import { ProgressView } from "../../progress/render.js";
 import { pollMs, retryDuringOutage } from "../../progress/wait.js";
-import { warningPrinter } from "../../progress/warnings.js";
+import { printHints, warningPrinter } from "../../progress/warnings.js";
 import { humanDuration } from "../../words.js";
 import { sendService } from "./send.js";
 import { type ServiceChange } from "./service-change.js";
@@ -34,6 +34,8 @@ const startWaitMaxMs = 10_000;
 const interruptedCode = 130;
 /** A terminal cannot redraw more lines than it has. */
 const redrawnLinesMax = 20;
+/** @limit Stacks: failing services whose last output a deploy prints */
+const explainedMax = 10;
 
 export class Deployment {
   readonly #options: DeploymentOptions;
@@ -75,11 +77,24 @@ export class Deployment {
       for (const { verdict } of this.#allMembers) if (verdict) warn(verdict);
       await this.#sendReady();
       await this.#show();
-      if (this.#allMembers.every(({ verdict }) => isDeployed(verdict))) return this.#view.note(this.#successText());
+      if (this.#allMembers.every(({ verdict }) => isDeployed(verdict))) {
+        await this.#explainEnd();
+        return this.#view.note(this.#successText());
+      }
       const reason = this.#abortReason(startMs, world.monotonic());
-      if (reason !== undefined) throw this.#failure(reason);
+      if (reason !== undefined) {
+        await this.#explainEnd();
+        throw this.#failure(reason);
+      }
       await world.sleep(pollMs, signal);
     }
+  }
+
+  /** Prints the hints for the services that run, and the last output of those that fail. */
+  async #explainEnd(): Promise<void> {
+    for (const { verdict } of this.#allMembers) if (verdict) printHints(verdict, this.#view, this.#context.world);
+    const failing = this.#allMembers.filter(({ sent, verdict }) => sent && !isDeployed(verdict));
+    for (const { sent } of failing.slice(0, explainedMax)) await sent?.explainer.explainFailure(this.#stop.signal);
   }
 
   #successText(): string {
@@ -162,6 +177,7 @@ export class Deployment {
     if (open.length === 0) return "failed";
     if (timeoutMs !== undefined)
       return nowMs - startMs < timeoutMs ? undefined : `timed out after ${humanDuration(timeoutMs).toLowerCase()}`;
+    if (onlyCrashLoopsRemain(verdicts, open)) return "failed, because tasks keep failing";
     // The progress of any service may still help the stalled ones.
     const idleMs = Math.min(...verdicts.map((verdict) => verdict?.IdleMs ?? 0));
     const isStalled = idleMs >= stallLimitMs && open.every((verdict) => verdict?.State === "stalled");
@@ -179,6 +195,19 @@ export class Deployment {
     ];
     return new CliError(lines.join("\n"), exitCode);
   }
+}
+
+/**
+ * A program may crash until its database is ready. So its last try must have failed a while after the last progress of
+ * all other services.
+ */
+function onlyCrashLoopsRemain(all: readonly (Convergence | undefined)[], open: typeof all): boolean {
+  const idleMs = Math.min(...all.filter((verdict) => !verdict?.CrashLoop).map((verdict) => verdict?.IdleMs ?? 0));
+  const loops = open.flatMap((verdict) => verdict?.CrashLoop ?? []);
+  // Nobody but a user ends the wait of a task that fits no node.
+  const isStuck = (verdict: Convergence | undefined): boolean =>
+    verdict?.CrashLoop !== undefined || verdict?.Reason === "unschedulable";
+  return loops.length > 0 && open.every(isStuck) && loops.every(({ FailedAgoMs }) => FailedAgoMs + stableMs <= idleMs);
 }
 
 /** Canaries that wait are the goal of their deploy. */

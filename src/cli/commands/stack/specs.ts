@@ -1,5 +1,7 @@
 // Fits a spec from a Compose file to the swarm as it is. Pure.
+
 import type { ContainerSpec, Mount, PayloadKind, PortConfig, ServiceSpec } from "../../../docker/index.js";
+import { isPlatform } from "../../../model/index.js";
 
 /** A file describes the whole service. In an older version of the API, an update would keep the settings of swap. */
 export const wholeSpecPrefix = "/v1.52";
@@ -81,5 +83,15 @@ export function keepEquivalentValues(spec: ServiceSpec, present: ServiceSpec, is
     const { CreateMountpoint: _, ...options } = mount.BindOptions;
     return { ...mount, BindOptions: Object.keys(options).length === 0 ? null : options };
   });
-  return withTemplate(withContainer(spec, { Mounts }), { ForceUpdate: present.TaskTemplate.ForceUpdate });
+  const kept = withTemplate(withContainer(spec, { Mounts }), { ForceUpdate: present.TaskTemplate.ForceUpdate });
+  // Docker and earlier releases also store `unknown/unknown`.
+  const { Placement } = spec.TaskTemplate;
+  const Platforms = present.TaskTemplate.Placement?.Platforms;
+  const isSame = Platforms && platformsKey(present) === platformsKey(spec);
+  return isSame ? withTemplate(kept, { Placement: { ...Placement, Platforms } }) : kept;
+}
+
+function platformsKey({ TaskTemplate }: ServiceSpec): string {
+  const platforms = TaskTemplate.Placement?.Platforms?.filter(({ OS, Architecture }) => isPlatform(OS, Architecture));
+  return (platforms ?? []).map(({ OS = "", Architecture = "" }) => `${OS}/${Architecture}`).join();
 }

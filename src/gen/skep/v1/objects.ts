@@ -572,7 +572,19 @@ export interface ContainerStatus {
   readonly pid: number;
   readonly exitCode: number;
   /** Absent: the container has none that it can write, or the node has not looked yet. */
-  readonly anonymousVolumes?: AnonymousVolumes | undefined;
+  readonly anonymousVolumes?:
+    | AnonymousVolumes
+    | undefined;
+  /** Absent: the container listens on all its published ports, or the node has not looked yet. */
+  readonly closedPorts?: ClosedPorts | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface ClosedPorts {
+  /** The published target ports on which no client can reach a socket: `80/tcp`. */
+  readonly ports: readonly string[];
+  /** Where the container listens instead: `3000/tcp`, or `127.0.0.1:80/tcp` for a loopback address. */
+  readonly listening: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -599,7 +611,11 @@ export interface RestartRecord {
     | Timestamp
     | undefined;
   /** When the update counted this task as a failure because it made no progress. */
-  readonly overdueAt?: Timestamp | undefined;
+  readonly overdueAt?:
+    | Timestamp
+    | undefined;
+  /** The service's `spec_version` when the delay grew. A later update of the service ends the backoff. */
+  readonly specVersion?: number | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -4077,7 +4093,13 @@ export const TaskStatus = {
 };
 
 function createBaseContainerStatus(): ContainerStatus {
-  return { containerId: "", pid: 0, exitCode: 0, anonymousVolumes: undefined };
+  return {
+    containerId: "",
+    pid: 0,
+    exitCode: 0,
+    anonymousVolumes: undefined,
+    closedPorts: undefined,
+  };
 }
 
 export const ContainerStatus = {
@@ -4093,6 +4115,9 @@ export const ContainerStatus = {
     }
     if (message.anonymousVolumes !== undefined) {
       AnonymousVolumes.encode(message.anonymousVolumes, writer.uint32(1042).fork()).ldelim();
+    }
+    if (message.closedPorts !== undefined) {
+      ClosedPorts.encode(message.closedPorts, writer.uint32(1202).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -4133,6 +4158,13 @@ export const ContainerStatus = {
 
           message.anonymousVolumes = AnonymousVolumes.decode(reader, reader.uint32());
           continue;
+        case 150:
+          if (tag !== 1202) {
+            break;
+          }
+
+          message.closedPorts = ClosedPorts.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4154,6 +4186,67 @@ export const ContainerStatus = {
     message.anonymousVolumes = (object.anonymousVolumes !== undefined && object.anonymousVolumes !== null)
       ? AnonymousVolumes.fromPartial(object.anonymousVolumes)
       : undefined;
+    message.closedPorts = (object.closedPorts !== undefined && object.closedPorts !== null)
+      ? ClosedPorts.fromPartial(object.closedPorts)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseClosedPorts(): ClosedPorts {
+  return { ports: [], listening: [] };
+}
+
+export const ClosedPorts = {
+  encode(message: ClosedPorts, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.ports) {
+      writer.uint32(10).string(v!);
+    }
+    for (const v of message.listening) {
+      writer.uint32(18).string(v!);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ClosedPorts {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseClosedPorts() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.ports.push(reader.string());
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.listening.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<ClosedPorts>, I>>(base?: I): ClosedPorts {
+    return ClosedPorts.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<ClosedPorts>, I>>(object: I): ClosedPorts {
+    const message = createBaseClosedPorts() as any;
+    copyUnknown(object, message);
+    message.ports = object.ports?.map((e) => e) || [];
+    message.listening = object.listening?.map((e) => e) || [];
     return message;
   },
 };
@@ -4213,6 +4306,7 @@ function createBaseRestartRecord(): RestartRecord {
     replaces: "",
     runningSince: undefined,
     overdueAt: undefined,
+    specVersion: undefined,
   };
 }
 
@@ -4235,6 +4329,9 @@ export const RestartRecord = {
     }
     if (message.overdueAt !== undefined) {
       Timestamp.encode(message.overdueAt, writer.uint32(50).fork()).ldelim();
+    }
+    if (message.specVersion !== undefined) {
+      writer.uint32(1200).uint64(message.specVersion);
     }
     writeUnknown(message, writer);
     return writer;
@@ -4289,6 +4386,13 @@ export const RestartRecord = {
 
           message.overdueAt = Timestamp.decode(reader, reader.uint32());
           continue;
+        case 150:
+          if (tag !== 1200) {
+            break;
+          }
+
+          message.specVersion = longToNumber(reader.uint64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4316,6 +4420,7 @@ export const RestartRecord = {
     message.overdueAt = (object.overdueAt !== undefined && object.overdueAt !== null)
       ? Timestamp.fromPartial(object.overdueAt)
       : undefined;
+    message.specVersion = object.specVersion ?? undefined;
     return message;
   },
 };

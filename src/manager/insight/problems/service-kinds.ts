@@ -14,6 +14,7 @@ import {
   statusAtMs,
 } from "../../../model/index.js";
 import { adminSocketOf } from "../admin-sockets.js";
+import { closedPortHints, listensElsewhere } from "../closed-ports.js";
 import { dataWaitIn } from "../data-help.js";
 import { explain } from "../explain.js";
 import { slotName } from "../names.js";
@@ -157,6 +158,20 @@ export const serviceKinds = {
           remedies: [`'skep service explain ${service.name}' for more`],
           sinceMs: Date.parse(At),
         }));
+    },
+  },
+  "port-closed": {
+    about: "For over a minute, a task has listened on none of its published ports, but on another port or on loopback.",
+    find({ service, tasks }, { view, nowMs }) {
+      const deaf = tasks.filter((task) => listensElsewhere(view, task) && nowMs - statusAtMs(task) > startGraceMs);
+      const [message] = closedPortHints(view, service, deaf);
+      if (message === undefined) return undefined;
+      return {
+        severity: "warning",
+        message,
+        remedies: ["correct the target port, or the address on which the program listens"],
+        sinceMs: deaf.reduce((first, task) => Math.min(first, statusAtMs(task)), nowMs),
+      };
     },
   },
   "admin-socket": {

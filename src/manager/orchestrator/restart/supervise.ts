@@ -13,6 +13,7 @@ import {
   isTerminal,
   isWanted,
   mayRestart,
+  recordAfterDeploy,
   restartRecordAfterExit,
   roleOf,
   serviceRestartPolicy,
@@ -74,6 +75,7 @@ export function supervise(context: ServiceContext, tasks: readonly Task[]): Supe
   slot = slot.filter((task) => roleOf(task) !== "canary");
   follow({ step: endOutage(context, slot) });
   const wanted = slot.filter(isWanted);
+  forEach(wanted, endBackoff);
   forEach(wanted, handleEnd);
   forEach(slot.filter(isLive), decideReplacement);
   // A replacement that was just made may be one too many.
@@ -84,6 +86,14 @@ export function supervise(context: ServiceContext, tasks: readonly Task[]): Supe
     );
   forEach(wanted.filter(isLive), handleProgress);
   return { steps, requeueAfterMs };
+}
+
+/** An update of the service ends the backoff of a task that it does not replace. */
+function endBackoff(context: ServiceContext, task: Task): Decision {
+  if (stateOf(task) === TaskState.RUNNING || !task.restart?.backoffMs) return { step: [] };
+  const policy = serviceRestartPolicy(context.specOfTask(task));
+  const restart = recordAfterDeploy(policy, task, context.service.specVersion, context.nowMs);
+  return { step: restart ? [{ kind: "record", taskId: task.id, restart }] : [] };
 }
 
 /** Handles a task that has ended, or that belongs to a state of the service which is over. */
@@ -138,7 +148,8 @@ function handleExit(context: ServiceContext, task: Task, slot: readonly Task[]):
   const mayFollow = mayReplaceOn(context, task.nodeId) && mayRestart(policy, task);
   if (!mayFollow || hasSuccessor(context, task, slot)) return { step: stop };
   const recordOf = task.revision === context.service.revision ? restartRecordAfterExit : recordOfNewRevision;
-  const next = newSlotTask(context, slotOf(task), tasksAfter(slot, stop), recordOf(policy, task, context.nowMs));
+  const record = { ...recordOf(policy, task, context.nowMs), specVersion: context.service.specVersion };
+  const next = newSlotTask(context, slotOf(task), tasksAfter(slot, stop), record);
   return { step: [...stop, { kind: "create", task: next }] };
 }
 

@@ -1,4 +1,5 @@
 import { countConnections } from "../../drain/host/connections.js";
+import { readSockets } from "../../listeners/host/read-sockets.js";
 import type { HostNetwork } from "../names.js";
 import { balancerAddress, uplinkAddress } from "../uplink.js";
 import { containerHost } from "./containers.js";
@@ -16,6 +17,7 @@ export function openHostNetwork(dataDir: string): HostNetwork {
   const probes = new ProbeSockets();
   return {
     connections: countConnections,
+    readSockets,
     kernel: new HostKernel(),
     containers: containerHost,
     sendProbes: (targets) => probes.send(targets),
