@@ -91,6 +91,10 @@ export class LeaderRuntime {
       volumes: this.dispatcher.volumes,
     };
     this.archives = new Archives({ ...modulesOf("mover"), ...archiving, signal: this.#scope.signal });
+    const sampling = {
+      samples: (signal: AbortSignal) => this.usage.samples(signal),
+      sampledSinceMs: (nodeId: string) => this.usage.sampledSinceMs(nodeId),
+    };
     this.#parts = {
       orchestrator: new Orchestrator({}, modulesOf("orchestrator")),
       allocator: new Allocator(modulesOf("allocator")),
@@ -109,7 +113,7 @@ export class LeaderRuntime {
       logs: this.logs,
       execs: this.execs,
       usage: this.usage,
-      autoscaler: new Autoscaler({ ...modulesOf("autoscaler"), samples: (signal) => this.usage.samples(signal) }),
+      autoscaler: new Autoscaler({ ...modulesOf("autoscaler"), ...sampling }),
       metrics: new ServiceMetrics(modules),
     };
   }

@@ -33,7 +33,12 @@ onRealHosts("autoscaling", () => {
         stop_grace_period: "1s",
         deploy: {
           resources: { limits: { cpus: "0.03" } },
-          labels: { "skep.autoscale.max": "4", "skep.autoscale.cpu": "50%", "skep.autoscale.down-after": "10s" },
+          labels: {
+            "skep.autoscale.max": "4",
+            "skep.autoscale.cpu": "50%",
+            "skep.autoscale.down-after": "10s",
+            "skep.autoscale.warm-up": "1s",
+          },
         },
       };
       writeFileSync(join(folder, "stack.yml"), JSON.stringify({ version: "3.8", services: { burner } }));

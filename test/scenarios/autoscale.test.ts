@@ -1,6 +1,7 @@
 // Autoscaling in a whole simulated swarm.
 
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
+import { UpdateState } from "../../src/gen/skep/v1/objects.js";
 import { type ServiceSpec, UpdateConfig, UpdateFailureAction } from "../../src/gen/skep/v1/specs.js";
 import { findService } from "../../src/manager/control/index.js";
 import { replicasOf } from "../../src/model/index.js";
@@ -60,9 +61,9 @@ test("CPU and memory count against the reservation, and the higher one decides",
     nanoCpus: 1e8,
     memoryBytes: 1e8,
   });
-  await runs(4, 120_000);
+  await runs(4, 300_000);
   expect(service().notes[0]?.message).toContain("memory is at");
-  await cluster.eventually("it warns", () => reasons().includes("at-maximum"));
+  await cluster.eventually("it warns", () => reasons().includes("at-maximum"), 120_000);
 });
 
 test("a redeploy, an update and a rollback keep the count, and scaling keeps the rollback target", async () => {
@@ -125,15 +126,113 @@ test("the count holds still without a result and without samples, and a note say
   expect(usage.reasons()).toEqual(["no-samples"]);
 });
 
-test("the count holds still during an update", async () => {
-  const { runs, stays, setLoad, reasons, deploy } = await withWeb({ replicas: 2 });
+test.each(["is slow", "is paused by a user"])("while an update %s, replicas come but do not go", async (how) => {
+  const { cluster, service, runs, stays, setLoad, reasons, deploy } = await withWeb({ replicas: 3 });
+  setLoad(30);
+  await runs(3);
+  await deploy({ image: "app:2", parallelism: 1, updateDelayMs: 200_000 });
+  if (how !== "is slow") await cluster.do(cluster.user.steer("pause", "web"));
+  setLoad(50);
+  await runs(5);
+  setLoad(5);
+  await stays(5, 120_000);
+  expect(reasons()).toEqual(["scaled-up", "updating"]);
+  await cluster.do(cluster.user.steer("resume", "web"));
+  await runs(1, 900_000);
+  expect(service().updateStatus?.state).toBe(UpdateState.COMPLETED);
+});
+
+test("an update that a failure has paused gets no more tasks of its spec, and a note warns", async () => {
+  const { cluster, service, runs, stays, setLoad, reasons, deploy } = await withWeb({ replicas: 2 });
   setLoad(20);
   await runs(2);
-  await deploy({ image: "app:2", parallelism: 1, updateDelayMs: 60_000 });
+  await deploy({ image: "missing/app:2", parallelism: 1, monitorMs: 5_000 });
+  await cluster.eventually("it pauses", () => service().updateStatus?.state === UpdateState.PAUSED);
   setLoad(50);
-  await stays(2, 50_000);
-  expect(reasons()).toEqual(["updating"]);
-  await runs(5, 120_000);
+  await stays(2, 60_000);
+  expect(reasons()).toEqual(["update-failed"]);
+  await cluster.do(cluster.user.rollback("web"));
+  await runs(5);
+});
+
+const byCpu = { "skep.autoscale.max": "6", "skep.autoscale.cpu": "50%" };
+
+describe("while a canary waits", () => {
+  async function withCanary(options: Partial<SimServiceOptions>, next: Partial<SimServiceOptions> = {}) {
+    const web = await withWeb({ replicas: 2, ...options, labels: { ...options.labels, "skep.canary": "1" } });
+    web.setLoad(20);
+    await web.runs(2);
+    await web.deploy({ image: "app:2", ...next });
+    const images = () =>
+      web.cluster
+        .running("web")
+        .map(({ image }) => image.slice(-1))
+        .sort()
+        .join("");
+    const has = (expected: string, withinMs = 45_000) =>
+      web.cluster.eventually(expected, () => images() === expected, withinMs);
+    await has("112");
+    return { ...web, has };
+  }
+
+  test.each([
+    ["promote", "22222"],
+    ["rollback", "11111"],
+  ])("an overloaded service gets old tasks, and keeps their number after a %s", async (end, after) => {
+    const { cluster, has, stays, setLoad } = await withCanary({ labels: byQuery });
+    setLoad(50);
+    await has("111112");
+    setLoad(5);
+    await stays(5, 120_000);
+    setLoad(50);
+    await cluster.do(end === "promote" ? cluster.user.steer("promote", "web") : cluster.user.rollback("web"));
+    await has(after);
+    await stays(5, 30_000);
+  });
+
+  test("the resources of the old tasks decide about their load and their room", async () => {
+    const { has } = await withCanary({ labels: byCpu, sim: "use=0.2,1m", nanoCpus: 1e8 }, { nanoCpus: 1e9 });
+    await has("1111112", 120_000);
+  });
+
+  test("a canary that burns CPU adds no replica", async () => {
+    const { stays } = await withCanary({ labels: byCpu, sim: "use=0.1,1m" }, { sim: "use=4,1m" });
+    await stays(2, 200_000);
+  });
+});
+
+describe("a burst of CPU at each start", () => {
+  const idle = { labels: byCpu, sim: "use=0.01,1m burst=2@25s" };
+
+  test("does not scale an idle service, also after an update, an election, a crash and a reboot", async () => {
+    const { cluster, stays, reasons, deploy } = await withWeb(idle);
+    await stays(1, 65_000);
+    expect(reasons()).toEqual(["warming-up"]);
+    await stays(1, 60_000);
+    expect(reasons()).toEqual([]);
+    await deploy({ image: "app:2" });
+    await stays(1, 5_000);
+    await cluster.restartManager();
+    await stays(1, 120_000);
+    cluster.killContainer("web");
+    await stays(1, 120_000);
+    for (const host of cluster.hosts) host.powerOff();
+    for (const host of cluster.hosts) host.powerOn();
+    await stays(1, 120_000);
+    expect(cluster.running("web")).toHaveLength(1);
+  });
+
+  test("counts as load when it outlasts the warm-up", async () => {
+    const { runs } = await withWeb({ ...idle, labels: { ...byCpu, "skep.autoscale.warm-up": "5s" } });
+    await runs(6, 120_000);
+  });
+
+  test("does not hide real load, and adds nothing to it", async () => {
+    const { runs, stays } = await withWeb({ ...idle, sim: "use=0.9,1m burst=2@25s" });
+    await runs(2, 95_000);
+    await stays(2, 55_000);
+    await runs(4);
+  });
 });
 
 test.each([

@@ -246,14 +246,24 @@ cases("healthy tasks stay", {
     after: update,
     found: /before its replacement ran/,
   },
-  "the autoscaler scales during an update": {
+  "the autoscaler scales down during an update": {
     service: { replicas: 3, labels: autoscaled, updateDelayMs: 60_000 },
     bug: planted("autoscaler", "service", (service, tx) => {
       const isUpdating = service.updateStatus?.state === UpdateState.UPDATING;
       tx.put("service", Service.fromPartial({ ...service, ...(isUpdating && { autoscaledReplicas: 1 }) }));
     }),
     after: update,
-    found: /was autoscaled during an update/,
+    found: /was scaled down during an update/,
+  },
+  "the autoscaler scales up after a failure has paused the update": {
+    service: { replicas: 2, labels: autoscaled },
+    bug: planted("autoscaler", "service", (service, tx) => {
+      const isPaused = service.updateStatus?.state === UpdateState.PAUSED;
+      tx.put("service", Service.fromPartial({ ...service, ...(isPaused && { autoscaledReplicas: 3 }) }));
+    }),
+    after: step(({ user }) => user.setImage("web", "missing/app:2"), 0),
+    thenMs: 40_000,
+    found: /was autoscaled after its update failed/,
   },
   "the autoscaler's scale-down keeps a task that does not run": {
     service: { replicas: 3, labels: autoscaled },

@@ -198,7 +198,9 @@ export class EmbeddedEngine implements Engine {
     if (container?.phase.kind !== "running" || !container.script.use) return undefined;
     const { nanoCpus, memoryBytes } = container.script.use;
     const readMs = this.clock.monotonic();
-    return { readMs, cpuNanos: (nanoCpus * readMs) / 1000, memoryBytes, rxBytes: 0, txBytes: 0 };
+    const { burst } = container.script;
+    const inBurst = burst ? burst.nanoCpus * Math.min(burst.forMs, readMs - container.phase.startedMs) : 0;
+    return { readMs, cpuNanos: (nanoCpus * readMs + inBurst) / 1000, memoryBytes, rxBytes: 0, txBytes: 0 };
   }
 
   async list(labels: Readonly<Record<string, string>>, signal: AbortSignal): Promise<readonly ContainerSummary[]> {

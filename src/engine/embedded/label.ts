@@ -7,6 +7,7 @@
 //   hang=stop       it ignores stop signals and needs the kill; `hang=start`: its start never returns
 //   fail=start      the engine refuses to start it; `fail=create`: to create it
 //   use=0.5,64m     it uses half a processor and 64 MiB; without this word it has no stats
+//   burst=2@25s     with `use`: it uses two more processors for the first 25 s
 
 import { parseBytes, parseNanoCpus, SwarmError } from "../../base/index.js";
 import { parseDurationMs } from "./duration.js";
@@ -20,6 +21,7 @@ export interface SimScript {
   /** The result of probes from `afterMs` on; before that, the opposite. */
   readonly health?: { readonly good: boolean; readonly afterMs: number };
   readonly use?: { readonly nanoCpus: number; readonly memoryBytes: number };
+  readonly burst?: { readonly nanoCpus: number; readonly forMs: number };
   readonly hang?: "start" | "stop";
   readonly fail?: "create" | "start";
 }
@@ -41,6 +43,11 @@ const parsers: Readonly<Record<string, (value: string) => SimScript>> = {
     const [, cpus, memory] = /^(\d{1,3}(?:\.\d{1,3})?),(\d{1,6}[kmg]?)$/.exec(value) ?? [];
     if (cpus === undefined || memory === undefined) throw invalidLabelError(`use=${value}`);
     return { use: { nanoCpus: parseNanoCpus(cpus), memoryBytes: parseBytes(memory) } };
+  },
+  burst(value) {
+    const { word, afterMs } = parseTimedValue(value);
+    if (!/^\d{1,3}(\.\d{1,3})?$/.test(word)) throw invalidLabelError(`burst=${value}`);
+    return { burst: { nanoCpus: parseNanoCpus(word), forMs: afterMs } };
   },
   hang: (value) => ({ hang: oneOf("hang", value, ["start", "stop"]) }),
   fail: (value) => ({ fail: oneOf("fail", value, ["create", "start"]) }),

@@ -2,12 +2,16 @@
 
 import { settledWithin, sleep, Wake } from "../../base/index.js";
 import type { UsageSample } from "../../docker/index.js";
-import type { Service } from "../../gen/skep/v1/objects.js";
+import { type Service, type Task } from "../../gen/skep/v1/objects.js";
 import {
   type Autoscaling,
   autoscalingOf,
+  isRunning,
+  isUpdating,
   isWanted,
   replicasOf,
+  roleOf,
+  stableRevisionOf,
   usagePeriodMs,
   withNote,
   withoutNote,
@@ -17,12 +21,14 @@ import {
   type ControlLoop,
   mayWrite,
   type RowChange,
+  revisionOf,
   runControlLoop,
   specOf,
   type Transaction,
   type WriterModules,
 } from "../../store/index.js";
 import { hasUpdate } from "../orchestrator/index.js";
+import { type Starts, startsOf } from "./ages.js";
 import { type Decision, decide, type History, type Observation } from "./decide.js";
 import { loadOf } from "./load.js";
 import { type HttpGet, QueryResults } from "./prometheus.js";
@@ -36,6 +42,8 @@ const openWritesMax = 50;
 export interface AutoscalerModules extends WriterModules {
   /** The fresh samples of all running tasks, by the task's id. */
   readonly samples: (signal: AbortSignal) => Promise<ReadonlyMap<string, UsageSample>>;
+  /** When the time began that the samples of a node cover, by the monotonic clock. */
+  readonly sampledSinceMs: (nodeId: string) => number | undefined;
   readonly httpGet?: HttpGet;
 }
 
@@ -46,13 +54,19 @@ interface Change {
   readonly decision: Decision | undefined;
 }
 
+interface Tracked {
+  readonly specVersion: number;
+  history?: History;
+  starts?: Starts;
+}
+
 export class Autoscaler implements ControlLoop {
   readonly tables = ["service", "cluster"] as const;
   readonly wakeup = new Wake();
   readonly #modules: AutoscalerModules;
   readonly #queries: QueryResults;
   /** The services that scale automatically, or still have a count from that time. */
-  readonly #services = new Map<string, { readonly specVersion: number; history?: History }>();
+  readonly #services = new Map<string, Tracked>();
 
   constructor(modules: AutoscalerModules) {
     const { clock, httpGet = () => Promise.reject(new Error("this manager cannot send HTTP requests")) } = modules;
@@ -95,7 +109,13 @@ export class Autoscaler implements ControlLoop {
   }
 
   #policyOf(service: Service | undefined): Autoscaling | undefined {
-    return service && autoscalingOf(specOf(this.#modules.store, service));
+    if (service === undefined) return undefined;
+    const { store } = this.#modules;
+    const [spec, stable] = [specOf(store, service), stableRevisionOf(service)];
+    const policy = autoscalingOf(spec);
+    if (policy === undefined || stable === undefined) return policy;
+    // The old tasks are measured, so a target in percent refers to their resources.
+    return autoscalingOf({ ...spec, task: revisionOf(store, service.id, stable).spec.task }) ?? policy;
   }
 
   async #round(signal: AbortSignal): Promise<void> {
@@ -125,7 +145,7 @@ export class Autoscaler implements ControlLoop {
         changes.push({ seen: service, decision: undefined });
         continue;
       }
-      const observed = this.#observe(service, policy, samples);
+      const observed = this.#observe(service, tracked, policy, samples);
       let decision = decide(policy, tracked.history, observed);
       // Reading all nodes and tasks is costly, so only a step up does it.
       if (decision.replicas > observed.replicas) {
@@ -139,26 +159,48 @@ export class Autoscaler implements ControlLoop {
     }
   }
 
-  #observe(service: Service, policy: Autoscaling, samples: ReadonlyMap<string, UsageSample>): Observation {
-    const { store, clock } = this.#modules;
-    const wanted = [...store.table("task").by("service", service.id)].filter(isWanted);
+  #observe(
+    service: Service,
+    tracked: Tracked,
+    policy: Autoscaling,
+    samples: ReadonlyMap<string, UsageSample>,
+  ): Observation {
+    const { store, clock, sampledSinceMs } = this.#modules;
+    const tasks = [...store.table("task").by("service", service.id)];
+    const wanted = tasks.filter((task) => isWanted(task) && roleOf(task) !== "canary");
     const placed = wanted.filter(({ nodeId }) => nodeId !== "");
     const result = policy.query && this.#queries.of(policy.query);
+    const nowMs = clock.monotonic();
+    const running = placed.filter(isRunning);
+    const starts = startsOf(tracked.starts, running, { wallMs: clock.now(), monotonicMs: nowMs });
+    tracked.starts = starts;
+    const isYoung = ({ id, nodeId }: Task): boolean =>
+      policy.warmUpMs > 0 &&
+      (sampledSinceMs(nodeId) ?? nowMs) < (starts.tasks.get(id)?.startedMs ?? nowMs) + policy.warmUpMs;
     return {
-      nowMs: clock.monotonic(),
+      nowMs,
       replicas: replicasOf(specOf(store, service)) ?? 0,
-      isUpdating: hasUpdate(service),
+      update: updateOf(service),
+      isWarmingUp: running.some((task) => samples.has(task.id) && isYoung(task)),
       room: placed.length < wanted.length ? 0 : Number.POSITIVE_INFINITY,
-      load: loadOf(policy, placed, samples, result?.value),
+      load: loadOf(policy, placed, samples, { queryResult: result?.value, isYoung }),
       queryFailure: result?.failure,
     };
   }
 }
 
+function updateOf(service: Service): Observation["update"] {
+  if (!hasUpdate(service)) return "none";
+  return isUpdating(service) || service.updateStatus?.canary || service.updateStatus?.isPausedByUser
+    ? "open"
+    : "failed";
+}
+
 /** Drops the change if a user or the updater was quicker. */
 function write(tx: Transaction, { seen, decision }: Change, nowMs: number): void {
   const service = tx.table("service").get(seen.id);
-  if (service?.specVersion !== seen.specVersion || hasUpdate(service) !== hasUpdate(seen)) return;
+  if (service?.specVersion !== seen.specVersion || updateOf(service) !== updateOf(seen)) return;
+  if (stableRevisionOf(service) !== stableRevisionOf(seen)) return;
   tx.put("service", applied(service, decision, nowMs));
 }
 

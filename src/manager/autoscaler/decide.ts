@@ -22,7 +22,10 @@ export interface Load {
 export interface Observation {
   readonly nowMs: number;
   readonly replicas: number;
-  readonly isUpdating: boolean;
+  /** `failed`: a failure has paused the update, and new tasks would get the spec that failed. */
+  readonly update: "none" | "open" | "failed";
+  /** Whether a sample is skipped, because its task is young. */
+  readonly isWarmingUp: boolean;
   /** How many more tasks would find a node. */
   readonly room: number;
   readonly load: Load | undefined;
@@ -47,12 +50,13 @@ export interface Decision {
 
 export function decide(policy: Autoscaling, before: History | undefined, seen: Observation): Decision {
   const { nowMs, replicas, load } = seen;
-  if (seen.isUpdating) {
-    const note = noteOf("waiting", "updating", "Autoscaling waits until the update has ended.");
-    return { replicas, note, history: { sinceMs: nowMs, peaks: [] } };
+  const isOverloaded = load !== undefined && load.needed > replicas * (1 + autoscaleTolerance);
+  if (seen.update !== "none") {
+    const note = noteOf("waiting", "updating", "No replica is removed until the update has ended.");
+    const step = isOverloaded ? scaleUp(policy, seen, load) : {};
+    return { replicas, note, history: { sinceMs: nowMs, peaks: [] }, ...step };
   }
   const history = remember(before, seen, policy.downAfterMs);
-  const isOverloaded = load !== undefined && load.needed > replicas * (1 + autoscaleTolerance);
   const step = isOverloaded ? scaleUp(policy, seen, load) : scaleDown(policy, seen, history);
   return { replicas, note: missingSamples(seen, history), history, ...step };
 }
@@ -65,10 +69,15 @@ function remember(before: History | undefined, { nowMs, load }: Observation, win
   return { sinceMs, peaks: [...higher, { atMs: nowMs, needed: load.needed }] };
 }
 
-function scaleUp({ max }: Autoscaling, { replicas, room }: Observation, load: Load): Partial<Decision> {
+function scaleUp({ max }: Autoscaling, { replicas, room, update }: Observation, load: Load): Partial<Decision> {
   if (replicas >= max) {
     const message = `The load is high, but skep.autoscale.max allows only ${plural(max, "replica")}.`;
     return { note: noteOf("warning", "at-maximum", message) };
+  }
+  if (update === "failed") {
+    const message =
+      "The load is high, but new replicas would get the spec whose update failed. Roll back, or update again.";
+    return { note: noteOf("warning", "update-failed", message) };
   }
   if (room === 0)
     return { note: noteOf("warning", "no-room", "The load is high, but no node has room for more replicas.") };
@@ -90,9 +99,16 @@ function scaleDown(policy: Autoscaling, { nowMs, replicas }: Observation, histor
   return { replicas: next, note: noteOf("action", "scaled-down", message) };
 }
 
-function missingSamples({ nowMs, load, queryFailure }: Observation, history: History): Note | undefined {
+function missingSamples(seen: Observation, history: History): Note | undefined {
+  const { nowMs, load, queryFailure } = seen;
   if (queryFailure !== undefined) return noteOf("warning", "query-failed", `The query has no result: ${queryFailure}.`);
   if (load?.isComplete || nowMs - history.sinceMs < firstSamplesMs) return undefined;
+  if (seen.isWarmingUp)
+    return noteOf(
+      "waiting",
+      "warming-up",
+      "The samples of young tasks do not count before skep.autoscale.warm-up is over.",
+    );
   return load === undefined
     ? noteOf("waiting", "no-samples", "Autoscaling holds still, because no running task has a fresh sample.")
     : noteOf("waiting", "few-samples", "No replica is removed while a task does not run or has no fresh sample.");

@@ -6,18 +6,18 @@ import { type Autoscaling, stateOf } from "../../model/index.js";
 import type { Load } from "./decide.js";
 
 /**
- * `placed`: the wanted tasks that have a node. The sum counts, not the mean. So a task that has just started or has no
- * sample cannot make the load look higher than it is.
+ * `placed`: the wanted tasks that have a node. The sum counts, not the mean. So a task that has no sample cannot make
+ * the load look higher than it is. Nor can a task that `isYoung`: its sample shows its start, and is skipped.
  */
 export function loadOf(
   policy: Autoscaling,
   placed: readonly Task[],
   samples: ReadonlyMap<string, UsageSample>,
-  queryResult: number | undefined,
+  { queryResult, isYoung }: { readonly queryResult: number | undefined; readonly isYoung: (task: Task) => boolean },
 ): Load | undefined {
   const running = placed.filter((task) => stateOf(task) === TaskState.RUNNING);
   if (running.length === 0) return undefined;
-  const sampled = running.flatMap(({ id }) => samples.get(id) ?? []);
+  const sampled = running.filter((task) => !isYoung(task)).flatMap(({ id }) => samples.get(id) ?? []);
   const ofUsage = (signal: string, field: keyof UsageSample, target: number) => ({
     signal,
     needed: sampled.length > 0 ? sampled.reduce((sum, sample) => sum + sample[field], 0) / target : undefined,

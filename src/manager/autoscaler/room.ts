@@ -2,15 +2,15 @@
 
 import type { Service } from "../../gen/skep/v1/objects.js";
 import { UpdateOrder } from "../../gen/skep/v1/specs.js";
-import { effectiveUpdateConfig } from "../../model/index.js";
+import { effectiveUpdateConfig, stableRevisionOf } from "../../model/index.js";
 import { type NodeSet, planPlacement } from "../../scheduler/index.js";
-import { networkIdsOf, specOf, type View } from "../../store/index.js";
+import { networkIdsOf, revisionOf, specOf, type View } from "../../store/index.js";
 
 const addedPerStepMax = 1_000;
 
 /**
  * At most `wanted`. Those tasks stay counted in `nodes`. A service that updates start-first keeps room for one more
- * task, or its next update could not begin.
+ * task, or its next update could not begin. While canaries wait, new tasks get the old spec.
  */
 export function roomFor(
   view: View,
@@ -18,9 +18,15 @@ export function roomFor(
   wanted: number,
   where: { nodes: NodeSet; nowMs: number },
 ): number {
-  const spec = specOf(view, service);
+  const stable = stableRevisionOf(service);
+  const spec = stable === undefined ? specOf(view, service) : revisionOf(view, service.id, stable).spec;
   const spare = Number(effectiveUpdateConfig(spec, false).order === UpdateOrder.START_FIRST);
-  const task = { serviceId: service.id, revision: service.revision, spec, networkIds: networkIdsOf(view, spec) };
+  const task = {
+    serviceId: service.id,
+    revision: stable ?? service.revision,
+    spec,
+    networkIds: networkIdsOf(view, spec),
+  };
   const length = Math.min(wanted, addedPerStepMax) + spare;
   const tasks = Array.from({ length }, (_, at) => ({ ...task, taskId: `new-${service.id}-${at}` }));
   return Math.max(0, planPlacement(view, tasks, where).filter(({ nodeId }) => nodeId !== undefined).length - spare);

@@ -107,9 +107,20 @@ export function serviceContextOf(view: View, service: Service, inputs: Reconcile
   const revision = stableRevisionOf(service);
   if (revision === undefined) return context;
   const { spec } = revisionOf(view, service.id, revision);
-  const { mode } = context.spec;
-  const stable = deepEqual(spec.mode, mode) ? spec : { ...spec, mode };
+  const stable = withModeOf(context.spec, spec);
   return { ...contextWithSpec(view, { ...service, revision }, stable, inputs), canary: context };
+}
+
+/** The last result for each spec of old tasks. The slot caches compare specs by identity. */
+const scaledStableSpecs = new WeakMap<ServiceSpec, ServiceSpec>();
+
+/** The spec of the old tasks, with the replicas that the autoscaler has set since. */
+function withModeOf({ mode }: ServiceSpec, stable: ServiceSpec): ServiceSpec {
+  const last = scaledStableSpecs.get(stable) ?? stable;
+  if (deepEqual(last.mode, mode)) return last;
+  const scaled = { ...stable, mode };
+  scaledStableSpecs.set(stable, scaled);
+  return scaled;
 }
 
 function contextWithSpec(view: View, service: Service, spec: ServiceSpec, inputs: ReconcileInputs): ServiceContext {

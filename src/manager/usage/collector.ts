@@ -38,10 +38,19 @@ interface Filter {
   readonly nodeId?: string | undefined;
 }
 
+/** Times are monotonic. */
+interface Report {
+  readonly tasks: readonly TaskUsage[];
+  /** The samples cover the time from `sinceMs` to `atMs`. */
+  readonly sinceMs: number;
+  readonly atMs: number;
+  readonly validUntilMs: number;
+}
+
 export class UsageCollector {
   readonly #modules: UsageCollectorModules;
   readonly #wakeup = new Wake();
-  readonly #reports = new Map<string, { readonly tasks: readonly TaskUsage[]; readonly validUntilMs: number }>();
+  readonly #reports = new Map<string, Report>();
   readonly #disks = new Map<string, readonly DiskUsage[]>();
   readonly #histories = {
     node: new Histories({ seriesMax: sumHistoriesMax, ticksPerPoint: 1 }),
@@ -57,8 +66,11 @@ export class UsageCollector {
 
   /** Replaces the node's report. */
   report(nodeId: string, { tasks, periodMs }: UsageReport): void {
-    const validUntilMs = this.#modules.clock.monotonic() + periodsValid * periodMs;
-    this.#reports.set(nodeId, { tasks: tasks.slice(0, usageTasksMax), validUntilMs });
+    const atMs = this.#modules.clock.monotonic();
+    const validUntilMs = atMs + periodsValid * periodMs;
+    // A slow engine makes a round longer than its period.
+    const sinceMs = Math.min(atMs - periodMs, this.#reports.get(nodeId)?.atMs ?? atMs);
+    this.#reports.set(nodeId, { tasks: tasks.slice(0, usageTasksMax), sinceMs, atMs, validUntilMs });
     this.#wakeup.notify();
   }
 
@@ -95,6 +107,11 @@ export class UsageCollector {
     const totals = new Totals();
     await this.#modules.store.turns.run(this.#count(totals, {}), signal);
     return totals.task;
+  }
+
+  /** When the time began that the node's samples cover, by the monotonic clock. */
+  sampledSinceMs(nodeId: string): number | undefined {
+    return this.#reports.get(nodeId)?.sinceMs;
   }
 
   history(table: (typeof tables)[number], id: string): UsageHistory {

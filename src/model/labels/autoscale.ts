@@ -9,6 +9,7 @@ import { defineLabel, type SkepLabel } from "./label.js";
 import { durationMs, wholeNumber } from "./values.js";
 
 const downAfterDefaultMs = 5 * 60_000;
+const warmUpDefaultMs = 60_000;
 /** @limit Services: characters in `skep.autoscale.query` */
 const queryLengthMax = 2_000;
 const memoryBytesMin = 1024 ** 2;
@@ -115,6 +116,16 @@ const downAfter = defineLabel({
   needs: max,
 });
 
+const warmUp = defineLabel({
+  name: "skep.autoscale.warm-up",
+  grant: "none",
+  ...durationMs("0s", "1h"),
+  default: "1m",
+  help: "How long after a task's start its CPU and memory do not count as load",
+  needs: max,
+  level: 4,
+});
+
 export const autoscaleLabels: readonly SkepLabel<unknown>[] = [
   min,
   max,
@@ -124,6 +135,7 @@ export const autoscaleLabels: readonly SkepLabel<unknown>[] = [
   queryTarget,
   prometheus,
   downAfter,
+  warmUp,
 ];
 
 /** The targets are those of one replica. At least one is set. */
@@ -131,6 +143,7 @@ export interface Autoscaling {
   readonly min: number;
   readonly max: number;
   readonly downAfterMs: number;
+  readonly warmUpMs: number;
   readonly nanoCpus: number | undefined;
   readonly memoryBytes: number | undefined;
   readonly query: { readonly server: string; readonly text: string; readonly target: number } | undefined;
@@ -156,7 +169,8 @@ function read(spec: ServiceSpec): Autoscaling | undefined {
   };
   if (Object.values(targets).every((each) => each === undefined)) return undefined;
   const downAfterMs = downAfter.of(spec) ?? downAfterDefaultMs;
-  return { min: Math.min(min.of(spec) ?? 1, highest), max: highest, downAfterMs, ...targets };
+  const warmUpMs = warmUp.of(spec) ?? warmUpDefaultMs;
+  return { min: Math.min(min.of(spec) ?? 1, highest), max: highest, downAfterMs, warmUpMs, ...targets };
 }
 
 function cpuBase({ task }: ServiceSpec): number {

@@ -24,11 +24,18 @@ const curves: Record<string, { lastsS: number; at(s: number, size: number): numb
 };
 
 function skep(): Scaler {
-  const policy = { min, max, downAfterMs: 300_000, nanoCpus: 1, memoryBytes: undefined, query: undefined };
+  const policy = { min, max, downAfterMs: 300_000, warmUpMs: 0, nanoCpus: 1, memoryBytes: undefined, query: undefined };
   let history: History | undefined;
   return (nowS, replicas, needed) => {
     if (nowS % 10 !== 0) return replicas;
-    const seen = { nowMs: nowS * 1000, replicas, isUpdating: false, room: max, queryFailure: undefined };
+    const seen = {
+      nowMs: nowS * 1000,
+      replicas,
+      update: "none" as const,
+      isWarmingUp: false,
+      room: max,
+      queryFailure: undefined,
+    };
     const decision = decide(policy, history, { ...seen, load: { needed, signal: "CPU", isComplete: true } });
     history = decision.history;
     return decision.replicas;

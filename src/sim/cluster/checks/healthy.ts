@@ -4,7 +4,7 @@
 import { millis } from "../../../base/index.js";
 import { NodeState, type Service, type Task, TaskState, UpdateState } from "../../../gen/skep/v1/objects.js";
 import { NodeAvailability, UpdateOrder } from "../../../gen/skep/v1/specs.js";
-import { deepEqual } from "../../../model/index.js";
+import { deepEqual, replicasOf } from "../../../model/index.js";
 import { type RowChange, slotKeyOf, specOf, taskSpecOf, type View } from "../../../store/index.js";
 import { hasOneWriter, isSwitching } from "./homes.js";
 import { satisfiesAll } from "./placement.js";
@@ -35,8 +35,12 @@ export class HealthyCheck {
     if (deepEqual(specOf(view, row).mode, specOf(view, previous).mode)) return undefined;
     this.#autoscaledAt.set(row.id, row.specVersion);
     const state = row.updateStatus?.state;
-    const isUpdating = state === UpdateState.UPDATING || state === UpdateState.ROLLBACK_STARTED;
-    return isUpdating ? `${row.name} was autoscaled during an update` : undefined;
+    const isPaused = state === UpdateState.PAUSED || state === UpdateState.ROLLBACK_PAUSED;
+    if (isPaused && !row.updateStatus?.canary && !row.updateStatus?.isPausedByUser)
+      return `${row.name} was autoscaled after its update failed`;
+    const isUpdating = isPaused || state === UpdateState.UPDATING || state === UpdateState.ROLLBACK_STARTED;
+    const shrinks = (replicasOf(specOf(view, row)) ?? 0) < (replicasOf(specOf(view, previous)) ?? 0);
+    return isUpdating && shrinks ? `${row.name} was scaled down during an update` : undefined;
   }
 
   #replaceViolation(service: Service, stops: readonly Task[], view: View): string | undefined {
