@@ -158,8 +158,11 @@ export function judgeConvergence(service: ServiceFacts, nowMs: number): Converge
   const verdict = (): Verdict => {
     const needsTasks = total > 0 && !(isJob && isComplete) && outcome !== "completed";
     if (service.isStaged && needsTasks) return { State: "failed", Reason: "held" };
-    if (update?.Canary && isComplete && !update.PausedByUser)
-      return { State: isPaused ? "waiting" : "progressing", Reason: "canaries" };
+    if (update?.Canary && isComplete && !update.PausedByUser) {
+      // Canaries that get no traffic stay past their time.
+      const isOverdue = nowMs - Date.parse(update.Canary.PromoteAt ?? "") >= stallLimitMs;
+      return { State: isPaused ? "waiting" : isOverdue ? "stalled" : "progressing", Reason: "canaries" };
+    }
     if (update?.PausedByUser) return { State: "waiting", Reason: "update-paused" };
     // An update counts a task that exits with 0 as a failure, even if the service is meant to run once.
     if (isPaused && !update?.Canary && outcome !== "completed") return { State: "failed", Reason: "update-paused" };

@@ -23,6 +23,7 @@ import { Mover } from "./mover/index.js";
 import { Cron, Enforcer, Orchestrator, Reaper } from "./orchestrator/index.js";
 import { Rebalancer } from "./rebalancer/index.js";
 import { ServiceMetrics } from "./service-metrics.js";
+import { TrafficWatcher } from "./traffic/index.js";
 import { Archives, Copier, TransferJobs } from "./transfer/index.js";
 import { UsageCollector } from "./usage/index.js";
 
@@ -114,6 +115,11 @@ export class LeaderRuntime {
       execs: this.execs,
       usage: this.usage,
       autoscaler: new Autoscaler({ ...modulesOf("autoscaler"), ...sampling }),
+      traffic: new TrafficWatcher({
+        ...modulesOf("traffic"),
+        calls: this.dispatcher.calls,
+        samplesOf: (serviceId) => this.usage.current({ serviceId }).Tasks,
+      }),
       metrics: new ServiceMetrics(modules),
     };
   }

@@ -3,7 +3,7 @@
 
 import { type Service, UpdateState } from "../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
-import { canaryCount, fixedHostPortOf } from "./labels/canary.js";
+import { canaryCount, canaryPromoteAfter, fixedHostPortOf } from "./labels/canary.js";
 import { type Note, withNote } from "./notes.js";
 
 /** The revision that the old tasks keep; undefined if the service has no canaries that wait. */
@@ -33,6 +33,18 @@ export function withCanariesRolledBack(updated: Service, nowMs: number): Service
 
 export function canaryNote(kind: Note["kind"], reason: string, message: string): Note {
   return { feature: "canary", kind, reason, message };
+}
+
+/** The note that the canaries get no traffic, or that nobody can tell. Such canaries do not promote themselves. */
+export function trafficNoteOf({ notes, updateStatus }: Service): Note | undefined {
+  const isAboutTraffic = (reason: string): boolean => reason === "no-traffic" || reason === "traffic-unknown";
+  const note = notes.find(({ feature, reason }) => feature === "canary" && isAboutTraffic(reason));
+  return updateStatus?.canary && (note as Note | undefined);
+}
+
+/** When `promote-after` continues an update. */
+export function healthyText(spec: ServiceSpec): string {
+  return `after ${canaryPromoteAfter.textIn(spec)} without a failure`;
 }
 
 export function canaryWarning(spec: ServiceSpec): string | undefined {

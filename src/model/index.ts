@@ -83,7 +83,7 @@ export * from "./task.js";
 export * from "./task-names.js";
 export * from "./task-socket.js";
 export { expandContainer, expandSource, type TemplateFacts } from "./templates.js";
-export { misplacedTraefikLabels } from "./traefik.js";
+export { misplacedTraefikLabels, pinnedConnectionsHint } from "./traefik.js";
 export * from "./underlay.js";
 export { usagePeriodMs, usageTasksMax } from "./usage.js";
 export * from "./validation/attached-networks.js";

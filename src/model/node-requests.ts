@@ -12,6 +12,7 @@ type ToLeader = NonNullable<AgentMessage["message"]>;
  * store/agent-features.ts. A request and its answer have the same `number`, or the same `jobId`.
  */
 export const nodeRequests = {
+  countTraffic: { answer: "traffic", feature: "countTraffic" },
   listCopies: { answer: "copies", feature: "listVolumes" },
   pruneVolumes: { answer: "volumesPruned", feature: "pruneVolumes" },
   transfer: { answer: "transfer", feature: "copyVolumes" },

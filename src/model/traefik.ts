@@ -7,23 +7,21 @@ import { isJob } from "./policy.js";
 
 /** Traefik's default `refreshSeconds`. */
 const pollMs = 15_000;
+/** The balancer spreads connections. So Traefik must open one for each request, or a few tasks get all requests. */
+const noReuseFlag = "--serversTransport.maxIdleConnsPerHost=-1";
 const drainRemedy = "the container label skep.drain=20s and a stop grace period of 20s";
 
 /** Undefined if Traefik does not route to the service's tasks, or the service has a remedy. */
 export function traefikWarning(spec: ServiceSpec): string | undefined {
-  // Traefik ignores the case of its labels.
-  const labels = new Map(
-    Object.entries(spec.annotations?.labels ?? {}).map(([key, value]) => [key.toLowerCase(), value]),
-  );
+  const labels = labelsOf(spec);
   if (isJob(spec) || !isRouted(labels) || drainMsOf(spec.task?.container) > pollMs) return undefined;
   const hasVirtualAddress = spec.endpoint?.mode !== EndpointMode.DNSRR;
-  const usesVirtualAddress = isTrue(labels.get("traefik.swarm.lbswarm") ?? labels.get("traefik.docker.lbswarm"));
-  if (hasVirtualAddress && usesVirtualAddress) return undefined;
+  if (hasVirtualAddress && usesVirtualAddress(labels)) return undefined;
   // A sticky session needs the address of its task.
   const isSticky = [...labels.keys()].some((key) => /^traefik\..*\.loadbalancer\.sticky/.test(key));
   const remedy =
     hasVirtualAddress && !isSticky
-      ? "the service label traefik.swarm.lbswarm=true (Traefik 2: traefik.docker.lbswarm=true)"
+      ? `the service label traefik.swarm.lbswarm=true (Traefik 2: traefik.docker.lbswarm=true), and start Traefik with ${noReuseFlag}`
       : drainRemedy;
   return `Traefik loses requests for up to 15 s when a task of ${spec.annotations?.name} is replaced. Add ${remedy}.`;
 }
@@ -39,6 +37,22 @@ export function misplacedTraefikLabels({ annotations, task }: ServiceSpec): stri
     );
   if (first === undefined) return undefined;
   return `The containers of ${annotations?.name} have traefik.* labels, but in a swarm Traefik reads only the service's labels. Move them to deploy.labels, or use --label.`;
+}
+
+/** The likely reason why a new task gets no requests, as a sentence. */
+export function pinnedConnectionsHint(spec: ServiceSpec): string {
+  return usesVirtualAddress(labelsOf(spec))
+    ? `Traefik keeps its connections to them unless it has the flag ${noReuseFlag}.`
+    : "Clients or a proxy may keep their connections to them.";
+}
+
+/** Traefik ignores the case of its labels. */
+function labelsOf({ annotations }: ServiceSpec): ReadonlyMap<string, string> {
+  return new Map(Object.entries(annotations?.labels ?? {}).map(([key, value]) => [key.toLowerCase(), value]));
+}
+
+function usesVirtualAddress(labels: ReadonlyMap<string, string>): boolean {
+  return isTrue(labels.get("traefik.swarm.lbswarm") ?? labels.get("traefik.docker.lbswarm"));
 }
 
 function isRouted(labels: ReadonlyMap<string, string>): boolean {

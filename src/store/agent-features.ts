@@ -19,6 +19,7 @@ export const firstLevels = {
   roleSockets: 3,
   gatewayBridges: 3,
   verifyVolumes: 4,
+  countTraffic: 4,
   pullForMove: 4,
   quiesce: 4,
   keepAnonymousVolumes: 4,

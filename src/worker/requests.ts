@@ -9,6 +9,7 @@ import {
   type RequestOf,
 } from "../model/index.js";
 import { listCopies } from "./copies.js";
+import { type CountModules, countTraffic } from "./traffic/count.js";
 import type { OpenPipe } from "./transfer/files.js";
 import type { TransferJobs } from "./transfer/jobs.js";
 import { pruneVolumes } from "./volumes.js";
@@ -22,7 +23,7 @@ interface Asker<Answer> {
 type Handler<Request, Answer> = (request: Request, asker: Asker<Answer>) => void;
 export type RequestHandlers = { readonly [K in RequestKind]: Handler<RequestOf<K>, AnswerOf<K>> };
 
-type Modules = Parameters<typeof listCopies>[1] & Parameters<typeof pruneVolumes>[1];
+type Modules = Parameters<typeof listCopies>[1] & Parameters<typeof pruneVolumes>[1] & CountModules;
 
 /** `signalOf` returns the signal of the worker's run. Before the run, requests get no answer. */
 export function requestHandlers(
@@ -38,6 +39,7 @@ export function requestHandlers(
       if (signal) void handle(request, modules, signal).then(answer);
     };
   return {
+    countTraffic: once(countTraffic),
     listCopies: once(listCopies),
     pruneVolumes: once(pruneVolumes),
     transfer: (order, { answer, pipe }) => transfers.ordered(order, { report: answer, pipe }),

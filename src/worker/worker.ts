@@ -37,6 +37,7 @@ import type { Connection } from "./session.js";
 import type { LocalState } from "./state.js";
 import type { TaskSummary } from "./task-summary.js";
 import { Tasks, type TasksOptions } from "./tasks.js";
+import type { ReadCounter } from "./traffic/count.js";
 import type { VolumeFiles } from "./transfer/files.js";
 import { TransferJobs } from "./transfer/jobs.js";
 import type { PauseGuard } from "./transfer/pause-guard.js";
@@ -63,6 +64,8 @@ export interface WorkerModules extends World {
   readonly connections?: CountConnections;
   /** Absent: tasks do not report their closed ports. */
   readonly readSockets?: ReadSockets;
+  /** Absent: the requests to canaries are not counted. */
+  readonly readCounter?: ReadCounter;
   readonly containers?: ContainerHost;
   readonly sendProbes?: SendProbes;
   readonly portSockets?: PortSockets;
@@ -198,7 +201,11 @@ export class Worker {
       onPrePulls: (pulls) => this.#tasks.prePulls.set(pulls),
       logs: this.#logs,
       transfers: this.#transfers,
-      handlers: requestHandlers({ ...modules, setAnonymousAside }, this.#transfers, () => this.#runSignal),
+      handlers: requestHandlers(
+        { ...modules, setAnonymousAside, running: () => this.#tasks.running },
+        this.#transfers,
+        () => this.#runSignal,
+      ),
       exec: (execId, attach) => {
         if (this.#runSignal) void new ExecRun(execId, modules).run(attach, this.#runSignal);
       },

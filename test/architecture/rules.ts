@@ -35,6 +35,7 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
   "manager/autoscaler": [...manager, "docker", "scheduler", "manager/orchestrator"],
   "manager/mover": [...manager, "scheduler", "manager/control"],
   "manager/rebalancer": [...manager, "scheduler", "manager/orchestrator"],
+  "manager/traffic": [...manager, "docker", "manager/orchestrator"],
   "manager/usage": [...manager, "docker"],
   "manager/members": [...manager, "raft", "manager/control"],
   "manager/backup": [...manager, "raft", "manager/members"],

@@ -5,6 +5,7 @@ services:
     command:
       - --providers.swarm.exposedByDefault=false
       - --providers.swarm.network=proxy
+      - --serversTransport.maxIdleConnsPerHost=-1
       - --entrypoints.http.address=:80
       - --entrypoints.http.http.redirections.entrypoint.to=https
       - --entrypoints.https.address=:443

@@ -1,7 +1,14 @@
 // Says in a plan what the canaries of an update will do.
 
 import type { Service } from "../../gen/skep/v1/objects.js";
-import { canaryCount, canaryName, canaryNote, canaryPromoteAfter, type Note } from "../../model/index.js";
+import {
+  canaryCount,
+  canaryName,
+  canaryNote,
+  canaryPromoteAfter,
+  canaryTraffic,
+  type Note,
+} from "../../model/index.js";
 import { specOf, type View } from "../../store/index.js";
 
 export function canaryForecast(draft: View, service: Service): Note | undefined {
@@ -12,10 +19,11 @@ export function canaryForecast(draft: View, service: Service): Note | undefined 
   if (updateStatus?.canary === undefined) return canaryNote("waiting", "none", "This change starts no canary.");
   const { wanted } = updateStatus.canary;
   const afterMs = canaryPromoteAfter.of(spec);
+  const traffic = canaryTraffic.of(spec) === "optional" ? "" : ", and have shared the service's traffic";
   const until =
     afterMs === undefined
       ? `'skep service promote ${name}'`
-      : `the canaries have been healthy for ${canaryPromoteAfter.textIn(spec)}`;
+      : `the canaries have been healthy for ${canaryPromoteAfter.textIn(spec)}${traffic}`;
   const first = `First ${wanted === 1 ? "1 canary runs" : `${wanted} canaries run`} beside the old tasks, as ${canaryName(name)}.`;
   const rest = `No old task is replaced until ${until}. A failing canary rolls the update back.`;
   return canaryNote("action", "started", `${first} ${rest}`);

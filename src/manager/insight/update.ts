@@ -4,7 +4,7 @@ import { plural } from "../../base/index.js";
 import type { UpdateExplanation } from "../../docker/index.js";
 import { type Service, UpdateState } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { effectiveUpdateConfig } from "../../model/index.js";
+import { effectiveUpdateConfig, trafficNoteOf } from "../../model/index.js";
 import { timeOf } from "./names.js";
 
 /** Undefined: there is no update to explain. `blocked`: what has to be done before it continues. */
@@ -34,10 +34,12 @@ const stateNames: Readonly<Record<number, string>> = {
 };
 
 /** Undefined: the update has no canaries, and no user has paused it. */
-function waitingText({ name, updateStatus: status }: Service, blocked: string | undefined): string | undefined {
+function waitingText(service: Service, blocked: string | undefined): string | undefined {
+  const { name, updateStatus: status } = service;
   if (status?.isPausedByUser) return `it stays paused until 'skep service resume ${name}'`;
   if (status?.canary === undefined) return undefined;
   const { wanted, running, promoteAt } = status.canary;
+  if (promoteAt && trafficNoteOf(service)) return "the old tasks keep their spec until Skep sees a canary get traffic";
   if (promoteAt) return `the canaries are promoted at ${timeOf(promoteAt)}, unless one of them fails`;
   if (status.state === UpdateState.PAUSED) return "the old tasks keep their spec until you decide";
   if (blocked !== undefined && running < wanted) return `it is blocked: ${blocked}`;

@@ -5,7 +5,7 @@ import { dataName } from "../data.js";
 import { dataWriters, singleWriterDataOf } from "../one-writer.js";
 import { isGlobal, replicasOf } from "../policy.js";
 import { defineLabel } from "./label.js";
-import { durationMs, wholeNumber } from "./values.js";
+import { durationMs, oneOfWords, wholeNumber } from "./values.js";
 
 /** @limit Services: canaries of a service */
 const canariesMax = 1_000;
@@ -25,8 +25,18 @@ export const canaryPromoteAfter = defineLabel({
   grant: "none",
   ...durationMs("1s", "168h"),
   default: "wait for `skep service promote`",
-  help: "Continue the update when the canaries have been healthy for this long",
+  help: "Continue the update when the canaries have been healthy for this long, and have got traffic",
   needs: canaryCount,
+});
+
+export const canaryTraffic = defineLabel({
+  name: "skep.canary.traffic",
+  grant: "none",
+  ...oneOfWords(["required", "optional"]),
+  default: "required",
+  help: "Whether the canaries of a service with traffic must get some before they promote themselves",
+  needs: canaryCount,
+  level: 4,
 });
 
 /** A service without replicas runs nothing, so it may be scaled to 0 with any volume. */

@@ -1,7 +1,7 @@
 // The `skep.` labels of services. Start at label.ts.
 
 export { type Autoscaling, autoscaleTolerance, autoscalingOf } from "./autoscale.js";
-export { canaryCount, canaryPromoteAfter } from "./canary.js";
+export { canaryCount, canaryPromoteAfter, canaryTraffic } from "./canary.js";
 export * from "./check.js";
 export type { SkepLabel } from "./label.js";
 export * from "./placement.js";

@@ -6,7 +6,7 @@ import { drainTime } from "../drain.js";
 import { dataWriters } from "../one-writer.js";
 import { socketRole } from "../task-socket.js";
 import { autoscaleLabels } from "./autoscale.js";
-import { canaryCount, canaryPromoteAfter } from "./canary.js";
+import { canaryCount, canaryPromoteAfter, canaryTraffic } from "./canary.js";
 import { cronLabels } from "./cron.js";
 import type { SkepLabel } from "./label.js";
 import { placementLabels } from "./placement.js";
@@ -20,6 +20,7 @@ export const skepLabels: readonly SkepLabel<unknown>[] = [
   socketRole,
   canaryCount,
   canaryPromoteAfter,
+  canaryTraffic,
   ...cronLabels,
   ...placementLabels,
   ...autoscaleLabels,

@@ -24,6 +24,7 @@ import { engineSeenBy, type OnEngineCall } from "./engine.js";
 import { SimKernel } from "./kernel.js";
 import { type Accept, type Direction, Link, type LinkEvents } from "./link.js";
 import { simLog } from "./log.js";
+import { SimRequests } from "./requests.js";
 
 /** The longest grace of the swarm, for a daemon that announced a restart, and some more. */
 const recoveryMs = 45_000;
@@ -98,6 +99,8 @@ export class SimHost {
   diskFault: "full" | "read-only" | undefined;
   /** The sockets of each of its containers. Undefined: they cannot be read. */
   sockets: { readonly tcp: string; readonly udp: string } | undefined;
+  /** The requests that its containers have got, by their process. */
+  readonly requests = new SimRequests();
   /** The clock of the daemon and the engine. */
   readonly clock: OwnClock;
   readonly #options: SimHostOptions;
@@ -372,6 +375,7 @@ export class SimHost {
         engine: engineSeenBy(program, this.engine, onEngineCall),
         kernel: this.kernel.seenBy(program, this.clock),
         ...(sendProbes && { sendProbes: (targets) => program.call(() => sendProbes(targets)) }),
+        readCounter: (pid, counter) => program.call(async () => this.requests.read(pid, counter)),
         connections: () => program.call(() => Promise.resolve(this.connections)),
         readSockets: () => program.call(() => Promise.resolve(this.sockets)),
         state: {

@@ -96,6 +96,8 @@ function agentText(message: AgentMessageBody): string | undefined {
       return `attachments: ${Object.keys(message.value.attachments).length}`;
     case "usage":
       return `usage of ${message.value.tasks.length} tasks`;
+    case "traffic":
+      return `traffic of ${message.value.tasks.length} tasks`;
     case "copies":
       return `${message.value.copies.length} copies of volumes`;
     case "volumesPruned":
@@ -133,6 +135,8 @@ function managerText(message: ManagerMessageBody): string | undefined {
       return `report ${message.value.number} is committed`;
     case "state":
       return "the cluster's state";
+    case "countTraffic":
+      return "count traffic";
     case "listCopies":
       return "list volumes";
     case "nodes":

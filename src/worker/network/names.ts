@@ -16,6 +16,7 @@ import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { deepEqual, dnsSourceLabel } from "../../model/index.js";
 import type { CountConnections } from "../drain/drain.js";
 import type { ReadSockets } from "../listeners/sockets.js";
+import type { ReadCounter } from "../traffic/count.js";
 import type { ContainerHost } from "./attach/adapt.js";
 import type { Bridges } from "./bridges.js";
 import type { HostDns } from "./dns/host-settings.js";
@@ -51,6 +52,7 @@ export interface HostNetwork {
   readonly names: NameHost;
   readonly connections: CountConnections;
   readonly readSockets: ReadSockets;
+  readonly readCounter: ReadCounter;
   readonly containers: ContainerHost;
   readonly sendProbes: SendProbes;
   readonly portSockets: PortSockets;

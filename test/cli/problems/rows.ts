@@ -137,6 +137,16 @@ export const rows: Record<KindName, Row> = {
     cause: (scene) =>
       changeWeb(scene, { updateStatus: { state: UpdateState.ROLLBACK_COMPLETED }, rolledBack: { isAutomatic: true } }),
   },
+  "canary-without-traffic": {
+    says: "web: The canaries wait for traffic.",
+    cause: (scene) =>
+      changeWeb(scene, {
+        updateStatus: { state: UpdateState.UPDATING, canary: { wanted: 1, running: 1 } },
+        notes: [
+          { feature: "canary", kind: "warning", reason: "no-traffic", message: "The canaries wait for traffic." },
+        ],
+      }),
+  },
   "job-failed": {
     says: "The job web has failed.",
     cause(scene) {

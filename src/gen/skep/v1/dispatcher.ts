@@ -100,6 +100,7 @@ export interface AgentMessage {
     | { readonly $case: "askNodes"; readonly value: NodeQuestion }
     | { readonly $case: "transfer"; readonly value: TransferReport }
     | { readonly $case: "disks"; readonly value: DiskReport }
+    | { readonly $case: "traffic"; readonly value: TrafficAnswer }
     | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
@@ -190,6 +191,33 @@ export interface TaskUsage {
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
+/** Asks a node how many requests these tasks have got. The first question with an epoch begins the count. */
+export interface TrafficRequest {
+  readonly number: number;
+  readonly taskIds: readonly string[];
+  readonly epoch: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface TrafficAnswer {
+  /** The number of the request. */
+  readonly number: number;
+  readonly tasks: readonly TaskTraffic[];
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface TaskTraffic {
+  readonly taskId: string;
+  readonly requests: number;
+  /** This question has begun the count. */
+  readonly isNew: boolean;
+  /** When the counter was read, by the daemon's monotonic clock. */
+  readonly readMs: number;
+  /** Why the task has no count. */
+  readonly error: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
 export interface AgentGoodbye {
   readonly reason: GoodbyeReason;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
@@ -219,6 +247,7 @@ export interface ManagerMessage {
     | { readonly $case: "nodes"; readonly value: NodeStandings }
     | { readonly $case: "transfer"; readonly value: TransferOrder }
     | { readonly $case: "prePulls"; readonly value: PrePulls }
+    | { readonly $case: "countTraffic"; readonly value: TrafficRequest }
     | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
@@ -635,6 +664,9 @@ export const AgentMessage = {
       case "disks":
         DiskReport.encode(message.message.value, writer.uint32(562).fork()).ldelim();
         break;
+      case "traffic":
+        TrafficAnswer.encode(message.message.value, writer.uint32(690).fork()).ldelim();
+        break;
     }
     writeUnknown(message, writer);
     return writer;
@@ -745,6 +777,13 @@ export const AgentMessage = {
 
           message.message = { $case: "disks", value: DiskReport.decode(reader, reader.uint32()) };
           continue;
+        case 86:
+          if (tag !== 690) {
+            break;
+          }
+
+          message.message = { $case: "traffic", value: TrafficAnswer.decode(reader, reader.uint32()) };
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -811,6 +850,9 @@ export const AgentMessage = {
     }
     if (object.message?.$case === "disks" && object.message?.value !== undefined && object.message?.value !== null) {
       message.message = { $case: "disks", value: DiskReport.fromPartial(object.message.value) };
+    }
+    if (object.message?.$case === "traffic" && object.message?.value !== undefined && object.message?.value !== null) {
+      message.message = { $case: "traffic", value: TrafficAnswer.fromPartial(object.message.value) };
     }
     return message;
   },
@@ -1522,6 +1564,224 @@ export const TaskUsage = {
   },
 };
 
+function createBaseTrafficRequest(): TrafficRequest {
+  return { number: 0, taskIds: [], epoch: "" };
+}
+
+export const TrafficRequest = {
+  encode(message: TrafficRequest, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.number !== 0) {
+      writer.uint32(8).uint64(message.number);
+    }
+    for (const v of message.taskIds) {
+      writer.uint32(18).string(v!);
+    }
+    if (message.epoch !== "") {
+      writer.uint32(26).string(message.epoch);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): TrafficRequest {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseTrafficRequest() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.number = longToNumber(reader.uint64() as Long);
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.taskIds.push(reader.string());
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.epoch = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<TrafficRequest>, I>>(base?: I): TrafficRequest {
+    return TrafficRequest.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<TrafficRequest>, I>>(object: I): TrafficRequest {
+    const message = createBaseTrafficRequest() as any;
+    copyUnknown(object, message);
+    message.number = object.number ?? 0;
+    message.taskIds = object.taskIds?.map((e) => e) || [];
+    message.epoch = object.epoch ?? "";
+    return message;
+  },
+};
+
+function createBaseTrafficAnswer(): TrafficAnswer {
+  return { number: 0, tasks: [] };
+}
+
+export const TrafficAnswer = {
+  encode(message: TrafficAnswer, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.number !== 0) {
+      writer.uint32(8).uint64(message.number);
+    }
+    for (const v of message.tasks) {
+      TaskTraffic.encode(v!, writer.uint32(18).fork()).ldelim();
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): TrafficAnswer {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseTrafficAnswer() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.number = longToNumber(reader.uint64() as Long);
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.tasks.push(TaskTraffic.decode(reader, reader.uint32()));
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<TrafficAnswer>, I>>(base?: I): TrafficAnswer {
+    return TrafficAnswer.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<TrafficAnswer>, I>>(object: I): TrafficAnswer {
+    const message = createBaseTrafficAnswer() as any;
+    copyUnknown(object, message);
+    message.number = object.number ?? 0;
+    message.tasks = object.tasks?.map((e) => TaskTraffic.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseTaskTraffic(): TaskTraffic {
+  return { taskId: "", requests: 0, isNew: false, readMs: 0, error: "" };
+}
+
+export const TaskTraffic = {
+  encode(message: TaskTraffic, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.taskId !== "") {
+      writer.uint32(10).string(message.taskId);
+    }
+    if (message.requests !== 0) {
+      writer.uint32(16).uint64(message.requests);
+    }
+    if (message.isNew !== false) {
+      writer.uint32(24).bool(message.isNew);
+    }
+    if (message.readMs !== 0) {
+      writer.uint32(32).uint64(message.readMs);
+    }
+    if (message.error !== "") {
+      writer.uint32(42).string(message.error);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): TaskTraffic {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseTaskTraffic() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.taskId = reader.string();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.requests = longToNumber(reader.uint64() as Long);
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.isNew = reader.bool();
+          continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.readMs = longToNumber(reader.uint64() as Long);
+          continue;
+        case 5:
+          if (tag !== 42) {
+            break;
+          }
+
+          message.error = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<TaskTraffic>, I>>(base?: I): TaskTraffic {
+    return TaskTraffic.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<TaskTraffic>, I>>(object: I): TaskTraffic {
+    const message = createBaseTaskTraffic() as any;
+    copyUnknown(object, message);
+    message.taskId = object.taskId ?? "";
+    message.requests = object.requests ?? 0;
+    message.isNew = object.isNew ?? false;
+    message.readMs = object.readMs ?? 0;
+    message.error = object.error ?? "";
+    return message;
+  },
+};
+
 function createBaseAgentGoodbye(): AgentGoodbye {
   return { reason: 0 };
 }
@@ -1681,6 +1941,9 @@ export const ManagerMessage = {
       case "prePulls":
         PrePulls.encode(message.message.value, writer.uint32(482).fork()).ldelim();
         break;
+      case "countTraffic":
+        TrafficRequest.encode(message.message.value, writer.uint32(690).fork()).ldelim();
+        break;
     }
     writeUnknown(message, writer);
     return writer;
@@ -1798,6 +2061,13 @@ export const ManagerMessage = {
 
           message.message = { $case: "prePulls", value: PrePulls.decode(reader, reader.uint32()) };
           continue;
+        case 86:
+          if (tag !== 690) {
+            break;
+          }
+
+          message.message = { $case: "countTraffic", value: TrafficRequest.decode(reader, reader.uint32()) };
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1867,6 +2137,11 @@ export const ManagerMessage = {
     }
     if (object.message?.$case === "prePulls" && object.message?.value !== undefined && object.message?.value !== null) {
       message.message = { $case: "prePulls", value: PrePulls.fromPartial(object.message.value) };
+    }
+    if (
+      object.message?.$case === "countTraffic" && object.message?.value !== undefined && object.message?.value !== null
+    ) {
+      message.message = { $case: "countTraffic", value: TrafficRequest.fromPartial(object.message.value) };
     }
     return message;
   },

@@ -12,6 +12,7 @@ import {
   replicasOf,
   stateOf,
   statusAtMs,
+  trafficNoteOf,
 } from "../../../model/index.js";
 import { adminSocketOf } from "../admin-sockets.js";
 import { closedPortHints, listensElsewhere } from "../closed-ports.js";
@@ -129,6 +130,19 @@ export const serviceKinds = {
       };
     },
   },
+  "canary-without-traffic": {
+    about: "Canaries have got none of their service's traffic for a minute, or Skep cannot tell whether they have.",
+    find({ service, warnings }) {
+      const note = warnings.find(({ Reason }) => Reason === trafficNoteOf(service)?.reason);
+      if (note === undefined) return undefined;
+      return {
+        severity: "warning",
+        message: `${service.name}: ${note.Message}`,
+        remedies: [`send requests to the canaries`, `'skep service rollback ${service.name}'`],
+        sinceMs: Date.parse(note.At),
+      };
+    },
+  },
   "job-failed": {
     about: "The last run of a job has failed or timed out, or its tasks fail now.",
     find(facts) {
@@ -150,7 +164,7 @@ export const serviceKinds = {
     about: "A feature warns about a service: a skipped run, an autoscaler at its maximum, an old secret and the like.",
     find({ service, warnings }) {
       return warnings
-        .filter((note) => !isAboutFailedRun(note))
+        .filter((note) => !isAboutFailedRun(note) && note.Reason !== trafficNoteOf(service)?.reason)
         .map(({ Feature, Reason, Message, At }) => ({
           key: `${Feature}.${Reason}`,
           severity: "warning",

@@ -1,5 +1,5 @@
 // The updater while canaries wait (R-420 to R-423): it keeps their number, and then pauses, promotes or rolls back. It
-// touches no old task.
+// touches no old task. Canaries that need traffic are promoted by the traffic watcher, whose note it keeps.
 
 import { millis, truncate, wallTime } from "../../../base/index.js";
 import { type Task, UpdateState, type UpdateStatus } from "../../../gen/skep/v1/objects.js";
@@ -8,13 +8,16 @@ import {
   canaryName,
   canaryNote,
   canaryPromoteAfter,
+  canaryTraffic,
   deepEqual,
   effectiveUpdateConfig,
+  healthyText,
   isRunning,
   type Note,
   newUpdateStatus,
   readSlot,
   statusAtMs,
+  trafficNoteOf,
 } from "../../../model/index.js";
 import { type Action, type Step, stopStep } from "../action.js";
 import { mayUpdate } from "../global/nodes.js";
@@ -90,24 +93,30 @@ function judge(context: ServiceContext, status: UpdateStatus, wanted: number, ru
   const leftMs = Math.max(0, waitMs - Math.min(...running.map((task) => context.ageMs(task, statusAtMs(task)))));
   const run = `${canariesText(wanted)} ${wanted === 1 ? "runs" : "run"}`;
   const asName = `${run} beside the old tasks, as ${canaryName(name)}.`;
+  const needsTraffic = canaryTraffic.of(context.spec) !== "optional";
+  const held = needsTraffic ? trafficNoteOf(context.service) : undefined;
   if (promoteAfterMs === undefined) {
-    if (leftMs > 0) return write({ ...updating, message: run }, undefined, leftMs);
+    if (leftMs > 0) return write({ ...updating, message: run }, held, leftMs);
     const note = canaryNote("waiting", "awaiting-promotion", `${asName} The update waits for a user.`);
-    return write({ state: UpdateState.PAUSED, message: `${run}: ${choice}` }, note);
+    return write({ state: UpdateState.PAUSED, message: `${run}: ${choice}` }, held ?? note);
   }
-  const healthyFor = `after ${canaryPromoteAfter.textIn(context.spec)} without a failure`;
-  if (leftMs === 0)
+  const healthyFor = healthyText(context.spec);
+  if (leftMs === 0 && !needsTraffic)
     return { step: [{ kind: "promote", serviceId, why: healthyFor, nowMs: context.nowMs }], requeueAfterMs: undefined };
-  const fields = { ...updating, message: `${run}: the update continues ${healthyFor}` };
+  const message = held ? `${run}. ${held.message.slice(0, -1)}` : `${run}: the update continues ${healthyFor}`;
   const note = canaryNote("waiting", "watching", `${asName} The update continues ${healthyFor}.`);
-  return write({ ...fields, canary: { ...canary, promoteAt: wallTime(dueMs) } }, note, leftMs);
+  return write(
+    { ...updating, message, canary: { ...canary, promoteAt: wallTime(dueMs) } },
+    held ?? note,
+    leftMs || undefined,
+  );
 }
 
 /** Empty if the status and the note are stored already. */
 function statusStep(context: ServiceContext, status: UpdateStatus, waiting: Note | undefined): Step {
   const { service, now } = context;
   if (deepEqual(status, service.updateStatus) && millis(status.startedAt) > 0) {
-    const stored = service.notes.find(({ feature, kind }) => feature === "canary" && kind === "waiting");
+    const stored = service.notes.find(({ feature, kind }) => feature === "canary" && kind !== "action");
     if (stored?.message === waiting?.message) return [];
   }
   const started = `Started ${canariesText(status.canary?.wanted ?? 0)} of revision ${service.revision}.`;

@@ -58,11 +58,11 @@ const owners: Readonly<
       confinement: ["control"],
       rolledBack: ["control", "orchestrator"],
       endpoint: ["allocator"],
-      updateStatus: ["orchestrator", "control"],
+      updateStatus: ["orchestrator", "control", "traffic"],
       rebalance: ["rebalancer", "control", "orchestrator"],
       jobStatus: ["control", "orchestrator", "cron"],
       schedule: ["control", "cron"],
-      notes: ["cron", "rebalancer", "control", "orchestrator", "autoscaler"],
+      notes: ["cron", "rebalancer", "control", "orchestrator", "autoscaler", "traffic"],
       autoscaledReplicas: ["autoscaler", "control", "orchestrator"],
     },
   },
@@ -248,6 +248,8 @@ function serviceTransitions(part: string, row: Service, previous: Service): read
     return ["orchestrator changed a service's spec outside an automatic rollback"];
   }
   const isStatusChanged = !deepEqual(row.updateStatus, previous.updateStatus);
+  if (part === "traffic" && isStatusChanged && (row.updateStatus?.canary || !previous.updateStatus?.canary?.promoteAt))
+    return ["traffic wrote an update status that is no promotion by promote-after"];
   const isNewRollout = isSpecChanged && (row.updateStatus === undefined || isRollback || row.updateStatus.canary);
   if (part === "control" && isStatusChanged && !isNewRollout && !isSteered(row, previous)) {
     return ["control wrote an update status that is the updater's"];

@@ -1,5 +1,6 @@
 import { countConnections } from "../../drain/host/connections.js";
 import { readSockets } from "../../listeners/host/read-sockets.js";
+import { readCounter } from "../../traffic/host/counter.js";
 import type { HostNetwork } from "../names.js";
 import { balancerAddress, uplinkAddress } from "../uplink.js";
 import { containerHost } from "./containers.js";
@@ -18,6 +19,7 @@ export function openHostNetwork(dataDir: string): HostNetwork {
   return {
     connections: countConnections,
     readSockets,
+    readCounter,
     kernel: new HostKernel(),
     containers: containerHost,
     sendProbes: (targets) => probes.send(targets),

@@ -1,0 +1,75 @@
+// Decides what follows from the verdict on the canaries' traffic: a promotion, a note, or nothing. Pure.
+
+import { millis } from "../../base/index.js";
+import { type Service, UpdateState } from "../../gen/skep/v1/objects.js";
+import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
+import {
+  canaryNote,
+  canaryPromoteAfter,
+  effectiveUpdateConfig,
+  healthyText,
+  type Note,
+  pinnedConnectionsHint,
+  trafficNoteOf,
+  withCanariesPromoted,
+  withNote,
+  withoutNote,
+} from "../../model/index.js";
+import { remainingMs } from "../orchestrator/index.js";
+import type { Verdict } from "./judge.js";
+
+/** A proxy needs a while to find a new task. So canaries that are not due get their note only after this time. */
+const noteAfterMs = 20_000;
+/** @limit Services: time without traffic after which a canary that is due becomes a problem */
+const warnAfterMs = 60_000;
+
+export interface Finding {
+  readonly verdict: Verdict;
+  /** For how long the canaries have been held back, or have not been. */
+  readonly forMs: number;
+  /** Whether they were held back before that time. */
+  readonly wasHeld: boolean;
+}
+
+export function holdsBack({ kind }: Verdict): boolean {
+  return kind === "starved" || kind === "unknown";
+}
+
+/** The same object if the row needs no change. */
+export function decided(service: Service, spec: ServiceSpec, finding: Finding, nowMs: number): Service {
+  const { verdict, forMs, wasHeld } = finding;
+  if (verdict.kind === "counting") return service;
+  const [afterMs, promoteAt] = [canaryPromoteAfter.of(spec), service.updateStatus?.canary?.promoteAt];
+  const isDue =
+    afterMs === undefined
+      ? service.updateStatus?.state === UpdateState.PAUSED
+      : promoteAt !== undefined && remainingMs(millis(promoteAt), nowMs, afterMs) === 0;
+  const stored = trafficNoteOf(service);
+  if (!holdsBack(verdict)) {
+    // Traffic that has only just begun gets the time to make a canary fail.
+    const isTried = !wasHeld || forMs >= Math.min(afterMs ?? 0, effectiveUpdateConfig(spec, false).monitorMs);
+    if (isDue && isTried && afterMs !== undefined) return withCanariesPromoted(service, healthyText(spec), nowMs);
+    return stored ? withoutNote(service, "canary") : service;
+  }
+  // The stored note may be all that is left of the missed traffic. A user who promotes needs no count.
+  if (verdict.kind === "unknown" && (stored?.reason === "no-traffic" || afterMs === undefined)) return service;
+  if (stored === undefined && forMs < noteAfterMs && !(isDue && afterMs !== undefined)) return service;
+  const kind = stored?.kind === "warning" || (isDue && forMs >= warnAfterMs) ? "warning" : "waiting";
+  return withNote(service, noteOf(kind, verdict, service, spec), nowMs);
+}
+
+function noteOf(kind: Note["kind"], verdict: Verdict, { name }: Service, spec: ServiceSpec): Note {
+  const promote = `'skep service promote ${name}' continues the update anyway.`;
+  if (verdict.kind === "unknown")
+    return canaryNote(
+      kind,
+      "traffic-unknown",
+      `Skep cannot tell whether the canaries get traffic: ${verdict.why}. ${promote}`,
+    );
+  const hint = pinnedConnectionsHint(spec);
+  return canaryNote(
+    kind,
+    "no-traffic",
+    `The canaries wait for traffic: the old tasks got the requests. ${hint} ${promote}`,
+  );
+}

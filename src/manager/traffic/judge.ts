@@ -1,0 +1,85 @@
+// Decides whether the canaries of a service got traffic. Pure.
+//
+// A probe, such as a proxy's healthcheck or a scrape of metrics, looks like any request. But probes are slow, steady,
+// and the same for all tasks. So a canary needs more requests than probes explain, or about as many as the old tasks.
+
+import type { Tally } from "./tally.js";
+
+/** @limit Services: requests a second to each task that may all be probes */
+const probeRateMax = 2;
+/** A canary with this many requests a second has traffic, however busy the old tasks are. */
+const servingRate = 10;
+/** Probes reach the tasks one after the other, so a smaller lead over a quiet task means nothing. */
+const leadMin = 5;
+/** The requests that a canary may miss while a proxy has yet to find it. */
+const lagMax = 30;
+/** A balancer that chooses by chance stays within this many standard deviations. */
+const deviationsMax = 5;
+/** A network carries a few bytes a second to a task that nobody uses. */
+const idleBytesPerSecond = 30;
+const byteSamplesMin = 5;
+
+export type Verdict =
+  /** `served`: a canary got more than probes. `even`: it got as much as the old tasks, which may be nothing. */
+  | { readonly kind: "served" | "even" | "starved" }
+  /** The next readings will tell. */
+  | { readonly kind: "counting" }
+  | { readonly kind: "unknown"; readonly why: string };
+
+export interface Evidence {
+  readonly running: readonly Tally[];
+  /** The most requests of an old task that has ended since the count began. */
+  readonly endedRequests: number;
+  /** Whether the stored note says that the canaries missed traffic. The task that got it may be gone. */
+  readonly wasStarved: boolean;
+}
+
+/** All canaries have the same spec, so the traffic of one tries it. */
+export function judgeTraffic({ running, endedRequests, wasStarved }: Evidence): Verdict {
+  const canaries = running.filter(({ isCanary }) => isCanary);
+  const old = running.filter(({ isCanary }) => !isCanary);
+  const got = highest(canaries, ({ requests }) => requests);
+  const busiest = Math.max(
+    endedRequests,
+    highest(old, ({ requests }) => requests),
+  );
+  const peak = highest(canaries, ({ rates }) => rates?.high ?? 0);
+  if (exceedsProbes(got, peak, old) || (peak > probeRateMax && 2 * got >= busiest && running.every(isCounted)))
+    return { kind: "served" };
+  const missedMax = Math.min(got, Math.max(lagMax, deviationsMax * Math.sqrt(got)));
+  const isStarved = busiest - got > missedMax || (wasStarved && got === 0);
+  if (isStarved && canaries.every(isCounted)) return { kind: "starved" };
+  const why = running.find((each) => !isCounted(each))?.failure;
+  if (why !== undefined) return judgeBytes(canaries, old, wasStarved || busiest > got) ?? { kind: "unknown", why };
+  // An old task that keeps restarting must not hold the verdict up.
+  const isMeasured = ({ rates, isCanary, isFromStart }: Tally) => rates !== undefined || !(isCanary || isFromStart);
+  return { kind: running.every(isMeasured) ? "even" : "counting" };
+}
+
+/** The probes of a task are at most the requests of the quietest old task, and at most those of its quietest time. */
+function exceedsProbes(got: number, peak: number, old: readonly Tally[]): boolean {
+  const witnesses = old.filter((each) => each.isFromStart && isCounted(each));
+  const probes = lowest(witnesses, ({ requests }) => requests);
+  const probeRate = lowest(witnesses, ({ rates }) => rates?.low ?? Number.POSITIVE_INFINITY);
+  return got >= 2 * probes + leadMin || peak > 2 * probeRate + probeRateMax || peak >= servingRate;
+}
+
+/** Bytes also include the answers of a database, so they only tell whether a canary is about as busy as the old tasks. */
+function judgeBytes(canaries: readonly Tally[], old: readonly Tally[], hadTraffic: boolean): Verdict | undefined {
+  if ([...canaries, ...old].some(({ bytes }) => bytes.samples < byteSamplesMin)) return undefined;
+  if (!hadTraffic && highest(old, ({ bytes }) => bytes.peak) < idleBytesPerSecond) return { kind: "even" };
+  const mean = ({ bytes }: Tally): number => bytes.sum / bytes.samples;
+  const got = highest(canaries, mean);
+  const isUsed = highest(canaries, ({ bytes }) => bytes.peak) >= idleBytesPerSecond;
+  return { kind: isUsed && 3 * got >= 2 * highest(old, mean) ? "even" : "starved" };
+}
+
+const isCounted = ({ failure }: Tally): boolean => failure === undefined;
+
+function highest(tallies: readonly Tally[], of: (tally: Tally) => number): number {
+  return tallies.reduce((most, each) => Math.max(most, of(each)), 0);
+}
+
+function lowest(tallies: readonly Tally[], of: (tally: Tally) => number): number {
+  return tallies.reduce((least, each) => Math.min(least, of(each)), Number.POSITIVE_INFINITY);
+}

@@ -1,0 +1,228 @@
+// The loop: while all canaries of a service run, it asks the nodes of the service's tasks for their counts.
+
+import { append, millis, Wake } from "../../base/index.js";
+import type { UsageSample } from "../../docker/index.js";
+import type { TaskTraffic } from "../../gen/skep/v1/dispatcher.js";
+import type { Service, Task } from "../../gen/skep/v1/objects.js";
+import {
+  canaryTraffic,
+  isRunning,
+  isWanted,
+  type NodeCaller,
+  roleOf,
+  statusAtMs,
+  trafficNoteOf,
+} from "../../model/index.js";
+import {
+  type ControlLoop,
+  type RowChange,
+  runControlLoop,
+  specOf,
+  type View,
+  type WriterModules,
+} from "../../store/index.js";
+import { decided, type Finding, holdsBack } from "./decide.js";
+import { judgeTraffic, type Verdict } from "./judge.js";
+import { type Tally, tallied } from "./tally.js";
+
+/** @limit Services: shortest time between two counts of a canary's traffic */
+const periodMinMs = 2_000;
+/** The period grows with the tasks on a node and with the watched services, so the cost of counting stops growing. */
+const periodPerCountMs = 200;
+const answerWaitMs = 10_000;
+const openRoundsMax = 50;
+
+export interface TrafficWatcherModules extends WriterModules {
+  readonly calls: Pick<NodeCaller, "call">;
+  /** The fresh usage samples of a service's tasks, by the task's id. */
+  readonly samplesOf: (serviceId: string) => Readonly<Record<string, UsageSample>>;
+}
+
+/** The count of one service since its youngest canary started. Times are monotonic. */
+interface Count {
+  /** The id of that canary. */
+  readonly epoch: string;
+  readonly beganMs: number;
+  readonly tallies: ReadonlyMap<string, Tally>;
+  readonly endedRequests: number;
+  readonly verdict: Verdict;
+  /** Since when the canaries have been held back, or have not been. */
+  readonly sinceMs: number;
+  readonly wasHeld: boolean;
+}
+
+interface Watch {
+  nextMs: number;
+  count?: Count;
+}
+
+type Counts = ReadonlyMap<string, TaskTraffic | string>;
+
+export class TrafficWatcher implements ControlLoop {
+  readonly tables = ["service"] as const;
+  readonly wakeup = new Wake();
+  readonly #modules: TrafficWatcherModules;
+  readonly #watches = new Map<string, Watch>();
+  readonly #added = new Wake();
+
+  constructor(modules: TrafficWatcherModules) {
+    this.#modules = modules;
+  }
+
+  run(signal: AbortSignal): Promise<void> {
+    return runControlLoop(this.#modules.store, this.#modules.clock, this, signal);
+  }
+
+  *rebuild(): Iterable<unknown> {
+    for (const { id } of this.#modules.store.table("service").all()) yield this.#track(id);
+  }
+
+  onChanges(changes: readonly RowChange[]): void {
+    for (const { id } of changes) this.#track(id);
+  }
+
+  async work(signal: AbortSignal): Promise<void> {
+    const { clock, store } = this.#modules;
+    while (this.#watches.size > 0) {
+      const watches = [...this.#watches].sort(([, a], [, b]) => a.nextMs - b.nextMs).slice(0, openRoundsMax);
+      const waitMs = (watches[0]?.[1].nextMs ?? 0) - clock.monotonic();
+      if (waitMs > 0) await this.#added.waitAtMost(clock, Math.ceil(waitMs), signal);
+      const due = watches.filter(([, { nextMs }]) => nextMs <= clock.monotonic());
+      await Promise.all(due.map(([id, watch]) => this.#round(id, watch, signal)));
+      await store.turns.next(signal);
+    }
+  }
+
+  #track(id: string): void {
+    const { store } = this.#modules;
+    if (!isWatched(store, store.table("service").get(id))) this.#watches.delete(id);
+    else if (!this.#watches.has(id)) {
+      this.#watches.set(id, { nextMs: 0 });
+      this.#added.notify();
+      this.wakeup.notify();
+    }
+  }
+
+  async #round(id: string, watch: Watch, signal: AbortSignal): Promise<void> {
+    const { store, clock, writer } = this.#modules;
+    this.#track(id);
+    const tasks = servingTasks(store, id);
+    const byNode = new Map<string, string[]>();
+    for (const task of tasks) append(byNode, task.nodeId, task.id);
+    const counts = [...byNode.values()].reduce((most, { length }) => Math.max(most, length), this.#watches.size);
+    const periodMs = Math.max(periodMinMs, counts * periodPerCountMs);
+    watch.nextMs = clock.monotonic() + periodMs;
+    const youngest = youngestCanary(tasks);
+    if (youngest === undefined) return;
+    const before = watch.count?.epoch === youngest.id ? watch.count : undefined;
+    // Traffic that a canary has got stays true, so the nodes are not asked again.
+    const count =
+      before?.verdict.kind === "served"
+        ? before
+        : this.#counted(before, youngest, tasks, await this.#ask(byNode, youngest.id, periodMs, signal));
+    watch.count = count;
+    const dueInMs = millis(store.table("service").get(id)?.updateStatus?.canary?.promoteAt) - clock.now();
+    watch.nextMs = clock.monotonic() + (dueInMs > 0 ? Math.min(dueInMs, periodMs) : periodMs);
+    const finding = { ...count, forMs: clock.monotonic() - count.sinceMs };
+    if (changed(store, youngest, finding, clock.now()) === undefined) return;
+    await writer.update((tx) => {
+      const service = changed(tx, youngest, finding, clock.now());
+      if (service) tx.put("service", service);
+    });
+  }
+
+  async #ask(
+    byNode: ReadonlyMap<string, readonly string[]>,
+    epoch: string,
+    periodMs: number,
+    signal: AbortSignal,
+  ): Promise<Counts> {
+    const { store, calls } = this.#modules;
+    const options = { withinMs: answerWaitMs + periodMs, signal };
+    const counts = new Map<string, TaskTraffic | string>();
+    const askNode = async ([nodeId, taskIds]: readonly [string, readonly string[]]): Promise<void> => {
+      const node = store.table("node").get(nodeId);
+      if (node === undefined) return;
+      const answer = await calls.call(node, { $case: "countTraffic", value: { taskIds, epoch } }, options);
+      const failure = (why: string) =>
+        `${node.description?.hostname || nodeId} does not count a task's requests (${why})`;
+      const own = new Map("tasks" in answer ? answer.tasks.map((each) => [each.taskId, each]) : []);
+      for (const id of taskIds) {
+        const count = own.get(id);
+        counts.set(
+          id,
+          count?.error === "" ? count : failure(count?.error ?? ("message" in answer ? answer.message : "no count")),
+        );
+      }
+    };
+    await Promise.all([...byNode].map(askNode));
+    return counts;
+  }
+
+  #counted(before: Count | undefined, youngest: Task, tasks: readonly Task[], counts: Counts): Count {
+    const { store, clock, samplesOf } = this.#modules;
+    const nowMs = clock.monotonic();
+    const beganMs = before?.beganMs ?? nowMs;
+    const isComplete = tasks.every(({ id }) => typeof counts.get(id) === "object");
+    const samples = isComplete ? {} : samplesOf(youngest.serviceId);
+    const tallyOf = (task: Task): Tally =>
+      tallied(before?.tallies.get(task.id), {
+        isCanary: roleOf(task) === "canary",
+        isLate: statusAtMs(task) > statusAtMs(youngest),
+        watchedMs: nowMs - beganMs,
+        count: counts.get(task.id) ?? "the node of a task was removed",
+        bytesPerSecond: usesHostNetwork(store, task) ? undefined : samples[task.id]?.RxBytesPerSecond,
+      });
+    const tallies = new Map(tasks.map((task) => [task.id, tallyOf(task)]));
+    let endedRequests = before?.endedRequests ?? 0;
+    for (const [id, { isCanary, requests }] of before?.tallies ?? [])
+      if (!isCanary && !tallies.has(id)) endedRequests = Math.max(endedRequests, requests);
+    const service = store.table("service").get(youngest.serviceId);
+    const wasStarved = service !== undefined && trafficNoteOf(service)?.reason === "no-traffic";
+    const verdict = judgeTraffic({ running: [...tallies.values()], endedRequests, wasStarved });
+    const isSame = before !== undefined && holdsBack(before.verdict) === holdsBack(verdict);
+    const wasHeld = wasStarved || before?.wasHeld === true || verdict.kind === "starved";
+    return {
+      epoch: youngest.id,
+      beganMs,
+      tallies,
+      endedRequests,
+      verdict,
+      sinceMs: isSame ? before.sinceMs : nowMs,
+      wasHeld,
+    };
+  }
+}
+
+function isWatched(view: View, service: Service | undefined): service is Service {
+  const status = service?.updateStatus;
+  if (service === undefined || !status?.canary || status.isPausedByUser || status.cause !== undefined) return false;
+  const { wanted, running } = status.canary;
+  return wanted > 0 && running === wanted && canaryTraffic.of(specOf(view, service)) !== "optional";
+}
+
+/** The row to write. Undefined also if the canaries have changed since they were counted. */
+function changed(view: View, youngest: Task, finding: Finding, nowMs: number): Service | undefined {
+  const service = view.table("service").get(youngest.serviceId);
+  if (!isWatched(view, service)) return undefined;
+  const canaries = servingTasks(view, service.id).filter((task) => roleOf(task) === "canary");
+  const areSound =
+    canaries.length === service.updateStatus?.canary?.wanted && canaries.every((each) => !each.status?.err);
+  if (!areSound || youngestCanary(canaries)?.id !== youngest.id) return undefined;
+  const next = decided(service, specOf(view, service), finding, nowMs);
+  return next === service ? undefined : next;
+}
+
+function servingTasks(view: View, serviceId: string): readonly Task[] {
+  return [...view.table("task").by("service", serviceId)].filter((task) => isWanted(task) && isRunning(task));
+}
+
+function youngestCanary(tasks: readonly Task[]): Task | undefined {
+  const canaries = tasks.filter((task) => roleOf(task) === "canary");
+  return canaries.sort((a, b) => statusAtMs(b) - statusAtMs(a) || (a.id < b.id ? -1 : 1))[0];
+}
+
+/** The engine reports no bytes for such a task. */
+function usesHostNetwork(view: View, { networkIds }: Task): boolean {
+  return networkIds.some((id) => view.table("network").get(id)?.name === "host");
+}

@@ -1,0 +1,23 @@
+// Counts the requests to a container on a real host.
+
+import { open, readFile, stat } from "node:fs/promises";
+import { output } from "../../network/host/programs.js";
+import type { ReadCounter } from "../count.js";
+import { countingText, listeningPorts, packetsIn, requestsTable } from "../rules.js";
+
+export const readCounter: ReadCounter = async (pid, counter) => {
+  // The open file keeps naming this namespace, also if the process ends and another one gets its id.
+  await using namespace = await open(`/proc/${pid}/ns/net`);
+  if ((await namespace.stat()).ino === (await stat("/proc/self/ns/net")).ino)
+    throw new Error("it uses the host's network");
+  const nft = ["nsenter", `--net=/proc/${process.pid}/fd/${namespace.fd}`, "nft"] as const;
+  const read = (name: string): Promise<string> => readFile(`/proc/${pid}/net/${name}`, "latin1").catch(() => "");
+  const portsOf = async (protocol: string) => listeningPorts(`${await read(protocol)}${await read(`${protocol}6`)}`);
+  const ports = { tcp: await portsOf("tcp"), udp: await portsOf("udp") };
+  const count = packetsIn(
+    await output({ command: [...nft, `list counter ${requestsTable} ${counter}`], mayFail: true }),
+  );
+  // A program may open a port at any time, so each reading sets the rules again.
+  await output({ command: [...nft, "-f", "-"], input: countingText(counter, ports, count === undefined) });
+  return count;
+};
