@@ -8,7 +8,8 @@ import type { Service } from "../../src/docker/index.js";
 import { needs, programPath } from "../support/programs.js";
 import { busybox, eventually, type Host, type Hosts, nodeWeb, startHosts } from "./support/index.js";
 import { onRealHosts } from "./support/on-real-hosts.js";
-import { setHeartbeat } from "./support/swarm.js";
+import { hasRelease, releasedProgram, secondRelease, thirdRelease } from "./support/release.js";
+import { setHeartbeat, startSwarm } from "./support/swarm.js";
 
 const withinMs = 150_000;
 const patiently = { withinMs, everyMs: 500 };
@@ -151,6 +152,50 @@ onRealHosts(...needs(["traefik"], "canaries behind Traefik", { timeout: 3 * with
     await ask(`${plain}/direct`, 300);
     expect(await output).toMatch(/The canaries wait for traffic/);
     expect((await status("direct"))?.Canary).toBeUndefined();
+  });
+});
+
+onRealHosts("canaries behind a published port", { timeout: 3 * withinMs }, () => {
+  const nodes = ["h1", ...(hasRelease(thirdRelease) ? ["h2"] : []), ...(hasRelease(secondRelease) ? ["h3"] : [])];
+  const create = "service create --no-resolve-image --canary 1 --canary-promote-after 10s --update-monitor 1s";
+
+  beforeAll(async () => {
+    hosts = await startHosts(3, { images: [nodeWeb] });
+    host = hosts.host(1);
+    if (nodes.includes("h2")) hosts.host(2).daemon.program = releasedProgram(thirdRelease);
+    if (nodes.includes("h3")) hosts.host(3).daemon.program = releasedProgram(secondRelease);
+    await startSwarm(hosts);
+    await setHeartbeat(host, "4s");
+  }, 3 * withinMs);
+  afterAll(() => hosts?.end());
+
+  // h2 and h3 run the two earlier releases.
+  test.concurrent.for(nodes)("on %s, a canary waits for a client that keeps its connection", async (node) => {
+    const [name, port] = [`shop_${node}`, `909${node.slice(1)}`];
+    await skep(`${create} --name ${name} --constraint node.hostname==${node} -p ${port}:80 ${nodeWeb.name}`);
+    await eventually(async () => !(await ask(`${port}/`, 1)).lost, { what: "it answers", ...patiently });
+    await skep(`service update --no-resolve-image --env-add V=2 ${name}`);
+    expect((await status(node))?.State).toBe("completed");
+    const counts = await keepUntil(`${port}/`, 1, async () => {
+      await sleep(5_000);
+      await skep(`service update -d --no-resolve-image --env-add V=3 ${name}`);
+      await untilSays(`service explain ${name}`, /The canaries wait for traffic/);
+      await sleep(20_000);
+    });
+    expect([Object.keys(counts).length, (await status(node))?.Canary?.Running]).toEqual([1, 1]);
+  });
+
+  test("datagrams count as traffic, and a task in the host's network is not taken for idle", async () => {
+    const options = `${create} --constraint node.hostname==h1 --stop-grace-period 1s`;
+    await skep(`${options} --name shop_udp -p 9099:53/udp ${nodeWeb.name} node -e dgram.createSocket("udp4").bind(53)`);
+    await skep(`${options} --name shop_host --network host ${nodeWeb.name} sleep 1000`);
+    const flow = `const socket = dgram.createSocket("udp4");
+      setInterval(() => socket.send("x", 9099, "${host.address}"), 100);`;
+    await host.start([process.execPath, "-e", flow], join(host.folder, "flow.log"));
+    await sleep(5_000);
+    for (const name of ["udp", "host"]) await skep(`service update -d --no-resolve-image --env-add V=2 shop_${name}`);
+    await untilSays("service explain shop_udp", /The canaries wait for traffic/);
+    await untilSays("service explain shop_host", /cannot tell whether.*it uses the host's network/s);
   });
 });
 

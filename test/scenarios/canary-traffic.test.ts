@@ -6,7 +6,8 @@ import { findService } from "../../src/manager/control/index.js";
 import { convergenceOf } from "../../src/manager/insight/convergence.js";
 import { explain } from "../../src/manager/insight/explain.js";
 import { trafficNoteOf } from "../../src/model/index.js";
-import { SimCluster, type SimContainer } from "../../src/sim/cluster/index.js";
+import type { SimContainer } from "../../src/sim/cluster/containers.js";
+import { SimCluster } from "../../src/sim/cluster/index.js";
 
 const automatic = { "skep.canary": "1", "skep.canary.promote-after": "30s" };
 
@@ -85,7 +86,14 @@ test("probes do not make up for 300 requests that went to one old task, but a fe
   expect(web.isPromoted()).toBe(true);
 });
 
-test.each([1, 20])("a proxy with %d requests a second for each task may find the canary late", async (rate) => {
+test("quick probes do not count as traffic once the old tasks get much more", async () => {
+  const web = await withCanary();
+  await web.serve(10, [5, 5, 5, 5]);
+  await web.serve(40, [50, 5, 5, 5]);
+  expect([web.isPromoted(), web.note()?.reason]).toEqual([false, "no-traffic"]);
+});
+
+test.each([1, 3, 20])("a proxy with %d requests a second for each task may find the canary late", async (rate) => {
   const web = await withCanary();
   await web.serve(15, [rate, rate, rate, 0]);
   await web.serve(35, [rate, rate, rate, rate]);

@@ -20,7 +20,7 @@ const idleBytesPerSecond = 30;
 const byteSamplesMin = 5;
 
 export type Verdict =
-  /** `served`: a canary got more than probes. `even`: it got as much as the old tasks, which may be nothing. */
+  /** `served`: a canary got more than probes. `even`: so far it got about as much as the old tasks, which may be nothing. */
   | { readonly kind: "served" | "even" | "starved" }
   /** The next readings will tell. */
   | { readonly kind: "counting" }
@@ -44,8 +44,8 @@ export function judgeTraffic({ running, endedRequests, wasStarved }: Evidence): 
     highest(old, ({ requests }) => requests),
   );
   const peak = highest(canaries, ({ rates }) => rates?.high ?? 0);
-  if (exceedsProbes(got, peak, old) || (peak > probeRateMax && 2 * got >= busiest && running.every(isCounted)))
-    return { kind: "served" };
+  if (exceedsProbes(got, peak, old)) return { kind: "served" };
+  if (peak > probeRateMax && 2 * got >= busiest && running.every(isCounted)) return { kind: "even" };
   const missedMax = Math.min(got, Math.max(lagMax, deviationsMax * Math.sqrt(got)));
   const isStarved = busiest - got > missedMax || (wasStarved && got === 0);
   if (isStarved && canaries.every(isCounted)) return { kind: "starved" };
