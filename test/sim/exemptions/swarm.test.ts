@@ -1,12 +1,13 @@
-// Each exemption of a check has a planted bug just outside it. Every case passes without the bug, and fails with it.
+// Bugs just outside the exemptions of checks, planted into a running swarm. Each case passes without its bug.
 
 import { describe, expect, test } from "vitest";
-import { millis, wallTime } from "../../src/base/index.js";
-import { NodeState, Service, type Task, TaskState, UpdateState } from "../../src/gen/skep/v1/objects.js";
-import { ServiceSpec, UpdateFailureAction } from "../../src/gen/skep/v1/specs.js";
-import { SimCluster, type SimClusterOptions, type SimServiceOptions } from "../../src/sim/cluster/index.js";
-import type { Transaction } from "../../src/store/index.js";
-import { type Plant, planted } from "./plants.js";
+import { millis, wallTime } from "../../../src/base/index.js";
+import { NodeState, Service, type Task, TaskState, UpdateState } from "../../../src/gen/skep/v1/objects.js";
+import { ServiceSpec, UpdateFailureAction } from "../../../src/gen/skep/v1/specs.js";
+import { SimCluster, type SimClusterOptions, type SimServiceOptions } from "../../../src/sim/cluster/index.js";
+import { serviceSpec } from "../../../src/sim/cluster/spec.js";
+import type { Transaction } from "../../../src/store/index.js";
+import { type Plant, planted } from "../plants.js";
 
 type Step = (cluster: SimCluster) => Promise<unknown>;
 
@@ -158,6 +159,31 @@ cases("one task per slot", {
   },
 });
 
+const switches = (isStaged: boolean): Step =>
+  step(({ leading }) => {
+    const { control } = leading ?? expect.unreachable();
+    return control.migration.switch(control.requestId(), [
+      { service: "old", isStaged, ports: undefined, retries: false },
+    ]);
+  });
+
+/** The service `old` comes from Docker's swarm, and is released. `web` has no task. */
+const imported = steps(
+  step(async ({ leading }) => {
+    const { control } = leading ?? expect.unreachable();
+    await control.migration.begin(control.requestId(), "docker1");
+    const spec = serviceSpec({ name: "old", replicas: 3, order: "START_FIRST", stopGraceMs: 1_000 });
+    await control.migration.import(control.requestId(), {
+      spec,
+      isExclusive: false,
+      homes: [],
+      ports: [],
+      isFinished: false,
+    });
+  }),
+  switches(false),
+);
+
 /** Each story has a good reason to stop some tasks. The bug then stops the others. */
 const needlessStops: Readonly<Record<string, Pick<Case, "service" | "before">>> = {
   "another node is down": { service: {}, before: steps(goesDown("w1"), (cluster) => cluster.advance(10_000)) },
@@ -175,6 +201,11 @@ const needlessStops: Readonly<Record<string, Pick<Case, "service" | "before">>> 
     before: place({ constraints: ["node.hostname!=w1"] }),
   },
   "its service was scaled since it began": { service: {}, before: step(scaleTo(2)) },
+  "its service was staged and released again": {
+    service: { replicas: 0 },
+    before: steps(imported, switches(true), switches(false)),
+  },
+  "only another service is staged": { service: {}, before: steps(imported, switches(true)) },
   "a canary was rolled back": {
     service: { labels: canary },
     before: steps(
