@@ -98,7 +98,7 @@ onRealHosts("the checks before a task gets its data", { timeout: 300_000 }, () =
     expect([await startsOf("reset"), (await s.record("reset"))?.Problems]).toEqual([1, []]);
   });
 
-  test("a folder that had content is not created anew on another node", async () => {
+  test("a folder that had content does not start empty on another node", async () => {
     await s.h(2).exec(["sh", "-c", "mkdir /srv/own && echo before > /srv/own/log"]);
     const input = `services: {app: {image: busybox, command: sleep 9999, stop_signal: KILL, volumes: ["/srv/own:/d"], deploy: {update_config: {monitor: 1ms}}}}`;
     await s.h(1).skep("stack deploy -c - files".split(" "), { input });

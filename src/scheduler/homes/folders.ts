@@ -1,4 +1,4 @@
-// Decides which nodes have the folders that a task needs. A folder without a home still must not be created anew once it
+// Decides which nodes have the folders that a task needs. A folder without a home still must not start empty once it
 // had content, and a shared folder serves only the nodes that mount it. Pure.
 
 import type { VolumeCopy } from "../../gen/skep/v1/copies.js";

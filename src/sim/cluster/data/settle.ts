@@ -61,7 +61,7 @@ export async function restartDatabase(cluster: SimCluster, model: Model): Promis
   const [first] = cluster.members;
   if (first && !isRestarted() && cluster.members.every(({ disk }) => disk?.folderOf(dataVolume)))
     await cluster.do(removeThroughSkep(cluster, first));
-  await wait("the database starts anew", isRestarted);
+  await wait("the database starts empty", isRestarted);
 }
 
 /** The user has removed the home, or has closed it to a task whose data does not follow. */
