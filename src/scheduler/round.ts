@@ -2,7 +2,7 @@
 // their nodes from here on, until the write has ended.
 
 import { type Task, WaitStage } from "../gen/skep/v1/objects.js";
-import { createdAtMs } from "../model/index.js";
+import { createdAtMs, isCopyLost } from "../model/index.js";
 import { dataUserOf, type View } from "../store/index.js";
 import { besideOwnSlot } from "./affinity/slot.js";
 import type { ClusterState } from "./cluster.js";
@@ -12,13 +12,13 @@ import { decideDataPlacement, type Findings } from "./homes/placement.js";
 import type { PendingGroup } from "./pending.js";
 import type { Refused } from "./preassigned.js";
 import type { Reasons, ReasonUpdate } from "./reasons.js";
-import type { Assignment } from "./write.js";
+import { type Assignment, replacingReason } from "./write.js";
 
 /** Tasks decided and written at a time. The batch is small enough not to block the loop, and shares one log entry. */
 export const roundMax = 500;
 /** Tasks that one group may place before the next group has its turn. */
 const turnMax = 100;
-/** Nodes mostly answer at once, so a younger task does not say that it waits for an answer. */
+/** Nodes mostly answer at once, so a task says only after this time that it waits for an answer. */
 const askingQuietMs = 1_500;
 
 export class Round {
@@ -55,14 +55,21 @@ export class Round {
     const view = this.#view;
     const group = besideOwnSlot(view, this.#cluster.groupOf(task), task);
     const decision = decideDataPlacement(dataUserOf(view, task), { view, nodes, group, task, findings, nowMs });
-    localDataQueue.decided(task.id, decision);
+    localDataQueue.decided(task.id, decision, nowMs);
     if (decision.kind === "anywhere") return this.#cluster.enqueue(task);
     this.#cluster.dequeue(task.id);
     if (decision.kind === "node") return this.#assign(reserveOnNode(nodes, group, task.id, decision.info), group);
     const isReported = task.wait?.stage === WaitStage.SCHEDULER && task.wait.reason === decision.wait.reason;
-    const isOverdue = !task.wait?.reason && nowMs - createdAtMs(task) >= askingQuietMs;
-    if (!isReported && (decision.wait.cause !== "asking" || isOverdue))
+    if (!isReported && (decision.wait.cause !== "asking" || this.#isAnswerOverdue(task, decision.wait.volume, nowMs)))
       this.refused.push({ taskId: task.id, reason: decision.wait.reason });
+  }
+
+  /** An earlier reason may be out of date by now. That data is lost stays true while its home is asked again. */
+  #isAnswerOverdue(task: Task, volume: string, nowMs: number): boolean {
+    if (!task.wait?.reason) return nowMs - createdAtMs(task) >= askingQuietMs;
+    const row = this.#view.table("volume").get(volume);
+    if (row && isCopyLost(row) && task.wait.reason !== replacingReason) return false;
+    return this.#cluster.localDataQueue.askingMs(task.id, nowMs) >= askingQuietMs;
   }
 
   /** Places a share of a group. A group with more to place has its next turn after the others. */

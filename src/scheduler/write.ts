@@ -70,7 +70,7 @@ export function explainWait(tx: Transaction, taskId: string, found: string, now:
   const task = tx.table("task").get(taskId);
   if (task === undefined || !isSchedulable(task)) return true;
   const isEarly = predecessorWait(task, predecessorOf(tx, task)) !== undefined;
-  const reason = isEarly ? replacing : found;
+  const reason = isEarly ? replacingReason : found;
   const waits = task.wait?.stage === WaitStage.SCHEDULER;
   if (waits && task.wait?.reason === reason && task.status?.err === reason) return !isEarly;
   const since = waits ? task.wait?.since : now;
@@ -82,7 +82,7 @@ export function explainWait(tx: Transaction, taskId: string, found: string, now:
   return !isEarly;
 }
 
-const replacing = "waiting for the task it replaces to stop";
+export const replacingReason = "waiting for the task it replaces to stop";
 
 /** Ends a task that was told to stop before it had a node. */
 export function shutDown(tx: Transaction, taskId: string, now: WallTime): void {

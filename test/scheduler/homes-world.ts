@@ -50,14 +50,18 @@ export async function homesWorld({ level = 3 } = {}) {
   const copies = new Map<string, VolumeCopy>();
   /** The nodes that never answer. */
   const mute = new Set<string>();
+  /** A node that is named here looks at once, but answers only when the promise resolves. */
+  const late = new Map<string, Promise<unknown>>();
   const questions: CopiesQuery[] = [];
   const list = async (query: CopiesQuery) => {
     questions.push(query);
     const { nodeIds: [id = ""] = [], names = [] } = query;
     const node = m.store.table("node").get(id) as Node;
-    if (node.description?.level !== 3) return [{ node, unanswered: { kind: "old", message: "" } as const }];
+    if ((node.description?.level ?? 0) < 3) return [{ node, unanswered: { kind: "old", message: "" } as const }];
     if (mute.has(id)) await new Promise(() => undefined);
-    return [{ node, copies: names.flatMap((name) => copies.get(`${id} ${name}`) ?? []) }];
+    const found = names.flatMap((name) => copies.get(`${id} ${name}`) ?? []);
+    await late.get(id);
+    return [{ node, copies: found, keepsData: level >= 4 }];
   };
   const warnings: string[] = [];
   const counted: Record<string, number> = {};
@@ -72,7 +76,7 @@ export async function homesWorld({ level = 3 } = {}) {
     const since = wallTime(m.clock.now());
     return Node.fromPartial({
       ...node,
-      description: { ...description, level: options.level ?? 3 },
+      description: { ...description, level: options.level ?? Math.max(3, level) },
       status: { ...status, since },
     } as never);
   };
@@ -82,6 +86,7 @@ export async function homesWorld({ level = 3 } = {}) {
     counted,
     copies,
     mute,
+    late,
     questions,
     /** Gives the node a copy that was last written at this second; 0: an empty copy. */
     copy(nodeId: string, seconds: number, more: DeepPartial<VolumeCopy> = {}) {
@@ -128,12 +133,12 @@ export async function homesWorld({ level = 3 } = {}) {
           );
         }
       }),
-    setState: (id: string, state: keyof typeof TaskState, desired?: keyof typeof TaskState) =>
+    setState: (id: string, state: keyof typeof TaskState, desired?: keyof typeof TaskState, more = {}) =>
       write((tx) => {
         const row = tx.table("task").get(id) as Task;
         const desiredState = desired ? TaskState[desired] : row.desiredState;
         const status = { ...(row.status as TaskStatus), state: TaskState[state], timestamp: wallTime(m.clock.now()) };
-        tx.put("task", { ...row, desiredState, status });
+        tx.put("task", { ...row, desiredState, status: { ...status, ...more } });
       }),
     end: (id: string) => world.setState(id, "SHUTDOWN", "SHUTDOWN"),
     node: (id: string, options = {}) => write((tx) => tx.put("node", nodeRow(id, options))),

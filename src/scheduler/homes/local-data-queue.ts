@@ -9,6 +9,8 @@ export class LocalDataQueue {
   /** Tasks by the id of a node, a service or a volume. */
   readonly #watchers = new Map<string, Set<string>>();
   readonly #queued = new Set<string>();
+  /** Since when each task has waited for an answer of the nodes. */
+  readonly #askingSinceMs = new Map<string, number>();
 
   get hasQueued(): boolean {
     return this.#queued.size > 0;
@@ -24,11 +26,13 @@ export class LocalDataQueue {
     if (!this.#decisions.has(taskId)) return;
     this.#unwatch(taskId);
     this.#decisions.delete(taskId);
+    this.#askingSinceMs.delete(taskId);
     this.#queued.delete(taskId);
   }
 
   clear(): void {
     this.#decisions.clear();
+    this.#askingSinceMs.clear();
     this.#watchers.clear();
     this.#queued.clear();
   }
@@ -54,11 +58,18 @@ export class LocalDataQueue {
     return taskId;
   }
 
-  decided(taskId: string, decision: DataPlacement): void {
+  decided(taskId: string, decision: DataPlacement, nowMs: number): void {
+    if (decision.kind !== "wait" || decision.wait.cause !== "asking") this.#askingSinceMs.delete(taskId);
+    else if (!this.#askingSinceMs.has(taskId)) this.#askingSinceMs.set(taskId, nowMs);
     this.#unwatch(taskId);
     this.#decisions.set(taskId, decision);
     for (const id of decision.watched)
       this.#watchers.set(id, (this.#watchers.get(id) ?? new Set<string>()).add(taskId));
+  }
+
+  /** For how long the task has waited for an answer of the nodes. */
+  askingMs(taskId: string, nowMs: number): number {
+    return nowMs - (this.#askingSinceMs.get(taskId) ?? nowMs);
   }
 
   /** The task has got a node. Returns the basis of its decision, if it has local mounts. */

@@ -177,7 +177,7 @@ export class Verifier {
   #noteTask(task: Task, previous: Task | undefined): void {
     const hasNewContainer = !!task.status?.container?.containerId && !previous?.status?.container?.containerId;
     const isRejected = stateOf(task) === TaskState.REJECTED && previous?.status?.state !== TaskState.REJECTED;
-    const hasStarted = stateOf(task) === TaskState.RUNNING && previous?.status?.state !== TaskState.RUNNING;
+    const hasStarted = hasRun(task) && (previous === undefined || stateOf(previous) < TaskState.RUNNING);
     if (!hasNewContainer && !hasStarted && !isRejected) return;
     for (const row of boundVolumesOf(this.#modules.store, task)) {
       // The engine makes a volume with the container, but a bind folder only at its start.
@@ -304,6 +304,13 @@ export class Verifier {
     this.#timer = clock.after(tickMs, () => this.#tick());
     if (this.#due.size > 0) onUpdate("");
   }
+}
+
+/** A short job may end before its node has reported that it runs. A start that failed has another error. */
+function hasRun(task: Task): boolean {
+  const state = stateOf(task);
+  if (state === TaskState.FAILED) return /^task: non-zero exit|unhealthy container$/.test(task.status?.err ?? "");
+  return state === TaskState.RUNNING || state === TaskState.COMPLETE;
 }
 
 /** The store adds the version when it applies a row. */
