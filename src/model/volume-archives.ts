@@ -5,6 +5,15 @@ import type { CopyProgress } from "./volume-copier.js";
 /** @limit Volumes: the pause of a volume's writers for a backup; a longer copy stops them instead */
 export const pauseMsMax = 10_000;
 
+/** The status message of a task whose container a backup keeps from running. Its state stays as it was. */
+export function backupMessage(volume: string, wasRunning: boolean): string {
+  return `${wasRunning ? "stopped" : "waiting"} for the backup of volume ${volume}`;
+}
+
+export function isBackupMessage(message: string | undefined): message is string {
+  return /^(stopped|waiting) for the backup of volume /.test(message ?? "");
+}
+
 /** `snapshot`: the tasks pause for the last pass of a copy. `stop`: they stop for the whole backup. `live`: they run. */
 export const backupModes = ["snapshot", "stop", "live"] as const;
 export type BackupMode = (typeof backupModes)[number];

@@ -2,6 +2,7 @@
 // first, and its history follows.
 import { escapeControls } from "../../base/index.js";
 import { isDraining, type Node, type Service, type Task } from "../../docker/index.js";
+import { isBackupMessage } from "../../model/index.js";
 import { type Client, segment, unlessNotFound } from "../client.js";
 import type { CommandContext } from "../command.js";
 import { text, toggle } from "../flags/basic.js";
@@ -130,7 +131,8 @@ function stateText({ Status }: Task, nowMs: number): string {
 /** The task's error or, if it has none, why it waits (only Skep reports that). */
 function errorText(task: Task, truncates: boolean): string {
   const { Status, Wait } = task;
-  const why = escapeControls(Status.Err || Wait?.Reason || (isDraining(task) && Status.Message) || "");
+  const hasHint = isDraining(task) || isBackupMessage(Status.Message);
+  const why = escapeControls(Status.Err || Wait?.Reason || (hasHint && Status.Message) || "");
   if (why === "") return "";
   return `"${truncates ? ellipsis(why, errorCharactersMax) : why}"`;
 }

@@ -16,7 +16,16 @@ import {
   type TaskOverview,
 } from "../../docker/index.js";
 import type { Network, Node, Service, Task } from "../../gen/skep/v1/objects.js";
-import { isOnNode, networkWarnings, nodeName, shownSlot, stateOf, stateText, statusAtMs } from "../../model/index.js";
+import {
+  isBackupMessage,
+  isOnNode,
+  networkWarnings,
+  nodeName,
+  shownSlot,
+  stateOf,
+  stateText,
+  statusAtMs,
+} from "../../model/index.js";
 import { networkIdsOf, revisionOf, taskSpecOf, type View } from "../../store/index.js";
 import type { ManagerStatus } from "../control/index.js";
 import { explain } from "./explain.js";
@@ -105,7 +114,12 @@ export function taskOverview(task: Task): TaskOverview {
     State: stateText(stateOf(task)),
     DesiredState: stateText(task.desiredState),
     Since: Math.round(statusAtMs(task)),
-    Error: task.status?.err || strandedText(task) || task.stopReason || task.wait?.reason || undefined,
+    Error:
+      task.status?.err ||
+      strandedText(task) ||
+      task.stopReason ||
+      task.wait?.reason ||
+      (isBackupMessage(task.status?.message) ? task.status.message : undefined),
   };
 }
 

@@ -1,6 +1,7 @@
 // Stops a task's container while a backup needs its volume still, and lets the same task start it again afterwards.
 
 import { TaskState } from "../../gen/skep/v1/objects.js";
+import { backupMessage } from "../../model/index.js";
 import { stopGraceSeconds } from "../container/config.js";
 import type { LocalTask } from "../local-task.js";
 import type { QuiescibleTask } from "../quiesced-volumes.js";
@@ -66,7 +67,7 @@ class QuiescedStart implements TaskStep, QuiescibleTask {
 
   async guardStart(start: () => Promise<void>, signal: AbortSignal): Promise<void> {
     const volume = this.#modules.quiesced.blockerOf(this);
-    const blocker = volume && `waiting for the backup of volume ${volume}`;
+    const blocker = volume && backupMessage(volume, this.#task.status.state === TaskState.RUNNING);
     if (blocker !== this.#blocker) this.#task.announce(blocker ? { message: blocker } : {});
     this.#blocker = blocker;
     if (blocker) return this.#task.wake.wait(signal);
