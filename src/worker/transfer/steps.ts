@@ -25,6 +25,14 @@ export interface TransferStepsModules extends EngineModules {
 
 type Labels = EngineVolume["labels"];
 
+/** The steps that work in a staging copy which exists before and after them. */
+const stagingSteps: ReadonlySet<TransferStep> = new Set([
+  TransferStep.SNAPSHOT,
+  TransferStep.RECEIVE,
+  TransferStep.UNPACK,
+  TransferStep.COMMIT,
+]);
+
 export class TransferSteps {
   readonly #modules: TransferStepsModules;
 
@@ -33,8 +41,7 @@ export class TransferSteps {
   }
 
   async run(step: Step): Promise<StepResult> {
-    const { files } = this.#modules;
-    const { order, signal } = step;
+    const { order } = step;
     // These texts become parts of paths.
     if (!/^[a-zA-Z0-9][\w.-]*$/.test(order.volume)) {
       throw new SwarmError("InvalidArgument", `${JSON.stringify(order.volume)} is not the name of a volume`);
@@ -42,6 +49,26 @@ export class TransferSteps {
     if (order.moveId === "" || !/^[a-zA-Z0-9]+$/.test(order.moveId + order.pass + order.base)) {
       throw new SwarmError("InvalidArgument", "the ids of a transfer have only letters and digits");
     }
+    try {
+      return await this.#carryOut(step);
+    } catch (error) {
+      throw (await this.#hasLostStaging(step, error)) ? stagingRemovedError(order) : error;
+    }
+  }
+
+  /** A prune takes a staging copy at any moment. The step then fails with the words of some program or system call. */
+  async #hasLostStaging({ order, signal }: Step, error: unknown): Promise<boolean> {
+    const text = messageOf(error);
+    if (text.startsWith("ENOENT") && text.includes(`/${stagingName(order)}/`)) return true;
+    if (signal.aborted || !(stagingSteps.has(order.step) || (order.step === TransferStep.PACK && order.isSnapshot)))
+      return false;
+    const found = await this.#modules.engine.describeVolumes(signal, stagingName(order)).catch(() => undefined);
+    return found?.length === 0;
+  }
+
+  async #carryOut(step: Step): Promise<StepResult> {
+    const { files } = this.#modules;
+    const { order, signal } = step;
     switch (order.step) {
       case TransferStep.CHECK:
         return this.#check(step);
@@ -224,7 +251,7 @@ export class TransferSteps {
 
   async #staging({ order, signal }: Step): Promise<EngineVolume> {
     const staging = await this.#find(stagingName(order), signal);
-    if (staging === undefined) throw new SwarmError("Aborted", `the staging copy ${stagingName(order)} was removed`);
+    if (staging === undefined) throw stagingRemovedError(order);
     refuseUnmovable(staging);
     return staging;
   }
@@ -246,6 +273,10 @@ export class TransferSteps {
 
 function stagingName({ volume, moveId }: TransferKey): string {
   return copyName(volume, "staging", moveId);
+}
+
+function stagingRemovedError(key: TransferKey): SwarmError {
+  return new SwarmError("Aborted", `the staging copy ${stagingName(key)} was removed, perhaps by a prune: try again`);
 }
 
 /** With a driver or an option, the files are not simply a folder of the engine. */
