@@ -76,7 +76,7 @@ function rescueText(service: string, volume: string, olderNodes: readonly string
     `'skep service scale ${service}=0'`,
     "find the set-aside COPY and its NODE in 'skep volume ls'",
     "'skep volume backup COPY -o FILE'",
-    `'skep volume restore ${volume} -i FILE --node NODE'`,
+    `'skep volume restore ${volume} -i FILE --node NODE --yes'`,
   ];
   return `To keep the files, first do this: ${steps.join(", then ")}`;
 }

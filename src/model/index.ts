@@ -16,6 +16,7 @@ export {
 } from "./access.js";
 export { type Allowance, allowances, allowancesOf, notAllowed } from "./allowances.js";
 export * from "./anonymous-volumes.js";
+export * from "./archive-head.js";
 export * from "./attachments.js";
 export * from "./attempts.js";
 export * from "./autoscale.js";

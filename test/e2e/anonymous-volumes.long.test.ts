@@ -68,7 +68,7 @@ onRealHosts("anonymous volumes", () => {
 
     const [copy] = await copiesOf("db");
     await skep(`volume backup ${copy} -o /run/copy.tar`);
-    await skep("volume restore rows-data -i /run/copy.tar --node h1");
+    await skep("volume restore rows-data -i /run/copy.tar --node h1 --yes");
     expect((await skep(`service update --mount-add ${mount} --replicas 1 db`)).stderr).not.toContain("anonymous");
     expect(await inTask("db", "cat /db/data/rows")).toBe("42\n");
     expect((await attempt("system status")).stdout).not.toContain("anonymous");

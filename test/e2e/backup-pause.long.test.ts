@@ -69,7 +69,7 @@ onRealHosts(...needs(["postgres", "rsync"], "a backup"), () => {
     expect(await stateOf(containerId)).toMatchObject({ Status: "running", StartedAt: before.StartedAt });
     expect([code, stderr]).toEqual([0, expect.stringMatching(/the tasks were paused for \d/)]);
 
-    await skep(`volume restore twin --node h2 -i ${file("backup.tar")}`);
+    await skep(`volume restore twin --yes --node h2 -i ${file("backup.tar")}`);
     await skep(
       `service create -q --no-resolve-image --name twin -p 5433:5432 --mount src=twin,dst=/data ${postgres.name}`,
     );

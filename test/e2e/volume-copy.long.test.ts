@@ -68,11 +68,14 @@ onRealHosts(...needs(treePrograms, "the files of volumes"), () => {
     const extract = "tar -xpf ../tree.tar --numeric-owner --acls --xattrs --xattrs-include='*' 2>&1";
     expect(await shell(door, file("plain"), `${extract}\n${printTree}`)).toBe(tree);
 
-    expect((await volume("restore", "twin", "-i", file("tree.tar"))).stderr).toContain("has no home: name a --node");
+    expect((await volume("restore", "twin", "-i", file("tree.tar"))).stderr).toContain("of volume tree, not of twin");
+    expect((await volume("restore", "twin", "-y", "-i", file("tree.tar"))).stderr).toContain(
+      "has no home: name a --node",
+    );
     await shell(
       door,
       door.folder,
-      `$SKEP volume backup tree --mode stop | $SKEP volume restore twin --node ${door.name}`,
+      `$SKEP volume backup tree --mode stop | $SKEP volume restore twin --yes --node ${door.name}`,
     );
     expect(await shell(door, folderOf(door, "twin"), printTree)).toBe(tree);
     expect((await door.engine.http.get("/volumes/twin")).json).toMatchObject({ Labels: { team: "a, b=ü" } });
@@ -82,17 +85,18 @@ onRealHosts(...needs(treePrograms, "the files of volumes"), () => {
     expect([await volumesOn(door), await volumesOn(worker)]).toEqual([["twin"], ["tree"]]);
   });
 
-  test("a restore refuses a truncated, damaged or compressed archive, and the task keeps running", async () => {
+  test("a restore refuses a truncated, damaged, empty or compressed archive, and the task keeps running", async () => {
     const whole = readFileSync(file("tree.tar"));
     const flipped = Buffer.from(whole);
     flipped.writeUInt8(255 - whole.readUInt8(1_500_000), 1_500_000);
     writeFileSync(file("flipped"), flipped);
     writeFileSync(file("half"), whole.subarray(0, whole.length / 2));
-    await shell(door, door.folder, "gzip -1 < tree.tar > packed");
+    await shell(door, door.folder, "gzip -1 < tree.tar > packed; tar -cf empty -T /dev/null");
     const before = await containerOf("tree");
     for (const [name, text] of [
       ["flipped", "its checksum is wrong"],
       ["half", "truncated or damaged"],
+      ["empty", "has no files"],
       ["packed", "gzip -dc"],
     ] as const) {
       expect(await volume("restore", "tree", "-i", file(name))).toMatchObject({

@@ -4,7 +4,16 @@ import { isKind, type Log, SwarmError } from "../../base/index.js";
 import { NodeState } from "../../gen/skep/v1/objects.js";
 import { type TransferResult, TransferStep } from "../../gen/skep/v1/transfer.js";
 import { HomeCopyState, Volume } from "../../gen/skep/v1/volume.js";
-import { type ArchiveResult, abandonedWith, isCopyLost, isOnNode, isWanted, nodeName } from "../../model/index.js";
+import {
+  type ArchiveResult,
+  abandonedWith,
+  archiveRefusal,
+  isCopyLost,
+  isOnNode,
+  isWanted,
+  nodeName,
+  readArchiveHead,
+} from "../../model/index.js";
 import { requireWritable, type Transaction, type View, type Writer } from "../../store/index.js";
 import type { BackupModules } from "./backup.js";
 import type { ProgressReporter } from "./events.js";
@@ -49,6 +58,9 @@ export class Restore {
       const target = await jobs.run(nodeId, { ...this.#common, step: TransferStep.PREPARE }, signal);
       copier.checkFreeSpace({ volume, to: nodeId }, { bytes: this.#order.totalBytes, files: 0 }, target);
       const archive = await this.#unpack(reporter);
+      const head = readArchiveHead(this.#order.upload.head);
+      const refusal = head && archiveRefusal(head);
+      if (refusal) throw new SwarmError("InvalidArgument", refusal);
       if (archive.isVerified && archive.idMapping !== target.idMapping) {
         const ids = `${archive.idMapping || "none"} in the backup, ${target.idMapping || "none"} on ${jobs.nameOf(nodeId)}`;
         throw new SwarmError("FailedPrecondition", `the engines map user ids differently (userns-remap): ${ids}`);

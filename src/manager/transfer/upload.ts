@@ -5,17 +5,25 @@ import type { Bytes } from "./pipes.js";
 
 /** A request waits this long for room. It is shorter than the time in which a forwarded request must be answered. */
 const backpressureWaitMs = 10_000;
+/** Enough for the headers of an archive without files. */
+const headBytes = 16 * 1024;
 
 export class Upload {
   readonly #clock: Clock;
   readonly #arrived = new Wake();
   #spaceFreed = new Wake();
   #piece: Uint8Array | undefined;
+  #head = Buffer.alloc(0);
   #length = 0;
   #isEnded = false;
 
   constructor(clock: Clock) {
     this.#clock = clock;
+  }
+
+  /** The first bytes of the archive. */
+  get head(): Buffer {
+    return this.#head;
   }
 
   /** A repeated request adds nothing. */
@@ -28,6 +36,7 @@ export class Upload {
     const fresh = bytes.subarray(this.#length - offset);
     if (this.#piece !== undefined || this.#isEnded || fresh.length === 0) return this.#length;
     this.#piece = fresh;
+    if (this.#length < headBytes) this.#head = Buffer.concat([this.#head, fresh.subarray(0, headBytes - this.#length)]);
     this.#length += fresh.length;
     this.#arrived.notify();
     return this.#length;

@@ -9,6 +9,7 @@ import { quietProgress } from "../../flags/shared.js";
 import { fileErrorText } from "../../text-file.js";
 import type { World } from "../../world.js";
 import { confirm } from "../confirm.js";
+import { checkArchive } from "./archive-check.js";
 import { ConnectionLost, followArchive } from "./archive-stream.js";
 import { nodeFlag } from "./flags.js";
 import { warn } from "./words.js";
@@ -26,7 +27,7 @@ export const restore = verb({
     input: text("Read from a file, instead of STDIN", { short: "i", offers: "files" }),
     node: nodeFlag("Restore on this node, if the volume has no home or its home is down"),
     quiet: quietProgress,
-    yes: toggle("Do not ask whether the host of a home that is down is switched off", { short: "y" }),
+    yes: toggle("Confirm that a home that is down is switched off, and accept another volume's backup", { short: "y" }),
   },
   async run({ flags: { input = "-", node, quiet = false, yes = false }, args: [name = ""], client, world }) {
     if (input === "-" && world.stdin.isTerminal) throw new CliError("name the archive with -i, or redirect STDIN");
@@ -37,17 +38,26 @@ export const restore = verb({
       error instanceof CliError ? error : new CliError(fileErrorText(input, error));
     const file =
       input === "-" ? undefined : await world.openFile(input).catch((error: unknown) => Promise.reject(fault(error)));
+    const consent = yes ? "given" : file ? "ask" : "none";
+    const fail = (error: unknown): never => {
+      over.abort();
+      throw error;
+    };
+    const archive = await checkArchive(file ?? world.stdin.bytes(signal), name, consent, world).catch(
+      (error: unknown) => fail(fault(error)),
+    );
     const { body } = await client
       .stream(
         `/skep/v1/volumes/${segment(name)}/restore`,
         { query: { node, size: file?.size, ...(homeIsOff && { homeIsOff }) }, signal },
         "POST",
       )
-      .catch(needsNewerManagers("volume restore"));
+      .catch(needsNewerManagers("volume restore"))
+      .catch(fail);
     let sending: Promise<void> | undefined;
     let isSent = false;
     const onStatus = ({ ID = "" }: ArchiveStatus): void => {
-      sending ??= send(`/skep/v1/restores/${ID}`, file ?? world.stdin.bytes(signal), client, signal).then(
+      sending ??= send(`/skep/v1/restores/${ID}`, archive, client, signal).then(
         () => void (isSent = true),
         // An unknown restore has ended, and its answer says why.
         (error: unknown) => (isNotFound(error) ? undefined : over.abort(fault(error))),

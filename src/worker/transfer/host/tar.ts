@@ -1,19 +1,19 @@
 // Writes and reads the archive of a volume. It is a POSIX tar file with two marks that every tar ignores. The first
 // header has a comment with the volume's facts, and a block after the end has the SHA-256 of all bytes before it.
 //
-// The comment is `skep-volume-1:HEX`, which is JSON with the labels and the user id mapping. The last block is
-// `skep-sha256:HEX`, and a failed backup lacks it.
+// The comment is `skep-volume-1:HEX`, which is JSON with the volume's name, its labels and the user id mapping. The last
+// block is `skep-sha256:HEX`, and a failed backup lacks it.
 
 import { createHash } from "node:crypto";
 import { SwarmError } from "../../../base/index.js";
 import { Quiesce } from "../../../gen/skep/v1/transfer.js";
+import { archiveComment, archiveCommentStart } from "../../../model/index.js";
 import type { ArchiveFacts, Bytes, Step, StepResult } from "../files.js";
 import { type Exit, exitError, runOnPipe } from "./programs.js";
 
 const blockBytes = 512;
 /** The comment is one argument of tar, and Linux allows 128 KiB for that. */
 const headBytesMax = 128 * 1024;
-const commentStart = "skep-volume-1:";
 const trailerStart = "skep-sha256:";
 const preserveFlags = ["--numeric-owner", "--acls", "--xattrs", "--xattrs-include=*"];
 /** tar ends with this code if a file changed while it was read. */
@@ -21,7 +21,7 @@ const changedCode = 1;
 
 /** An archive that failed gets no checksum, so no restore takes it. */
 export async function pack(volume: string, facts: ArchiveFacts, { order, signal, pipe }: Step): Promise<void> {
-  const comment = commentStart + Buffer.from(JSON.stringify(facts)).toString("hex");
+  const comment = archiveCommentStart + Buffer.from(JSON.stringify({ volume: order.volume, ...facts })).toString("hex");
   const format = ["--format=posix", "--sparse", `--pax-option=delete=atime,delete=ctime,comment=${comment}`];
   const mayChange = !order.isFinal && !order.isSnapshot && order.quiesce === Quiesce.NONE;
   const isWhole = ({ code }: Exit): boolean => code === 0 || (code === changedCode && mayChange);
@@ -82,9 +82,7 @@ export class ArchiveCheck {
   end(): ArchiveFacts | undefined {
     const tail = this.#tail;
     if (tail.length < 2 * blockBytes) throw corruptArchiveError("it is too short");
-    const comment = new RegExp(`^\\d+ comment=${commentStart}([0-9a-f]*)\n`).exec(
-      this.#head.toString("latin1", blockBytes),
-    )?.[1];
+    const comment = archiveComment(this.#head);
     const trailer = tail.subarray(blockBytes);
     if (!trailer.toString("latin1").startsWith(trailerStart)) {
       if (comment === undefined && tail.every((byte) => byte === 0)) return undefined;

@@ -1,0 +1,42 @@
+// Looks at the start of an archive before a restore begins, so that a wrong file replaces no data.
+import { type ArchiveHead, archiveDoubt, archiveRefusal, readArchiveHead } from "../../../model/index.js";
+import { CliError } from "../../errors.js";
+import type { World } from "../../world.js";
+import { confirm } from "../confirm.js";
+import { warn } from "./words.js";
+
+type Bytes = AsyncIterable<Uint8Array>;
+
+/** `ask` needs a standard input that does not carry the archive. */
+export type Consent = "given" | "ask" | "none";
+
+/** Returns the whole archive. Throws if it is empty or from another volume, unless the user wants that. */
+export async function checkArchive(archive: Bytes, volume: string, consent: Consent, world: World): Promise<Bytes> {
+  const { head, whole } = await peek(archive);
+  const refusal = head && archiveRefusal(head);
+  if (refusal) throw new CliError(refusal);
+  const doubt = head && archiveDoubt(head, volume);
+  if (doubt === undefined) return whole;
+  if (consent === "given") warn([doubt], world);
+  else if (consent === "none" || !(await confirm(`WARNING: ${doubt}.\nReplace the data of ${volume} with it?`, world)))
+    throw new CliError(`nothing was restored, because ${doubt}. To restore it anyway, add --yes`);
+  return whole;
+}
+
+/** An archive without a head is cut short, which the node reports. */
+async function peek(archive: Bytes): Promise<{ readonly head: ArchiveHead | undefined; readonly whole: Bytes }> {
+  const rest = archive[Symbol.asyncIterator]();
+  let start = Buffer.alloc(0);
+  let head: ArchiveHead | undefined;
+  while (head === undefined) {
+    const next = await rest.next();
+    if (next.done) break;
+    start = Buffer.concat([start, next.value]);
+    head = readArchiveHead(start);
+  }
+  async function* whole(): Bytes {
+    yield start;
+    yield* { [Symbol.asyncIterator]: () => rest };
+  }
+  return { head, whole: whole() };
+}
