@@ -85,6 +85,10 @@ edges("every due run starts exactly once or is recorded as missed", {
     unrecorded,
     (w, bug) => handles(w, {}, { runs: [missedUntil(bug ? 109 : 110)] }),
   ],
+  "a time may have a second record if a wrong clock made the first, but not otherwise": [
+    unrecorded,
+    (w, bug) => handles(w, {}, { runs: [{ ...missedUntil(105), wasEarly: !bug }, missedUntil(110)] }),
+  ],
   "a user starts a run at any time, but the schedule does not": [
     /which was not due/,
     (w, bug) => {

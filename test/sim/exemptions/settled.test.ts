@@ -1,13 +1,14 @@
 // The exemptions of the checks on the final state, each with a bug just outside it.
 
 import { messageOf } from "../../../src/base/index.js";
-import { NodeRole, ServiceSpec } from "../../../src/gen/skep/v1/specs.js";
+import { NodeRole } from "../../../src/gen/skep/v1/specs.js";
 import { misroutedPacket } from "../../../src/sim/cluster/checks/packets.js";
 import { containersOf } from "../../../src/sim/cluster/containers.js";
 import { SimCluster, type SimServiceOptions } from "../../../src/sim/cluster/index.js";
 import { Model } from "../../../src/sim/cluster/model.js";
 import { toDesiredService } from "../../../src/sim/cluster/service-options.js";
 import { convergenceProblem, resolveCandidate } from "../../../src/sim/cluster/settled.js";
+import { serviceSpec } from "../../../src/sim/cluster/spec.js";
 import type { View } from "../../../src/store/index.js";
 import { aHost, edges, state, stopped, type World } from "./rows.js";
 
@@ -233,6 +234,15 @@ edges("the final state", {
       return problem(w, { web });
     },
   ],
+  "a job's slot may complete twice, but not in place of another slot": [
+    /1 of 2 are complete/,
+    async (w, bug) => {
+      const job = { mode: "replicated-job", replicas: 2 } as const;
+      await w.service("job", job);
+      for (const at of [1, 2, 3]) await w.task(`job${at}`, { slot: at === 3 && !bug ? 2 : 1, ...state("COMPLETE") });
+      return problem(w, { job });
+    },
+  ],
   "a global job skips a node that its constraint excludes, but not a node without a label": [
     /is not complete on n2/,
     async (w, bug) => {
@@ -252,8 +262,8 @@ edges("packets arrive", {
       const cluster = await SimCluster.start({ hosts: 1 });
       await cluster.do(cluster.user.create({ name: "web", replicas: 2, updateDelayMs: 600_000 }));
       await cluster.advance(3_000);
-      const ports = [{ targetPort: 80, publishedPort: 8080 }] as const;
-      await cluster.do(cluster.user.update("web", (spec) => ServiceSpec.fromPartial({ ...spec, endpoint: { ports } })));
+      const { endpoint } = serviceSpec({ name: "web", ports: [8080] });
+      await cluster.do(cluster.user.update("web", (spec) => ({ ...spec, endpoint })));
       await cluster.advance(10_000);
       // The bug: the store says that the old task has the new spec.
       const { store } = cluster;
