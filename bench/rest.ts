@@ -7,6 +7,7 @@ import { resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { type Host, type Hosts, startHosts } from "../test/e2e/support/index.js";
+import { nameServerPid } from "../test/e2e/support/names/index.js";
 import { BenchCluster, median } from "./support/cluster.js";
 import { type Figure, figureRow, isMissed } from "./support/network/figure.js";
 import { treeMemory } from "./support/process-tree.js";
@@ -43,23 +44,37 @@ async function measureRound(): Promise<readonly Figure[]> {
   for (const host of hosts.all) host.daemon.program = program;
   return [
     ...measure(hosts, "engine alone", ({ engine }) => engine.pid),
-    ...(await inSwarm(hosts, skep, () => [
+    ...(await inSwarm(hosts, skep, async (cluster) => [
       ...measure(hosts, "engine beside Skep", ({ engine }) => engine.pid),
       ...measure(hosts, "Skep", ({ daemon }) => daemon.pid, { hasTargets: true }),
+      await measureNameServer(hosts, cluster),
     ])),
-    ...(await inSwarm(hosts, docker, () => measure(hosts, "engine in swarm mode", ({ engine }) => engine.pid))),
+    ...(await inSwarm(hosts, docker, async () => measure(hosts, "engine in swarm mode", ({ engine }) => engine.pid))),
   ];
 }
 
-async function inSwarm(hosts: Hosts, side: Side, measureAll: () => readonly Figure[]): Promise<readonly Figure[]> {
+async function inSwarm(
+  hosts: Hosts,
+  side: Side,
+  measureAll: (cluster: BenchCluster) => Promise<readonly Figure[]>,
+): Promise<readonly Figure[]> {
   const cluster = new BenchCluster(side, hosts.all);
   await cluster.form(3);
   const { id } = await cluster.create("bench-rest", hosts.all.length);
   await cluster.remove(id, hosts.all.length);
   await delay(restMs);
-  const measured = measureAll();
+  const measured = await measureAll(cluster);
   await cluster.clear();
   return measured;
+}
+
+/** A node runs its name server only while it has a task on an overlay network. */
+async function measureNameServer(hosts: Hosts, cluster: BenchCluster): Promise<Figure> {
+  const id = await cluster.createOnOverlay("bench-names", hosts.all.length);
+  const worker = hosts.host(4);
+  const { stdout: kib } = await worker.exec(["ps", "-o", "rss=", "-p", await nameServerPid(worker)]);
+  await cluster.remove(id, hosts.all.length);
+  return { what: "skep-names, worker with an overlay network", value: Number(kib) / 1024, unit: "MiB" };
 }
 
 function measure(

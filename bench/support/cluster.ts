@@ -61,6 +61,15 @@ export class BenchCluster {
     return { id, tookMs: await this.#untilRunning(id, replicas, from, everyMs) };
   }
 
+  /** Starts a service on an overlay network of the same name, and returns the service's id. */
+  async createOnOverlay(name: string, replicas: number): Promise<string> {
+    await this.#ok("POST", "/networks/create", { Name: name, Driver: "overlay" });
+    const spec = serviceSpec(name, replicas, [{ Target: name }]);
+    const { ID: id } = (await this.#ok("POST", "/services/create", spec)) as { ID: string };
+    await this.#untilRunning(id, replicas, performance.now(), pollMs(replicas));
+    return id;
+  }
+
   /** Measures from the request until the cluster shows the higher number of replicas running. */
   async scale(id: string, replicas: number): Promise<number> {
     const { Version, Spec } = (await this.#ok("GET", `/services/${id}`)) as ServiceRow;
@@ -274,11 +283,12 @@ async function containersOn(host: Host, serviceId: string, limit = 0): Promise<n
 }
 
 /** As process 1, `sleep` ignores SIGTERM. So a stop takes the whole grace period of 1 s. */
-function serviceSpec(Name: string, Replicas: number): unknown {
+function serviceSpec(Name: string, Replicas: number, Networks: readonly { Target: string }[] = []): unknown {
   return {
     Name,
     TaskTemplate: {
       ContainerSpec: { Image: "busybox:latest", Command: ["sleep", "1000000"], StopGracePeriod: 1_000_000_000 },
+      Networks,
     },
     Mode: { Replicated: { Replicas } },
   };
