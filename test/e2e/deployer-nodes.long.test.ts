@@ -105,6 +105,9 @@ describe.skipIf(!hasRelease(thirdRelease))(
       await expect.poll(() => tasks("shop_old"), patient).toMatch(/^Pending.*Skep is too old/);
       await skep("service update -d --mount-rm /m shop_old");
       await expect.poll(() => tasks("shop_old"), patient).toMatch(/^Running/);
+      expect((await skep("service update -d --mount-add src=shop_old,dst=/m shop_old")).stderr).toContain(
+        "has a task on h3, whose Skep is too old",
+      );
     });
 
     test("a submount of a read-only bind mount is not writable", async () => {

@@ -1,9 +1,10 @@
 // What the leader tells a node to check for a deployer's task.
 
 import { expect, test } from "vitest";
-import { Task, TaskState } from "../../../src/gen/skep/v1/objects.js";
+import { Node, Task, TaskState } from "../../../src/gen/skep/v1/objects.js";
 import { findService } from "../../../src/manager/control/index.js";
 import { taskAssignment } from "../../../src/manager/dispatcher/task-assignment.js";
+import { workerId } from "../fixture.js";
 import { accepted, service, twoStacks, volume } from "./swarm.js";
 
 async function start() {
@@ -54,4 +55,27 @@ test("a short name that could start an image's id gets its tag", async () => {
   const { ci, update, assignment } = await start();
   await update(ci, web({ Image: "db" }));
   expect(assignment().spec?.container?.image).toBe("db:latest");
+});
+
+test("a change is refused while a task runs on an agent that could not start its successor", async () => {
+  const { ci, shop, writer, update } = await start();
+  const setLevel = (level: number) =>
+    writer.update((tx) => {
+      const row = tx.table("node").get(workerId);
+      tx.put("node", Node.fromPartial({ ...row, description: { ...row?.description, level } }));
+    });
+  const task = {
+    id: "t",
+    serviceId: shop.service,
+    revision: 1,
+    slot: 1,
+    nodeId: workerId,
+    desiredState: TaskState.RUNNING,
+  };
+  await writer.update((tx) => tx.put("task", Task.fromPartial(task)));
+  await setLevel(3);
+  expect(await update(ci, web({ Args: ["a"] }))).toMatchObject(accepted);
+  expect((await update(ci, web(volume("shop_data")))).message).toContain("has a task on h2, whose Skep is too old");
+  await setLevel(4);
+  expect(await update(ci, web(volume("shop_data")))).toMatchObject(accepted);
 });
