@@ -43,7 +43,14 @@ export { loginAuthFor, loginId, loginServer } from "./login.js";
 export { validateMount } from "./mounts.js";
 export { generatedName, validateName } from "./names.js";
 export { networkDigest, networkRowHash, networkRowKey } from "./network-rows.js";
-export { networkWarnings, noKernelText, notProbedText, overlayFault } from "./network-warnings.js";
+export {
+  heldPortIn,
+  heldPortWarning,
+  networkWarnings,
+  noKernelText,
+  notProbedText,
+  overlayFault,
+} from "./network-warnings.js";
 export { clockSkewMinMs, diskFaultOf, diskFaultPrefix } from "./node-faults.js";
 export * from "./node-requests.js";
 export * from "./notes.js";

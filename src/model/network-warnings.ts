@@ -15,3 +15,14 @@ export function overlayFault({ description }: Node): string | undefined {
   const missing = description?.overlay?.missing ?? "";
   return ["", notProbedText, noKernelText].includes(missing) ? undefined : missing;
 }
+
+/** `port`: such as `5000/tcp`. Releases before 0.4 took the program's clients, and their text lacks the last clause. */
+export function heldPortWarning(port: string, address: string): string {
+  return `published port ${port} on ${address} is held by another program, which keeps its clients`;
+}
+
+/** The port of a `heldPortWarning`. Undefined: the warning is about something else. */
+export function heldPortIn(warning: string): string | undefined {
+  const [, port = "", address = ""] = /^published port (\d+\/(?:tcp|udp)) on (\S+) /.exec(warning) ?? [];
+  return warning === heldPortWarning(port, address) ? port : undefined;
+}

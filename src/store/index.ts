@@ -67,7 +67,7 @@ export {
 } from "./joins.js";
 export { isLeadershipLost, NotLeader, type ReplicatedLog, UnknownOutcome } from "./log.js";
 export { mappedView } from "./mapped-view.js";
-export { ingressOf, isMeshUsed, networkIdsOf, portHolders } from "./mesh.js";
+export { ingressOf, isMeshUsed, networkIdsOf, portHolders, publisherOfPort } from "./mesh.js";
 export { homedVolumesOf, switchingVolumeOf, volumesToMove } from "./moves.js";
 export {
   type AnyRow,

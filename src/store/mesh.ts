@@ -1,7 +1,7 @@
 // Look-ups for the routing mesh: the ingress network, and the services that publish ports.
 
-import type { Network } from "../gen/skep/v1/objects.js";
-import type { ServiceSpec } from "../gen/skep/v1/specs.js";
+import type { Network, Service } from "../gen/skep/v1/objects.js";
+import type { PortProtocol, ServiceSpec } from "../gen/skep/v1/specs.js";
 import { ingressPortsOf, type PortHolder } from "../model/index.js";
 import { specOf } from "./joins.js";
 import { inMesh } from "./schema.js";
@@ -17,6 +17,15 @@ export function ingressOf(view: View): Network | undefined {
 export function isMeshUsed(view: View): boolean {
   const [service] = view.table("service").by("mesh", inMesh);
   return service !== undefined;
+}
+
+/** The service that has received this port. */
+export function publisherOfPort(view: View, number: number, protocol: PortProtocol): Service | undefined {
+  for (const service of view.table("service").by("mesh", inMesh)) {
+    if (service.endpoint?.ports.some((port) => port.publishedPort === number && port.protocol === protocol))
+      return service;
+  }
+  return undefined;
 }
 
 /** The networks that tasks of this spec join. The ingress network comes first if the spec has ingress ports. */

@@ -51,7 +51,7 @@ onRealHosts("a published port on which a program listens", () => {
     [manager, worker] = [hosts.host(1), hosts.host(2)];
     await startSwarm(hosts);
     await setHeartbeat(manager, "4s");
-  }, 180_000);
+  }, 300_000);
   afterAll(() => hosts?.end());
 
   test("stays with that program, is a problem of the node, and opens when the program ends", async () => {
@@ -86,6 +86,14 @@ onRealHosts("a published port on which a program listens", () => {
       );
     };
     await expectKept();
+    const { stdout: status } = await manager.skep(["system", "status"], { mayFail: true });
+    expect(status).toContain(
+      "On h2, another program holds port 5000/tcp and keeps its clients. They do not reach late.",
+    );
+    const scaled = await manager.skep(["service", "scale", "late=1"]);
+    expect(scaled.stderr).toContain(
+      "WARNING: On h2, another program holds port 5000/tcp. Its clients do not reach late.",
+    );
     await worker.killDaemon();
     await worker.startDaemon();
     await expectKept();
@@ -95,7 +103,7 @@ onRealHosts("a published port on which a program listens", () => {
     const taken = [...local, ...remote].filter((socket) => socket.startsWith("tcp"));
     await soon(async () => expect(await answers(worker, taken)).toEqual(all("web", taken)));
     await soon(async () => expect(await skep("node inspect --pretty h2")).not.toContain("is held"));
-  }, 300_000);
+  }, 600_000);
 });
 
 onRealHosts("an engine with userns-remap", () => {

@@ -1,8 +1,10 @@
 // Finds the network warnings that concern a service: those of the nodes in its overlay networks.
 
+import { groupBy, listSome } from "../../base/index.js";
 import type { ExplainedNetworkWarning } from "../../docker/index.js";
-import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { networkWarnings, nodeName } from "../../model/index.js";
+import type { Service } from "../../gen/skep/v1/objects.js";
+import { PortProtocol, type ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { heldPortIn, networkWarnings, nodeName } from "../../model/index.js";
 import { networkIdsOf, type View } from "../../store/index.js";
 import { compareNatural } from "./names.js";
 
@@ -23,4 +25,21 @@ export function explainNetworkWarnings(view: View, spec: ServiceSpec): readonly 
     .map((node) => ({ Node: nodeName(node), Warnings: networkWarnings(node) }))
     .sort((a, b) => b.Warnings.length - a.Warnings.length || compareNatural(a.Node, b.Node))
     .slice(0, nodesMax);
+}
+
+/** A sentence for each port of the service whose clients reach another program on some nodes. */
+export function heldPortWarnings(view: View, { name, endpoint }: Service): readonly string[] {
+  if (!endpoint?.ports.length) return [];
+  const ports = new Set(
+    endpoint.ports
+      .filter(({ protocol }) => protocol !== PortProtocol.SCTP)
+      .map(({ publishedPort, protocol }) => `${publishedPort}/${protocol === PortProtocol.UDP ? "udp" : "tcp"}`),
+  );
+  const held = [...view.table("node").all()].flatMap((node) =>
+    networkWarnings(node).map((warning) => ({ port: heldPortIn(warning) ?? "", node: nodeName(node) })),
+  );
+  return [...groupBy(held, ({ port }) => port)].flatMap(([port, all]) => {
+    const nodes = listSome([...new Set(all.map(({ node }) => node))].sort(compareNatural), nodesMax);
+    return ports.has(port) ? `On ${nodes}, another program holds port ${port}. Its clients do not reach ${name}.` : [];
+  });
 }

@@ -4,7 +4,7 @@
 
 import { type Clock, messageOf, sleep, Wake } from "../../base/index.js";
 import { PortProtocol } from "../../gen/skep/v1/specs.js";
-import { deepEqual } from "../../model/index.js";
+import { deepEqual, heldPortWarning } from "../../model/index.js";
 import type { KnownNetwork } from "./rows.js";
 import { portRule } from "./tables.js";
 import type { Warnings } from "./warnings.js";
@@ -188,8 +188,12 @@ export class PortListeners {
         if (reason === "absent" && address === "::") continue;
         close();
         if (reason === "absent") return { kind: "absent" };
-        const warning = `published port ${port.port}/${port.protocol} on ${address} ${messageOf(error)}`;
-        return reason ? { kind: "held", warning, rules: await freeRules(sockets, port) } : { kind: "failed", warning };
+        const name = `${port.port}/${port.protocol}`;
+        const failure = `published port ${name} on ${address} ${messageOf(error)}`;
+        if (!reason) return { kind: "failed", warning: failure };
+        // During a migration the program may be Docker, which keeps no clients.
+        const warning = isEngineShared() ? failure : heldPortWarning(name, address);
+        return { kind: "held", warning, rules: await freeRules(sockets, port) };
       }
     }
     if (before?.kind === "held" && !isEngineShared()) {

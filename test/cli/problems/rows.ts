@@ -7,6 +7,7 @@ import { type DeepPartial, MountType } from "../../../src/gen/skep/v1/specs.js";
 import { HomeCopyState, Volume } from "../../../src/gen/skep/v1/volume.js";
 import type { ManagerStatus } from "../../../src/manager/control/index.js";
 import type { problemKinds } from "../../../src/manager/insight/index.js";
+import { heldPortWarning } from "../../../src/model/index.js";
 import type { Transaction } from "../../../src/store/index.js";
 import { workerId } from "../../api/fixture.js";
 import { aService, aTask, putService, type ServiceOptions, type TaskOptions } from "../../support/memory.js";
@@ -81,6 +82,14 @@ export const rows: Record<KindName, Row> = {
   "network-warning": {
     says: "The network of h2 has a fault: no answer from h1.",
     cause: (scene) => describeWorker(scene, { overlay: { warnings: { texts: ["no answer from h1"] } } }),
+  },
+  "port-conflict": {
+    says: "On h2, another program holds port 5000/tcp and keeps its clients. They do not reach web.",
+    cause(scene) {
+      const [web] = scene.tx.table("service").all();
+      scene.tx.put("service", Service.fromPartial({ ...web, endpoint: { ports: [{ publishedPort: 5000 }] } }));
+      describeWorker(scene, { overlay: { warnings: { texts: [heldPortWarning("5000/tcp", "0.0.0.0")] } } });
+    },
   },
   "no-overlay": {
     says: "h2 takes no part in overlay networks: no vxlan.",

@@ -2,9 +2,10 @@
 
 import { millis } from "../../../base/index.js";
 import { type Node, NodeState } from "../../../gen/skep/v1/objects.js";
-import { diskFaultOf, networkWarnings, nodeName, overlayFault } from "../../../model/index.js";
+import { diskFaultOf, heldPortIn, networkWarnings, nodeName, overlayFault } from "../../../model/index.js";
 import { clockSkewFinding } from "./clock-skew.js";
 import { type ProblemKinds, startGraceMs } from "./kind.js";
+import { portConflicts } from "./port-conflict.js";
 
 /** A node renews its certificate before the last fifth of its life. So this share is left only if the renewal fails. */
 const overdueShare = 0.1;
@@ -92,7 +93,7 @@ export const nodeKinds = {
   "network-warning": {
     about: "A node reports a fault of its overlay networks or published ports.",
     find(node) {
-      const all = networkWarnings(node);
+      const all = networkWarnings(node).filter((warning) => heldPortIn(warning) === undefined);
       if (all.length === 0) return undefined;
       const more = all.length > warningsShownMax ? `; and ${all.length - warningsShownMax} more` : "";
       return {
@@ -104,6 +105,10 @@ export const nodeKinds = {
         sinceMs: changedAtMs(node),
       };
     },
+  },
+  "port-conflict": {
+    about: "Another program of a node listens on a published port, and keeps its clients.",
+    find: (node, { view }) => portConflicts(node, view),
   },
   "no-overlay": {
     about: "A node takes no part in overlay networks and in the routing mesh.",

@@ -1,0 +1,28 @@
+// The problem of a node on which another program listens on a published port.
+
+import type { Node } from "../../../gen/skep/v1/objects.js";
+import { PortProtocol } from "../../../gen/skep/v1/specs.js";
+import { heldPortIn, networkWarnings, nodeName } from "../../../model/index.js";
+import { publisherOfPort, type View } from "../../../store/index.js";
+import type { Finding } from "./kind.js";
+
+export function portConflicts(node: Node, view: View): readonly Finding[] {
+  const ports = new Set(networkWarnings(node).flatMap((warning) => heldPortIn(warning) ?? []));
+  return [...ports].map((port) => {
+    const [number = "", protocol] = port.split("/");
+    const isUdp = protocol === "udp";
+    // The node's report can outlast the service for a moment.
+    const service =
+      publisherOfPort(view, Number(number), isUdp ? PortProtocol.UDP : PortProtocol.TCP)?.name ?? "the service";
+    const name = nodeName(node);
+    return {
+      key: port,
+      severity: "failure",
+      message: `On ${name}, another program holds port ${port} and keeps its clients. They do not reach ${service}.`,
+      remedies: [
+        `'ss -l${isUdp ? "u" : "t"}np sport = ${number}' on ${name} to find the program, and stop it`,
+        `publish ${service} on another port, or only on an address that the program leaves free`,
+      ],
+    };
+  });
+}

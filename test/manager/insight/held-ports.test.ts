@@ -1,0 +1,27 @@
+// A deploy names the nodes on which another program holds one of the service's ports.
+
+import { expect, test } from "vitest";
+import { Node, Service } from "../../../src/gen/skep/v1/objects.js";
+import { PortProtocol } from "../../../src/gen/skep/v1/specs.js";
+import { heldPortWarnings } from "../../../src/manager/insight/network-warnings.js";
+import { heldPortWarning } from "../../../src/model/index.js";
+import { aNode, memoryStore } from "../../support/memory.js";
+
+test("only the service's own ports count, and only if the program keeps its clients", async () => {
+  const { store, writer } = memoryStore();
+  const reports = {
+    h1: [heldPortWarning("53/udp", "::"), heldPortWarning("53/tcp", "::")],
+    h2: [heldPortWarning("53/udp", "0.0.0.0")],
+    old: ["published port 53/udp on 0.0.0.0 is held by another program"],
+  };
+  await writer.update((tx) => {
+    for (const [hostname, texts] of Object.entries(reports)) {
+      const description = { hostname, overlay: { warnings: { texts } } };
+      tx.put("node", Node.fromPartial({ ...aNode({ id: hostname }), description }));
+    }
+  });
+  const ports = [{ publishedPort: 53, protocol: PortProtocol.UDP }, { publishedPort: 80 }];
+  expect(heldPortWarnings(store.view, Service.fromPartial({ name: "dns", endpoint: { ports } }))).toEqual([
+    "On h1, h2, another program holds port 53/udp. Its clients do not reach dns.",
+  ]);
+});
