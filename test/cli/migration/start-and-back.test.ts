@@ -47,7 +47,7 @@ describe("a slow move says what it does every 10 s", () => {
   test.each([
     ["/swarm/join", "err", /^still joining the nodes to Skep's swarm \(30 s\)$/m],
     ["/networks/create", "err", /^still copying secrets, configs and networks \(30 s\)$/m],
-    ["/move/services", "out", /^shop {2}carrying out the step "import" \(\d\d s\)$/m],
+    ["/move/services", "out", /^shop {2}creating the services in Skep \(\d\d s\)$/m],
   ] as const)("while %s takes long", async (slowPath, stream, line) => {
     const swarms = await TwoSwarms.start(shop);
     const result = await swarms.run("start", { slowPath });

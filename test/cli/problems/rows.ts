@@ -87,7 +87,8 @@ export const rows: Record<KindName, Row> = {
     says: "On h2, another program holds port 5000/tcp and keeps its clients. They do not reach web.",
     cause(scene) {
       const [web] = scene.tx.table("service").all();
-      scene.tx.put("service", Service.fromPartial({ ...web, endpoint: { ports: [{ publishedPort: 5000 }] } }));
+      const change: DeepPartial<Service> = { ...web, endpoint: { ports: [{ publishedPort: 5000 }] } };
+      scene.tx.put("service", Service.fromPartial(change));
       describeWorker(scene, { overlay: { warnings: { texts: [heldPortWarning("5000/tcp", "0.0.0.0")] } } });
     },
   },

@@ -33,6 +33,19 @@ export interface DriveParts {
 /** A shorter limit would not outlast an election. */
 const outageMinMs = 30_000;
 
+const actionTexts: Readonly<Record<Action["kind"], string>> = {
+  import: "creating the services in Skep",
+  remove: "removing the services and their networks from Skep",
+  park: "parking the services in Docker",
+  restore: "restoring the services in Docker",
+  tidy: "giving Docker the original specs back",
+  pause: "pausing Docker's nodes",
+  switch: "switching the services and ports of Skep",
+  signal: "signalling Docker's containers",
+  disconnect: "disconnecting plain containers",
+  connect: "connecting plain containers",
+};
+
 export class Driver {
   readonly #migration: Migration;
   readonly #parts: DriveParts;
@@ -127,7 +140,7 @@ export class Driver {
         if (step.kind !== "wait") {
           if (nowMs - sinceMs > Math.max(timeoutMs, outageMinMs)) return `the step "${step.kind}" has no effect`;
           this.#warnOfRevived(group, step, direction);
-          progress.activity(group.name, `carrying out the step "${step.kind}"`);
+          progress.activity(group.name, actionTexts[step.kind]);
           await perform(step, group, this.#migration, importer);
           for (const key of keysOf(step)) done.add(key);
         } else if (step.endsAfterMs !== undefined && nowMs - sinceMs >= step.endsAfterMs) {
