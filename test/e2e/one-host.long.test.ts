@@ -171,6 +171,11 @@ onRealHosts("one host", () => {
     await eventually(async () => (await idsOf("runs")).length === 1, { what: "it runs", withinMs: 15_000 });
     const before = await idsOf("runs");
     await host.exec(["sh", "-c", "head -c 100M /dev/zero > /run/small/filler; true"], { mayFail: true });
+    const status = async () => (await small.skep(["system", "status"], { mayFail: true })).stdout;
+    await eventually(async () => (await status()).includes("Skep's folder /run/small/data is full"), {
+      what: "it names its disk",
+      withinMs: 15_000,
+    });
     const { acknowledged, refusal } = await writeUntilRefused(small);
     console.log(`on a full disk: ${acknowledged.length} writes acknowledged, then: ${refusal}`);
     await eventually(() => small.log().includes("manager failed, worker keeps running"), {

@@ -20,17 +20,27 @@ let hosts: Hosts;
 const host = (number: number) => hosts.host(number);
 const skep = async (line: string) => (await host(1).skep(line.split(" "))).stdout.trim();
 const sh = (number: number, script: string) => host(number).exec(["sh", "-c", script]);
-const until = (what: string, check: () => Promise<unknown>) => eventually(check, { what, withinMs, everyMs: 500 });
+const until = (what: string, check: () => Promise<unknown>) =>
+  eventually(async () => (await check()) !== false, { what, withinMs, everyMs: 500 });
 const create = (flags: string) =>
   skep(
     `service create -d --no-resolve-image --stop-grace-period 1s --restart-delay 1s ${flags} ${busybox.name} sleep 9999`,
   );
-const placesOf = async (service: string) => (await serviceContainers(hosts, service)).map((each) => each.host).sort();
 const runsOn = (service: string, ...names: string[]) =>
   until(`${service} runs on ${names.join()}`, async () => expect(await placesOf(service)).toEqual(names));
 const problems = async () => (await host(1).skep(["system", "status"], { mayFail: true })).stdout;
 const messageIs = (text: string) =>
   until(`h2 says "${text}"`, async () => expect(await skep("node inspect -f {{.Status.Message}} h2")).toBe(text));
+
+/** An engine with a full disk still lists a dead container as running, so each container is inspected. */
+async function placesOf(service: string): Promise<readonly string[]> {
+  const places: string[] = [];
+  for (const { id, host: name } of await serviceContainers(hosts, service)) {
+    const { json } = await host(Number(name.slice(1))).engine.http.get(`/containers/${id}/json`);
+    if ((json as { State?: { Running: boolean } }).State?.Running) places.push(name);
+  }
+  return places.sort();
+}
 
 onRealHosts("a worker's disk", () => {
   describe("that is unusable", { timeout }, () => {
