@@ -1,6 +1,7 @@
 // Decides whether a service has converged or is stalled, and why. The leader calls this for progress bars,
 // `stack deploy`, `explain`, the boards and the metrics. The CLI calls it only for a leader of an older release. Pure.
 
+import { sortableMs } from "../base/index.js";
 import type { UpdateStatus } from "./service.js";
 import type { ServiceSpec } from "./service-spec.js";
 import type { TaskState } from "./task.js";
@@ -136,7 +137,9 @@ export function judgeConvergence(service: ServiceFacts, nowMs: number): Converge
   const latest = (some: readonly TaskFacts[]): number =>
     some.reduce((most, { sinceMs }) => Math.max(most, sinceMs), changedAtMs);
 
-  const tasks = service.tasks.filter(isCounted).sort((a, b) => a.createdAtMs - b.createdAtMs);
+  const tasks = service.tasks
+    .filter(isCounted)
+    .sort((a, b) => sortableMs(a.createdAtMs, nowMs) - sortableMs(b.createdAtMs, nowMs));
   const slots = slotTasks(tasks, isJob).filter((task) => !Global || isStillExpected(task, spec));
   const total = isGlobal
     ? Math.max(slots.length, service.nodeCount)

@@ -74,10 +74,10 @@ export function recordAfterDeploy(
   return { ...restart, backoffMs, notBefore: restart.notBefore && wallTime(notBeforeMs) };
 }
 
-/** Whether the task ran for so long that earlier failures no longer count. */
+/** Whether the task ran for so long that earlier failures no longer count. So does a task that began in the future. */
 export function ranPastBackoffReset(task: Task): boolean {
   const since = task.restart?.runningSince;
-  return since !== undefined && statusAtMs(task) - millis(since) >= backoffResetMs;
+  return since !== undefined && Math.abs(statusAtMs(task) - millis(since)) >= backoffResetMs;
 }
 
 /** The restarts that count against max_attempts. With a window, only those within it before the task ended. */

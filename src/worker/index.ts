@@ -4,7 +4,7 @@
  *
  * What must stay true:
  * W1  no task ever has two containers: the container has the task's name, and an existing one is taken over.
- * W2  a status is stored here before it is reported, and a reported status never goes back.
+ * W2  a status is stored here before it is reported, unless the disk is unusable. A reported status never goes back.
  * W3  without a leader nothing is removed and no new task is started; running tasks continue. A container that ends is
  *     started again by its restart policy, but never after its end was reported.
  * W4  after a leader's first whole set, containers of tasks that are not in it are stopped and removed. So are those

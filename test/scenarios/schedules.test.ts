@@ -162,9 +162,10 @@ describe("a run starts once", () => {
     await until(3619);
     expect(runs()).toEqual(["10 complete", "20-3600 missed", "3610 complete"]);
     cluster.clock.jumpWall(-hourMs);
+    await until(29);
+    expect(notes()).toContain("warning clock-set-back");
     await until(39);
     expect(runs()).toEqual(["10 complete", "20-20 missed", "3610 complete", "30 complete"]);
-    expect(notes()).toContain("warning clock-set-back");
   });
 
   test.each([

@@ -3,6 +3,7 @@
 import { describe, expect, test } from "vitest";
 import { TaskState, UpdateState } from "../../src/gen/skep/v1/objects.js";
 import { findService } from "../../src/manager/control/index.js";
+import { explain } from "../../src/manager/insight/explain.js";
 import { scan } from "../../src/manager/insight/problems/scan.js";
 import { diskFaultOf, isWanted, stateOf, statusAtMs } from "../../src/model/index.js";
 import { SimCluster, type SimServiceOptions } from "../../src/sim/cluster/index.js";
@@ -119,8 +120,8 @@ describe("a wrong clock", () => {
     expect(cluster.tasks("web").map(stateOf)).not.toContain(TaskState.ORPHANED);
   });
 
-  test("that was a day ahead prolongs no backoff, and its tasks leave the history first", async () => {
-    const { cluster } = await running({ restartDelayMs: 2_000 });
+  test("that was a day ahead prolongs no backoff, and hides no later failure", async () => {
+    const { cluster, row } = await running({ restartDelayMs: 2_000 });
     const crash = async (): Promise<void> => {
       cluster.killContainer("web");
       await cluster.eventually("it runs again", () => cluster.running("web").length === 1, 400_000);
@@ -137,5 +138,7 @@ describe("a wrong clock", () => {
     await crash();
     const past = cluster.tasks("web").filter((task) => !isWanted(task) && statusAtMs(task) <= cluster.clock.now());
     expect(past).toHaveLength(1);
+    const shown = explain(cluster.store, row().id, cluster.clock.now()).Failures;
+    expect(shown.map(({ TaskID }) => TaskID)).toEqual([past[0]?.id]);
   });
 });

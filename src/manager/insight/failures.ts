@@ -1,7 +1,7 @@
 // The slots whose tasks fail and are restarted, or were given up: the last error, the time of the next try, the tries
 // left.
 
-import { millis } from "../../base/index.js";
+import { millis, sortableMs } from "../../base/index.js";
 import type { ExplainedFailure } from "../../docker/index.js";
 import { type Service, type Task, TaskState, UpdateState } from "../../gen/skep/v1/objects.js";
 import {
@@ -44,11 +44,11 @@ function failureOf(view: View, service: Service, tasks: readonly Task[], nowMs: 
   if (tasks.some((task) => task.jobIteration !== undefined && stateOf(task) === TaskState.COMPLETE)) return undefined;
   const isCutShort = (task: Task): boolean =>
     task.jobIteration !== undefined && wasCutShort(task, taskSpecOf(view, task));
-  const ended = [...currentFailures(service, tasks), ...tasks.filter(isCutShort)];
+  const ended = [...currentFailures(service, tasks, nowMs), ...tasks.filter(isCutShort)];
   const last = ended.at(-1);
   if (last === undefined) return undefined;
   const next = tasks.find((task) => isActive(task) && !isTerminal(stateOf(task)));
-  if (next === undefined ? !isNewest(last, tasks) : hasRecovered(next, last, nowMs)) return undefined;
+  if (next === undefined ? !isNewest(last, tasks, nowMs) : hasRecovered(next, last, nowMs)) return undefined;
   // A task that ended while it was delayed is replaced when its own delay is over.
   const pending =
     next ?? tasks.find((task) => isWanted(task) && mayRestart(serviceRestartPolicy(taskSpecOf(view, task)), task));
@@ -68,7 +68,7 @@ function failureOf(view: View, service: Service, tasks: readonly Task[], nowMs: 
     ...(notBeforeMs > nowMs ? { NextAt: timeText(notBeforeMs) } : {}),
     ...(attemptsLeft === undefined ? {} : { AttemptsLeft: attemptsLeft }),
     GivenUp: pending === undefined,
-    ...(count === 1 && next && replacementStarted(next, last, tasks) && { Recovered: true }),
+    ...(count === 1 && next && replacementStarted(next, last, tasks, nowMs) && { Recovered: true }),
   };
 }
 
@@ -78,32 +78,39 @@ const forwardStates: readonly UpdateState[] = [UpdateState.UPDATING, UpdateState
  * The failed tasks, oldest first. A failure from before an update says nothing about that update. So it counts only
  * while the slot has neither a running task nor a task with the new spec.
  */
-function currentFailures({ updateStatus, revision }: Service, tasks: readonly Task[]): readonly Task[] {
-  const failed = tasks.filter(hasFailed).sort((a, b) => statusAtMs(a) - statusAtMs(b));
+function currentFailures({ updateStatus, revision }: Service, tasks: readonly Task[], nowMs: number): readonly Task[] {
+  const failed = tasks.filter(hasFailed).sort((a, b) => changedMs(a, nowMs) - changedMs(b, nowMs));
   // A rollback starts after the failures that explain it.
   if (updateStatus === undefined || !forwardStates.includes(updateStatus.state)) return failed;
   const hasMovedOn = tasks.some((task) => task.revision === revision || stateOf(task) === TaskState.RUNNING);
   const isEarlier = (task: Task): boolean =>
-    task.revision !== revision && statusAtMs(task) < millis(updateStatus.startedAt);
+    task.revision !== revision && changedMs(task, nowMs) < sortableMs(millis(updateStatus.startedAt), nowMs);
   return hasMovedOn ? failed.filter((task) => !isEarlier(task)) : failed;
 }
 
 /** Whether the task after the failed one runs, or ran until a drain or the loss of its node moved it. */
-function replacementStarted(next: Task, last: Task, tasks: readonly Task[]): boolean {
+function replacementStarted(next: Task, last: Task, tasks: readonly Task[], nowMs: number): boolean {
   const wasMoved = (task: Task): boolean =>
-    !isWanted(task) && task.revision === next.revision && statusAtMs(task) > statusAtMs(last);
+    !isWanted(task) && task.revision === next.revision && changedMs(task, nowMs) > changedMs(last, nowMs);
   return stateOf(next) === TaskState.RUNNING || tasks.some(wasMoved);
 }
 
 /** Whether no task followed, and this one stays as history instead of being removed. */
-function isNewest(last: Task, tasks: readonly Task[]): boolean {
-  return last.desiredState < TaskState.REMOVE && tasks.every((task) => statusAtMs(task) <= statusAtMs(last));
+function isNewest(last: Task, tasks: readonly Task[], nowMs: number): boolean {
+  return (
+    last.desiredState < TaskState.REMOVE && tasks.every((task) => changedMs(task, nowMs) <= changedMs(last, nowMs))
+  );
 }
 
 /** Whether the next task has run long enough, or replaces a failed one of an older spec. */
 function hasRecovered(next: Task, last: Task, nowMs: number): boolean {
   if (stateOf(next) !== TaskState.RUNNING) return false;
-  return nowMs - statusAtMs(next) >= recoveredAfterMs || next.revision !== last.revision;
+  return nowMs - changedMs(next, nowMs) >= recoveredAfterMs || next.revision !== last.revision;
+}
+
+/** The time of the task's status, also if the clock was set back since then. */
+function changedMs(task: Task, nowMs: number): number {
+  return sortableMs(statusAtMs(task), nowMs);
 }
 
 function attemptsLeftOf(view: View, next: Task): number | undefined {
