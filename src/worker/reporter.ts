@@ -63,12 +63,13 @@ export class Reporter {
     this.#schedule();
   }
 
-  /** The store leaves out the anonymous volumes of a status while a manager is too old, so a new level repeats them. */
+  /** The store leaves out anonymous volumes and closed ports while a manager is too old, so a new level repeats them. */
   setLevel(level: number): void {
     const hasRisen = level > (this.#level ?? level);
     this.#level = level;
     if (!hasRisen) return;
-    for (const [taskId, status] of this.#statuses) if (status.container?.anonymousVolumes) this.report(taskId, status);
+    for (const [taskId, status] of this.#statuses)
+      if (status.container?.anonymousVolumes ?? status.container?.closedPorts) this.report(taskId, status);
   }
 
   /** The task is gone, and its status is no longer reported. */
