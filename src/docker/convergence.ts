@@ -291,6 +291,7 @@ function crashLoopFailureAtMs(
     const last = lastEnded.get(next.slot);
     // The task was moved, or its program did its work and is meant to run again.
     if (last && !hasFailed(last) && !(hasCompleted(last) && tryMs(last) < stableMs)) return false;
+    if (!last && next.notBeforeMs === undefined && next.desired !== "ready") return false;
     // The change deserves a try of its own.
     if (next.createdAtMs < changedAtMs) return nowMs > deadlineMs;
     // The deadline counts from the end of the first try, and the next try takes as long as the last one.

@@ -1,13 +1,15 @@
 // Tells the user on stderr why a service makes no progress. The text comes from `service explain`.
-import type { Explanation } from "../../docker/index.js";
+import type { Convergence, Explanation } from "../../docker/index.js";
 import { paintFor } from "../colour.js";
 import type { CommandContext } from "../command.js";
-import { explanationText, failureText } from "../commands/service/explain-text.js";
+import { explanationText, failureText, healthcheckText } from "../commands/service/explain-text.js";
 import { ignoreCliError } from "../errors.js";
 import type { ProgressView } from "./render.js";
 
 /** After this long without progress the command explains why. */
 const explainAfterMs = 5000;
+/** Docker's first healthcheck runs after 30 s. */
+const explainStartAfterMs = 45_000;
 
 interface ExplainerContext extends CommandContext {
   readonly view: ProgressView;
@@ -19,6 +21,7 @@ export class Explainer {
   private readonly lastLine: string;
   private nextMs = explainAfterMs;
   private reported = "";
+  private explainsStartAtMs: number;
 
   constructor(
     id: string,
@@ -28,6 +31,7 @@ export class Explainer {
     this.lastLine = lastLine;
     this.id = id;
     this.parts = parts;
+    this.explainsStartAtMs = parts.world.monotonic() + explainStartAfterMs;
   }
 
   /** Asks when there was no progress for long enough, then less and less often. It never repeats a text. */
@@ -46,14 +50,27 @@ export class Explainer {
   }
 
   /** Prints the errors of the failed tasks, and the last lines of their programs. */
-  async explainFailure(signal: AbortSignal): Promise<void> {
+  explainFailure(signal: AbortSignal): Promise<void> {
+    return this.printOutputs(failureText, signal);
+  }
+
+  /** Prints once what the healthcheck says of a task that is slow to start. A typing error in it would cost minutes. */
+  async explainStart({ Reason, Started }: Convergence, signal: AbortSignal): Promise<void> {
+    const isStarting = Started && (Reason === "starting" || Reason === "updating");
+    if (!isStarting || this.parts.world.monotonic() < this.explainsStartAtMs) return;
+    this.explainsStartAtMs = Number.POSITIVE_INFINITY;
+    await this.printOutputs(healthcheckText, signal);
+  }
+
+  private async printOutputs(textOf: (explanation: Explanation) => string, signal: AbortSignal): Promise<void> {
     const { client, world, view } = this.parts;
     const explanation = await client
       .get<Explanation>(`/skep/v1/services/${this.id}/explain`, { query: { output: true }, signal })
       .catch(ignoreCliError);
-    if (explanation === undefined) return;
+    const text = explanation && textOf(explanation);
+    if (!text) return;
     view.leave();
-    world.stderr.write(failureText(explanation));
+    world.stderr.write(text);
   }
 }
 

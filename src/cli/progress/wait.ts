@@ -54,6 +54,7 @@ export async function waitOnService(
       // The leader may still count a failure at the very end of the monitor time.
       if (isOver && !(onRollback === "fail" && now.Update?.State === "updating" && !now.Update.Canary)) return now;
       before = now;
+      await explainer.explainStart(now, signal);
       if (now.MonitorLeftMs === undefined) await explainer.explain(now.IdleMs, signal);
     }
   };

@@ -2,7 +2,14 @@
 
 import { describe, expect, it } from "vitest";
 import { runCli } from "../../../src/cli/index.js";
-import { type Explanation, type Service, stallLimitMs, type Task, type TaskState } from "../../../src/docker/index.js";
+import {
+  type Explanation,
+  type Service,
+  stallLimitMs,
+  type Task,
+  type TaskOutput,
+  type TaskState,
+} from "../../../src/docker/index.js";
 import { aNode, aService, aTask } from "../support/objects.js";
 import { answer, daemon, type FakeWorld, fakeWorld } from "../support/world.js";
 
@@ -31,16 +38,17 @@ interface Scenario {
   readonly tasks: (elapsedMs: number) => readonly Task[];
   readonly why?: (elapsedMs: number) => string;
   readonly service?: Service;
+  readonly outputs?: readonly TaskOutput[];
 }
 
-function play({ tasks, why, service = aService() }: Scenario): FakeWorld {
+function play({ tasks, why, service = aService(), outputs = [] }: Scenario): FakeWorld {
   const world: FakeWorld = fakeWorld({
     transport: async (address, request) => {
       const elapsedMs = world.elapsedMs();
       if (request.path.startsWith("/skep/v1/"))
         return why === undefined || request.path.includes("convergence")
           ? answer(404, { message: "page not found" })
-          : answer(200, explanation(why(elapsedMs)));
+          : answer(200, { ...explanation(why(elapsedMs)), Outputs: outputs });
       return daemon(({ method }, path) => {
         if (method === "POST") return answer(200, { ID: "service1", Warnings: null });
         if (path.startsWith("/services/")) return answer(200, service);
@@ -103,6 +111,21 @@ describe("a command keeps waiting for", () => {
     const world = play({ ...stuck, tasks: (elapsedMs) => third(elapsedMs < 12 * minute ? "preparing" : "running") });
     expect(await runCli(["service", "scale", "web=3"], world)).toBe(0);
     expect(world.err()).toBe("");
+  });
+
+  it.each([
+    [40_000, ""],
+    [12 * minute, "The last healthcheck of web.3 on h3 failed with exit code 127:\n  | curl: not found\n"],
+  ])("a start of %i ms, and shows a long failing healthcheck once", async (startMs, err) => {
+    const Healthcheck = { ExitCode: 127, Output: ["curl: not found"] };
+    const outputs = [{ Task: "web.3", TaskID: "t3", Node: "h3", Healthcheck, Log: ["starting"] }];
+    const world = play({
+      ...stuck,
+      outputs,
+      tasks: (elapsedMs) => third(elapsedMs < startMs ? "starting" : "running"),
+    });
+    expect(await runCli(["service", "scale", "web=3"], world)).toBe(0);
+    expect(world.err()).toBe(err);
   });
 
   it("a rollback of sixteen minutes, whose slots keep their shut-down tasks", async () => {

@@ -70,6 +70,13 @@ export function failureText(answer: Explanation): string {
   return lines.length === 0 ? "" : `${[...lines, ...helpLines(WouldHelp)].join("\n")}\n`;
 }
 
+/** The failed healthchecks of tasks that still start. "": there are none. */
+export function healthcheckText(answer: Explanation): string {
+  const checks = (escapeTexts(answer).Outputs ?? []).filter(({ Healthcheck }) => Healthcheck);
+  const lines = checks.flatMap(({ Missing: _, ...output }) => outputLines({ ...output, Log: [] }));
+  return lines.map((line) => `${line}\n`).join("");
+}
+
 function failedTaskLine({ Task, Node, Error }: Pick<ExplainedFailure, "Task" | "Node" | "Error">): string {
   return `${Task} failed on ${Node}: ${Error}`;
 }

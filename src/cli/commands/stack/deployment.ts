@@ -160,6 +160,7 @@ export class Deployment {
       [],
     );
     for (const { sent, verdict } of this.#allMembers) {
+      if (verdict) await sent?.explainer.explainStart(verdict, this.#stop.signal);
       if (verdict?.State === "progressing" || verdict?.State === "stalled")
         await sent?.explainer.explain(verdict.IdleMs, this.#stop.signal);
     }
