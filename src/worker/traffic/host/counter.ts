@@ -1,6 +1,7 @@
 // Counts the requests to a container on a real host.
 
-import { open, readFile, stat } from "node:fs/promises";
+import { open, stat } from "node:fs/promises";
+import { readSockets } from "../../listeners/host/read-sockets.js";
 import { output } from "../../network/host/programs.js";
 import type { ReadCounter } from "../count.js";
 import { countingText, listeningPorts, packetsIn, requestsTable } from "../rules.js";
@@ -11,9 +12,9 @@ export const readCounter: ReadCounter = async (pid, counter) => {
   if ((await namespace.stat()).ino === (await stat("/proc/self/ns/net")).ino)
     throw new Error("it uses the host's network");
   const nft = ["nsenter", `--net=/proc/${process.pid}/fd/${namespace.fd}`, "nft"] as const;
-  const read = (name: string): Promise<string> => readFile(`/proc/${pid}/net/${name}`, "latin1").catch(() => "");
-  const portsOf = async (protocol: string) => listeningPorts(`${await read(protocol)}${await read(`${protocol}6`)}`);
-  const ports = { tcp: await portsOf("tcp"), udp: await portsOf("udp") };
+  const sockets = await readSockets(pid);
+  if (sockets === undefined) throw new Error("its sockets cannot be read");
+  const ports = { tcp: listeningPorts(sockets.tcp), udp: listeningPorts(sockets.udp) };
   const count = packetsIn(
     await output({ command: [...nft, `list counter ${requestsTable} ${counter}`], mayFail: true }),
   );
