@@ -3,9 +3,9 @@
  * when the canaries get no traffic.
  *
  * What must stay true:
- * T1  it promotes only canaries that are due, and only if one of them got traffic or the service had none.
- * T2  a task that cannot be measured never counts as a task without traffic.
- * T3  the nodes keep the counters, so a new leader knows the requests from before its election.
+ * TW1  it promotes only canaries that are due, and only if one of them got traffic or the service had none.
+ * TW2  a task that cannot be measured never counts as a task without traffic.
+ * TW3  the nodes keep the counters, so a new leader knows the requests from before its election.
  *
  * Start at judge.ts. tally.ts adds up the readings, and watcher.ts is the loop.
  */

@@ -277,6 +277,15 @@ cases("healthy tasks stay", {
     after: update,
     found: /before its replacement ran/,
   },
+  "the traffic watcher changes an update, and does not promote it": {
+    service: { labels: { ...canary, "skep.canary.promote-after": "1s" } },
+    bug: planted("traffic", "service", (service, tx) => {
+      const updateStatus = { ...service.updateStatus, canary: { wanted: 1, running: 1 } };
+      tx.put("service", Service.fromPartial({ ...service, updateStatus }));
+    }),
+    after: update,
+    found: /no promotion by promote-after/,
+  },
   "the autoscaler scales down during an update": {
     service: { replicas: 3, labels: autoscaled, updateDelayMs: 60_000 },
     bug: planted("autoscaler", "service", (service, tx) => {
