@@ -19,7 +19,7 @@ async function start() {
   const keeps = (ms: number, ...wanted: string[]) =>
     cluster.throughout(`the problems stay ${wanted}`, () => kinds().join() === wanted.join(), ms);
   const run = async (line: string) => expect(await skep(line)).toMatchObject({ exit: 0 });
-  return { cluster, run, problems, kinds, has, keeps };
+  return { cluster, skep, run, problems, kinds, has, keeps };
 }
 
 const behaving = (flag: string, sim: string) => `--container-label${flag} skep.sim=${sim}`;
@@ -100,9 +100,21 @@ test("a scheduled job stays listed from a failed run until a run completes", asy
   await has();
 });
 
-test("a global service that matches no node is listed", async () => {
-  const { run, has, problems } = await start();
+test("a slow stop within its grace period is no problem", async () => {
+  const { run, keeps } = await start();
+  await run(`service create --name web --stop-grace-period 100s ${behaving("", "hang=stop")} web`);
+  await run("service update -d --force web");
+  await keeps(120_000);
+});
+
+test("a global service that matches no node is listed, and explain counts it for another service", async () => {
+  const { skep, run, has, problems } = await start();
+  await run("service create --name web web");
   await run("service create -d --name agent --mode global --constraint node.role==wroker agent");
   await has("replicas-missing");
   expect(problems()).toMatchObject([{ Message: "agent runs nowhere, because no node matches it." }]);
+  expect(await skep("service explain web")).toMatchObject({
+    out: "web: 1 of 1 task running. Nothing is waiting.\n",
+    err: "The swarm has 1 problem elsewhere: see 'skep system status'.\n",
+  });
 });

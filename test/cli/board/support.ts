@@ -12,13 +12,14 @@ import type { SystemStatus } from "../../../src/docker/index.js";
 import { createInsight } from "../../../src/manager/insight/index.js";
 import { VirtualClock } from "../../../src/sim/index.js";
 import { FakeNode, swarmOfTwo } from "../../api/fixture.js";
+import type { MemoryStore } from "../../support/memory.js";
 import { answer, chunks, fakeWorld } from "../support/world.js";
 
-export async function boardFixture(status?: () => Promise<SystemStatus>) {
+export async function boardFixture(status?: () => Promise<SystemStatus>, memory?: MemoryStore) {
   const over = new AbortController();
   onTestFinished(() => over.abort());
-  const clock = new VirtualClock();
-  const swarm = await swarmOfTwo(over.signal);
+  const clock = memory?.clock ?? new VirtualClock();
+  const swarm = await swarmOfTwo(over.signal, memory);
   const node = new FakeNode();
   node.leading = swarm.control;
   const absent = () => Promise.reject(new Error("not in this test"));

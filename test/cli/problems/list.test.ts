@@ -57,8 +57,15 @@ test("a task that starts, a user's pause and a user's rollback are no problems",
   expect((await list()).Problems).toEqual([]);
 });
 
+test("a task without a free address is a problem at once", async () => {
+  const { change, list } = await healthySwarm();
+  const wait = { stage: WaitStage.ALLOCATOR, reason: "no free address" };
+  await change((scene) => putTask(scene, { state: "NEW", nodeId: "", task: { wait } }));
+  expect((await list()).Problems).toMatchObject([{ Kind: "tasks-unschedulable", Severity: "failure" }]);
+});
+
 test("filters select by kind, node and service, and explain counts the other problems", async () => {
-  const { change, list, client, views } = await healthySwarm();
+  const { change, list, client } = await healthySwarm();
   await change(({ tx }) => tx.put("node", aNode({ id: "n3", hostname: "h3", state: "DOWN" })));
   await change(rows["no-overlay"].cause);
   await change(rows["service-warning"].cause);
@@ -69,7 +76,6 @@ test("filters select by kind, node and service, and explain counts the other pro
   await expect(list({ service: "wbe" })).rejects.toThrow("wbe not found");
   await expect(list({ kind: "down" })).rejects.toThrow(/invalid kind "down".*node-not-ready/);
   expect(await client.get<Explanation>("/skep/v1/services/web/explain")).toMatchObject({ OtherProblems: 1 });
-  expect((await views()).explain).toContain("The swarm has 1 problem elsewhere");
 });
 
 test.each([

@@ -25,6 +25,8 @@ export interface Scene {
 export interface Row {
   /** A part of the problem's message. */
   readonly says: string;
+  /** How long the problem takes to appear. */
+  readonly afterMs?: number;
   cause(scene: Scene): void;
 }
 
@@ -128,7 +130,8 @@ export const rows: Record<KindName, Row> = {
   },
   "replicas-missing": {
     says: "web: 0 of 1 task running, 1 waiting. web.1 has been waiting:",
-    cause: (scene) => putTask(scene, { state: "PREPARING", atMs: scene.nowMs - 61_000 }),
+    afterMs: 61_000,
+    cause: (scene) => putTask(scene, { state: "PREPARING" }),
   },
   "port-closed": {
     says: "web.1 does not answer on the published target port 80/tcp. The program listens on 3000/tcp",
@@ -137,6 +140,11 @@ export const rows: Record<KindName, Row> = {
       const container = { closedPorts: { ports: ["80/tcp"], listening: ["3000/tcp"] } };
       putTask(scene, { task: { status: { ...status, container } } });
     },
+  },
+  "tasks-not-stopping": {
+    says: "web.2 on h2 was told to stop, and still runs.",
+    afterMs: 71_000,
+    cause: (scene) => putTask(scene, { id: "t2", slot: 2, desired: "REMOVE" }),
   },
   "update-paused": {
     says: "The update of web is paused: a task failed.",

@@ -17,6 +17,7 @@ import type { Explanation, ProblemList, SystemStatus } from "../../../src/docker
 import { Cluster } from "../../../src/gen/skep/v1/objects.js";
 import { watchProblems } from "../../../src/manager/insight/index.js";
 import { newestLevel } from "../../../src/store/index.js";
+import { memoryStore } from "../../support/memory.js";
 import { boardFixture } from "../board/support.js";
 import { skepWith } from "../doctor/support.js";
 import { putTask, putWeb, type Scene } from "./rows.js";
@@ -33,7 +34,7 @@ export const ownStatus = {
 } satisfies SystemStatus;
 
 export async function healthySwarm() {
-  const fixture = await boardFixture(async () => ownStatus);
+  const fixture = await boardFixture(async () => ownStatus, memoryStore());
   const { clock, control, client, writer } = fixture;
   const managers = new Map(control.managerStatuses.all());
   control.managerStatuses.all = () => managers;

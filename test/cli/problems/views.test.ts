@@ -27,8 +27,9 @@ test("no two kinds have the same name", () => {
 test.each(kinds)("every view has the problem %s, with its remedy", async (kind) => {
   const row = (rows as Record<string, Row | undefined>)[kind];
   if (row === undefined) throw new Error(`add a row for ${kind} to test/cli/problems/rows.ts`);
-  const { change, list, views, counted } = await healthySwarm();
+  const { change, list, views, counted, clock } = await healthySwarm();
   await change(row.cause);
+  await clock.advance(row.afterMs ?? 0);
   const { Problems } = await list({ kind });
   expect(Problems).toMatchObject([{ Kind: kind, Message: expect.stringContaining(row.says) }]);
   expect(counted(kind)).toBe(1);

@@ -44,18 +44,14 @@ export function explanationText(answer: Explanation, paint: Paint): string {
 
 /** Leaves out the problems that the `shown` lines have word for word. Their remedies are in `WouldHelp`. */
 function problemLines(explanation: Explanation, shown: readonly string[], nowMs: number): readonly string[] {
-  const { Problems = [], OtherProblems = 0 } = explanation;
-  const others = `The swarm has ${plural(OtherProblems, "problem")} elsewhere: see 'skep system status'.`;
-  return [
-    ...Problems.filter(({ Message }) => !shown.includes(`WARNING: ${Message}`)).map((problem) =>
-      problemLine(
-        problem,
-        nowMs,
-        problem.Remedies.some((remedy) => !explanation.WouldHelp.includes(remedy)),
-      ),
+  const { Problems = [] } = explanation;
+  return Problems.filter(({ Message }) => !shown.includes(`WARNING: ${Message}`)).map((problem) =>
+    problemLine(
+      problem,
+      nowMs,
+      problem.Remedies.some((remedy) => !explanation.WouldHelp.includes(remedy)),
     ),
-    ...(OtherProblems > 0 ? [others] : []),
-  ];
+  );
 }
 
 /** Only the errors of the tasks, their last output and the fixes. "": no task has failed. */

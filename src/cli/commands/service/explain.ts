@@ -1,5 +1,6 @@
 // `skep service explain`
 
+import { plural } from "../../../base/index.js";
 import type { Explanation } from "../../../docker/index.js";
 import { segment } from "../../client.js";
 import { paintFor } from "../../colour.js";
@@ -22,6 +23,10 @@ export const explain = verb({
     world.stdout.write(
       flags.format === undefined ? explanationText(answer, paintFor(world)) : renderOne(flags.format, answer),
     );
+    if (answer.OtherProblems && flags.format === undefined)
+      world.stderr.write(
+        `The swarm has ${plural(answer.OtherProblems, "problem")} elsewhere: see 'skep system status'.\n`,
+      );
   },
 });
 

@@ -8,7 +8,7 @@ import { isActive, isJob, isWanted, stateOf } from "../../../model/index.js";
 import { slotKeyOf, specOf } from "../../../store/index.js";
 import { isTaskRunning } from "../../control/index.js";
 import { convergenceOf } from "../convergence.js";
-import { failuresOf } from "../failures.js";
+import { type Failures, failuresOf } from "../failures.js";
 import { explainNotes } from "../notes.js";
 import type { SwarmFacts } from "./kind.js";
 
@@ -22,7 +22,7 @@ export class ServiceFacts {
   readonly running: number;
   readonly #swarm: SwarmFacts;
   #verdict: Convergence | undefined;
-  #failures: readonly ExplainedFailure[] | undefined;
+  #failures: Failures | undefined;
   #warnings: readonly ExplainedNote[] | undefined;
 
   constructor(service: Service, swarm: SwarmFacts) {
@@ -42,10 +42,18 @@ export class ServiceFacts {
   }
 
   get failures(): readonly ExplainedFailure[] {
+    return this.#findFailures().failures;
+  }
+
+  get failuresLeftOut(): number {
+    return this.#findFailures().leftOut;
+  }
+
+  #findFailures(): Failures {
     const { view, nowMs } = this.#swarm;
     return (this.#failures ??= this.tasks.some((task) => stateOf(task) > TaskState.SHUTDOWN)
-      ? failuresOf(view, this.service, groupBy(this.tasks, slotKeyOf).values(), nowMs).failures
-      : []);
+      ? failuresOf(view, this.service, groupBy(this.tasks, slotKeyOf).values(), nowMs)
+      : { failures: [], leftOut: 0 });
   }
 
   get warnings(): readonly ExplainedNote[] {

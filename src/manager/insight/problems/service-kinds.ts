@@ -9,21 +9,25 @@ import {
   isJob,
   isScheduled,
   isStaged,
+  isWanted,
   replicasOf,
   stateOf,
   statusAtMs,
+  stopTimeoutMs,
   trafficNoteOf,
 } from "../../../model/index.js";
+import { predecessorOf, taskSpecOf } from "../../../store/index.js";
+import { isTaskRunning } from "../../control/index.js";
 import { adminSocketOf } from "../admin-sockets.js";
 import { closedPortHints, listensElsewhere } from "../closed-ports.js";
 import { dataWaitIn } from "../data-help.js";
 import { explain } from "../explain.js";
-import { slotName } from "../names.js";
+import { hostname, slotName } from "../names.js";
 import { waitCauseOf } from "../waits.js";
 import { type Finding, type ProblemKinds, type SwarmFacts, startGraceMs } from "./kind.js";
 import type { ServiceFacts } from "./service-facts.js";
 
-/** The orchestrator fills an empty slot within this time. */
+/** The orchestrator fills an empty slot, or starts a delayed task, within this time. */
 const refillMs = 5_000;
 
 export const serviceKinds = {
@@ -62,8 +66,8 @@ export const serviceKinds = {
     },
   },
   "tasks-unschedulable": {
-    about: "No node can take a task.",
-    find: (facts, swarm) => waitFinding(facts, swarm, (task) => blockOf(task, swarm) === "nodes"),
+    about: "No node can take a task, or its network has no free address.",
+    find: (facts, swarm) => waitFinding(facts, swarm, (task) => blockOf(task, swarm) === "room"),
   },
   "data-unavailable": {
     about: "A task waits for data that is out of its reach.",
@@ -94,6 +98,21 @@ export const serviceKinds = {
           : `${countText(facts)}${Error ? ` The last error: ${Error}.` : ""}`,
         ...helpFor(facts, swarm),
         sinceMs,
+      };
+    },
+  },
+  "tasks-not-stopping": {
+    about: "A task still runs a minute after the end of its grace period.",
+    find({ service, tasks }, { view, nowMs }) {
+      const dueMs = (task: Task): number => millis(task.meta?.updatedAt) + stopTimeoutMs(taskSpecOf(view, task));
+      const task = tasks.find((each) => !isWanted(each) && isTaskRunning(view, each) && nowMs > dueMs(each));
+      if (task === undefined) return undefined;
+      const node = hostname(view, task.nodeId);
+      return {
+        severity: "warning",
+        message: `${slotName(view, service.name, task)} on ${node} was told to stop, and still runs.`,
+        remedies: [`'journalctl -u skep' on ${node} to see why`, `restart the engine of ${node}`],
+        sinceMs: dueMs(task),
       };
     },
   },
@@ -213,7 +232,11 @@ function severityOf({ running }: ServiceFacts): ProblemSeverity {
 function countText(facts: ServiceFacts): string {
   const { service, spec, running, waiting, failures } = facts;
   const restarted = failures.filter(({ Recovered }) => Recovered).length;
-  const others = Object.entries({ waiting: waiting.length, failing: failures.length - restarted, restarted });
+  const others = Object.entries({
+    waiting: waiting.length,
+    failing: failures.length - restarted + facts.failuresLeftOut,
+    restarted,
+  });
   const tasks = isJob(spec)
     ? plural(running, "task")
     : `${running} of ${plural(replicasOf(spec) ?? facts.verdict.Total, "task")}`;
@@ -254,18 +277,23 @@ function isAboutFailedRun({ Feature, Reason }: ExplainedNote): boolean {
   return Feature === "cron" && (Reason === "failed" || Reason === "timed-out");
 }
 
-/** What the scheduler lacks for a task. Undefined: the task does not wait there, or its wait ends by itself. */
-function blockOf(task: Task, { view, nowMs }: SwarmFacts): "nodes" | "data" | undefined {
-  if (!task.wait || waitCauseOf(view, task).stage !== "scheduler") return undefined;
+/** What the allocator or the scheduler lacks for a task. Undefined: the task does not wait there, or its wait ends by itself. */
+function blockOf(task: Task, { view, nowMs }: SwarmFacts): "room" | "data" | undefined {
+  const stage = task.wait && waitCauseOf(view, task).stage;
+  if (stage !== "scheduler") return stage === "allocator" ? "room" : undefined;
   const cause = dataWaitIn(view, task, nowMs)?.cause;
-  if (cause === undefined) return "nodes";
+  if (cause === undefined) return "room";
   return cause === "asking" || cause === "moving" || cause === "unavailable" ? undefined : "data";
 }
 
 /** A wait with a known end, such as a restart delay, is as the user asked. */
 function isLate(task: Task, { view, nowMs }: SwarmFacts): boolean {
   const { sinceMs, untilMs = 0 } = waitCauseOf(view, task);
-  return Math.abs(nowMs - sinceMs) > startGraceMs && untilMs <= nowMs;
+  if (Math.abs(nowMs - sinceMs) <= startGraceMs || untilMs > nowMs) return false;
+  // A task keeps its state for a moment after such a wait has ended.
+  const old = predecessorOf(view, task)?.task;
+  const freedMs = Math.max(millis(task.meta?.updatedAt), millis(task.restart?.notBefore), old ? statusAtMs(old) : 0);
+  return Math.abs(nowMs - freedMs) > refillMs;
 }
 
 function waitFinding(facts: ServiceFacts, swarm: SwarmFacts, isMeant: (task: Task) => boolean): Finding | undefined {
