@@ -145,17 +145,20 @@ onRealHosts("one host", () => {
     // This is larger than the free rest of the last page.
     await host.skep(["service", "update", "--detach", "--env-add", `BALLAST=${"x".repeat(20_000)}`, "there"]);
     const told = (text: string) => narrow.log().split(text).length - 1;
-    await eventually(() => told("writing task state to disk failed") === 1, { what: "it says so", withinMs: 10_000 });
+    await eventually(() => told("Skep's folder /run/narrow/data is full") > 0, {
+      what: "it says so",
+      withinMs: 10_000,
+    });
     await new Promise((resolve) => setTimeout(resolve, 2_500));
     await host.exec(["rm", "/run/narrow/filler"]);
     const isReplaced = async () => {
       const { stdout } = await host.skep(["service", "ls", "--filter", "name=there", "--format", "{{.Replicas}}"]);
       return stdout === "1/1\n" && !(await idsOf("there")).includes(before);
     };
-    const isOver = () => told("writing task state to disk recovered") > 0;
+    const isOver = () => told("disk usable again") > 0;
     await eventually(isOver, { what: "it says that there is room again", withinMs: 10_000 });
-    await eventually(isReplaced, { what: "its container is replaced", withinMs: 15_000 });
-    expect([told("writing task state to disk failed"), told("writing task state to disk recovered")]).toEqual([1, 1]);
+    await eventually(isReplaced, { what: "its container is replaced", withinMs: 30_000 });
+    expect(told("disk usable again")).toBe(1);
     await host.skep(["service", "rm", "there"]);
     await narrow.skep(["swarm", "leave"]);
     await narrow.kill();

@@ -32,6 +32,10 @@ export class OutdatedMark {
       return writeFile(to, "", { mode: 0o600 });
     });
     const folder = await open(this.#folder, "r");
-    await folder.sync().finally(() => folder.close());
+    try {
+      await folder.sync();
+    } finally {
+      await folder.close();
+    }
   }
 }
