@@ -1,6 +1,6 @@
 // The bytes of volumes on their longest path: from a manager that does not lead, through the leader, to a worker.
 
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { needs } from "../support/programs.js";
@@ -157,6 +157,36 @@ onRealHosts(...needs(treePrograms, "the files of volumes"), () => {
     );
     expect(late).toContain("the disk of its volumes is full");
     expect([await volumesOn(leader), await shell(leader, volumes, "ls")]).toEqual([[], ""]);
+  });
+
+  test("service ps names the backup for which a task is stopped", async () => {
+    await serve("slow", "head -c 100M /dev/zero > large", idle);
+    const errors = async () => (await door.skep("service ps --no-trunc --format {{.Error}} slow".split(" "))).stdout;
+    const slowReader = "(until [ -e read ]; do sleep 0.1; done; cat > /dev/null)";
+    const backup = shell(door, door.folder, `$SKEP volume backup slow --mode stop | ${slowReader}`);
+    const isMarked = async () => (await errors()).includes("stopped for the backup of volume slow");
+    await eventually(isMarked, { what: "the task is marked", withinMs }).finally(() => writeFileSync(file("read"), ""));
+    await backup;
+    await eventually(async () => !(await isMarked()), { what: "the mark is gone", withinMs });
+  });
+
+  test("a restore says that its staging copy was removed", async () => {
+    await shell(door, door.folder, "head -c 1M /dev/zero > part; tar -cf part.tar part");
+    const slowly = "(cat part.tar; until [ -e end ]; do sleep 0.1; done)";
+    const restore = shell(
+      door,
+      door.folder,
+      `${slowly} | $SKEP volume restore gone --node ${worker.name} 2>&1 || true`,
+    );
+    const staging = async () => (await volumesOn(worker)).find((name) => name.startsWith("gone.")) ?? "";
+    const hasFile = async () => existsSync(join(folderOf(worker, await staging()), "../tree/part"));
+    try {
+      await eventually(hasFile, { what: "the staging copy has the file", withinMs });
+      await worker.engine.http.ok("DELETE", `/volumes/${await staging()}`);
+    } finally {
+      writeFileSync(file("end"), "");
+    }
+    expect(await restore).toMatch(/the staging copy gone\S+ was removed, perhaps by a prune/);
   });
 
   test("tar ends with a daemon that is killed, and the backup says that it failed", async () => {
