@@ -1,9 +1,13 @@
 // The attempts of jobs on whole clusters in memory: at most one under restart none, and each of them in the history.
+
 import { describe, expect, test } from "vitest";
+import { Client } from "../../src/cli/client.js";
+import { type ProblemList } from "../../src/docker/index.js";
 import { TaskState } from "../../src/gen/skep/v1/objects.js";
 import { stateOf } from "../../src/model/index.js";
 import { SimCluster, type SimServiceOptions } from "../../src/sim/cluster/index.js";
-import { commandLineOf } from "../cli/support/cluster.js";
+import { commandLineOf, transportOf } from "../cli/support/cluster.js";
+import { fakeWorld } from "../cli/support/world.js";
 
 const yearly = { "skep.cron": "@yearly" };
 const eachMinute = { "skep.cron": "0 * * * * *" };
@@ -22,9 +26,18 @@ async function create(options: Partial<SimServiceOptions>) {
     /** Oldest first. */
     runs: async () => (await lines("job history --format {{.Run}}:{{.State}} job")).reverse(),
     attempts: () => lines("job history --attempts --format {{.Attempt}}:{{.Node}}:{{.State}} job"),
+    problems: () => problemsOf(cluster),
     explain: async () => (await skep("service explain job")).out,
     replicas: async () => (await lines("service ls --format {{.Replicas}}"))[0],
   };
+}
+
+/** The leader's list, as `failure: The job …`. */
+async function problemsOf(cluster: SimCluster): Promise<string> {
+  const world = fakeWorld({ transport: transportOf(cluster, false) });
+  const client = new Client({ host: "unix:///test", address: { kind: "unix", path: "/test" } }, world);
+  const { Problems } = await cluster.do(client.get<ProblemList>("/skep/v1/problems"));
+  return Problems.map(({ Severity, Message }) => `${Severity}: ${Message}`).join("\n");
 }
 
 /** The job's first run works. `starts` counts how often a program of the job began to run. */
@@ -67,10 +80,11 @@ describe.each<[string, Partial<SimServiceOptions>]>([
   });
 
   test("without a schedule, too", async () => {
-    const { host, pass, starts, explain, replicas } = await working(mode);
+    const { host, pass, starts, explain, replicas, problems } = await working(mode);
     host.cutLine();
     await pass(60_000);
     expect(await explain()).toContain(`The run is lost: no report from ${host.name}`);
+    expect(await problems()).toContain("job: The run is lost");
     expect(await replicas()).toContain("0/1 completed");
     host.healLine();
     await pass(30_000);
@@ -97,13 +111,14 @@ describe.each<[string, Partial<SimServiceOptions>]>([
   });
 
   test.each([yearly, {}])("when its node is drained and made active again: %j", async (labels) => {
-    const { host, pass, starts, skep, explain } = await working({ ...mode, labels });
+    const { host, pass, starts, skep, explain, problems } = await working({ ...mode, labels });
     await skep("swarm update --task-history-limit 0");
     await skep(`node update --availability drain ${host.name}`);
     await pass(10_000);
     await skep(`node update --availability active ${host.name}`);
     await pass(60_000);
     expect(starts()).toBe(1);
+    expect(await problems()).toContain("failure: The job job has failed.");
     expect(await explain()).toMatch(/failed on w\d .*: (stopped because its node was drained|shutdown)/);
   });
 });
@@ -209,6 +224,15 @@ describe("a run that waits takes a corrected spec", () => {
 });
 
 describe("the counts are true", () => {
+  test("the failure of a scheduled run is only a warning while a later run works", async () => {
+    const { cluster, skep, problems } = await create({ labels: yearly, sim: "exit=3@20s", restart: "NONE" });
+    await skep("job run job");
+    expect(await problems()).toMatch(/^failure: .* Run 1 failed/);
+    await skep("job run -d job");
+    await cluster.advance(10_000);
+    expect(await problems()).toMatch(/^warning: .* Run 1 failed/);
+  });
+
   test("a new run of a job is not blamed for the failure of an earlier run", async () => {
     const { cluster, skep, explain } = await create({ sim: "exit=3@1s", restart: "NONE" });
     await cluster.advance(5_000);

@@ -4,7 +4,7 @@ import { groupBy } from "../../../base/index.js";
 import type { Convergence, ExplainedFailure, ExplainedNote } from "../../../docker/index.js";
 import { type Service, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
-import { isActive, isJob, isWanted, stateOf } from "../../../model/index.js";
+import { isActive, isJob, isWanted, stateOf, wasCutShort } from "../../../model/index.js";
 import { slotKeyOf, specOf } from "../../../store/index.js";
 import { isTaskRunning } from "../../control/index.js";
 import { convergenceOf } from "../convergence.js";
@@ -51,7 +51,8 @@ export class ServiceFacts {
 
   #findFailures(): Failures {
     const { view, nowMs } = this.#swarm;
-    return (this.#failures ??= this.tasks.some((task) => stateOf(task) > TaskState.SHUTDOWN)
+    const mayHaveFailed = (task: Task): boolean => stateOf(task) > TaskState.SHUTDOWN || wasCutShort(task, this.spec);
+    return (this.#failures ??= this.tasks.some(mayHaveFailed)
       ? failuresOf(view, this.service, groupBy(this.tasks, slotKeyOf).values(), nowMs)
       : { failures: [], leftOut: 0 });
   }

@@ -11,6 +11,7 @@ import {
   isStaged,
   isWanted,
   replicasOf,
+  runIn,
   stateOf,
   statusAtMs,
   stopTimeoutMs,
@@ -171,8 +172,10 @@ export const serviceKinds = {
       const text = note?.Message ?? (failure && failureText(failure));
       if (text === undefined) return undefined;
       const again = isScheduled(service) ? "skep job run" : "skep service update --force";
+      // A run that works is not blamed for the run before it.
+      const isLastWord = note !== undefined && runIn(service, "running") === undefined;
       return {
-        severity: note || failure?.GivenUp ? "failure" : "warning",
+        severity: isLastWord || failure?.GivenUp ? "failure" : "warning",
         message: `The job ${service.name} has failed. ${text}`,
         remedies: [`'skep service logs ${service.name}' to find the cause, and '${again} ${service.name}'`],
         sinceMs: note ? Date.parse(note.At) : firstFailureMs(facts),
