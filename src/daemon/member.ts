@@ -21,6 +21,7 @@ import {
   type LocalState,
   type PauseGuard,
   type PayloadFolder,
+  type ReadHostCounters,
   type RoleSockets,
   type TaskSummary,
   type VolumeFiles,
@@ -63,6 +64,7 @@ export interface MemberModules extends World {
   readonly payloadFolder?: PayloadFolder | undefined;
   readonly files?: HostFiles | undefined;
   readonly disks?: HostDisks | undefined;
+  readonly readHostCounters?: ReadHostCounters | undefined;
   readonly marks?: VolumeMarks | undefined;
   readonly volumeFiles?: VolumeFiles | undefined;
   readonly pauseGuard?: PauseGuard | undefined;
@@ -274,6 +276,7 @@ export class Member {
         payloadFolder: this.#modules.payloadFolder,
         files: this.#modules.files,
         disks: this.#modules.disks,
+        readHostCounters: this.#modules.readHostCounters,
         marks: this.#modules.marks,
         volumeFiles: this.#modules.volumeFiles,
         pauseGuard: this.#modules.pauseGuard,

@@ -18,6 +18,7 @@ import {
   openHostNetwork,
   privateMemoryFolder,
   RealFiles,
+  readHostCounters,
   remoteFiles,
 } from "../worker/host/index.js";
 import { memoryVolumeFiles, unreadableMarks } from "../worker/index.js";
@@ -198,6 +199,7 @@ class Daemon {
           payloadFolder: address.kind === "embedded" ? undefined : await openPayloadFolder(options),
           disk: openDisk(options.dataDir),
           disks: { dataDir: options.dataDir, seesEngine: address.kind === "unix", measure: measureDisk },
+          ...(address.kind === "unix" && { readHostCounters }),
           pki: createPki(),
           accessPki,
           askCredentialHelper: credentialHelpers(systemClock),

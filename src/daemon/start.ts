@@ -9,14 +9,15 @@ import { parseUnlockKey } from "../manager/ca/index.js";
 import type { AccessPki } from "../model/index.js";
 import type { ForwardHandler, RelayHandler } from "../rpc/index.js";
 import { LevelState } from "../worker/host/index.js";
-import type {
-  ApiSocket,
-  HostDisks,
-  HostFiles,
-  HostNetwork,
-  PayloadFolder,
-  RoleSockets,
-  VolumeMarks,
+import {
+  type ApiSocket,
+  type HostDisks,
+  type HostFiles,
+  type HostNetwork,
+  type PayloadFolder,
+  type ReadHostCounters,
+  type RoleSockets,
+  type VolumeMarks,
 } from "../worker/index.js";
 import type { ClientApi } from "./access/index.js";
 import { hostOf } from "./connection/address.js";
@@ -52,6 +53,7 @@ export interface MemberStarterModules extends Omit<IdentityModules, "keyAtRest">
   readonly payloadFolder?: PayloadFolder | undefined;
   readonly files?: HostFiles | undefined;
   readonly disks?: HostDisks | undefined;
+  readonly readHostCounters?: ReadHostCounters | undefined;
   readonly marks?: VolumeMarks | undefined;
   readonly apiSocket?: () => ApiSocket | undefined;
   readonly accessPki?: AccessPki;

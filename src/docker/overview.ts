@@ -93,6 +93,9 @@ export interface TaskOverview {
   readonly Revision: number;
   readonly State: TaskState;
   readonly DesiredState: TaskState;
+  readonly Canary?: true | undefined;
+  /** In a job: the execution of the task. */
+  readonly JobIteration?: number | undefined;
   /** When the task reached its state. */
   readonly Since: number;
   readonly Error?: string | undefined;

@@ -25,11 +25,20 @@ export interface DiskUsage {
   readonly FreeBytes: number;
 }
 
+/** What all programs of a node's host use, from 0 to 1. */
+export interface HostShares {
+  readonly CPUShare: number;
+  /** Without the caches that the kernel can free. */
+  readonly MemoryShare: number;
+}
+
 /** The newest samples by id. An object without a recent sample is absent. */
 export interface Usage {
   readonly Nodes: Readonly<Record<string, UsageSum>>;
   readonly Services: Readonly<Record<string, UsageSum>>;
   readonly Tasks: Readonly<Record<string, UsageSample>>;
+  /** By the id of a node. Absent if no node measures its host, or with a filter by service. */
+  readonly Hosts?: Readonly<Record<string, HostShares>>;
   /** By the id of a node that is ready. Absent if no node has reported a disk, or with a filter by service. */
   readonly Disks?: Readonly<Record<string, readonly DiskUsage[]>>;
 }

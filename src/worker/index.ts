@@ -48,5 +48,6 @@ export type { TaskSummary } from "./task-summary.js";
 export type { VolumeFiles } from "./transfer/files.js";
 export { memoryVolumeFiles } from "./transfer/memory.js";
 export { type PauseGuard, timerPauseGuard } from "./transfer/pause-guard.js";
+export type { ReadHostCounters } from "./usage/rates.js";
 export { removeOnPurpose, unreadableMarks, type VolumeMarks } from "./volume-marks.js";
 export { Worker } from "./worker.js";

@@ -42,6 +42,7 @@ import type { VolumeFiles } from "./transfer/files.js";
 import { TransferJobs } from "./transfer/jobs.js";
 import type { PauseGuard } from "./transfer/pause-guard.js";
 import { exposeUsage } from "./usage/metrics.js";
+import { type ReadHostCounters } from "./usage/rates.js";
 import { UsageSampler } from "./usage/sampler.js";
 import type { VolumeMarks } from "./volume-marks.js";
 
@@ -75,6 +76,7 @@ export interface WorkerModules extends World {
   readonly payloadFolder?: PayloadFolder | undefined;
   readonly files?: HostFiles | undefined;
   readonly disks?: HostDisks | undefined;
+  readonly readHostCounters?: ReadHostCounters | undefined;
   /** Absent: the engine's volumes end with the daemon, so no task waits for a missing volume. */
   readonly marks?: VolumeMarks | undefined;
   /** Absent: the engine is on another host, so its volumes cannot be copied. */

@@ -51,7 +51,8 @@ describe(...needs(["chromium"], "skep ui with a role"), () => {
     await open("Networks");
     await shows("shop_front", "overlay · attachable");
     await open("shop_job");
-    await shows("@yearly in UTC. The next run is in");
+    await shows("@yearly in UTC. The next run is in", "The job has not run yet.");
+    expect(await page.getByRole("button").count()).toBe(0);
     await open("Secrets", "shop_key");
     await shows("No role can read the value of a secret.", "Current");
     await open("Configs", "shop_site.conf");
@@ -85,6 +86,11 @@ describe(...needs(["chromium"], "skep ui with a role"), () => {
     await shows("2/2 tasks");
     await open("History");
     await shows("by ci");
+    await open("Services", "shop_job");
+    await page.getByRole("button", { name: "Run now" }).click();
+    await shows("Run 1 would start now.");
+    await page.getByRole("button", { name: "Apply" }).click();
+    await shows("Started run 1", "Attempts");
     expect(errors).toEqual([]);
   });
 

@@ -69,7 +69,7 @@ describe.each([
     expect(notes()).toEqual(["action started", "warning failed"]);
     await until(25);
     expect((await skep("service explain job")).out).toContain("'skep job run job' starts a new run");
-    expect((await skep("top")).out).toMatch(/WARNING: cron, .*: Run \d failed/);
+    expect((await skep("top")).out).toMatch(/The job job has failed\.\s+Run \d failed/);
     await skep("service update --container-label-add skep.sim=exit=0 job");
     await until(55);
     expect(notes()).toEqual(["action complete"]);

@@ -6,7 +6,7 @@ import { silentLog, silentMetrics } from "../../src/base/index.js";
 import { parseStats } from "../../src/engine/docker/stats.js";
 import { TaskAssignment, TaskUsage, type UsageReport } from "../../src/gen/skep/v1/dispatcher.js";
 import { VirtualClock } from "../../src/sim/time.js";
-import { usageBetween } from "../../src/worker/usage/rates.js";
+import { hostUsageBetween, usageBetween } from "../../src/worker/usage/rates.js";
 import { UsageSampler } from "../../src/worker/usage/sampler.js";
 
 const read = "2026-01-01T00:00:00.123456789Z";
@@ -47,6 +47,13 @@ test("a failed reading leaves out only its own task", async () => {
   const { clock, reports } = sampling(2, "c0");
   await clock.advance(2_000);
   expect(reports).toMatchObject([{ tasks: [{ taskId: "t1", rxBytesPerSecond: 1_000 }] }]);
+});
+
+test("the host is busy for the time in which its processors were not idle", () => {
+  const before = { allTicks: 1_000, idleTicks: 900, memoryShare: 0.1 };
+  const after = { allTicks: 1_200, idleTicks: 950, memoryShare: 0.5 };
+  expect(hostUsageBetween(before, after)).toEqual({ cpuShare: 0.75, memoryShare: 0.5 });
+  expect(hostUsageBetween(before, before)).toBeUndefined();
 });
 
 test("a restarted container and a clock that went back give no rate", () => {

@@ -13,7 +13,9 @@ import {
   shownSlot,
   stateOf,
 } from "../../model/index.js";
-import type { View } from "../../store/index.js";
+import type { LeaderCall } from "../call.js";
+
+type View = LeaderCall["control"]["view"];
 
 /** @limit Services: attempts that a job's history lists for one run */
 const listedMax = 100;

@@ -1,9 +1,12 @@
 // The changes that a board offers. Each change is planned first, and the planned request is sent after a confirmation.
 
-import type { DrainPlan, Node, Plan } from "../../docker/index.js";
+import { isDeepStrictEqual } from "node:util";
+import type { DrainPlan, Node, Plan, Service } from "../../docker/index.js";
 import { type Client, segment } from "../client.js";
 import { plain } from "../colour.js";
 import type { CommandContext } from "../command.js";
+import { familiarImage } from "../commands/image.js";
+import { readHistory } from "../commands/job/history.js";
 import { nodePlanLines } from "../commands/node/plan.js";
 import { planText } from "../commands/service/plan-text.js";
 import { parseReplicas, scaledMode } from "../commands/service/scale.js";
@@ -11,7 +14,7 @@ import type { UpdateValues } from "../commands/service/update-flags.js";
 import { sendUpdate, updateRequest } from "../commands/service/update-request.js";
 import { CliError } from "../errors.js";
 
-export const changeKinds = ["scale", "image", "restart", "rollback", "drain", "activate"] as const;
+export const changeKinds = ["scale", "image", "restart", "rollback", "promote", "run", "drain", "activate"] as const;
 
 export interface Change {
   readonly kind: (typeof changeKinds)[number];
@@ -29,8 +32,57 @@ export interface PreparedChange {
 
 /** Changes nothing. Rejects with a CliError if the change would be refused. */
 export function prepareChange(change: Change, modules: CommandContext): Promise<PreparedChange> {
-  const isOfNode = change.kind === "drain" || change.kind === "activate";
-  return isOfNode ? prepareNode(change, modules.client) : prepareService(change, modules);
+  switch (change.kind) {
+    case "drain":
+    case "activate":
+      return prepareNode(change, modules.client);
+    case "promote":
+      return preparePromotion(change, modules.client);
+    case "run":
+      return prepareRun(change, modules);
+    default:
+      return prepareService(change, modules);
+  }
+}
+
+async function preparePromotion({ id }: Change, client: Client): Promise<PreparedChange> {
+  const service = await client.get<Service>(`/services/${segment(id)}`);
+  const { Spec, UpdateStatus } = service;
+  if (UpdateStatus?.Canary === undefined) throw new CliError(`service ${Spec.Name} has no canaries to promote`);
+  const { Running, Wanted } = UpdateStatus.Canary;
+  return {
+    plan: [
+      `  image   ${familiarImage(Spec.TaskTemplate.ContainerSpec?.Image ?? "")}`,
+      `${Running} of ${Wanted} canaries run. They would become replicas, and the update would replace the other tasks.`,
+    ],
+    apply: () => postIfUnchanged(service, `/skep/v1/services/${service.ID}/promote`, client),
+  };
+}
+
+/** A job without a schedule runs at each update. */
+async function prepareRun({ id }: Change, modules: CommandContext): Promise<PreparedChange> {
+  const { client } = modules;
+  const service = await client.get<Service>(`/services/${segment(id)}`);
+  const { Name, Mode, Labels } = service.Spec;
+  if (!(Mode.ReplicatedJob ?? Mode.GlobalJob)) throw new CliError(`service ${Name} is not a job, so it has no runs`);
+  if (Labels?.["skep.cron"] === undefined) return prepareService({ kind: "restart", id }, modules);
+  const { LastRun } = await readHistory(service.ID, client);
+  if (LastRun !== undefined && LastRun.EndedAt === undefined)
+    throw new CliError(`run ${LastRun.Number} of ${Name} has not ended: wait, or use 'skep job run --replace ${Name}'`);
+  return {
+    plan: [
+      `Run ${(LastRun?.Number ?? service.JobStatus?.JobIteration.Index ?? 0) + 1} would start now. The schedule would stay as it is.`,
+    ],
+    apply: () => postIfUnchanged(service, `/skep/v1/jobs/${service.ID}/run`, client),
+  };
+}
+
+/** These routes take no version, so the board compares the spec itself. */
+async function postIfUnchanged({ ID, Spec }: Service, path: string, client: Client): Promise<readonly string[]> {
+  if (!isDeepStrictEqual((await client.get<Service>(`/services/${ID}`)).Spec, Spec))
+    throw new CliError(`service ${Spec.Name} was changed after the plan: make a new plan`);
+  await client.post(path);
+  return [];
 }
 
 async function prepareService(change: Change, { client, world }: CommandContext): Promise<PreparedChange> {

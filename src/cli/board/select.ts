@@ -18,6 +18,14 @@ export function taskNameOf(board: Tables, { ServiceID, Slot, NodeID }: TaskOverv
   return `${board.services.get(ServiceID)?.Name ?? shortId(ServiceID)}.${Slot ?? nodeNameOf(board, NodeID)}`;
 }
 
+/** `canary`, or `run 4` in a job. Empty for other tasks. */
+export function taskTag({ services }: Tables, { Canary, JobIteration, ServiceID }: TaskOverview): string {
+  if (Canary) return "canary";
+  if (JobIteration === undefined) return "";
+  // A job without a schedule runs first as execution 0.
+  return `run ${JobIteration + (services.get(ServiceID)?.Explanation.Job?.Schedule ? 0 : 1)}`;
+}
+
 export function isDesired({ DesiredState }: TaskOverview): boolean {
   return DesiredState !== "shutdown" && DesiredState !== "remove";
 }

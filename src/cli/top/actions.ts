@@ -37,6 +37,8 @@ const verbs = {
   image: "update",
   restart: "restart",
   rollback: "roll back",
+  promote: "promote",
+  run: "run",
   drain: "drain",
   activate: "activate",
 };
@@ -57,6 +59,12 @@ function onService(state: State, key: string, { ID: id, Name: name, Image }: Ser
       return { ...state, prompt: { kind: "image", text: Image.replace(/@.*/, ""), id, name } };
     case "r":
       return open(state, planAction({ kind: "restart", id }, name));
+    case "P":
+      return open(state, planAction({ kind: "promote", id }, name));
+    case "R":
+      return open(state, planAction({ kind: "run", id }, name));
+    case "h":
+      return open(state, { kind: "runs", id, name });
     case "b":
       return open(state, planAction({ kind: "rollback", id }, name));
     default:

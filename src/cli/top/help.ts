@@ -1,5 +1,6 @@
 // The list of keys, and the hints in the last line.
 
+import { type ServiceOverview } from "../../docker/index.js";
 import { mark } from "./paint.js";
 import type { Page } from "./state.js";
 import { type Line, span } from "./text.js";
@@ -17,6 +18,8 @@ const keys = [
   ["x", "open a shell in a task"],
   ["s, u", "scale the service, update its image"],
   ["r, b", "restart the service, roll it back"],
+  ["P", "promote the canaries"],
+  ["R, h", "run the job now, list its runs"],
   ["d", "drain the node, or make it active again"],
   ["q, ctrl-c", "quit"],
 ] as const;
@@ -34,20 +37,26 @@ export const keyHelp: readonly Line[] = [
   ],
 ];
 
-export function hintLine(page: Page): Line {
-  return keyHints(page).flatMap((hint) => {
+/** `service`: the subject of the page, if it is a service. */
+export function hintLine(page: Page, service: ServiceOverview | undefined): Line {
+  return keyHints(page, service).flatMap((hint) => {
     const [key = "", ...words] = hint.split(" ");
     return [span(key, "key"), span(` ${words.join(" ")}  `)];
   });
 }
 
-function keyHints({ subject, focus, loaded, paused }: Page): readonly string[] {
+function keyHints({ subject, focus, loaded, paused }: Page, service: ServiceOverview | undefined): readonly string[] {
   switch (subject.kind) {
     case "cluster":
       return focus === 0
         ? ["enter open", "tab nodes", "/ filter", "l log", "s scale", "u update", "? keys", "q quit"]
         : ["enter open", "tab services", "/ filter", "d drain or activate", "? keys", "q quit"];
     case "service":
+      if (service?.Update?.Canary) return ["esc back", "l log", "x shell", "P promote", "b roll back", "? keys"];
+      if (service?.Explanation.Job) {
+        const runs = service.Explanation.Job.Schedule ? ["h runs"] : [];
+        return ["esc back", "l log", "R run now", ...runs, "u update", "? keys"];
+      }
       return ["esc back", "l log", "x shell", "s scale", "u update", "b roll back", "? keys"];
     case "node":
       return ["esc back", "l log", "x shell", "d drain or activate", "? keys"];

@@ -6,6 +6,7 @@ import type { Board } from "../board/board.js";
 import { prepareChange } from "../board/changes.js";
 import { followLog, type LogEntry } from "../board/log.js";
 import type { CommandContext } from "../command.js";
+import { historyText, readHistory } from "../commands/job/history.js";
 import type { Loaded, Subject } from "./state.js";
 
 const historyEveryMs = 5_000;
@@ -33,6 +34,8 @@ export async function* load(
       const tasks = [...board.tasks.values()].filter(({ ServiceID }) => ServiceID === subject.id);
       return yield* keepLog(subject, Math.ceil(logLinesMax / Math.max(1, tasks.length)), modules, signal);
     }
+    case "runs":
+      return yield* pollRuns(subject.id, modules, signal);
     case "inspect":
       yield { lines: JSON.stringify(await modules.client.get(subject.path, { signal }), undefined, 2).split("\n") };
       return;
@@ -54,6 +57,21 @@ async function* pollHistory(
 ): AsyncGenerator<Loaded, never> {
   for (;;) {
     yield { history: await client.get<UsageHistory>(path, { signal }).catch(() => undefined) };
+    await world.sleep(historyEveryMs, signal);
+  }
+}
+
+async function* pollRuns(
+  id: string,
+  { client, world }: CommandContext,
+  signal: AbortSignal,
+): AsyncGenerator<Loaded, never> {
+  for (;;) {
+    yield {
+      lines: historyText(await readHistory(id, client), world.now())
+        .trimEnd()
+        .split("\n"),
+    };
     await world.sleep(historyEveryMs, signal);
   }
 }

@@ -3,6 +3,7 @@
 import { plural } from "../../base/index.js";
 import type { Board } from "../board/board.js";
 import type { Problem } from "../board/health.js";
+import { fullestDiskOf, percentText } from "../board/node-use.js";
 import { changingText, listProblems } from "../board/problems.js";
 import { plain } from "../colour.js";
 import { portRanges } from "../commands/ports.js";
@@ -24,7 +25,7 @@ const chartsFromRows = 18;
 /** Exactly `size.rows` lines. */
 export function renderScreen(board: Board, state: State, size: Size): readonly Line[] {
   const lines = pageLines(board, state.page, size);
-  return [...Array.from({ length: size.rows - 1 }, (_, at) => lines[at] ?? []), lastLine(state, size.columns)];
+  return [...Array.from({ length: size.rows - 1 }, (_, at) => lines[at] ?? []), lastLine(board, state, size.columns)];
 }
 
 /** The rows between the two lines at the top and the last line. */
@@ -79,8 +80,9 @@ function titleLine({ subject, filter }: Page, position: string): Line {
   return [span(filter && `/${filter}  `, "key"), span(title, "title"), span(position, "idle")];
 }
 
-function lastLine({ page, prompt, notice }: State, width: number): Line {
-  if (prompt === undefined) return [...(notice ? [notice, span("  ")] : []), ...hintLine(page)];
+function lastLine({ services }: Board, { page, prompt, notice }: State, width: number): Line {
+  const service = page.subject.kind === "service" ? services.get(page.subject.id) : undefined;
+  if (prompt === undefined) return [...(notice ? [notice, span("  ")] : []), ...hintLine(page, service)];
   const question =
     prompt.kind === "filter" ? "/" : `${prompt.kind === "scale" ? "Replicas" : "Image"} of ${prompt.name}: `;
   return [span(question, "key"), span(prompt.text.slice(-Math.max(1, width - question.length - 1))), span("_")];
@@ -97,7 +99,7 @@ function tablePage(content: Content, { rows, columns }: Size): readonly Line[] {
   const { board, page, tables } = content;
   const id = "id" in page.subject ? page.subject.id : undefined;
   const charts = rows >= chartsFromRows ? usageLines(page.loaded.history, columns) : [];
-  const lines: Line[] = id === undefined ? [] : [factsLine(board, id), ...charts, []];
+  const lines: Line[] = id === undefined ? [] : [factsLine(board, id), ...hostLines(board, id), ...charts, []];
   const heights = divideRows(tables.map(tableHeight), Math.floor((rows - lines.length) * tableShare));
   for (const [at, table] of tables.entries()) {
     lines.push(
@@ -131,6 +133,19 @@ function factsLine({ services, nodes }: Board, id: string): Line {
   const cpus = `${Reserved.NanoCPUs / 1e9} of ${Capacity.NanoCPUs / 1e9} CPUs`;
   const memory = `${bytesText(Reserved.MemoryBytes)} of ${bytesText(Capacity.MemoryBytes)}`;
   return [span(`${State}, ${Availability} · ${Addr} · reserved ${cpus}, ${memory}`)];
+}
+
+/** The sparklines below count only the node's tasks. */
+function hostLines({ nodes, usage }: Board, id: string): readonly Line[] {
+  const node = nodes.get(id);
+  const [host, disk] = [usage.Hosts?.[id], node && fullestDiskOf(usage, node)];
+  const parts = [
+    ...(host
+      ? [`host uses ${percentText(host.CPUShare)} of its CPUs, ${percentText(host.MemoryShare)} of its memory`]
+      : []),
+    ...(disk ? [`disk ${bytesText(disk.FreeBytes)} of ${bytesText(disk.TotalBytes)} free for ${disk.Path}`] : []),
+  ];
+  return parts.length === 0 ? [] : [[span(parts.join(" · "))]];
 }
 
 /** Says why the page's subject differs from its desired state. With little room, each problem gets one line. */

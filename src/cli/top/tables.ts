@@ -1,10 +1,11 @@
 // The tables of services, nodes and tasks.
 
 import { groupBy } from "../../base/index.js";
-import type { ServiceOverview, TaskOverview } from "../../docker/index.js";
+import { type NodeOverview, type ServiceOverview, type TaskOverview } from "../../docker/index.js";
 import type { Board } from "../board/board.js";
 import { nodeHealth, serviceHealth, taskHealth } from "../board/health.js";
-import { byName, countWaiting, hasEnded, isDesired, nodeNameOf, taskNameOf } from "../board/select.js";
+import { fullestDiskOf, percentText, usedShare } from "../board/node-use.js";
+import { byName, countWaiting, hasEnded, isDesired, nodeNameOf, taskNameOf, taskTag } from "../board/select.js";
 import { familiarImage } from "../commands/image.js";
 import { compareNatural } from "../words.js";
 import { ageText } from "./figures.js";
@@ -62,13 +63,27 @@ export function imageLine({ Update, Image }: ServiceOverview): Line {
   return [...(canary ?? rollouts[Update?.State ?? ""] ?? []), span(familiarImage(Image).replace(/@sha256:\w+$/, ""))];
 }
 
+/** BUSY counts all programs of the host, while the column CPU counts only its tasks. */
+const hostShares = [
+  { title: "BUSY", of: ({ usage }: Board, { ID }: NodeOverview) => usage.Hosts?.[ID]?.CPUShare },
+  {
+    title: "DISK",
+    of: ({ usage }: Board, node: NodeOverview) => {
+      const disk = fullestDiskOf(usage, node);
+      return disk && usedShare(disk);
+    },
+  },
+];
+
 function nodeTable(board: Board): Table {
+  const shares = board.usage.Hosts || board.usage.Disks ? hostShares : [];
   const tasks = groupBy(board.tasks.values(), (task) => (hasEnded(task) ? "" : task.NodeID));
   return {
     title: "NODE",
     columns: [
       { title: "STATE", width: 11 },
       { title: "ROLE", width: 11 },
+      ...shares.map(({ title }) => ({ title, width: 4, isNumber: true })),
     ],
     detailTitle: "TASKS",
     rows: byName(board.nodes.values()).map((node) => ({
@@ -79,6 +94,7 @@ function nodeTable(board: Board): Table {
       cells: [
         node.State === "ready" && node.Availability !== "active" ? node.Availability : node.State,
         node.Manager === "leader" || node.Manager === "unreachable" ? node.Manager : node.Role,
+        ...shares.map(({ of }) => of(board, node)).map((share) => (share === undefined ? "-" : percentText(share))),
       ],
       usage: board.usage.Nodes[node.ID],
       detail: (width) => taskMarks(board, tasks.get(node.ID) ?? [], width),
@@ -125,9 +141,13 @@ function taskTable(board: Board, tasks: readonly TaskOverview[]): Table {
         String(task.Revision),
       ],
       usage: board.usage.Tasks[task.ID],
-      detail: () => [span(task.Error ?? "")],
+      detail: () => [...tagSpans(taskTag(board, task)), span(task.Error ?? "")],
     })),
   };
+}
+
+function tagSpans(tag: string): Line {
+  return tag === "" ? [] : [span(`[${tag}] `, "key")];
 }
 
 function stateWord({ nodes }: Board, task: TaskOverview): string {
@@ -145,6 +165,7 @@ function sortTasks(board: Board, tasks: readonly TaskOverview[]): readonly TaskO
       (a.Slot === undefined
         ? compare(nodeNameOf(board, a.NodeID), nodeNameOf(board, b.NodeID))
         : a.Slot - (b.Slot ?? 0)) ||
+      (b.JobIteration ?? 0) - (a.JobIteration ?? 0) ||
       Number(isDesired(b)) - Number(isDesired(a)) ||
       b.Since - a.Since,
   );

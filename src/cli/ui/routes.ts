@@ -7,6 +7,7 @@ import { differences, type PayloadKind, type ServiceHistory, type UsageHistory }
 import { type Change, changeKinds, type PreparedChange, prepareChange } from "../board/changes.js";
 import type { BoardFeed } from "../board/feed.js";
 import type { CommandContext } from "../command.js";
+import { readHistory } from "../commands/job/history.js";
 import { changedValues } from "../commands/service/change-lines.js";
 import { CliError, DaemonError } from "../errors.js";
 import { firstMessage, nextMessage, taskUsageOf } from "./board-messages.js";
@@ -63,6 +64,8 @@ export class Routes {
         return this.#logs.serve(response, id, this.#modules.feed.board.services.get(id)?.Explanation.Desired ?? 0);
       case "GET services/{id}/details":
         return sendJson(response, await this.#details(id));
+      case "GET services/{id}/runs":
+        return sendJson(response, await readHistory(id, this.#modules.client));
       case "GET services/{id}/usage":
       case "GET nodes/{id}/usage":
         return sendJson(response, await this.#modules.client.get<UsageHistory>(`/skep/v1/${noun}/${id}/usage`));

@@ -21,6 +21,7 @@ import {
   isOnNode,
   networkWarnings,
   nodeName,
+  roleOf,
   shownSlot,
   stateOf,
   stateText,
@@ -113,6 +114,8 @@ export function taskOverview(task: Task): TaskOverview {
     Revision: task.revision,
     State: stateText(stateOf(task)),
     DesiredState: stateText(task.desiredState),
+    Canary: roleOf(task) === "canary" || undefined,
+    JobIteration: task.jobIteration,
     Since: Math.round(statusAtMs(task)),
     Error:
       task.status?.err ||

@@ -1,7 +1,13 @@
 // Holds the newest usage report of each node, and adds the totals to the history at each tick.
 
 import { type Clock, sleep, Wake } from "../../base/index.js";
-import type { DiskUsage, Usage, UsageHistory, UsageSample } from "../../docker/index.js";
+import {
+  type DiskUsage,
+  type HostShares,
+  type Usage,
+  type UsageHistory,
+  type UsageSample,
+} from "../../docker/index.js";
 import type { DiskReport, TaskUsage, UsageReport } from "../../gen/skep/v1/dispatcher.js";
 import { NodeState, TaskState } from "../../gen/skep/v1/objects.js";
 import { usagePeriodMs, usageTasksMax } from "../../model/index.js";
@@ -40,6 +46,7 @@ interface Filter {
 
 /** Times are monotonic. */
 interface Report {
+  readonly host: UsageReport["host"];
   readonly tasks: readonly TaskUsage[];
   /** The samples cover the time from `sinceMs` to `atMs`. */
   readonly sinceMs: number;
@@ -65,12 +72,12 @@ export class UsageCollector {
   }
 
   /** Replaces the node's report. */
-  report(nodeId: string, { tasks, periodMs }: UsageReport): void {
+  report(nodeId: string, { tasks, periodMs, host }: UsageReport): void {
     const atMs = this.#modules.clock.monotonic();
     const validUntilMs = atMs + periodsValid * periodMs;
     // A slow engine makes a round longer than its period.
     const sinceMs = Math.min(atMs - periodMs, this.#reports.get(nodeId)?.atMs ?? atMs);
-    this.#reports.set(nodeId, { tasks: tasks.slice(0, usageTasksMax), sinceMs, atMs, validUntilMs });
+    this.#reports.set(nodeId, { tasks: tasks.slice(0, usageTasksMax), host, sinceMs, atMs, validUntilMs });
     this.#wakeup.notify();
   }
 
@@ -88,12 +95,24 @@ export class UsageCollector {
     const totals = new Totals();
     for (const _ of this.#count(totals, filter)) continue;
     const disks = filter.serviceId === undefined ? this.#disksOf(filter.nodeId) : [];
+    // The count has dropped the reports that are no longer valid.
+    const hosts = filter.serviceId === undefined ? this.#hostsOf(filter.nodeId) : [];
     return {
       Nodes: Object.fromEntries(totals.node),
       Services: Object.fromEntries(totals.service),
       Tasks: Object.fromEntries(totals.task),
+      ...(hosts.length > 0 && { Hosts: Object.fromEntries(hosts) }),
       ...(disks.length > 0 && { Disks: Object.fromEntries(disks) }),
     };
+  }
+
+  #hostsOf(nodeId: string | undefined): readonly (readonly [string, HostShares])[] {
+    const share = (value: number): number => Math.round(1000 * Math.min(1, Math.max(0, value || 0))) / 1000;
+    return [...this.#reports].flatMap(([id, { host }]) =>
+      host && (nodeId ?? id) === id
+        ? [[id, { CPUShare: share(host.cpuShare), MemoryShare: share(host.memoryShare) }] as const]
+        : [],
+    );
   }
 
   #disksOf(nodeId: string | undefined): readonly (readonly [string, readonly DiskUsage[]])[] {

@@ -4,6 +4,7 @@ export { HostPauseGuard } from "../transfer/host/pause-guard.js";
 export { HostVolumeFiles } from "../transfer/host/volume-files.js";
 export { measureDisk } from "./disks.js";
 export { RealFiles, remoteFiles } from "./files.js";
+export { readHostCounters } from "./host-counters.js";
 export { LevelState } from "./level.js";
 export { isWritableMemory, privateMemoryFolder, TmpfsFolder, type TmpfsFolderOptions } from "./payload-folder.js";
 export { HostRoleSockets } from "./role-sockets.js";

@@ -1,7 +1,7 @@
-// Computes a task's usage from two readings of its container's counters.
+// Computes the usage of a task or of the host from two readings of its counters.
 
 import type { ContainerStats } from "../../engine/index.js";
-import type { TaskUsage } from "../../gen/skep/v1/dispatcher.js";
+import { type HostUsage, type TaskUsage } from "../../gen/skep/v1/dispatcher.js";
 
 /** Undefined if the engine's clock went back, or the container started again between the readings. */
 export function usageBetween(taskId: string, before: ContainerStats, after: ContainerStats): TaskUsage | undefined {
@@ -14,6 +14,21 @@ export function usageBetween(taskId: string, before: ContainerStats, after: Cont
     rxBytesPerSecond: toUnsigned((after.rxBytes - before.rxBytes) / seconds),
     txBytesPerSecond: toUnsigned((after.txBytes - before.txBytes) / seconds),
   };
+}
+
+export interface HostCounters {
+  /** The time of all processors since the boot. */
+  readonly allTicks: number;
+  readonly idleTicks: number;
+  readonly memoryShare: number;
+}
+
+export type ReadHostCounters = () => Promise<HostCounters | undefined>;
+
+export function hostUsageBetween(before: HostCounters, after: HostCounters): HostUsage | undefined {
+  const ticks = after.allTicks - before.allTicks;
+  if (ticks <= 0) return undefined;
+  return { cpuShare: 1 - (after.idleTicks - before.idleTicks) / ticks, memoryShare: after.memoryShare };
 }
 
 /** The leader cannot decode other numbers, and would end the session. */

@@ -1,12 +1,12 @@
 // Reads the counters of this node's running containers in rounds, and reports their usage. A node without running
-// tasks asks its engine nothing and reports nothing.
+// tasks asks its engine nothing, and reports only what its host uses.
 
 import { type Counter, messageOf, sleep, type World } from "../../base/index.js";
 import type { ContainerStats, Engine } from "../../engine/index.js";
-import type { TaskAssignment, UsageReport } from "../../gen/skep/v1/dispatcher.js";
+import { type HostUsage, type TaskAssignment, type UsageReport } from "../../gen/skep/v1/dispatcher.js";
 import { usagePeriodMs, usageTasksMax } from "../../model/index.js";
 import { AbortFanOut } from "../abort-fan-out.js";
-import { usageBetween } from "./rates.js";
+import { type HostCounters, hostUsageBetween, type ReadHostCounters, usageBetween } from "./rates.js";
 
 /** The period is at least this long for each task. So the cost of sampling stops growing at 50 tasks. */
 const periodPerTaskMs = 200;
@@ -27,6 +27,8 @@ export interface Sample extends RunningTask {
 
 export interface UsageSamplerModules extends Omit<World, "random"> {
   readonly engine: Pick<Engine, "stats">;
+  /** Absent: the engine is on another host. */
+  readonly readHostCounters?: ReadHostCounters | undefined;
   readonly running: () => readonly RunningTask[];
   readonly report: (report: UsageReport) => void;
 }
@@ -36,6 +38,7 @@ export class UsageSampler {
   readonly #failures: Counter;
   readonly #calls = new AbortFanOut();
   #readings: readonly Sample[] = [];
+  #hostCounters: HostCounters | undefined;
 
   constructor(modules: UsageSamplerModules) {
     this.#modules = modules;
@@ -75,7 +78,14 @@ export class UsageSampler {
       const before = earlier.get(containerId);
       return (before && stats && usageBetween(assignment.id, before, stats)) ?? [];
     });
-    if (tasks.length > 0) this.#modules.report({ tasks, periodMs });
+    const host = this.#modules.readHostCounters && this.#hostUsage(await this.#modules.readHostCounters());
+    if (tasks.length > 0 || host) this.#modules.report({ tasks, periodMs, ...(host && { host }) });
+  }
+
+  #hostUsage(counters: HostCounters | undefined): HostUsage | undefined {
+    const before = this.#hostCounters;
+    this.#hostCounters = counters;
+    return before && counters && hostUsageBetween(before, counters);
   }
 
   async #readAll(tasks: readonly RunningTask[], signal: AbortSignal): Promise<readonly Sample[]> {

@@ -10,6 +10,7 @@ import { showDuration } from "../../flags/quantities.js";
 import { listFormat } from "../../flags/shared.js";
 import { type Listing, renderListing } from "../../format.js";
 import { humanDuration, parseTimeMs, shortId } from "../../words.js";
+import { repeatsText } from "./attempts-text.js";
 
 export const history = verb({
   name: "history",
@@ -33,6 +34,10 @@ export const history = verb({
 
 export function readHistory(name: string, client: Client): Promise<JobHistory> {
   return client.get<JobHistory>(`/skep/v1/jobs/${segment(name)}`).catch(needsNewerManagers("job"));
+}
+
+export function historyText({ Runs, TimeZone }: JobHistory, nowMs: number): string {
+  return renderListing(listing(nowMs, TimeZone), Runs, { format: undefined, quiet: false });
 }
 
 function listing(nowMs: number, timeZone: string): Listing<JobRun> {
@@ -68,18 +73,6 @@ function listing(nowMs: number, timeZone: string): Listing<JobRun> {
       Message: () => escapeControls([run.Message, repeatsText(run)].filter(Boolean).join("; ")),
     }),
   };
-}
-
-const namedMax = 3;
-
-/** `2 attempts: lost on h2, complete on h3`. Empty if no slot had a second attempt. */
-export function repeatsText({ AttemptCount = 0, Attempts = [] }: Pick<JobRun, "AttemptCount" | "Attempts">): string {
-  const slotOf = ({ Slot, Node }: JobAttempt) => Slot ?? Node;
-  const slots = new Set(Attempts.filter((each) => each.Number > 1).map(slotOf));
-  if (slots.size === 0) return "";
-  const named = Attempts.filter((each) => slots.has(slotOf(each))).slice(-namedMax);
-  const ends = named.map(({ State, Node }) => `${State} on ${Node}`);
-  return `${AttemptCount} attempts: ${[...(AttemptCount > named.length ? ["…"] : []), ...ends].join(", ")}`;
 }
 
 function attemptListing(nowMs: number): Listing<JobAttempt & { readonly Run: number }> {

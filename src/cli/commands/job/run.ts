@@ -1,4 +1,5 @@
 // `skep job run`
+
 import { escapeControls } from "../../../base/index.js";
 import type { JobRun } from "../../../docker/index.js";
 import { segment } from "../../client.js";
@@ -9,7 +10,8 @@ import { untilInterrupted } from "../../interrupt.js";
 import { Explainer } from "../../progress/explainer.js";
 import { ProgressView } from "../../progress/render.js";
 import { pollMs, retryDuringOutage } from "../../progress/wait.js";
-import { readHistory, repeatsText } from "./history.js";
+import { repeatsText } from "./attempts-text.js";
+import { readHistory } from "./history.js";
 
 export const run = verb({
   name: "run",

@@ -55,6 +55,7 @@ export function serviceState({ Update, Explanation }: ServiceOverview, health: H
   const words = { ok: "Running", idle, busy: "Starting", warning: "Degraded", failed: "Not running" };
   if (Update?.Canary) return "Canary update";
   if (health === "failed" && Explanation.Job?.Schedule?.LastRun?.State === "failed") return "Run failed";
+  if (Explanation.Job?.Schedule?.LastRun?.State === "lost") return "Run lost";
   const runsAll = Explanation.Running >= Explanation.Desired && Explanation.Failures.length === 0;
   return updateStates[Update?.State ?? ""] ?? (health === "warning" && runsAll ? "Warning" : words[health]);
 }

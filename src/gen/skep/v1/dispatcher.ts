@@ -179,6 +179,15 @@ export interface UsageReport {
   readonly tasks: readonly TaskUsage[];
   /** The time until the next report. */
   readonly periodMs: number;
+  /** Absent: the engine is on another host, or this is the first round. */
+  readonly host?: HostUsage | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** What all programs of the host use, from 0 to 1. */
+export interface HostUsage {
+  readonly cpuShare: number;
+  readonly memoryShare: number;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1416,7 +1425,7 @@ export const TaskStatusReport = {
 };
 
 function createBaseUsageReport(): UsageReport {
-  return { tasks: [], periodMs: 0 };
+  return { tasks: [], periodMs: 0, host: undefined };
 }
 
 export const UsageReport = {
@@ -1426,6 +1435,9 @@ export const UsageReport = {
     }
     if (message.periodMs !== 0) {
       writer.uint32(16).uint32(message.periodMs);
+    }
+    if (message.host !== undefined) {
+      HostUsage.encode(message.host, writer.uint32(82).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -1452,6 +1464,13 @@ export const UsageReport = {
 
           message.periodMs = reader.uint32();
           continue;
+        case 10:
+          if (tag !== 82) {
+            break;
+          }
+
+          message.host = HostUsage.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1469,6 +1488,65 @@ export const UsageReport = {
     copyUnknown(object, message);
     message.tasks = object.tasks?.map((e) => TaskUsage.fromPartial(e)) || [];
     message.periodMs = object.periodMs ?? 0;
+    message.host = (object.host !== undefined && object.host !== null) ? HostUsage.fromPartial(object.host) : undefined;
+    return message;
+  },
+};
+
+function createBaseHostUsage(): HostUsage {
+  return { cpuShare: 0, memoryShare: 0 };
+}
+
+export const HostUsage = {
+  encode(message: HostUsage, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.cpuShare !== 0) {
+      writer.uint32(9).double(message.cpuShare);
+    }
+    if (message.memoryShare !== 0) {
+      writer.uint32(17).double(message.memoryShare);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): HostUsage {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseHostUsage() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 9) {
+            break;
+          }
+
+          message.cpuShare = reader.double();
+          continue;
+        case 2:
+          if (tag !== 17) {
+            break;
+          }
+
+          message.memoryShare = reader.double();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<HostUsage>, I>>(base?: I): HostUsage {
+    return HostUsage.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<HostUsage>, I>>(object: I): HostUsage {
+    const message = createBaseHostUsage() as any;
+    copyUnknown(object, message);
+    message.cpuShare = object.cpuShare ?? 0;
+    message.memoryShare = object.memoryShare ?? 0;
     return message;
   },
 };

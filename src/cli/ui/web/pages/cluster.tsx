@@ -4,6 +4,7 @@ import { plural } from "../../../../base/index.js";
 import type { Capacity } from "../../../../docker/index.js";
 import type { Board } from "../../../board/board.js";
 import { type Problem, serviceHealth } from "../../../board/health.js";
+import { hostUseOf } from "../../../board/node-use.js";
 import { changingText, listProblems } from "../../../board/problems.js";
 import { byName, countWaiting } from "../../../board/select.js";
 import { replicas, serviceState } from "../format.js";
@@ -74,6 +75,7 @@ function Totals({ board }: { board: Board }) {
   const services = [...board.services.values()];
   const running = sum(services, ({ Explanation }) => Explanation.Running);
   const desired = sum(services, ({ Explanation: { Job, Running, Desired } }) => (Job ? Running : Desired));
+  const hosts = active.flatMap((node) => hostUseOf(board.usage, node) ?? []);
   const used = active.flatMap(({ ID }) => board.usage.Nodes[ID] ?? []);
   return (
     <div class="tiles">
@@ -95,6 +97,7 @@ function Totals({ board }: { board: Board }) {
         capacity={total(active.map((node) => node.Capacity))}
         reserved={total(active.map((node) => node.Reserved))}
         used={used.length > 0 ? total(used) : undefined}
+        hostUse={hosts.length > 0 && hosts.length === active.length ? total(hosts) : undefined}
       />
     </div>
   );

@@ -2,19 +2,21 @@
 
 import type { NodeOverview } from "../../../../docker/index.js";
 import { nodeHealth } from "../../../board/health.js";
+import { fullestDiskOf, hostUseOf } from "../../../board/node-use.js";
 import { problemsOf } from "../../../board/problems.js";
 import { isAdmin } from "../../rights.js";
 import { nodeRole, nodeState } from "../format.js";
 import { Facts, PageHead, Status } from "../parts/basics.js";
 import { ChangeButton } from "../parts/change.js";
 import { ProblemCard } from "../parts/problem.js";
-import { ResourceTiles } from "../parts/resources.js";
+import { DiskTile, ResourceTiles } from "../parts/resources.js";
 import { TaskTable } from "../parts/task-table.js";
 import { UsageCharts } from "../parts/usage-charts.js";
 import type { Session } from "../server.js";
 
 export function NodePage({ board, allowsChanges, identity, node }: Session & { node: NodeOverview }) {
   const health = nodeHealth(node, board.atMs);
+  const disk = fullestDiskOf(board.usage, node);
   const about = [nodeRole(node), node.Addr, `engine ${node.EngineVersion || "unknown"}`, node.ID];
   return (
     <>
@@ -31,7 +33,13 @@ export function NodePage({ board, allowsChanges, identity, node }: Session & { n
         <ProblemCard problem={problem} />
       ))}
       <div class="tiles">
-        <ResourceTiles capacity={node.Capacity} reserved={node.Reserved} used={board.usage.Nodes[node.ID]} />
+        <ResourceTiles
+          capacity={node.Capacity}
+          reserved={node.Reserved}
+          used={board.usage.Nodes[node.ID]}
+          hostUse={hostUseOf(board.usage, node)}
+        />
+        {disk && <DiskTile disk={disk} />}
       </div>
       <UsageCharts board={board} path={`nodes/${node.ID}`} />
       <TaskTable board={board} owner={node.ID} />

@@ -15,6 +15,7 @@ import { ChangeButton } from "../parts/change.js";
 import { Notes } from "../parts/notes.js";
 import { ProblemCard } from "../parts/problem.js";
 import { activeRollout, Rollout } from "../parts/rollout.js";
+import { Runs } from "../parts/runs.js";
 import { TaskTable } from "../parts/task-table.js";
 import { UsageCharts } from "../parts/usage-charts.js";
 import { linkTo } from "../route.js";
@@ -72,6 +73,7 @@ export function ServicePage({
           ))}
       </nav>
       {tab === "" && <UsageCharts board={board} path={`services/${ID}`} />}
+      {tab === "" && service.Explanation.Job?.Schedule && <Runs service={service} nowMs={board.atMs} />}
       {tab === "" && <TaskTable board={board} owner={ID} />}
       {tab === "log" &&
         (isManaged ? <ServiceLog board={board} id={ID} /> : <Empty>Your role cannot read this log.</Empty>)}
@@ -88,7 +90,8 @@ function Changes({ service }: { service: ServiceOverview }) {
         <ChangeButton kind="scale" of={service} value={`${Job?.Total ?? Desired}`} />
       )}
       <ChangeButton kind="image" of={service} value={familiarImage(service.Image)} />
-      <ChangeButton kind="restart" of={service} />
+      <ChangeButton kind={Job ? "run" : "restart"} of={service} />
+      {service.Update?.Canary && <ChangeButton kind="promote" of={service} />}
       {service.PreviousRevision !== undefined && !Job && <ChangeButton kind="rollback" of={service} />}
     </>
   );

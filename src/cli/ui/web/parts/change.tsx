@@ -12,6 +12,8 @@ const words: Readonly<Record<Change["kind"], { readonly verb: string; readonly f
   image: { verb: "Update", field: "Image" },
   restart: { verb: "Restart" },
   rollback: { verb: "Roll back" },
+  promote: { verb: "Promote" },
+  run: { verb: "Run now" },
   drain: { verb: "Drain" },
   activate: { verb: "Activate" },
 };
@@ -76,7 +78,7 @@ function ChangeDialog({ kind, of, value: present = "", onClose }: Props & { onCl
   return (
     <dialog ref={dialog} class="card" aria-labelledby="change" aria-busy={isBusy} onClose={onClose}>
       <h2 id="change" class="clip">
-        {verb} {of.Name}
+        {kind === "run" ? `Run ${of.Name} now` : `${verb} ${of.Name}`}
       </h2>
       {field && (
         <form onSubmit={plan}>

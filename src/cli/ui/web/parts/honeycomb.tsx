@@ -5,7 +5,7 @@ import { groupBy } from "../../../../base/index.js";
 import type { TaskOverview } from "../../../../docker/index.js";
 import type { Board, Health } from "../../../board/board.js";
 import { taskHealth } from "../../../board/health.js";
-import { byName, taskNameOf } from "../../../board/select.js";
+import { byName, taskNameOf, taskTag } from "../../../board/select.js";
 import { linkTo } from "../route.js";
 
 const healthLabels: Readonly<Record<Health, string>> = {
@@ -25,6 +25,7 @@ const [cellWidth, rowHeight] = [24, 21];
 const hexagon = "m0-11 9.5 5.5v11l-9.5 5.5-9.5-5.5v-11z";
 /** As large as `hexagon` with its outline. The outline is slow to draw, and small cells do not show its round corners. */
 const plainHexagon = "m0-12.2 10.6 6.1v12.2l-10.6 6.1-10.6-6.1v-12.2z";
+const ring = "m-5.5 0a5.5 5.5 0 1 0 11 0a5.5 5.5 0 1 0-11 0";
 const healthIcons: Partial<Record<Health, string>> = { warning: "m0-5v6m0 4v.1", failed: "m-3.5-3.5 7 7m0-7-7 7" };
 
 /** This number of columns stands for nodes with so few tasks that the names of their services fit. */
@@ -60,8 +61,9 @@ function NamedCells({ board, tasks }: Props) {
           <a href={linkTo("service", ID)}>
             {own.map((task) => (
               <svg key={task.ID} class="cells" viewBox="-12 -13 24 26" role="img">
-                <title>{`${taskNameOf(board, task)} · ${task.State}`}</title>
+                <title>{cellText(board, task)}</title>
                 <Cells health={taskHealth(board, task)} at={[{ x: 0, y: 0 }]} />
+                {task.Canary && <CanaryRings at={[{ x: 0, y: 0 }]} />}
               </svg>
             ))}
             <span>{Name}</span>
@@ -104,26 +106,28 @@ function Comb({ board, tasks, columns }: Props) {
         {groups.map(([health, some]) => (
           <Cells key={health} health={health} at={some} isSmall />
         ))}
+        <CanaryRings at={cells.filter(({ task }) => task.Canary)} />
         {cell && <path class="pointed" d={cellPath([cell], hexagon)} />}
       </svg>
-      <figcaption class="clip muted">
-        {cell ? (
-          <b>
-            {taskNameOf(board, cell.task)} · {cell.task.State}
-          </b>
-        ) : (
-          caption(board, tasks)
-        )}
-      </figcaption>
+      <figcaption class="clip muted">{cell ? <b>{cellText(board, cell.task)}</b> : caption(board, tasks)}</figcaption>
     </figure>
   );
 }
 
+function cellText(board: Board, task: TaskOverview): string {
+  return [taskNameOf(board, task), taskTag(board, task), task.State].filter(Boolean).join(" · ");
+}
+
+function CanaryRings({ at }: { at: Points }) {
+  return at.length === 0 ? null : <path class="sign" style={{ fill: "none" }} d={cellPath(at, ring)} />;
+}
+
 export function CellLegend() {
-  return Object.entries(healthLabels).map(([health, word]) => (
+  return [...Object.entries(healthLabels), ["ok", "canary"]].map(([health, word]) => (
     <span>
       <svg class="cells" viewBox="-13 -13 26 26" width="15" aria-hidden="true">
         <Cells health={health as Health} at={[{ x: 0, y: 0 }]} />
+        {word === "canary" && <CanaryRings at={[{ x: 0, y: 0 }]} />}
       </svg>
       {word}
     </span>

@@ -5,6 +5,7 @@ import { groupBy } from "../../../../base/index.js";
 import type { NodeOverview, TaskOverview } from "../../../../docker/index.js";
 import type { Board } from "../../../board/board.js";
 import { nodeHealth } from "../../../board/health.js";
+import { fullestDiskOf, hostUseOf } from "../../../board/node-use.js";
 import { byName, hasEnded } from "../../../board/select.js";
 import { nodeRole, nodeState } from "../format.js";
 import { linkTo } from "../route.js";
@@ -12,7 +13,7 @@ import { Empty, Section, Status } from "./basics.js";
 import { CellLegend, columnsFor, Honeycomb } from "./honeycomb.js";
 import { useFilter, useLimit } from "./lists.js";
 import { useNearScreen } from "./near-screen.js";
-import { ResourceRows } from "./resources.js";
+import { DiskRow, ResourceRows } from "./resources.js";
 
 /** These cards are drawn at once. The others follow a frame later, and get their tasks near the screen. */
 const firstCards = 12;
@@ -75,6 +76,7 @@ function NodeCard(props: {
   const health = nodeHealth(node, board.atMs);
   const isDrawn = isFirst || isNear;
   const used = board.usage.Nodes[node.ID];
+  const [hostUse, disk] = [hostUseOf(board.usage, node), fullestDiskOf(board.usage, node)];
   const draw = () => (
     <article ref={element} class={`card node ${health}${isFirst ? "" : " lazy"}`}>
       <div class="row">
@@ -87,7 +89,10 @@ function NodeCard(props: {
       {isDrawn && (
         <>
           <Honeycomb board={board} tasks={tasks} columns={columns} />
-          {node.State !== "down" && <ResourceRows capacity={node.Capacity} reserved={node.Reserved} used={used} />}
+          {node.State !== "down" && (
+            <ResourceRows capacity={node.Capacity} reserved={node.Reserved} used={used} hostUse={hostUse} />
+          )}
+          {disk && <DiskRow disk={disk} />}
         </>
       )}
     </article>
@@ -96,7 +101,7 @@ function NodeCard(props: {
   const serviceName = ({ ServiceID }: TaskOverview) => board.services.get(ServiceID)?.Name;
   return useMemo(
     draw,
-    isDrawn ? [node, health, isFirst, used, columns, ...tasks, ...tasks.map(serviceName)] : [node, health],
+    isDrawn ? [node, health, isFirst, board.usage, columns, ...tasks, ...tasks.map(serviceName)] : [node, health],
   );
 }
 

@@ -4,7 +4,7 @@ import { useMemo, useState } from "preact/hooks";
 import type { TaskOverview, Usage, UsageSample } from "../../../../docker/index.js";
 import type { Board } from "../../../board/board.js";
 import { taskHealth } from "../../../board/health.js";
-import { byName, hasEnded, isDesired, nodeNameOf, taskNameOf } from "../../../board/select.js";
+import { byName, hasEnded, isDesired, nodeNameOf, taskNameOf, taskTag } from "../../../board/select.js";
 import { capitalize } from "../../../words.js";
 import { ago, bytes, cpuPercent, rate } from "../format.js";
 import { linkTo } from "../route.js";
@@ -23,7 +23,7 @@ export function TaskTable({ board, owner }: { board: Board; owner: string }) {
         (task) =>
           (task.ServiceID === owner || task.NodeID === owner) && (showsEnded || isDesired(task) || !hasEnded(task)),
       )
-      .map((task) => ({ ID: task.ID, Name: taskNameOf(board, task), task }));
+      .map((task) => ({ ID: task.ID, Name: `${taskNameOf(board, task)} ${taskTag(board, task)}`, task }));
     return byName(
       named.filter(({ Name, task }) => matches(Name, taskStateText(board, task), nodeNameOf(board, task.NodeID))),
     );
@@ -66,12 +66,14 @@ export function TaskTable({ board, owner }: { board: Board; owner: string }) {
 }
 
 function TaskRow({ board, task, usage }: { board: Board; task: TaskOverview; usage: UsageSample | undefined }) {
+  const tag = taskTag(board, task);
   return (
     <tr>
       <td>
         <a class="name long" href={linkTo("service", task.ServiceID)} title={task.ID}>
           {taskNameOf(board, task)}
-        </a>
+        </a>{" "}
+        {tag && <span class="tag">{tag}</span>}
       </td>
       <td>
         <Status health={taskHealth(board, task)}>{taskStateText(board, task)}</Status>

@@ -1,0 +1,116 @@
+// What the boards show and change for canaries, jobs and hosts, on whole clusters in memory.
+
+import { expect, onTestFinished, test } from "vitest";
+import { sleep } from "../../src/base/index.js";
+import { type Change, prepareChange } from "../../src/cli/board/changes.js";
+import { BoardFeed } from "../../src/cli/board/feed.js";
+import { Client } from "../../src/cli/client.js";
+import { press } from "../../src/cli/top/keys.js";
+import { load } from "../../src/cli/top/load.js";
+import { renderScreen } from "../../src/cli/top/screen.js";
+import { firstState } from "../../src/cli/top/state.js";
+import { plainText } from "../../src/cli/top/text.js";
+import { SimCluster, type SimServiceOptions } from "../../src/sim/cluster/index.js";
+import { commandLineOf, transportOf } from "../cli/support/cluster.js";
+import { fakeWorld } from "../cli/support/world.js";
+
+const size = { rows: 40, columns: 120 };
+
+async function withService(options: Partial<SimServiceOptions>) {
+  const cluster = await SimCluster.start({ hosts: 2 });
+  await cluster.do(cluster.user.create({ name: "app", stopGraceMs: 500, ...options }));
+  await cluster.advance(10_000);
+  const { clock } = cluster;
+  const world = {
+    ...fakeWorld({ transport: transportOf(cluster, false) }),
+    monotonic: () => clock.monotonic(),
+    sleep: (ms: number, signal?: AbortSignal) => sleep(clock, ms, signal),
+  };
+  const client = new Client({ host: "unix:///test", address: { kind: "unix", path: "/test" } }, world);
+  const over = new AbortController();
+  onTestFinished(() => over.abort());
+  const feed = await cluster.do(BoardFeed.open({ client, world }, over.signal));
+  const after = (keys: readonly string[]) =>
+    keys.reduce((state, key) => press(state, key, feed.board, size).state, firstState);
+  return {
+    cluster,
+    feed,
+    skep: commandLineOf(cluster),
+    screen: (keys: readonly string[], board = feed.board) =>
+      renderScreen(board, after(keys), size).map(plainText).join("\n"),
+    /** The page of the key `h`. */
+    runs: async () => {
+      const { value } = await cluster.do(
+        load(after(["h"]).page.subject, feed.board, { client, world }, over.signal).next(),
+      );
+      return value?.lines?.join("\n");
+    },
+    /** The plan that a key of `top` opens for the service. */
+    plan: (key: string) => {
+      const { change } = after([key]).page.subject as { readonly change: Change };
+      return cluster.do(prepareChange(change, { client, world }));
+    },
+  };
+}
+
+test("top marks a canary, and promotes only the release whose plan it showed", async () => {
+  const { cluster, screen, plan } = await withService({ replicas: 2, labels: { "skep.canary": "1" } });
+  await expect(plan("P")).rejects.toThrow("service app has no canaries to promote");
+  const release = async (image: string) => {
+    await cluster.do(cluster.user.setImage("app", image));
+    await cluster.advance(15_000);
+  };
+  await release("app:2");
+  expect(screen(["enter"]).match(/\[canary\]/g)).toHaveLength(1);
+  expect(screen(["enter"])).toContain("P promote");
+  const outdated = await plan("P");
+  expect(outdated.plan[0]).toContain("app:2");
+  await release("app:3");
+  await expect(cluster.do(outdated.apply())).rejects.toThrow("was changed after the plan");
+  await cluster.do((await plan("P")).apply());
+  await cluster.advance(30_000);
+  expect(screen(["enter"])).not.toContain("[canary]");
+  expect(cluster.running("app").map(({ image }) => image)).toEqual(["app:3", "app:3"]);
+});
+
+test.each([
+  [{ "skep.cron": "@yearly" }, 1],
+  [{}, 2],
+])("top runs a job now, and numbers its runs: %j", async (labels, first) => {
+  const { cluster, screen, plan } = await withService({ mode: "replicated-job", sim: "exit=0@3s", labels });
+  for (const number of [first, first + 1]) {
+    await cluster.do((await plan("R")).apply());
+    await cluster.advance(2_000);
+    expect(screen(["enter"])).toMatch(new RegExp(`running .*\\[run ${number}\\]`));
+    await cluster.advance(5_000);
+  }
+});
+
+test("top lists the runs of a job. It starts no run beside a run that works, and none of a service that is no job", async () => {
+  const job = await withService({ mode: "replicated-job", labels: { "skep.cron": "@yearly" } });
+  await job.skep("job run -d app");
+  expect(await job.runs()).toMatch(/^RUN .*\n1 +manual .* running/);
+  await expect(job.plan("R")).rejects.toThrow("run 1 of app has not ended");
+  await expect((await withService({})).plan("R")).rejects.toThrow("is not a job");
+});
+
+test("top shows how busy a host is with other programs, and its fullest disk", async () => {
+  const { cluster, screen, feed } = await withService({});
+  const nodeId = [...feed.board.nodes.values()].find(({ Name }) => Name === "w1")?.ID ?? "";
+  const { usage } = cluster.leading ?? expect.unreachable();
+  usage.report(nodeId, { tasks: [], periodMs: 10_000, host: { cpuShare: 0.99, memoryShare: 0.5 } });
+  const disk = (use: string, freeGib: number) => ({
+    use,
+    path: `/${use}`,
+    totalBytes: 100 * 2 ** 30,
+    freeBytes: freeGib * 2 ** 30,
+  });
+  usage.reportDisks(nodeId, { fault: "", disks: [disk("skep", 80), disk("engine", 12)] });
+  const board = { ...feed.board, usage: usage.current({}) };
+  expect(screen([], board)).toMatch(/BUSY DISK.*\n(.*\n)*.* w1 .* 99% +88% /);
+  expect(screen(["tab", "/", "w", "1", "enter", "enter"], board)).toContain(
+    "host uses 99% of its CPUs, 50% of its memory · disk 12G of 100G free for /engine",
+  );
+  await cluster.advance(31_000);
+  expect(usage.current({}).Hosts).toBeUndefined();
+});
