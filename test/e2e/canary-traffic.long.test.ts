@@ -174,6 +174,8 @@ onRealHosts("canaries behind a published port", { timeout: 3 * withinMs }, () =>
     const [name, port] = [`shop_${node}`, `909${node.slice(1)}`];
     await skep(`${create} --name ${name} --constraint node.hostname==${node} -p ${port}:80 ${nodeWeb.name}`);
     await eventually(async () => !(await ask(`${port}/`, 1)).lost, { what: "it answers", ...patiently });
+    // On an older node, that request counts as traffic until the next usage samples have come.
+    await sleep(25_000);
     await skep(`service update --no-resolve-image --env-add V=2 ${name}`);
     expect((await status(node))?.State).toBe("completed");
     const counts = await keepUntil(`${port}/`, 1, async () => {

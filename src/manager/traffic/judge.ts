@@ -17,6 +17,8 @@ const lagMax = 30;
 const deviationsMax = 5;
 /** A network carries a few bytes a second to a task that nobody uses. */
 const idleBytesPerSecond = 30;
+/** For a moment it carries more, because a new neighbour announces its addresses. */
+const noiseBytesPerSecond = 200;
 const byteSamplesMin = 5;
 
 export type Verdict =
@@ -67,11 +69,11 @@ function exceedsProbes(got: number, peak: number, old: readonly Tally[]): boolea
 /** Bytes also include the answers of a database, so they only tell whether a canary is about as busy as the old tasks. */
 function judgeBytes(canaries: readonly Tally[], old: readonly Tally[], hadTraffic: boolean): Verdict | undefined {
   if ([...canaries, ...old].some(({ bytes }) => bytes.samples < byteSamplesMin)) return undefined;
-  if (!hadTraffic && highest(old, ({ bytes }) => bytes.peak) < idleBytesPerSecond) return { kind: "even" };
   const mean = ({ bytes }: Tally): number => bytes.sum / bytes.samples;
+  const isIdle = (tally: Tally): boolean => mean(tally) < idleBytesPerSecond && tally.bytes.peak < noiseBytesPerSecond;
+  if (!hadTraffic && old.every(isIdle)) return { kind: "even" };
   const got = highest(canaries, mean);
-  const isUsed = highest(canaries, ({ bytes }) => bytes.peak) >= idleBytesPerSecond;
-  return { kind: isUsed && 3 * got >= 2 * highest(old, mean) ? "even" : "starved" };
+  return { kind: !canaries.every(isIdle) && 3 * got >= 2 * highest(old, mean) ? "even" : "starved" };
 }
 
 const isCounted = ({ failure }: Tally): boolean => failure === undefined;

@@ -27,6 +27,8 @@ const bytes = (rate: number): Flow => ({ bytes: () => rate });
 
 test.each<[string, Flow, Flow, string]>([
   ["both are idle", bytes(4), bytes(4), "even"],
+  ["the old task only hears the canary start", { bytes: (second) => (second < 10 ? 80 : 0) }, bytes(0), "even"],
+  ["only the old task gets a few requests", bytes(60), bytes(4), "starved"],
   ["both are busy", bytes(5_000), bytes(4_000), "even"],
   ["only the old task is busy", bytes(5_000), bytes(4), "starved"],
   ["the canary gets only probes", bytes(5_000), bytes(400), "starved"],

@@ -228,6 +228,18 @@ for (const [rule, found] of [
 
 const stopsTwoSlots = { after: update, found: /slots stopped/ };
 
+cases("one writer per field", {
+  "the traffic watcher changes an update, and does not promote it": {
+    service: { labels: { ...canary, "skep.canary.promote-after": "1s" } },
+    bug: planted("traffic", "service", (service, tx) => {
+      const updateStatus = { ...service.updateStatus, canary: { wanted: 1, running: 1 } };
+      tx.put("service", Service.fromPartial({ ...service, updateStatus }));
+    }),
+    after: update,
+    found: /no promotion by promote-after/,
+  },
+});
+
 cases("healthy tasks stay", {
   "an update of a service with volumes exceeds its parallelism": {
     ...stopsTwoSlots,
@@ -276,15 +288,6 @@ cases("healthy tasks stay", {
     bug: alsoStops((running, written) => running.slot === written.slot),
     after: update,
     found: /before its replacement ran/,
-  },
-  "the traffic watcher changes an update, and does not promote it": {
-    service: { labels: { ...canary, "skep.canary.promote-after": "1s" } },
-    bug: planted("traffic", "service", (service, tx) => {
-      const updateStatus = { ...service.updateStatus, canary: { wanted: 1, running: 1 } };
-      tx.put("service", Service.fromPartial({ ...service, updateStatus }));
-    }),
-    after: update,
-    found: /no promotion by promote-after/,
   },
   "the autoscaler scales down during an update": {
     service: { replicas: 3, labels: autoscaled, updateDelayMs: 60_000 },
