@@ -146,16 +146,18 @@ describe("no task starts on fewer writes than were confirmed", () => {
 });
 
 describe("no task that stopped for a copy stays down", () => {
-  async function restoreBesideRival(): Promise<void> {
+  /** `meanwhile` happens while the task is down. */
+  async function restoreBesideRival(meanwhile?: (world: World) => Promise<void>): Promise<void> {
     const world = await start();
     const { cluster, user, home } = world;
     const archive = await archiveOf(world);
     await after(cluster, user.create({ name: "rival", nanoCpus: 1e9, constraints: [`node.hostname==${home.name}`] }));
     await after(cluster, restore(cluster, archive, { nodeId: undefined }));
+    await meanwhile?.(world);
     await checkReturn(cluster);
   }
 
-  test("a rival does not get its room", restoreBesideRival);
+  test("a rival does not get its room", () => restoreBesideRival());
 
   test("a task starts on a target that was drained during the last pass, if no other node is left", async () => {
     const { cluster, user, home, other } = await start({ sim: "health=good@2s" });
@@ -174,6 +176,25 @@ describe("no task that stopped for a copy stays down", () => {
   test("a scheduler that reserves no room is found", async () => {
     vi.spyOn(Reservations.prototype, "sync").mockReturnValue();
     await expect(restoreBesideRival()).rejects.toThrow(/no task that stopped for a copy stays down: .*insufficient/);
+  });
+
+  test.each<[string, (world: World) => Promise<void>]>([
+    ["a refused forget", (w) => after(w.cluster, forget(w.cluster, false))],
+    [
+      "a removal of another copy",
+      async ({ cluster, other }) => {
+        await other.engine.createVolume("data", {}, new AbortController().signal);
+        await after(cluster, removeThroughSkep(cluster, other));
+        expect(dataOf(cluster).counts.removals).toBe(1);
+      },
+    ],
+    [
+      "a refused restore on another node",
+      (w) => after(w.cluster, restore(w.cluster, w.data.archives[0] ?? expect.unreachable(), { nodeId: "absent" })),
+    ],
+  ])("%s does not excuse a task that stays down", async (_, meanwhile) => {
+    vi.spyOn(Reservations.prototype, "sync").mockReturnValue();
+    await expect(restoreBesideRival(meanwhile)).rejects.toThrow(/no task that stopped for a copy stays down/);
   });
 });
 

@@ -17,7 +17,7 @@ import { skepWith } from "../doctor/support.js";
 import { changeWeb, describeWorker, failTask, putTask, putWeb, rows } from "./rows.js";
 import { healthySwarm, ownStatus } from "./support.js";
 
-test("a problem keeps its id and its start while its words change, and starts anew after it has ended", async () => {
+test("a problem keeps its id and its start while its words change, and starts again after it has ended", async () => {
   const { change, list, clock } = await healthySwarm();
   const startMs = clock.now();
   await change((scene) => failTask(scene));
