@@ -33,16 +33,13 @@ export async function withRepeatedNotice<T>(what: string, work: Promise<T>, worl
 export function repeat(periodMs: number, world: Pick<World, "sleep">, tick: () => void): () => void {
   const stopped = new AbortController();
   const { signal } = stopped;
-  const next = (): void => {
-    world.sleep(periodMs, signal).then(
-      () => {
-        if (signal.aborted) return;
-        tick();
-        next();
-      },
-      () => undefined,
-    );
+  const run = async (): Promise<void> => {
+    for (;;) {
+      await world.sleep(periodMs, signal).catch(() => stopped.abort());
+      if (signal.aborted) return;
+      tick();
+    }
   };
-  next();
+  void run();
   return () => stopped.abort();
 }
