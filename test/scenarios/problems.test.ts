@@ -15,9 +15,9 @@ async function start() {
   };
   const kinds = () => problems().map(({ Kind }) => Kind);
   const has = (...wanted: string[]) =>
-    cluster.eventually(`the problems are ${wanted}`, () => kinds().join() === wanted.join(), 600_000);
+    cluster.eventually(`the problems are ${wanted.join()}`, () => kinds().join() === wanted.join(), 600_000);
   const keeps = (ms: number, ...wanted: string[]) =>
-    cluster.throughout(`the problems stay ${wanted}`, () => kinds().join() === wanted.join(), ms);
+    cluster.throughout(`the problems stay ${wanted.join()}`, () => kinds().join() === wanted.join(), ms);
   const run = async (line: string) => expect(await skep(line)).toMatchObject({ exit: 0 });
   return { cluster, skep, run, problems, kinds, has, keeps };
 }

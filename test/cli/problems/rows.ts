@@ -27,7 +27,7 @@ export interface Row {
   readonly says: string;
   /** How long the problem takes to appear. */
   readonly afterMs?: number;
-  cause(scene: Scene): void;
+  readonly cause: (scene: Scene) => void;
 }
 
 export const rows: Record<KindName, Row> = {

@@ -38,8 +38,7 @@ export async function healthySwarm() {
   const { clock, control, client, writer } = fixture;
   const managers = new Map(control.managerStatuses.all());
   control.managerStatuses.all = () => managers;
-  const change = (cause: (scene: Scene) => void) =>
-    writer.update((tx) => void cause({ tx, managers, nowMs: clock.now() }));
+  const change = (cause: (scene: Scene) => void) => writer.update((tx) => cause({ tx, managers, nowMs: clock.now() }));
   await change(({ tx }) => tx.put("cluster", Cluster.fromPartial({ ...tx.cluster, level: newestLevel })));
   await change((scene) => {
     putWeb(scene);
