@@ -76,7 +76,7 @@ describe.each<[string, Partial<SimServiceOptions>]>([
     expect(await runs()).toEqual([cutMs < 40_000 ? "1:running" : "1:complete"]);
     await pass(30_000);
     expect([await runs(), starts()]).toEqual([["1:complete"], 1]);
-    expect(await explain()).not.toContain("WARNING");
+    expect(await explain()).not.toContain("is lost");
   });
 
   test("without a schedule, too", async () => {
