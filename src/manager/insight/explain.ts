@@ -2,7 +2,7 @@
 
 import { groupBy, millis } from "../../base/index.js";
 import { type Explanation, encodeScheduledJob, type JobExplanation } from "../../docker/index.js";
-import type { Service, Task } from "../../gen/skep/v1/objects.js";
+import type { Service } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { explainMigration } from "../../migration/insight/index.js";
 import {
