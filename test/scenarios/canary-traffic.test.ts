@@ -135,8 +135,7 @@ test("the missed traffic is remembered after the old task that got it has crashe
   const web = await withCanary();
   await web.serve(3, [100, 0, 0, 0]);
   await web.serve(3, [0, 0, 0, 0]);
-  const [{ host = "", containerId = "" } = {}] = web.tasks;
-  web.cluster.host(host).engine.killProcess(containerId);
+  for (const { host, containerId } of web.tasks.slice(0, 1)) web.cluster.host(host).engine.killProcess(containerId);
   await web.serve(40, [0, 0, 0, 0]);
   await web.cluster.restartManager();
   await web.serve(40, [0, 0, 0, 0]);
