@@ -69,7 +69,7 @@ export function failureText(answer: Explanation): string {
 /** The failed healthchecks of tasks that still start. "": there are none. */
 export function healthcheckText(answer: Explanation): string {
   const checks = (escapeTexts(answer).Outputs ?? []).filter(({ Healthcheck }) => Healthcheck);
-  const lines = checks.flatMap(({ Missing: _, ...output }) => outputLines({ ...output, Log: [] }));
+  const lines = checks.flatMap((output) => outputLines({ ...output, Log: [] }));
   return lines.map((line) => `${line}\n`).join("");
 }
 
