@@ -210,7 +210,9 @@ function jobProblem(
     (task) => (task.jobIteration ?? 0) === iteration && task.status?.state === TaskState.COMPLETE,
   );
   if (serviceOptions.mode === "replicated-job") {
-    // A task that was cut off and its replacement may both have completed.
+    // A task that was told to stop may have completed before it heard so. Its replacement then completes, too.
+    const unstopped = done.filter(({ desiredState }) => desiredState <= TaskState.COMPLETE).map(({ slot }) => slot);
+    if (new Set(unstopped).size < unstopped.length) return "has completed a slot twice";
     const { size } = new Set(done.map(({ slot }) => slot));
     return size === replicas ? undefined : `${size} of ${replicas} are complete, of ${image}`;
   }

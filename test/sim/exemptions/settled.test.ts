@@ -1,6 +1,7 @@
 // The exemptions of the checks on the final state, each with a bug just outside it.
 
 import { messageOf } from "../../../src/base/index.js";
+import { TaskState } from "../../../src/gen/skep/v1/objects.js";
 import { NodeRole } from "../../../src/gen/skep/v1/specs.js";
 import { misroutedPacket } from "../../../src/sim/cluster/checks/packets.js";
 import { containersOf } from "../../../src/sim/cluster/containers.js";
@@ -234,12 +235,27 @@ edges("the final state", {
       return problem(w, { web });
     },
   ],
+  "a job's slot may complete twice, but only if one of its tasks was told to stop": [
+    /has completed a slot twice/,
+    async (w, bug) => {
+      const job = { mode: "replicated-job", replicas: 1 } as const;
+      await w.service("job", job);
+      await w.task("job1", { ...state("COMPLETE"), slot: 1, desiredState: TaskState[bug ? "COMPLETE" : "SHUTDOWN"] });
+      await w.task("job2", { ...state("COMPLETE"), slot: 1, desiredState: TaskState.COMPLETE });
+      return problem(w, { job });
+    },
+  ],
   "a job's slot may complete twice, but not in place of another slot": [
     /1 of 2 are complete/,
     async (w, bug) => {
       const job = { mode: "replicated-job", replicas: 2 } as const;
       await w.service("job", job);
-      for (const at of [1, 2, 3]) await w.task(`job${at}`, { slot: at === 3 && !bug ? 2 : 1, ...state("COMPLETE") });
+      for (const at of [1, 2, 3])
+        await w.task(`job${at}`, {
+          slot: at === 3 && !bug ? 2 : 1,
+          ...state("COMPLETE"),
+          desiredState: TaskState.SHUTDOWN,
+        });
       return problem(w, { job });
     },
   ],
