@@ -186,7 +186,10 @@ test("a board judges the rows of an earlier release itself", async () => {
   await change((scene) => failTask(scene));
   const { board } = await openFeed();
   const changes = (["nodes", "services"] as const).flatMap((Table) =>
-    [...board[Table].values()].map(({ Severity: _, ...Row }) => ({ Table, ID: Row.ID, Row }) as OverviewChange),
+    [...board[Table].values()].map((row) => {
+      const { Severity: _, ...Row } = row;
+      return { Table, ID: Row.ID, Row } as OverviewChange;
+    }),
   );
   const older = applyUpdate({ ...board, problems: new Map() }, { changes, listsProblems: false });
   expect(listProblems(older)).toMatchObject([
