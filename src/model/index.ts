@@ -44,12 +44,12 @@ export { validateMount } from "./mounts.js";
 export { generatedName, validateName } from "./names.js";
 export { networkDigest, networkRowHash, networkRowKey } from "./network-rows.js";
 export {
-  heldPortIn,
-  heldPortWarning,
+  conflictingPortIn,
   networkWarnings,
   noKernelText,
   notProbedText,
   overlayFault,
+  portConflictWarning,
 } from "./network-warnings.js";
 export { clockSkewMinMs, diskFaultOf, diskFaultPrefix } from "./node-faults.js";
 export * from "./node-requests.js";

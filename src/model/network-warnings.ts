@@ -17,12 +17,12 @@ export function overlayFault({ description }: Node): string | undefined {
 }
 
 /** `port`: such as `5000/tcp`. Releases before 0.4 took the program's clients, and their text lacks the last clause. */
-export function heldPortWarning(port: string, address: string): string {
+export function portConflictWarning(port: string, address: string): string {
   return `published port ${port} on ${address} is held by another program, which keeps its clients`;
 }
 
-/** The port of a `heldPortWarning`. Undefined: the warning is about something else. */
-export function heldPortIn(warning: string): string | undefined {
+/** The port of a `portConflictWarning`. Undefined: the warning is about something else. */
+export function conflictingPortIn(warning: string): string | undefined {
   const [, port = "", address = ""] = /^published port (\d+\/(?:tcp|udp)) on (\S+) /.exec(warning) ?? [];
-  return warning === heldPortWarning(port, address) ? port : undefined;
+  return warning === portConflictWarning(port, address) ? port : undefined;
 }

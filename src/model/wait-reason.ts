@@ -80,7 +80,8 @@ function waitAtReady(task: Task, predecessor: Predecessor | undefined): WaitReas
   const delay = predecessorWait(task, predecessor);
   if (delay !== undefined) return delay;
   const notBefore = task.restart?.notBefore;
-  if (notBefore === undefined) return { stage: "restart", reason: "it is delayed until it may start", untilMs: undefined };
+  if (notBefore === undefined)
+    return { stage: "restart", reason: "it is delayed until it may start", untilMs: undefined };
   return {
     stage: "restart",
     reason: `its restart delay lasts until ${timeText(millis(notBefore))}`,

@@ -15,11 +15,14 @@ import {
 import { anonymousVolumesOf, runningAnonymousPaths, specOf, type View } from "../../store/index.js";
 import { closedPortHints } from "./closed-ports.js";
 import { convergenceOf } from "./convergence.js";
-import { heldPortWarnings } from "./network-warnings.js";
+import { portConflictWarnings } from "./network-warnings.js";
 
 export function convergenceWithWarnings(view: View, service: Service, nowMs: number): Convergence {
   const verdict = convergenceOf(view, service, nowMs);
-  const Warnings = [...anonymousVolumesOf(view, service).nested.map(nestedWarning), ...heldPortWarnings(view, service)];
+  const Warnings = [
+    ...anonymousVolumesOf(view, service).nested.map(nestedWarning),
+    ...portConflictWarnings(view, service),
+  ];
   const Hints = closedPortHints(view, service);
   return { ...verdict, ...(Warnings.length > 0 && { Warnings }), ...(Hints.length > 0 && { Hints }) };
 }

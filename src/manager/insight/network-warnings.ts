@@ -4,7 +4,7 @@ import { groupBy, listSome } from "../../base/index.js";
 import type { ExplainedNetworkWarning } from "../../docker/index.js";
 import type { Service } from "../../gen/skep/v1/objects.js";
 import { PortProtocol, type ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { heldPortIn, networkWarnings, nodeName } from "../../model/index.js";
+import { conflictingPortIn, networkWarnings, nodeName } from "../../model/index.js";
 import { networkIdsOf, type View } from "../../store/index.js";
 import { compareNatural } from "./names.js";
 
@@ -28,17 +28,17 @@ export function explainNetworkWarnings(view: View, spec: ServiceSpec): readonly 
 }
 
 /** A sentence for each port of the service whose clients reach another program on some nodes. */
-export function heldPortWarnings(view: View, { name, endpoint }: Service): readonly string[] {
+export function portConflictWarnings(view: View, { name, endpoint }: Service): readonly string[] {
   if (!endpoint?.ports.length) return [];
   const ports = new Set(
     endpoint.ports
       .filter(({ protocol }) => protocol !== PortProtocol.SCTP)
       .map(({ publishedPort, protocol }) => `${publishedPort}/${protocol === PortProtocol.UDP ? "udp" : "tcp"}`),
   );
-  const held = [...view.table("node").all()].flatMap((node) =>
-    networkWarnings(node).map((warning) => ({ port: heldPortIn(warning) ?? "", node: nodeName(node) })),
+  const conflicts = [...view.table("node").all()].flatMap((node) =>
+    networkWarnings(node).map((warning) => ({ port: conflictingPortIn(warning) ?? "", node: nodeName(node) })),
   );
-  return [...groupBy(held, ({ port }) => port)].flatMap(([port, all]) => {
+  return [...groupBy(conflicts, ({ port }) => port)].flatMap(([port, all]) => {
     const nodes = listSome([...new Set(all.map(({ node }) => node))].sort(compareNatural), nodesMax);
     return ports.has(port) ? `On ${nodes}, another program holds port ${port}. Its clients do not reach ${name}.` : [];
   });

@@ -4,7 +4,7 @@
 
 import { type Clock, messageOf, sleep, Wake } from "../../base/index.js";
 import { PortProtocol } from "../../gen/skep/v1/specs.js";
-import { deepEqual, heldPortWarning } from "../../model/index.js";
+import { deepEqual, portConflictWarning } from "../../model/index.js";
 import type { KnownNetwork } from "./rows.js";
 import { portRule } from "./tables.js";
 import type { Warnings } from "./warnings.js";
@@ -33,10 +33,10 @@ export interface ListenAt {
 /** Its message is a clause for users. `absent`: the host lacks the address, or all of IPv6. */
 export class ListenError extends Error {
   override readonly name = "ListenError";
-  readonly reason: "held" | "absent";
+  readonly reason: "in-use" | "absent";
 
-  constructor(reason: "held" | "absent") {
-    super(reason === "held" ? "is held by another program" : "has no address on this host");
+  constructor(reason: "in-use" | "absent") {
+    super(reason === "in-use" ? "is held by another program" : "has no address on this host");
     this.reason = reason;
   }
 }
@@ -76,7 +76,7 @@ type PortState =
   /** The host lacks the port's address. The rule waits for it, because an address can move between hosts. */
   | { readonly kind: "absent" }
   /** `rules` lead the clients of the addresses that the other program leaves free. */
-  | { readonly kind: "held"; readonly warning: string; readonly rules: readonly string[]; readonly freeAtMs?: number }
+  | { readonly kind: "in-use"; readonly warning: string; readonly rules: readonly string[]; readonly freeAtMs?: number }
   | { readonly kind: "failed"; readonly warning: string };
 
 export class PortListeners {
@@ -116,8 +116,8 @@ export class PortListeners {
     const rulesOf = (rule: string): readonly string[] => {
       const state = this.#ports.get(rule)?.state;
       if (this.#unchecked.has(rule) || state?.kind === "open" || state?.kind === "absent") return [rule];
-      if (inKernel?.has(rule) && (state?.kind !== "held" || this.#modules.isEngineShared())) return [rule];
-      return state?.kind === "held" ? state.rules : [];
+      if (inKernel?.has(rule) && (state?.kind !== "in-use" || this.#modules.isEngineShared())) return [rule];
+      return state?.kind === "in-use" ? state.rules : [];
     };
     return new Set([...wanted].flatMap(rulesOf));
   }
@@ -192,11 +192,11 @@ export class PortListeners {
         const failure = `published port ${name} on ${address} ${messageOf(error)}`;
         if (!reason) return { kind: "failed", warning: failure };
         // During a migration the program may be Docker, which keeps no clients.
-        const warning = isEngineShared() ? failure : heldPortWarning(name, address);
-        return { kind: "held", warning, rules: await freeRules(sockets, port) };
+        const warning = isEngineShared() ? failure : portConflictWarning(name, address);
+        return { kind: "in-use", warning, rules: await freeRules(sockets, port) };
       }
     }
-    if (before?.kind === "held" && !isEngineShared()) {
+    if (before?.kind === "in-use" && !isEngineShared()) {
       const { freeAtMs = clock.monotonic() } = before;
       if (clock.monotonic() - freeAtMs < freeMs) {
         close();

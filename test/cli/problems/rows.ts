@@ -7,7 +7,7 @@ import { type DeepPartial, MountType } from "../../../src/gen/skep/v1/specs.js";
 import { HomeCopyState, Volume } from "../../../src/gen/skep/v1/volume.js";
 import type { ManagerStatus } from "../../../src/manager/control/index.js";
 import type { problemKinds } from "../../../src/manager/insight/index.js";
-import { heldPortWarning } from "../../../src/model/index.js";
+import { portConflictWarning } from "../../../src/model/index.js";
 import type { Transaction } from "../../../src/store/index.js";
 import { workerId } from "../../api/fixture.js";
 import { aService, aTask, putService, type ServiceOptions, type TaskOptions } from "../../support/memory.js";
@@ -91,7 +91,7 @@ export const rows: Record<KindName, Row> = {
       const [web] = scene.tx.table("service").all();
       const change: DeepPartial<Service> = { ...web, endpoint: { ports: [{ publishedPort: 5000 }] } };
       scene.tx.put("service", Service.fromPartial(change));
-      describeWorker(scene, { overlay: { warnings: { texts: [heldPortWarning("5000/tcp", "0.0.0.0")] } } });
+      describeWorker(scene, { overlay: { warnings: { texts: [portConflictWarning("5000/tcp", "0.0.0.0")] } } });
     },
   },
   "no-overlay": {

@@ -3,7 +3,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { MeshPort, NetworkRow, NetworkService } from "../../../src/gen/skep/v1/dispatcher.js";
 import { PortProtocol } from "../../../src/gen/skep/v1/specs.js";
-import { heldPortIn } from "../../../src/model/index.js";
+import { conflictingPortIn } from "../../../src/model/index.js";
 import { VirtualClock } from "../../../src/sim/index.js";
 import { type ListenAt, ListenError, PortListeners } from "../../../src/worker/network/port-listeners.js";
 import { NetworkRows } from "../../../src/worker/network/rows.js";
@@ -75,7 +75,7 @@ class Host {
     if (!this.hasDescriptors) throw new Error("cannot be opened (EMFILE)");
     if (this.absent.has(at.address)) throw new ListenError("absent");
     if (this.sockets.has(nameOf(at)) || [...this.others].some((each) => overlap(each, at)))
-      throw new ListenError("held");
+      throw new ListenError("in-use");
     this.sockets.add(nameOf(at));
     return () => this.sockets.delete(nameOf(at));
   }
@@ -93,7 +93,7 @@ test.each([
   expect(await host.publish([{}])).toEqual(rules);
   expect(await host.after(60_000)).toEqual(rules);
   expect(host.sockets).toEqual(new Set());
-  expect(host.warnings.map(heldPortIn)).toEqual(["5000/tcp"]);
+  expect(host.warnings.map(conflictingPortIn)).toEqual(["5000/tcp"]);
   host.others.clear();
   expect(await host.after(10_000)).toEqual(["tcp/5000"]);
   expect(host.sockets).toEqual(new Set(["tcp 0.0.0.0 5000", "tcp :: 5000"]));

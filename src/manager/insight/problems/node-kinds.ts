@@ -2,7 +2,7 @@
 
 import { millis } from "../../../base/index.js";
 import { type Node, NodeState } from "../../../gen/skep/v1/objects.js";
-import { diskFaultOf, heldPortIn, networkWarnings, nodeName, overlayFault } from "../../../model/index.js";
+import { conflictingPortIn, diskFaultOf, networkWarnings, nodeName, overlayFault } from "../../../model/index.js";
 import { clockSkewFinding } from "./clock-skew.js";
 import { type ProblemKinds, startGraceMs } from "./kind.js";
 import { portConflicts } from "./port-conflict.js";
@@ -93,7 +93,7 @@ export const nodeKinds = {
   "network-warning": {
     about: "A node reports a fault of its overlay networks or published ports.",
     find(node) {
-      const all = networkWarnings(node).filter((warning) => heldPortIn(warning) === undefined);
+      const all = networkWarnings(node).filter((warning) => conflictingPortIn(warning) === undefined);
       if (all.length === 0) return undefined;
       const more = all.length > warningsShownMax ? `; and ${all.length - warningsShownMax} more` : "";
       return {

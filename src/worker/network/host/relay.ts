@@ -47,7 +47,7 @@ export class Relay implements PortSockets {
     } catch (error) {
       const { code } = error as NodeJS.ErrnoException;
       if (code === "EAFNOSUPPORT" || code === "EADDRNOTAVAIL") throw new ListenError("absent");
-      throw code === "EADDRINUSE" ? new ListenError("held") : new Error(`cannot be opened (${code})`);
+      throw code === "EADDRINUSE" ? new ListenError("in-use") : new Error(`cannot be opened (${code})`);
     }
   }
 

@@ -3,15 +3,15 @@
 import { expect, test } from "vitest";
 import { Node, Service } from "../../../src/gen/skep/v1/objects.js";
 import { type DeepPartial, PortProtocol } from "../../../src/gen/skep/v1/specs.js";
-import { heldPortWarnings } from "../../../src/manager/insight/network-warnings.js";
-import { heldPortWarning } from "../../../src/model/index.js";
+import { portConflictWarnings } from "../../../src/manager/insight/network-warnings.js";
+import { portConflictWarning } from "../../../src/model/index.js";
 import { aNode, memoryStore } from "../../support/memory.js";
 
 test("only the service's own ports count, and only if the program keeps its clients", async () => {
   const { writer } = memoryStore();
   const reports: Record<string, readonly string[]> = {
-    h1: [heldPortWarning("53/udp", "::"), heldPortWarning("53/tcp", "::")],
-    h2: [heldPortWarning("53/udp", "0.0.0.0")],
+    h1: [portConflictWarning("53/udp", "::"), portConflictWarning("53/tcp", "::")],
+    h2: [portConflictWarning("53/udp", "0.0.0.0")],
     old: ["published port 53/udp on 0.0.0.0 is held by another program"],
   };
   await writer.update((tx) => {
@@ -22,7 +22,7 @@ test("only the service's own ports count, and only if the program keeps its clie
   });
   const ports = [{ publishedPort: 53, protocol: PortProtocol.UDP }, { publishedPort: 80 }];
   const dns: DeepPartial<Service> = { name: "dns", endpoint: { ports } };
-  expect(await writer.update((view) => heldPortWarnings(view, Service.fromPartial(dns)))).toEqual([
+  expect(await writer.update((view) => portConflictWarnings(view, Service.fromPartial(dns)))).toEqual([
     "On h1, h2, another program holds port 53/udp. Its clients do not reach dns.",
   ]);
 });
