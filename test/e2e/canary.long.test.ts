@@ -80,7 +80,17 @@ onRealHosts("canaries lose no request", () => {
   test("the stock CLI waits until a blue-green update has promoted itself", { timeout: waitMs }, async () => {
     const old = await running();
     const labels = "--label-add skep.canary=3 --label-add skep.canary.promote-after=4s";
-    expect((await docker(`${update} ${labels} --env-add V=4 web`)).code).toBe(0);
+    const updated = docker(`${update} ${labels} --env-add V=4 web`);
+    // The load's kept-alive connections stay with the old tasks, and its few new ones look like probes.
+    await fromClient("canary.web");
+    const [client = ""] = await running("client");
+    const burst = "for each in $(seq 60); do wget -qO- http://canary.web/ & done; wait";
+    const isPromoted = async () => {
+      await hosts.host(1).docker(["exec", client, "sh", "-c", burst], { to: "engine" });
+      return (await status())?.Canary === undefined;
+    };
+    await eventually(isPromoted, { what: "the canaries are promoted", ...patiently });
+    expect((await updated).code).toBe(0);
     expect((await status())?.Canary).toBeUndefined();
     expect((await untilRun(3)).filter((id) => old.includes(id))).toEqual([]);
     await load.reportWithoutFailures("a blue-green update");
