@@ -51,7 +51,7 @@ export {
   overlayFault,
   portConflictWarning,
 } from "./network-warnings.js";
-export { clockSkewMinMs, diskFaultOf, diskFaultPrefix } from "./node-faults.js";
+export { clockSkewMinMs, diskFaultOf, diskFaultPrefix, hasDiskFault } from "./node-faults.js";
 export * from "./node-requests.js";
 export * from "./notes.js";
 export { dataWriters, singleWriterDataOf } from "./one-writer.js";

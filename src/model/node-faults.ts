@@ -16,3 +16,8 @@ export function diskFaultOf({ status }: Node): string | undefined {
   const hasFault = status?.state === NodeState.READY && status.suspended && status.message.startsWith(diskFaultPrefix);
   return hasFault ? status.message.slice(diskFaultPrefix.length) : undefined;
 }
+
+/** Unlike `diskFaultOf`, this also holds while the node is suspended for a second reason, such as a restart. */
+export function hasDiskFault({ status }: Node): boolean {
+  return status?.state === NodeState.READY && status.suspended && status.message.includes(diskFaultPrefix);
+}

@@ -3,10 +3,13 @@
 import { describe, expect, test } from "vitest";
 import { TaskState, UpdateState } from "../../src/gen/skep/v1/objects.js";
 import { findService } from "../../src/manager/control/index.js";
+import { convergenceWithWarnings } from "../../src/manager/insight/anonymous-volumes.js";
 import { explain } from "../../src/manager/insight/explain.js";
 import { scan } from "../../src/manager/insight/problems/scan.js";
+import { planStack } from "../../src/manager/insight/stack-plan.js";
 import { diskFaultOf, isWanted, stateOf, statusAtMs } from "../../src/model/index.js";
 import { SimCluster, type SimServiceOptions } from "../../src/sim/cluster/index.js";
+import { specOf } from "../../src/store/index.js";
 
 const dayMs = 24 * 3_600_000;
 
@@ -65,6 +68,98 @@ describe("a node that cannot store its tasks", () => {
       host.powerOn();
       await cluster.throughout("it stays ended", () => cluster.running("web").length === 0, 30_000);
     });
+  });
+});
+
+describe("an update beside a sick node", () => {
+  async function onEachNode(options: Partial<SimServiceOptions>) {
+    const cluster = await SimCluster.start({ hosts: 2 });
+    const count = cluster.members.length;
+    await cluster.do(
+      cluster.user.create({ name: "web", image: "app:1", replicas: count, stopGraceMs: 500, ...options }),
+    );
+    await cluster.eventually("it runs", () => cluster.running("web").length === count);
+    await cluster.advance(2_000);
+    const host = cluster.members.find(({ name }) => !cluster.node(name).manager) ?? expect.unreachable();
+    const row = () => findService(cluster.store, "web");
+    const old = () =>
+      cluster.tasks("web").filter((task) => stateOf(task) === TaskState.RUNNING && task.revision !== row().revision);
+    const fillDisk = async (): Promise<void> => {
+      host.diskFault = "full";
+      // The node notices the fault at its next write.
+      await cluster.do(cluster.user.create({ name: "probe", mode: "global" }));
+      await cluster.eventually("it is suspended", () => diskFaultOf(cluster.node(host.name)) !== undefined);
+    };
+    const planned = async () => {
+      const { control } = cluster.leading ?? expect.unreachable();
+      const before = specOf(control.view, row());
+      const spec = { ...before, task: before.task && { ...before.task, forceUpdate: 1 } };
+      const options = { rollback: false, registryAuthFrom: "spec", nowMs: 0 } as const;
+      const changes = [{ service: "web", version: undefined, spec, options, after: [] }];
+      const [first] = await planStack(control, { removals: [], changes }, cluster.clock.now(), async () => {});
+      return first?.plan;
+    };
+    return { cluster, host, count, row, old, fillDisk, planned };
+  }
+
+  test.each<[string, Partial<SimServiceOptions>]>([
+    ["a global task", { mode: "global" }],
+    ["a task with a volume", { volume: "data-{{.Task.Slot}}" }],
+    ["a task for which no other node has room", { maxReplicasPerNode: 1 }],
+  ])("keeps %s until the disk is usable, and updates the others", async (_, options) => {
+    const { cluster, host, count, row, old, fillDisk, planned } = await onEachNode(options);
+    await fillDisk();
+    const Warnings = [`web keeps its old spec on ${host.name} until that node's disk is usable again.`];
+    expect(await planned()).toMatchObject({ Unplaced: 0, Tasks: { Replaced: count - 1, Kept: 1 }, Warnings });
+    await cluster.do(cluster.user.setImage("web", "app:2"));
+    const isKept = () => cluster.spread("web")[host.name] === 1;
+    await cluster.throughout("the task stays", isKept, 60_000);
+    await cluster.restartManager();
+    await cluster.throughout("the task stays under a new leader", isKept, 30_000);
+    expect(old().map(({ nodeId }) => nodeId)).toEqual([cluster.node(host.name).id]);
+    const verdict = convergenceWithWarnings(cluster.store, row(), cluster.clock.now());
+    expect(verdict).toMatchObject({ Done: count - 1, Total: count, Warnings });
+    expect(verdict.State).not.toBe("converged");
+    host.diskFault = undefined;
+    await cluster.eventually("all are new", () => old().length === 0 && cluster.running("web").length === count);
+    await cluster.eventually("the update ends", () => row().updateStatus?.state === UpdateState.COMPLETED);
+  });
+
+  test("keeps a global task while the daemon of the node with the full disk restarts", async () => {
+    const { cluster, host, old, fillDisk } = await onEachNode({ mode: "global" });
+    await fillDisk();
+    await cluster.do(cluster.user.setImage("web", "app:2"));
+    await cluster.advance(60_000);
+    await cluster.do(host.stopDaemon());
+    const isKept = () => old().some((task) => isWanted(task) && task.nodeId === cluster.node(host.name).id);
+    await cluster.throughout("the task stays wanted", isKept, 10_000);
+  });
+
+  test("keeps the tasks that a constraint binds to the node, until another node fits", async () => {
+    const { cluster, host, count, old, fillDisk } = await onEachNode({});
+    await cluster.do(cluster.user.setLabel(host.name, "db", "yes"));
+    await cluster.do(cluster.user.create({ name: "db", constraints: ["node.labels.db==yes"], stopGraceMs: 500 }));
+    await cluster.eventually("it runs", () => cluster.running("db").length === 1);
+    await fillDisk();
+    for (const name of ["web", "db"]) await cluster.do(cluster.user.setImage(name, "app:2"));
+    await cluster.throughout("the task stays", () => cluster.spread("db")[host.name] === 1, 60_000);
+    // The tasks without a constraint have left the node.
+    expect([old().length, cluster.running("web").length]).toEqual([0, count]);
+    const other = cluster.members.find((each) => each !== host) ?? expect.unreachable();
+    await cluster.do(cluster.user.setLabel(other.name, "db", "yes"));
+    await cluster.eventually("it has moved", () => cluster.spread("db")[other.name] === 1);
+  });
+
+  test.each(["DOWN", "PAUSE", "DRAIN"] as const)("is planned without the global task of a node in %s", async (how) => {
+    const { cluster, host, count, row, planned } = await onEachNode({ mode: "global" });
+    if (how === "DOWN") host.powerOff();
+    else await cluster.do(cluster.user.setAvailability(host.name, how));
+    await cluster.advance(30_000);
+    const After = how === "PAUSE" ? count : count - 1;
+    expect(await planned()).toMatchObject({ Unplaced: 0, Tasks: { Running: After, After, Replaced: count - 1 } });
+    await cluster.do(cluster.user.setImage("web", "app:2"));
+    await cluster.eventually("the update ends", () => row().updateStatus?.state === UpdateState.COMPLETED, 60_000);
+    expect(row().updateStatus?.total).toBe(count - 1);
   });
 });
 

@@ -38,6 +38,7 @@ export function aServiceContext(options: ContextOptions = {}): ServiceContext {
     storesOutages: true,
     now: wallTime(atMs),
     network: () => undefined,
+    waitsForDisk: () => false,
     mayLackAddresses: () => false,
     hasSingleWriter: () => false,
     runsOtherSlots: () => true,

@@ -163,8 +163,9 @@ function engineVerdict({ downAtMs, error }: EngineOutage, nowMs: number): NodeVe
 
 /** A node that cannot use a disk keeps its tasks, and gets no new tasks. */
 export function withDiskFault(verdict: NodeVerdict, fault: string | undefined): NodeVerdict {
-  if (!fault || verdict.state !== NodeState.READY || verdict.suspended) return verdict;
-  return { ...ready(diskFaultPrefix + truncate(fault, faultLengthMax)), suspended: true };
+  if (!fault || verdict.state !== NodeState.READY || verdict.message.includes(diskFaultPrefix)) return verdict;
+  const text = diskFaultPrefix + truncate(fault, faultLengthMax);
+  return { ...ready(verdict.suspended ? `${verdict.message}; ${text}` : text), suspended: true };
 }
 
 function ready(message: string): NodeVerdict {

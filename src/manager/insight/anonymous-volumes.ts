@@ -15,6 +15,7 @@ import {
 import { anonymousVolumesOf, runningAnonymousPaths, specOf, type View } from "../../store/index.js";
 import { closedPortHints } from "./closed-ports.js";
 import { convergenceOf } from "./convergence.js";
+import { diskWaitWarnings } from "./disk-waits.js";
 import { portConflictWarnings } from "./network-warnings.js";
 
 export function convergenceWithWarnings(view: View, service: Service, nowMs: number): Convergence {
@@ -22,6 +23,7 @@ export function convergenceWithWarnings(view: View, service: Service, nowMs: num
   const Warnings = [
     ...anonymousVolumesOf(view, service).nested.map(nestedWarning),
     ...portConflictWarnings(view, service),
+    ...diskWaitWarnings(view, service),
   ];
   const Hints = closedPortHints(view, service);
   return { ...verdict, ...(Warnings.length > 0 && { Warnings }), ...(Hints.length > 0 && { Hints }) };

@@ -12,6 +12,7 @@ import { type MoveFacts, noFacts } from "../mover/index.js";
 import { dryRun } from "../orchestrator/index.js";
 import { adminSocketWarnings } from "./admin-sockets.js";
 import { anonymousPlanWarnings } from "./anonymous-volumes.js";
+import { diskWaitWarnings } from "./disk-waits.js";
 import { modeName } from "./names.js";
 import { plannedNotes } from "./notes.js";
 import { planPlacements } from "./placing.js";
@@ -102,6 +103,7 @@ export function* planChange(
         }),
         ...adminSocketWarnings(spec),
         ...anonymousPlanWarnings(before, draft, service),
+        ...diskWaitWarnings(before, service, draft),
         ...places.Warnings,
       ],
     },

@@ -1,9 +1,10 @@
 // Compares a service's tasks before a change with those in the draft after it: which stay, come, go or are replaced.
 
 import type { PlannedTasks } from "../../docker/index.js";
-import { type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
-import { isDirty, isJob, isTerminal, isWanted, replicasOf, stateOf } from "../../model/index.js";
+import { NodeState, type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
+import { isDirty, isJob, isTerminal, isWanted, replicasOf, roleOf, stateOf } from "../../model/index.js";
 import { slotKeyOf, specOf, taskSpecOf, type View } from "../../store/index.js";
+import { updateSkips } from "../orchestrator/index.js";
 
 export interface TaskDiff {
   readonly counts: PlannedTasks;
@@ -20,9 +21,12 @@ export function diffTasks(before: View, draft: View, service: Service): TaskDiff
     (task) => isWanted(task) && !isTerminal(stateOf(task)),
   );
   const drafted = [...draft.table("task").by("service", service.id)];
+  // A global service needs no task on a node that is down.
+  const isCounted = ({ slot, nodeId }: Task): boolean =>
+    slot > 0 || before.table("node").get(nodeId)?.status?.state !== NodeState.DOWN;
   return isJob(specOf(draft, service))
     ? diffJobTasks(live, drafted)
-    : diffSlotTasks(before, draft, service, { live, drafted });
+    : diffSlotTasks(before, draft, service, { live: live.filter(isCounted), drafted: drafted.filter(isCounted) });
 }
 
 /** In a job no task is replaced: another execution has tasks of its own. */
@@ -45,8 +49,9 @@ function diffSlotTasks(
   const added = drafted.filter((task) => !slots.has(slotKeyOf(task)) && isWanted(task) && !isTerminal(stateOf(task)));
   const left = new Set(drafted.filter(isWanted).map(slotKeyOf));
   const removed = [...slots].flatMap(([key, task]) => (left.has(key) ? [] : [task]));
+  const isSkipped = updateSkips(before, draft, service);
   const replaced = [...slots].flatMap(([key, task]) =>
-    left.has(key) && isReplaced(before, draft, service, task) ? [task] : [],
+    left.has(key) && isReplaced(before, draft, service, task) && !isSkipped(task) ? [task] : [],
   );
   return { added, removed, replaced, counts: countsOf([...slots.values()], { added, removed, replaced }, replicas) };
 }
@@ -62,6 +67,8 @@ function slotsOf(tasks: readonly Task[]): ReadonlyMap<string, Task> {
 }
 
 function isBetter(task: Task, known: Task): boolean {
+  // An update sees only the replacement of a stranded task.
+  if ((roleOf(task) === "stranded") !== (roleOf(known) === "stranded")) return roleOf(known) === "stranded";
   return task.revision > known.revision || (task.revision === known.revision && stateOf(task) > stateOf(known));
 }
 

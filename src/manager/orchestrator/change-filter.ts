@@ -6,6 +6,7 @@ import { NodeAvailability } from "../../gen/skep/v1/specs.js";
 import type { Volume } from "../../gen/skep/v1/volume.js";
 import {
   deepEqual,
+  hasDiskFault,
   hasLocalMounts,
   isGlobal,
   isResponsive,
@@ -238,6 +239,7 @@ function concernsGlobal(row: Node | undefined, previous: Node | undefined): bool
   return (
     row.status?.state !== previous.status?.state ||
     row.status?.addr !== previous.status?.addr ||
+    hasDiskFault(row) !== hasDiskFault(previous) ||
     row.role !== previous.role ||
     !deepEqual(row.spec, previous.spec) ||
     !deepEqual(row.description, previous.description)

@@ -1,9 +1,12 @@
 // Finds out which tasks would come and go after a change of a service, on a draft that is thrown away.
 
-import type { Transaction } from "../../store/index.js";
+import type { Service, Task } from "../../gen/skep/v1/objects.js";
+import { specOf, type Transaction, type View } from "../../store/index.js";
+import { mayUpdate } from "./global/nodes.js";
 import { reconcile } from "./reconcile.js";
-import type { ReconcileInputs } from "./service-context.js";
+import { type ReconcileInputs, serviceContextOf } from "./service-context.js";
 import { SlotCaches } from "./slot-caches.js";
+import { diskWaits } from "./update/disks.js";
 import { WorkQueue } from "./work-queue.js";
 
 /**
@@ -12,6 +15,14 @@ import { WorkQueue } from "./work-queue.js";
 const changingMax = 3;
 /** The maximum number of reconciles in all. Each slot may be reconciled before the first change comes. */
 const reconcilesMax = 300;
+
+/** Returns a test for whether the update in `draft` would leave a task of `before` as it is, because of its node. */
+export function updateSkips(before: View, draft: View, service: Service): (task: Task) => boolean {
+  const inputs = { nowMs: 0, newId: () => "", waitLeftMs: () => 0, isLate: () => false };
+  const context = serviceContextOf(draft, service, inputs);
+  const waitsForDisk = diskWaits(before, service, specOf(draft, service));
+  return (task) => !mayUpdate(context.canary ?? context, task) || waitsForDisk(task);
+}
 
 /** Writes to the draft what reconciling the service would do; an update only begins. Yields after each reconcile. */
 export function* dryRun(

@@ -18,10 +18,11 @@
  * The numbered rules stand beside their tests in test/parity.
  */
 
-export { dryRun } from "./dry-run.js";
+export { dryRun, updateSkips } from "./dry-run.js";
 export { Enforcer } from "./enforcer/enforcer.js";
 export { rejections } from "./enforcer/violations.js";
 export { Orchestrator } from "./orchestrator.js";
 export { Reaper } from "./reaper/reaper.js";
 export { Cron } from "./schedule/cron.js";
 export { hasUpdate, isRollingBack, isUpdating, remainingMs } from "./service-context.js";
+export { diskWaits } from "./update/disks.js";

@@ -49,6 +49,7 @@ import {
   type View,
   volumesToMove,
 } from "../../store/index.js";
+import { diskWaits } from "./update/disks.js";
 
 export { isUpdating };
 
@@ -75,6 +76,8 @@ export interface ServiceContext {
   switchingVolume(task: Task): Volume | undefined;
   /** The volumes that the task may use only on their homes. Under `prefer`, a warning allows another copy. */
   bindingVolumes(task: Task): readonly Volume[];
+  /** Whether the task's node has an unusable disk, and no other node can take its replacement. */
+  waitsForDisk(task: Task): boolean;
   /** Whether a new task of the current spec may have to wait for an address. */
   mayLackAddresses(): boolean;
   /** The slot that is on the home of a volume which all slots name. */
@@ -148,6 +151,7 @@ function contextWithSpec(view: View, service: Service, spec: ServiceSpec, inputs
       const mayLeave = dataPolicyOf(spec, view.cluster) === "prefer";
       return boundVolumesOf(view, task).filter(({ warning }) => !mayLeave || warning === undefined);
     },
+    waitsForDisk: diskWaits(view, service, spec),
     mayLackAddresses: () => {
       mayLackAddresses ??= networkIdsOf(view, spec).some((id) => mayFillUp(view, id, replicasOf(spec) ?? nodes.size));
       return mayLackAddresses;

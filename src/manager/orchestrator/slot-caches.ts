@@ -2,7 +2,7 @@
 
 import { append } from "../../base/index.js";
 import type { Node, Task } from "../../gen/skep/v1/objects.js";
-import { deepEqual, tasksMax } from "../../model/index.js";
+import { deepEqual, hasDiskFault, tasksMax } from "../../model/index.js";
 import type { Reader, RowChange, Store, View } from "../../store/index.js";
 import type { ServiceContext } from "./service-context.js";
 import { SlotCache } from "./slot-cache.js";
@@ -122,6 +122,7 @@ function isSameHost(a: Node | undefined, b: Node | undefined): boolean {
   return (
     a.status?.state === b.status?.state &&
     a.status?.addr === b.status?.addr &&
+    hasDiskFault(a) === hasDiskFault(b) &&
     a.role === b.role &&
     (a.spec === b.spec || deepEqual(a.spec, b.spec)) &&
     (a.description === b.description || deepEqual(a.description, b.description))

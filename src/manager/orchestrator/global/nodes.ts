@@ -3,7 +3,7 @@
 
 import type { Node, Task } from "../../../gen/skep/v1/objects.js";
 import { TaskState } from "../../../gen/skep/v1/objects.js";
-import { isGlobal, isJob, isOnNode, isWanted, stateOf } from "../../../model/index.js";
+import { hasDiskFault, isGlobal, isJob, isOnNode, isWanted, stateOf } from "../../../model/index.js";
 import { removeStep, type Step, stopStep } from "../action.js";
 import { newSlotTask } from "../new-task.js";
 import { beginUpdate } from "../replacement/rules.js";
@@ -35,14 +35,16 @@ export function reconcileNode(context: ServiceContext, ref: SlotRef, tasks: read
   const [slot] = slotsOf(context, tasks).live;
   if (nodeEligibility(context, context.node(ref.nodeId)) === "wanted") {
     if (slot === undefined) steps.push(create(context, ref.nodeId, tasks));
-    else if (missedUpdate(context, slot)) steps.push(beginUpdate(context, slot));
+    else if (mayUpdate(context, slot) && missedUpdate(context, slot)) steps.push(beginUpdate(context, slot));
   }
   return steps.filter((step) => step.length > 0);
 }
 
-/** Whether an update may change a slot: one on a paused node waits until the node is active. */
-export function mayUpdate(context: ServiceContext, { nodeId }: Slot): boolean {
-  return !isGlobal(context.spec) || nodeEligibility(context, context.node(nodeId)) === "wanted";
+/** Whether an update may change a slot: in a global service, not while its node is paused, DOWN or without a disk. */
+export function mayUpdate(context: ServiceContext, { nodeId }: Pick<Slot, "nodeId">): boolean {
+  if (!isGlobal(context.spec)) return true;
+  const node = context.node(nodeId);
+  return node !== undefined && nodeEligibility(context, node) === "wanted" && !hasDiskFault(node);
 }
 
 /**
@@ -51,7 +53,7 @@ export function mayUpdate(context: ServiceContext, { nodeId }: Slot): boolean {
  */
 export function awaitsUpdate(context: ServiceContext, ref: SlotRef, tasks: readonly Task[]): boolean {
   if (context.service.updateStatus !== undefined || isJob(context.spec)) return false;
-  if (nodeEligibility(context, context.node(ref.nodeId)) !== "wanted") return false;
+  if (!mayUpdate(context, ref)) return false;
   return slotsOf(context, tasks).live.some(({ replica }) => replica.every((task) => isTaskDirty(context, task)));
 }
 

@@ -20,6 +20,9 @@ export interface UpdateResult {
   readonly requeueAfterMs: number | undefined;
 }
 
+/** Room on another node sends no event, so an update that waits for a disk looks again after this time. */
+const diskRetryMs = 5_000;
+
 const nothing: UpdateResult = { steps: [], requeueAfterMs: undefined };
 
 /** Decides about the slots of a service, in order. */
@@ -68,11 +71,13 @@ function start(context: ServiceContext, progress: UpdateProgress): Step {
  */
 function advance(context: ServiceContext, progress: UpdateProgress): UpdateResult {
   const ends = progress.remaining === 0 && progress.busy === 0 && progress.monitorLeftMs === 0;
+  const todoUp = progress.todoUp.filter(({ replica }) => !replica.some((task) => context.waitsForDisk(task)));
+  const retryMs = todoUp.length < progress.todoUp.length ? diskRetryMs : 0;
   function* steps(): Iterable<Step> {
-    for (const slot of nextSlots(context, progress)) yield beginUpdate(context, slot);
+    for (const slot of nextSlots(context, { ...progress, todoUp })) yield beginUpdate(context, slot);
     yield* ends ? [complete(context)] : progressSteps(context, progress);
   }
-  return { steps: steps(), requeueAfterMs: earliest(progress.nextFreeInMs, progress.monitorLeftMs) };
+  return { steps: steps(), requeueAfterMs: earliest(progress.nextFreeInMs, progress.monitorLeftMs, retryMs) };
 }
 
 /**

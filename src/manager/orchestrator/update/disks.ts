@@ -1,0 +1,51 @@
+// An update stops no task on a node with an unusable disk, unless another node can take its replacement.
+
+import { groupBy } from "../../../base/index.js";
+import { type Node, NodeState, type Service, type Task } from "../../../gen/skep/v1/objects.js";
+import { NodeAvailability, PublishMode, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import {
+  hasDiskFault,
+  hasLocalMounts,
+  isGlobal,
+  isRunning,
+  isWanted,
+  placementConstraints,
+  satisfiesAll,
+} from "../../../model/index.js";
+import { boundVolumesOf, type View, volumesToMove } from "../../../store/index.js";
+
+/** Returns a test for whether a task must stay until its node's disk is usable. `spec` is the replacement's spec. */
+export function diskWaits(view: View, { id }: Service, spec: ServiceSpec): (task: Task) => boolean {
+  let hasRoom: boolean | undefined;
+  return (task) => {
+    const node = view.table("node").get(task.nodeId);
+    if (node === undefined || !hasDiskFault(node) || !isRunning(task)) return false;
+    if (isGlobal(spec)) return true;
+    // The move replaces the task.
+    if (volumesToMove(view, spec, task).length > 0) return false;
+    if (hasLocalMounts(spec) && boundVolumesOf(view, task).some(({ home }) => home === node.id)) return true;
+    hasRoom ??= hasRoomForTask(view, id, spec);
+    return !hasRoom;
+  };
+}
+
+/** Judges by the nodes' states, the constraints, the replicas for each node and host ports. Reservations do not count. */
+function hasRoomForTask(view: View, serviceId: string, spec: ServiceSpec): boolean {
+  const wanted = [...view.table("task").by("service", serviceId)].filter(isWanted);
+  const byNode = groupBy(wanted, ({ nodeId }) => nodeId);
+  // A task that still waits for a node would take the room first.
+  if (byNode.has("")) return false;
+  const constraints = placementConstraints(spec);
+  const hasHostPort = spec.endpoint?.ports.some(
+    (port) => port.publishMode === PublishMode.HOST && port.publishedPort > 0,
+  );
+  const tasksMax = hasHostPort ? 1 : spec.task?.placement?.maxReplicas || Infinity;
+  return [...view.table("node").all()].some(
+    (node) => takesTasks(node) && satisfiesAll(node, constraints) && (byNode.get(node.id)?.length ?? 0) < tasksMax,
+  );
+}
+
+function takesTasks({ status, spec }: Node): boolean {
+  const isActive = (spec?.availability ?? NodeAvailability.ACTIVE) === NodeAvailability.ACTIVE;
+  return isActive && status?.state === NodeState.READY && !status.suspended;
+}
