@@ -29,7 +29,7 @@ export interface Verdict {
    * the same, but as the user asked.
    */
   readonly State: "converged" | "verifying" | "progressing" | "waiting" | "stalled" | "failed";
-  /** Why tasks do not run. Absent: all tasks have reached their goal. */
+  /** Why tasks do not run, or are verified for longer. Absent: all tasks have reached their goal. */
   readonly Reason?: ConvergenceReason;
 }
 
@@ -76,8 +76,10 @@ export interface Convergence extends Verdict {
   readonly CrashLoop?: { readonly FailedAgoMs: number };
   /** Why the service may not work although its tasks run, in whole sentences. */
   readonly Hints?: readonly string[];
-  /** What endangers the data of the tasks, in whole sentences. */
+  /** What endangers the data of the tasks, or prolongs the wait, in whole sentences. */
   readonly Warnings?: readonly string[];
+  /** Silent nodes and ports that another program holds, in whole sentences. A command prints them when it ends. */
+  readonly FinalWarnings?: readonly string[];
   /** The task of each slot or node. */
   readonly Tasks: readonly SlotProgress[];
 }

@@ -43,6 +43,6 @@ export function taskName(serviceName: string, task: Task): string {
  * The slot's number as Docker shows it: from 1, or from 0 in a replicated job. The rows always count from 1, because
  * slot 0 means that the node is the slot.
  */
-export function shownSlot({ slot, jobIteration }: Task): number {
+export function shownSlot({ slot, jobIteration }: Pick<Task, "slot" | "jobIteration">): number {
   return jobIteration !== undefined && slot > 0 ? slot - 1 : slot;
 }

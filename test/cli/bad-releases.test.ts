@@ -122,6 +122,44 @@ describe("a command keeps waiting", () => {
   });
 });
 
+describe("a known crash loop", () => {
+  const late = (seconds: number) => [`db: {image: a, command: [sh, -c, 'echo FATAL; sleep ${seconds}; exit 3']}`];
+
+  test.each([
+    [8, undefined],
+    [8, "service update shop_db"],
+    [100, undefined],
+  ])("with a lifetime of %i s does not converge: %s", async (seconds, line) => {
+    const { cluster, skep, deploy } = await start();
+    await deploy(["db: {image: a}"]);
+    expect(await deploy(late(seconds))).toMatchObject({ exit: 0, err: "" });
+    await cluster.advance((2 * seconds + 12) * 1000);
+    for (let round = 0; round < 3; round++) {
+      while (cluster.running("shop_db").length === 0) await cluster.advance(1000);
+      const { exit, err, ms } = await (line ? skep(line) : deploy(late(seconds)));
+      expect(err).toMatch(/shop_db\.1 has failed repeatedly, so it must run for \d+ seconds[^]*keep failing/);
+      expect([exit, ms < (seconds + 2) * 1000]).toEqual([1, true]);
+    }
+    const mended = await deploy(["db: {image: a}"]);
+    expect([mended.exit, mended.err.includes("repeatedly")]).toEqual([0, false]);
+  });
+
+  test.each([
+    [1, 0, 1000],
+    [2, 20_000, 50_000],
+  ])("that ended after %i failures delays a deploy by %i to %i ms", async (failures, leastMs, mostMs) => {
+    const { cluster, deploy } = await start();
+    await deploy(["db: {image: a}"]);
+    for (let count = 0; count < failures; count++) {
+      await cluster.advance(10_000);
+      cluster.killContainer("shop_db");
+      await cluster.advance(20_000);
+    }
+    const { exit, ms } = await deploy(["db: {image: a}"]);
+    expect([exit, ms >= leastMs, ms <= mostMs]).toEqual([0, true, true]);
+  });
+});
+
 describe("the backoff ends", () => {
   test.each([
     ["the same deploy", undefined],

@@ -179,7 +179,7 @@ describe("deploy", () => {
     const { cluster, deploy, containersOf } = await start();
     const broken = shop.replace("sleep 1", "'false'");
     expect((await deploy(broken)).err).toMatchInlineSnapshot(`
-      "shop_migrate.1 failed on w2: task: non-zero exit (1)
+      "shop_migrate.0 failed on w2: task: non-zero exit (1)
       the deploy of shop failed:
         shop_migrate: failed: task: non-zero exit (1)
         shop_web: not created yet, waits for shop_migrate

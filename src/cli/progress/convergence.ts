@@ -22,6 +22,8 @@ export class ConvergencePoller {
   readonly #client: Client;
   readonly #world: World;
   readonly #progressAtMs = new Map<string, number>();
+  /** The services whose task had to outlive its failed predecessors, and when it failed too. */
+  readonly #failedAgainAtMs = new Map<string, number | undefined>();
   /** Only for a leader of an older release: when each state was first seen, and the first task of each slot. */
   readonly #seenAtMs = new Map<string, number>();
   readonly #firstTasks = new Map<string, string>();
@@ -45,9 +47,22 @@ export class ConvergencePoller {
       verdicts.map((verdict) => {
         const atMs = Math.max(this.#progressAtMs.get(verdict.ID) ?? nowMs, nowMs - verdict.IdleMs);
         this.#progressAtMs.set(verdict.ID, atMs);
-        return [verdict.ID, { ...verdict, IdleMs: nowMs - atMs }];
+        return [verdict.ID, { ...this.#repeatedFailure(verdict, nowMs), ...verdict, IdleMs: nowMs - atMs }];
       }),
     );
+  }
+
+  /** A task that had failed repeatedly gets one try under the eyes of a command. */
+  #repeatedFailure({ ID, State, Reason }: Convergence, nowMs: number): Pick<Convergence, "CrashLoop"> {
+    const times = this.#failedAgainAtMs;
+    if (Reason === undefined) times.delete(ID);
+    else if (State === "verifying") times.set(ID, undefined);
+    else if (Reason === "restarting" && times.has(ID)) {
+      const atMs = times.get(ID) ?? nowMs;
+      times.set(ID, atMs);
+      return { CrashLoop: { FailedAgoMs: nowMs - atMs } };
+    }
+    return {};
   }
 
   /**

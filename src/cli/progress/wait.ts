@@ -82,7 +82,9 @@ function report(view: ProgressView, name: string, now: Convergence, before: Conv
     return update === "paused";
   }
   // An update also completes if it tolerates failures, but its tasks must still run.
-  const isFailing = now.Error !== undefined || (Boolean(now.Update?.Failed) && now.State === "verifying");
+  const isFailing =
+    now.Error !== undefined ||
+    (now.State === "verifying" && (Boolean(now.Update?.Failed) || now.Reason === "restarting"));
   const isUpdateOver = update.endsWith("completed") && !wasVerifying && (isRollback || !isFailing);
   if (isRollback && (isUpdateOver || (update === "rollback_started" && before?.Update?.State !== update)))
     view.note(`rollback: ${Message}`);

@@ -5,9 +5,14 @@ import type { World } from "../world.js";
 import type { ProgressView } from "./render.js";
 
 /** For the last verdict of a wait, because an earlier hint may be about a task that was still starting. */
-export function printHints({ Hints = [] }: Convergence, view: ProgressView, { stderr }: World): void {
+export function printHints(
+  { Hints = [], FinalWarnings = [] }: Convergence,
+  view: ProgressView,
+  { stderr }: World,
+): void {
   view.leave();
   for (const hint of Hints) stderr.write(`Hint: ${escapeControls(hint)}\n`);
+  for (const warning of FinalWarnings) stderr.write(`WARNING: ${escapeControls(warning)}\n`);
 }
 
 /** The function that it returns prints each warning once, on stderr. */

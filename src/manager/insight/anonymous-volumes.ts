@@ -17,16 +17,20 @@ import { closedPortHints } from "./closed-ports.js";
 import { convergenceOf } from "./convergence.js";
 import { diskWaitWarnings } from "./disk-waits.js";
 import { portConflictWarnings } from "./network-warnings.js";
+import { withProbation } from "./probation.js";
+import { unconfirmedWarnings } from "./unconfirmed.js";
 
 export function convergenceWithWarnings(view: View, service: Service, nowMs: number): Convergence {
   const verdict = convergenceOf(view, service, nowMs);
-  const Warnings = [
-    ...anonymousVolumesOf(view, service).nested.map(nestedWarning),
-    ...portConflictWarnings(view, service),
-    ...diskWaitWarnings(view, service),
-  ];
+  const Warnings = [...anonymousVolumesOf(view, service).nested.map(nestedWarning), ...diskWaitWarnings(view, service)];
+  const FinalWarnings = [...unconfirmedWarnings(view, service), ...portConflictWarnings(view, service)];
   const Hints = closedPortHints(view, service);
-  return { ...verdict, ...(Warnings.length > 0 && { Warnings }), ...(Hints.length > 0 && { Hints }) };
+  const texts = {
+    ...(Warnings.length > 0 && { Warnings }),
+    ...(FinalWarnings.length > 0 && { FinalWarnings }),
+    ...(Hints.length > 0 && { Hints }),
+  };
+  return withProbation(view, service, { ...verdict, ...texts }, nowMs);
 }
 
 /** `before`: the view without the change, whose tasks know the image's volumes. */

@@ -4,12 +4,16 @@ import { millis } from "../../base/index.js";
 import type { ServiceModeName } from "../../docker/index.js";
 import type { Service, Task } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { nodeName } from "../../model/index.js";
+import { nodeName, shownSlot } from "../../model/index.js";
 import type { View } from "../../store/index.js";
 
-/** `web.3`, or `web.h2` for a global service, whose slots are nodes. */
-export function slotName(view: View, serviceName: string, task: Pick<Task, "slot" | "nodeId">): string {
-  return `${serviceName}.${task.slot > 0 ? task.slot : hostname(view, task.nodeId)}`;
+/** `web.3`, or `web.h2` for a global service, whose slots are nodes. A job counts from 0, as in its logs. */
+export function slotName(
+  view: View,
+  serviceName: string,
+  task: Pick<Task, "slot" | "nodeId" | "jobIteration">,
+): string {
+  return `${serviceName}.${task.slot > 0 ? shownSlot(task) : hostname(view, task.nodeId)}`;
 }
 
 /** The name of a task; its id when its service is gone. */

@@ -2,7 +2,7 @@
 
 import { groupBy, listSome } from "../../base/index.js";
 import type { ExplainedNetworkWarning } from "../../docker/index.js";
-import type { Service } from "../../gen/skep/v1/objects.js";
+import type { Node, Service } from "../../gen/skep/v1/objects.js";
 import { PortProtocol, type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { conflictingPortIn, networkWarnings, nodeName } from "../../model/index.js";
 import { networkIdsOf, type View } from "../../store/index.js";
@@ -20,21 +20,30 @@ export function explainNetworkWarnings(view: View, spec: ServiceSpec): readonly 
   const networkIds = new Set(networkIdsOf(view, spec));
   if (networkIds.size === 0) return [];
   return [...view.table("node").all()]
-    .filter((node) => networkWarnings(node).length > 0)
+    .filter((node) => sharedWarnings(node).length > 0)
     .filter(({ id }) => [...addresses.by("owner", id)].some(({ networkId }) => networkIds.has(networkId)))
-    .map((node) => ({ Node: nodeName(node), Warnings: networkWarnings(node) }))
+    .map((node) => ({ Node: nodeName(node), Warnings: sharedWarnings(node) }))
     .sort((a, b) => b.Warnings.length - a.Warnings.length || compareNatural(a.Node, b.Node))
     .slice(0, nodesMax);
 }
 
+/** A port conflict concerns only the port's service, whose explanation has it as a problem. */
+function sharedWarnings(node: Node): readonly string[] {
+  return networkWarnings(node).filter((warning) => conflictingPortIn(warning) === undefined);
+}
+
+/** Such as `8080/tcp`. */
+export function publishedPortsOf({ endpoint }: Service): readonly string[] {
+  return (endpoint?.ports ?? [])
+    .filter(({ protocol }) => protocol !== PortProtocol.SCTP)
+    .map(({ publishedPort, protocol }) => `${publishedPort}/${protocol === PortProtocol.UDP ? "udp" : "tcp"}`);
+}
+
 /** A sentence for each port of the service whose clients reach another program on some nodes. */
-export function portConflictWarnings(view: View, { name, endpoint }: Service): readonly string[] {
-  if (!endpoint?.ports.length) return [];
-  const ports = new Set(
-    endpoint.ports
-      .filter(({ protocol }) => protocol !== PortProtocol.SCTP)
-      .map(({ publishedPort, protocol }) => `${publishedPort}/${protocol === PortProtocol.UDP ? "udp" : "tcp"}`),
-  );
+export function portConflictWarnings(view: View, service: Service): readonly string[] {
+  const { name } = service;
+  const ports = new Set(publishedPortsOf(service));
+  if (ports.size === 0) return [];
   const conflicts = [...view.table("node").all()].flatMap((node) =>
     networkWarnings(node).map((warning) => ({ port: conflictingPortIn(warning) ?? "", node: nodeName(node) })),
   );

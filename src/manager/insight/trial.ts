@@ -81,7 +81,7 @@ export function tasksToPlace(
   tasks: readonly Task[],
 ): readonly TaskToPlace[] {
   const networkIds = networkIdsOf(view, spec);
-  return tasks.map(({ id, slot, nodeId }) => ({
+  return tasks.map(({ id, slot, nodeId, jobIteration }) => ({
     taskId: `new-${id}`,
     serviceId: service.id,
     revision: service.revision,
@@ -89,7 +89,7 @@ export function tasksToPlace(
     networkIds,
     node: slot === 0 ? view.table("node").get(nodeId) : undefined,
     slot,
-    name: slotName(view, service.name, { slot, nodeId }),
+    name: slotName(view, service.name, { slot, nodeId, jobIteration }),
   }));
 }
 

@@ -36,8 +36,10 @@ test.each(kinds)("every view has the problem %s, with its remedy", async (kind) 
   const shown = await views();
   for (const [view, text] of Object.entries(shown)) {
     expect(text, view).toContain(Problems[0]?.Message);
-    expect(text, view).toContain(Problems[0]?.Remedies[0]);
+    const remedy = Problems[0]?.Remedies[0];
+    if (view !== "explain" || !remedy?.startsWith("'skep service explain web'")) expect(text, view).toContain(remedy);
   }
+  expect(shown.explain).not.toContain("'skep service explain web'");
   const count = `${(await list()).Problems.length} problem`;
   expect(shown.status).toContain(`health  ${count}`);
   expect(shown.top).toContain(count);

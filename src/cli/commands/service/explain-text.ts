@@ -20,13 +20,16 @@ import { nodeTable } from "./node-table.js";
 export function explanationText(answer: Explanation, paint: Paint): string {
   const explanation = escapeTexts(answer);
   const nowMs = parseTimeMs(explanation.At);
-  const { LeftOut, WouldHelp, Update } = explanation;
+  const { LeftOut, WouldHelp, Update, Problems = [], Notes = [], Hints = [] } = explanation;
+  const isProblem = (text: string): boolean => Problems.some(({ Message }) => Message.endsWith(text));
   const lines = [
     headline(explanation),
     ...(explanation.Move?.Conflicts ?? []).map((conflict) => `WARNING: ${conflict}`),
     ...(explanation.Move?.Notes ?? []),
     ...(Update === undefined ? [] : updateLines(Update)),
-    ...(explanation.Notes ?? []).map((note) => noteLine(note, nowMs)),
+    ...Notes.filter(({ Kind, Message }) => Kind !== "warning" || !isProblem(Message)).map((note) =>
+      noteLine(note, nowMs),
+    ),
     ...explanation.Waits.flatMap((wait) => waitLines(wait, nowMs, paint)),
     ...moreLine(LeftOut.Waits, "task is waiting", "tasks are waiting"),
     ...explanation.Failures.map((failure) => failureLine(failure, explanation, nowMs)),
@@ -37,7 +40,7 @@ export function explanationText(answer: Explanation, paint: Paint): string {
     ...(explanation.Data === undefined ? [] : dataLines(explanation.Data)),
     ...(explanation.ClientAddress === undefined ? [] : [explanation.ClientAddress]),
     ...(explanation.NetworkWarnings ?? []).map(({ Node, Warnings }) => networkWarningLine(Node, Warnings)),
-    ...(explanation.Hints ?? []).map((hint) => `Hint: ${hint}`),
+    ...Hints.filter((hint) => !isProblem(hint)).map((hint) => `Hint: ${hint}`),
   ];
   return `${[...lines, ...problemLines(explanation, lines, nowMs), ...helpLines(WouldHelp)].join("\n")}\n`;
 }
@@ -45,13 +48,12 @@ export function explanationText(answer: Explanation, paint: Paint): string {
 /** Leaves out the problems that the `shown` lines have word for word. Their remedies are in `WouldHelp`. */
 function problemLines(explanation: Explanation, shown: readonly string[], nowMs: number): readonly string[] {
   const { Problems = [] } = explanation;
-  return Problems.filter(({ Message }) => !shown.includes(`WARNING: ${Message}`)).map((problem) =>
-    problemLine(
-      problem,
-      nowMs,
-      problem.Remedies.some((remedy) => !explanation.WouldHelp.includes(remedy)),
-    ),
-  );
+  return Problems.filter(({ Message }) => !shown.includes(`WARNING: ${Message}`)).map((problem) => {
+    // The reader already has the explanation.
+    const Remedies = problem.Remedies.filter((each) => !each.startsWith(`'skep service explain ${explanation.Name}'`));
+    const hasNewRemedy = Remedies.some((remedy) => !explanation.WouldHelp.includes(remedy));
+    return problemLine({ ...problem, Remedies }, nowMs, hasNewRemedy);
+  });
 }
 
 /** Only the errors of the tasks, their last output and the fixes. "": no task has failed. */

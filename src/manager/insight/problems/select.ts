@@ -6,6 +6,7 @@ import { isActive, isGlobal } from "../../../model/index.js";
 import { specOf, type View } from "../../../store/index.js";
 import { findNode, findService, volumeUsers } from "../../control/index.js";
 import { timeText } from "../names.js";
+import { publishedPortsOf } from "../network-warnings.js";
 import { kindNames } from "./scan.js";
 
 /** @limit Logs and boards: problems in one answer */
@@ -34,7 +35,7 @@ export function selectProblems(view: View, all: readonly Problem[], filter: Prob
 
 /**
  * A service has its own problems, those of its volumes and of the whole swarm, and those of the nodes that have or had
- * its tasks. While a task looks for a node, every node concerns it.
+ * its tasks. While a task looks for a node, every node concerns it. A port conflict concerns only the port's service.
  */
 function concernOf(view: View, input: string): (problem: Problem) => boolean {
   const service = findService(view, input);
@@ -42,7 +43,10 @@ function concernOf(view: View, input: string): (problem: Problem) => boolean {
   const nodeIds = new Set(tasks.map(({ nodeId }) => nodeId));
   const needsAnyNode = isGlobal(specOf(view, service)) || tasks.some((task) => isActive(task) && task.nodeId === "");
   let users: ReturnType<typeof volumeUsers> | undefined;
-  return ({ Object: { Type, ID } }) => {
+  const ports = new Set(publishedPortsOf(service));
+  return ({ ID: problemId, Kind, Object: { Type, ID } }) => {
+    // The id ends with the port.
+    if (Kind === "port-conflict") return ports.has(problemId.slice(problemId.lastIndexOf(":") + 1));
     if (Type === "service") return ID === service.id;
     if (Type === "node") return needsAnyNode || nodeIds.has(ID);
     if (Type !== "volume") return true;

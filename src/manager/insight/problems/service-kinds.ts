@@ -44,7 +44,9 @@ export const serviceKinds = {
         message: `${countText(facts)} ${failureText(worst)}${more}`,
         remedies: worst.GivenUp
           ? [`'skep service update --force ${service.name}' to start it again`]
-          : [`'skep service logs ${service.name}' to find the cause`],
+          : worst.Error.includes("unhealthy container")
+            ? [`'skep service explain ${service.name}' to see the output of the healthcheck`]
+            : [`'skep service logs ${service.name}' to find the cause`],
         sinceMs: firstFailureMs(facts),
       };
     },

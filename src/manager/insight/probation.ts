@@ -1,0 +1,70 @@
+// A task of a slot that keeps failing must outlive the slot's earlier tasks, before a command calls its service converged.
+
+import { groupBy, millis, sortableMs } from "../../base/index.js";
+import { type Convergence, stableMs } from "../../docker/index.js";
+import { type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
+import {
+  createdAtMs,
+  endedInOutage,
+  hasFailed,
+  isActive,
+  ranPastBackoffReset,
+  stateOf,
+  statusAtMs,
+} from "../../model/index.js";
+import { slotKeyOf, type View } from "../../store/index.js";
+import { isUpToDate } from "../control/index.js";
+import { slotName } from "./names.js";
+
+/**
+ * After this time a task counts as recovered, whatever its slot did before.
+ * @limit Stacks: time that a task must run after repeated failures, before its service has converged
+ */
+const probationMaxMs = 5 * 60_000;
+/** Lifetimes vary, and the report of a failure takes a moment. */
+const lifetimeFactor = 1.5;
+const reportMs = 2000;
+
+/** Keeps the verdict at `verifying` while such a task is too young, and says how long it must run. */
+export function withProbation(view: View, service: Service, verdict: Convergence, nowMs: number): Convergence {
+  const { State, MonitorLeftMs, Warnings = [] } = verdict;
+  if (MonitorLeftMs === undefined || (State !== "converged" && State !== "verifying")) return verdict;
+  const tasks = [...view.table("task").by("service", service.id)];
+  if (!tasks.some(hasFailed)) return verdict;
+  const current = tasks.filter((task) => isUpToDate(view, task));
+  const [last] = [...groupBy(current, slotKeyOf).values()]
+    .flatMap((slot) => probationOf(slot, nowMs) ?? [])
+    .sort((a, b) => b.leftMs - a.leftMs);
+  if (last === undefined) return verdict;
+  const name = slotName(view, service.name, last.task);
+  const warning = `${name} has failed repeatedly, so it must run for ${last.seconds} seconds to count as stable.`;
+  return {
+    ...verdict,
+    State: "verifying",
+    Reason: "restarting",
+    MonitorLeftMs: Math.max(MonitorLeftMs, last.leftMs),
+    Warnings: [...Warnings, warning],
+  };
+}
+
+function probationOf(slot: readonly Task[], nowMs: number) {
+  const task = slot.find((each) => isActive(each) && stateOf(each) === TaskState.RUNNING && isRestart(each));
+  if (task === undefined) return undefined;
+  const newestFirst = slot
+    .filter(hasFailed)
+    .sort((a, b) => sortableMs(createdAtMs(b), nowMs) - sortableMs(createdAtMs(a), nowMs));
+  let longestMs = 0;
+  for (const failed of newestFirst) {
+    // Only a restart that fails is a repeated failure. A long run ends the series.
+    if (!isRestart(failed) || ranPastBackoffReset(failed) || endedInOutage(failed)) break;
+    const since = failed.restart?.runningSince;
+    if (since) longestMs = Math.max(longestMs, statusAtMs(failed) - millis(since));
+  }
+  const seconds = Math.ceil(Math.min(probationMaxMs, longestMs * lifetimeFactor + reportMs) / 1000);
+  const leftMs = Math.round(seconds * 1000 - Math.abs(nowMs - statusAtMs(task)));
+  return seconds * 1000 > stableMs && leftMs > 0 ? { task, seconds, leftMs } : undefined;
+}
+
+function isRestart({ restart }: Task): boolean {
+  return (restart?.backoffMs ?? 0) > 0;
+}
