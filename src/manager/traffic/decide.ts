@@ -1,6 +1,5 @@
 // Decides what follows from the verdict on the canaries' traffic: a promotion, a note, or nothing. Pure.
 
-import { millis } from "../../base/index.js";
 import { type Service, UpdateState } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import {
@@ -15,7 +14,6 @@ import {
   withNote,
   withoutNote,
 } from "../../model/index.js";
-import { remainingMs } from "../orchestrator/index.js";
 import type { Verdict } from "./judge.js";
 
 /** A proxy needs a while to find a new task. So canaries that are not due get their note only after this time. */
@@ -25,29 +23,31 @@ const warnAfterMs = 60_000;
 
 export interface Finding {
   readonly verdict: Verdict;
-  /** For how long the canaries have been held back, or have not been. */
+  /** For how long the youngest canary has run. */
+  readonly ageMs: number;
+  /** For how long the canaries have been blocked, or have not been. */
   readonly forMs: number;
-  /** Whether they were held back before that time. */
-  readonly wasHeld: boolean;
+  /** Whether they were blocked before that time. */
+  readonly wasBlocked: boolean;
 }
 
-export function holdsBack({ kind }: Verdict): boolean {
+export function blocksPromotion({ kind }: Verdict): boolean {
   return kind === "starved" || kind === "unknown";
 }
 
 /** The same object if the row needs no change. */
 export function decided(service: Service, spec: ServiceSpec, finding: Finding, nowMs: number): Service {
-  const { verdict, forMs, wasHeld } = finding;
+  const { verdict, ageMs, forMs, wasBlocked } = finding;
   if (verdict.kind === "counting") return service;
   const [afterMs, promoteAt] = [canaryPromoteAfter.of(spec), service.updateStatus?.canary?.promoteAt];
   const isDue =
     afterMs === undefined
       ? service.updateStatus?.state === UpdateState.PAUSED
-      : promoteAt !== undefined && remainingMs(millis(promoteAt), nowMs, afterMs) === 0;
+      : promoteAt !== undefined && ageMs >= afterMs;
   const stored = trafficNoteOf(service);
-  if (!holdsBack(verdict)) {
+  if (!blocksPromotion(verdict)) {
     // Traffic that has only just begun gets the time to make a canary fail.
-    const isTried = !wasHeld || forMs >= Math.min(afterMs ?? 0, effectiveUpdateConfig(spec, false).monitorMs);
+    const isTried = !wasBlocked || forMs >= Math.min(afterMs ?? 0, effectiveUpdateConfig(spec, false).monitorMs);
     if (isDue && isTried && afterMs !== undefined) return withCanariesPromoted(service, healthyText(spec), nowMs);
     return stored ? withoutNote(service, "canary") : service;
   }

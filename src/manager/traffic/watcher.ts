@@ -1,10 +1,11 @@
 // The loop: while all canaries of a service run, it asks the nodes of the service's tasks for their counts.
 
-import { append, millis, Wake } from "../../base/index.js";
+import { Ages, append, Wake } from "../../base/index.js";
 import type { UsageSample } from "../../docker/index.js";
 import type { TaskTraffic } from "../../gen/skep/v1/dispatcher.js";
 import type { Service, Task } from "../../gen/skep/v1/objects.js";
 import {
+  canaryPromoteAfter,
   canaryTraffic,
   isRunning,
   isWanted,
@@ -21,7 +22,7 @@ import {
   type View,
   type WriterModules,
 } from "../../store/index.js";
-import { decided, type Finding, holdsBack } from "./decide.js";
+import { blocksPromotion, decided, type Finding } from "./decide.js";
 import { judgeTraffic, type Verdict } from "./judge.js";
 import { type Tally, tallied } from "./tally.js";
 
@@ -46,9 +47,9 @@ interface Count {
   readonly tallies: ReadonlyMap<string, Tally>;
   readonly endedRequests: number;
   readonly verdict: Verdict;
-  /** Since when the canaries have been held back, or have not been. */
+  /** Since when the canaries have been blocked, or have not been. */
   readonly sinceMs: number;
-  readonly wasHeld: boolean;
+  readonly wasBlocked: boolean;
 }
 
 interface Watch {
@@ -64,9 +65,12 @@ export class TrafficWatcher implements ControlLoop {
   readonly #modules: TrafficWatcherModules;
   readonly #watches = new Map<string, Watch>();
   readonly #added = new Wake();
+  /** The age of each service's youngest canary. It outlasts a pause, and a step of the wall clock. */
+  readonly #ages: Ages;
 
   constructor(modules: TrafficWatcherModules) {
     this.#modules = modules;
+    this.#ages = new Ages(modules.clock);
   }
 
   run(signal: AbortSignal): Promise<void> {
@@ -95,7 +99,9 @@ export class TrafficWatcher implements ControlLoop {
 
   #track(id: string): void {
     const { store } = this.#modules;
-    if (!isWatched(store, store.table("service").get(id))) this.#watches.delete(id);
+    const service = store.table("service").get(id);
+    if (!service?.updateStatus?.canary) this.#ages.forget(id);
+    if (!isWatched(store, service)) this.#watches.delete(id);
     else if (!this.#watches.has(id)) {
       this.#watches.set(id, { nextMs: 0 });
       this.#added.notify();
@@ -121,13 +127,16 @@ export class TrafficWatcher implements ControlLoop {
         ? before
         : this.#counted(before, youngest, tasks, await this.#ask(byNode, youngest.id, periodMs, signal));
     watch.count = count;
-    const dueInMs = millis(store.table("service").get(id)?.updateStatus?.canary?.promoteAt) - clock.now();
+    const service = store.table("service").get(id);
+    if (!service?.updateStatus?.canary) return;
+    const ageMs = this.#ages.of(id, statusAtMs(youngest));
+    const dueInMs = (canaryPromoteAfter.of(specOf(store, service)) ?? 0) - ageMs;
     watch.nextMs = clock.monotonic() + (dueInMs > 0 ? Math.min(dueInMs, periodMs) : periodMs);
-    const finding = { ...count, forMs: clock.monotonic() - count.sinceMs };
+    const finding = { ...count, ageMs, forMs: clock.monotonic() - count.sinceMs };
     if (changed(store, youngest, finding, clock.now()) === undefined) return;
     await writer.update((tx) => {
-      const service = changed(tx, youngest, finding, clock.now());
-      if (service) tx.put("service", service);
+      const next = changed(tx, youngest, finding, clock.now());
+      if (next) tx.put("service", next);
     });
   }
 
@@ -180,8 +189,8 @@ export class TrafficWatcher implements ControlLoop {
     const service = store.table("service").get(youngest.serviceId);
     const wasStarved = service !== undefined && trafficNoteOf(service)?.reason === "no-traffic";
     const verdict = judgeTraffic({ running: [...tallies.values()], endedRequests, wasStarved });
-    const isSame = before !== undefined && holdsBack(before.verdict) === holdsBack(verdict);
-    const wasHeld = wasStarved || before?.wasHeld === true || verdict.kind === "starved";
+    const isSame = before !== undefined && blocksPromotion(before.verdict) === blocksPromotion(verdict);
+    const wasBlocked = wasStarved || before?.wasBlocked === true || verdict.kind === "starved";
     return {
       epoch: youngest.id,
       beganMs,
@@ -189,7 +198,7 @@ export class TrafficWatcher implements ControlLoop {
       endedRequests,
       verdict,
       sinceMs: isSame ? before.sinceMs : nowMs,
-      wasHeld,
+      wasBlocked,
     };
   }
 }

@@ -94,20 +94,22 @@ function judge(context: ServiceContext, status: UpdateStatus, wanted: number, ru
   const run = `${canariesText(wanted)} ${wanted === 1 ? "runs" : "run"}`;
   const asName = `${run} beside the old tasks, as ${canaryName(name)}.`;
   const needsTraffic = canaryTraffic.of(context.spec) !== "optional";
-  const held = needsTraffic ? trafficNoteOf(context.service) : undefined;
+  const trafficNote = needsTraffic ? trafficNoteOf(context.service) : undefined;
   if (promoteAfterMs === undefined) {
-    if (leftMs > 0) return write({ ...updating, message: run }, held, leftMs);
+    if (leftMs > 0) return write({ ...updating, message: run }, trafficNote, leftMs);
     const note = canaryNote("waiting", "awaiting-promotion", `${asName} The update waits for a user.`);
-    return write({ state: UpdateState.PAUSED, message: `${run}: ${choice}` }, held ?? note);
+    return write({ state: UpdateState.PAUSED, message: `${run}: ${choice}` }, trafficNote ?? note);
   }
   const healthyFor = healthyText(context.spec);
   if (leftMs === 0 && !needsTraffic)
     return { step: [{ kind: "promote", serviceId, why: healthyFor, nowMs: context.nowMs }], requeueAfterMs: undefined };
-  const message = held ? `${run}. ${held.message.slice(0, -1)}` : `${run}: the update continues ${healthyFor}`;
+  const message = trafficNote
+    ? `${run}. ${trafficNote.message.slice(0, -1)}`
+    : `${run}: the update continues ${healthyFor}`;
   const note = canaryNote("waiting", "watching", `${asName} The update continues ${healthyFor}.`);
   return write(
     { ...updating, message, canary: { ...canary, promoteAt: wallTime(dueMs) } },
-    held ?? note,
+    trafficNote ?? note,
     leftMs || undefined,
   );
 }
