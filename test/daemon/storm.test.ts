@@ -148,7 +148,6 @@ describe("a thousand agents that lose their leader at once", () => {
       expect(clock.monotonic()).toBeLessThan(withinMs);
       expect(doors.c.processor.handshakes).toBeLessThan((1 + wasted) * agentsCount);
     },
-    20_000,
   );
 
   test.each([1_000, 200, 50])(
@@ -159,7 +158,6 @@ describe("a thousand agents that lose their leader at once", () => {
       expect(doors.c.waiting).toBeGreaterThan(100);
       await clock.finish(doors.c.come("manager", new AbortController().signal, true), 999, "the line");
     },
-    20_000,
   );
 
   // A naive strategy: all handshakes begin at once, an attempt ends after 2 s, and the next follows within 1 s.

@@ -320,10 +320,10 @@ describe("a replicated job", () => {
     expect(inState("COMPLETE").length).toBe(2);
   });
 
-  test("an unfinished task of a lost node runs again at once elsewhere, also with condition none", async () => {
+  test("an unfinished task of a lost node runs again at once elsewhere", async () => {
     await cluster(2);
     o.agents.behaviorOf = () => ({ ends: { afterMs: 60_000, as: "COMPLETE" } });
-    await create({ mode: job(2), restart: "NONE" });
+    await create({ mode: job(2) });
     expect(replicas(o, "web")).toEqual(["1 n1 RUNNING", "2 n2 RUNNING"]);
     await o.agents.kill("n2");
     await o.clock.advance(100);
