@@ -24,5 +24,5 @@ export { rejections } from "./enforcer/violations.js";
 export { Orchestrator } from "./orchestrator.js";
 export { Reaper } from "./reaper/reaper.js";
 export { Cron } from "./schedule/cron.js";
-export { hasUpdate, isRollingBack, isUpdating, remainingMs } from "./service-context.js";
+export { hasUpdate, isRollingBack, isUpdating } from "./service-context.js";
 export { diskWaits } from "./update/disks.js";
