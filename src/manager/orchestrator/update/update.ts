@@ -20,6 +20,12 @@ export interface UpdateResult {
   readonly requeueAfterMs: number | undefined;
 }
 
+interface NextSlots {
+  readonly slots: readonly Slot[];
+  /** Whether a slot was passed over, because its node's disk is unusable. */
+  readonly waitsForDisk: boolean;
+}
+
 /** Room on another node sends no event, so an update that waits for a disk looks again after this time. */
 const diskRetryMs = 5_000;
 
@@ -71,10 +77,10 @@ function start(context: ServiceContext, progress: UpdateProgress): Step {
  */
 function advance(context: ServiceContext, progress: UpdateProgress): UpdateResult {
   const ends = progress.remaining === 0 && progress.busy === 0 && progress.monitorLeftMs === 0;
-  const todoUp = progress.todoUp.filter(({ replica }) => !replica.some((task) => context.waitsForDisk(task)));
-  const retryMs = todoUp.length < progress.todoUp.length ? diskRetryMs : 0;
+  const next = nextSlots(context, progress);
+  const retryMs = next.waitsForDisk ? diskRetryMs : 0;
   function* steps(): Iterable<Step> {
-    for (const slot of nextSlots(context, { ...progress, todoUp })) yield beginUpdate(context, slot);
+    for (const slot of next.slots) yield beginUpdate(context, slot);
     yield* ends ? [complete(context)] : progressSteps(context, progress);
   }
   return { steps: steps(), requeueAfterMs: earliest(progress.nextFreeInMs, progress.monitorLeftMs, retryMs) };
@@ -85,17 +91,34 @@ function advance(context: ServiceContext, progress: UpdateProgress): UpdateResul
  * R-413). If failures can end the update, one down slot per failure is ignored. Only `max_failure_ratio` limits these
  * slots.
  */
-function nextSlots(context: ServiceContext, progress: UpdateProgress): readonly Slot[] {
+function nextSlots(context: ServiceContext, progress: UpdateProgress): NextSlots {
   const { busy, down: allDown } = progress;
   const todoDown = progress.todoDown.filter((slot) => !waitsForMove(context, slot));
   const todoUp = progress.todoUp.filter((slot) => !waitsForMove(context, slot));
   const { parallelism, failureAction } = effectiveUpdateConfig(context.spec, isRollingBack(context.service));
-  if (parallelism === 0) return [...todoDown, ...todoUp];
+  if (parallelism === 0) return withRunningSlots(context, todoDown, todoUp, todoUp.length);
   const countedFailures = failureAction === UpdateFailureAction.CONTINUE ? 0 : currentStatus(context).failed;
   const down = Math.max(0, allDown - countedFailures);
   const free = Math.max(0, parallelism - busy);
   const nextDown = todoDown.slice(0, free);
-  return [...nextDown, ...todoUp.slice(0, Math.max(0, free - nextDown.length - down))];
+  return withRunningSlots(context, nextDown, todoUp, free - nextDown.length - down);
+}
+
+/** Adds up to `count` slots that wait for no disk. It reads only the nodes of the slots that it tries. */
+function withRunningSlots(
+  context: ServiceContext,
+  first: readonly Slot[],
+  running: readonly Slot[],
+  count: number,
+): NextSlots {
+  const slots = [...first];
+  let waitsForDisk = false;
+  for (const slot of running) {
+    if (slots.length >= first.length + count) break;
+    if (slot.replica.some((task) => context.waitsForDisk(task))) waitsForDisk = true;
+    else slots.push(slot);
+  }
+  return { slots, waitsForDisk };
 }
 
 function complete(context: ServiceContext): Step {
