@@ -5,12 +5,11 @@ import type { TLSSocket } from "node:tls";
 import type { AcceptedClient } from "../../api/host/index.js";
 import type { Caller } from "../../api/index.js";
 import { type Counter, invariant, peerWarningMs, ThrottledLog, type Timer, type World } from "../../base/index.js";
-import type { Rights } from "../../gen/skep/v1/access.js";
 import { issueServerCertificate } from "../../manager/ca/host/index.js";
 import { serverNamesIn } from "../../manager/control/index.js";
 import { hasLostRights, isServerName } from "../../model/index.js";
 import { type ApiClients, CallRateLimiter, type TlsIdentity } from "../../rpc/index.js";
-import type { View } from "../../store/index.js";
+import type { Reader, Store, View } from "../../store/index.js";
 import { Freshness, type FreshnessModules } from "./freshness.js";
 import { answerRefusal, type RefusalReason, refusals } from "./refusal.js";
 import { type Claim, claimProblem, readClaim } from "./verify.js";
@@ -35,7 +34,7 @@ export interface ClientApi {
 }
 
 export interface AccessGateModules extends Omit<World, "random">, FreshnessModules {
-  readonly view: View;
+  readonly view: View & Pick<Store, "watch">;
   readonly api: ClientApi;
   /** The addresses and names of this manager. */
   readonly ownNames: () => readonly string[];
@@ -47,8 +46,6 @@ interface Holder {
   readonly sockets: Set<TLSSocket>;
   /** The last check found the credential invalid. */
   isEnding: boolean;
-  /** The rights at the last check. */
-  rights: Rights | undefined;
 }
 
 export class AccessGate implements ApiClients {
@@ -61,13 +58,15 @@ export class AccessGate implements ApiClients {
   readonly #refused = new Set<TLSSocket>();
   readonly #refusalCount: Counter;
   readonly #refusalLog: ThrottledLog;
+  readonly #closed = new AbortController();
+  readonly #credentialChanges: Reader;
   #identity: { readonly source: string; readonly made: Promise<TlsIdentity> } | undefined;
   #timer: Timer | undefined;
-  #isClosed = false;
 
   constructor(modules: AccessGateModules) {
     const { metrics } = modules;
     this.#modules = modules;
+    this.#credentialChanges = modules.view.watch({ tables: ["credential"] }, this.#closed.signal);
     this.#freshness = new Freshness(modules);
     this.#refusalLog = new ThrottledLog(modules, peerWarningMs);
     this.#refusalCount = metrics.counter(
@@ -131,12 +130,16 @@ export class AccessGate implements ApiClients {
   }
 
   close(): void {
-    this.#isClosed = true;
+    this.#closed.abort();
     this.#timer?.cancel();
     for (const socket of [...this.#waiting, ...this.#refused]) socket.destroy();
     for (const { sockets } of this.#holders.values()) for (const socket of sockets) socket.destroy();
     this.#waiting.clear();
     this.#freshness.refuseWaiters();
+  }
+
+  get #isClosed(): boolean {
+    return this.#closed.signal.aborted;
   }
 
   get #admittedCount(): number {
@@ -147,8 +150,8 @@ export class AccessGate implements ApiClients {
     const { view, clock, api } = this.#modules;
     const problem = claimProblem(claim, view, clock.now());
     if (problem !== undefined) return this.#refuse(socket, problem, caller);
-    const holder = this.#holders.get(claim.id) ?? { claim, sockets: new Set(), isEnding: false, rights: undefined };
-    this.#followRights(holder);
+    const holder = this.#holders.get(claim.id) ?? { claim, sockets: new Set(), isEnding: false };
+    this.#followRights();
     if (holder.sockets.size >= connectionsPerCredentialMax || this.#admittedCount >= credentialConnectionsMax)
       return this.#refuse(socket, "crowded", caller);
     this.#holders.set(claim.id, holder);
@@ -188,11 +191,11 @@ export class AccessGate implements ApiClients {
   #check(): void {
     const { view, clock } = this.#modules;
     this.#timer = undefined;
+    this.#followRights();
     for (const [id, holder] of this.#holders) {
       const isInvalid = this.#freshness.isCutOff || claimProblem(holder.claim, view, clock.now()) !== undefined;
       if (isInvalid && holder.isEnding) for (const socket of holder.sockets) socket.destroy();
       holder.isEnding = isInvalid;
-      this.#followRights(holder);
       if (holder.sockets.size === 0) this.#holders.delete(id);
     }
     if (this.#holders.size === 0 && !this.#freshness.isAsking) return;
@@ -200,12 +203,17 @@ export class AccessGate implements ApiClients {
     this.#scheduleCheck();
   }
 
-  /** A stream of logs or an exec is checked only when it opens. So it ends when the credential loses a right. */
-  #followRights(holder: Holder): void {
-    const rights = this.#modules.view.table("credential").get(holder.claim.id)?.rights;
-    if (rights === undefined || rights === holder.rights) return;
-    if (holder.rights && hasLostRights(holder.rights, rights)) for (const socket of holder.sockets) socket.destroy();
-    holder.rights = rights;
+  /**
+   * A stream of logs or an exec is checked only when it opens. So it ends when the credential loses a right, even a
+   * right that it had for only a moment. After a snapshot nobody knows the changes, so all connections end.
+   */
+  #followRights(): void {
+    const batch = this.#credentialChanges.take();
+    const reduced = (batch?.changes ?? []).flatMap(({ table, id, row, previous }) =>
+      table === "credential" && row?.rights && previous?.rights && hasLostRights(previous.rights, row.rights) ? id : [],
+    );
+    for (const id of batch?.resync ? this.#holders.keys() : reduced)
+      for (const socket of this.#holders.get(id)?.sockets ?? []) socket.destroy();
   }
 }
 
