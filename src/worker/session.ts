@@ -16,6 +16,7 @@ import {
   type Welcome,
 } from "../gen/skep/v1/dispatcher.js";
 import type { LogBatch, LogSubscriptions } from "../gen/skep/v1/logs.js";
+import type { SiteChange } from "../gen/skep/v1/sites.js";
 import { isNodeRequest, type NodeRequest } from "../model/index.js";
 import type { AttachExec } from "./exec.js";
 import type { OpenPipe } from "./transfer/files.js";
@@ -66,6 +67,7 @@ export interface SessionEvents {
   readonly onRequest: (request: NodeRequest) => void;
   readonly onNodeStatuses: (standings: NodeStandings) => void;
   readonly onPrePulls: (pulls: readonly PrePull[]) => void;
+  readonly onSites?: (change: SiteChange) => void;
   readonly onExecRequest: (execId: string) => void;
   readonly onLogSubscriptions: (wanted: LogSubscriptions) => void;
 }
@@ -162,6 +164,8 @@ export class AgentSession {
         return this.#applyState(message.value);
       case "nodes":
         return this.#events.onNodeStatuses(message.value);
+      case "sites":
+        return this.#events.onSites?.(message.value);
       case "prePulls":
         return this.#events.onPrePulls(message.value.pulls);
       case "exec":

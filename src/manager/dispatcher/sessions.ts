@@ -263,6 +263,8 @@ export class Sessions {
       case "engine":
         this.#modules.liveness.engine(session.nodeId, this.#modules.clock.monotonic(), message.value);
         return this.#storeNode(session, {});
+      case "sites":
+        return;
       case "disks":
         if (this.#noteDisks(session.nodeId, message.value)) this.#storeNode(session, {});
         return;

@@ -112,6 +112,10 @@ function agentText(message: AgentMessageBody): string | undefined {
       return message.value.silentFor ? `its engine is silent: ${message.value.error}` : "its engine answers";
     case "networksDone":
       return `networks ${message.value.number} are programmed`;
+    case "sites":
+      return message.value.periodMs > 0
+        ? undefined
+        : `sites ${message.value.applied}: ${message.value.fault || "served"}`;
     case "disks":
       return `disks: ${message.value.fault || "usable"}`;
     default:
@@ -157,6 +161,8 @@ function managerText(message: ManagerMessageBody): string | undefined {
     }
     case "attachments":
       return `refused attachments: ${Object.keys(message.value.refusals).length}`;
+    case "sites":
+      return `sites ${message.value.number}`;
     case "prePulls":
       return `images to pull: ${message.value.pulls.map(({ image }) => image).join(", ") || "none"}`;
     case "refusal":

@@ -22,6 +22,7 @@ import {
   TaskState,
   TaskStatus,
 } from "./objects.js";
+import { SiteChange, SiteReport } from "./sites.js";
 import { EndpointSpec, GenericResource, LogDriver, PortProtocol, TaskSpec } from "./specs.js";
 import { TransferOrder, TransferReport } from "./transfer.js";
 
@@ -100,6 +101,7 @@ export interface AgentMessage {
     | { readonly $case: "askNodes"; readonly value: NodeQuestion }
     | { readonly $case: "transfer"; readonly value: TransferReport }
     | { readonly $case: "disks"; readonly value: DiskReport }
+    | { readonly $case: "sites"; readonly value: SiteReport }
     | { readonly $case: "traffic"; readonly value: TrafficAnswer }
     | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
@@ -118,7 +120,11 @@ export interface AgentOpen {
     | undefined;
   /** The overlay networks whose rows it holds: equal ones are not sent again. */
   readonly networks: readonly KnownNetwork[];
-  readonly disks?: DiskReport | undefined;
+  readonly disks?:
+    | DiskReport
+    | undefined;
+  /** The node has sites, or a proxy of an earlier daemon. So it needs a whole SiteChange, even an empty one. */
+  readonly hasSites?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -256,6 +262,7 @@ export interface ManagerMessage {
     | { readonly $case: "nodes"; readonly value: NodeStandings }
     | { readonly $case: "transfer"; readonly value: TransferOrder }
     | { readonly $case: "prePulls"; readonly value: PrePulls }
+    | { readonly $case: "sites"; readonly value: SiteChange }
     | { readonly $case: "countTraffic"; readonly value: TrafficRequest }
     | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
@@ -673,6 +680,9 @@ export const AgentMessage = {
       case "disks":
         DiskReport.encode(message.message.value, writer.uint32(562).fork()).ldelim();
         break;
+      case "sites":
+        SiteReport.encode(message.message.value, writer.uint32(2002).fork()).ldelim();
+        break;
       case "traffic":
         TrafficAnswer.encode(message.message.value, writer.uint32(690).fork()).ldelim();
         break;
@@ -786,6 +796,13 @@ export const AgentMessage = {
 
           message.message = { $case: "disks", value: DiskReport.decode(reader, reader.uint32()) };
           continue;
+        case 250:
+          if (tag !== 2002) {
+            break;
+          }
+
+          message.message = { $case: "sites", value: SiteReport.decode(reader, reader.uint32()) };
+          continue;
         case 86:
           if (tag !== 690) {
             break;
@@ -860,6 +877,9 @@ export const AgentMessage = {
     if (object.message?.$case === "disks" && object.message?.value !== undefined && object.message?.value !== null) {
       message.message = { $case: "disks", value: DiskReport.fromPartial(object.message.value) };
     }
+    if (object.message?.$case === "sites" && object.message?.value !== undefined && object.message?.value !== null) {
+      message.message = { $case: "sites", value: SiteReport.fromPartial(object.message.value) };
+    }
     if (object.message?.$case === "traffic" && object.message?.value !== undefined && object.message?.value !== null) {
       message.message = { $case: "traffic", value: TrafficAnswer.fromPartial(object.message.value) };
     }
@@ -876,6 +896,7 @@ function createBaseAgentOpen(): AgentOpen {
     engine: undefined,
     networks: [],
     disks: undefined,
+    hasSites: undefined,
   };
 }
 
@@ -901,6 +922,9 @@ export const AgentOpen = {
     }
     if (message.disks !== undefined) {
       DiskReport.encode(message.disks, writer.uint32(562).fork()).ldelim();
+    }
+    if (message.hasSites !== undefined) {
+      writer.uint32(2000).bool(message.hasSites);
     }
     writeUnknown(message, writer);
     return writer;
@@ -962,6 +986,13 @@ export const AgentOpen = {
 
           message.disks = DiskReport.decode(reader, reader.uint32());
           continue;
+        case 250:
+          if (tag !== 2000) {
+            break;
+          }
+
+          message.hasSites = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -990,6 +1021,7 @@ export const AgentOpen = {
     message.disks = (object.disks !== undefined && object.disks !== null)
       ? DiskReport.fromPartial(object.disks)
       : undefined;
+    message.hasSites = object.hasSites ?? undefined;
     return message;
   },
 };
@@ -2019,6 +2051,9 @@ export const ManagerMessage = {
       case "prePulls":
         PrePulls.encode(message.message.value, writer.uint32(482).fork()).ldelim();
         break;
+      case "sites":
+        SiteChange.encode(message.message.value, writer.uint32(2002).fork()).ldelim();
+        break;
       case "countTraffic":
         TrafficRequest.encode(message.message.value, writer.uint32(690).fork()).ldelim();
         break;
@@ -2139,6 +2174,13 @@ export const ManagerMessage = {
 
           message.message = { $case: "prePulls", value: PrePulls.decode(reader, reader.uint32()) };
           continue;
+        case 250:
+          if (tag !== 2002) {
+            break;
+          }
+
+          message.message = { $case: "sites", value: SiteChange.decode(reader, reader.uint32()) };
+          continue;
         case 86:
           if (tag !== 690) {
             break;
@@ -2215,6 +2257,9 @@ export const ManagerMessage = {
     }
     if (object.message?.$case === "prePulls" && object.message?.value !== undefined && object.message?.value !== null) {
       message.message = { $case: "prePulls", value: PrePulls.fromPartial(object.message.value) };
+    }
+    if (object.message?.$case === "sites" && object.message?.value !== undefined && object.message?.value !== null) {
+      message.message = { $case: "sites", value: SiteChange.fromPartial(object.message.value) };
     }
     if (
       object.message?.$case === "countTraffic" && object.message?.value !== undefined && object.message?.value !== null
