@@ -7,7 +7,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { needs } from "../support/programs.js";
 import { skepProgram } from "./support/daemon.js";
 import { type Answers, LoneManager, managerAddress, oldDataFolder, until } from "./support/old-data.js";
-import { run } from "./support/process.js";
+import { type Result, run } from "./support/process.js";
 
 describe.each(readdirSync(oldDataFolder))("%s", (archive) => {
   test("the data folder opens whole, and the swarm goes on", async () => {
@@ -28,6 +28,7 @@ describe.each(readdirSync(oldDataFolder))("%s", (archive) => {
 const largeData = resolve("../shared/upgrade");
 const releases = existsSync(largeData) ? readdirSync(largeData) : [];
 const timeoutMs = 170_000;
+const surfaceStartsMax = 3;
 
 describe.skipIf(releases.length === 0)(
   ...needs(["curl"], "the data of whole swarms (skipped where ../shared/upgrade is absent)"),
@@ -44,12 +45,27 @@ describe.skipIf(releases.length === 0)(
     });
 
     const withSurface = releases.filter((release) => existsSync(join(largeData, release, "surface.sh")));
-    test.each(withSurface)("each command, flag, route, field and metric of %s is still there", async (release) => {
-      const { stdout } = await run([join(largeData, release, "surface.sh"), resolve(".")], { timeoutMs });
+    const title = "each command, flag, route, field and metric of %s is still there";
+    test.each(withSurface)(title, { timeout: surfaceStartsMax * timeoutMs }, async (release) => {
+      const { code, stdout, stderr } = await compareSurface(release);
+      expect(code, stdout + stderr).toBe(0);
       expect(stdout.match(/^ok +\d+ (commands|routes|metrics)/gm), stdout).toHaveLength(3);
     });
   },
 );
+
+/**
+ * About one start in ten spreads the fixture's tasks evenly, also with the release that recorded it. A rebalance then
+ * plans no move, and the fields of a move cannot show. So that result starts the swarm again.
+ */
+async function compareSurface(release: string): Promise<Result> {
+  for (let starts = 1; ; starts++) {
+    const result = await run([join(largeData, release, "surface.sh"), resolve(".")], { timeoutMs, mayFail: true });
+    const lacks = result.stdout.match(/(?<=^ +lacks ).*/gm) ?? [];
+    const hadNoMove = lacks.length > 0 && lacks.every((each) => each.includes("/rebalance/plan: Moves[]."));
+    if (!hadNoMove || starts === surfaceStartsMax) return result;
+  }
+}
 
 async function expectWhole(manager: LoneManager, folder: string): Promise<void> {
   const recorded = JSON.parse(readFileSync(join(folder, "answers.json"), "utf8")) as Answers;
