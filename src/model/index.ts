@@ -20,6 +20,7 @@ export * from "./archive-head.js";
 export * from "./attachments.js";
 export * from "./attempts.js";
 export * from "./autoscale.js";
+export * from "./backups/index.js";
 export * from "./canary.js";
 export * from "./client-address.js";
 export * from "./cluster-defaults.js";

@@ -26,6 +26,7 @@ const codes: Readonly<Record<TableName, TableCode>> = {
   attachment: TableCode.ATTACHMENT,
   login: TableCode.LOGIN,
   volume: TableCode.VOLUME,
+  backup: TableCode.BACKUP,
   journal: TableCode.JOURNAL,
   audit: TableCode.AUDIT,
   credential: TableCode.CREDENTIAL,

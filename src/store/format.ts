@@ -22,6 +22,8 @@ export const additions = {
   "cluster.rootCa.rotation": 2,
   "cluster.moveIn": 3,
   "cluster.accessCa": 3,
+  "cluster.backups": 4,
+  backup: 4,
   "node.spec.allow": 2,
   "node.description.overlay": 2,
   "node.description.dockerSwarm": 3,

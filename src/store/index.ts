@@ -29,6 +29,7 @@ export {
   rowsWithAnonymousPaths,
   runningAnonymousPaths,
 } from "./anonymous-volumes.js";
+export { backupRecordOf, passSourceOn, raiseGeneration } from "./backups.js";
 export { confinementOf } from "./confinement.js";
 export { type ControlLoop, type LoopModules, runControlLoop, type WriterModules } from "./control-loop.js";
 export type { Transaction } from "./draft.js";

@@ -3,6 +3,7 @@
 
 import type { Credential } from "../gen/skep/v1/access.js";
 import type { AuditPage } from "../gen/skep/v1/audit.js";
+import type { BackupRecord } from "../gen/skep/v1/backup_record.js";
 import type { Login } from "../gen/skep/v1/login.js";
 import type { JournalEntry } from "../gen/skep/v1/move_in.js";
 import type {
@@ -36,6 +37,7 @@ export interface Rows {
   attachment: Attachment;
   login: Login;
   volume: Volume;
+  backup: BackupRecord;
   journal: JournalEntry;
   audit: AuditPage;
   credential: Credential;
@@ -64,6 +66,7 @@ export interface Indexes {
   login: never;
   /** `home`: a node's id. `move`: the id of a move that is under way. */
   volume: "home" | "move";
+  backup: never;
   journal: never;
   audit: never;
   credential: never;
@@ -120,6 +123,7 @@ export const indexRules: { readonly [T in TableName]: RulesOf<T> } = {
   attachment: { node: byField((attachment) => attachment.nodeId) },
   login: {},
   volume: { home: byField((volume) => volume.home), move: byField((volume) => volume.move?.id ?? "") },
+  backup: {},
   journal: {},
   audit: {},
   credential: {},

@@ -4,6 +4,7 @@ import { migration } from "../../migration/cli/index.js";
 import type { Noun, Verb } from "../command.js";
 import { access } from "./access/index.js";
 import { audit } from "./audit.js";
+import { backup } from "./backup/index.js";
 import { completion } from "./completion.js";
 import { daemon } from "./daemon.js";
 import { doctor } from "./doctor.js";
@@ -24,6 +25,7 @@ import { volume } from "./volume/index.js";
 
 export const nouns: readonly Noun[] = [
   access,
+  backup,
   completion,
   config,
   job,

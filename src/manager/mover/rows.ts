@@ -9,7 +9,7 @@ import {
   type Volume,
   type VolumeMove,
 } from "../../gen/skep/v1/volume.js";
-import type { Transaction, View } from "../../store/index.js";
+import { passSourceOn, type Transaction, type View } from "../../store/index.js";
 
 /** Bounds the size of a row, because the message may come from a program on a node. */
 const messageMax = 1_000;
@@ -41,6 +41,7 @@ export function finishMove(tx: Transaction, moveId: string, to: string, at: Wall
     const copy = { state: HomeCopyState.PRESENT, mark: "" };
     const stale = [...volume.stale.filter((id) => id !== to && id !== volume.home), volume.home];
     const hostname = tx.table("node").get(to)?.description?.hostname ?? "";
+    passSourceOn(tx, volume, to);
     tx.put("volume", {
       ...volume,
       home: to,

@@ -769,7 +769,32 @@ export interface Cluster {
     | MoveIn
     | undefined;
   /** Present from the first credential on. */
-  readonly accessCa?: AccessCa | undefined;
+  readonly accessCa?:
+    | AccessCa
+    | undefined;
+  /** Absent: the swarm makes no scheduled backups. */
+  readonly backups?: BackupSettings | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** Only `backup init` writes these. No answer of the API shows more than the target. */
+export interface BackupSettings {
+  /** As restic names a repository. Each repository is a folder below it. */
+  readonly target: string;
+  /** The variables with which restic reaches the target. Secret. */
+  readonly env: { [key: string]: string };
+  /** Opens every repository. Secret: it never leaves the managers. */
+  readonly recoveryKey: string;
+  /** This swarm writes only while the target's newest claim has this id. A restored copy of the swarm gets another. */
+  readonly claim: string;
+  /** The swarm was restored, and writes nothing to the target until `backup init`. */
+  readonly isSuspended: boolean;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface BackupSettings_EnvEntry {
+  readonly key: string;
+  readonly value: string;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -5384,6 +5409,7 @@ function createBaseCluster(): Cluster {
     unlockKey: undefined,
     moveIn: undefined,
     accessCa: undefined,
+    backups: undefined,
   };
 }
 
@@ -5429,6 +5455,9 @@ export const Cluster = {
     }
     if (message.accessCa !== undefined) {
       AccessCa.encode(message.accessCa, writer.uint32(482).fork()).ldelim();
+    }
+    if (message.backups !== undefined) {
+      BackupSettings.encode(message.backups, writer.uint32(1602).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -5542,6 +5571,13 @@ export const Cluster = {
 
           message.accessCa = AccessCa.decode(reader, reader.uint32());
           continue;
+        case 200:
+          if (tag !== 1602) {
+            break;
+          }
+
+          message.backups = BackupSettings.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -5580,6 +5616,166 @@ export const Cluster = {
     message.accessCa = (object.accessCa !== undefined && object.accessCa !== null)
       ? AccessCa.fromPartial(object.accessCa)
       : undefined;
+    message.backups = (object.backups !== undefined && object.backups !== null)
+      ? BackupSettings.fromPartial(object.backups)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseBackupSettings(): BackupSettings {
+  return { target: "", env: {}, recoveryKey: "", claim: "", isSuspended: false };
+}
+
+export const BackupSettings = {
+  encode(message: BackupSettings, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.target !== "") {
+      writer.uint32(10).string(message.target);
+    }
+    Object.entries(message.env).forEach(([key, value]) => {
+      BackupSettings_EnvEntry.encode({ key: key as any, value }, writer.uint32(18).fork()).ldelim();
+    });
+    if (message.recoveryKey !== "") {
+      writer.uint32(26).string(message.recoveryKey);
+    }
+    if (message.claim !== "") {
+      writer.uint32(34).string(message.claim);
+    }
+    if (message.isSuspended !== false) {
+      writer.uint32(40).bool(message.isSuspended);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): BackupSettings {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseBackupSettings() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.target = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          const entry2 = BackupSettings_EnvEntry.decode(reader, reader.uint32());
+          if (entry2.value !== undefined) {
+            message.env[entry2.key] = entry2.value;
+          }
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.recoveryKey = reader.string();
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.claim = reader.string();
+          continue;
+        case 5:
+          if (tag !== 40) {
+            break;
+          }
+
+          message.isSuspended = reader.bool();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<BackupSettings>, I>>(base?: I): BackupSettings {
+    return BackupSettings.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<BackupSettings>, I>>(object: I): BackupSettings {
+    const message = createBaseBackupSettings() as any;
+    copyUnknown(object, message);
+    message.target = object.target ?? "";
+    message.env = Object.entries(object.env ?? {}).reduce<{ [key: string]: string }>((acc, [key, value]) => {
+      if (value !== undefined) {
+        acc[key] = globalThis.String(value);
+      }
+      return acc;
+    }, {});
+    message.recoveryKey = object.recoveryKey ?? "";
+    message.claim = object.claim ?? "";
+    message.isSuspended = object.isSuspended ?? false;
+    return message;
+  },
+};
+
+function createBaseBackupSettings_EnvEntry(): BackupSettings_EnvEntry {
+  return { key: "", value: "" };
+}
+
+export const BackupSettings_EnvEntry = {
+  encode(message: BackupSettings_EnvEntry, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.value !== "") {
+      writer.uint32(18).string(message.value);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): BackupSettings_EnvEntry {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseBackupSettings_EnvEntry() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.key = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.value = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<BackupSettings_EnvEntry>, I>>(base?: I): BackupSettings_EnvEntry {
+    return BackupSettings_EnvEntry.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<BackupSettings_EnvEntry>, I>>(object: I): BackupSettings_EnvEntry {
+    const message = createBaseBackupSettings_EnvEntry() as any;
+    copyUnknown(object, message);
+    message.key = object.key ?? "";
+    message.value = object.value ?? "";
     return message;
   },
 };

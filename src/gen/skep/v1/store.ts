@@ -9,6 +9,7 @@ import Long from "long";
 import _m0 from "protobufjs/minimal.js";
 import { Credential } from "./access.js";
 import { AuditPage } from "./audit.js";
+import { BackupRecord } from "./backup_record.js";
 import { Login } from "./login.js";
 import { JournalEntry } from "./move_in.js";
 import {
@@ -46,6 +47,7 @@ export const Table = {
   JOURNAL: 50,
   CREDENTIAL: 60,
   AUDIT: 70,
+  BACKUP: 200,
 } as const;
 
 export type Table = typeof Table[keyof typeof Table];
@@ -68,6 +70,7 @@ export namespace Table {
   export type JOURNAL = typeof Table.JOURNAL;
   export type CREDENTIAL = typeof Table.CREDENTIAL;
   export type AUDIT = typeof Table.AUDIT;
+  export type BACKUP = typeof Table.BACKUP;
 }
 
 export interface Entry {
@@ -111,6 +114,7 @@ export interface Row {
     | { readonly $case: "journal"; readonly value: JournalEntry }
     | { readonly $case: "credential"; readonly value: Credential }
     | { readonly $case: "audit"; readonly value: AuditPage }
+    | { readonly $case: "backup"; readonly value: BackupRecord }
     | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
@@ -395,6 +399,9 @@ export const Row = {
       case "audit":
         AuditPage.encode(message.row.value, writer.uint32(562).fork()).ldelim();
         break;
+      case "backup":
+        BackupRecord.encode(message.row.value, writer.uint32(1602).fork()).ldelim();
+        break;
     }
     writeUnknown(message, writer);
     return writer;
@@ -519,6 +526,13 @@ export const Row = {
 
           message.row = { $case: "audit", value: AuditPage.decode(reader, reader.uint32()) };
           continue;
+        case 200:
+          if (tag !== 1602) {
+            break;
+          }
+
+          message.row = { $case: "backup", value: BackupRecord.decode(reader, reader.uint32()) };
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -581,6 +595,9 @@ export const Row = {
     }
     if (object.row?.$case === "audit" && object.row?.value !== undefined && object.row?.value !== null) {
       message.row = { $case: "audit", value: AuditPage.fromPartial(object.row.value) };
+    }
+    if (object.row?.$case === "backup" && object.row?.value !== undefined && object.row?.value !== null) {
+      message.row = { $case: "backup", value: BackupRecord.fromPartial(object.row.value) };
     }
     return message;
   },

@@ -29,6 +29,7 @@ const owners: Readonly<
       level: ["roles"],
       moveIn: ["control"],
       accessCa: ["control"],
+      backups: ["backups"],
     },
   },
   node: {
@@ -133,6 +134,21 @@ const owners: Readonly<
       isUnverified: ["scheduler", "control"],
       unasked: ["scheduler", "mover", "control"],
       warning: ["scheduler", "mover", "control"],
+    },
+  },
+  // A move passes the source on, and a restore raises the generation.
+  backup: {
+    creates: ["backups", "mover"],
+    deletes: ["backups"],
+    fields: {
+      generation: ["backups", "mover"],
+      source: ["backups", "mover"],
+      isRestored: ["backups", "mover"],
+      isUnconfirmed: ["backups", "mover"],
+      last: ["backups"],
+      handledUntil: ["backups"],
+      failure: ["backups"],
+      check: ["backups"],
     },
   },
   journal: { creates: ["control"], deletes: ["control"], fields: { value: ["control"] } },

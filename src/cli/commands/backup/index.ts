@@ -1,0 +1,8 @@
+// `skep backup …`
+import type { Noun } from "../../command.js";
+
+export const backup: Noun = {
+  name: "backup",
+  about: "Manage the scheduled backups of volumes and of the swarm's state",
+  verbs: [],
+};

@@ -1,0 +1,5 @@
+// Scheduled backups. Start at layout.ts; manager/backups decides when a run starts.
+
+export * from "./layout.js";
+export * from "./source.js";
+export * from "./tags.js";
