@@ -29,7 +29,7 @@ const kinds = ["files", "dump", "state", "claim"] as const;
 export function encodeTags(
   tags: Pick<SnapshotTags, "kind" | "swarm" | "generation" | "number"> & Partial<SnapshotTags>,
 ): string[] {
-  const encode = (text: string): string => encodeURIComponent(text.toWellFormed());
+  const encode = (text: string): string => encodeURIComponent(Buffer.from(text).toString());
   return [
     `skep=${tags.kind}`,
     `swarm=${tags.swarm}`,
