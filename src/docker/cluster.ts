@@ -80,6 +80,12 @@ const encryption = table("swarm.EncryptionConfig", {
   AutoLockManagers: flag("autoLockManagers", { shown: true, since: "1.25" }),
 });
 
+const acmeConfig = table("skep.ACMEConfig", {
+  Directory: text("directory"),
+  Email: text("email"),
+  CACert: text("caCert"),
+});
+
 export const swarmSpec = table("swarm.Spec", {
   Annotations: custom(
     "annotations",
@@ -97,6 +103,7 @@ export const swarmSpec = table("swarm.Spec", {
   CAConfig: struct("ca", caConfig),
   TaskDefaults: struct("taskDefaults", taskDefaults),
   EncryptionConfig: struct("encryption", encryption),
+  ACME: object("acme", acmeConfig, skepOnly),
   DataPolicy: omitEmptyText("dataPolicy", skepOnly),
   Rebalance: omitEmptyText("rebalance", skepOnly),
 });

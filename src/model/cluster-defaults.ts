@@ -36,6 +36,7 @@ export function initialClusterSpec(asked: ClusterSpec = ClusterSpec.fromPartial(
     taskDefaults: { logDriver: asked.taskDefaults?.logDriver },
     encryption: { autoLockManagers: asked.encryption?.autoLockManagers ?? false },
     dataPolicy: asked.dataPolicy || "follow",
+    ...(asked.acme && { acme: asked.acme }),
     ...(asked.rebalance && { rebalance: asked.rebalance }),
   };
 }

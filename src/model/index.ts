@@ -22,6 +22,7 @@ export * from "./attempts.js";
 export * from "./autoscale.js";
 export * from "./backups/index.js";
 export * from "./canary.js";
+export * from "./certificates.js";
 export * from "./client-address.js";
 export * from "./cluster-defaults.js";
 export * from "./confinement/index.js";

@@ -104,6 +104,7 @@ export function redactCluster(cluster: Cluster): Cluster {
     spec: spec && {
       ...spec,
       taskDefaults: { logDriver: redactDriver(spec.taskDefaults?.logDriver) },
+      ...(spec.acme?.directory && { acme: { ...spec.acme, directory: hiddenValue } }),
       ca: spec.ca && {
         ...spec.ca,
         externalCas: spec.ca.externalCas.map((ca) => ({ ...ca, url: hiddenValue, options: redactOptions(ca.options) })),

@@ -25,6 +25,8 @@ const codes: Readonly<Record<TableName, TableCode>> = {
   config: TableCode.CONFIG,
   attachment: TableCode.ATTACHMENT,
   login: TableCode.LOGIN,
+  acmeAccount: TableCode.ACME_ACCOUNT,
+  certificate: TableCode.CERTIFICATE,
   volume: TableCode.VOLUME,
   backup: TableCode.BACKUP,
   journal: TableCode.JOURNAL,

@@ -19,6 +19,7 @@ export const newestLevel = 4;
 export const additions = {
   "cluster.spec.dataPolicy": 3,
   "cluster.spec.rebalance": 3,
+  "cluster.spec.acme": 4,
   "cluster.rootCa.rotation": 2,
   "cluster.moveIn": 3,
   "cluster.accessCa": 3,
@@ -74,6 +75,8 @@ export const additions = {
   config: 2,
   attachment: 2,
   login: 2,
+  acmeAccount: 4,
+  certificate: 4,
   volume: 3,
   "enum MovePhase.MOVE_PHASE_COPYING": 3,
   "enum MovePhase.MOVE_PHASE_SWITCHING": 3,

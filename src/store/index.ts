@@ -30,6 +30,15 @@ export {
   runningAnonymousPaths,
 } from "./anonymous-volumes.js";
 export { backupRecordOf, passSourceOn, raiseGeneration } from "./backups.js";
+export { type CertificateBundle, coversName, readCertificateBundle } from "./certificate-bundle.js";
+export {
+  acmeAccountId,
+  acmeThumbprintOf,
+  type CertifiedName,
+  certificateFor,
+  certificateStateOf,
+  checkOwnCertificate,
+} from "./certificates.js";
 export { confinementOf } from "./confinement.js";
 export { type ControlLoop, type LoopModules, runControlLoop, type WriterModules } from "./control-loop.js";
 export type { Transaction } from "./draft.js";

@@ -4,6 +4,7 @@
 import type { Credential } from "../gen/skep/v1/access.js";
 import type { AuditPage } from "../gen/skep/v1/audit.js";
 import type { BackupRecord } from "../gen/skep/v1/backup_record.js";
+import type { AcmeAccount, SiteCertificate } from "../gen/skep/v1/certificates.js";
 import type { Login } from "../gen/skep/v1/login.js";
 import type { JournalEntry } from "../gen/skep/v1/move_in.js";
 import type {
@@ -36,6 +37,8 @@ export interface Rows {
   config: Payload;
   attachment: Attachment;
   login: Login;
+  acmeAccount: AcmeAccount;
+  certificate: SiteCertificate;
   volume: Volume;
   backup: BackupRecord;
   journal: JournalEntry;
@@ -64,6 +67,8 @@ export interface Indexes {
   config: "name";
   attachment: "node";
   login: never;
+  acmeAccount: never;
+  certificate: never;
   /** `home`: a node's id. `move`: the id of a move that is under way. */
   volume: "home" | "move";
   backup: never;
@@ -122,6 +127,8 @@ export const indexRules: { readonly [T in TableName]: RulesOf<T> } = {
   config: { name: byField((config) => nameKey(payloadName(config))) },
   attachment: { node: byField((attachment) => attachment.nodeId) },
   login: {},
+  acmeAccount: {},
+  certificate: {},
   volume: { home: byField((volume) => volume.home), move: byField((volume) => volume.move?.id ?? "") },
   backup: {},
   journal: {},

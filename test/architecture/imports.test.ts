@@ -63,6 +63,16 @@ describe("a planted violation is found", () => {
       tree: { "store/a.ts": 'import "node:fs";' },
       says: /store\/a\.ts imports node:fs/,
     },
+    {
+      title: "node:crypto beside the file that may use it",
+      tree: { "store/a.ts": 'import "node:crypto";' },
+      says: /imports node:crypto/,
+    },
+    {
+      title: "another package in the file that may use node:crypto",
+      tree: { "store/certificate-bundle.ts": 'import "node:fs";' },
+      says: /imports node:fs/,
+    },
     { title: "a dynamic import", tree: { "store/a.ts": 'const x = await import("level");' }, says: /imports level/ },
     { title: "a re-export", tree: { "store/a.ts": 'export * from "pino";' }, says: /imports pino/ },
     { title: "a clock read in a core", tree: { "scheduler/a.ts": "const t = Date.now();" }, says: /uses Date\.now\(/ },

@@ -98,6 +98,9 @@ const purePackages: Readonly<Record<string, readonly string[]>> = {
   tinyqueue: ["base", "sim"],
 };
 
+/** Files that use a package of the outside only to compute, each with that package. */
+const pureUses: Readonly<Record<string, string>> = { "store/certificate-bundle.ts": "node:crypto" };
+
 /** Globals that read a clock, wait, draw random values or reach the outside without an import. */
 const OUTSIDE_GLOBALS =
   /(?<![.#\w$"'])(Date\.now\(|new Date\(\s*\)|Math\.random\(|setTimeout\(|setInterval\(|setImmediate\(|performance\.now\(|process\.\w|crypto\.\w|AbortSignal\.timeout\(|console\.\w)/;
@@ -162,6 +165,7 @@ function touchesOutsideAtTheEdge(file: SourceFile): Violation[] {
   const area = areaOf(file.path);
   const isPure = ({ target }: Import): boolean => {
     const users = purePackages[target] ?? [];
+    if (pureUses[file.path] === target) return true;
     return users.includes("*") || users.includes(area) || (target === "@grpc/grpc-js" && isService(file.path));
   };
   const packages = file.imports

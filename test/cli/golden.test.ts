@@ -6,6 +6,7 @@ import { rollbackFlags } from "../../src/cli/commands/service/fail-on-rollback.j
 import { accessCreateFlags, accessUpdateFlags } from "../../src/cli/commands/service/host-access.js";
 import { labelFlags } from "../../src/cli/commands/service/label-flags.js";
 import { swapFlags } from "../../src/cli/commands/service/swap.js";
+import { acmeFlags } from "../../src/cli/commands/swarm/acme.js";
 import { specFlags } from "../../src/cli/commands/swarm/spec.js";
 import type { FlagTable } from "../../src/cli/flags/flag.js";
 import { runCli } from "../../src/cli/index.js";
@@ -19,7 +20,7 @@ function withOwnHeartbeat(help: string): string {
 
 /** Docker has no such flags. */
 function withoutDataPolicy(help: string): string {
-  return help.replace(/ +--(data-policy|rebalance) [^)]*\)\n/g, "");
+  return help.replace(/ +--(acme-[a-z]+|data-policy|rebalance) [^)]*\)\n/g, "");
 }
 
 describe("skep sends the same requests and prints the same output as docker", () => {
@@ -132,8 +133,8 @@ const ours: Readonly<Record<string, readonly string[]>> = {
     "--plan Show what would happen, without doing it",
     ...linesOf({ ...skepFlags, ...swapFlags, ...labelFlags, ...accessCreateFlags }),
   ],
-  "swarm init": linesOf({ "data-policy": specFlags["data-policy"], rebalance: specFlags.rebalance }),
-  "swarm update": linesOf({ "data-policy": specFlags["data-policy"], rebalance: specFlags.rebalance }),
+  "swarm init": linesOf({ ...acmeFlags, "data-policy": specFlags["data-policy"], rebalance: specFlags.rebalance }),
+  "swarm update": linesOf({ ...acmeFlags, "data-policy": specFlags["data-policy"], rebalance: specFlags.rebalance }),
   "service update": linesOf({ ...skepFlags, ...swapFlags, ...labelFlags, ...accessUpdateFlags, ...rollbackFlags }),
   "service rollback": [
     "--to uint Revision to roll back to, see 'skep service history' (default the previous revision)",

@@ -5,6 +5,7 @@ import type { CaConfig, ClusterSpec } from "../../gen/skep/v1/specs.js";
 import { validateDataPolicy } from "../data.js";
 import { isNegative, nanosecondsOf } from "../duration.js";
 import { rebalanceMode } from "../labels/placement.js";
+import { validateAcme } from "./acme.js";
 
 /** The only name that a cluster may have. */
 export const clusterName = "default";
@@ -39,6 +40,7 @@ export function validateCluster(spec: ClusterSpec): void {
     throw rpcError("InvalidArgument", "minimum certificate expiry time is: 1h0m0s");
   }
   if (spec.ca) validateCa(spec.ca);
+  if (spec.acme) validateAcme(spec.acme);
   validateDataPolicy("DataPolicy", spec.dataPolicy);
   if (spec.rebalance && rebalanceMode.parse(spec.rebalance) === undefined) {
     const asked = JSON.stringify(spec.rebalance.slice(0, 64));

@@ -8,8 +8,10 @@ import { duration } from "../../flags/quantities.js";
 import { type ExternalCaFlag, externalCas } from "../../flags/swarm.js";
 import { fileErrorText, readTextFile } from "../../text-file.js";
 import type { World } from "../../world.js";
+import { acmeFlags, editedAcme } from "./acme.js";
 
 export const specFlags = {
+  ...acmeFlags,
   "cert-expiry": duration("Validity period for node certificates (ns|us|ms|s|m|h)", { shown: "2160h0m0s" }),
   "data-policy": oneOf(
     ["follow", "pin", "prefer"],
@@ -69,6 +71,7 @@ export async function editedSpec(
       ...ca,
     },
     EncryptionConfig: { AutoLockManagers: flags.autolock ?? spec.EncryptionConfig.AutoLockManagers },
+    ...(await editedAcme(spec, flags, world)),
     ...(flags["data-policy"] !== undefined && { DataPolicy: flags["data-policy"] }),
     ...(flags.rebalance !== undefined && { Rebalance: flags.rebalance }),
   };

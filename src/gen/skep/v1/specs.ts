@@ -636,12 +636,26 @@ export interface ClusterSpec {
   readonly encryption:
     | EncryptionConfig
     | undefined;
+  /** Absent: the default authority, without a contact. */
+  readonly acme?:
+    | AcmeConfig
+    | undefined;
   /** For services without the label skep.data: follow, pin or prefer. Absent: prefer, as in a swarm that was upgraded. */
   readonly dataPolicy?:
     | string
     | undefined;
   /** For services without the label skep.rebalance: auto or manual. Absent: manual. */
   readonly rebalance?: string | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** Where the certificates of sites come from. */
+export interface AcmeConfig {
+  /** The URL of the authority's directory. Empty: Let's Encrypt. */
+  readonly directory: string;
+  readonly email: string;
+  /** The roots that sign the certificate of the directory's server, as PEM. Empty: the public roots. */
+  readonly caCert: string;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -5621,6 +5635,7 @@ function createBaseClusterSpec(): ClusterSpec {
     ca: undefined,
     taskDefaults: undefined,
     encryption: undefined,
+    acme: undefined,
     dataPolicy: undefined,
     rebalance: undefined,
   };
@@ -5648,6 +5663,9 @@ export const ClusterSpec = {
     }
     if (message.encryption !== undefined) {
       EncryptionConfig.encode(message.encryption, writer.uint32(58).fork()).ldelim();
+    }
+    if (message.acme !== undefined) {
+      AcmeConfig.encode(message.acme, writer.uint32(2162).fork()).ldelim();
     }
     if (message.dataPolicy !== undefined) {
       writer.uint32(66).string(message.dataPolicy);
@@ -5715,6 +5733,13 @@ export const ClusterSpec = {
 
           message.encryption = EncryptionConfig.decode(reader, reader.uint32());
           continue;
+        case 270:
+          if (tag !== 2162) {
+            break;
+          }
+
+          message.acme = AcmeConfig.decode(reader, reader.uint32());
+          continue;
         case 8:
           if (tag !== 66) {
             break;
@@ -5763,8 +5788,80 @@ export const ClusterSpec = {
     message.encryption = (object.encryption !== undefined && object.encryption !== null)
       ? EncryptionConfig.fromPartial(object.encryption)
       : undefined;
+    message.acme = (object.acme !== undefined && object.acme !== null)
+      ? AcmeConfig.fromPartial(object.acme)
+      : undefined;
     message.dataPolicy = object.dataPolicy ?? undefined;
     message.rebalance = object.rebalance ?? undefined;
+    return message;
+  },
+};
+
+function createBaseAcmeConfig(): AcmeConfig {
+  return { directory: "", email: "", caCert: "" };
+}
+
+export const AcmeConfig = {
+  encode(message: AcmeConfig, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.directory !== "") {
+      writer.uint32(10).string(message.directory);
+    }
+    if (message.email !== "") {
+      writer.uint32(18).string(message.email);
+    }
+    if (message.caCert !== "") {
+      writer.uint32(26).string(message.caCert);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): AcmeConfig {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseAcmeConfig() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.directory = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.email = reader.string();
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.caCert = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<AcmeConfig>, I>>(base?: I): AcmeConfig {
+    return AcmeConfig.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<AcmeConfig>, I>>(object: I): AcmeConfig {
+    const message = createBaseAcmeConfig() as any;
+    copyUnknown(object, message);
+    message.directory = object.directory ?? "";
+    message.email = object.email ?? "";
+    message.caCert = object.caCert ?? "";
     return message;
   },
 };

@@ -10,6 +10,7 @@ import _m0 from "protobufjs/minimal.js";
 import { Credential } from "./access.js";
 import { AuditPage } from "./audit.js";
 import { BackupRecord } from "./backup_record.js";
+import { AcmeAccount, SiteCertificate } from "./certificates.js";
 import { Login } from "./login.js";
 import { JournalEntry } from "./move_in.js";
 import {
@@ -44,6 +45,8 @@ export const Table = {
   ATTACHMENT: 20,
   LOGIN: 30,
   VOLUME: 31,
+  ACME_ACCOUNT: 270,
+  CERTIFICATE: 271,
   JOURNAL: 50,
   CREDENTIAL: 60,
   AUDIT: 70,
@@ -67,6 +70,8 @@ export namespace Table {
   export type ATTACHMENT = typeof Table.ATTACHMENT;
   export type LOGIN = typeof Table.LOGIN;
   export type VOLUME = typeof Table.VOLUME;
+  export type ACME_ACCOUNT = typeof Table.ACME_ACCOUNT;
+  export type CERTIFICATE = typeof Table.CERTIFICATE;
   export type JOURNAL = typeof Table.JOURNAL;
   export type CREDENTIAL = typeof Table.CREDENTIAL;
   export type AUDIT = typeof Table.AUDIT;
@@ -111,6 +116,8 @@ export interface Row {
     | { readonly $case: "attachment"; readonly value: Attachment }
     | { readonly $case: "login"; readonly value: Login }
     | { readonly $case: "volume"; readonly value: Volume }
+    | { readonly $case: "acmeAccount"; readonly value: AcmeAccount }
+    | { readonly $case: "certificate"; readonly value: SiteCertificate }
     | { readonly $case: "journal"; readonly value: JournalEntry }
     | { readonly $case: "credential"; readonly value: Credential }
     | { readonly $case: "audit"; readonly value: AuditPage }
@@ -390,6 +397,12 @@ export const Row = {
       case "volume":
         Volume.encode(message.row.value, writer.uint32(250).fork()).ldelim();
         break;
+      case "acmeAccount":
+        AcmeAccount.encode(message.row.value, writer.uint32(2162).fork()).ldelim();
+        break;
+      case "certificate":
+        SiteCertificate.encode(message.row.value, writer.uint32(2170).fork()).ldelim();
+        break;
       case "journal":
         JournalEntry.encode(message.row.value, writer.uint32(402).fork()).ldelim();
         break;
@@ -505,6 +518,20 @@ export const Row = {
 
           message.row = { $case: "volume", value: Volume.decode(reader, reader.uint32()) };
           continue;
+        case 270:
+          if (tag !== 2162) {
+            break;
+          }
+
+          message.row = { $case: "acmeAccount", value: AcmeAccount.decode(reader, reader.uint32()) };
+          continue;
+        case 271:
+          if (tag !== 2170) {
+            break;
+          }
+
+          message.row = { $case: "certificate", value: SiteCertificate.decode(reader, reader.uint32()) };
+          continue;
         case 50:
           if (tag !== 402) {
             break;
@@ -586,6 +613,12 @@ export const Row = {
     }
     if (object.row?.$case === "volume" && object.row?.value !== undefined && object.row?.value !== null) {
       message.row = { $case: "volume", value: Volume.fromPartial(object.row.value) };
+    }
+    if (object.row?.$case === "acmeAccount" && object.row?.value !== undefined && object.row?.value !== null) {
+      message.row = { $case: "acmeAccount", value: AcmeAccount.fromPartial(object.row.value) };
+    }
+    if (object.row?.$case === "certificate" && object.row?.value !== undefined && object.row?.value !== null) {
+      message.row = { $case: "certificate", value: SiteCertificate.fromPartial(object.row.value) };
     }
     if (object.row?.$case === "journal" && object.row?.value !== undefined && object.row?.value !== null) {
       message.row = { $case: "journal", value: JournalEntry.fromPartial(object.row.value) };

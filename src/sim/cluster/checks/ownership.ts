@@ -109,6 +109,21 @@ const owners: Readonly<
       failure: ["control", "logins"],
     },
   },
+  acmeAccount: {
+    creates: ["certificates"],
+    deletes: [],
+    fields: { settings: ["certificates"], generation: ["certificates"] },
+  },
+  certificate: {
+    creates: ["certificates", "control"],
+    deletes: ["certificates"],
+    fields: {
+      issued: ["certificates"],
+      order: ["certificates"],
+      failure: ["certificates", "control"],
+      skipsCheck: ["certificates", "control"],
+    },
+  },
   config: {
     creates: ["control"],
     deletes: ["control", "versions"],

@@ -1,0 +1,45 @@
+// The flags that choose the authority for the certificates of sites.
+import { decodePemWith } from "../../../base/index.js";
+import type { SwarmSpec } from "../../../docker/index.js";
+import { certificatesIn } from "../../../model/index.js";
+import { CliError } from "../../errors.js";
+import { text } from "../../flags/basic.js";
+import type { FlagValues } from "../../flags/flag.js";
+import { fileErrorText, readTextFile } from "../../text-file.js";
+import type { World } from "../../world.js";
+
+export const acmeFlags = {
+  "acme-cacert": text("File with the root certificate of a private ACME server (default: the public roots)"),
+  "acme-directory": text("URL of the ACME directory that issues the certificates of sites (default: Let's Encrypt)"),
+  "acme-email": text("Contact address for the ACME account (default: none)"),
+};
+
+/** An empty value restores the default of its flag. */
+export async function editedAcme(
+  { ACME }: SwarmSpec,
+  flags: FlagValues<typeof acmeFlags>,
+  world: World,
+): Promise<Pick<SwarmSpec, "ACME">> {
+  const { "acme-directory": directory, "acme-email": email, "acme-cacert": file } = flags;
+  if (directory === undefined && email === undefined && file === undefined) return {};
+  return {
+    ACME: {
+      ...ACME,
+      ...(directory !== undefined && { Directory: directory }),
+      ...(email !== undefined && { Email: email }),
+      ...(file !== undefined && { CACert: file && (await readRoots(file, world)) }),
+    },
+  };
+}
+
+/** Takes only the certificates, so a key in the same file stays on this machine. */
+async function readRoots(file: string, world: World): Promise<string> {
+  const pem = await readTextFile(file, world, (bytes) => decodePemWith("certificate", bytes)).catch(
+    (error: unknown) => {
+      throw new CliError(`--acme-cacert: ${fileErrorText(file, error)}`);
+    },
+  );
+  return certificatesIn(pem.replaceAll("\r", ""))
+    .map((each) => `${each.trimEnd()}\n`)
+    .join("");
+}

@@ -1,0 +1,62 @@
+// What users learn about the certificate of a site: its state, why it is missing, and what helps.
+
+export const letsEncryptDirectory = "https://acme-v02.api.letsencrypt.org/directory";
+
+/**
+ * - `dns`: the name does not point at the swarm.
+ * - `port`: port 80 does not answer.
+ * - `refused`, `rate-limit`, `unreachable`: the authority refuses, asks to wait, or gives no usable answer.
+ * - `secret`: the secret of an own certificate cannot be used.
+ */
+export const certificateFaults = ["dns", "port", "refused", "rate-limit", "unreachable", "secret"] as const;
+export type CertificateFault = (typeof certificateFaults)[number];
+
+export interface CertificateState {
+  /**
+   * - `pending`: there is no certificate yet, and no attempt has failed.
+   * - `failed`: there is no certificate, and `failure` says why.
+   * - `valid`, `expiring`, `expired`: the certificate that nodes get. It may have a `failure` of its renewal.
+   */
+  readonly status: "pending" | "failed" | "valid" | "expiring" | "expired";
+  readonly notAfterMs?: number;
+  readonly failure?: {
+    readonly fault: CertificateFault;
+    readonly reason: string;
+    readonly remedy: string;
+    /** Absent: Skep waits for the user. */
+    readonly nextAttemptMs?: number;
+  };
+}
+
+export function certificateRemedy(fault: CertificateFault, name: string, secret = ""): string {
+  const retry = `'skep site retry ${name}'`;
+  const force = `If only the swarm itself sees it wrongly, run 'skep site retry --force ${name}'.`;
+  switch (fault) {
+    case "dns":
+      return `Point the A and AAAA records of ${name} at nodes of the swarm, then run ${retry}. ${force}`;
+    case "port":
+      return `Open port 80 of the nodes in each firewall and router, then run ${retry}. ${force}`;
+    case "refused":
+      return `Mend what the authority names, then run ${retry}. Or bring a certificate with the label skep.http.certificate.`;
+    case "rate-limit":
+      return "Wait: Skep orders again when the authority allows it. Or choose another authority with 'skep swarm update --acme-directory'.";
+    case "unreachable":
+      return `Check that the managers reach the authority, their clocks, and --acme-directory and --acme-cacert of 'skep swarm update'. Then run ${retry}.`;
+    case "secret":
+      return `Store a new chain with its key: 'skep secret rotate ${secret} FILE'.`;
+    default:
+      return fault satisfies never;
+  }
+}
+
+/** @limit Sites: longest warning before the end of a certificate */
+const expiryWarningMaxMs = 30 * 24 * 3_600_000;
+
+/** A certificate is near its end in the last sixth of its life. By then half of the time for its renewal has passed. */
+export function validityAt(
+  { notBeforeMs, notAfterMs }: { readonly notBeforeMs: number; readonly notAfterMs: number },
+  nowMs: number,
+): "valid" | "expiring" | "expired" {
+  if (nowMs >= notAfterMs) return "expired";
+  return notAfterMs - nowMs < Math.min((notAfterMs - notBeforeMs) / 6, expiryWarningMaxMs) ? "expiring" : "valid";
+}
