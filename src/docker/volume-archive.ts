@@ -6,7 +6,7 @@ export const archiveFrames = { bytes: 1, progress: 2, failure: 3, result: 4 } as
 export interface ArchiveStatus {
   /** The id under which a restore takes its archive. */
   readonly ID?: string;
-  readonly Step: "preparing" | "copying" | "stopping" | "sending" | "receiving" | "flushing";
+  readonly Step: "preparing" | "copying" | "stopping" | "sending" | "receiving" | "flushing" | "asking" | "downloading";
   readonly DoneBytes: number;
   /** 0: unknown. */
   readonly TotalBytes: number;

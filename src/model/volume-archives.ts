@@ -27,7 +27,7 @@ export interface ArchiveRequest {
 }
 
 export interface ArchiveProgress extends CopyProgress {
-  readonly step: "preparing" | "copying" | "stopping" | "sending" | "receiving" | "flushing";
+  readonly step: "preparing" | "copying" | "stopping" | "sending" | "receiving" | "flushing" | "asking" | "downloading";
 }
 
 export interface ArchiveResult {
@@ -42,10 +42,10 @@ export interface ArchiveResult {
 }
 
 /** The result is the last event. A progress event comes at least once a second. */
-export type ArchiveEvent =
+export type ArchiveEvent<Result = ArchiveResult> =
   | { readonly $case: "bytes"; readonly value: Uint8Array }
   | { readonly $case: "progress"; readonly value: ArchiveProgress }
-  | { readonly $case: "result"; readonly value: ArchiveResult };
+  | { readonly $case: "result"; readonly value: Result };
 
 /** The work begins when the events are read, and ends with the signal. The events throw when it fails. */
 export interface VolumeArchives {

@@ -1,20 +1,13 @@
 // /skep/v1/volumes/{name}/backup and …/restore: a volume as a tar archive. All are plain requests, so every manager can
 // forward them (docs/internals/volumes.md). Docker has no such calls.
 
-import { frameOf, messageOf } from "../../base/index.js";
-import { type ArchiveOutcome, type ArchiveStatus, archiveFrames } from "../../docker/index.js";
 import { findNode } from "../../manager/control/index.js";
-import {
-  type ArchiveEvent,
-  type ArchiveRequest,
-  backupModes,
-  nodeName,
-  type VolumeArchives,
-} from "../../model/index.js";
+import { type ArchiveEvent, type ArchiveRequest, backupModes, type VolumeArchives } from "../../model/index.js";
+import { archiveAnswer, encodeArchiveResult } from "../archive-answer.js";
 import { type LeaderCall } from "../call.js";
 import { printable } from "../decode/body.js";
 import { decodeOffset } from "../decode/exec.js";
-import { type ApiResponse, bytesOf, done, jsonText } from "../http.js";
+import { type ApiResponse, done, jsonText } from "../http.js";
 import { atLeader, type Route, streamAtLeader } from "../route.js";
 import { invalid } from "../texts.js";
 import { whileLeading } from "../to-leader.js";
@@ -65,33 +58,5 @@ function requireArchives({ shared }: LeaderCall): VolumeArchives {
 }
 
 function answer(call: LeaderCall, events: AsyncIterable<ArchiveEvent>, id?: string): ApiResponse {
-  async function* toFrames(): AsyncGenerator<Uint8Array, void, void> {
-    try {
-      for await (const event of events) yield frameOf(archiveFrames[event.$case], framePayload(event, call, id));
-    } catch (error) {
-      yield frameOf(archiveFrames.failure, bytesOf(messageOf(error)));
-    }
-  }
-  const headers = { "Content-Type": "application/octet-stream" };
-  return { status: 200, headers, body: { kind: "stream", stream: toFrames() }, logFields: [{ volume: call.id }] };
-}
-
-function framePayload(event: ArchiveEvent, { control }: LeaderCall, id: string | undefined): Uint8Array {
-  if (event.$case === "bytes") return event.value;
-  if (event.$case === "progress") {
-    const { step: Step, doneBytes: DoneBytes, totalBytes: TotalBytes } = event.value;
-    return bytesOf(JSON.stringify({ ...(id && { ID: id }), Step, DoneBytes, TotalBytes } satisfies ArchiveStatus));
-  }
-  const { nodeId: NodeID, aside, quiesced, isWriterDown, warnings: Warnings } = event.value;
-  const node = control.view.table("node").get(NodeID);
-  const Hostname = node ? nodeName(node) : NodeID;
-  const outcome: ArchiveOutcome = {
-    NodeID,
-    Hostname,
-    ...(aside && { Previous: aside }),
-    ...(quiesced && { Quiesced: { How: quiesced.how, Duration: quiesced.durationMs * 1e6 } }),
-    ...(isWriterDown && { WriterDown: true }),
-    Warnings,
-  };
-  return bytesOf(JSON.stringify(outcome));
+  return archiveAnswer(call, events, (result) => encodeArchiveResult(result, call), id);
 }

@@ -17,9 +17,10 @@ import {
   parseCopyName,
   type VolumeArchives,
 } from "../../model/index.js";
+import { archiveSource } from "./archive-source.js";
 import { Backup } from "./backup.js";
 import { type ProgressReporter, streamEvents } from "./events.js";
-import { Restore, type RestoreModules } from "./restore.js";
+import { Restore, type RestoreModules, type RestoreOrder } from "./restore.js";
 import { Upload } from "./upload.js";
 import { requireHarmlessRestore, requireWholeBackup } from "./whole-volume.js";
 
@@ -53,7 +54,7 @@ export class Archives implements VolumeArchives {
     if (row?.move && mode !== "live") {
       throw new SwarmError("FailedPrecondition", `volume ${volume} is being moved, backed up or restored`);
     }
-    return this.#events(async (reporter) => {
+    return this.follow(async (reporter) => {
       const run = (): Promise<ArchiveResult> => new Backup(volume, nodeId, reporter, this.#modules).run(mode);
       const result = await (mode === "live" ? run() : this.#withVolumeLock(volume, run));
       this.#modules.log.info("volume backed up", {
@@ -73,7 +74,8 @@ export class Archives implements VolumeArchives {
     if (parseCopyName(volume)) throw new SwarmError("InvalidArgument", `${volume} is a name for Skep's own copies`);
     requireHarmlessRestore(this.#modules.store, volume, nodeId);
     const [id, upload] = [newId(this.#modules.random), new Upload(this.#modules.clock)];
-    const restore = new Restore({ ...request, moveId: id, nodeId, upload, totalBytes }, this.#modules);
+    const source = archiveSource(upload, totalBytes, this.#modules);
+    const restore = new Restore({ ...request, moveId: id, nodeId, source }, this.#modules);
     const work = (reporter: ProgressReporter): Promise<ArchiveResult> => {
       this.#uploads.set(id, upload);
       return this.#withVolumeLock(volume, () => restore.run(reporter)).finally(() => {
@@ -81,15 +83,23 @@ export class Archives implements VolumeArchives {
         upload.close();
       });
     };
-    const events = this.#events(work, signal);
-    async function* explained(): AsyncIterable<ArchiveEvent> {
-      try {
-        yield* events;
-      } catch (error) {
-        throw restore.explain(error);
-      }
-    }
-    return { id, events: explained() };
+    return { id, events: explained(this.follow(work, signal), () => restore) };
+  }
+
+  /** A restore whose node and source take some time to find. */
+  restoreFrom(
+    find: (reporter: ProgressReporter) => Promise<Omit<RestoreOrder, "moveId">>,
+    signal: AbortSignal,
+  ): AsyncIterable<ArchiveEvent> {
+    let restore: Restore | undefined;
+    const work = async (reporter: ProgressReporter): Promise<ArchiveResult> => {
+      const order = await find(reporter);
+      requireHarmlessRestore(this.#modules.store, order.volume, order.nodeId);
+      const begun = new Restore({ ...order, moveId: newId(this.#modules.random) }, this.#modules);
+      restore = begun;
+      return this.#withVolumeLock(order.volume, () => begun.run(reporter));
+    };
+    return explained(this.follow(work, signal), () => restore);
   }
 
   write(id: string, offset: number, bytes: Uint8Array, signal: AbortSignal): Promise<number> {
@@ -108,10 +118,11 @@ export class Archives implements VolumeArchives {
     return work().finally(() => this.#staged.delete(volume));
   }
 
-  async *#events(
-    work: (reporter: ProgressReporter) => Promise<ArchiveResult>,
+  /** Runs work that ends with its client or with the leadership. It counts as one of the backups and restores. */
+  async *follow<Result>(
+    work: (reporter: ProgressReporter) => Promise<Result>,
     client: AbortSignal,
-  ): AsyncIterable<ArchiveEvent> {
+  ): AsyncIterable<ArchiveEvent<Result>> {
     const { clock, signal: leadership } = this.#modules;
     if (this.#count >= archivesMax) {
       throw new SwarmError("ResourceExhausted", `${archivesMax} backups and restores are running: try again later`);
@@ -156,5 +167,16 @@ export class Archives implements VolumeArchives {
     const upload = this.#uploads.get(id);
     if (upload) return upload;
     throw new SwarmError("NotFound", "no such restore: it has ended, or the swarm has another leader");
+  }
+}
+
+async function* explained(
+  events: AsyncIterable<ArchiveEvent>,
+  restore: () => Restore | undefined,
+): AsyncIterable<ArchiveEvent> {
+  try {
+    yield* events;
+  } catch (error) {
+    throw restore()?.explain(error) ?? error;
   }
 }

@@ -1,7 +1,7 @@
 // Turns a long piece of work into the events that its client reads.
 
 import { type Clock, childController, SwarmError, Wake } from "../../base/index.js";
-import type { ArchiveEvent, ArchiveProgress, ArchiveResult } from "../../model/index.js";
+import type { ArchiveEvent, ArchiveProgress } from "../../model/index.js";
 
 const progressMs = 200;
 
@@ -13,11 +13,11 @@ export interface ProgressReporter {
   readonly send: (bytes: Uint8Array) => Promise<void>;
 }
 
-export async function* streamEvents(
-  work: (reporter: ProgressReporter) => Promise<ArchiveResult>,
+export async function* streamEvents<Result>(
+  work: (reporter: ProgressReporter) => Promise<Result>,
   clock: Clock,
   parent: AbortSignal,
-): AsyncGenerator<ArchiveEvent, void, void> {
+): AsyncGenerator<ArchiveEvent<Result>, void, void> {
   const lifetime = childController(parent);
   const [wakeup, taken] = [new Wake(), new Wake()];
   let progress: ArchiveProgress = { step: "preparing", doneBytes: 0, totalBytes: 0 };

@@ -1,38 +1,57 @@
-// Fills a staging copy from an archive. Only a complete, flushed copy replaces the volume, while its tasks are stopped.
+// Fills a staging copy from a backup. Only a complete, flushed copy replaces the volume, while its tasks are stopped.
 
 import { isKind, type Log, SwarmError } from "../../base/index.js";
 import { NodeState } from "../../gen/skep/v1/objects.js";
 import { type TransferResult, TransferStep } from "../../gen/skep/v1/transfer.js";
 import { HomeCopyState, Volume } from "../../gen/skep/v1/volume.js";
+import { type ArchiveResult, abandonedWith, isCopyLost, isOnNode, isWanted, nodeName } from "../../model/index.js";
 import {
-  type ArchiveResult,
-  abandonedWith,
-  archiveRefusal,
-  isCopyLost,
-  isOnNode,
-  isWanted,
-  nodeName,
-  readArchiveHead,
-} from "../../model/index.js";
-import { requireWritable, type Transaction, type View, type Writer } from "../../store/index.js";
+  nodeNameById,
+  raiseGeneration,
+  requireWritable,
+  type Transaction,
+  type View,
+  type Writer,
+} from "../../store/index.js";
 import type { BackupModules } from "./backup.js";
 import type { ProgressReporter } from "./events.js";
 import type { Order } from "./jobs.js";
-import { Pipes } from "./pipes.js";
-import type { Upload } from "./upload.js";
 
 export interface RestoreModules extends BackupModules {
   readonly writer: Writer;
   readonly log: Log;
 }
 
-export interface RestoreOrder {
+interface RestoreTarget {
   readonly volume: string;
-  readonly moveId: string;
   readonly nodeId: string;
-  readonly upload: Upload;
+  readonly isHomeOff?: boolean | undefined;
+}
+
+export interface RestoreOrder extends RestoreTarget {
+  readonly moveId: string;
+  readonly source: RestoreSource;
+}
+
+/** An archive, or a snapshot in the backup target. */
+export interface RestoreSource {
+  /** 0: unknown. */
   readonly totalBytes: number;
-  readonly isHomeOff?: boolean;
+  /** Fills the empty staging copy. */
+  fill(
+    staging: Staging,
+    reporter: ProgressReporter,
+  ): Promise<{ readonly labels: TransferResult["labels"]; readonly warnings: readonly string[] }>;
+  /** Throws if the copy must no longer replace the volume. */
+  confirm?(): Promise<void>;
+}
+
+export interface Staging {
+  readonly nodeId: string;
+  /** Names the staging copy in a step. */
+  readonly order: Omit<Order, "step">;
+  /** Throws unless the node's engine maps user ids in this way. */
+  readonly requireIdMapping: (idMapping: string) => void;
 }
 
 export class Restore {
@@ -47,32 +66,27 @@ export class Restore {
     this.#modules = modules;
     this.#common = { volume: order.volume, moveId: order.moveId, isRestore: true };
     requireWritable(modules.store, "volume", "restoring a volume");
-    this.#checkedRow(modules.store);
+    requireReplaceable(modules.store, order);
   }
 
   async run(reporter: ProgressReporter): Promise<ArchiveResult> {
     const { jobs, copier, log, signal: leadership } = this.#modules;
-    const { volume, moveId, nodeId } = this.#order;
+    const { volume, moveId, nodeId, source } = this.#order;
     const { signal } = reporter;
     try {
       const target = await jobs.run(nodeId, { ...this.#common, step: TransferStep.PREPARE }, signal);
-      copier.checkFreeSpace({ volume, to: nodeId }, { bytes: this.#order.totalBytes, files: 0 }, target);
-      const archive = await this.#unpack(reporter);
-      const head = readArchiveHead(this.#order.upload.head);
-      const refusal = head && archiveRefusal(head);
-      if (refusal) throw new SwarmError("InvalidArgument", refusal);
-      if (archive.isVerified && archive.idMapping !== target.idMapping) {
-        const ids = `${archive.idMapping || "none"} in the backup, ${target.idMapping || "none"} on ${jobs.nameOf(nodeId)}`;
+      copier.checkFreeSpace({ volume, to: nodeId }, { bytes: source.totalBytes, files: 0 }, target);
+      const requireIdMapping = (idMapping: string): void => {
+        if (idMapping === target.idMapping) return;
+        const ids = `${idMapping || "none"} in the backup, ${target.idMapping || "none"} on ${jobs.nameOf(nodeId)}`;
         throw new SwarmError("FailedPrecondition", `the engines map user ids differently (userns-remap): ${ids}`);
-      }
+      };
+      const { labels, warnings } = await source.fill({ nodeId, order: this.#common, requireIdMapping }, reporter);
       reporter.progress("flushing");
       await jobs.run(nodeId, { ...this.#common, step: TransferStep.COMMIT }, signal);
-      const aside = await this.#replace(archive.labels, reporter);
+      await source.confirm?.();
+      const aside = await this.#replace(labels, reporter);
       log.info("volume restored", { volume, node: jobs.nameOf(nodeId), ...(aside && { previous: aside }) });
-      const warnings = [
-        ...(archive.isVerified ? [] : ["the archive is not from Skep and has no checksum, so damage may go unnoticed"]),
-        ...(archive.incomplete === "" ? [] : [archive.incomplete]),
-      ];
       return { nodeId, ...(aside && { aside }), warnings };
     } finally {
       await copier.discard({ volume, moveId, from: nodeId, to: nodeId }, leadership);
@@ -87,16 +101,6 @@ export class Restore {
     });
   }
 
-  async #unpack({ signal, progress }: ProgressReporter): Promise<TransferResult> {
-    const { jobs, clock } = this.#modules;
-    const { nodeId, upload, totalBytes } = this.#order;
-    const pipes = new Pipes(clock, signal);
-    const pipe = pipes.open(() => upload.read((length) => progress("receiving", length, totalBytes), pipes.signal));
-    return jobs
-      .run(nodeId, { ...this.#common, step: TransferStep.UNPACK }, pipes.signal, pipe)
-      .finally(() => pipes.close());
-  }
-
   /** Once the node has the order, a client that leaves changes nothing: the home must follow the data. */
   async #replace(labels: TransferResult["labels"], { signal, progress }: ProgressReporter): Promise<string> {
     const { store, writer, moves, copier, signal: leadership } = this.#modules;
@@ -108,7 +112,7 @@ export class Restore {
       await writer.update((tx) => this.#recordHome(tx));
       return aside;
     };
-    if (this.#checkedRow(store)?.home !== nodeId) return install();
+    if (requireReplaceable(store, this.#order)?.home !== nodeId) return install();
     progress("stopping");
     return moves.quiesce(volume, install, signal);
   }
@@ -117,41 +121,41 @@ export class Restore {
   #recordHome(tx: Transaction): void {
     const { volume: id, nodeId: home } = this.#order;
     const row = tx.table("volume").get(id) ?? Volume.fromPartial({ id });
-    if (row.home !== home) this.#checkedRow(tx);
+    if (row.home !== home) requireReplaceable(tx, this.#order);
     const stale = [...new Set([...row.stale, ...row.unasked, row.home])].filter((each) => each !== "" && each !== home);
     const hostname = this.#modules.jobs.nameOf(home);
     const abandoned = row.home === home ? row.abandoned : abandonedWith(row, tx.table("node").get(row.home));
     const copy = { state: HomeCopyState.PRESENT, mark: "" };
     tx.put("volume", { ...row, ...verifiedFields, home, hostname, stale, abandoned, copy });
+    raiseGeneration(tx, id, home);
   }
+}
 
-  /**
-   * Another home may lose its data only if no task can run there. A node that is Down or removed may only be cut off, so
-   * the user must say that its host is off.
-   */
-  #checkedRow(view: View): Volume | undefined {
-    const { volume, nodeId } = this.#order;
-    const row = view.table("volume").get(volume);
-    if (row?.move) throw new SwarmError("FailedPrecondition", `volume ${volume} is being moved, backed up or restored`);
-    // Under `prefer`, a task may be about to start on another copy. It would go on there, and the restore would be lost.
-    const successor = view.table("task").get(row?.successor ?? "");
-    if (successor && isOnNode(successor) && isWanted(successor) && successor.nodeId !== nodeId) {
-      const text = `a task of volume ${volume} is starting on ${this.#modules.jobs.nameOf(successor.nodeId)}, which becomes its home`;
-      throw new SwarmError("FailedPrecondition", `${text}: restore it there, or scale its service to 0 first`);
-    }
-    const home = view.table("node").get(row?.home ?? "");
-    if (!row?.home || row.home === nodeId || isCopyLost(row)) return row;
-    if (home === undefined || home.status?.state === NodeState.DOWN) {
-      if (this.#order.isHomeOff) return row;
-      const name = home ? nodeName(home) : row.hostname || row.home;
-      const text = `${name} is the home of volume ${volume}, and may only be cut off. Then its task still confirms writes, which the restored volume will lack`;
-      throw new SwarmError("FailedPrecondition", `${text}. Switch ${name} off, and confirm that with --yes`, {
-        code: "home-may-run",
-      });
-    }
-    const text = `volume ${volume} is on ${this.#modules.jobs.nameOf(home.id)}: restore it there, or move it first`;
-    throw new SwarmError("FailedPrecondition", text);
+/**
+ * The volume's row, unless its data must not be replaced on that node. Another home may lose its data only if no task can
+ * run there. A node that is Down or removed may only be cut off, so the user must say that its host is off.
+ */
+export function requireReplaceable(view: View, { volume, nodeId, isHomeOff }: RestoreTarget): Volume | undefined {
+  const row = view.table("volume").get(volume);
+  if (row?.move) throw new SwarmError("FailedPrecondition", `volume ${volume} is being moved, backed up or restored`);
+  // Under `prefer`, a task may be about to start on another copy. It would go on there, and the restore would be lost.
+  const successor = view.table("task").get(row?.successor ?? "");
+  if (successor && isOnNode(successor) && isWanted(successor) && successor.nodeId !== nodeId) {
+    const text = `a task of volume ${volume} is starting on ${nodeNameById(view, successor.nodeId)}, which becomes its home`;
+    throw new SwarmError("FailedPrecondition", `${text}: restore it there, or scale its service to 0 first`);
   }
+  const home = view.table("node").get(row?.home ?? "");
+  if (!row?.home || row.home === nodeId || isCopyLost(row)) return row;
+  if (home === undefined || home.status?.state === NodeState.DOWN) {
+    if (isHomeOff) return row;
+    const name = home ? nodeName(home) : row.hostname || row.home;
+    const text = `${name} is the home of volume ${volume}, and may only be cut off. Then its task still confirms writes, which the restored volume will lack`;
+    throw new SwarmError("FailedPrecondition", `${text}. Switch ${name} off, and confirm that with --yes`, {
+      code: "home-may-run",
+    });
+  }
+  const text = `volume ${volume} is on ${nodeNameById(view, home.id)}: restore it there, or move it first`;
+  throw new SwarmError("FailedPrecondition", text);
 }
 
 const verifiedFields = { isUnverified: false, unasked: [], warning: undefined, successor: "" } as const;

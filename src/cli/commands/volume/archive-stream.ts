@@ -12,6 +12,8 @@ const stepTexts: Readonly<Record<ArchiveStatus["Step"], string | undefined>> = {
   stopping: "stopping the tasks for a moment",
   sending: "writing the archive",
   receiving: "reading the archive",
+  asking: "waiting until the nodes have said which data they have",
+  downloading: "downloading the backup",
   flushing: "flushing the data to the disk",
 };
 
@@ -25,10 +27,10 @@ export interface FollowOptions {
 }
 
 /** Yields the bytes of a backup, and returns the outcome. */
-export async function* followArchive(
+export async function* followArchive<Outcome = ArchiveOutcome>(
   body: AsyncIterable<Uint8Array>,
   { world, quiet, onStatus }: FollowOptions,
-): AsyncGenerator<Uint8Array, ArchiveOutcome, void> {
+): AsyncGenerator<Uint8Array, Outcome, void> {
   const bar = quiet ? undefined : new ByteProgress(world.stderr);
   try {
     for await (const { kind, payload } of rawFrames(body)) {
@@ -38,7 +40,7 @@ export async function* followArchive(
       }
       const text = Buffer.from(payload).toString();
       if (kind === archiveFrames.failure) throw new CliError(text);
-      if (kind === archiveFrames.result) return JSON.parse(text) as ArchiveOutcome;
+      if (kind === archiveFrames.result) return JSON.parse(text) as Outcome;
       const status = JSON.parse(text) as ArchiveStatus;
       onStatus?.(status);
       const step = stepTexts[status.Step];

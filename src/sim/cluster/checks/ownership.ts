@@ -130,7 +130,7 @@ const owners: Readonly<
     fields: { spec: ["control"], number: ["control"] },
   },
   volume: {
-    creates: ["scheduler"],
+    creates: ["scheduler", "mover"],
     deletes: ["control", "scheduler"],
     fields: {
       copy: ["scheduler", "mover", "control"],
