@@ -3,7 +3,8 @@
 import type { BackupRecord } from "../../gen/skep/v1/backup_record.js";
 import type { Volume } from "../../gen/skep/v1/volume.js";
 
-/** Whether the copy on the home is the record's source. */
-export function continuesBackups({ source }: BackupRecord, { home, copy }: Volume): boolean {
-  return source !== undefined && source.nodeId === home && (source.mark === "" || source.mark === copy?.mark);
+/** Whether the copy on the home is the record's source. A host that joins again has a new id, and the same mark. */
+export function continuesBackups({ source }: BackupRecord, { home, copy }: Pick<Volume, "home" | "copy">): boolean {
+  if (source === undefined) return false;
+  return source.mark === "" ? source.nodeId === home : source.mark === copy?.mark;
 }

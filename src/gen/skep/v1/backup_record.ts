@@ -31,7 +31,7 @@ export interface BackupRecord {
   readonly isUnconfirmed: boolean;
   /** The last snapshot. Absent: this target has none from this swarm. */
   readonly last:
-    | SavedSnapshot
+    | LastSnapshot
     | undefined;
   /** The first due time after this time calls for the next run. */
   readonly handledUntil:
@@ -41,8 +41,30 @@ export interface BackupRecord {
   readonly failure:
     | BackupFailure
     | undefined;
-  /** The last prune and check. Absent: there was none. */
-  readonly check: RepositoryCheck | undefined;
+  /** The last check and prune. The first snapshot starts the wait for them. */
+  readonly check:
+    | RepositoryCheck
+    | undefined;
+  /** The number of the last snapshot that was begun. */
+  readonly number: number;
+  /** False: the next run first makes the repository, and reads its snapshots. */
+  readonly isPrepared: boolean;
+  /** restic's id of the nodes' key. */
+  readonly nodeKeyId: string;
+  /** Counts the requests for a run. A run answers those that came before its start. */
+  readonly requested: number;
+  readonly answered: number;
+  /** An open request confirms the volume's data, or asks for a check of all data. */
+  readonly wantsConfirmation: boolean;
+  readonly wantsCheck: boolean;
+  /** `skep.backup` and `skep.backup.keep` of the last service. They still hold when no service names the volume. */
+  readonly labels: { [key: string]: string };
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface BackupRecord_LabelsEntry {
+  readonly key: string;
+  readonly value: string;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -54,12 +76,13 @@ export interface BackupSource {
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
-export interface SavedSnapshot {
+export interface LastSnapshot {
   /** restic's id. */
   readonly id: string;
   readonly at: Timestamp | undefined;
   readonly bytes: number;
-  readonly files: number;
+  /** The volume had no file and no folder. */
+  readonly isEmpty: boolean;
   /** How long the volume's containers were paused. */
   readonly pauseMs: number;
   /** It has the output of `skep.backup.dump` instead of the files. */
@@ -100,6 +123,14 @@ function createBaseBackupRecord(): BackupRecord {
     handledUntil: undefined,
     failure: undefined,
     check: undefined,
+    number: 0,
+    isPrepared: false,
+    nodeKeyId: "",
+    requested: 0,
+    answered: 0,
+    wantsConfirmation: false,
+    wantsCheck: false,
+    labels: {},
   };
 }
 
@@ -124,7 +155,7 @@ export const BackupRecord = {
       writer.uint32(48).bool(message.isUnconfirmed);
     }
     if (message.last !== undefined) {
-      SavedSnapshot.encode(message.last, writer.uint32(58).fork()).ldelim();
+      LastSnapshot.encode(message.last, writer.uint32(58).fork()).ldelim();
     }
     if (message.handledUntil !== undefined) {
       Timestamp.encode(message.handledUntil, writer.uint32(66).fork()).ldelim();
@@ -135,6 +166,30 @@ export const BackupRecord = {
     if (message.check !== undefined) {
       RepositoryCheck.encode(message.check, writer.uint32(82).fork()).ldelim();
     }
+    if (message.number !== 0) {
+      writer.uint32(88).uint64(message.number);
+    }
+    if (message.isPrepared !== false) {
+      writer.uint32(96).bool(message.isPrepared);
+    }
+    if (message.nodeKeyId !== "") {
+      writer.uint32(106).string(message.nodeKeyId);
+    }
+    if (message.requested !== 0) {
+      writer.uint32(112).uint64(message.requested);
+    }
+    if (message.answered !== 0) {
+      writer.uint32(120).uint64(message.answered);
+    }
+    if (message.wantsConfirmation !== false) {
+      writer.uint32(128).bool(message.wantsConfirmation);
+    }
+    if (message.wantsCheck !== false) {
+      writer.uint32(136).bool(message.wantsCheck);
+    }
+    Object.entries(message.labels).forEach(([key, value]) => {
+      BackupRecord_LabelsEntry.encode({ key: key as any, value }, writer.uint32(146).fork()).ldelim();
+    });
     writeUnknown(message, writer);
     return writer;
   },
@@ -193,7 +248,7 @@ export const BackupRecord = {
             break;
           }
 
-          message.last = SavedSnapshot.decode(reader, reader.uint32());
+          message.last = LastSnapshot.decode(reader, reader.uint32());
           continue;
         case 8:
           if (tag !== 66) {
@@ -215,6 +270,65 @@ export const BackupRecord = {
           }
 
           message.check = RepositoryCheck.decode(reader, reader.uint32());
+          continue;
+        case 11:
+          if (tag !== 88) {
+            break;
+          }
+
+          message.number = longToNumber(reader.uint64() as Long);
+          continue;
+        case 12:
+          if (tag !== 96) {
+            break;
+          }
+
+          message.isPrepared = reader.bool();
+          continue;
+        case 13:
+          if (tag !== 106) {
+            break;
+          }
+
+          message.nodeKeyId = reader.string();
+          continue;
+        case 14:
+          if (tag !== 112) {
+            break;
+          }
+
+          message.requested = longToNumber(reader.uint64() as Long);
+          continue;
+        case 15:
+          if (tag !== 120) {
+            break;
+          }
+
+          message.answered = longToNumber(reader.uint64() as Long);
+          continue;
+        case 16:
+          if (tag !== 128) {
+            break;
+          }
+
+          message.wantsConfirmation = reader.bool();
+          continue;
+        case 17:
+          if (tag !== 136) {
+            break;
+          }
+
+          message.wantsCheck = reader.bool();
+          continue;
+        case 18:
+          if (tag !== 146) {
+            break;
+          }
+
+          const entry18 = BackupRecord_LabelsEntry.decode(reader, reader.uint32());
+          if (entry18.value !== undefined) {
+            message.labels[entry18.key] = entry18.value;
+          }
           continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
@@ -240,7 +354,7 @@ export const BackupRecord = {
     message.isRestored = object.isRestored ?? false;
     message.isUnconfirmed = object.isUnconfirmed ?? false;
     message.last = (object.last !== undefined && object.last !== null)
-      ? SavedSnapshot.fromPartial(object.last)
+      ? LastSnapshot.fromPartial(object.last)
       : undefined;
     message.handledUntil = (object.handledUntil !== undefined && object.handledUntil !== null)
       ? Timestamp.fromPartial(object.handledUntil)
@@ -251,6 +365,77 @@ export const BackupRecord = {
     message.check = (object.check !== undefined && object.check !== null)
       ? RepositoryCheck.fromPartial(object.check)
       : undefined;
+    message.number = object.number ?? 0;
+    message.isPrepared = object.isPrepared ?? false;
+    message.nodeKeyId = object.nodeKeyId ?? "";
+    message.requested = object.requested ?? 0;
+    message.answered = object.answered ?? 0;
+    message.wantsConfirmation = object.wantsConfirmation ?? false;
+    message.wantsCheck = object.wantsCheck ?? false;
+    message.labels = Object.entries(object.labels ?? {}).reduce<{ [key: string]: string }>((acc, [key, value]) => {
+      if (value !== undefined) {
+        acc[key] = globalThis.String(value);
+      }
+      return acc;
+    }, {});
+    return message;
+  },
+};
+
+function createBaseBackupRecord_LabelsEntry(): BackupRecord_LabelsEntry {
+  return { key: "", value: "" };
+}
+
+export const BackupRecord_LabelsEntry = {
+  encode(message: BackupRecord_LabelsEntry, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.value !== "") {
+      writer.uint32(18).string(message.value);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): BackupRecord_LabelsEntry {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseBackupRecord_LabelsEntry() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.key = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.value = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<BackupRecord_LabelsEntry>, I>>(base?: I): BackupRecord_LabelsEntry {
+    return BackupRecord_LabelsEntry.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<BackupRecord_LabelsEntry>, I>>(object: I): BackupRecord_LabelsEntry {
+    const message = createBaseBackupRecord_LabelsEntry() as any;
+    copyUnknown(object, message);
+    message.key = object.key ?? "";
+    message.value = object.value ?? "";
     return message;
   },
 };
@@ -313,12 +498,12 @@ export const BackupSource = {
   },
 };
 
-function createBaseSavedSnapshot(): SavedSnapshot {
-  return { id: "", at: undefined, bytes: 0, files: 0, pauseMs: 0, isDump: false };
+function createBaseLastSnapshot(): LastSnapshot {
+  return { id: "", at: undefined, bytes: 0, isEmpty: false, pauseMs: 0, isDump: false };
 }
 
-export const SavedSnapshot = {
-  encode(message: SavedSnapshot, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+export const LastSnapshot = {
+  encode(message: LastSnapshot, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
     if (message.id !== "") {
       writer.uint32(10).string(message.id);
     }
@@ -328,8 +513,8 @@ export const SavedSnapshot = {
     if (message.bytes !== 0) {
       writer.uint32(24).uint64(message.bytes);
     }
-    if (message.files !== 0) {
-      writer.uint32(32).uint64(message.files);
+    if (message.isEmpty !== false) {
+      writer.uint32(32).bool(message.isEmpty);
     }
     if (message.pauseMs !== 0) {
       writer.uint32(40).uint64(message.pauseMs);
@@ -341,10 +526,10 @@ export const SavedSnapshot = {
     return writer;
   },
 
-  decode(input: _m0.Reader | Uint8Array, length?: number): SavedSnapshot {
+  decode(input: _m0.Reader | Uint8Array, length?: number): LastSnapshot {
     const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
     let end = length === undefined ? reader.len : reader.pos + length;
-    const message = createBaseSavedSnapshot() as any;
+    const message = createBaseLastSnapshot() as any;
     while (reader.pos < end) {
       const tag = reader.uint32();
       switch (tag >>> 3) {
@@ -374,7 +559,7 @@ export const SavedSnapshot = {
             break;
           }
 
-          message.files = longToNumber(reader.uint64() as Long);
+          message.isEmpty = reader.bool();
           continue;
         case 5:
           if (tag !== 40) {
@@ -399,16 +584,16 @@ export const SavedSnapshot = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<SavedSnapshot>, I>>(base?: I): SavedSnapshot {
-    return SavedSnapshot.fromPartial(base ?? ({} as any));
+  create<I extends Exact<DeepPartial<LastSnapshot>, I>>(base?: I): LastSnapshot {
+    return LastSnapshot.fromPartial(base ?? ({} as any));
   },
-  fromPartial<I extends Exact<DeepPartial<SavedSnapshot>, I>>(object: I): SavedSnapshot {
-    const message = createBaseSavedSnapshot() as any;
+  fromPartial<I extends Exact<DeepPartial<LastSnapshot>, I>>(object: I): LastSnapshot {
+    const message = createBaseLastSnapshot() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
     message.at = (object.at !== undefined && object.at !== null) ? Timestamp.fromPartial(object.at) : undefined;
     message.bytes = object.bytes ?? 0;
-    message.files = object.files ?? 0;
+    message.isEmpty = object.isEmpty ?? false;
     message.pauseMs = object.pauseMs ?? 0;
     message.isDump = object.isDump ?? false;
     return message;
