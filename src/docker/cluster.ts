@@ -106,6 +106,17 @@ export const swarmSpec = table("swarm.Spec", {
   ACME: object("acme", acmeConfig, skepOnly),
   DataPolicy: omitEmptyText("dataPolicy", skepOnly),
   Rebalance: omitEmptyText("rebalance", skepOnly),
+  /** The addresses and subnets whose forwarding headers the sites keep. An update without the field keeps the list. */
+  TrustedProxies: custom(
+    "trustedProxies",
+    "[]string",
+    (from, name): ClusterSpec["trustedProxies"] => {
+      const subnets = from.texts(name);
+      return subnets.length > 0 ? { subnets } : undefined;
+    },
+    (value): readonly string[] | undefined => value?.subnets,
+    skepOnly,
+  ),
 });
 export type SwarmSpec = JsonOf<typeof swarmSpec>;
 
@@ -150,6 +161,7 @@ function decodeUpdate(from: Reader, { stored, nodes }: CurrentSwarm): ClusterSpe
     dataPolicy:
       !dataPolicy || dataPolicy === (stored?.dataPolicy ?? upgradedDataPolicy) ? stored?.dataPolicy : dataPolicy,
     rebalance: asked.rebalance || stored?.rebalance,
+    trustedProxies: from.has("TrustedProxies") ? asked.trustedProxies : stored?.trustedProxies,
   };
 }
 

@@ -1,5 +1,6 @@
 // Compares values of the model, and decides whether a task must be replaced.
 
+import { routedPortsOf } from "./sites.js";
 import { parseImage } from "../base/index.js";
 import { type Network, type Node, type Task, TaskState } from "../gen/skep/v1/objects.js";
 import { EndpointMode, type Mount, PublishMode, type ServiceSpec } from "../gen/skep/v1/specs.js";
@@ -80,7 +81,7 @@ function compare(taskSpec: ServiceSpec, current: ServiceSpec): Differences {
     auth: differs(({ task }) => task?.container?.registryAuth),
     createdSources: differs((spec) => mountsOf(spec).map(({ bind }) => bind?.createMountpoint === true)),
     aliases: differs(({ task }) => task?.networks.map(({ aliases }) => aliases)),
-    rest: differs(normalizedTaskSpec) || differs(normalizedEndpoint),
+    rest: differs(normalizedTaskSpec) || differs(normalizedEndpoint) || differs(routedPortsOf),
   };
 }
 

@@ -36,6 +36,11 @@ export function ingressPortsOf({ endpoint }: ServiceSpec): readonly PortConfig[]
   return endpoint?.ports.filter(({ publishMode }) => publishMode === PublishMode.INGRESS) ?? [];
 }
 
+/** Whether the spec's tasks need the ingress network. */
+export function usesMesh(spec: ServiceSpec): boolean {
+  return spec.sites !== undefined || ingressPortsOf(spec).length > 0;
+}
+
 /** Two ports with the same key cannot both be open on a node. */
 export function portKey({ publishedPort, protocol }: PortConfig): string {
   return `${publishedPort}/${protocol}`;

@@ -20,6 +20,7 @@ export const firstLevels = {
   gatewayBridges: 3,
   verifyVolumes: 4,
   countTraffic: 4,
+  serveSites: 4,
   pullForMove: 4,
   quiesce: 4,
   keepAnonymousVolumes: 4,
@@ -47,6 +48,7 @@ export interface AgentRequirement {
 /** Parts of a spec that an older agent would ignore, so it gets no task with them. Sorted by level. */
 const requirements: readonly (AgentRequirement & { readonly isUsed: (spec: ServiceSpec) => boolean })[] = [
   { feature: "roleSockets", part: "the label skep.socket", isUsed: ({ task }) => task?.socket !== undefined },
+  { feature: "serveSites", part: "the label skep.http", isUsed: ({ sites }) => sites !== undefined },
 ];
 
 /** The part that needs the newest agent; undefined: any agent will do. `isConfined`: the node must check mounts. */

@@ -2,7 +2,7 @@
 
 import type { Network, Service } from "../gen/skep/v1/objects.js";
 import type { PortProtocol, ServiceSpec } from "../gen/skep/v1/specs.js";
-import { ingressPortsOf, type PortHolder } from "../model/index.js";
+import { usesMesh, type PortHolder } from "../model/index.js";
 import { specOf } from "./joins.js";
 import { inMesh } from "./schema.js";
 import type { View } from "./view.js";
@@ -13,7 +13,7 @@ export function ingressOf(view: View): Network | undefined {
   return network;
 }
 
-/** Whether a service has received an ingress port. */
+/** Whether a service has received an ingress port or a hidden port. */
 export function isMeshUsed(view: View): boolean {
   const [service] = view.table("service").by("mesh", inMesh);
   return service !== undefined;
@@ -28,10 +28,10 @@ export function publisherOfPort(view: View, number: number, protocol: PortProtoc
   return undefined;
 }
 
-/** The networks that tasks of this spec join. The ingress network comes first if the spec has ingress ports. */
+/** The networks that tasks of this spec join. The ingress network comes first if the spec has ingress ports or sites. */
 export function networkIdsOf(view: View, spec: ServiceSpec): readonly string[] {
   const named = spec.task?.networks.map(({ target }) => target) ?? [];
-  const ingress = ingressPortsOf(spec).length > 0 ? ingressOf(view) : undefined;
+  const ingress = usesMesh(spec) ? ingressOf(view) : undefined;
   return ingress ? [ingress.id, ...named] : named;
 }
 

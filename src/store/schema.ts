@@ -96,7 +96,7 @@ export const indexRules: { readonly [T in TableName]: RulesOf<T> } = {
   },
   service: {
     name: { key: (service) => nameKey(service.name), same: (a, b) => a.name === b.name },
-    mesh: byField((service) => (service.endpoint?.ports.length ? inMesh : "")),
+    mesh: byField((service) => (service.endpoint?.ports.length || service.hidden ? inMesh : "")),
   },
   revision: { service: byField((revision) => revision.serviceId) },
   task: {

@@ -2,6 +2,7 @@
 // gives networks their subnets, and services and nodes their addresses. It takes back the addresses of owners that are
 // gone.
 
+import { hiddenNumbersOf, hiddenPortRestMs } from "./hidden-ports.js";
 import { type Timer, Wake, wallTime } from "../../base/index.js";
 import {
   type Address,
@@ -12,7 +13,7 @@ import {
   type Task,
   TaskState,
 } from "../../gen/skep/v1/objects.js";
-import { deepEqual, ingressPortsOf, isOnNode, isTerminal, stateOf } from "../../model/index.js";
+import { deepEqual, usesMesh, isOnNode, isTerminal, stateOf } from "../../model/index.js";
 import {
   type ControlLoop,
   ingressOf,
@@ -69,6 +70,8 @@ export class Allocator implements ControlLoop {
   readonly #lastNodeByOwner = new Map<string, string>();
   /** Ended addresses with the monotonic time at which they are free, in that order. */
   readonly #quarantine = new Map<string, number>();
+  /** Freed hidden ports, with the monotonic time at which they may be given again. */
+  readonly #resting = new Map<number, number>();
   #timer: Timer | undefined;
 
   constructor(modules: WriterModules) {
@@ -152,6 +155,7 @@ export class Allocator implements ControlLoop {
       now,
       subnetErrors: this.#subnetErrors,
       portErrors: this.#portErrors,
+      isResting: (port: number) => (this.#resting.get(port) ?? 0) > this.#modules.clock.monotonic(),
       lastNodeByOwner: this.#lastNodeByOwner,
     };
     for (const [at, item] of items.entries()) {
@@ -225,6 +229,10 @@ export class Allocator implements ControlLoop {
   }
 
   #noteService(id: string, row: Service | undefined, previous: Service | undefined): void {
+    for (const port of hiddenNumbersOf(previous)) {
+      if (!hiddenNumbersOf(row).includes(port))
+        this.#resting.set(port, this.#modules.clock.monotonic() + hiddenPortRestMs);
+    }
     const isSameSpec = row !== undefined && row.revision === previous?.revision;
     if (!isSameSpec || !deepEqual(row.endpoint, previous?.endpoint)) this.#wake(freePort);
     if (isSameSpec) return;
@@ -335,7 +343,7 @@ export class Allocator implements ControlLoop {
 
   #joinsNetworks(service: Service): boolean {
     const spec = specOf(this.#modules.store, service);
-    return (spec.task?.networks.length ?? 0) > 0 || ingressPortsOf(spec).length > 0 || service.endpoint !== undefined;
+    return (spec.task?.networks.length ?? 0) > 0 || usesMesh(spec) || (service.endpoint ?? service.hidden) !== undefined;
   }
 
   #isInOverlay({ networkIds }: Task): boolean {

@@ -3,7 +3,7 @@
 import type { WallTime } from "../../base/index.js";
 import { type Network, type Task, TaskState, type TaskWait, WaitStage } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { ingressPortsOf, managerStatus } from "../../model/index.js";
+import { usesMesh, managerStatus } from "../../model/index.js";
 import { freePort } from "./work-queue.js";
 
 export interface GrantedAddress {
@@ -33,7 +33,7 @@ export interface GrantContext {
 
 export function grant(spec: ServiceSpec, context: GrantContext): Grant {
   const named = spec.task?.networks.map(({ target }) => target) ?? [];
-  if (ingressPortsOf(spec).length === 0) return grantIn(named, context);
+  if (!usesMesh(spec)) return grantIn(named, context);
   if (context.portError !== undefined) return waiting(freePort, context.portError);
   const ingress = context.ingress();
   return ingress ? grantIn([ingress.id, ...named], context) : waiting("", "no ingress network is present");

@@ -1,10 +1,11 @@
 // Checks one row inside a transaction: gives what it lacks, and ends the addresses it no longer needs.
 
+import { giveHiddenPorts } from "./hidden-ports.js";
 import { type WallTime } from "../../base/index.js";
 import { type Network, type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import { EndpointMode } from "../../gen/skep/v1/specs.js";
 import {
-  ingressPortsOf,
+  usesMesh,
   isOnNode,
   isTerminal,
   isWanted,
@@ -113,10 +114,12 @@ function reconcileService(context: ReconcileContext, id: string): readonly strin
 function reconcilePorts(context: ReconcileContext, id: string): readonly string[] {
   const { tx, portErrors } = context;
   const service = tx.table("service").get(id);
-  const lack = service && publish(tx, service);
+  const unpublished = service && publish(tx, service);
+  const published = tx.table("service").get(id);
+  const lack = (published && giveHiddenPorts(tx, published, context.isResting)) ?? unpublished;
   if (lack === undefined) portErrors.delete(id);
   else portErrors.set(id, lack);
-  if (service === undefined || ingressPortsOf(specOf(tx, service)).length === 0) return [];
+  if (service === undefined || !usesMesh(specOf(tx, service))) return [];
   const ingress = ingressOf(tx);
   if (ingress) reconcileNetwork(context, ingress.id);
   return [...(ingress ? [] : [""]), ...(lack === undefined ? [] : [freePort])];

@@ -4,20 +4,7 @@
 import { rpcError } from "../../base/index.js";
 import { type Service, type Task, TaskState, UpdateState, type UpdateStatus } from "../../gen/skep/v1/objects.js";
 import { EndpointMode, type ServiceSpec } from "../../gen/skep/v1/specs.js";
-import {
-  canaryCount,
-  deepEqual,
-  ingressPortsOf,
-  isStaged,
-  isWanted,
-  placementConstraints,
-  replacesAllTasks,
-  roleOf,
-  satisfiesAll,
-  stableRevisionOf,
-  stateOf,
-  withoutNote,
-} from "../../model/index.js";
+import { canaryCount, deepEqual, ingressPortsOf, isStaged, isWanted, placementConstraints, replacesAllTasks, roleOf, satisfiesAll, stableRevisionOf, stateOf, withoutNote, siteClaimsOf, routeKey } from "../../model/index.js";
 import { mayWrite, revisionId, revisionOf, specOf, type Transaction, type View } from "../../store/index.js";
 
 /** `after`: the row as an update without canaries and without a pause would write it. Its revision is stored. */
@@ -132,6 +119,9 @@ function trafficChange(view: View, stable: ServiceSpec, spec: ServiceSpec): stri
       .sort();
   // Old tasks that have no published port are not in the routing mesh, so a first port reaches only the canaries.
   if (portsOf(stable).length > 0 && !deepEqual(portsOf(stable), portsOf(spec))) return "changes the published ports";
+  const routesOf = (each: ServiceSpec): readonly string[] =>
+    siteClaimsOf(each).map((claim) => [routeKey(claim), claim.isH2c, claim.isPlain, claim.redirectTo].join());
+  if (routesOf(stable).some((route) => !routesOf(spec).includes(route))) return "removes or changes a route";
   for (const { target, aliases } of stable.task?.networks ?? []) {
     const kept = spec.task?.networks.filter((each) => each.target === target) ?? [];
     if (kept.length === 0) return `leaves the network ${view.table("network").get(target)?.name ?? target}`;

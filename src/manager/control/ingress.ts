@@ -3,7 +3,7 @@
 import { rpcError } from "../../base/index.js";
 import { Network } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { checkIngressNetworks, checkPortConflicts, ingressPortsOf } from "../../model/index.js";
+import { checkIngressNetworks, checkPortConflicts, usesMesh } from "../../model/index.js";
 import { ingressOf, portHolders, requireWritable, specOf, type View } from "../../store/index.js";
 
 /** The ingress network that a swarm gets without asking. */
@@ -14,7 +14,7 @@ export function defaultIngress(id: string): Network {
 /** Refuses ports that the service could not get. The spec must name its networks by id. */
 export function checkPorts(view: View, serviceId: string, spec: ServiceSpec): void {
   checkPortConflicts(spec.endpoint?.ports ?? [], portHolders(view, serviceId));
-  if (ingressPortsOf(spec).length === 0) return;
+  if (!usesMesh(spec)) return;
   requireWritable(view, "network.spec", "a port in ingress mode");
   if (ingressOf(view) === undefined) {
     throw rpcError("FailedPrecondition", "service needs ingress network, but no ingress network is present");
@@ -32,7 +32,7 @@ export function checkNoIngress(view: View): void {
 
 export function checkIngressUnused(view: View): void {
   for (const service of view.table("service").all()) {
-    if (ingressPortsOf(specOf(view, service)).length === 0) continue;
+    if (!usesMesh(specOf(view, service))) continue;
     throw rpcError(
       "FailedPrecondition",
       `ingress network cannot be removed because service ${service.name} depends on it`,

@@ -7,7 +7,7 @@ import { checkServiceLimits, generatedName, validateHealthTest, validateService 
 import { nameKey, type Transaction, type View } from "../../store/index.js";
 import { checkTaskCapacity } from "./capacity.js";
 import { findService } from "./find.js";
-import { checkPorts } from "./ingress.js";
+import { withCheckedEndpoint } from "./sites.js";
 import { withJobState } from "./jobs.js";
 import { withNetworkIds } from "./networks.js";
 import { checkPayloadsExist } from "./payloads/users.js";
@@ -136,8 +136,7 @@ export function createService(tx: Transaction, id: string, asked: ServiceSpec, n
   checkServiceLimits(asked);
   checkTaskCapacity(tx, asked);
   checkPayloadsExist(tx, asked);
-  const spec = withTaskSocket(tx, withNetworkIds(tx, asked));
-  checkPorts(tx, id, spec);
+  const spec = withCheckedEndpoint(tx, id, withTaskSocket(tx, withNetworkIds(tx, asked)));
   putRevision(tx, id, 1, spec);
   const row = { id, name, specVersion: tx.version + 1, revision: 1, lastRevision: 1 };
   tx.put("service", withJobState(tx, Service.fromPartial(row), spec, millis(now)));

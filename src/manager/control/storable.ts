@@ -35,7 +35,8 @@ function requireValidLabels(view: View, asked: ServiceSpec): void {
   }
 }
 
-export function requireStorableCluster(view: View, { acme, dataPolicy, rebalance }: ClusterSpec): void {
+export function requireStorableCluster(view: View, { acme, dataPolicy, rebalance, trustedProxies }: ClusterSpec): void {
+  if (trustedProxies) requireWritable(view, "cluster.spec.trustedProxies", "--trusted-proxy");
   if (acme) requireWritable(view, "cluster.spec.acme", "--acme-directory, --acme-email or --acme-cacert");
   if (rebalance) requireWritable(view, "cluster.spec.rebalance", "--rebalance");
   if (dataPolicy !== undefined) requireWritable(view, "cluster.spec.dataPolicy", "--data-policy");

@@ -17,7 +17,7 @@ import {
 import { autoscaledReplicasAfterRollback, revisionOf, specOf, type Transaction } from "../../store/index.js";
 import { withRollout } from "./canaries.js";
 import { checkTaskCapacity } from "./capacity.js";
-import { checkPorts } from "./ingress.js";
+import { checkEndpoint, withCheckedEndpoint } from "./sites.js";
 import { withJobState } from "./jobs.js";
 import { checkNetworksExist, withNetworkIds } from "./networks.js";
 import { withStoredOrder } from "./payloads/order.js";
@@ -54,8 +54,8 @@ export function updateService(
   checkTaskCapacity(tx, asked, current);
   checkPayloadsExist(tx, asked);
   validateHealthTest(asked, current);
-  const spec = withRegistryAuth(tx, service, withNetworkIds(tx, withStoredOrder(asked, current)), options);
-  checkPorts(tx, id, spec);
+  const completed = withRegistryAuth(tx, service, withNetworkIds(tx, withStoredOrder(asked, current)), options);
+  const spec = withCheckedEndpoint(tx, id, completed, current);
   putSpec(tx, withJobState(tx, service, spec, options.nowMs), current, spec);
 }
 
@@ -104,7 +104,7 @@ export function returnToRevision(tx: Transaction, service: Service, revision: nu
   const { spec } = revisionOf(tx, service.id, revision);
   checkRollbackPayloads(tx, spec);
   checkNetworksExist(tx, spec);
-  checkPorts(tx, service.id, spec);
+  checkEndpoint(tx, service.id, spec);
   const returned = {
     ...service,
     specVersion: tx.version + 1,

@@ -1,6 +1,7 @@
 // The dispatcher on the leader. It sends changes of the store to sessions, tracks which nodes are alive, and stores
 // the agents' reports.
 
+import { SiteFeed } from "./sites/feed.js";
 import { Ages, childController, type Gauge, millis, type Random, sleep, Wake, wallTime } from "../../base/index.js";
 import type {
   AgentMessage,
@@ -51,6 +52,7 @@ export interface DispatcherModules extends LoopModules {
 export class Dispatcher {
   readonly calls: NodeCalls;
   readonly volumes: VolumeRequests;
+  readonly sites: SiteFeed;
   readonly #modules: DispatcherModules;
   readonly #wakeup = new Wake();
   readonly #liveness = new Liveness();
@@ -78,6 +80,7 @@ export class Dispatcher {
     this.#reports = new StatusReports(modules);
     this.#states = new SessionStates(store, () => modules.managers());
     this.#feeds = new NetworkFeeds(store);
+    this.sites = new SiteFeed(store, modules.clock, (nodeId) => this.#sessions.of(nodeId)?.sites);
     this.#detach = new Detach({
       ...modules,
       feeds: this.#feeds,
@@ -91,6 +94,7 @@ export class Dispatcher {
       calls: this.calls,
       feeds: this.#feeds,
       detach: this.#detach,
+      sites: this.sites,
       liveness: this.#liveness,
       rows: this.#rows,
       attachments: new AttachmentReports(modules.writer),
@@ -133,6 +137,7 @@ export class Dispatcher {
         "address",
         "attachment",
         "volume",
+        "secret",
       ] satisfies TableName[],
       wakeup: this.#wakeup,
       rebuild: () => this.#rebuild(),
@@ -167,6 +172,7 @@ export class Dispatcher {
     for (const nodeId of this.#down) if (nodes.get(nodeId) === undefined) this.#down.delete(nodeId);
     this.#refreshStates();
     this.#feeds.clear();
+    this.sites.clear();
     for (const session of this.#sessions.all()) {
       session.touchAll();
       this.#sessions.endRemoved(session.nodeId);
@@ -191,6 +197,7 @@ export class Dispatcher {
       this.#sessions.of(nodeId)?.touchNetworks(networkIds);
     }
     this.#detach.note(changes);
+    if (this.sites.note(changes)) for (const session of this.#sessions.all()) session.touchSites();
     if (changes.some(concernsSessionState)) this.#refreshStates();
     this.#downCount.set(this.#down.size);
   }
@@ -223,6 +230,7 @@ export class Dispatcher {
 
   #noteNode(nodeId: string, node: Node | undefined): void {
     this.#countDown(nodeId, node);
+    this.#sessions.of(nodeId)?.touchSites();
     if (node) this.#sessions.of(nodeId)?.touchState();
     else {
       this.#liveness.forget(nodeId);

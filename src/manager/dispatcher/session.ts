@@ -1,6 +1,8 @@
 // One session on the leader's side, which sends the most urgent message first. Nothing is queued: each message is made
 // from the current state when the stream can take it. So a slow agent costs no more than a fast one.
 
+import type { SiteFeed } from "./sites/feed.js";
+import { SiteSet } from "./sites/site-set.js";
 import { asError, millis, SwarmError, Wake } from "../../base/index.js";
 import type {
   AgentOpen,
@@ -43,6 +45,7 @@ export interface SessionContext {
   readonly limiter: SendLimiter;
   readonly feeds: NetworkFeeds;
   readonly detach: Detach;
+  readonly sites: SiteFeed;
 }
 
 type SessionEnd =
@@ -53,6 +56,7 @@ type SessionEnd =
 export class Session implements Sender {
   readonly id: string;
   readonly nodeId: string;
+  readonly sites: SiteSet;
   readonly #context: SessionContext;
   readonly #tasks: TaskSet;
   readonly #networks: NetworkSet;
@@ -69,6 +73,7 @@ export class Session implements Sender {
   #isAttachmentsTouched = true;
   #sentPrePulls: readonly PrePull[] = [];
   #isPrePullsTouched = true;
+  #isSitesTouched = true;
   /** Whether it is this session's turn to send messages that can wait. */
   #hasSendPermit = false;
 
@@ -76,6 +81,7 @@ export class Session implements Sender {
     this.id = id;
     this.nodeId = nodeId;
     this.#context = context;
+    this.sites = new SiteSet(open.hasSites ?? false);
     this.#networks = new NetworkSet(nodeId, open.networks, context.feeds);
     this.#tasks = new TaskSet(
       nodeId,
@@ -182,6 +188,13 @@ export class Session implements Sender {
     this.touchState();
     this.touchAttachments();
     this.touchPrePulls();
+    this.touchSites();
+  }
+
+  /** The sites may have changed, or whether the node serves them. */
+  touchSites(): void {
+    this.#isSitesTouched = true;
+    this.#wakeup.notify();
   }
 
   /** An update of one of the node's services began or ended. */
@@ -248,6 +261,7 @@ export class Session implements Sender {
       this.#stateChange() ??
       this.#requests.shift() ??
       this.#rateLimitedMessage() ??
+      this.#sitesChange() ??
       this.#logsChange() ??
       this.#refusalsChange() ??
       this.#prePullsChange()
@@ -302,6 +316,13 @@ export class Session implements Sender {
     if (logs === this.#sentLogs || (this.#sentLogs === undefined && logs.subscriptions.length === 0)) return undefined;
     this.#sentLogs = logs;
     return { $case: "logs", value: logs };
+  }
+
+  #sitesChange(): ManagerPayload | undefined {
+    if (!this.#isSitesTouched) return undefined;
+    const change = this.sites.next(() => this.#context.sites.configFor(this.nodeId));
+    this.#isSitesTouched = change !== undefined;
+    return change && { $case: "sites", value: change };
   }
 
   #refusalsChange(): ManagerPayload | undefined {

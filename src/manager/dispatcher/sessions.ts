@@ -37,6 +37,7 @@ import { nodeRefusal, nodeStatesFor, notLeading, refusalFor, releaseRefusal, sup
 import { SendLimiter } from "./send-limiter.js";
 import { Session } from "./session.js";
 import { heartbeatPeriodMs, type SessionStates } from "./session-state.js";
+import type { SiteFeed } from "./sites/feed.js";
 import type { StatusReports } from "./status-reports.js";
 
 /** The first message of an agent must come within this time. */
@@ -60,6 +61,7 @@ export interface SessionsModules extends Omit<LoopModules, "writer"> {
   readonly feeds: NetworkFeeds;
   readonly attachments: AttachmentReports;
   readonly detach: Detach;
+  readonly sites: SiteFeed;
   /** Notified when there is something to store. */
   readonly wakeup: Wake;
 }
@@ -192,7 +194,7 @@ export class Sessions {
 
   /** no session, or an older one → this one. From now on the node is present. */
   #admit(nodeId: string, open: AgentOpen): Session {
-    const { store, clock, random, states, logs, liveness, feeds, detach } = this.#modules;
+    const { store, clock, random, states, logs, liveness, feeds, detach, sites } = this.#modules;
     this.#byNode.get(nodeId)?.refuse(superseded);
     liveness.open(nodeId, clock.monotonic(), heartbeatPeriodMs(store), open.engine);
     this.#noteDisks(nodeId, open.disks);
@@ -205,6 +207,7 @@ export class Sessions {
       limiter: this.#limiter,
       feeds,
       detach,
+      sites,
     });
     this.#byNode.set(nodeId, session);
     detach.connected(nodeId);
@@ -264,7 +267,8 @@ export class Sessions {
         this.#modules.liveness.engine(session.nodeId, this.#modules.clock.monotonic(), message.value);
         return this.#storeNode(session, {});
       case "sites":
-        return;
+        session.sites.reported(message.value);
+        return this.#modules.sites.requests.add(session.nodeId, message.value);
       case "disks":
         if (this.#noteDisks(session.nodeId, message.value)) this.#storeNode(session, {});
         return;

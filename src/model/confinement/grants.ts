@@ -1,5 +1,6 @@
 // The grants of a deployer. Each grant allows one kind of access that the role lacks.
 
+import { siteName } from "../routes.js";
 import { portMax, SwarmError, truncate } from "../../base/index.js";
 import { dockerSocketPaths } from "../socket-paths.js";
 
@@ -82,6 +83,12 @@ const kinds = {
     accepts: (value) => /^https?:\/\/[^\s@?#]+$/.test(value) && URL.canParse(value),
     isRoot: never,
   },
+  site: {
+    usage: "site=NAME",
+    help: "A site with this name; *.example.com covers all names below it, and * all names",
+    accepts: (value) => value === "*" || siteName(value) === value,
+    isRoot: never,
+  },
   network: { usage: "network=NAME", help: "Join a network of others", accepts: isName, isRoot: never },
   volume: { usage: "volume=NAME", help: "Mount a volume of others", accepts: isName, isRoot: never },
   secret: { usage: "secret=NAME", help: "Use a secret of others", accepts: isName, isRoot: never },
@@ -142,6 +149,8 @@ function widerGrants(needed: Grant): readonly string[] {
   const [name, value = ""] = split(needed);
   if (name === "cap-add") return ["cap-add=ALL"];
   if (name === "socket") return socketRoles.slice(socketRoles.indexOf(value)).map((role) => `socket=${role}`);
+  if (name === "site")
+    return value.split(".").map((_, at, labels) => `site=${["*", ...labels.slice(at + 1)].join(".")}`);
   if (name !== "bind") return [];
   return value.endsWith(":ro") ? [`bind=${pathOf(value)}`, "bind=*:ro", "bind=*"] : ["bind=*"];
 }

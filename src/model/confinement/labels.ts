@@ -11,7 +11,7 @@ export function serviceLabelNeeds(labels: Labels): readonly Need[] {
   return Object.entries(labels).flatMap(([name, text]) => {
     const grant = internalLabels.includes(name) ? "none" : skepLabels.find((label) => label.name === name)?.grant;
     if (grant === undefined) return reservedNeeds(name);
-    return grant === "none" ? [] : [grant(text)];
+    return grant === "none" ? [] : grant(text);
   });
 }
 

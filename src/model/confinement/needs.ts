@@ -79,6 +79,8 @@ const serviceFields: Decisions<ServiceSpec> = {
   rollback: harmless,
   endpoint: ({ ports }, context) => ports.flatMap((port) => decide(portFields, port, context)),
   showsTopLevelNetworks: harmless,
+  // The labels need the grants, and control decides on the secret.
+  sites: harmless,
 };
 
 /** A host's program cannot start on a published port, and its clients then reach the task. */

@@ -1,5 +1,6 @@
 // The labels of canary updates.
 
+import { httpRoutes } from "./http.js";
 import { PublishMode, type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { dataName } from "../data.js";
 import { dataWriters, singleWriterDataOf } from "../one-writer.js";
@@ -37,6 +38,22 @@ export const canaryTraffic = defineLabel({
   help: "Whether the canaries of a service with traffic must get some before they promote themselves",
   needs: canaryCount,
   level: 4,
+});
+
+export const canaryWeight = defineLabel({
+  name: "skep.canary.weight",
+  grant: "none",
+  values: "a percentage from 0.1% to 99.9%, such as 5%",
+  placeholder: "string",
+  parse(text) {
+    const percent = Number(/^(\d{1,2}(?:\.\d)?)%$/.exec(text)?.[1]);
+    return percent > 0 ? percent / 100 : undefined;
+  },
+  default: "the canaries' share of the tasks",
+  help: "Share of a site's clients that the canaries get",
+  needs: canaryCount,
+  level: 4,
+  check: (_, spec) => (httpRoutes.textIn(spec) === undefined ? `needs the label ${httpRoutes.name}` : undefined),
 });
 
 /** A service without replicas runs nothing, so it may be scaled to 0 with any volume. */

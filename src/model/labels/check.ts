@@ -11,8 +11,8 @@ const quotedMax = 64;
 const unknownNamesMax = 10;
 
 /** Refuses the first fault that the stored spec does not have, because an earlier release stored any text. */
-export function validateLabels(spec: ServiceSpec, stored?: ServiceSpec): void {
-  for (const label of skepLabels) {
+export function validateLabels(spec: ServiceSpec, stored?: ServiceSpec, labels = skepLabels): void {
+  for (const label of labels) {
     const fault = faultOf(label, spec);
     if (fault === undefined) continue;
     if (stored && label.textIn(stored) === label.textIn(spec) && faultOf(label, stored) === fault) continue;

@@ -1,7 +1,8 @@
 // The `skep.` labels of services. Start at label.ts.
 
 export { type Autoscaling, autoscaleTolerance, autoscalingOf } from "./autoscale.js";
-export { canaryCount, canaryPromoteAfter, canaryTraffic } from "./canary.js";
+export { canaryCount, canaryPromoteAfter, canaryTraffic, canaryWeight } from "./canary.js";
+export * from "./http.js";
 export * from "./check.js";
 export type { SkepLabel } from "./label.js";
 export * from "./placement.js";

@@ -23,7 +23,7 @@ export interface LabelDefinition<T> extends LabelValues<T> {
    * What a deployer needs to set the label. `none`: the label acts only on the service's own tasks. The function gets
    * any text, also one that `parse` refuses.
    */
-  readonly grant: "none" | ((text: string) => Need);
+  readonly grant: "none" | ((text: string) => Need | readonly Need[]);
   /** What holds without the label, in words. */
   readonly default: string;
   /** One line without a full stop, for the flag and the reference. */

@@ -1,12 +1,13 @@
 // All `skep.` labels that users set. Errors, warnings, grants, flags and the reference follow from this table.
 
+import { httpLabels } from "./http.js";
 import { clientAddress } from "../client-address.js";
 import { dataPolicy } from "../data.js";
 import { drainTime } from "../drain.js";
 import { dataWriters } from "../one-writer.js";
 import { socketRole } from "../task-socket.js";
 import { autoscaleLabels } from "./autoscale.js";
-import { canaryCount, canaryPromoteAfter, canaryTraffic } from "./canary.js";
+import { canaryCount, canaryPromoteAfter, canaryTraffic, canaryWeight } from "./canary.js";
 import { cronLabels } from "./cron.js";
 import type { SkepLabel } from "./label.js";
 import { placementLabels } from "./placement.js";
@@ -21,6 +22,8 @@ export const skepLabels: readonly SkepLabel<unknown>[] = [
   canaryCount,
   canaryPromoteAfter,
   canaryTraffic,
+  canaryWeight,
+  ...httpLabels,
   ...cronLabels,
   ...placementLabels,
   ...autoscaleLabels,

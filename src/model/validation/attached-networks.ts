@@ -19,6 +19,10 @@ export function checkNetworkKinds(networks: readonly AttachedNetwork[]): void {
 
 export function checkIngressNetworks(spec: ServiceSpec, networks: readonly AttachedNetwork[]): void {
   const network = networks.find(({ predefined }) => predefined);
+  if (network !== undefined && spec.sites !== undefined) {
+    const why = `the label skep.http can't be used with network ${network.name}`;
+    throw rpcError("InvalidArgument", `${why}: leave out the network, or use an overlay network`);
+  }
   if (network === undefined || ingressPortsOf(spec).length === 0) return;
   const why = `port published with ingress mode can't be used with network ${network.name}`;
   throw rpcError("InvalidArgument", `EndpointSpec: ${why}: leave out the network, or publish with mode=host`);

@@ -1,6 +1,6 @@
 // Checks the settings of the whole cluster.
 
-import { millis, rpcError, SwarmError } from "../../base/index.js";
+import { millis, rpcError, SwarmError, isAddress, parseCidr } from "../../base/index.js";
 import type { CaConfig, ClusterSpec } from "../../gen/skep/v1/specs.js";
 import { validateDataPolicy } from "../data.js";
 import { isNegative, nanosecondsOf } from "../duration.js";
@@ -41,6 +41,7 @@ export function validateCluster(spec: ClusterSpec): void {
   }
   if (spec.ca) validateCa(spec.ca);
   if (spec.acme) validateAcme(spec.acme);
+  validateTrustedProxies(spec.trustedProxies?.subnets ?? []);
   validateDataPolicy("DataPolicy", spec.dataPolicy);
   if (spec.rebalance && rebalanceMode.parse(spec.rebalance) === undefined) {
     const asked = JSON.stringify(spec.rebalance.slice(0, 64));
@@ -53,6 +54,18 @@ export function validateCluster(spec: ClusterSpec): void {
   if (spec.dispatcher?.heartbeatPeriod && (heartbeatMs < heartbeatMinMs || heartbeatMs > heartbeatMaxMs)) {
     throw rpcError("InvalidArgument", "heartbeat time period must be between 100ms and 1h0m0s");
   }
+}
+
+/** @limit Sites: addresses and subnets in `--trusted-proxy` */
+const trustedProxiesMax = 200;
+
+function validateTrustedProxies(subnets: readonly string[]): void {
+  if (subnets.length > trustedProxiesMax)
+    throw rpcError("InvalidArgument", `TrustedProxies: at most ${trustedProxiesMax} can be given`);
+  const wrong = subnets.find((text) => !/^[\da-f.:/]{2,50}$/i.test(text) || !(isAddress(text) || parseCidr(text)));
+  if (wrong === undefined) return;
+  const asked = JSON.stringify(wrong.slice(0, 64));
+  throw rpcError("InvalidArgument", `TrustedProxies must be addresses or subnets such as 10.0.0.0/8, not ${asked}`);
 }
 
 function validateCa({ signingCaCert, signingCaKey, externalCas }: CaConfig): void {

@@ -58,12 +58,18 @@ export class EndpointIndex {
    * if the service has no others, so a wrong probe cannot take a service down.
    */
   serving(serviceId: string): readonly string[] | undefined {
-    const tasks = this.#byService.get(serviceId);
-    if (tasks && !this.#serving.has(serviceId)) {
-      const reachable = [...tasks].filter(({ host }) => !this.#unreachable.has(host));
-      this.#serving.set(serviceId, (reachable.length > 0 ? reachable : [...tasks]).map(({ ip }) => ip).sort());
+    if (this.#byService.get(serviceId) && !this.#serving.has(serviceId)) {
+      const ips = this.servingEndpoints(serviceId).map(({ ip }) => ip);
+      this.#serving.set(serviceId, ips.sort());
     }
     return this.#serving.get(serviceId);
+  }
+
+  /** The endpoints behind `serving`, in no order. */
+  servingEndpoints(serviceId: string): readonly NetworkEndpoint[] {
+    const tasks = [...(this.#byService.get(serviceId) ?? [])];
+    const reachable = tasks.filter(({ host }) => !this.#unreachable.has(host));
+    return reachable.length > 0 ? reachable : tasks;
   }
 
   /** The hosts beside `local` that have endpoints. */

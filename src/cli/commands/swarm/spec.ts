@@ -2,7 +2,7 @@
 import { decodeLeniently } from "../../../base/index.js";
 import type { ExternalCA, SwarmSpec } from "../../../docker/index.js";
 import { CliError } from "../../errors.js";
-import { int, oneOf, uint } from "../../flags/basic.js";
+import { int, oneOf, uint, list } from "../../flags/basic.js";
 import type { FlagValues } from "../../flags/flag.js";
 import { duration } from "../../flags/quantities.js";
 import { type ExternalCaFlag, externalCas } from "../../flags/swarm.js";
@@ -22,6 +22,7 @@ export const specFlags = {
   "external-ca": externalCas(),
   "max-snapshots": uint("Number of additional Raft snapshots to retain"),
   "snapshot-interval": uint("Number of log entries between Raft snapshots", { shown: "10000" }),
+  "trusted-proxy": list('Address or subnet of a proxy in front of the sites, whose X-Forwarded-For is kept, or "none"'),
   "task-history-limit": int("Task history retention limit", { shown: "5" }),
 };
 
@@ -56,6 +57,7 @@ export async function editedSpec(
   const expiry = flags["cert-expiry"] ?? NodeCertExpiry;
   const heartbeat = flags["dispatcher-heartbeat"] ?? spec.Dispatcher.HeartbeatPeriod;
   const history = flags["task-history-limit"] ?? spec.Orchestration.TaskHistoryRetentionLimit;
+  const proxies = (flags["trusted-proxy"] ?? []).flatMap((each) => each.split(",")).map((each) => each.trim());
   return {
     ...spec,
     Orchestration: history === undefined || history === null ? {} : { TaskHistoryRetentionLimit: history },
@@ -73,6 +75,7 @@ export async function editedSpec(
     EncryptionConfig: { AutoLockManagers: flags.autolock ?? spec.EncryptionConfig.AutoLockManagers },
     ...(await editedAcme(spec, flags, world)),
     ...(flags["data-policy"] !== undefined && { DataPolicy: flags["data-policy"] }),
+    ...(proxies.length > 0 && { TrustedProxies: proxies.join() === "none" ? [] : proxies }),
     ...(flags.rebalance !== undefined && { Rebalance: flags.rebalance }),
   };
 }

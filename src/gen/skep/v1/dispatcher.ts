@@ -15,6 +15,7 @@ import {
   AttachmentRefusal,
   AttachmentSpec,
   Confinement,
+  HiddenPorts,
   Network,
   Node,
   NodeDescription,
@@ -597,7 +598,18 @@ export interface NetworkEndpoint {
     | boolean
     | undefined;
   /** Only in the ingress network. Set for a task with a node-local network, which may have its default route. */
-  readonly hasLocalNetwork?: boolean | undefined;
+  readonly hasLocalNetwork?:
+    | boolean
+    | undefined;
+  /** Only in the ingress network, for a task whose spec has routes. */
+  readonly routed?: RoutedTask | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface RoutedTask {
+  /** The routed ports of the task's own spec, sorted. */
+  readonly ports: readonly number[];
+  readonly isCanary: boolean;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -618,7 +630,11 @@ export interface NetworkService {
     | boolean
     | undefined;
   /** Set when the ports have only their rules, because Docker's swarm has the sockets. */
-  readonly hasNoSockets?: boolean | undefined;
+  readonly hasNoSockets?:
+    | boolean
+    | undefined;
+  /** Only in the ingress network. Older agents skip it, and so open none of these ports. */
+  readonly hidden?: HiddenPorts | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -4719,6 +4735,7 @@ function createBaseNetworkEndpoint(): NetworkEndpoint {
     wireguardKey: undefined,
     returnsReplies: undefined,
     hasLocalNetwork: undefined,
+    routed: undefined,
   };
 }
 
@@ -4750,6 +4767,9 @@ export const NetworkEndpoint = {
     }
     if (message.hasLocalNetwork !== undefined) {
       writer.uint32(248).bool(message.hasLocalNetwork);
+    }
+    if (message.routed !== undefined) {
+      RoutedTask.encode(message.routed, writer.uint32(2002).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -4825,6 +4845,13 @@ export const NetworkEndpoint = {
 
           message.hasLocalNetwork = reader.bool();
           continue;
+        case 250:
+          if (tag !== 2002) {
+            break;
+          }
+
+          message.routed = RoutedTask.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4849,6 +4876,79 @@ export const NetworkEndpoint = {
     message.wireguardKey = object.wireguardKey ?? undefined;
     message.returnsReplies = object.returnsReplies ?? undefined;
     message.hasLocalNetwork = object.hasLocalNetwork ?? undefined;
+    message.routed = (object.routed !== undefined && object.routed !== null)
+      ? RoutedTask.fromPartial(object.routed)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseRoutedTask(): RoutedTask {
+  return { ports: [], isCanary: false };
+}
+
+export const RoutedTask = {
+  encode(message: RoutedTask, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    writer.uint32(10).fork();
+    for (const v of message.ports) {
+      writer.uint32(v);
+    }
+    writer.ldelim();
+    if (message.isCanary !== false) {
+      writer.uint32(16).bool(message.isCanary);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): RoutedTask {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseRoutedTask() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag === 8) {
+            message.ports.push(reader.uint32());
+
+            continue;
+          }
+
+          if (tag === 10) {
+            const end2 = reader.uint32() + reader.pos;
+            while (reader.pos < end2) {
+              message.ports.push(reader.uint32());
+            }
+
+            continue;
+          }
+
+          break;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.isCanary = reader.bool();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<RoutedTask>, I>>(base?: I): RoutedTask {
+    return RoutedTask.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<RoutedTask>, I>>(object: I): RoutedTask {
+    const message = createBaseRoutedTask() as any;
+    copyUnknown(object, message);
+    message.ports = object.ports?.map((e) => e) || [];
+    message.isCanary = object.isCanary ?? false;
     return message;
   },
 };
@@ -4863,6 +4963,7 @@ function createBaseNetworkService(): NetworkService {
     stack: undefined,
     keepsClientAddress: undefined,
     hasNoSockets: undefined,
+    hidden: undefined,
   };
 }
 
@@ -4891,6 +4992,9 @@ export const NetworkService = {
     }
     if (message.hasNoSockets !== undefined) {
       writer.uint32(400).bool(message.hasNoSockets);
+    }
+    if (message.hidden !== undefined) {
+      HiddenPorts.encode(message.hidden, writer.uint32(2002).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -4959,6 +5063,13 @@ export const NetworkService = {
 
           message.hasNoSockets = reader.bool();
           continue;
+        case 250:
+          if (tag !== 2002) {
+            break;
+          }
+
+          message.hidden = HiddenPorts.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4982,6 +5093,9 @@ export const NetworkService = {
     message.stack = object.stack ?? undefined;
     message.keepsClientAddress = object.keepsClientAddress ?? undefined;
     message.hasNoSockets = object.hasNoSockets ?? undefined;
+    message.hidden = (object.hidden !== undefined && object.hidden !== null)
+      ? HiddenPorts.fromPartial(object.hidden)
+      : undefined;
     return message;
   },
 };

@@ -338,7 +338,27 @@ export interface Service {
     | RolledBack
     | undefined;
   /** Present once a deployer has changed the service. An admin's change keeps it. */
-  readonly confinement?: Confinement | undefined;
+  readonly confinement?:
+    | Confinement
+    | undefined;
+  /** Absent: the service has no sites. */
+  readonly hidden?: HiddenPorts | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** The ports of the balancer through which a node's proxy reaches a service. No host opens them. */
+export interface HiddenPorts {
+  /** Sorted by target. */
+  readonly ports: readonly HiddenPort[];
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface HiddenPort {
+  /** The container's port. */
+  readonly target: number;
+  readonly port: number;
+  /** It leads only to the canaries, and `port` then only to the other tasks. 0: there is none. */
+  readonly canaryPort: number;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -647,7 +667,11 @@ export interface Network {
     | Timestamp
     | undefined;
   /** Present: the engine of each node makes this network by itself, with a driver such as macvlan. */
-  readonly nodeLocal?: NodeLocalNetwork | undefined;
+  readonly nodeLocal?:
+    | NodeLocalNetwork
+    | undefined;
+  /** Only in the ingress network: how far the allocator has counted through the hidden ports. */
+  readonly hiddenPortsGiven?: number | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -2228,6 +2252,7 @@ function createBaseService(): Service {
     imported: undefined,
     rolledBack: undefined,
     confinement: undefined,
+    hidden: undefined,
   };
 }
 
@@ -2283,6 +2308,9 @@ export const Service = {
     }
     if (message.confinement !== undefined) {
       Confinement.encode(message.confinement, writer.uint32(642).fork()).ldelim();
+    }
+    if (message.hidden !== undefined) {
+      HiddenPorts.encode(message.hidden, writer.uint32(2002).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -2414,6 +2442,13 @@ export const Service = {
 
           message.confinement = Confinement.decode(reader, reader.uint32());
           continue;
+        case 250:
+          if (tag !== 2002) {
+            break;
+          }
+
+          message.hidden = HiddenPorts.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2462,6 +2497,125 @@ export const Service = {
     message.confinement = (object.confinement !== undefined && object.confinement !== null)
       ? Confinement.fromPartial(object.confinement)
       : undefined;
+    message.hidden = (object.hidden !== undefined && object.hidden !== null)
+      ? HiddenPorts.fromPartial(object.hidden)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseHiddenPorts(): HiddenPorts {
+  return { ports: [] };
+}
+
+export const HiddenPorts = {
+  encode(message: HiddenPorts, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.ports) {
+      HiddenPort.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): HiddenPorts {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseHiddenPorts() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.ports.push(HiddenPort.decode(reader, reader.uint32()));
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<HiddenPorts>, I>>(base?: I): HiddenPorts {
+    return HiddenPorts.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<HiddenPorts>, I>>(object: I): HiddenPorts {
+    const message = createBaseHiddenPorts() as any;
+    copyUnknown(object, message);
+    message.ports = object.ports?.map((e) => HiddenPort.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseHiddenPort(): HiddenPort {
+  return { target: 0, port: 0, canaryPort: 0 };
+}
+
+export const HiddenPort = {
+  encode(message: HiddenPort, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.target !== 0) {
+      writer.uint32(8).uint32(message.target);
+    }
+    if (message.port !== 0) {
+      writer.uint32(16).uint32(message.port);
+    }
+    if (message.canaryPort !== 0) {
+      writer.uint32(24).uint32(message.canaryPort);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): HiddenPort {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseHiddenPort() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.target = reader.uint32();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.port = reader.uint32();
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.canaryPort = reader.uint32();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<HiddenPort>, I>>(base?: I): HiddenPort {
+    return HiddenPort.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<HiddenPort>, I>>(object: I): HiddenPort {
+    const message = createBaseHiddenPort() as any;
+    copyUnknown(object, message);
+    message.target = object.target ?? 0;
+    message.port = object.port ?? 0;
+    message.canaryPort = object.canaryPort ?? 0;
     return message;
   },
 };
@@ -4533,6 +4687,7 @@ function createBaseNetwork(): Network {
     allocation: undefined,
     removedAt: undefined,
     nodeLocal: undefined,
+    hiddenPortsGiven: undefined,
   };
 }
 
@@ -4567,6 +4722,9 @@ export const Network = {
     }
     if (message.nodeLocal !== undefined) {
       NodeLocalNetwork.encode(message.nodeLocal, writer.uint32(82).fork()).ldelim();
+    }
+    if (message.hiddenPortsGiven !== undefined) {
+      writer.uint32(2000).uint64(message.hiddenPortsGiven);
     }
     writeUnknown(message, writer);
     return writer;
@@ -4652,6 +4810,13 @@ export const Network = {
 
           message.nodeLocal = NodeLocalNetwork.decode(reader, reader.uint32());
           continue;
+        case 250:
+          if (tag !== 2000) {
+            break;
+          }
+
+          message.hiddenPortsGiven = longToNumber(reader.uint64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4690,6 +4855,7 @@ export const Network = {
     message.nodeLocal = (object.nodeLocal !== undefined && object.nodeLocal !== null)
       ? NodeLocalNetwork.fromPartial(object.nodeLocal)
       : undefined;
+    message.hiddenPortsGiven = object.hiddenPortsGiven ?? undefined;
     return message;
   },
 };

@@ -165,7 +165,17 @@ export interface ServiceSpec {
     | EndpointSpec
     | undefined;
   /** The client named the networks in Docker's older field `Networks`, so answers show them there too. */
-  readonly showsTopLevelNetworks?: boolean | undefined;
+  readonly showsTopLevelNetworks?:
+    | boolean
+    | undefined;
+  /** Control has checked the labels skep.http.*. Without this field they have no effect. No client can set it. */
+  readonly sites?: CheckedSites | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface CheckedSites {
+  /** The whole name of the secret in skep.http.certificate. Empty: there is none. */
+  readonly certificate: string;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -646,6 +656,7 @@ export interface ClusterSpec {
     | undefined;
   /** For services without the label skep.rebalance: auto or manual. Absent: manual. */
   readonly rebalance?: string | undefined;
+  readonly trustedProxies?: TrustedProxies | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -656,6 +667,13 @@ export interface AcmeConfig {
   readonly email: string;
   /** The roots that sign the certificate of the directory's server, as PEM. Empty: the public roots. */
   readonly caCert: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** The clients of sites whose forwarding headers are kept. */
+export interface TrustedProxies {
+  /** Addresses and subnets. */
+  readonly subnets: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -997,6 +1015,7 @@ function createBaseServiceSpec(): ServiceSpec {
     rollback: undefined,
     endpoint: undefined,
     showsTopLevelNetworks: undefined,
+    sites: undefined,
   };
 }
 
@@ -1033,6 +1052,9 @@ export const ServiceSpec = {
     }
     if (message.showsTopLevelNetworks !== undefined) {
       writer.uint32(160).bool(message.showsTopLevelNetworks);
+    }
+    if (message.sites !== undefined) {
+      CheckedSites.encode(message.sites, writer.uint32(2002).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -1115,6 +1137,13 @@ export const ServiceSpec = {
 
           message.showsTopLevelNetworks = reader.bool();
           continue;
+        case 250:
+          if (tag !== 2002) {
+            break;
+          }
+
+          message.sites = CheckedSites.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1156,6 +1185,56 @@ export const ServiceSpec = {
       ? EndpointSpec.fromPartial(object.endpoint)
       : undefined;
     message.showsTopLevelNetworks = object.showsTopLevelNetworks ?? undefined;
+    message.sites = (object.sites !== undefined && object.sites !== null)
+      ? CheckedSites.fromPartial(object.sites)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseCheckedSites(): CheckedSites {
+  return { certificate: "" };
+}
+
+export const CheckedSites = {
+  encode(message: CheckedSites, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.certificate !== "") {
+      writer.uint32(10).string(message.certificate);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): CheckedSites {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseCheckedSites() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.certificate = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<CheckedSites>, I>>(base?: I): CheckedSites {
+    return CheckedSites.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<CheckedSites>, I>>(object: I): CheckedSites {
+    const message = createBaseCheckedSites() as any;
+    copyUnknown(object, message);
+    message.certificate = object.certificate ?? "";
     return message;
   },
 };
@@ -5638,6 +5717,7 @@ function createBaseClusterSpec(): ClusterSpec {
     acme: undefined,
     dataPolicy: undefined,
     rebalance: undefined,
+    trustedProxies: undefined,
   };
 }
 
@@ -5672,6 +5752,9 @@ export const ClusterSpec = {
     }
     if (message.rebalance !== undefined) {
       writer.uint32(74).string(message.rebalance);
+    }
+    if (message.trustedProxies !== undefined) {
+      TrustedProxies.encode(message.trustedProxies, writer.uint32(2002).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -5754,6 +5837,13 @@ export const ClusterSpec = {
 
           message.rebalance = reader.string();
           continue;
+        case 250:
+          if (tag !== 2002) {
+            break;
+          }
+
+          message.trustedProxies = TrustedProxies.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -5793,6 +5883,9 @@ export const ClusterSpec = {
       : undefined;
     message.dataPolicy = object.dataPolicy ?? undefined;
     message.rebalance = object.rebalance ?? undefined;
+    message.trustedProxies = (object.trustedProxies !== undefined && object.trustedProxies !== null)
+      ? TrustedProxies.fromPartial(object.trustedProxies)
+      : undefined;
     return message;
   },
 };
@@ -5862,6 +5955,53 @@ export const AcmeConfig = {
     message.directory = object.directory ?? "";
     message.email = object.email ?? "";
     message.caCert = object.caCert ?? "";
+    return message;
+  },
+};
+
+function createBaseTrustedProxies(): TrustedProxies {
+  return { subnets: [] };
+}
+
+export const TrustedProxies = {
+  encode(message: TrustedProxies, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.subnets) {
+      writer.uint32(10).string(v!);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): TrustedProxies {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseTrustedProxies() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.subnets.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<TrustedProxies>, I>>(base?: I): TrustedProxies {
+    return TrustedProxies.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<TrustedProxies>, I>>(object: I): TrustedProxies {
+    const message = createBaseTrustedProxies() as any;
+    copyUnknown(object, message);
+    message.subnets = object.subnets?.map((e) => e) || [];
     return message;
   },
 };

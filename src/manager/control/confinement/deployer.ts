@@ -1,5 +1,6 @@
 // Judges the requests of one deployer against one state of the swarm. Make a new judge for each state.
 
+import { sharedSiteNeeds } from "./sites.js";
 import type { Network, Payload, Service } from "../../../gen/skep/v1/objects.js";
 import { NetworkSpec, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import {
@@ -22,7 +23,7 @@ import {
   stackOf,
 } from "../../../model/index.js";
 import { revisionOf, specOf } from "../../../store/index.js";
-import { currentOf } from "../payloads/versions.js";
+import { currentOf, versionsOf } from "../payloads/versions.js";
 import { nameNeeds, requireOwnName } from "./names.js";
 import { ownerText, Reach } from "./reach.js";
 import { otherOwner, usesVolume, volumeNeeds, volumesOf, wholeVolume } from "./volumes.js";
@@ -46,7 +47,8 @@ export class Deployer extends Reach {
   requireSpec(spec: ServiceSpec, stored: ServiceSpec | undefined): void {
     const name = spec.annotations?.name ?? "";
     this.#requireLabel("service", name, stackOf(spec), stored && { stack: stackOf(stored) });
-    requireGrants([...this.#needsOf(spec), ...nameNeeds(this, spec, stored)], this.rights);
+    const added = [...nameNeeds(this, spec, stored), ...sharedSiteNeeds(this.view, spec)];
+    requireGrants([...this.#needsOf(spec), ...added], this.rights);
   }
 
   /** For a new network, and for its removal. */
@@ -128,6 +130,7 @@ export class Deployer extends Reach {
       ...serviceNeeds(spec, this.facts),
       ...this.#networkNeeds(spec),
       ...this.#payloadNeeds(spec),
+      ...this.#certificateNeeds(spec),
       ...volumeNeeds(this, spec),
     ];
   }
@@ -152,6 +155,13 @@ export class Deployer extends Reach {
     });
   }
 
+  #certificateNeeds({ sites }: ServiceSpec): readonly Need[] {
+    const name = sites?.certificate;
+    if (!name) return [];
+    const [current] = versionsOf(this.view, "secret", name);
+    return this.#sharingNeeds("secret", name, stackOf(current?.spec), usesPayload("secret", name));
+  }
+
   #sharingNeeds(
     kind: PayloadKind | "network",
     name: string,
@@ -164,5 +174,7 @@ export class Deployer extends Reach {
 }
 
 function usesPayload(kind: PayloadKind, name: string): (spec: ServiceSpec) => boolean {
-  return ({ task }) => referencesOf(task?.container, kind).some((each) => each.name === name);
+  return ({ task, sites }) =>
+    (kind === "secret" && sites?.certificate === name) ||
+    referencesOf(task?.container, kind).some((each) => each.name === name);
 }

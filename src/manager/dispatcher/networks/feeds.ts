@@ -166,6 +166,7 @@ function endpointChanged(task: Task | undefined, previous: Task | undefined): bo
 
 function serviceChanged(service: Service | undefined, previous: Service | undefined): boolean {
   if (portStateOf(service) !== portStateOf(previous)) return true;
+  if (!deepEqual(service?.hidden, previous?.hidden)) return true;
   return service?.revision !== previous?.revision || !deepEqual(service?.endpoint, previous?.endpoint);
 }
 

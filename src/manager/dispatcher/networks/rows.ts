@@ -16,17 +16,7 @@ import {
   TaskState,
 } from "../../../gen/skep/v1/objects.js";
 import { EndpointMode, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
-import {
-  canaryName,
-  hasLegacyBridge,
-  isEncrypted,
-  isWanted,
-  keepsClientAddress,
-  parseIpv4,
-  portStateOf,
-  roleOf,
-  stateOf,
-} from "../../../model/index.js";
+import { canaryName, hasLegacyBridge, isEncrypted, isWanted, keepsClientAddress, parseIpv4, portStateOf, roleOf, stateOf, routedPortsOf } from "../../../model/index.js";
 import { specOf, taskSpecOf, type View } from "../../../store/index.js";
 import { containerNames } from "./names.js";
 
@@ -44,11 +34,11 @@ export function serviceRow(view: View, serviceId: string, networkId: string): Ne
 }
 
 function meshRow(view: View, service: Service, networkId: string): NetworkRow | undefined {
-  const { id, name, endpoint } = service;
+  const { id, name, endpoint, hidden } = service;
   const vip = virtualAddress(view, id, networkId);
-  if (vip === "" || endpoint === undefined) return undefined;
+  if (vip === "" || (endpoint ?? hidden) === undefined) return undefined;
   const state = portStateOf(service);
-  const ports = (state === "closed" ? [] : endpoint.ports).map(({ protocol, publishedPort, targetPort, hostIp }) => ({
+  const ports = (state === "closed" ? [] : (endpoint?.ports ?? [])).map(({ protocol, publishedPort, targetPort, hostIp }) => ({
     protocol,
     published: publishedPort,
     target: targetPort,
@@ -56,7 +46,7 @@ function meshRow(view: View, service: Service, networkId: string): NetworkRow | 
   }));
   const kept = keepsClientAddress(specOf(view, service)) && { keepsClientAddress: true };
   const sockets = state === "rules" && { hasNoSockets: true };
-  return { row: { $case: "service", value: { id, name, aliases: [], vip, ports, ...kept, ...sockets } } };
+  return { row: { $case: "service", value: { id, name, aliases: [], vip, ports, ...kept, ...sockets, ...(hidden && { hidden }) } } };
 }
 
 function isIngress(view: View, networkId: string): boolean {
@@ -93,6 +83,7 @@ function endpointOf(view: View, address: Address): NetworkEndpoint | undefined {
     host,
     ...wireguardKeyOf(view, address, node),
     ...returnPathOf(view, address, node, task),
+    ...routesOf(view, address, task),
     state: endedAt ? EndpointState.ENDED : endpointState(node, task),
     taskId: owner.$case === "taskId" ? owner.value : "",
     // The row of an ended address must not depend on its task, whose row may be deleted at any time.
@@ -129,6 +120,11 @@ function returnPathOf(
   if (owner?.$case === "nodeId") return hasLegacyBridge(node, networkId) ? {} : { returnsReplies: true };
   const isLocal = task?.networkIds.some((id) => !view.table("network").get(id)?.spec);
   return isLocal ? { hasLocalNetwork: true } : {};
+}
+
+function routesOf(view: View, { networkId, endedAt }: Address, task: Task | undefined): Pick<NetworkEndpoint, "routed"> {
+  const ports = task && !endedAt && isIngress(view, networkId) ? routedPortsOf(taskSpecOf(view, task)) : [];
+  return task && ports.length > 0 ? { routed: { ports, isCanary: roleOf(task) === "canary" } } : {};
 }
 
 /** As in Docker, a plain container has names only while it runs. */

@@ -59,6 +59,7 @@ const owners: Readonly<
       confinement: ["control"],
       rolledBack: ["control", "orchestrator"],
       endpoint: ["allocator"],
+      hidden: ["allocator"],
       updateStatus: ["orchestrator", "control", "traffic"],
       rebalance: ["rebalancer", "control", "orchestrator"],
       jobStatus: ["control", "orchestrator", "cron"],
@@ -91,7 +92,7 @@ const owners: Readonly<
   network: {
     creates: ["control", "roles"],
     deletes: ["allocator"],
-    fields: { removedAt: ["control"], allocation: ["allocator"] },
+    fields: { removedAt: ["control"], allocation: ["allocator"], hiddenPortsGiven: ["allocator"] },
   },
   secret: {
     creates: ["control"],

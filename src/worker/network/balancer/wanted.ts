@@ -4,6 +4,7 @@
 // host names with ingress addresses, also across stacks. The balancer stands in for the ingress address of such a
 // task, and relays to the task's address in its own network.
 
+import { hiddenFrontends } from "./hidden-ports.js";
 import { EndpointState, type MeshPort, type NetworkEndpoint } from "../../../gen/skep/v1/dispatcher.js";
 import { byDefaultRoute } from "../../../model/index.js";
 import { protocolNames } from "../../container/ports.js";
@@ -95,12 +96,14 @@ function* frontendsOf(
   relays: ReadonlyMap<string, string>,
 ): Generator<Frontend, void, undefined> {
   const { vni, ingress } = network.head;
-  for (const { id, vip, ports } of network.services()) {
+  for (const { id, vip, ports, hidden } of network.services()) {
     const ips = network.index.serving(id);
     if (!ips) continue;
     if (ingress) {
       for (const port of ports)
         yield [portFrontend(port), ips.map((ip) => `${relays.get(ip) ?? ip}:${port.target}`).sort()];
+      for (const { port, backends } of hidden ? hiddenFrontends(hidden.ports, network.index.servingEndpoints(id)) : [])
+        yield [`tcp/${port}`, backends.map(({ ip, port }) => `${relays.get(ip) ?? ip}:${port}`).sort()];
     } else if (vip !== "") yield [addressFrontend(vni, vip), ips];
   }
   for (const [ip, target] of relays) yield [addressFrontend(vni, ip), [target]];

@@ -1,0 +1,70 @@
+// Gives each routed port of a service its hidden ports in the balancer.
+//
+// A proxy with an old configuration still sends requests to a freed port. So the numbers are given in turn, and a freed
+// number rests for an hour.
+
+import type { HiddenPort, Service } from "../../gen/skep/v1/objects.js";
+import { PortProtocol } from "../../gen/skep/v1/specs.js";
+import { canaryCount, deepEqual, firstHiddenPort, hiddenPortCount, routedPortsOf } from "../../model/index.js";
+import { ingressOf, specOf, type Transaction, type View } from "../../store/index.js";
+
+/** @limit Sites: time for which a freed hidden port is not given again */
+export const hiddenPortRestMs = 3_600_000;
+
+/** Returns why a port is missing. `isResting`: whether a number was freed lately. */
+export function giveHiddenPorts(
+  tx: Transaction,
+  service: Service,
+  isResting: (port: number) => boolean,
+): string | undefined {
+  const [spec, had] = [specOf(tx, service), service.hidden?.ports ?? []];
+  if (spec.sites === undefined && had.length === 0) return undefined;
+  const ingress = ingressOf(tx);
+  let given = ingress?.hiddenPortsGiven ?? 0;
+  let taken: Set<number> | undefined;
+  const next = (): number => {
+    taken ??= takenPorts(tx);
+    for (let tried = 0; ingress && tried < hiddenPortCount; tried += 1) {
+      const port = firstHiddenPort + ((given + tried) % hiddenPortCount);
+      if (taken.has(port) || isResting(port)) continue;
+      given += tried + 1;
+      taken.add(port);
+      return port;
+    }
+    return 0;
+  };
+  const wanted = allocateHiddenPorts(routedPortsOf(spec), had, canaryCount.of(spec) !== undefined, next);
+  const ports = wanted.filter(({ port }) => port > 0);
+  if (ingress && given !== (ingress.hiddenPortsGiven ?? 0)) tx.put("network", { ...ingress, hiddenPortsGiven: given });
+  if (!deepEqual(ports, had)) tx.put("service", { ...service, hidden: ports.length > 0 ? { ports } : undefined });
+  return ingress && ports.length < wanted.length ? `all ${hiddenPortCount} ports for sites are in use` : undefined;
+}
+
+/** A target that replaces another takes over its numbers, so the proxies need no change. `next` gives 0 if none is free. */
+function allocateHiddenPorts(
+  targets: readonly number[],
+  had: readonly HiddenPort[],
+  hasCanaries: boolean,
+  next: () => number,
+): readonly HiddenPort[] {
+  const spare = had.filter(({ target }) => !targets.includes(target));
+  return targets.map((target) => {
+    const kept = had.find((each) => each.target === target) ?? spare.shift();
+    return { target, port: kept?.port ?? next(), canaryPort: kept?.canaryPort || (hasCanaries ? next() : 0) };
+  });
+}
+
+export function hiddenNumbersOf(service: Service | undefined): readonly number[] {
+  return service?.hidden?.ports.flatMap(({ port, canaryPort }) => (canaryPort ? [port, canaryPort] : port)) ?? [];
+}
+
+/** A service may have published a number of the range before the first site, and a rollback may return to it. */
+function takenPorts(view: View): Set<number> {
+  const taken = new Set<number>();
+  for (const service of view.table("service").all()) for (const port of hiddenNumbersOf(service)) taken.add(port);
+  for (const { spec } of view.table("revision").all()) {
+    for (const { protocol, publishedPort } of spec?.endpoint?.ports ?? [])
+      if (protocol === PortProtocol.TCP) taken.add(publishedPort);
+  }
+  return taken;
+}

@@ -1,0 +1,192 @@
+// The rules for sites: a route belongs to one stack, and the proxy has the ports 80 and 443 to itself.
+
+import { rpcError, SwarmError } from "../../base/index.js";
+import { type Service, UpdateState } from "../../gen/skep/v1/objects.js";
+import { PortProtocol, PublishMode, type ServiceSpec } from "../../gen/skep/v1/specs.js";
+import {
+  deepEqual,
+  firstHiddenPort,
+  hiddenPortCount,
+  httpCertificate,
+  httpLabels,
+  httpRoutes,
+  isWanted,
+  proxyPorts,
+  replacesAllTasks,
+  routeKey,
+  siteClaimsOf,
+  stackOf,
+  validateLabels,
+} from "../../model/index.js";
+import {
+  claimsCollide,
+  claimsOfRevision,
+  ingressOf,
+  mayWrite,
+  revisionOf,
+  type ServiceClaim,
+  sitesOf,
+  specOf,
+  taskSpecOf,
+  type View,
+} from "../../store/index.js";
+import { checkPorts } from "./ingress.js";
+import { versionsOf } from "./payloads/versions.js";
+
+/**
+ * The spec with the field that gives its labels effect, after the checks of its ports and sites. A label from an earlier
+ * release takes effect with the first update that passes them, and blocks no update before.
+ */
+export function withCheckedEndpoint(
+  view: View,
+  serviceId: string,
+  asked: ServiceSpec,
+  stored?: ServiceSpec,
+): ServiceSpec {
+  refuseContainerLabel(asked, stored);
+  const { sites: _, ...plain } = asked;
+  if (httpRoutes.of(asked) !== undefined && mayWrite(view, "revision.spec.sites")) {
+    const spec = { ...plain, sites: { certificate: certificateName(view, asked, stored) } };
+    const isInherited = stored !== undefined && stored.sites === undefined && hasSameLabels(stored, asked);
+    try {
+      // A fault that the stored spec has too is no excuse once the labels have effect.
+      validateLabels(spec, stored?.sites ? stored : undefined, httpLabels);
+      checkEndpoint(view, serviceId, spec);
+      return spec;
+    } catch (error) {
+      if (!isInherited || !(error instanceof SwarmError)) throw error;
+    }
+  }
+  checkEndpoint(view, serviceId, plain);
+  return plain;
+}
+
+/** Refuses ports and sites that the service could not get. The spec must name its networks by id. */
+export function checkEndpoint(view: View, serviceId: string, spec: ServiceSpec): void {
+  checkPorts(view, serviceId, spec);
+  checkHiddenRange(view, serviceId, spec);
+  const [port, hasSites] = [proxyPortOf(spec), siteClaimsOf(spec).length > 0];
+  if (port === undefined && !hasSites) return;
+  if (port !== undefined && hasSites) {
+    const why = `needs the port ${port} of every node for the proxy, so the service must not publish it`;
+    throw rpcError("InvalidArgument", `the label ${httpRoutes.name} ${why}`);
+  }
+  if (port !== undefined) return checkNoSites(view, serviceId, port);
+  checkProxyPortsFree(view, serviceId);
+  checkRoutesFree(view, serviceId, spec);
+}
+
+/** The claims of the other services, also those that an automatic rollback would bring back. */
+export function otherClaims(view: View, serviceId: string): readonly ServiceClaim[] {
+  return [...view.table("service").all()].flatMap((service) =>
+    service.id === serviceId ? [] : revisionsInForce(view, service).flatMap((n) => claimsOfRevision(view, service, n)),
+  );
+}
+
+function hasSameLabels(a: ServiceSpec, b: ServiceSpec): boolean {
+  return httpLabels.every((label) => label.textIn(a) === label.textIn(b));
+}
+
+/** In Compose, `labels` is an easy slip for `deploy.labels`, and the deploy would succeed without a site. */
+function refuseContainerLabel(spec: ServiceSpec, stored: ServiceSpec | undefined): void {
+  const textIn = (each: ServiceSpec | undefined): string | undefined => each?.task?.container?.labels[httpRoutes.name];
+  if (textIn(spec) === undefined || textIn(spec) === textIn(stored) || httpRoutes.textIn(spec) !== undefined) return;
+  throw rpcError(
+    "InvalidArgument",
+    `the label ${httpRoutes.name} belongs on the service, not on the container: use --http, or put it under deploy.labels`,
+  );
+}
+
+/** A Compose file names a secret without the stack's prefix. */
+function certificateName(view: View, spec: ServiceSpec, stored: ServiceSpec | undefined): string {
+  const [name, stack] = [httpCertificate.of(spec), stackOf(spec)];
+  if (name === undefined) return "";
+  if (stored?.sites && httpCertificate.textIn(stored) === name && stackOf(stored) === stack)
+    return stored.sites.certificate;
+  return stack !== undefined && versionsOf(view, "secret", `${stack}_${name}`).length > 0 ? `${stack}_${name}` : name;
+}
+
+function proxyPortOf({ endpoint }: ServiceSpec): number | undefined {
+  return endpoint?.ports.find(
+    ({ protocol, publishedPort }) => protocol === PortProtocol.TCP && proxyPorts.includes(publishedPort),
+  )?.publishedPort;
+}
+
+function checkNoSites(view: View, serviceId: string, port: number): void {
+  const [claim] = otherClaims(view, serviceId);
+  if (claim === undefined) return;
+  throw rpcError(
+    "InvalidArgument",
+    `port '${port}' is already in use by the swarm's sites, such as ${claim.name} of service '${claim.service.name}': use the label ${httpRoutes.name} instead, or publish another port`,
+  );
+}
+
+function checkProxyPortsFree(view: View, serviceId: string): void {
+  for (const service of view.table("service").all()) {
+    if (service.id === serviceId) continue;
+    for (const number of revisionsInForce(view, service)) {
+      const port = proxyPortOf(revisionOf(view, service.id, number).spec);
+      if (port === undefined) continue;
+      const remedy = number === service.revision ? "remove that service or its port first" : "wait for its update";
+      throw rpcError(
+        "FailedPrecondition",
+        `the label ${httpRoutes.name} needs the ports 80 and 443 of every node, but service '${service.name}' publishes ${port}: ${remedy}`,
+      );
+    }
+  }
+}
+
+/** Two services of one stack may have the same route, so that a deploy can move it. */
+function checkRoutesFree(view: View, serviceId: string, spec: ServiceSpec): void {
+  const stack = stackOf(spec);
+  const rivals = otherClaims(view, serviceId).filter((other) => stack === undefined || other.stack !== stack);
+  for (const claim of siteClaimsOf(spec)) {
+    const rival = rivals.find((other) => claimsCollide(claim, other));
+    if (rival === undefined) continue;
+    const served = sitesOf(view).find(({ name }) => name === claim.name)?.claims ?? [];
+    const isOwn = (each: ServiceClaim): boolean =>
+      each.service.id === serviceId &&
+      each.stack === stack &&
+      each.path === claim.path &&
+      each.redirectTo === claim.redirectTo;
+    if (served.some(isOwn)) continue;
+    const until = served.some(({ service }) => service === rival.service) ? "" : " until its update has ended";
+    throw rpcError(
+      "AlreadyExists",
+      `the site ${routeKey(claim)} belongs to service '${rival.service.name}'${until}: remove it there first, or use another name`,
+    );
+  }
+}
+
+/** A proxy may still send requests to a hidden port that was freed. */
+function checkHiddenRange(view: View, serviceId: string, spec: ServiceSpec): void {
+  const used = Math.min(ingressOf(view)?.hiddenPortsGiven ?? 0, hiddenPortCount);
+  const own = view.table("service").get(serviceId)?.endpoint?.ports ?? [];
+  for (const { protocol, publishMode, publishedPort: port } of spec.endpoint?.ports ?? []) {
+    if (protocol !== PortProtocol.TCP || publishMode !== PublishMode.INGRESS) continue;
+    if (port < firstHiddenPort || port >= firstHiddenPort + used) continue;
+    if (own.some((each) => each.publishedPort === port && each.protocol === protocol)) continue;
+    const range = `${firstHiddenPort} to ${firstHiddenPort + hiddenPortCount - 1}`;
+    throw rpcError("InvalidArgument", `port '${port}' is kept for the swarm's sites: use a port outside ${range}`);
+  }
+}
+
+/** The current revision, and the one before it while a failure could roll the service back. */
+function revisionsInForce(view: View, service: Service): readonly number[] {
+  const { revision, previousRevision } = service;
+  return previousRevision !== undefined && mayRollBack(view, service) ? [revision, previousRevision] : [revision];
+}
+
+function mayRollBack(view: View, service: Service): boolean {
+  const state = service.updateStatus?.state;
+  if (state !== undefined) return state === UpdateState.UPDATING || state === UpdateState.PAUSED;
+  // The orchestrator may not have begun the update yet.
+  const spec = specOf(view, service);
+  for (const task of view.table("task").by("service", service.id)) {
+    if (task.revision === service.revision || !isWanted(task)) continue;
+    const old = taskSpecOf(view, task);
+    if (replacesAllTasks(old, spec)) return true;
+    if (task.revision === service.previousRevision && !deepEqual(old.task?.placement, spec.task?.placement)) return true;
+  }
+  return false;
+}

@@ -1,0 +1,126 @@
+// The sites that the nodes get, and what their proxies have confirmed. The configuration is made again only when a
+// session needs it after a change.
+
+import type { Clock } from "../../../base/index.js";
+import { type Node, NodeState, type Service } from "../../../gen/skep/v1/objects.js";
+import { deepEqual, isProxyOff, networkUnsupportedReason } from "../../../model/index.js";
+import { agentCan, ingressOf, type RowChange, revisionId, type View } from "../../../store/index.js";
+import { emptyConfig, type ProxyConfig, proxyConfigOf } from "./proxy-config.js";
+import { SiteRequestCounts } from "./requests.js";
+import type { SiteSet } from "./site-set.js";
+
+/** One node's part in one site. */
+export interface ProxyState {
+  readonly node: Node;
+  /** `stale`: the proxy answers for the name, but lacks the site's newest change. */
+  readonly state: "serving" | "stale" | "waiting" | "failed";
+  /** With the remedy. Empty unless the state is `failed`. */
+  readonly fault: string;
+}
+
+export class SiteFeed {
+  readonly requests: SiteRequestCounts;
+  readonly #view: View;
+  readonly #setOf: (nodeId: string) => SiteSet | undefined;
+  #config = emptyConfig;
+  #isStale = true;
+
+  constructor(view: View, clock: Clock, setOf: (nodeId: string) => SiteSet | undefined) {
+    this.#view = view;
+    this.#setOf = setOf;
+    this.requests = new SiteRequestCounts(view, clock);
+  }
+
+  /** A node without a proxy gets nothing, and so no key. */
+  configFor(nodeId: string): ProxyConfig {
+    const config = this.#current();
+    const node = this.#view.table("node").get(nodeId);
+    return node && whyNoProxy(this.#view, node) === undefined ? config : emptyConfig;
+  }
+
+  /** Notes what was committed. True: the sites may have changed. */
+  note(changes: readonly RowChange[]): boolean {
+    for (const { table, id, row } of changes)
+      if (row === undefined && (table === "service" || table === "node")) this.requests.forget(id);
+    const isTouched = changes.some((change) => this.#concernsSites(change));
+    this.#isStale ||= isTouched;
+    return isTouched;
+  }
+
+  /** Events were lost. */
+  clear(): void {
+    this.#isStale = true;
+  }
+
+  /** The nodes that should serve sites now. */
+  proxyNodes(): readonly Node[] {
+    const isUp = ({ status }: Node): boolean => status?.state !== NodeState.DOWN && !status?.suspended;
+    return [...this.#view.table("node").all()].filter((node) => isUp(node) && !whyNoProxy(this.#view, node));
+  }
+
+  /** Why the node's proxy serves no site, or not the newest change. Empty: it has reported no fault. */
+  faultOf(nodeId: string): string {
+    return this.#setOf(nodeId)?.report?.fault ?? "";
+  }
+
+  statesOf(name: string, nodes = this.proxyNodes()): readonly ProxyState[] {
+    const config = this.#current();
+    const site = config.sites.get(name);
+    return nodes.map((node) => {
+      const { served, report } = this.#setOf(node.id) ?? {};
+      const siteFault = report && Object.hasOwn(report.siteFaults, name) ? report.siteFaults[name] : undefined;
+      const fault = report?.fault || siteFault;
+      if (fault) return { node, state: "failed", fault };
+      const has = served?.sites.get(name);
+      if (!served || !has || !site || served.settings.acmeThumbprint !== config.settings.acmeThumbprint)
+        return { node, state: "waiting", fault: "" };
+      const { certificateId: id } = site;
+      const isNewest = deepEqual(has, site) && deepEqual(served.certificates.get(id), config.certificates.get(id));
+      return { node, state: isNewest ? "serving" : "stale", fault: "" };
+    });
+  }
+
+  /**
+   * The nodes that answer challenges for the name. Undefined: there is none, or a working proxy has yet to confirm the
+   * name. A node whose proxy has a fault holds no certificate up.
+   */
+  confirmedNodes(name: string): readonly Node[] | undefined {
+    const working = this.statesOf(name).filter(({ node }) => this.faultOf(node.id) === "");
+    if (working.length === 0 || working.some(({ state }) => state === "waiting")) return undefined;
+    return working.map(({ node }) => node);
+  }
+
+  #current(): ProxyConfig {
+    if (this.#isStale) this.#config = proxyConfigOf(this.#view, this.#config);
+    this.#isStale = false;
+    return this.#config;
+  }
+
+  #concernsSites(change: RowChange): boolean {
+    if (change.table === "service") return this.#serviceChanged(change.row, change.previous);
+    if (this.#config === emptyConfig) return false;
+    if (change.table === "cluster") return !deepEqual(change.row?.spec, change.previous?.spec);
+    return change.table === "secret";
+  }
+
+  #serviceChanged(row: Service | undefined, previous: Service | undefined): boolean {
+    const hasSites = (service: Service | undefined): boolean =>
+      service !== undefined &&
+      (service.hidden ?? this.#view.table("revision").get(revisionId(service.id, service.revision))?.spec?.sites) !==
+        undefined;
+    if (!hasSites(row) && !hasSites(previous)) return row === undefined && this.#config !== emptyConfig;
+    const parts = (service: Service | undefined) => {
+      const { revision, hidden, rolledBack, updateStatus } = service ?? {};
+      return [revision, hidden, rolledBack, updateStatus?.canary && [updateStatus.canary, updateStatus.total]];
+    };
+    return !deepEqual(parts(row), parts(previous));
+  }
+}
+
+/** Follows the node's name. Undefined: the node runs a proxy while the swarm has sites. */
+export function whyNoProxy(view: View, node: Node): string | undefined {
+  if (isProxyOff(node)) return "has the label skep.http=off";
+  if (!agentCan(node, "serveSites")) return "runs a Skep that is too old for sites";
+  const ingress = ingressOf(view);
+  return ingress && networkUnsupportedReason(node, ingress) !== "" ? "cannot join the routing mesh" : undefined;
+}

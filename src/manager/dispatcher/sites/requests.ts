@@ -1,0 +1,99 @@
+// The requests that the proxies have counted for each service. Nothing is stored, so a new leader begins again.
+
+import type { Clock } from "../../../base/index.js";
+import type { SiteReport } from "../../../gen/skep/v1/sites.js";
+import type { View } from "../../../store/index.js";
+
+/** @limit Sites: time over which the rates of requests and of errors are measured */
+const windowMs = 20_000;
+/** A node reports every 2 s. */
+const reportsMax = 30;
+
+export interface RequestCount {
+  readonly requests: number;
+  /** The requests that got a 5xx, or no answer. */
+  readonly errors: number;
+}
+
+export interface SideCounts {
+  readonly stable: RequestCount;
+  readonly canary: RequestCount;
+}
+
+export interface RecentRequests extends RequestCount {
+  readonly perSecond: number;
+}
+
+interface Period {
+  /** Monotonic. */
+  readonly endMs: number;
+  readonly lengthMs: number;
+  readonly byService: ReadonlyMap<string, RequestCount>;
+}
+
+const none: RequestCount = { requests: 0, errors: 0 };
+const noSides: SideCounts = { stable: none, canary: none };
+
+export class SiteRequestCounts {
+  readonly #view: View;
+  readonly #clock: Clock;
+  readonly #totals = new Map<string, SideCounts>();
+  readonly #periods = new Map<string, readonly Period[]>();
+
+  constructor(view: View, clock: Clock) {
+    this.#view = view;
+    this.#clock = clock;
+  }
+
+  add(nodeId: string, { requests, periodMs }: SiteReport): void {
+    if (periodMs === 0) return;
+    const byService = new Map<string, RequestCount>();
+    for (const { serviceId, isCanary, ...reported } of requests) {
+      if (this.#view.table("service").get(serviceId)?.hidden === undefined) continue;
+      const count = { requests: reported.requests, errors: Math.min(reported.errors, reported.requests) };
+      const [totals, side] = [this.totalOf(serviceId), isCanary ? "canary" : "stable"] as const;
+      this.#totals.set(serviceId, { ...totals, [side]: sum(totals[side], count) });
+      byService.set(serviceId, sum(byService.get(serviceId) ?? none, count));
+    }
+    const period = { endMs: this.#clock.monotonic(), lengthMs: periodMs, byService };
+    this.#periods.set(nodeId, [...this.#within(nodeId, windowMs), period].slice(-reportsMax));
+  }
+
+  /** Since this manager leads. The counts only grow. */
+  totalOf(serviceId: string): SideCounts {
+    return this.#totals.get(serviceId) ?? noSides;
+  }
+
+  /** Undefined: no proxy has reported in that time. */
+  recentOf(serviceId: string, withinMs = windowMs): RecentRequests | undefined {
+    let recent: RecentRequests | undefined;
+    for (const nodeId of this.#periods.keys()) {
+      const periods = this.#within(nodeId, withinMs);
+      if (periods.length === 0) continue;
+      const count = periods.reduce((all, { byService }) => sum(all, byService.get(serviceId) ?? none), none);
+      const lengthMs = periods.reduce((all, each) => all + each.lengthMs, 0);
+      const perSecond = (recent?.perSecond ?? 0) + (1000 * count.requests) / lengthMs;
+      recent = { ...sum(recent ?? none, count), perSecond };
+    }
+    return recent;
+  }
+
+  isCounting(nodeId: string, withinMs: number): boolean {
+    return this.#within(nodeId, withinMs).length > 0;
+  }
+
+  /** A service or a node is gone. */
+  forget(id: string): void {
+    this.#totals.delete(id);
+    this.#periods.delete(id);
+  }
+
+  #within(nodeId: string, withinMs: number): readonly Period[] {
+    const sinceMs = this.#clock.monotonic() - withinMs;
+    return this.#periods.get(nodeId)?.filter(({ endMs }) => endMs > sinceMs) ?? [];
+  }
+}
+
+function sum(a: RequestCount, b: RequestCount): RequestCount {
+  return { requests: a.requests + b.requests, errors: a.errors + b.errors };
+}

@@ -1,0 +1,86 @@
+// Compares the sites that one agent has with those that it should have, and makes the difference part by part.
+// Synchronous; it does not touch the stream.
+
+import { ProxySite, type SiteChange, type SiteReport } from "../../../gen/skep/v1/sites.js";
+import { emptyConfig, type ProxyConfig } from "./proxy-config.js";
+
+/** As for assignments, a message has at most 64 kB, including its frame. */
+const partBytesMax = 60_000;
+const frameBytes = 8;
+/** The changes whose confirmation is awaited. The confirmation of a later change makes up for a forgotten one. */
+const unconfirmedMax = 20;
+
+export class SiteSet {
+  /** Undefined: the agent has sites that this session did not send. */
+  #sent: ProxyConfig | undefined;
+  #number = 0;
+  #parts: SiteChange[] = [];
+  #unconfirmed: readonly { readonly number: number; readonly config: ProxyConfig }[] = [];
+  #served: ProxyConfig | undefined;
+  #report: SiteReport | undefined;
+
+  constructor(hasSites: boolean) {
+    this.#sent = hasSites ? undefined : emptyConfig;
+  }
+
+  /** What the node's proxy serves. Undefined: it has confirmed no change of this session. */
+  get served(): ProxyConfig | undefined {
+    return this.#served;
+  }
+
+  get report(): SiteReport | undefined {
+    return this.#report;
+  }
+
+  reported(report: SiteReport): void {
+    this.#report = { ...report, requests: [] };
+    const settled = this.#unconfirmed.filter(({ number }) => number <= report.applied);
+    this.#unconfirmed = this.#unconfirmed.slice(settled.length);
+    this.#served = settled.at(-1)?.config ?? this.#served;
+  }
+
+  /** The next part of the difference; undefined when the agent knows everything. */
+  next(wanted: () => ProxyConfig): SiteChange | undefined {
+    if (this.#parts.length > 0) return this.#parts.shift();
+    const config = wanted();
+    if (config === this.#sent) return undefined;
+    this.#number += 1;
+    this.#parts = partsOf(this.#number, this.#number === 1 ? undefined : this.#sent, config);
+    this.#sent = config;
+    this.#unconfirmed = [...this.#unconfirmed, { number: this.#number, config }].slice(-unconfirmedMax);
+    return this.#parts.shift();
+  }
+}
+
+/** Without `from` the change is whole. */
+function partsOf(number: number, from: ProxyConfig | undefined, to: ProxyConfig): SiteChange[] {
+  const newPart = () => ({
+    number,
+    whole: from === undefined,
+    isContinued: true,
+    sites: [] as ProxySite[],
+    removedSites: [] as string[],
+    certificates: [] as SiteChange["certificates"][number][],
+    removedCertificates: [] as string[],
+  });
+  let [part, bytes] = [newPart(), 0];
+  const parts: SiteChange[] = [];
+  const withRoom = (size: number): typeof part => {
+    if (bytes > 0 && bytes + size > partBytesMax) {
+      parts.push(part);
+      [part, bytes] = [newPart(), 0];
+    }
+    bytes += size + frameBytes;
+    return part;
+  };
+  for (const [id, each] of to.certificates)
+    if (from?.certificates.get(id) !== each) withRoom(id.length + each.pem.length).certificates.push(each);
+  for (const [name, site] of to.sites)
+    if (from?.sites.get(name) !== site) withRoom(ProxySite.encode(site).finish().length).sites.push(site);
+  for (const name of from?.sites.keys() ?? []) if (!to.sites.has(name)) withRoom(name.length).removedSites.push(name);
+  for (const id of from?.certificates.keys() ?? [])
+    if (!to.certificates.has(id)) withRoom(id.length).removedCertificates.push(id);
+  const settings = from?.settings === to.settings ? undefined : to.settings;
+  const last = withRoom(settings ? JSON.stringify(settings).length : 0);
+  return [...parts, { ...last, isContinued: false, settings }];
+}

@@ -1,0 +1,72 @@
+// The labels `skep.http.*`, which give a service its sites.
+
+import { EndpointMode, type ServiceSpec } from "../../gen/skep/v1/specs.js";
+import type { Need } from "../confinement/need.js";
+import { isWildcard, parseRoutes, parseSiteNames, type Route } from "../routes.js";
+import { defineLabel, type SkepLabel } from "./label.js";
+
+const listOf = <T>(parsed: readonly T[] | string) => (typeof parsed === "string" ? undefined : parsed);
+const faultOf = (parsed: readonly unknown[] | string) => (typeof parsed === "string" ? parsed : undefined);
+const siteNeed = (name: string): Need => ({ what: `the site ${name}`, grant: `site=${name}` });
+
+export const httpRoutes: SkepLabel<readonly Route[]> = defineLabel({
+  name: "skep.http",
+  grant: (text) => listOf(parseRoutes(text))?.map(({ name }) => siteNeed(name)) ?? [],
+  values: "routes of the form `[http://]NAME[/PATH]:PORT[/h2c]`, separated by commas",
+  placeholder: "string",
+  parse: (text) => listOf(parseRoutes(text)),
+  explain: (text) => faultOf(parseRoutes(text)),
+  default: "none",
+  help: "Serve a port of the container over HTTPS on every node (NAME[/PATH]:PORT)",
+  modes: ["replicated", "global"],
+  level: 4,
+  check(routes, spec) {
+    if (spec.endpoint?.mode === EndpointMode.DNSRR) return "needs the endpoint mode vip, not dnsrr";
+    const secure = routes.filter(({ isPlain }) => !isPlain).map(({ name }) => name);
+    return uncertifiedWildcard(secure, spec);
+  },
+});
+
+export const httpRedirects: SkepLabel<readonly string[]> = defineLabel({
+  name: "skep.http.redirect",
+  grant: (text) => listOf(parseSiteNames(text))?.map(siteNeed) ?? [],
+  values: "DNS names, separated by commas",
+  placeholder: "string",
+  parse: (text) => listOf(parseSiteNames(text)),
+  explain: (text) => faultOf(parseSiteNames(text)),
+  default: "none",
+  help: "Names that redirect to the name of the first route",
+  needs: httpRoutes,
+  level: 4,
+  check(names, spec) {
+    const routes = httpRoutes.of(spec) ?? [];
+    const routed = routes.find(({ name }) => names.includes(name));
+    if (routed) return `must not have ${routed.name}, which has a route in ${httpRoutes.name}`;
+    if (isWildcard(routes[0]?.name ?? "")) return `needs a first route in ${httpRoutes.name} that is no wildcard`;
+    return routes[0]?.isPlain ? undefined : uncertifiedWildcard(names, spec);
+  },
+});
+
+export const httpCertificate: SkepLabel<string> = defineLabel({
+  name: "skep.http.certificate",
+  // Control judges the secret that the name leads to.
+  grant: "none",
+  values: "the name of a secret",
+  placeholder: "string",
+  parse: (text) => (/^[a-zA-Z0-9][\w.-]{0,254}$/.test(text) ? text : undefined),
+  // The text may be a pasted key, so the error does not quote it.
+  explain: () => "must be the name of a secret that holds the chain and the key",
+  default: "Skep orders a certificate through ACME",
+  help: "Secret with the certificate chain and the key for the service's sites",
+  needs: httpRoutes,
+  level: 4,
+  check: (_, spec) =>
+    httpRoutes.of(spec)?.every(({ isPlain }) => isPlain) ? "needs a route without http://" : undefined,
+});
+
+export const httpLabels: readonly SkepLabel<unknown>[] = [httpRoutes, httpRedirects, httpCertificate];
+
+function uncertifiedWildcard(names: readonly string[], spec: ServiceSpec): string | undefined {
+  const wildcard = httpCertificate.textIn(spec) === undefined ? names.find(isWildcard) : undefined;
+  return wildcard && `needs the label ${httpCertificate.name} for ${wildcard}, because Skep cannot order a wildcard`;
+}

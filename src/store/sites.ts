@@ -1,0 +1,70 @@
+// The swarm's sites, joined from the specs of its services.
+
+import { append, millis } from "../base/index.js";
+import type { Service } from "../gen/skep/v1/objects.js";
+import { type SiteClaim, siteClaimsOf, stackOf } from "../model/index.js";
+import { revisionOf } from "./joins.js";
+import type { View } from "./view.js";
+
+/** Everything that is served under one name. */
+export interface Site {
+  readonly name: string;
+  /** Whether the name needs a certificate. */
+  readonly isTls: boolean;
+  /** The name of the secret with the site's own certificate. Undefined: ACME gives the certificate. */
+  readonly secret: string | undefined;
+  /** The service with the shortest path, or with the redirect. */
+  readonly serviceId: string;
+  /** The routes with the shortest path first, or one redirect. */
+  readonly claims: readonly ServiceClaim[];
+  /** Claims that get no request, because another service has the same route. */
+  readonly shadowed: readonly ServiceClaim[];
+}
+
+export interface ServiceClaim extends SiteClaim {
+  readonly service: Service;
+  readonly stack: string | undefined;
+  readonly secret: string | undefined;
+}
+
+/** Sorted by name. It reads every service. */
+export function sitesOf(view: View): readonly Site[] {
+  const byName = new Map<string, ServiceClaim[]>();
+  for (const service of view.table("service").all()) {
+    for (const claim of claimsOfRevision(view, service, service.revision)) append(byName, claim.name, claim);
+  }
+  return [...byName].sort(([a], [b]) => (a < b ? -1 : 1)).map(([name, claims]) => siteOf(name, claims));
+}
+
+export function claimsOfRevision(view: View, service: Service, revision: number): readonly ServiceClaim[] {
+  const { spec } = revisionOf(view, service.id, revision);
+  const secret = spec.sites?.certificate || undefined;
+  return siteClaimsOf(spec).map((claim) => ({ ...claim, service, stack: stackOf(spec), secret }));
+}
+
+/** Whether two claims ask for the same requests. A redirect takes all paths of its name. */
+export function claimsCollide(a: SiteClaim, b: SiteClaim): boolean {
+  return a.name === b.name && (a.path === b.path || a.redirectTo !== undefined || b.redirectTo !== undefined);
+}
+
+function siteOf(name: string, asked: readonly ServiceClaim[]): Site {
+  const [claims, shadowed]: [ServiceClaim[], ServiceClaim[]] = [[], []];
+  for (const claim of asked.toSorted(byPrecedence))
+    (claims.some((other) => claimsCollide(claim, other)) ? shadowed : claims).push(claim);
+  claims.sort((a, b) => a.path.length - b.path.length);
+  const secure = claims.filter(({ isPlain }) => !isPlain);
+  // A stack that only has a path of the name must not choose the certificate of all paths.
+  const secret = secure.find((each) => each.secret && each.stack === secure[0]?.stack)?.secret;
+  return { name, isTls: secure.length > 0, secret, serviceId: claims[0]?.service.id ?? "", claims, shadowed };
+}
+
+/**
+ * Two services of a stack have the same route while a deploy moves it. Control does not check an automatic rollback, so
+ * such a service yields.
+ */
+function byPrecedence({ service: a }: ServiceClaim, { service: b }: ServiceClaim): number {
+  const isUnchecked = ({ rolledBack }: Service): number => Number(rolledBack?.isAutomatic ?? false);
+  return (
+    isUnchecked(a) - isUnchecked(b) || millis(a.meta?.createdAt) - millis(b.meta?.createdAt) || (a.id < b.id ? -1 : 1)
+  );
+}

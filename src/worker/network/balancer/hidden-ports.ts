@@ -1,0 +1,34 @@
+// The frontends through which the node's proxy reaches the tasks of a site.
+
+import type { NetworkEndpoint } from "../../../gen/skep/v1/dispatcher.js";
+import type { HiddenPort } from "../../../gen/skep/v1/objects.js";
+
+export interface HiddenFrontend {
+  readonly port: number;
+  readonly backends: readonly { readonly ip: string; readonly port: number }[];
+}
+
+/** A side without tasks gets those of the other side, because a proxy learns of a promotion later than the balancer. */
+export function hiddenFrontends(
+  ports: readonly HiddenPort[],
+  serving: readonly NetworkEndpoint[],
+): readonly HiddenFrontend[] {
+  const sideOf = (isCanary: boolean): readonly NetworkEndpoint[] => {
+    const side = serving.filter(({ routed }) => (routed?.isCanary ?? false) === isCanary);
+    return side.length > 0 ? side : serving;
+  };
+  const targets = ports.map(({ target }) => target);
+  return ports.flatMap(({ target, port, canaryPort }) => {
+    const frontend = (number: number, tasks: readonly NetworkEndpoint[]): HiddenFrontend => ({
+      port: number,
+      backends: tasks.map(({ ip, routed }) => ({ ip, port: ownPort(target, targets, routed?.ports ?? []) })),
+    });
+    return canaryPort ? [frontend(port, sideOf(false)), frontend(canaryPort, sideOf(true))] : [frontend(port, serving)];
+  });
+}
+
+/** While an update changes the port of a route, the old tasks get their requests on the old port. */
+function ownPort(target: number, targets: readonly number[], own: readonly number[]): number {
+  const place = targets.filter((each) => !own.includes(each)).indexOf(target);
+  return own.filter((each) => !targets.includes(each))[place] ?? target;
+}
