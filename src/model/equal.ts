@@ -1,11 +1,11 @@
 // Compares values of the model, and decides whether a task must be replaced.
 
-import { routedPortsOf } from "./sites.js";
 import { parseImage } from "../base/index.js";
 import { type Network, type Node, type Task, TaskState } from "../gen/skep/v1/objects.js";
 import { EndpointMode, type Mount, PublishMode, type ServiceSpec } from "../gen/skep/v1/specs.js";
 import { parseConstraints, satisfiesAll } from "./constraints.js";
 import { effectiveRestartPolicy } from "./policy.js";
+import { routedPortsOf } from "./sites.js";
 import { stateOf } from "./task.js";
 
 /**

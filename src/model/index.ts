@@ -63,7 +63,14 @@ export { expandPayload, type PayloadSources } from "./payload-template.js";
 export * from "./payloads.js";
 export { isPlatform, normalizeArchitecture, supportsAnyPlatform } from "./platform.js";
 export * from "./policy.js";
-export { checkPortConflicts, dynamicPorts, ingressPortsOf, type PortHolder, portKey, usesMesh } from "./port-conflicts.js";
+export {
+  checkPortConflicts,
+  dynamicPorts,
+  ingressPortsOf,
+  type PortHolder,
+  portKey,
+  usesMesh,
+} from "./port-conflicts.js";
 export type { Quorum, QuorumManager } from "./quorum.js";
 export * from "./redact.js";
 export * from "./redact-errors.js";
@@ -81,8 +88,8 @@ export * from "./roles.js";
 export { certificatesIn, trustedRoots } from "./roots.js";
 export * from "./routes.js";
 export * from "./schedule/index.js";
-export * from "./sites.js";
 export type { SessionPeer } from "./session-peer.js";
+export * from "./sites.js";
 export { SocketLoad, taskRequestsMax } from "./socket-load.js";
 export { dockerSocketPaths } from "./socket-paths.js";
 export { specWarnings } from "./spec-warnings.js";

@@ -2,7 +2,7 @@
 
 import type { Network, Service } from "../gen/skep/v1/objects.js";
 import type { PortProtocol, ServiceSpec } from "../gen/skep/v1/specs.js";
-import { usesMesh, type PortHolder } from "../model/index.js";
+import { type PortHolder, usesMesh } from "../model/index.js";
 import { specOf } from "./joins.js";
 import { inMesh } from "./schema.js";
 import type { View } from "./view.js";

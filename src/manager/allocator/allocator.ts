@@ -2,7 +2,6 @@
 // gives networks their subnets, and services and nodes their addresses. It takes back the addresses of owners that are
 // gone.
 
-import { hiddenNumbersOf, hiddenPortRestMs } from "./hidden-ports.js";
 import { type Timer, Wake, wallTime } from "../../base/index.js";
 import {
   type Address,
@@ -13,7 +12,7 @@ import {
   type Task,
   TaskState,
 } from "../../gen/skep/v1/objects.js";
-import { deepEqual, usesMesh, isOnNode, isTerminal, stateOf } from "../../model/index.js";
+import { deepEqual, isOnNode, isTerminal, stateOf, usesMesh } from "../../model/index.js";
 import {
   type ControlLoop,
   ingressOf,
@@ -25,6 +24,7 @@ import {
   type View,
   type WriterModules,
 } from "../../store/index.js";
+import { hiddenNumbersOf, hiddenPortRestMs } from "./hidden-ports.js";
 import { Ipam } from "./ipam.js";
 import { AddressPools } from "./pools.js";
 import { reconcile } from "./reconcile.js";
@@ -343,7 +343,9 @@ export class Allocator implements ControlLoop {
 
   #joinsNetworks(service: Service): boolean {
     const spec = specOf(this.#modules.store, service);
-    return (spec.task?.networks.length ?? 0) > 0 || usesMesh(spec) || (service.endpoint ?? service.hidden) !== undefined;
+    return (
+      (spec.task?.networks.length ?? 0) > 0 || usesMesh(spec) || (service.endpoint ?? service.hidden) !== undefined
+    );
   }
 
   #isInOverlay({ networkIds }: Task): boolean {

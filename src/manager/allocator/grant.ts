@@ -3,7 +3,7 @@
 import type { WallTime } from "../../base/index.js";
 import { type Network, type Task, TaskState, type TaskWait, WaitStage } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { usesMesh, managerStatus } from "../../model/index.js";
+import { managerStatus, usesMesh } from "../../model/index.js";
 import { freePort } from "./work-queue.js";
 
 export interface GrantedAddress {

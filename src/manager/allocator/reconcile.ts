@@ -1,17 +1,9 @@
 // Checks one row inside a transaction: gives what it lacks, and ends the addresses it no longer needs.
 
-import { giveHiddenPorts } from "./hidden-ports.js";
 import { type WallTime } from "../../base/index.js";
 import { type Network, type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import { EndpointMode } from "../../gen/skep/v1/specs.js";
-import {
-  usesMesh,
-  isOnNode,
-  isTerminal,
-  isWanted,
-  networkUnsupportedReason,
-  stateOf,
-} from "../../model/index.js";
+import { isOnNode, isTerminal, isWanted, networkUnsupportedReason, stateOf, usesMesh } from "../../model/index.js";
 import {
   ingressOf,
   isMeshUsed,
@@ -24,6 +16,7 @@ import {
 import { attachedNetworkIds, reconcileAttachment } from "./attach.js";
 import type { ReconcileContext } from "./context.js";
 import { allocatorWait, grant, pendingStatus } from "./grant.js";
+import { giveHiddenPorts } from "./hidden-ports.js";
 import type { Ipam } from "./ipam.js";
 import { publish } from "./publish.js";
 import { allocationOf } from "./subnets.js";

@@ -4,7 +4,22 @@
 import { rpcError } from "../../base/index.js";
 import { type Service, type Task, TaskState, UpdateState, type UpdateStatus } from "../../gen/skep/v1/objects.js";
 import { EndpointMode, type ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { canaryCount, deepEqual, ingressPortsOf, isStaged, isWanted, placementConstraints, replacesAllTasks, roleOf, satisfiesAll, stableRevisionOf, stateOf, withoutNote, siteClaimsOf, routeKey } from "../../model/index.js";
+import {
+  canaryCount,
+  deepEqual,
+  ingressPortsOf,
+  isStaged,
+  isWanted,
+  placementConstraints,
+  replacesAllTasks,
+  roleOf,
+  routeKey,
+  satisfiesAll,
+  siteClaimsOf,
+  stableRevisionOf,
+  stateOf,
+  withoutNote,
+} from "../../model/index.js";
 import { mayWrite, revisionId, revisionOf, specOf, type Transaction, type View } from "../../store/index.js";
 
 /** `after`: the row as an update without canaries and without a pause would write it. Its revision is stored. */

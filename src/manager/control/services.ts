@@ -7,11 +7,11 @@ import { checkServiceLimits, generatedName, validateHealthTest, validateService 
 import { nameKey, type Transaction, type View } from "../../store/index.js";
 import { checkTaskCapacity } from "./capacity.js";
 import { findService } from "./find.js";
-import { withCheckedEndpoint } from "./sites.js";
 import { withJobState } from "./jobs.js";
 import { withNetworkIds } from "./networks.js";
 import { checkPayloadsExist } from "./payloads/users.js";
 import { putRevision } from "./revisions.js";
+import { withCheckedEndpoint } from "./sites.js";
 import { withTaskSocket } from "./task-socket.js";
 import { type UpdateOptions, updateService } from "./update.js";
 import type { PartModules } from "./write.js";
@@ -136,7 +136,7 @@ export function createService(tx: Transaction, id: string, asked: ServiceSpec, n
   checkServiceLimits(asked);
   checkTaskCapacity(tx, asked);
   checkPayloadsExist(tx, asked);
-  const spec = withCheckedEndpoint(tx, id, withTaskSocket(tx, withNetworkIds(tx, asked)));
+  const spec = withCheckedEndpoint(tx, id, withTaskSocket(tx, withNetworkIds(tx, asked)), millis(now));
   putRevision(tx, id, 1, spec);
   const row = { id, name, specVersion: tx.version + 1, revision: 1, lastRevision: 1 };
   tx.put("service", withJobState(tx, Service.fromPartial(row), spec, millis(now)));

@@ -19,6 +19,7 @@ import {
   validateLabels,
 } from "../../model/index.js";
 import {
+  checkOwnCertificate,
   claimsCollide,
   claimsOfRevision,
   ingressOf,
@@ -41,6 +42,7 @@ export function withCheckedEndpoint(
   view: View,
   serviceId: string,
   asked: ServiceSpec,
+  nowMs: number,
   stored?: ServiceSpec,
 ): ServiceSpec {
   refuseContainerLabel(asked, stored);
@@ -52,6 +54,7 @@ export function withCheckedEndpoint(
       // A fault that the stored spec has too is no excuse once the labels have effect.
       validateLabels(spec, stored?.sites ? stored : undefined, httpLabels);
       checkEndpoint(view, serviceId, spec);
+      if (spec.sites.certificate !== stored?.sites?.certificate) checkCertificate(view, spec, nowMs);
       return spec;
     } catch (error) {
       if (!isInherited || !(error instanceof SwarmError)) throw error;
@@ -74,6 +77,7 @@ export function checkEndpoint(view: View, serviceId: string, spec: ServiceSpec):
   if (port !== undefined) return checkNoSites(view, serviceId, port);
   checkProxyPortsFree(view, serviceId);
   checkRoutesFree(view, serviceId, spec);
+  checkCertificate(view, spec);
 }
 
 /** The claims of the other services, also those that an automatic rollback would bring back. */
@@ -104,6 +108,11 @@ function certificateName(view: View, spec: ServiceSpec, stored: ServiceSpec | un
   if (stored?.sites && httpCertificate.textIn(stored) === name && stackOf(stored) === stack)
     return stored.sites.certificate;
   return stack !== undefined && versionsOf(view, "secret", `${stack}_${name}`).length > 0 ? `${stack}_${name}` : name;
+}
+
+function checkCertificate(view: View, spec: ServiceSpec, nowMs?: number): void {
+  const names = siteClaimsOf(spec).flatMap(({ name, isPlain }) => (isPlain ? [] : name));
+  if (spec.sites?.certificate) checkOwnCertificate(view, spec.sites.certificate, [...new Set(names)], nowMs);
 }
 
 function proxyPortOf({ endpoint }: ServiceSpec): number | undefined {
@@ -186,7 +195,8 @@ function mayRollBack(view: View, service: Service): boolean {
     if (task.revision === service.revision || !isWanted(task)) continue;
     const old = taskSpecOf(view, task);
     if (replacesAllTasks(old, spec)) return true;
-    if (task.revision === service.previousRevision && !deepEqual(old.task?.placement, spec.task?.placement)) return true;
+    if (task.revision === service.previousRevision && !deepEqual(old.task?.placement, spec.task?.placement))
+      return true;
   }
   return false;
 }

@@ -17,12 +17,12 @@ import {
 import { autoscaledReplicasAfterRollback, revisionOf, specOf, type Transaction } from "../../store/index.js";
 import { withRollout } from "./canaries.js";
 import { checkTaskCapacity } from "./capacity.js";
-import { checkEndpoint, withCheckedEndpoint } from "./sites.js";
 import { withJobState } from "./jobs.js";
 import { checkNetworksExist, withNetworkIds } from "./networks.js";
 import { withStoredOrder } from "./payloads/order.js";
 import { checkPayloadsExist, checkRollbackPayloads } from "./payloads/users.js";
 import { previousSpecOf, putRevision } from "./revisions.js";
+import { checkEndpoint, withCheckedEndpoint } from "./sites.js";
 import { withTaskSocket } from "./task-socket.js";
 import { checkVersion } from "./version.js";
 
@@ -55,7 +55,7 @@ export function updateService(
   checkPayloadsExist(tx, asked);
   validateHealthTest(asked, current);
   const completed = withRegistryAuth(tx, service, withNetworkIds(tx, withStoredOrder(asked, current)), options);
-  const spec = withCheckedEndpoint(tx, id, completed, current);
+  const spec = withCheckedEndpoint(tx, id, completed, options.nowMs, current);
   putSpec(tx, withJobState(tx, service, spec, options.nowMs), current, spec);
 }
 

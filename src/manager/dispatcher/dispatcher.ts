@@ -1,7 +1,6 @@
 // The dispatcher on the leader. It sends changes of the store to sessions, tracks which nodes are alive, and stores
 // the agents' reports.
 
-import { SiteFeed } from "./sites/feed.js";
 import { Ages, childController, type Gauge, millis, type Random, sleep, Wake, wallTime } from "../../base/index.js";
 import type {
   AgentMessage,
@@ -24,6 +23,7 @@ import { findNodesToOrphan, orphanBatch } from "./orphans.js";
 import { revisionToPull } from "./pre-pulls.js";
 import { heartbeatPeriodMs, SessionStates } from "./session-state.js";
 import { Sessions } from "./sessions.js";
+import { SiteFeed } from "./sites/feed.js";
 import { StatusReports } from "./status-reports.js";
 import { assignmentVersion, isAssigned } from "./task-assignment.js";
 import { VolumeRequests } from "./volume-requests.js";
@@ -138,6 +138,8 @@ export class Dispatcher {
         "attachment",
         "volume",
         "secret",
+        "certificate",
+        "acmeAccount",
       ] satisfies TableName[],
       wakeup: this.#wakeup,
       rebuild: () => this.#rebuild(),

@@ -1,8 +1,6 @@
 // One session on the leader's side, which sends the most urgent message first. Nothing is queued: each message is made
 // from the current state when the stream can take it. So a slow agent costs no more than a fast one.
 
-import type { SiteFeed } from "./sites/feed.js";
-import { SiteSet } from "./sites/site-set.js";
 import { asError, millis, SwarmError, Wake } from "../../base/index.js";
 import type {
   AgentOpen,
@@ -21,6 +19,8 @@ import type { NetworkFeeds } from "./networks/feeds.js";
 import { NetworkSet } from "./networks/network-set.js";
 import { prePullsFor } from "./pre-pulls.js";
 import type { Sender, SendLimiter } from "./send-limiter.js";
+import type { SiteFeed } from "./sites/feed.js";
+import { SiteSet } from "./sites/site-set.js";
 import { taskAddresses } from "./task-assignment.js";
 import { TaskSet, touchedMax } from "./task-set.js";
 

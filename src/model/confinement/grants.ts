@@ -1,7 +1,7 @@
 // The grants of a deployer. Each grant allows one kind of access that the role lacks.
 
-import { siteName } from "../routes.js";
 import { portMax, SwarmError, truncate } from "../../base/index.js";
+import { siteName } from "../routes.js";
 import { dockerSocketPaths } from "../socket-paths.js";
 
 interface GrantKind {

@@ -1,10 +1,10 @@
 // The labels of canary updates.
 
-import { httpRoutes } from "./http.js";
 import { PublishMode, type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { dataName } from "../data.js";
 import { dataWriters, singleWriterDataOf } from "../one-writer.js";
 import { isGlobal, replicasOf } from "../policy.js";
+import { httpRoutes } from "./http.js";
 import { defineLabel } from "./label.js";
 import { durationMs, oneOfWords, wholeNumber } from "./values.js";
 

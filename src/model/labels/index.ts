@@ -2,8 +2,8 @@
 
 export { type Autoscaling, autoscaleTolerance, autoscalingOf } from "./autoscale.js";
 export { canaryCount, canaryPromoteAfter, canaryTraffic, canaryWeight } from "./canary.js";
-export * from "./http.js";
 export * from "./check.js";
+export * from "./http.js";
 export type { SkepLabel } from "./label.js";
 export * from "./placement.js";
 export { skepLabels } from "./table.js";

@@ -1,6 +1,5 @@
 // All `skep.` labels that users set. Errors, warnings, grants, flags and the reference follow from this table.
 
-import { httpLabels } from "./http.js";
 import { clientAddress } from "../client-address.js";
 import { dataPolicy } from "../data.js";
 import { drainTime } from "../drain.js";
@@ -9,6 +8,7 @@ import { socketRole } from "../task-socket.js";
 import { autoscaleLabels } from "./autoscale.js";
 import { canaryCount, canaryPromoteAfter, canaryTraffic, canaryWeight } from "./canary.js";
 import { cronLabels } from "./cron.js";
+import { httpLabels } from "./http.js";
 import type { SkepLabel } from "./label.js";
 import { placementLabels } from "./placement.js";
 

@@ -1,6 +1,6 @@
 // Checks the settings of the whole cluster.
 
-import { millis, rpcError, SwarmError, isAddress, parseCidr } from "../../base/index.js";
+import { isAddress, millis, parseCidr, rpcError, SwarmError } from "../../base/index.js";
 import type { CaConfig, ClusterSpec } from "../../gen/skep/v1/specs.js";
 import { validateDataPolicy } from "../data.js";
 import { isNegative, nanosecondsOf } from "../duration.js";

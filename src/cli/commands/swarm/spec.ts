@@ -2,7 +2,7 @@
 import { decodeLeniently } from "../../../base/index.js";
 import type { ExternalCA, SwarmSpec } from "../../../docker/index.js";
 import { CliError } from "../../errors.js";
-import { int, oneOf, uint, list } from "../../flags/basic.js";
+import { int, list, oneOf, uint } from "../../flags/basic.js";
 import type { FlagValues } from "../../flags/flag.js";
 import { duration } from "../../flags/quantities.js";
 import { type ExternalCaFlag, externalCas } from "../../flags/swarm.js";

@@ -1,6 +1,5 @@
 // Judges the requests of one deployer against one state of the swarm. Make a new judge for each state.
 
-import { sharedSiteNeeds } from "./sites.js";
 import type { Network, Payload, Service } from "../../../gen/skep/v1/objects.js";
 import { NetworkSpec, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import {
@@ -26,6 +25,7 @@ import { revisionOf, specOf } from "../../../store/index.js";
 import { currentOf, versionsOf } from "../payloads/versions.js";
 import { nameNeeds, requireOwnName } from "./names.js";
 import { ownerText, Reach } from "./reach.js";
+import { sharedSiteNeeds } from "./sites.js";
 import { otherOwner, usesVolume, volumeNeeds, volumesOf, wholeVolume } from "./volumes.js";
 
 export class Deployer extends Reach {

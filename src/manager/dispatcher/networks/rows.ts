@@ -16,7 +16,18 @@ import {
   TaskState,
 } from "../../../gen/skep/v1/objects.js";
 import { EndpointMode, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
-import { canaryName, hasLegacyBridge, isEncrypted, isWanted, keepsClientAddress, parseIpv4, portStateOf, roleOf, stateOf, routedPortsOf } from "../../../model/index.js";
+import {
+  canaryName,
+  hasLegacyBridge,
+  isEncrypted,
+  isWanted,
+  keepsClientAddress,
+  parseIpv4,
+  portStateOf,
+  roleOf,
+  routedPortsOf,
+  stateOf,
+} from "../../../model/index.js";
 import { specOf, taskSpecOf, type View } from "../../../store/index.js";
 import { containerNames } from "./names.js";
 
@@ -38,15 +49,22 @@ function meshRow(view: View, service: Service, networkId: string): NetworkRow | 
   const vip = virtualAddress(view, id, networkId);
   if (vip === "" || (endpoint ?? hidden) === undefined) return undefined;
   const state = portStateOf(service);
-  const ports = (state === "closed" ? [] : (endpoint?.ports ?? [])).map(({ protocol, publishedPort, targetPort, hostIp }) => ({
-    protocol,
-    published: publishedPort,
-    target: targetPort,
-    hostIp,
-  }));
+  const ports = (state === "closed" ? [] : (endpoint?.ports ?? [])).map(
+    ({ protocol, publishedPort, targetPort, hostIp }) => ({
+      protocol,
+      published: publishedPort,
+      target: targetPort,
+      hostIp,
+    }),
+  );
   const kept = keepsClientAddress(specOf(view, service)) && { keepsClientAddress: true };
   const sockets = state === "rules" && { hasNoSockets: true };
-  return { row: { $case: "service", value: { id, name, aliases: [], vip, ports, ...kept, ...sockets, ...(hidden && { hidden }) } } };
+  return {
+    row: {
+      $case: "service",
+      value: { id, name, aliases: [], vip, ports, ...kept, ...sockets, ...(hidden && { hidden }) },
+    },
+  };
 }
 
 function isIngress(view: View, networkId: string): boolean {
@@ -122,7 +140,11 @@ function returnPathOf(
   return isLocal ? { hasLocalNetwork: true } : {};
 }
 
-function routesOf(view: View, { networkId, endedAt }: Address, task: Task | undefined): Pick<NetworkEndpoint, "routed"> {
+function routesOf(
+  view: View,
+  { networkId, endedAt }: Address,
+  task: Task | undefined,
+): Pick<NetworkEndpoint, "routed"> {
   const ports = task && !endedAt && isIngress(view, networkId) ? routedPortsOf(taskSpecOf(view, task)) : [];
   return task && ports.length > 0 ? { routed: { ports, isCanary: roleOf(task) === "canary" } } : {};
 }

@@ -80,14 +80,11 @@ export class SiteFeed {
     });
   }
 
-  /**
-   * The nodes that answer challenges for the name. Undefined: there is none, or a working proxy has yet to confirm the
-   * name. A node whose proxy has a fault holds no certificate up.
-   */
-  confirmedNodes(name: string): readonly Node[] | undefined {
+  /** The nodes that answer challenges for the name, and those that have neither confirmed it nor reported a fault. */
+  confirmations(name: string): { readonly serving: number; readonly waiting: number } {
     const working = this.statesOf(name).filter(({ node }) => this.faultOf(node.id) === "");
-    if (working.length === 0 || working.some(({ state }) => state === "waiting")) return undefined;
-    return working.map(({ node }) => node);
+    const waiting = working.filter(({ state }) => state === "waiting").length;
+    return { serving: working.length - waiting, waiting };
   }
 
   #current(): ProxyConfig {
@@ -100,7 +97,7 @@ export class SiteFeed {
     if (change.table === "service") return this.#serviceChanged(change.row, change.previous);
     if (this.#config === emptyConfig) return false;
     if (change.table === "cluster") return !deepEqual(change.row?.spec, change.previous?.spec);
-    return change.table === "secret";
+    return change.table === "secret" || change.table === "certificate" || change.table === "acmeAccount";
   }
 
   #serviceChanged(row: Service | undefined, previous: Service | undefined): boolean {

@@ -3,7 +3,15 @@
 import type { Service } from "../../../gen/skep/v1/objects.js";
 import type { ProxyCertificate, ProxyRoute, ProxySettings, ProxySite } from "../../../gen/skep/v1/sites.js";
 import { canaryWeight, deepEqual } from "../../../model/index.js";
-import { type ServiceClaim, type Site, sitesOf, specOf, type View } from "../../../store/index.js";
+import {
+  acmeThumbprintOf,
+  certificateFor,
+  type ServiceClaim,
+  type Site,
+  sitesOf,
+  specOf,
+  type View,
+} from "../../../store/index.js";
 
 export interface ProxyConfig {
   readonly sites: ReadonlyMap<string, ProxySite>;
@@ -33,7 +41,7 @@ export function proxyConfigOf(view: View, before: ProxyConfig): ProxyConfig {
   }
   if (sites.size === 0) return emptyConfig;
   const trustedProxies = view.cluster?.spec?.trustedProxies?.subnets ?? [];
-  const settings = kept({ trustedProxies, acmeThumbprint: "" }, before.settings);
+  const settings = kept({ trustedProxies, acmeThumbprint: acmeThumbprintOf(view) }, before.settings);
   const isSame =
     settings === before.settings && isSameMap(sites, before.sites) && isSameMap(certificates, before.certificates);
   return isSame ? before : { sites, certificates, settings };
@@ -46,8 +54,9 @@ export function canaryShareOf(view: View, service: Service): number {
   return canaryWeight.of(specOf(view, service)) ?? canary.wanted / (canary.wanted + Math.max(total, 1));
 }
 
-function certificateOf(_view: View, _site: Site): ProxyCertificate | undefined {
-  return undefined;
+function certificateOf(view: View, site: Site): ProxyCertificate | undefined {
+  const bundle = certificateFor(view, site);
+  return bundle && { id: site.secret ? `secret-${site.secret}` : `acme-${site.name}`, pem: bundle.chain + bundle.key };
 }
 
 /** Undefined: the service has no hidden port for the route yet. */

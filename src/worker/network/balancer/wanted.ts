@@ -4,13 +4,13 @@
 // host names with ingress addresses, also across stacks. The balancer stands in for the ingress address of such a
 // task, and relays to the task's address in its own network.
 
-import { hiddenFrontends } from "./hidden-ports.js";
 import { EndpointState, type MeshPort, type NetworkEndpoint } from "../../../gen/skep/v1/dispatcher.js";
 import { byDefaultRoute } from "../../../model/index.js";
 import { protocolNames } from "../../container/ports.js";
 import { type ClientSets, senderElement } from "../client-address/rules.js";
 import { type KeptClients, keptClients } from "../client-address/wanted.js";
 import type { KnownNetwork } from "../rows.js";
+import { hiddenFrontends } from "./hidden-ports.js";
 import { addressFrontend, type Balancer, type BalancerInterface, interfaceName } from "./tables.js";
 
 type Frontend = readonly [frontend: string, backends: readonly string[]];
