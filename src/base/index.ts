@@ -39,5 +39,6 @@ export * from "./split-command.js";
 export * from "./text.js";
 export * from "./throttled-log.js";
 export * from "./time-merge.js";
+export * from "./usual-priority.js";
 export * from "./wake.js";
 export type * from "./world.js";

@@ -8,7 +8,7 @@ import type { SessionState } from "../gen/skep/v1/dispatcher.js";
 import { NodeRole } from "../gen/skep/v1/specs.js";
 import type { Control } from "../manager/control/index.js";
 import type { Manager } from "../manager/index.js";
-import type { NetworkAttacher } from "../model/index.js";
+import type { Restic, NetworkAttacher } from "../model/index.js";
 import { LeaderLink } from "../rpc/index.js";
 import { newestLevel, releaseCan } from "../store/index.js";
 import {
@@ -68,6 +68,7 @@ export interface MemberModules extends World {
   readonly marks?: VolumeMarks | undefined;
   readonly volumeFiles?: VolumeFiles | undefined;
   readonly pauseGuard?: PauseGuard | undefined;
+  readonly restic?: Restic | undefined;
   readonly apiSocket?: () => ApiSocket | undefined;
   readonly roleSockets?: RoleSockets | undefined;
   readonly workerState: LocalState & { close(): Promise<void> };
@@ -280,6 +281,7 @@ export class Member {
         marks: this.#modules.marks,
         volumeFiles: this.#modules.volumeFiles,
         pauseGuard: this.#modules.pauseGuard,
+        restic: this.#modules.restic,
         apiSocket: this.#modules.apiSocket?.(),
         roleSockets: this.#modules.roleSockets,
         dataPath: () => this.#dataPath,

@@ -9,6 +9,7 @@ import { deferred, type Log, messageOf } from "../base/index.js";
 import { DockerEngine, type EmbeddedEngine, type EngineAddress, parseEngineAddress } from "../engine/index.js";
 import { httpGet } from "../manager/autoscaler/host/index.js";
 import { accessPki, createPki } from "../manager/ca/host/index.js";
+import { HostRestic } from "../restic/host/index.js";
 import {
   HostPauseGuard,
   HostRoleSockets,
@@ -200,6 +201,7 @@ class Daemon {
           disk: openDisk(options.dataDir),
           disks: { dataDir: options.dataDir, seesEngine: address.kind === "unix", measure: measureDisk },
           ...(address.kind === "unix" && { readHostCounters }),
+          restic: new HostRestic(),
           pki: createPki(),
           accessPki,
           askCredentialHelper: credentialHelpers(systemClock),

@@ -16,6 +16,7 @@ export {
 } from "./access.js";
 export { type Allowance, allowances, allowancesOf, notAllowed } from "./allowances.js";
 export * from "./anonymous-volumes.js";
+export * from "./backup-target.js";
 export * from "./archive-head.js";
 export * from "./attachments.js";
 export * from "./attempts.js";
@@ -77,6 +78,7 @@ export * from "./redact-errors.js";
 export { withRemovedNode } from "./removed.js";
 export * from "./replacement.js";
 export * from "./resources.js";
+export * from "./restic.js";
 export {
   backoffMaxMs,
   mayRestart,

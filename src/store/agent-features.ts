@@ -23,6 +23,7 @@ export const firstLevels = {
   serveSites: 4,
   pullForMove: 4,
   quiesce: 4,
+  backups: 4,
   keepAnonymousVolumes: 4,
   checkMounts: 4,
   tellTime: 4,

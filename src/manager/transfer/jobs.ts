@@ -6,6 +6,7 @@ import {
   Quiesce,
   type TransferFailure,
   type TransferOrder,
+  type TransferProgress,
   type TransferResult,
   TransferStep,
 } from "../../gen/skep/v1/transfer.js";
@@ -25,7 +26,11 @@ const responseTimeoutMs = 20_000;
  */
 const stepTimeoutMs = 60 * 60_000;
 
-export type Order = Pick<TransferOrder, "step" | "volume" | "moveId"> & Partial<Omit<TransferOrder, "jobId">>;
+/** The node bounds these steps, which take as long as the backup target needs. */
+const resticSteps: ReadonlySet<TransferStep> = new Set([TransferStep.UPLOAD, TransferStep.DUMP, TransferStep.DOWNLOAD]);
+
+export type Order = Pick<TransferOrder, "step" | "volume" | "moveId"> &
+  Partial<Omit<TransferOrder, "jobId">> & { readonly onProgress?: (progress: TransferProgress) => void };
 
 export interface TransferJobsModules {
   readonly store: View;
@@ -55,6 +60,11 @@ const emptyOrder: TransferOrder = {
   image: "",
   registryAuth: "",
   quiesce: Quiesce.NONE,
+  companions: [],
+  repository: undefined,
+  snapshot: undefined,
+  snapshotId: "",
+  dump: undefined,
 };
 
 export class TransferJobs {
@@ -66,7 +76,7 @@ export class TransferJobs {
   }
 
   /** @throws SwarmError that names the node */
-  async run(nodeId: string, order: Order, signal: AbortSignal, pipe?: PipeEnd): Promise<TransferResult> {
+  async run(nodeId: string, { onProgress, ...order }: Order, signal: AbortSignal, pipe?: PipeEnd): Promise<TransferResult> {
     const { store, random, calls } = this.#modules;
     signal.throwIfAborted();
     const node = store.table("node").get(nodeId);
@@ -79,11 +89,14 @@ export class TransferJobs {
         node,
         { $case: "transfer", value: { ...emptyOrder, ...order, jobId } },
         {
-          withinMs: pipe ? Number.POSITIVE_INFINITY : stepTimeoutMs,
+          withinMs: pipe || resticSteps.has(order.step) ? Number.POSITIVE_INFINITY : stepTimeoutMs,
           repeat: {
             everyMs: resendMs,
             silenceMaxMs: responseTimeoutMs,
-            isFinal: ({ outcome }) => outcome !== undefined,
+            isFinal: ({ outcome, progress }) => {
+              if (progress) onProgress?.(progress);
+              return outcome !== undefined;
+            },
           },
           signal,
         },

@@ -1,7 +1,7 @@
 // The interface through which a worker reaches the files of its volumes.
 
 import type { EngineVolume } from "../../engine/index.js";
-import type { TransferOrder, TransferResult } from "../../gen/skep/v1/transfer.js";
+import type { TransferOrder, TransferProgress, TransferResult } from "../../gen/skep/v1/transfer.js";
 
 export type Bytes = AsyncIterable<Uint8Array>;
 /** Sends `outgoing` to the leader and yields the leader's bytes. Throws when the connection breaks. */
@@ -19,6 +19,8 @@ export interface Step {
   readonly signal: AbortSignal;
   /** Works once. */
   readonly pipe: (outgoing: Bytes) => Bytes;
+  /** The next report carries it. */
+  readonly onProgress?: (progress: TransferProgress) => void;
 }
 
 /** Runs `work` once, while the volume's writers are as still as the step's order demands. */
@@ -47,6 +49,10 @@ export interface VolumeFiles {
   commit(staging: EngineVolume, step: Step): Promise<StepResult>;
   pack(volumeOrStaging: EngineVolume, facts: ArchiveFacts, step: Step): Promise<StepResult>;
   unpack(staging: EngineVolume, step: Step): Promise<StepResult>;
+  /** The folder of a staging copy. Throws unless a snapshot has filled it. */
+  snapshotPath(staging: EngineVolume): Promise<string>;
+  /** Lets `write` replace the empty folder of a staging copy, and ends it before the disk is full. */
+  fill(staging: EngineVolume, write: (path: string, signal: AbortSignal) => Promise<void>, step: Step): Promise<void>;
   isEmpty(volume: EngineVolume): Promise<boolean>;
   /** Moves all files into an empty volume. */
   setAside(volume: EngineVolume, aside: EngineVolume): Promise<void>;

@@ -2,6 +2,7 @@
 
 import { childController, type Metrics, messageOf, SwarmError, sleep, type Timer } from "../../base/index.js";
 import { type TransferOrder, type TransferReport, TransferStep } from "../../gen/skep/v1/transfer.js";
+import type { Restic } from "../../model/index.js";
 import type { EngineModules } from "../engine-modules.js";
 import type { QuiescedVolumes } from "../quiesced-volumes.js";
 import type { OpenPipe, TransferKey, VolumeFiles } from "./files.js";
@@ -18,6 +19,7 @@ export interface TransferJobsModules extends EngineModules {
   /** Absent: the engine is on another host. */
   readonly volumeFiles?: VolumeFiles | undefined;
   readonly pauseGuard?: PauseGuard | undefined;
+  readonly restic?: Restic | undefined;
   readonly quiesced: QuiescedVolumes;
   readonly metrics: Metrics;
 }
@@ -34,6 +36,7 @@ interface Job {
   orderer: OrderSession;
   lease?: Timer;
   outcome?: TransferReport["outcome"];
+  progress?: TransferReport["progress"];
 }
 
 const sourceSteps: ReadonlySet<TransferStep> = new Set([
@@ -87,7 +90,7 @@ export class TransferJobs {
     job.lease?.cancel();
     job.lease = this.#modules.clock.after(leaseMs, () => this.#end(jobId, "the leader fell silent"));
     this.#recent.add(order.moveId);
-    orderer.report({ jobId, outcome: job.outcome });
+    orderer.report({ jobId, outcome: job.outcome, progress: job.progress });
   }
 
   /** Ends the steps that would replace a volume, because the next leader may start a task on that volume. */
@@ -105,20 +108,25 @@ export class TransferJobs {
       job.outcome = await this.#runStep(job);
       job.life.abort(new SwarmError("Aborted", "the step is over"));
       this.#running.delete(job);
-      job.orderer.report({ jobId: job.order.jobId, outcome: job.outcome });
+      job.orderer.report({ jobId: job.order.jobId, outcome: job.outcome, progress: job.progress });
     });
     this.#running.set(job, ended);
     this.#jobs.set(job.order.jobId, job);
     return job;
   }
 
-  async #runStep({ order, orderer, life: { signal } }: Job): Promise<TransferReport["outcome"]> {
+  async #runStep(job: Job): Promise<TransferReport["outcome"]> {
+    const { order, orderer } = job;
+    const { signal } = job.life;
     try {
       if (!this.#steps) throw new SwarmError("Unimplemented", "its engine is remote, so it cannot reach volumes");
       signal.throwIfAborted();
       const result = await this.#steps.run({
         order,
         signal,
+        onProgress: (progress) => {
+          job.progress = progress;
+        },
         pipe: (outgoing) => {
           if (!orderer.pipe) throw new SwarmError("Unavailable", "its session cannot carry files");
           return orderer.pipe(order.jobId, outgoing, signal);
@@ -135,6 +143,7 @@ export class TransferJobs {
           isVerified: false,
           size: undefined,
           free: undefined,
+          saved: undefined,
           changedBytes: 0,
           quiescedMs: 0,
           runs: [],

@@ -24,6 +24,8 @@ export function memoryVolumeFiles(clock: Clock): VolumeFiles {
     commit: nothing,
     pack: refuse,
     unpack: refuse,
+    snapshotPath: ({ name }) => Promise.resolve(name),
+    fill: ({ name }, write, { signal }) => write(name, signal),
     isEmpty: () => Promise.resolve(false),
     setAside: done,
     install: done,

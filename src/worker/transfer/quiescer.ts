@@ -45,6 +45,8 @@ export interface QuiescerModules extends EngineModules {
   readonly volumeFiles?: Pick<VolumeFiles, "freeBytes"> | undefined;
 }
 
+/** They share one pause. */
+type Volumes = readonly EngineVolume[];
 type Work<T> = (signal: AbortSignal) => Promise<T>;
 export type QuiesceOutcome = Pick<TransferResult, "quiescedMs" | "notResumed"> & {
   readonly isPausedForSpace?: boolean;
@@ -64,14 +66,14 @@ export class Quiescer {
   }
 
   /** @throws DeadlineExceeded if a pause cannot keep its bound, Aborted if a writer ran meanwhile */
-  async run<T>(volume: EngineVolume, how: Quiesce, work: Work<T>, signal: AbortSignal): Promise<Quiesced<T>> {
+  async run<T>(volumes: Volumes, how: Quiesce, work: Work<T>, signal: AbortSignal): Promise<Quiesced<T>> {
     if (how === Quiesce.NONE) return { value: await work(signal), quiescedMs: 0, notResumed: "" };
-    if (how === Quiesce.STOP && (await this.#hasRoomToStart(signal))) return this.#stopped(volume, work, signal);
+    if (how === Quiesce.STOP && (await this.#hasRoomToStart(signal))) return this.#stopped(volumes, work, signal);
     const isPausedForSpace = how === Quiesce.STOP;
     const paused = (): Promise<Quiesced<T>> =>
-      this.#paused(volume, work, isPausedForSpace ? fullDiskPauseMsMax : pauseMsMax, signal);
+      this.#paused(volumes, work, isPausedForSpace ? fullDiskPauseMsMax : pauseMsMax, signal);
     return {
-      ...(await this.#pauses.run(0, () => this.#whileClosed(volume, paused, signal), signal)),
+      ...(await this.#pauses.run(0, () => this.#whileClosed(volumes, paused, signal), signal)),
       isPausedForSpace,
     };
   }
@@ -82,24 +84,28 @@ export class Quiescer {
     return freeBytes === undefined || freeBytes >= startBytesMin;
   }
 
-  async #whileClosed<T>({ name }: EngineVolume, work: () => Promise<T>, signal: AbortSignal): Promise<T> {
+  async #whileClosed<T>(volumes: Volumes, work: () => Promise<T>, signal: AbortSignal): Promise<T> {
     const { quiesced, clock } = this.#modules;
-    quiesced.close(name);
+    const closed: string[] = [];
     try {
-      while (quiesced.writersOf(name).some(({ isStarting }) => isStarting)) await sleep(clock, pollMs, signal);
+      for (const { name } of volumes) {
+        quiesced.close(name);
+        closed.push(name);
+      }
+      while (this.#tasksOf(volumes).some(({ isStarting }) => isStarting)) await sleep(clock, pollMs, signal);
       return await work();
     } finally {
-      quiesced.open(name);
+      for (const name of closed) quiesced.open(name);
     }
   }
 
   /** A container that a user has paused stays paused. */
-  async #paused<T>(volume: EngineVolume, work: Work<T>, boundMs: number, signal: AbortSignal): Promise<Quiesced<T>> {
+  async #paused<T>(volumes: Volumes, work: Work<T>, boundMs: number, signal: AbortSignal): Promise<Quiesced<T>> {
     const { clock, pauseGuard } = this.#modules;
-    const writers = await this.#settledWriters(volume, signal);
+    const writers = await this.#settledWriters(volumes, signal);
     const ids = writers.filter(({ state }) => state === "running").map(({ id }) => id);
     if (ids.length === 0)
-      return { value: await this.#whileStill(volume, writers, work, signal), quiescedMs: 0, notResumed: "" };
+      return { value: await this.#whileStill(volumes, writers, work, signal), quiescedMs: 0, notResumed: "" };
     const guard = await pauseGuard.arm(ids, boundMs + guardMarginMs);
     const [bounded, startedMs] = [childController(signal), clock.monotonic()];
     const tooLong = new SwarmError("DeadlineExceeded", `the copy needs a pause of more than ${boundMs / 1000} s`);
@@ -108,7 +114,7 @@ export class Quiescer {
     let value: T;
     try {
       for (const id of ids) await this.#pause(id, bounded.signal);
-      value = await this.#whileStill(volume, writers, work, bounded.signal);
+      value = await this.#whileStill(volumes, writers, work, bounded.signal);
     } catch (error) {
       throw bounded.signal.aborted ? bounded.signal.reason : error;
     } finally {
@@ -117,15 +123,15 @@ export class Quiescer {
       outcome.notResumed = await this.#resume(ids);
       if (outcome.notResumed === "") await guard.disarm();
       else guard.fire();
-      outcome.quiescedMs = this.#record(volume, "paused", startedMs);
+      outcome.quiescedMs = this.#record(volumes, "paused", startedMs);
     }
     return { value, ...outcome };
   }
 
-  async #settledWriters(volume: EngineVolume, signal: AbortSignal): Promise<readonly ContainerSummary[]> {
+  async #settledWriters(volumes: Volumes, signal: AbortSignal): Promise<readonly ContainerSummary[]> {
     const { engine, clock } = this.#modules;
     for (const endMs = clock.monotonic() + startingMsMax; ; await sleep(clock, 5 * pollMs, signal)) {
-      const writers = await this.#writers(volume, signal);
+      const writers = await this.#writers(volumes, signal);
       const found = await Promise.all(writers.map(({ id }) => engine.inspect(id, signal)));
       const starting = found.find((each) => each?.state.kind === "running" && each.state.health === "starting");
       if (starting === undefined) return writers;
@@ -159,33 +165,33 @@ export class Quiescer {
     return failed ? `a container may still be paused: ${messageOf(failed.reason)}` : "";
   }
 
-  async #stopped<T>(volume: EngineVolume, work: Work<T>, signal: AbortSignal): Promise<Quiesced<T>> {
+  async #stopped<T>(volumes: Volumes, work: Work<T>, signal: AbortSignal): Promise<Quiesced<T>> {
     const { quiesced, clock } = this.#modules;
     let tasks: readonly QuiescibleTask[] = [];
     let startedMs = 0;
     const whileStopped = async (): Promise<T> => {
-      tasks = await this.#stoppableTasks(volume, signal);
+      tasks = await this.#stoppableTasks(volumes, signal);
       startedMs = clock.monotonic();
-      quiesced.stop(volume.name);
-      while ((await this.#stoppableTasks(volume, signal)).length > 0) await sleep(clock, 2 * pollMs, signal);
-      return this.#whileStill(volume, [], work, signal);
+      for (const { name } of volumes) quiesced.stop(name);
+      while ((await this.#stoppableTasks(volumes, signal)).length > 0) await sleep(clock, 2 * pollMs, signal);
+      return this.#whileStill(volumes, [], work, signal);
     };
-    const value = await this.#whileClosed(volume, whileStopped, signal);
+    const value = await this.#whileClosed(volumes, whileStopped, signal);
     if (tasks.length === 0) return { value, quiescedMs: 0, notResumed: "" };
     const notResumed = await this.#awaitComeback(tasks, signal);
-    return { value, notResumed, quiescedMs: this.#record(volume, "stopped", startedMs) };
+    return { value, notResumed, quiescedMs: this.#record(volumes, "stopped", startedMs) };
   }
 
   /** The tasks of the running writers. Throws if a writer could not start again as it was. */
-  async #stoppableTasks(volume: EngineVolume, signal: AbortSignal): Promise<readonly QuiescibleTask[]> {
-    const writers = await this.#writers(volume, signal);
-    const tasks = this.#modules.quiesced.writersOf(volume.name);
+  async #stoppableTasks(volumes: Volumes, signal: AbortSignal): Promise<readonly QuiescibleTask[]> {
+    const writers = await this.#writers(volumes, signal);
+    const tasks = this.#tasksOf(volumes);
     return writers.map(({ name, labels }) => {
       const task = tasks.find(({ id }) => id === labels[taskLabel]);
       if (task && !task.isJob) return task;
       const text = task
-        ? `the job ${name} writes to volume ${volume.name}, and a stop would run it twice: wait for its end`
-        : `container ${name} runs on volume ${volume.name}: stop it first`;
+        ? `the job ${name} writes to volume ${namesOf(volumes)}, and a stop would run it twice: wait for its end`
+        : `container ${name} runs on volume ${namesOf(volumes)}: stop it first`;
       throw new SwarmError("FailedPrecondition", text);
     });
   }
@@ -205,36 +211,44 @@ export class Quiescer {
 
   /** The work counts only if no container but the `paused` ones could write at its end, and these were still paused. */
   async #whileStill<T>(
-    volume: EngineVolume,
+    volumes: Volumes,
     paused: readonly ContainerSummary[],
     work: Work<T>,
     signal: AbortSignal,
   ): Promise<T> {
     const value = await work(signal);
-    const now = await this.#writers(volume, signal);
+    const now = await this.#writers(volumes, signal);
     const active =
       now.find(({ id, state }) => state !== "paused" || !paused.some((each) => each.id === id)) ??
       paused.find(({ id }) => !now.some((each) => each.id === id));
     if (active)
-      throw new SwarmError("Aborted", `container ${active.name} ran on volume ${volume.name} during the copy`);
+      throw new SwarmError("Aborted", `container ${active.name} ran on volume ${namesOf(volumes)} during the copy`);
     return value;
   }
 
+  #tasksOf(volumes: Volumes): readonly QuiescibleTask[] {
+    return volumes.flatMap(({ name }) => this.#modules.quiesced.writersOf(name));
+  }
+
   /** Includes the containers that bind the volume's folder, or a folder in it. */
-  async #writers({ name, mountpoint }: EngineVolume, signal: AbortSignal): Promise<readonly ContainerSummary[]> {
+  async #writers(volumes: Volumes, signal: AbortSignal): Promise<readonly ContainerSummary[]> {
     const isVolume = (source: string): boolean =>
-      source === name || (mountpoint !== "" && `${source}/`.startsWith(`${mountpoint}/`));
+      volumes.some(({ name, mountpoint }) => source === name || (mountpoint !== "" && `${source}/`.startsWith(`${mountpoint}/`)));
     const { engine } = this.#modules;
     const mounting = (await engine.list({}, signal)).filter(({ writable }) => writable.some(isVolume));
     const found = await withTrueStates(mounting, engine, signal);
     return found.filter(({ state }) => ["running", "paused", "restarting"].includes(state));
   }
 
-  #record({ name }: EngineVolume, how: "paused" | "stopped", startedMs: number): number {
+  #record(volumes: Volumes, how: "paused" | "stopped", startedMs: number): number {
     const { clock, log } = this.#modules;
     const durationMs = Math.max(1, Math.round(clock.monotonic() - startedMs));
     this.#seconds.observe(durationMs / 1000, { how });
-    log.info("volume was quiesced for a backup", { volume: name, how, durationMs });
+    log.info("volume was quiesced for a backup", { volume: namesOf(volumes), how, durationMs });
     return durationMs;
   }
+}
+
+function namesOf(volumes: Volumes): string {
+  return volumes.map(({ name }) => name).join(", ");
 }

@@ -9,16 +9,19 @@
 import { messageOf, SwarmError } from "../../base/index.js";
 import type { EngineVolume } from "../../engine/index.js";
 import { Quiesce, TransferStep } from "../../gen/skep/v1/transfer.js";
-import { copyName, deepEqual, parseCopyName } from "../../model/index.js";
+import { copyName, deepEqual, parseCopyName, type Restic } from "../../model/index.js";
 import { toCopyUser } from "../copies.js";
 import type { EngineModules } from "../engine-modules.js";
-import type { Step, StepResult, TransferKey, VolumeFiles } from "./files.js";
+import { BackupSteps } from "./backup-steps.js";
+import type { Step, StepResult, TransferKey, VolumeFiles, WhileStill } from "./files.js";
 import type { QuiesceOutcome, Quiescer } from "./quiescer.js";
+import { inOnePause } from "./shared-pause.js";
 import { withTrueStates } from "./true-states.js";
 
 export interface TransferStepsModules extends EngineModules {
   readonly files: VolumeFiles;
   readonly quiescer: Quiescer;
+  readonly restic?: Restic | undefined;
   /** Whether a step of this move runs. */
   readonly isBusy: (moveId: string) => boolean;
 }
@@ -31,20 +34,25 @@ const stagingSteps: ReadonlySet<TransferStep> = new Set([
   TransferStep.RECEIVE,
   TransferStep.UNPACK,
   TransferStep.COMMIT,
+  TransferStep.UPLOAD,
+  TransferStep.DOWNLOAD,
 ]);
 
 export class TransferSteps {
   readonly #modules: TransferStepsModules;
+  readonly #backups: BackupSteps;
 
   constructor(modules: TransferStepsModules) {
     this.#modules = modules;
+    this.#backups = new BackupSteps(modules);
   }
 
   async run(step: Step): Promise<StepResult> {
     const { order } = step;
     // These texts become parts of paths.
-    if (!/^[a-zA-Z0-9][\w.-]*$/.test(order.volume)) {
-      throw new SwarmError("InvalidArgument", `${JSON.stringify(order.volume)} is not the name of a volume`);
+    const odd = [order.volume, ...order.companions].find((name) => !/^[a-zA-Z0-9][\w.-]*$/.test(name));
+    if (odd !== undefined) {
+      throw new SwarmError("InvalidArgument", `${JSON.stringify(odd)} is not the name of a volume`);
     }
     if (order.moveId === "" || !/^[a-zA-Z0-9]+$/.test(order.moveId + order.pass + order.base)) {
       throw new SwarmError("InvalidArgument", "the ids of a transfer have only letters and digits");
@@ -92,6 +100,12 @@ export class TransferSteps {
         return files.commit(await this.#staging(step), step);
       case TransferStep.INSTALL:
         return this.#install(step);
+      case TransferStep.UPLOAD:
+        return this.#upload(step);
+      case TransferStep.DUMP:
+        return this.#backups.dump(step);
+      case TransferStep.DOWNLOAD:
+        return this.#backups.download(await this.#staging(step), step);
       case TransferStep.PULL:
         return this.#pull(step);
       case TransferStep.DISCARD:
@@ -110,6 +124,7 @@ export class TransferSteps {
   async #check(step: Step): Promise<StepResult> {
     const volume = await this.#source(step);
     await this.#modules.files.check(volume);
+    await this.#backups.check(step);
     return { labels: volume.labels, idMapping: idMappingOf(volume) };
   }
 
@@ -131,23 +146,40 @@ export class TransferSteps {
     const facts = { labels: volume.labels, idMapping: idMappingOf(volume) };
     if (step.order.isSnapshot) return files.pack(await this.#staging(step), facts, step);
     const pack = (signal: AbortSignal): Promise<StepResult> => files.pack(volume, facts, { ...step, signal });
-    const { value, ...outcome } = await this.#modules.quiescer.run(volume, step.order.quiesce, pack, step.signal);
+    const { value, ...outcome } = await this.#modules.quiescer.run([volume], step.order.quiesce, pack, step.signal);
     await this.#source(step);
     return { ...value, ...outcome };
+  }
+
+  async #upload(step: Step): Promise<StepResult> {
+    const volume = await this.#source(step);
+    const facts = { labels: volume.labels, idMapping: idMappingOf(volume) };
+    return this.#backups.upload(await this.#staging(step), facts, step);
   }
 
   async #snapshot(step: Step): Promise<StepResult> {
     const { files, quiescer } = this.#modules;
     const { order, signal } = step;
-    const [volume, staging] = [await this.#source(step), await this.#staging(step)];
+    const volumes: EngineVolume[] = [];
+    const snapshots: ((whileStill: WhileStill) => Promise<StepResult>)[] = [];
+    for (const name of new Set([order.volume, ...order.companions])) {
+      const own = { ...step, order: { ...order, volume: name } };
+      const [volume, staging] = [await this.#source(own), await this.#staging(own)];
+      volumes.push(volume);
+      snapshots.push((whileStill) => files.snapshot(volume, staging, own, whileStill));
+    }
+    if (order.quiesce === Quiesce.NONE) {
+      const results: StepResult[] = [];
+      for (const snapshot of snapshots) results.push(await snapshot((work) => work(signal)));
+      return sumOf(results);
+    }
     let outcome: QuiesceOutcome | undefined;
-    const result = await files.snapshot(volume, staging, step, async (work) => {
-      if (order.quiesce === Quiesce.NONE) return work(signal);
-      const { value, ...rest } = await quiescer.run(volume, order.quiesce, work, signal);
+    const results = await inOnePause(snapshots, async (work) => {
+      const { value, ...rest } = await quiescer.run(volumes, order.quiesce, work, signal);
       outcome = rest;
       return value;
     });
-    return { ...result, ...outcome };
+    return { ...sumOf(results), ...outcome };
   }
 
   /** Also refuses if a container was started meanwhile. */
@@ -269,6 +301,17 @@ export class TransferSteps {
     const [volume] = await engine.describeVolumes(signal, name);
     return volume && { ...volume, containers: await withTrueStates(volume.containers, engine, signal) };
   }
+}
+
+/** The result of a SNAPSHOT of several volumes. */
+function sumOf(results: readonly StepResult[]): StepResult {
+  const sum = (of: (result: StepResult) => number | undefined): number =>
+    results.reduce((total, result) => total + (of(result) ?? 0), 0);
+  return {
+    size: { bytes: sum(({ size }) => size?.bytes), files: sum(({ size }) => size?.files) },
+    quiescedMs: sum(({ quiescedMs }) => quiescedMs),
+    incomplete: results.find(({ incomplete }) => incomplete)?.incomplete ?? "",
+  };
 }
 
 function stagingName({ volume, moveId }: TransferKey): string {

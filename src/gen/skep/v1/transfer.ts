@@ -52,6 +52,12 @@ export const TransferStep = {
   PULL: 12,
   /** SNAPSHOT - Brings a staging copy up to date with the volume on the same node. */
   SNAPSHOT: 13,
+  /** UPLOAD - Saves the staging copy of a finished SNAPSHOT in a repository. */
+  UPLOAD: 14,
+  /** DUMP - Runs a command in a task's container, and saves its output in a repository. */
+  DUMP: 15,
+  /** DOWNLOAD - Fills an empty staging copy from a repository. */
+  DOWNLOAD: 16,
 } as const;
 
 export type TransferStep = typeof TransferStep[keyof typeof TransferStep];
@@ -71,6 +77,9 @@ export namespace TransferStep {
   export type UNPACK = typeof TransferStep.UNPACK;
   export type PULL = typeof TransferStep.PULL;
   export type SNAPSHOT = typeof TransferStep.SNAPSHOT;
+  export type UPLOAD = typeof TransferStep.UPLOAD;
+  export type DUMP = typeof TransferStep.DUMP;
+  export type DOWNLOAD = typeof TransferStep.DOWNLOAD;
 }
 
 export const SendScope = {
@@ -124,12 +133,60 @@ export interface TransferOrder {
   readonly registryAuth: string;
   /** SNAPSHOT, PACK: how the node keeps the volume's writers still meanwhile. */
   readonly quiesce: Quiesce;
+  /** SNAPSHOT: more volumes for the same pass and the same pause. Each has its own staging copy. */
+  readonly companions: readonly string[];
+  /** UPLOAD, DUMP, DOWNLOAD. CHECK: the node must be able to use this target. */
+  readonly repository:
+    | Repository
+    | undefined;
+  /** UPLOAD, DUMP. */
+  readonly snapshot:
+    | NewSnapshot
+    | undefined;
+  /** DOWNLOAD. */
+  readonly snapshotId: string;
+  /** DUMP. */
+  readonly dump: DumpCommand | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
 export interface TransferOrder_LabelsEntry {
   readonly key: string;
   readonly value: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** A repository of restic. `env` and `password` are never logged, and never written to a node's disk. */
+export interface Repository {
+  /** The backup target. */
+  readonly url: string;
+  readonly env: { [key: string]: string };
+  /** The repository's folder in the target. */
+  readonly name: string;
+  readonly password: string;
+  /** The key that the password opens. Without it, restic tries each key for half a second. */
+  readonly keyId: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface Repository_EnvEntry {
+  readonly key: string;
+  readonly value: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface NewSnapshot {
+  /** By the leader's clock, so that a node with a wrong clock cannot make the latest snapshot. */
+  readonly timeMs: number;
+  readonly generation: number;
+  readonly hostname: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface DumpCommand {
+  /** A running task on the node. */
+  readonly taskId: string;
+  readonly argv: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -150,10 +207,19 @@ export interface TreeSize {
 
 export interface TransferReport {
   readonly jobId: string;
-  readonly outcome?: { readonly $case: "result"; readonly value: TransferResult } | {
-    readonly $case: "failure";
-    readonly value: TransferFailure;
-  } | undefined;
+  readonly outcome?:
+    | { readonly $case: "result"; readonly value: TransferResult }
+    | { readonly $case: "failure"; readonly value: TransferFailure }
+    | undefined;
+  /** UPLOAD, DUMP, DOWNLOAD. */
+  readonly progress: TransferProgress | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface TransferProgress {
+  readonly doneBytes: number;
+  /** 0: unknown. */
+  readonly totalBytes: number;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -192,12 +258,23 @@ export interface TransferResult {
   readonly notResumed: string;
   /** SNAPSHOT, PACK: the writers were paused in place of a stop, because a full disk would not let them start again. */
   readonly isPausedForSpace: boolean;
+  /** UPLOAD, DUMP. */
+  readonly saved: SavedSnapshot | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
 export interface TransferResult_LabelsEntry {
   readonly key: string;
   readonly value: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface SavedSnapshot {
+  readonly id: string;
+  /** The length of its files. */
+  readonly bytes: number;
+  /** What the repository grew by. */
+  readonly addedBytes: number;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -226,6 +303,11 @@ function createBaseTransferOrder(): TransferOrder {
     image: "",
     registryAuth: "",
     quiesce: 0,
+    companions: [],
+    repository: undefined,
+    snapshot: undefined,
+    snapshotId: "",
+    dump: undefined,
   };
 }
 
@@ -278,6 +360,21 @@ export const TransferOrder = {
     }
     if (message.quiesce !== 0) {
       writer.uint32(816).int32(message.quiesce);
+    }
+    for (const v of message.companions) {
+      writer.uint32(1602).string(v!);
+    }
+    if (message.repository !== undefined) {
+      Repository.encode(message.repository, writer.uint32(1610).fork()).ldelim();
+    }
+    if (message.snapshot !== undefined) {
+      NewSnapshot.encode(message.snapshot, writer.uint32(1618).fork()).ldelim();
+    }
+    if (message.snapshotId !== "") {
+      writer.uint32(1626).string(message.snapshotId);
+    }
+    if (message.dump !== undefined) {
+      DumpCommand.encode(message.dump, writer.uint32(1634).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -405,6 +502,41 @@ export const TransferOrder = {
 
           message.quiesce = reader.int32() as any;
           continue;
+        case 200:
+          if (tag !== 1602) {
+            break;
+          }
+
+          message.companions.push(reader.string());
+          continue;
+        case 201:
+          if (tag !== 1610) {
+            break;
+          }
+
+          message.repository = Repository.decode(reader, reader.uint32());
+          continue;
+        case 202:
+          if (tag !== 1618) {
+            break;
+          }
+
+          message.snapshot = NewSnapshot.decode(reader, reader.uint32());
+          continue;
+        case 203:
+          if (tag !== 1626) {
+            break;
+          }
+
+          message.snapshotId = reader.string();
+          continue;
+        case 204:
+          if (tag !== 1634) {
+            break;
+          }
+
+          message.dump = DumpCommand.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -441,6 +573,17 @@ export const TransferOrder = {
     message.image = object.image ?? "";
     message.registryAuth = object.registryAuth ?? "";
     message.quiesce = object.quiesce ?? 0;
+    message.companions = object.companions?.map((e) => e) || [];
+    message.repository = (object.repository !== undefined && object.repository !== null)
+      ? Repository.fromPartial(object.repository)
+      : undefined;
+    message.snapshot = (object.snapshot !== undefined && object.snapshot !== null)
+      ? NewSnapshot.fromPartial(object.snapshot)
+      : undefined;
+    message.snapshotId = object.snapshotId ?? "";
+    message.dump = (object.dump !== undefined && object.dump !== null)
+      ? DumpCommand.fromPartial(object.dump)
+      : undefined;
     return message;
   },
 };
@@ -499,6 +642,290 @@ export const TransferOrder_LabelsEntry = {
     copyUnknown(object, message);
     message.key = object.key ?? "";
     message.value = object.value ?? "";
+    return message;
+  },
+};
+
+function createBaseRepository(): Repository {
+  return { url: "", env: {}, name: "", password: "", keyId: "" };
+}
+
+export const Repository = {
+  encode(message: Repository, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.url !== "") {
+      writer.uint32(10).string(message.url);
+    }
+    Object.entries(message.env).forEach(([key, value]) => {
+      Repository_EnvEntry.encode({ key: key as any, value }, writer.uint32(18).fork()).ldelim();
+    });
+    if (message.name !== "") {
+      writer.uint32(26).string(message.name);
+    }
+    if (message.password !== "") {
+      writer.uint32(34).string(message.password);
+    }
+    if (message.keyId !== "") {
+      writer.uint32(42).string(message.keyId);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): Repository {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseRepository() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.url = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          const entry2 = Repository_EnvEntry.decode(reader, reader.uint32());
+          if (entry2.value !== undefined) {
+            message.env[entry2.key] = entry2.value;
+          }
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.name = reader.string();
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.password = reader.string();
+          continue;
+        case 5:
+          if (tag !== 42) {
+            break;
+          }
+
+          message.keyId = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<Repository>, I>>(base?: I): Repository {
+    return Repository.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<Repository>, I>>(object: I): Repository {
+    const message = createBaseRepository() as any;
+    copyUnknown(object, message);
+    message.url = object.url ?? "";
+    message.env = Object.entries(object.env ?? {}).reduce<{ [key: string]: string }>((acc, [key, value]) => {
+      if (value !== undefined) {
+        acc[key] = globalThis.String(value);
+      }
+      return acc;
+    }, {});
+    message.name = object.name ?? "";
+    message.password = object.password ?? "";
+    message.keyId = object.keyId ?? "";
+    return message;
+  },
+};
+
+function createBaseRepository_EnvEntry(): Repository_EnvEntry {
+  return { key: "", value: "" };
+}
+
+export const Repository_EnvEntry = {
+  encode(message: Repository_EnvEntry, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.value !== "") {
+      writer.uint32(18).string(message.value);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): Repository_EnvEntry {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseRepository_EnvEntry() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.key = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.value = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<Repository_EnvEntry>, I>>(base?: I): Repository_EnvEntry {
+    return Repository_EnvEntry.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<Repository_EnvEntry>, I>>(object: I): Repository_EnvEntry {
+    const message = createBaseRepository_EnvEntry() as any;
+    copyUnknown(object, message);
+    message.key = object.key ?? "";
+    message.value = object.value ?? "";
+    return message;
+  },
+};
+
+function createBaseNewSnapshot(): NewSnapshot {
+  return { timeMs: 0, generation: 0, hostname: "" };
+}
+
+export const NewSnapshot = {
+  encode(message: NewSnapshot, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.timeMs !== 0) {
+      writer.uint32(8).uint64(message.timeMs);
+    }
+    if (message.generation !== 0) {
+      writer.uint32(16).uint64(message.generation);
+    }
+    if (message.hostname !== "") {
+      writer.uint32(26).string(message.hostname);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): NewSnapshot {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseNewSnapshot() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.timeMs = longToNumber(reader.uint64() as Long);
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.generation = longToNumber(reader.uint64() as Long);
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.hostname = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<NewSnapshot>, I>>(base?: I): NewSnapshot {
+    return NewSnapshot.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<NewSnapshot>, I>>(object: I): NewSnapshot {
+    const message = createBaseNewSnapshot() as any;
+    copyUnknown(object, message);
+    message.timeMs = object.timeMs ?? 0;
+    message.generation = object.generation ?? 0;
+    message.hostname = object.hostname ?? "";
+    return message;
+  },
+};
+
+function createBaseDumpCommand(): DumpCommand {
+  return { taskId: "", argv: [] };
+}
+
+export const DumpCommand = {
+  encode(message: DumpCommand, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.taskId !== "") {
+      writer.uint32(10).string(message.taskId);
+    }
+    for (const v of message.argv) {
+      writer.uint32(18).string(v!);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): DumpCommand {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseDumpCommand() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.taskId = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.argv.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<DumpCommand>, I>>(base?: I): DumpCommand {
+    return DumpCommand.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<DumpCommand>, I>>(object: I): DumpCommand {
+    const message = createBaseDumpCommand() as any;
+    copyUnknown(object, message);
+    message.taskId = object.taskId ?? "";
+    message.argv = object.argv?.map((e) => e) || [];
     return message;
   },
 };
@@ -631,7 +1058,7 @@ export const TreeSize = {
 };
 
 function createBaseTransferReport(): TransferReport {
-  return { jobId: "", outcome: undefined };
+  return { jobId: "", outcome: undefined, progress: undefined };
 }
 
 export const TransferReport = {
@@ -646,6 +1073,9 @@ export const TransferReport = {
       case "failure":
         TransferFailure.encode(message.outcome.value, writer.uint32(26).fork()).ldelim();
         break;
+    }
+    if (message.progress !== undefined) {
+      TransferProgress.encode(message.progress, writer.uint32(1602).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -679,6 +1109,13 @@ export const TransferReport = {
 
           message.outcome = { $case: "failure", value: TransferFailure.decode(reader, reader.uint32()) };
           continue;
+        case 200:
+          if (tag !== 1602) {
+            break;
+          }
+
+          message.progress = TransferProgress.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -701,6 +1138,67 @@ export const TransferReport = {
     if (object.outcome?.$case === "failure" && object.outcome?.value !== undefined && object.outcome?.value !== null) {
       message.outcome = { $case: "failure", value: TransferFailure.fromPartial(object.outcome.value) };
     }
+    message.progress = (object.progress !== undefined && object.progress !== null)
+      ? TransferProgress.fromPartial(object.progress)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseTransferProgress(): TransferProgress {
+  return { doneBytes: 0, totalBytes: 0 };
+}
+
+export const TransferProgress = {
+  encode(message: TransferProgress, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.doneBytes !== 0) {
+      writer.uint32(8).uint64(message.doneBytes);
+    }
+    if (message.totalBytes !== 0) {
+      writer.uint32(16).uint64(message.totalBytes);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): TransferProgress {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseTransferProgress() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.doneBytes = longToNumber(reader.uint64() as Long);
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.totalBytes = longToNumber(reader.uint64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<TransferProgress>, I>>(base?: I): TransferProgress {
+    return TransferProgress.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<TransferProgress>, I>>(object: I): TransferProgress {
+    const message = createBaseTransferProgress() as any;
+    copyUnknown(object, message);
+    message.doneBytes = object.doneBytes ?? 0;
+    message.totalBytes = object.totalBytes ?? 0;
     return message;
   },
 };
@@ -722,6 +1220,7 @@ function createBaseTransferResult(): TransferResult {
     quiescedMs: 0,
     notResumed: "",
     isPausedForSpace: false,
+    saved: undefined,
   };
 }
 
@@ -771,6 +1270,9 @@ export const TransferResult = {
     }
     if (message.isPausedForSpace !== false) {
       writer.uint32(888).bool(message.isPausedForSpace);
+    }
+    if (message.saved !== undefined) {
+      SavedSnapshot.encode(message.saved, writer.uint32(1602).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -891,6 +1393,13 @@ export const TransferResult = {
 
           message.isPausedForSpace = reader.bool();
           continue;
+        case 200:
+          if (tag !== 1602) {
+            break;
+          }
+
+          message.saved = SavedSnapshot.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -926,6 +1435,9 @@ export const TransferResult = {
     message.quiescedMs = object.quiescedMs ?? 0;
     message.notResumed = object.notResumed ?? "";
     message.isPausedForSpace = object.isPausedForSpace ?? false;
+    message.saved = (object.saved !== undefined && object.saved !== null)
+      ? SavedSnapshot.fromPartial(object.saved)
+      : undefined;
     return message;
   },
 };
@@ -984,6 +1496,75 @@ export const TransferResult_LabelsEntry = {
     copyUnknown(object, message);
     message.key = object.key ?? "";
     message.value = object.value ?? "";
+    return message;
+  },
+};
+
+function createBaseSavedSnapshot(): SavedSnapshot {
+  return { id: "", bytes: 0, addedBytes: 0 };
+}
+
+export const SavedSnapshot = {
+  encode(message: SavedSnapshot, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.id !== "") {
+      writer.uint32(10).string(message.id);
+    }
+    if (message.bytes !== 0) {
+      writer.uint32(16).uint64(message.bytes);
+    }
+    if (message.addedBytes !== 0) {
+      writer.uint32(24).uint64(message.addedBytes);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): SavedSnapshot {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseSavedSnapshot() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.id = reader.string();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.bytes = longToNumber(reader.uint64() as Long);
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.addedBytes = longToNumber(reader.uint64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<SavedSnapshot>, I>>(base?: I): SavedSnapshot {
+    return SavedSnapshot.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<SavedSnapshot>, I>>(object: I): SavedSnapshot {
+    const message = createBaseSavedSnapshot() as any;
+    copyUnknown(object, message);
+    message.id = object.id ?? "";
+    message.bytes = object.bytes ?? 0;
+    message.addedBytes = object.addedBytes ?? 0;
     return message;
   },
 };

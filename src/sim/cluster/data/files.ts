@@ -62,6 +62,11 @@ export function simVolumeFiles(disk: VolumeDisk, program: SimProgram): VolumeFil
     },
     pack: (volume, _facts, step) => send(volume, step),
     unpack: (staging, step) => receive(staging, step).then(() => ({ isVerified: true })),
+    snapshotPath: async (staging) => {
+      if (folderOf(staging).pass !== undefined) return staging.name;
+      throw new SwarmError("Aborted", `the staging copy ${staging.name} was removed`);
+    },
+    fill: (staging, write, step) => slowly(staging, step).then(() => write(staging.name, step.signal)),
     isEmpty: async (volume) => folderOf(volume).content.count === 0,
     setAside: async (volume, aside) => rename(folderOf(volume), folderOf(aside)),
     install: async ({ staging, target, aside }, step) => {

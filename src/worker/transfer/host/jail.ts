@@ -4,6 +4,8 @@
 // mount namespace and a root folder in memory. That root has the host's programs, read-only, and the given folders under
 // fixed names. Linux 5.10 and newer follow no link in those folders. On older kernels, a link leads nowhere else.
 
+import { usualNiceness, usualPriorityScript } from "../../../base/index.js";
+
 /** The folders that a confined program sees. It starts in `volume`, or else in `copy`. */
 export interface Folders {
   /** Read-only. */
@@ -33,20 +35,12 @@ munge symlinks = no`;
 
 /**
  * Kills the process group when file descriptor 4 closes, as it does when the daemon dies. The program gets the usual
- * umask and OOM score. It leaves a cgroup with a raised share of the processor, such as that of the daemon's unit.
+ * umask and priority.
  */
 const supervise = `
 { read -r _ <&4; kill -KILL 0; } >/dev/null 2>&1 3>&- &
 umask 022
-{ echo 0 >/proc/self/oom_score_adj; } 2>/dev/null
-while IFS=: read -r _ controllers group; do
-  case ,$controllers, in
-    ,,) top=/sys/fs/cgroup file=cpu.weight usual=100 ;;
-    *,cpu,*) top=/sys/fs/cgroup/cpu file=cpu.shares usual=1024 ;;
-    *) continue ;;
-  esac
-  { read -r share <"$top$group/$file" && [ "$share" -gt $usual ] && echo $$ >$top/cgroup.procs; } 2>/dev/null
-done </proc/self/cgroup
+${usualPriorityScript}
 "$@" 4<&-
 code=$?
 kill $!
@@ -83,7 +77,7 @@ exec chroot $root sh -c 'cd "$0" && exec "$@"' $start "$@"`;
 
 /** The arguments of `sh`. `niceness` is the daemon's, and the program does not inherit a raised priority. */
 export function shellArguments(command: readonly string[], folders: Folders | undefined, niceness: number): string[] {
-  const nice = niceness < 0 ? ["nice", "-n", String(-niceness)] : [];
+  const nice = usualNiceness(niceness);
   const paths = [folders?.volume ?? "", folders?.copy ?? "", folders?.notes ?? ""];
   // The host's unmounts reach a slave, so a long copy keeps no container's file system busy.
   const jail = folders ? ["unshare", "--mount", "--propagation", "slave", "sh", "-c", confine, "sh", ...paths] : [];

@@ -27,6 +27,7 @@ import { type Changes, compare, digestOf, hashOf, list, measure, printDigestTo }
 import { copyAll, copyChanges } from "./local-copy.js";
 import { absent, made, Notes } from "./notes.js";
 import { requirePrograms, run } from "./programs.js";
+import { whileRoomIsLeft } from "./room.js";
 import { receive, send } from "./rsync.js";
 import { pack, unpack } from "./tar.js";
 
@@ -121,8 +122,11 @@ export class HostVolumeFiles implements VolumeFiles {
       if (isLive) await exposeLaterWrites(volume, signal);
       // A pause needs no flush, so the estimate leaves it out.
       startedMs += performance.now() - listedMs;
-      const pass = { folders: { volume, copy, notes: found.notes }, listing, signal };
-      await (found.changes ? copyChanges(found.changes, pass) : copyAll(pass));
+      const copyWith = (bounded: AbortSignal): Promise<void> => {
+        const pass = { folders: { volume, copy, notes: found.notes }, listing, signal: bounded };
+        return found.changes ? copyChanges(found.changes, pass) : copyAll(pass);
+      };
+      await whileRoomIsLeft(copy, copyWith, signal);
       return found;
     });
     if (isLive) return { size, quiescedMs: Math.round(performance.now() - startedMs) };
@@ -168,6 +172,22 @@ export class HostVolumeFiles implements VolumeFiles {
 
   unpack(staging: EngineVolume, step: Step): Promise<StepResult> {
     return whileFlushing(staging, unpack(treePath(staging), step), step.signal);
+  }
+
+  async snapshotPath(staging: EngineVolume): Promise<string> {
+    await requireSnapshot(staging);
+    return treePath(staging);
+  }
+
+  async fill(
+    staging: EngineVolume,
+    write: (path: string, signal: AbortSignal) => Promise<void>,
+    { signal }: Step,
+  ): Promise<void> {
+    await rm(committedPath(staging), { force: true });
+    await emptyFolder(treePath(staging), signal);
+    const writing = whileRoomIsLeft(staging.mountpoint, (bounded) => write(treePath(staging), bounded), signal);
+    await whileFlushing(staging, writing, signal);
   }
 
   isEmpty({ mountpoint }: EngineVolume): Promise<boolean> {
@@ -259,7 +279,7 @@ async function whileFlushing<T>(staging: EngineVolume, writing: Promise<T>, sign
   const written = new AbortController();
   const keepFlushing = async (): Promise<void> => {
     while (await sleep(flushPeriodMs, true, { signal: written.signal }).catch(() => false)) {
-      await run(["sync", "--file-system", treePath(staging)], { signal });
+      await run(["sync", "--file-system", staging.mountpoint], { signal });
     }
   };
   // A flush reports a write error only once, so its failure must fail the step.

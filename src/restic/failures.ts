@@ -1,0 +1,138 @@
+// Turns restic's exit codes and error output into errors that name the remedy.
+
+import { type ErrorKind, SwarmError, tryParseJson } from "../base/index.js";
+import type { Repository } from "../gen/skep/v1/transfer.js";
+import { fieldOf } from "./tags.js";
+
+export type Cause =
+  | "noRepository"
+  | "locked"
+  | "wrongPassword"
+  | "noSnapshot"
+  | "localFull"
+  | "full"
+  | "hostKey"
+  | "refused"
+  | "certificate"
+  | "damaged"
+  | "unreachable"
+  | "failing";
+
+const detailLengthMax = 300;
+const exitCauses: Readonly<Record<number, Cause>> = { 10: "noRepository", 11: "locked", 12: "wrongPassword" };
+
+/** The first cause that fits a line wins. */
+const patterns: readonly (readonly [Cause, RegExp])[] = [
+  ["wrongPassword", /wrong password or no key found/],
+  ["locked", /repository is already locked/],
+  ["localFull", /restic-temp-pack.*(no space left|quota exceeded)/i],
+  ["full", /no space left|quota|insufficient storage|storage ?full|minimum free drive|cap exceeded|\(507\)/i],
+  ["hostKey", /host key verification failed|no matching host key/i],
+  [
+    "refused",
+    /access ?denied|access key|signature we calculated|token has expired|unauthorized|forbidden|permission denied|read-only file system|load key "/i,
+  ],
+  ["certificate", /x509:|tls: /],
+  [
+    "unreachable",
+    /connection (refused|reset|timed out|closed|lost)|no such host|no route to host|network is unreachable|i\/o timeout|timeout awaiting|could not resolve|server misbehaving|dial tcp/i,
+  ],
+  ["noSnapshot", /no matching ID found|failed to (find|load) snapshot.*(not exist|no such file)/],
+  [
+    "damaged",
+    /ciphertext verification failed|repository contains errors|invalid data returned|wrong data returned|is damaged|too short|not found in (index|repository)|<data\/\w+>.*(not exist|no such file)|unexpected file size|contains \d+ errors/i,
+  ],
+  ["failing", /returned error, retrying/],
+];
+
+const wordings: Readonly<Record<Cause, readonly [ErrorKind, (place: string) => string]>> = {
+  noRepository: ["NotFound", (place) => `there is no backup repository at ${place}`],
+  locked: [
+    "Aborted",
+    (place) => `another restic has locked ${place}: try again later, the lock of a dead host ends after 30 minutes`,
+  ],
+  wrongPassword: ["PermissionDenied", (place) => `the recovery key does not open ${place}`],
+  noSnapshot: ["NotFound", (place) => `the snapshot is not in ${place}`],
+  localFull: ["ResourceExhausted", () => "restic has no space on this host's disk"],
+  full: ["ResourceExhausted", (place) => `the backup target is full: make room for ${place}`],
+  hostKey: ["FailedPrecondition", (place) => `the server of ${place} does not have the key in SFTP_HOST_KEY`],
+  refused: ["FailedPrecondition", (place) => `the backup target refuses the keys, or their rights, for ${place}`],
+  certificate: ["FailedPrecondition", (place) => `TLS to ${place} failed: for a private CA, set TLS_CA_CERT`],
+  damaged: [
+    "FailedPrecondition",
+    (place) => `the repository ${place} is damaged: other snapshots may be whole, and restic check names the repair`,
+  ],
+  unreachable: ["DeadlineExceeded", (place) => `the backup target is unreachable at ${place}`],
+  failing: ["Unknown", (place) => `the backup target keeps failing requests for ${place}, and may be full`],
+};
+
+export class ResticFailure extends SwarmError {
+  readonly reason: Cause;
+
+  constructor(reason: Cause, repository: Repository, detail = "") {
+    const [kind, wording] = wordings[reason];
+    super(kind, `${wording(placeOf(repository))}${detail === "" ? "" : ` (${shown(detail, repository)})`}`);
+    this.reason = reason;
+  }
+}
+
+export function hasFailedWith(error: unknown, reason: Cause): boolean {
+  return error instanceof ResticFailure && error.reason === reason;
+}
+
+/** As restic takes it with `--repo`. */
+export function placeOf({ url, name }: Pick<Repository, "url" | "name">): string {
+  return `${url}/${name}`;
+}
+
+/** One line of restic's error output. */
+export interface Complaint {
+  readonly text: string;
+  /** The request that restic will repeat. */
+  readonly retried: string | undefined;
+  /** restic goes on without a file. */
+  readonly skipsFile: boolean;
+}
+
+export function parseComplaint(line: string): Complaint {
+  const json = line.startsWith("{") ? tryParseJson(line) : undefined;
+  const message = fieldOf(json, "message") ?? fieldOf(fieldOf(json, "error"), "message");
+  const text = typeof message === "string" ? message : line;
+  const retried = json === undefined ? /^(.{1,200}?) returned error, retrying/.exec(text)?.[1] : undefined;
+  return { text, retried, skipsFile: fieldOf(json, "message_type") === "error" };
+}
+
+/** Whether a repeated request cannot succeed. */
+export function isLasting({ text }: Complaint): boolean {
+  return ["full", "localFull", "refused", "hostKey"].includes(patterns.find(([, each]) => each.test(text))?.[0] ?? "");
+}
+
+/** `code` is undefined if restic did not end by itself. */
+export function failureOf(repository: Repository, code: number | undefined, lines: readonly string[]): SwarmError {
+  const byCode = exitCauses[code ?? 0];
+  if (byCode !== undefined && byCode !== "locked") return new ResticFailure(byCode, repository);
+  // A request that failed once may have succeeded later, so restic's last words count first.
+  for (const some of [lines.filter((line) => !line.includes("returned error, retrying")), lines]) {
+    for (const [cause, pattern] of patterns) {
+      const line = some.findLast((each) => pattern.test(each));
+      if (line === undefined) continue;
+      const isLocal = cause === "full" && /\.skep-staging-/.test(line);
+      return new ResticFailure(isLocal ? "localFull" : cause, repository, line);
+    }
+  }
+  const last = lines.findLast((line) => line.startsWith("Fatal")) ?? lines.at(-1) ?? `exit code ${code}`;
+  return new SwarmError("Unknown", `restic failed on ${placeOf(repository)}: ${shown(last, repository)}`);
+}
+
+/** A server may repeat a key in its answer, and a file's name may have control characters. */
+function shown(text: string, { env, password }: Repository): string {
+  const secrets = [password, ...Object.entries(env).flatMap(([key, value]) => (/REGION|NO_PROXY|COMPRESSION|SIZE/.test(key) ? [] : value))];
+  return secrets
+    .filter((secret) => secret.length >= 4)
+    .reduce((rest, secret) => rest.replaceAll(secret, "***"), text)
+    .replace(/^Fatal: | returned error, retrying after [^:]*/g, "")
+    .replace(/\s*Is there a repository at the following location.*/s, "")
+    .trim()
+    .replace(/\p{Cc}+/gu, " ")
+    .slice(0, detailLengthMax);
+}

@@ -1,0 +1,35 @@
+// Refuses a folder target that this host has not mounted. restic would fill the host's own disk instead.
+
+import { spawn } from "node:child_process";
+import { readFile } from "node:fs/promises";
+import { text } from "node:stream/consumers";
+import { systemClock } from "../../base/host/index.js";
+import { atMost, orAborted, SwarmError } from "../../base/index.js";
+
+/** @limit Backups: a target's folder that does not answer */
+const lookMsMax = 30_000;
+
+/** `repository` must be in the folder. That tells the shared folder from another disk at the same path. */
+export async function requireMounted(folder: string, repository: string | undefined, signal: AbortSignal): Promise<void> {
+  const refuse = (reason: string): never => {
+    throw new SwarmError("FailedPrecondition", `the backup folder ${folder} ${reason}: mount it on every node`);
+  };
+  // A dead file server blocks the process that asks, so that is not the daemon.
+  const script = 'cd "$1" && pwd -P && if [ -e "$2/config" ]; then echo found; fi';
+  const child = spawn("sh", ["-c", script, "sh", folder, repository ?? "."], { stdio: ["ignore", "pipe", "ignore"] });
+  child.on("error", () => undefined);
+  const looked = orAborted(atMost(systemClock, lookMsMax, text(child.stdout)), signal);
+  const output = (await looked.finally(() => child.kill("SIGKILL"))) ?? refuse("does not answer");
+  const [path = "", found] = output.split("\n");
+  if (path === "") refuse("does not exist on this host");
+  if (!mountPoints(await readFile("/proc/self/mountinfo", "utf8")).some((each) => `${path}/`.startsWith(`${each}/`)))
+    refuse("is on this host's root disk");
+  if (repository !== undefined && found !== "found") refuse("lacks the swarm's backups on this host");
+}
+
+function mountPoints(mountinfo: string): string[] {
+  return mountinfo
+    .split("\n")
+    .flatMap((line) => line.split(" ")[4] ?? [])
+    .map((path) => path.replace(/\\([0-7]{3})/g, (_, code: string) => String.fromCharCode(Number.parseInt(code, 8))));
+}

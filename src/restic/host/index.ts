@@ -1,0 +1,2 @@
+/** The real restic. */
+export { HostRestic } from "./restic.js";

@@ -1,0 +1,226 @@
+// Runs restic once, and ends it with its caller, with the daemon, or when it stalls.
+
+import { type ChildProcess, spawn } from "node:child_process";
+import { randomUUID } from "node:crypto";
+import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
+import { getPriority } from "node:os";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import type { Duplex, Readable } from "node:stream";
+import { systemClock } from "../../base/host/index.js";
+import { atMost, drained, onAbort, SwarmError, usualNiceness, usualPriorityScript } from "../../base/index.js";
+import type { Repository } from "../../gen/skep/v1/transfer.js";
+import { accessOf } from "../access.js";
+import { failureOf, parseComplaint, ResticFailure } from "../failures.js";
+import { type Patience, tickMs, type Verdict, Watchdog, type Work } from "../watchdog.js";
+
+export interface Invocation {
+  readonly repository: Repository;
+  readonly args: readonly string[];
+  readonly signal: AbortSignal;
+  /** restic takes no lock, and writes nothing. */
+  readonly isReadOnly?: boolean;
+  readonly cwd?: string;
+  readonly input?: string;
+  /** The output of `sourceCommand`. It is read only after restic has opened the repository. */
+  readonly source?: AsyncIterable<Uint8Array>;
+}
+
+/** For `--stdin-from-command`. It fails unless the daemon confirms that the bytes were complete. */
+export const sourceCommand = ["sh", "-c", "echo >&5 && cat <&3 && read -r word <&5 && [ $word = complete ]"];
+
+const memoryFolder = "/dev/shm";
+const linesKept = 50;
+const lineLengthMax = 2_000;
+const inherited = /^(PATH|TMPDIR|SSL_CERT_(FILE|DIR)|(HTTPS?|NO)_PROXY|(https?|no)_proxy)$/;
+
+/**
+ * The shell becomes restic. Its child acts when file descriptor 4 closes, as it does when the daemon dies. That child
+ * ends restic, and removes its lock and its key files. Other hosts would have to wait 30 minutes for that lock.
+ */
+const supervise = `
+folder=$1 locks=$2 option=$3 restic=$4
+shift 4
+${usualPriorityScript}
+{
+  trap '' TERM HUP
+  read -r _ <&4
+  kill -TERM $$
+  for _ in 1 2 3 4 5 6 7 8 9 10; do kill -0 $$ || break; sleep 0.3; done
+  kill -KILL $$ && sleep 1
+  cd /
+  [ -z "$locks" ] || timeout -s KILL 60 "$restic" --no-cache \${option:+--option "$option"} unlock
+  rm -rf "$folder"
+  kill -KILL 0
+} >/dev/null 2>&1 3>&- 5>&- &
+exec "$@" 4<&-`;
+
+/** Yields restic's output, and throws at its end unless restic succeeded. */
+export async function* runRestic(
+  program: string,
+  invocation: Invocation,
+  patience: Patience,
+): AsyncGenerator<Buffer, void, void> {
+  const folder = join(memoryFolder, `skep-restic-${randomUUID()}`);
+  const run = new Run(await start(program, invocation, folder), invocation, patience);
+  try {
+    yield* run.output();
+  } finally {
+    if (await run.end()) await rm(folder, { recursive: true, force: true });
+  }
+}
+
+async function start(program: string, invocation: Invocation, folder: string): Promise<ChildProcess> {
+  const { repository, args, signal, isReadOnly, cwd = "/" } = invocation;
+  signal.throwIfAborted();
+  const { env, option, files } = accessOf(repository, folder);
+  if (Object.keys(files).length > 0) await mkdir(folder, { mode: 0o700 });
+  for (const [name, text] of Object.entries(files)) await writeFile(join(folder, name), text, { mode: 0o600 });
+  // A cache would grow with each repository, and a staging copy is read in full anyway.
+  const flags = ["--no-cache", ...(isReadOnly ? ["--no-lock"] : []), ...(option ? ["--option", option] : [])];
+  const command = [...usualNiceness(getPriority()), program, ...flags, ...args];
+  const own = Object.fromEntries(Object.entries(process.env).filter(([name]) => inherited.test(name)));
+  return spawn("sh", ["-c", supervise, "sh", folder, isReadOnly ? "" : "locks", option, program, ...command], {
+    cwd,
+    env: { ...own, ...env, TZ: "UTC", LC_ALL: "C", RESTIC_PROGRESS_FPS: "1" },
+    detached: true,
+    stdio: ["pipe", "pipe", "pipe", "pipe", "pipe", "pipe"],
+  });
+}
+
+class Run {
+  readonly #child: ChildProcess;
+  readonly #streams: Readonly<Record<"stdin" | "stdout" | "stderr" | "source" | "life" | "verdict", Duplex>>;
+  readonly #repository: Repository;
+  readonly #watchdog: Watchdog;
+  readonly #lines: string[] = [];
+  /** Undefined: a signal ended restic. */
+  readonly #exit: Promise<number | undefined>;
+  readonly #complaintsRead: Promise<unknown>;
+  readonly #cleanups: (() => void)[];
+  #stopped: { readonly error: unknown } | undefined;
+
+  constructor(child: ChildProcess, { repository, signal, input, source }: Invocation, patience: Patience) {
+    this.#child = child;
+    this.#repository = repository;
+    this.#watchdog = new Watchdog(patience);
+    this.#exit = new Promise((resolve) => {
+      child.once("exit", (code) => resolve(code ?? undefined));
+      child.once("error", (error) => {
+        this.#stopped ??= { error: new SwarmError("Unknown", `restic did not start: ${error.message}`) };
+        resolve(undefined);
+      });
+    });
+    type Six = [Duplex, Duplex, Duplex, Duplex, Duplex, Duplex];
+    const all = child.stdio as unknown as Six;
+    const [stdin, stdout, stderr, toCommand, life, verdict] = all;
+    this.#streams = { stdin, stdout, stderr, source: toCommand, life, verdict };
+    for (const stream of all) stream.on("error", () => undefined);
+    // Node drops the output of an ended program unless somebody listens.
+    stdout.on("readable", () => undefined);
+    stdin.end(input);
+    const complaints = createInterface({ input: stderr }).on("error", () => undefined);
+    complaints.on("line", (line) => this.#complained(line));
+    this.#complaintsRead = new Promise((resolve) => complaints.once("close", resolve));
+    if (source) verdict.once("data", () => this.#feed(source).catch((error: unknown) => this.#stop(error)));
+    const timer = setInterval(async () => this.#judge(this.#watchdog.tick(await workOf(child.pid))), tickMs);
+    this.#cleanups = [() => clearInterval(timer), onAbort(signal, (reason) => this.#stop(reason))];
+  }
+
+  async *output(): AsyncGenerator<Buffer, void, void> {
+    try {
+      for await (const chunk of this.#streams.stdout as Readable) {
+        const resume = this.#whileReaderWorks();
+        yield chunk as Buffer;
+        resume();
+      }
+    } catch (error) {
+      this.#stop(error);
+    }
+    const code = this.#stopped ? undefined : await this.#exit;
+    if (this.#stopped) throw this.#stopped.error;
+    if (code === 0) return;
+    if (code === undefined) throw new SwarmError("Aborted", "restic was killed, perhaps for lack of memory");
+    await atMost(systemClock, tickMs, this.#complaintsRead);
+    throw failureOf(this.#repository, code, this.#lines);
+  }
+
+  /** True: restic ended by itself. Otherwise the shell's child cleans up. */
+  async end(): Promise<boolean> {
+    for (const cleanup of this.#cleanups) cleanup();
+    const { pid, exitCode } = this.#child;
+    const isClean = pid === undefined || (exitCode !== null && this.#stopped === undefined);
+    try {
+      if (isClean && pid !== undefined) process.kill(-pid, "SIGKILL");
+    } catch {
+      // The group has ended.
+    }
+    this.#stop(new SwarmError("Aborted", "restic has ended"));
+    // A process that waits for a dead file server cannot be killed.
+    await atMost(systemClock, 10 * tickMs, this.#exit);
+    for (const stream of Object.values(this.#streams)) stream.destroy();
+    return isClean;
+  }
+
+  /** A reader that takes a chunk at once, as that of restic's progress does, is no sign of life. */
+  #whileReaderWorks(): () => void {
+    let isSlow = false;
+    const timer = setTimeout(() => {
+      isSlow = true;
+      this.#watchdog.waitsForPeer(true);
+    }, tickMs).unref();
+    return () => {
+      clearTimeout(timer);
+      if (isSlow) this.#watchdog.waitsForPeer(false);
+    };
+  }
+
+  async #feed(bytes: AsyncIterable<Uint8Array>): Promise<void> {
+    const { source, verdict } = this.#streams;
+    let length = 0;
+    this.#watchdog.waitsForPeer(true);
+    for await (const chunk of bytes) {
+      this.#watchdog.waitsForPeer(false);
+      if (!source.writable) return;
+      length += chunk.length;
+      if (!source.write(chunk)) await drained(source);
+      this.#watchdog.waitsForPeer(true);
+    }
+    this.#watchdog.waitsForPeer(false);
+    if (length === 0) throw new SwarmError("FailedPrecondition", "the dump is empty: its command must print the data");
+    source.end();
+    verdict.end("complete\n");
+  }
+
+  #complained(line: string): void {
+    if (line.trim() === "") return;
+    const complaint = parseComplaint(line);
+    if (this.#lines.push(complaint.text.slice(0, lineLengthMax)) > linesKept) this.#lines.splice(linesKept / 2, 1);
+    // Without this, restic would save a snapshot that lacks the file.
+    this.#judge(complaint.skipsFile ? "failing" : this.#watchdog.complained(complaint));
+  }
+
+  #judge(verdict: Verdict | undefined): void {
+    const repository = this.#repository;
+    if (verdict === "failing") this.#stop(failureOf(repository, undefined, this.#lines));
+    if (verdict === "silent") this.#stop(new ResticFailure("unreachable", repository, "it does not answer"));
+    if (verdict === "peer") this.#stop(new SwarmError("DeadlineExceeded", "no byte of the dump moved for 30 minutes"));
+    if (verdict === "long") this.#stop(new SwarmError("DeadlineExceeded", "restic did not end within a day"));
+  }
+
+  #stop(error: unknown): void {
+    this.#stopped ??= { error };
+    const { life, source, verdict, stdout } = this.#streams;
+    for (const stream of [life, source, verdict, stdout]) stream.destroy();
+  }
+}
+
+/** The kernel counts processor time in hundredths of a second. */
+async function workOf(pid: number | undefined): Promise<Work | undefined> {
+  const read = (name: string): Promise<string> => readFile(`/proc/${pid}/${name}`, "latin1").catch(() => "");
+  const [io, stat] = await Promise.all([read("io"), read("stat")]);
+  const [, readBytes, writtenBytes] = /rchar: (\d+)\s+wchar: (\d+)/.exec(io) ?? [];
+  const [user, system] = stat.slice(stat.lastIndexOf(")")).split(" ").slice(12);
+  if (readBytes === undefined || system === undefined) return undefined;
+  return { bytes: Number(readBytes) + Number(writtenBytes), processorMs: (Number(user) + Number(system)) * 10 };
+}

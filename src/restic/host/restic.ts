@@ -1,0 +1,222 @@
+// Carries out each method of `Restic` with as few calls of restic as possible. A call derives its key for half a second.
+
+import { createHmac } from "node:crypto";
+import { lstat, mkdir, rename } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
+import { systemClock } from "../../base/host/index.js";
+import { isKind, SwarmError, sleep, tryParseJson } from "../../base/index.js";
+import type { Repository, SavedSnapshot } from "../../gen/skep/v1/transfer.js";
+import {
+  type BackupSnapshot,
+  type BackupTarget,
+  backupTargetKind,
+  type CreatedRepository,
+  nodeRepository,
+  type Restic,
+  type ResticCall,
+  type SnapshotFacts,
+  stateRepositoryName,
+} from "../../model/index.js";
+import { hasFailedWith } from "../failures.js";
+import { countOf, fieldOf, flagsOf, isSnapshotId, parseSnapshots } from "../tags.js";
+import { type Patience, usualPatience } from "../watchdog.js";
+import { requireMounted } from "./folder-target.js";
+import { type Invocation, runRestic, sourceCommand } from "./process.js";
+import { findRestic, programsIn, requireSsh, usualFolders } from "./program.js";
+
+/** @limit Backups: the wait for a repository that another restic has locked */
+const lockMsMax = 60_000;
+const lockRetryMs = 5_000;
+/** @limit Backups: restic's list of one repository's snapshots */
+const outputBytesMax = 64 * 1024 * 1024;
+const idsPerCall = 1_000;
+/** The name of a stream's file in its snapshot. */
+const streamName = "data";
+
+export interface HostResticOptions extends Partial<Patience> {
+  /** Where restic may be. */
+  readonly folders?: readonly string[];
+  readonly lockMs?: number;
+}
+
+export class HostRestic implements Restic {
+  readonly #options: Required<HostResticOptions>;
+  #program: string | undefined;
+
+  constructor(options: HostResticOptions = {}) {
+    this.#options = { ...usualPatience, folders: usualFolders(), lockMs: lockMsMax, ...options };
+  }
+
+  async requireUsable(target: BackupTarget & { readonly name?: string }, signal: AbortSignal): Promise<void> {
+    await this.#findProgram();
+    const { url, name = stateRepositoryName } = target;
+    const kind = backupTargetKind(url);
+    if (kind === "sftp") await requireSsh();
+    if (kind === "folder") await requireMounted(url, name === stateRepositoryName ? undefined : stateRepositoryName, signal);
+  }
+
+  nodePassword(recoveryKey: string, name: string): string {
+    return createHmac("sha256", recoveryKey).update(`skep node password ${name}`).digest("hex");
+  }
+
+  async create(repository: Repository, signal: AbortSignal): Promise<CreatedRepository> {
+    const isNew = await this.#text({ repository, args: ["cat", "config"], isReadOnly: true, signal }).then(
+      () => false,
+      (error: unknown) => hasFailedWith(error, "noRepository") || Promise.reject(error),
+    );
+    if (isNew) await this.#text({ repository, args: ["init"], signal });
+    if (repository.name === stateRepositoryName) return { isNew, nodeKeyId: "" };
+    const node = nodeRepository(this, repository);
+    const known = isNew ? undefined : await this.#keyIdOf(node, signal);
+    if (known !== undefined) return { isNew, nodeKeyId: known };
+    const args = ["key", "add", "--user=node", "--host=skep"];
+    const output = await this.#unlocked({ repository, args, input: `${node.password}\n`, signal }, (it) => this.#text(it));
+    return { isNew, nodeKeyId: /\b[0-9a-f]{64}\b/.exec(output)?.[0] ?? (await this.#keyIdOf(node, signal)) ?? "" };
+  }
+
+  async snapshots(repository: Repository, signal: AbortSignal): Promise<readonly BackupSnapshot[]> {
+    return parseSnapshots(await this.#text({ repository, args: ["snapshots", "--json"], isReadOnly: true, signal }));
+  }
+
+  /** The folder is saved by its name, because `.` would lose its owner and its mode. */
+  saveFolder(repository: Repository, path: string, facts: SnapshotFacts, call: ResticCall): Promise<SavedSnapshot> {
+    const args = [...flagsOf(facts), "--", basename(path)];
+    return this.#save({ repository, args, cwd: dirname(path), signal: call.signal }, call);
+  }
+
+  /** With plain `--stdin`, restic would save a broken stream as a success. */
+  saveStream(
+    repository: Repository,
+    source: AsyncIterable<Uint8Array>,
+    facts: SnapshotFacts,
+    call: ResticCall,
+  ): Promise<SavedSnapshot> {
+    const args = [...flagsOf(facts), `--stdin-filename=${streamName}`, "--stdin-from-command", "--", ...sourceCommand];
+    return this.#save({ repository, args, source, signal: call.signal }, call);
+  }
+
+  /** A node wrote the snapshot, so it may hold anything. Only a real folder leaves the place where restic puts it. */
+  async restoreFolder(repository: Repository, snapshotId: string, path: string, call: ResticCall): Promise<void> {
+    const [target, name] = [`${path}.download`, basename(path)];
+    await mkdir(target, { recursive: true, mode: 0o700 });
+    const args = ["restore", "--json", "--sparse", `--target=${target}`, checkedId(snapshotId)];
+    for await (const message of this.#messages({ repository, args, isReadOnly: true, signal: call.signal })) {
+      call.onProgress?.({ doneBytes: countOf(message, "bytes_restored"), totalBytes: countOf(message, "total_bytes") });
+    }
+    if (!(await lstat(join(target, name)).catch(() => undefined))?.isDirectory())
+      throw new SwarmError("FailedPrecondition", `snapshot ${snapshotId.slice(0, 8)} does not hold a volume's files`);
+    await rename(join(target, name), path);
+  }
+
+  async *readStream(repository: Repository, snapshotId: string, signal: AbortSignal): AsyncIterable<Uint8Array> {
+    yield* this.#run({ repository, args: ["dump", checkedId(snapshotId), `/${streamName}`], isReadOnly: true, signal });
+  }
+
+  async forget(repository: Repository, snapshotIds: readonly string[], signal: AbortSignal): Promise<void> {
+    for (let start = 0; start < snapshotIds.length; start += idsPerCall) {
+      const args = ["forget", "--quiet", ...snapshotIds.slice(start, start + idsPerCall).map(checkedId)];
+      await this.#unlocked({ repository, args, signal }, (it) => this.#text(it));
+    }
+  }
+
+  async prune(repository: Repository, signal: AbortSignal): Promise<void> {
+    await this.#unlocked({ repository, args: ["prune", "--quiet"], signal }, (it) => this.#text(it));
+  }
+
+  /** With its lock, a long check would keep every backup out. */
+  async check(repository: Repository, subset: { part: number; parts: number }, signal: AbortSignal): Promise<void> {
+    const args = ["check", "--quiet", `--read-data-subset=${subset.part}/${subset.parts}`];
+    await this.#text({ repository, args, isReadOnly: true, signal });
+  }
+
+  /** `--force` reads every file. A staging copy has new inodes, and sizes and times alone would miss writes. */
+  async #save(invocation: Invocation, { onProgress }: ResticCall): Promise<SavedSnapshot> {
+    const { repository, signal, args } = invocation;
+    let saved: SavedSnapshot | undefined;
+    const save = async (each: Invocation): Promise<void> => {
+      for await (const message of this.#messages(each)) {
+        const id = fieldOf(message, "snapshot_id");
+        const bytes = countOf(message, "total_bytes_processed");
+        if (isSnapshotId(id)) saved = { id, bytes, addedBytes: countOf(message, "data_added_packed") };
+        else onProgress?.({ doneBytes: countOf(message, "bytes_done"), totalBytes: countOf(message, "total_bytes") });
+      }
+    };
+    try {
+      await this.#unlocked({ ...invocation, args: ["backup", "--json", "--force", ...args] }, save);
+    } catch (error) {
+      // With exit code 3, restic has saved a snapshot that lacks files.
+      if (saved) await this.forget(repository, [saved.id], signal).catch(() => undefined);
+      throw error;
+    }
+    if (saved === undefined) throw new SwarmError("Unknown", "restic saved no snapshot");
+    return saved;
+  }
+
+  /** Undefined: the password does not open the repository. */
+  async #keyIdOf(repository: Repository, signal: AbortSignal): Promise<string | undefined> {
+    try {
+      const keys = tryParseJson(await this.#text({ repository, args: ["key", "list", "--json"], isReadOnly: true, signal }));
+      const id = fieldOf(Array.isArray(keys) && keys.find((key) => fieldOf(key, "current") === true), "id");
+      return isSnapshotId(id) ? id : "";
+    } catch (error) {
+      if (isKind(error, "PermissionDenied")) return undefined;
+      throw error;
+    }
+  }
+
+  /** Removes only the locks that restic finds stale. A user's own restic may be pruning. */
+  async #unlocked<T>(invocation: Invocation, work: (invocation: Invocation) => Promise<T>): Promise<T> {
+    const { repository, signal } = invocation;
+    const endMs = systemClock.monotonic() + this.#options.lockMs;
+    for (let count = 0; ; count++) {
+      try {
+        return await work(invocation);
+      } catch (error) {
+        if (!hasFailedWith(error, "locked") || (count > 0 && systemClock.monotonic() >= endMs)) throw error;
+      }
+      if (count > 0) await sleep(systemClock, lockRetryMs, signal);
+      await this.#text({ repository, args: ["unlock"], signal });
+    }
+  }
+
+  async #text(invocation: Invocation): Promise<string> {
+    const chunks: Buffer[] = [];
+    let length = 0;
+    for await (const chunk of this.#run(invocation)) {
+      length += chunk.length;
+      if (length > outputBytesMax) throw new SwarmError("ResourceExhausted", "restic printed more than 64 MiB");
+      chunks.push(chunk);
+    }
+    return Buffer.concat(chunks).toString();
+  }
+
+  async *#messages(invocation: Invocation): AsyncIterable<unknown> {
+    let rest = "";
+    for await (const chunk of this.#run(invocation)) {
+      const lines = (rest + chunk.toString("latin1")).split("\n");
+      rest = lines.pop() ?? "";
+      yield* lines.map((line) => tryParseJson(line)).filter((message) => message !== undefined);
+    }
+  }
+
+  async *#run(invocation: Invocation): AsyncIterable<Buffer> {
+    const { repository, signal } = invocation;
+    if (!/^[a-z][\w.-]*$/.test(repository.name))
+      throw new SwarmError("InvalidArgument", `${JSON.stringify(repository.name)} is not the name of a repository`);
+    await this.requireUsable(repository, signal);
+    yield* runRestic(await this.#findProgram(), invocation, this.#options);
+  }
+
+  /** A restic that is installed or removed later needs no restart of the daemon. */
+  async #findProgram(): Promise<string> {
+    const known = this.#program;
+    if (known !== undefined && (await programsIn([dirname(known)], "restic")).length > 0) return known;
+    this.#program = await findRestic(this.#options.folders);
+    return this.#program;
+  }
+}
+
+function checkedId(id: string): string {
+  if (isSnapshotId(id)) return id;
+  throw new SwarmError("InvalidArgument", `${JSON.stringify(id)} is not the id of a snapshot`);
+}

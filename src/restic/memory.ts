@@ -1,0 +1,138 @@
+// A restic in memory, for tests and the simulator. It has the rules of the real one about passwords and failures.
+
+import { SwarmError } from "../base/index.js";
+import type { Repository, SavedSnapshot } from "../gen/skep/v1/transfer.js";
+import {
+  type BackupSnapshot,
+  type CreatedRepository,
+  type Restic,
+  type ResticCall,
+  type SnapshotFacts,
+  stateRepositoryName,
+} from "../model/index.js";
+import { placeOf, ResticFailure } from "./failures.js";
+
+/** Turns the folders of one host into bytes, and back. */
+export interface MemoryFolders {
+  read(path: string): Uint8Array;
+  write(path: string, content: Uint8Array): void;
+}
+
+interface Stored {
+  readonly passwords: Set<string>;
+  readonly snapshots: Map<string, { readonly snapshot: BackupSnapshot; readonly content: Uint8Array }>;
+}
+
+interface Storage {
+  /** By `URL/NAME`. */
+  readonly repositories: Map<string, Stored>;
+  /** Runs before each call, and may wait or throw. */
+  before: (method: keyof Restic, repository: Repository, signal: AbortSignal) => void | Promise<void>;
+  snapshotCount: number;
+}
+
+const noFolders: MemoryFolders = { read: () => new Uint8Array(), write: () => {} };
+
+export class MemoryRestic implements Restic {
+  readonly storage: Storage;
+  readonly #folders: MemoryFolders;
+
+  /** Hosts that get the same `storage` reach the same targets. */
+  constructor(folders = noFolders, storage: Storage = { repositories: new Map(), before: () => {}, snapshotCount: 0 }) {
+    this.#folders = folders;
+    this.storage = storage;
+  }
+
+  async requireUsable(): Promise<void> {}
+
+  nodePassword(recoveryKey: string, name: string): string {
+    const sum = [...recoveryKey].reduce((hash, letter) => (hash * 31 + letter.charCodeAt(0)) >>> 0, 0);
+    return `${name}-${sum}`;
+  }
+
+  async create(repository: Repository, signal: AbortSignal): Promise<CreatedRepository> {
+    const { repositories } = this.storage;
+    const { name, password } = repository;
+    await this.storage.before("create", repository, signal);
+    const isNew = !repositories.has(placeOf(repository));
+    if (isNew) repositories.set(placeOf(repository), { passwords: new Set([password]), snapshots: new Map() });
+    const { passwords } = this.#find(repository);
+    if (name === stateRepositoryName) return { isNew, nodeKeyId: "" };
+    passwords.add(this.nodePassword(password, name));
+    return { isNew, nodeKeyId: "0".repeat(64) };
+  }
+
+  async snapshots(repository: Repository, signal: AbortSignal): Promise<readonly BackupSnapshot[]> {
+    const { snapshots } = await this.#open("snapshots", repository, signal);
+    return [...snapshots.values()].map(({ snapshot }) => snapshot).toSorted((a, b) => a.timeMs - b.timeMs);
+  }
+
+  async saveFolder(repository: Repository, path: string, facts: SnapshotFacts, call: ResticCall): Promise<SavedSnapshot> {
+    return this.#save(await this.#open("saveFolder", repository, call.signal), this.#folders.read(path), facts, call);
+  }
+
+  async saveStream(
+    repository: Repository,
+    source: AsyncIterable<Uint8Array>,
+    facts: SnapshotFacts,
+    call: ResticCall,
+  ): Promise<SavedSnapshot> {
+    const stored = await this.#open("saveStream", repository, call.signal);
+    const chunks: Uint8Array[] = [];
+    for await (const chunk of source) chunks.push(chunk);
+    const content = Buffer.concat(chunks);
+    if (content.length === 0) throw new SwarmError("FailedPrecondition", "the dump is empty");
+    return this.#save(stored, content, facts, call);
+  }
+
+  async restoreFolder(repository: Repository, snapshotId: string, path: string, call: ResticCall): Promise<void> {
+    const content = contentOf(await this.#open("restoreFolder", repository, call.signal), repository, snapshotId);
+    this.#folders.write(path, content);
+    call.onProgress?.({ doneBytes: content.length, totalBytes: content.length });
+  }
+
+  async *readStream(repository: Repository, snapshotId: string, signal: AbortSignal): AsyncIterable<Uint8Array> {
+    yield contentOf(await this.#open("readStream", repository, signal), repository, snapshotId);
+  }
+
+  async forget(repository: Repository, snapshotIds: readonly string[], signal: AbortSignal): Promise<void> {
+    const { snapshots } = await this.#open("forget", repository, signal);
+    for (const id of snapshotIds) snapshots.delete(id);
+  }
+
+  async prune(repository: Repository, signal: AbortSignal): Promise<void> {
+    await this.#open("prune", repository, signal);
+  }
+
+  async check(repository: Repository, _subset: unknown, signal: AbortSignal): Promise<void> {
+    await this.#open("check", repository, signal);
+  }
+
+  #save(stored: Stored, content: Uint8Array, facts: SnapshotFacts, call: ResticCall): SavedSnapshot {
+    call.signal.throwIfAborted();
+    const id = (++this.storage.snapshotCount).toString(16).padStart(8, "0").repeat(8);
+    const bytes = content.length;
+    stored.snapshots.set(id, { snapshot: { ...facts, id, bytes }, content });
+    call.onProgress?.({ doneBytes: bytes, totalBytes: bytes });
+    return { id, bytes, addedBytes: bytes };
+  }
+
+  async #open(method: keyof Restic, repository: Repository, signal: AbortSignal): Promise<Stored> {
+    await this.storage.before(method, repository, signal);
+    signal.throwIfAborted();
+    return this.#find(repository);
+  }
+
+  #find(repository: Repository): Stored {
+    const stored = this.storage.repositories.get(placeOf(repository));
+    if (stored === undefined) throw new ResticFailure("noRepository", repository);
+    if (!stored.passwords.has(repository.password)) throw new ResticFailure("wrongPassword", repository);
+    return stored;
+  }
+}
+
+function contentOf({ snapshots }: Stored, repository: Repository, snapshotId: string): Uint8Array {
+  const found = snapshots.get(snapshotId);
+  if (found === undefined) throw new ResticFailure("noSnapshot", repository);
+  return found.content;
+}

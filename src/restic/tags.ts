@@ -1,0 +1,70 @@
+// Writes the facts of a snapshot as restic's flags, and reads them from restic's list of snapshots.
+
+import { SwarmError, tryParseJson } from "../base/index.js";
+import type { BackupSnapshot, SnapshotFacts } from "../model/index.js";
+
+const kinds = ["files", "dump", "state"] as const;
+
+/** The time is in UTC. */
+export function flagsOf({ kind, timeMs, hostname, generation, labels, idMapping }: SnapshotFacts): string[] {
+  const tags = [
+    `skep=${kind}`,
+    `generation=${generation}`,
+    ...(idMapping === "" ? [] : [`userns=${idMapping}`]),
+    // A comma would end the tag.
+    ...Object.entries(labels).map((pair) => `label:${pair.map(encodeURIComponent).join("=")}`),
+  ];
+  const time = new Date(timeMs).toISOString().replace("T", " ").replace("Z", "");
+  return [`--time=${time}`, `--host=${hostname}`, ...tags.map((tag) => `--tag=${tag}`)];
+}
+
+/** Parses the output of `restic snapshots --json`, and leaves out the snapshots that Skep did not make. */
+export function parseSnapshots(json: string): BackupSnapshot[] {
+  const list = tryParseJson(json);
+  if (!Array.isArray(list)) throw new SwarmError("Unknown", "restic printed no list of snapshots");
+  return list.flatMap((entry) => snapshotOf(entry) ?? []).toSorted((a, b) => a.timeMs - b.timeMs);
+}
+
+export function isSnapshotId(text: unknown): text is string {
+  return typeof text === "string" && /^[0-9a-f]{8,64}$/.test(text);
+}
+
+/** A field of restic's JSON, which may have any shape. */
+export function fieldOf(value: unknown, key: string): unknown {
+  return typeof value === "object" && value !== null ? (value as Record<string, unknown>)[key] : undefined;
+}
+
+export function countOf(value: unknown, key: string): number {
+  const count = fieldOf(value, key);
+  return typeof count === "number" && Number.isSafeInteger(count) && count > 0 ? count : 0;
+}
+
+function snapshotOf(entry: unknown): BackupSnapshot | undefined {
+  const [id, time, hostname, list] = ["id", "time", "hostname", "tags"].map((key) => fieldOf(entry, key));
+  const tags = Array.isArray(list) ? list.filter((tag) => typeof tag === "string") : [];
+  const values = (prefix: string): string[] =>
+    tags.filter((tag) => tag.startsWith(prefix)).map((tag) => tag.slice(prefix.length));
+  const kind = kinds.find((each) => tags.includes(`skep=${each}`));
+  const [generation = ""] = values("generation=");
+  const timeMs = typeof time === "string" ? Date.parse(time) : Number.NaN;
+  if (!isSnapshotId(id) || kind === undefined || !/^\d{1,15}$/.test(generation) || !(timeMs >= 0)) return undefined;
+  return {
+    id,
+    kind,
+    timeMs,
+    hostname: typeof hostname === "string" ? hostname : "",
+    generation: Number(generation),
+    labels: Object.fromEntries(values("label:").flatMap(labelOf)),
+    idMapping: values("userns=")[0] ?? "",
+    bytes: countOf(fieldOf(entry, "summary"), "total_bytes_processed"),
+  };
+}
+
+function labelOf(text: string): [string, string][] {
+  const [key = "", value = ""] = text.split("=");
+  try {
+    return [[decodeURIComponent(key), decodeURIComponent(value)]];
+  } catch {
+    return [];
+  }
+}

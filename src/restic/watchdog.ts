@@ -1,0 +1,76 @@
+// Decides when to give up on restic. By itself, restic repeats a request for 15 minutes and waits for ever on a silent
+// server. Time is counted in ticks, so a stall of the daemon is not restic's.
+
+import { type Complaint, isLasting } from "./failures.js";
+
+export const tickMs = 1_000;
+
+export interface Patience {
+  readonly retryMs: number;
+  readonly idleMs: number;
+}
+
+/** @limit Backups: a request that the target keeps failing */
+const retryMsMax = 30_000;
+/** @limit Backups: a target that does not answer */
+const idleMsMax = 90_000;
+/** @limit Backups: a dump that prints nothing, or whose reader takes nothing */
+const peerMsMax = 30 * 60_000;
+/** @limit Backups: one call of restic */
+const callMsMax = 24 * 60 * 60_000;
+/** An idle restic still prints its progress and uses a little time. */
+const workMin: Work = { bytes: 256 * 1024, processorMs: 1_000 };
+
+export const usualPatience: Patience = { retryMs: retryMsMax, idleMs: idleMsMax };
+
+/** What the process has done since its start. */
+export interface Work {
+  readonly bytes: number;
+  readonly processorMs: number;
+}
+
+/** `failing`: the complaints tell why. `peer`: the other end of a stream does nothing. */
+export type Verdict = "failing" | "silent" | "peer" | "long";
+
+export class Watchdog {
+  readonly #patience: Patience;
+  /** When each request that restic still repeats failed first. */
+  readonly #failingSinceMs = new Map<string, number>();
+  #nowMs = 0;
+  #mark = { atMs: 0, work: { bytes: 0, processorMs: 0 } };
+  #peerSinceMs: number | undefined;
+
+  constructor(patience: Patience) {
+    this.#patience = patience;
+  }
+
+  complained(complaint: Complaint): Verdict | undefined {
+    const { text, retried } = complaint;
+    if (retried === undefined) {
+      this.#failingSinceMs.delete(text.replace(/ operation successful after.*/s, ""));
+      return undefined;
+    }
+    const sinceMs = this.#failingSinceMs.get(retried) ?? this.#nowMs;
+    this.#failingSinceMs.set(retried, sinceMs);
+    return isLasting(complaint) || this.#nowMs - sinceMs >= this.#patience.retryMs ? "failing" : undefined;
+  }
+
+  /** restic has nothing to do while Skep waits for the other end of a stream. */
+  waitsForPeer(isWaiting: boolean): void {
+    this.#peerSinceMs = isWaiting ? this.#nowMs : undefined;
+    this.#mark.atMs = this.#nowMs;
+  }
+
+  /** `work` is undefined if the host does not tell. */
+  tick(work: Work | undefined): Verdict | undefined {
+    this.#nowMs += tickMs;
+    if (this.#nowMs >= callMsMax) return "long";
+    if (this.#peerSinceMs !== undefined) return this.#nowMs - this.#peerSinceMs >= peerMsMax ? "peer" : undefined;
+    if (work === undefined) return undefined;
+    const before = this.#mark.work;
+    if (work.bytes - before.bytes >= workMin.bytes || work.processorMs - before.processorMs >= workMin.processorMs)
+      this.#mark = { atMs: this.#nowMs, work };
+    if (this.#nowMs - this.#mark.atMs < this.#patience.idleMs) return undefined;
+    return this.#failingSinceMs.size > 0 ? "failing" : "silent";
+  }
+}
