@@ -8,7 +8,7 @@ import type { SessionState } from "../gen/skep/v1/dispatcher.js";
 import { NodeRole } from "../gen/skep/v1/specs.js";
 import type { Control } from "../manager/control/index.js";
 import type { Manager } from "../manager/index.js";
-import type { Restic, NetworkAttacher } from "../model/index.js";
+import type { NetworkAttacher, Restic } from "../model/index.js";
 import { LeaderLink } from "../rpc/index.js";
 import { newestLevel, releaseCan } from "../store/index.js";
 import {

@@ -55,6 +55,7 @@ export interface MemberStarterModules extends Omit<IdentityModules, "keyAtRest">
   readonly disks?: HostDisks | undefined;
   readonly readHostCounters?: ReadHostCounters | undefined;
   readonly marks?: VolumeMarks | undefined;
+  readonly restic?: MemberModules["restic"];
   readonly apiSocket?: () => ApiSocket | undefined;
   readonly accessPki?: AccessPki;
   readonly roleSockets?: RoleSockets | undefined;

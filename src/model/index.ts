@@ -16,11 +16,11 @@ export {
 } from "./access.js";
 export { type Allowance, allowances, allowancesOf, notAllowed } from "./allowances.js";
 export * from "./anonymous-volumes.js";
-export * from "./backup-target.js";
 export * from "./archive-head.js";
 export * from "./attachments.js";
 export * from "./attempts.js";
 export * from "./autoscale.js";
+export * from "./backup-target.js";
 export * from "./backups/index.js";
 export * from "./canary.js";
 export * from "./certificates.js";
@@ -78,7 +78,6 @@ export * from "./redact-errors.js";
 export { withRemovedNode } from "./removed.js";
 export * from "./replacement.js";
 export * from "./resources.js";
-export * from "./restic.js";
 export {
   backoffMaxMs,
   mayRestart,
@@ -86,6 +85,7 @@ export {
   recordAfterDeploy,
   restartRecordAfterExit,
 } from "./restarts.js";
+export * from "./restic.js";
 export * from "./roles.js";
 export { certificatesIn, trustedRoots } from "./roots.js";
 export * from "./routes.js";

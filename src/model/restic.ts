@@ -3,7 +3,7 @@
 // The state and each volume have a repository of their own. The recovery key opens all of them, and stays on managers.
 // A node gets a second password, which opens only one volume's repository.
 
-import type { Repository, SavedSnapshot } from "../gen/skep/v1/transfer.js";
+import type { Repository, UploadedSnapshot } from "../gen/skep/v1/transfer.js";
 import type { BackupTarget } from "./backup-target.js";
 
 /** Each method ends with its signal or when the target stalls. It throws a SwarmError that names the remedy. */
@@ -21,17 +21,17 @@ export interface Restic {
    * @param repository has the recovery key as its password
    */
   create(repository: Repository, signal: AbortSignal): Promise<CreatedRepository>;
-  /** Skep's snapshots, oldest first. Writes nothing. @throws NotFound without a repository */
+  /** Skep's snapshots, sorted by `bySnapshotOrder`. Writes nothing. @throws NotFound without a repository */
   snapshots(repository: Repository, signal: AbortSignal): Promise<readonly BackupSnapshot[]>;
   /** Saves a folder that nobody changes. A failure leaves no snapshot. */
-  saveFolder(repository: Repository, path: string, facts: SnapshotFacts, call: ResticCall): Promise<SavedSnapshot>;
+  saveFolder(repository: Repository, path: string, facts: SnapshotFacts, call: ResticCall): Promise<UploadedSnapshot>;
   /** Saves bytes as one file. A source that throws or is empty leaves no snapshot. */
   saveStream(
     repository: Repository,
     source: AsyncIterable<Uint8Array>,
     facts: SnapshotFacts,
     call: ResticCall,
-  ): Promise<SavedSnapshot>;
+  ): Promise<UploadedSnapshot>;
   /** Replaces the empty folder `path` with a saved folder. Writes nothing to the target. */
   restoreFolder(repository: Repository, snapshotId: string, path: string, call: ResticCall): Promise<void>;
   /** The bytes of `saveStream`. Throws at the end unless they were complete. Writes nothing. */
@@ -52,17 +52,23 @@ export interface ResticCall {
 
 export interface CreatedRepository {
   readonly isNew: boolean;
-  /** `Repository.keyId` for the nodes' password. Empty for the state. */
+  /** `Repository.keyId` for the nodes' password. Empty unless the repository is a volume's. */
   readonly nodeKeyId: string;
 }
 
 /** What a snapshot's time, host and tags say. */
 export interface SnapshotFacts {
-  readonly kind: "files" | "dump" | "state";
+  readonly kind: "files" | "dump" | "state" | "claim";
   /** By the leader's clock. */
   readonly timeMs: number;
   readonly hostname: string;
   readonly generation: number;
+  /** Counts the snapshots of a repository, so that their order needs no clock. */
+  readonly number: number;
+  /** Nobody has confirmed that the data continues the earlier snapshots. */
+  readonly isUnconfirmed: boolean;
+  /** The id of whoever ordered the snapshot, or "". */
+  readonly writer: string;
   /** The labels of the engine's volume. */
   readonly labels: Readonly<Record<string, string>>;
   /** As in `TransferResult`. */
@@ -73,6 +79,14 @@ export interface BackupSnapshot extends SnapshotFacts {
   readonly id: string;
   /** The length of its files. */
   readonly bytes: number;
+}
+
+export function bySnapshotOrder(a: SnapshotFacts, b: SnapshotFacts): number {
+  return a.generation - b.generation || a.number - b.number || a.timeMs - b.timeMs;
+}
+
+export function isVolumeRepository(name: string): boolean {
+  return name.startsWith(volumeRepositoryName(""));
 }
 
 export const stateRepositoryName = "state";

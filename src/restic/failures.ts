@@ -126,7 +126,10 @@ export function failureOf(repository: Repository, code: number | undefined, line
 
 /** A server may repeat a key in its answer, and a file's name may have control characters. */
 function shown(text: string, { env, password }: Repository): string {
-  const secrets = [password, ...Object.entries(env).flatMap(([key, value]) => (/REGION|NO_PROXY|COMPRESSION|SIZE/.test(key) ? [] : value))];
+  const secrets = [
+    password,
+    ...Object.entries(env).flatMap(([key, value]) => (/REGION|NO_PROXY|COMPRESSION|SIZE/.test(key) ? [] : value)),
+  ];
   return secrets
     .filter((secret) => secret.length >= 4)
     .reduce((rest, secret) => rest.replaceAll(secret, "***"), text)

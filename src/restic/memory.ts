@@ -1,14 +1,15 @@
 // A restic in memory, for tests and the simulator. It has the rules of the real one about passwords and failures.
 
 import { SwarmError } from "../base/index.js";
-import type { Repository, SavedSnapshot } from "../gen/skep/v1/transfer.js";
+import type { Repository, UploadedSnapshot } from "../gen/skep/v1/transfer.js";
 import {
   type BackupSnapshot,
+  bySnapshotOrder,
   type CreatedRepository,
+  isVolumeRepository,
   type Restic,
   type ResticCall,
   type SnapshotFacts,
-  stateRepositoryName,
 } from "../model/index.js";
 import { placeOf, ResticFailure } from "./failures.js";
 
@@ -57,17 +58,22 @@ export class MemoryRestic implements Restic {
     const isNew = !repositories.has(placeOf(repository));
     if (isNew) repositories.set(placeOf(repository), { passwords: new Set([password]), snapshots: new Map() });
     const { passwords } = this.#find(repository);
-    if (name === stateRepositoryName) return { isNew, nodeKeyId: "" };
+    if (!isVolumeRepository(name)) return { isNew, nodeKeyId: "" };
     passwords.add(this.nodePassword(password, name));
     return { isNew, nodeKeyId: "0".repeat(64) };
   }
 
   async snapshots(repository: Repository, signal: AbortSignal): Promise<readonly BackupSnapshot[]> {
     const { snapshots } = await this.#open("snapshots", repository, signal);
-    return [...snapshots.values()].map(({ snapshot }) => snapshot).toSorted((a, b) => a.timeMs - b.timeMs);
+    return [...snapshots.values()].map(({ snapshot }) => snapshot).toSorted(bySnapshotOrder);
   }
 
-  async saveFolder(repository: Repository, path: string, facts: SnapshotFacts, call: ResticCall): Promise<SavedSnapshot> {
+  async saveFolder(
+    repository: Repository,
+    path: string,
+    facts: SnapshotFacts,
+    call: ResticCall,
+  ): Promise<UploadedSnapshot> {
     return this.#save(await this.#open("saveFolder", repository, call.signal), this.#folders.read(path), facts, call);
   }
 
@@ -76,7 +82,7 @@ export class MemoryRestic implements Restic {
     source: AsyncIterable<Uint8Array>,
     facts: SnapshotFacts,
     call: ResticCall,
-  ): Promise<SavedSnapshot> {
+  ): Promise<UploadedSnapshot> {
     const stored = await this.#open("saveStream", repository, call.signal);
     const chunks: Uint8Array[] = [];
     for await (const chunk of source) chunks.push(chunk);
@@ -108,7 +114,7 @@ export class MemoryRestic implements Restic {
     await this.#open("check", repository, signal);
   }
 
-  #save(stored: Stored, content: Uint8Array, facts: SnapshotFacts, call: ResticCall): SavedSnapshot {
+  #save(stored: Stored, content: Uint8Array, facts: SnapshotFacts, call: ResticCall): UploadedSnapshot {
     call.signal.throwIfAborted();
     const id = (++this.storage.snapshotCount).toString(16).padStart(8, "0").repeat(8);
     const bytes = content.length;

@@ -1,15 +1,19 @@
 // Writes the facts of a snapshot as restic's flags, and reads them from restic's list of snapshots.
 
 import { SwarmError, tryParseJson } from "../base/index.js";
-import type { BackupSnapshot, SnapshotFacts } from "../model/index.js";
+import { type BackupSnapshot, bySnapshotOrder, type SnapshotFacts } from "../model/index.js";
 
-const kinds = ["files", "dump", "state"] as const;
+const kinds = ["files", "dump", "state", "claim"] as const;
 
 /** The time is in UTC. */
-export function flagsOf({ kind, timeMs, hostname, generation, labels, idMapping }: SnapshotFacts): string[] {
+export function flagsOf(facts: SnapshotFacts): string[] {
+  const { kind, timeMs, hostname, generation, number, isUnconfirmed, writer, labels, idMapping } = facts;
   const tags = [
     `skep=${kind}`,
     `generation=${generation}`,
+    `number=${number}`,
+    ...(isUnconfirmed ? ["unconfirmed"] : []),
+    ...(writer === "" ? [] : [`writer=${writer}`]),
     ...(idMapping === "" ? [] : [`userns=${idMapping}`]),
     // A comma would end the tag.
     ...Object.entries(labels).map((pair) => `label:${pair.map(encodeURIComponent).join("=")}`),
@@ -22,7 +26,7 @@ export function flagsOf({ kind, timeMs, hostname, generation, labels, idMapping 
 export function parseSnapshots(json: string): BackupSnapshot[] {
   const list = tryParseJson(json);
   if (!Array.isArray(list)) throw new SwarmError("Unknown", "restic printed no list of snapshots");
-  return list.flatMap((entry) => snapshotOf(entry) ?? []).toSorted((a, b) => a.timeMs - b.timeMs);
+  return list.flatMap((entry) => snapshotOf(entry) ?? []).toSorted(bySnapshotOrder);
 }
 
 export function isSnapshotId(text: unknown): text is string {
@@ -54,6 +58,9 @@ function snapshotOf(entry: unknown): BackupSnapshot | undefined {
     timeMs,
     hostname: typeof hostname === "string" ? hostname : "",
     generation: Number(generation),
+    number: Number(values("number=").find((text) => /^\d{1,15}$/.test(text)) ?? 0),
+    isUnconfirmed: tags.includes("unconfirmed"),
+    writer: values("writer=")[0] ?? "",
     labels: Object.fromEntries(values("label:").flatMap(labelOf)),
     idMapping: values("userns=")[0] ?? "",
     bytes: countOf(fieldOf(entry, "summary"), "total_bytes_processed"),

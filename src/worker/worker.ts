@@ -5,7 +5,7 @@ import type { Engine } from "../engine/index.js";
 import { GoodbyeReason, type MigrationState, type SessionState } from "../gen/skep/v1/dispatcher.js";
 import type { NodeDescription } from "../gen/skep/v1/objects.js";
 import { DockerSwarmGuard } from "../migration/worker/index.js";
-import type { Restic, NetworkAttacher } from "../model/index.js";
+import type { NetworkAttacher, Restic } from "../model/index.js";
 import { Agent } from "./agent.js";
 import { AnonymousKeeper } from "./anonymous/keeper.js";
 import type { ApiSocket } from "./container/api-socket.js";

@@ -76,7 +76,12 @@ export class TransferJobs {
   }
 
   /** @throws SwarmError that names the node */
-  async run(nodeId: string, { onProgress, ...order }: Order, signal: AbortSignal, pipe?: PipeEnd): Promise<TransferResult> {
+  async run(
+    nodeId: string,
+    { onProgress, ...order }: Order,
+    signal: AbortSignal,
+    pipe?: PipeEnd,
+  ): Promise<TransferResult> {
     const { store, random, calls } = this.#modules;
     signal.throwIfAborted();
     const node = store.table("node").get(nodeId);

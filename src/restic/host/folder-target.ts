@@ -10,7 +10,11 @@ import { atMost, orAborted, SwarmError } from "../../base/index.js";
 const lookMsMax = 30_000;
 
 /** `repository` must be in the folder. That tells the shared folder from another disk at the same path. */
-export async function requireMounted(folder: string, repository: string | undefined, signal: AbortSignal): Promise<void> {
+export async function requireMounted(
+  folder: string,
+  repository: string | undefined,
+  signal: AbortSignal,
+): Promise<void> {
   const refuse = (reason: string): never => {
     throw new SwarmError("FailedPrecondition", `the backup folder ${folder} ${reason}: mount it on every node`);
   };

@@ -35,7 +35,12 @@ export async function requireSsh(): Promise<void> {
 
 export async function programsIn(folders: readonly string[], name: string): Promise<string[]> {
   const paths = [...new Set(folders)].map((folder) => join(folder, name));
-  const checked = paths.map((path) => access(path, constants.X_OK).then(() => [path], () => []));
+  const checked = paths.map((path) =>
+    access(path, constants.X_OK).then(
+      () => [path],
+      () => [],
+    ),
+  );
   return (await Promise.all(checked)).flat();
 }
 

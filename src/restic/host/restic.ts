@@ -5,12 +5,13 @@ import { lstat, mkdir, rename } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { systemClock } from "../../base/host/index.js";
 import { isKind, SwarmError, sleep, tryParseJson } from "../../base/index.js";
-import type { Repository, SavedSnapshot } from "../../gen/skep/v1/transfer.js";
+import type { Repository, UploadedSnapshot } from "../../gen/skep/v1/transfer.js";
 import {
   type BackupSnapshot,
   type BackupTarget,
   backupTargetKind,
   type CreatedRepository,
+  isVolumeRepository,
   nodeRepository,
   type Restic,
   type ResticCall,
@@ -52,7 +53,8 @@ export class HostRestic implements Restic {
     const { url, name = stateRepositoryName } = target;
     const kind = backupTargetKind(url);
     if (kind === "sftp") await requireSsh();
-    if (kind === "folder") await requireMounted(url, name === stateRepositoryName ? undefined : stateRepositoryName, signal);
+    if (kind === "folder")
+      await requireMounted(url, isVolumeRepository(name) ? stateRepositoryName : undefined, signal);
   }
 
   nodePassword(recoveryKey: string, name: string): string {
@@ -65,12 +67,14 @@ export class HostRestic implements Restic {
       (error: unknown) => hasFailedWith(error, "noRepository") || Promise.reject(error),
     );
     if (isNew) await this.#text({ repository, args: ["init"], signal });
-    if (repository.name === stateRepositoryName) return { isNew, nodeKeyId: "" };
+    if (!isVolumeRepository(repository.name)) return { isNew, nodeKeyId: "" };
     const node = nodeRepository(this, repository);
     const known = isNew ? undefined : await this.#keyIdOf(node, signal);
     if (known !== undefined) return { isNew, nodeKeyId: known };
     const args = ["key", "add", "--user=node", "--host=skep"];
-    const output = await this.#unlocked({ repository, args, input: `${node.password}\n`, signal }, (it) => this.#text(it));
+    const output = await this.#unlocked({ repository, args, input: `${node.password}\n`, signal }, (it) =>
+      this.#text(it),
+    );
     return { isNew, nodeKeyId: /\b[0-9a-f]{64}\b/.exec(output)?.[0] ?? (await this.#keyIdOf(node, signal)) ?? "" };
   }
 
@@ -79,7 +83,7 @@ export class HostRestic implements Restic {
   }
 
   /** The folder is saved by its name, because `.` would lose its owner and its mode. */
-  saveFolder(repository: Repository, path: string, facts: SnapshotFacts, call: ResticCall): Promise<SavedSnapshot> {
+  saveFolder(repository: Repository, path: string, facts: SnapshotFacts, call: ResticCall): Promise<UploadedSnapshot> {
     const args = [...flagsOf(facts), "--", basename(path)];
     return this.#save({ repository, args, cwd: dirname(path), signal: call.signal }, call);
   }
@@ -90,7 +94,7 @@ export class HostRestic implements Restic {
     source: AsyncIterable<Uint8Array>,
     facts: SnapshotFacts,
     call: ResticCall,
-  ): Promise<SavedSnapshot> {
+  ): Promise<UploadedSnapshot> {
     const args = [...flagsOf(facts), `--stdin-filename=${streamName}`, "--stdin-from-command", "--", ...sourceCommand];
     return this.#save({ repository, args, source, signal: call.signal }, call);
   }
@@ -130,9 +134,9 @@ export class HostRestic implements Restic {
   }
 
   /** `--force` reads every file. A staging copy has new inodes, and sizes and times alone would miss writes. */
-  async #save(invocation: Invocation, { onProgress }: ResticCall): Promise<SavedSnapshot> {
+  async #save(invocation: Invocation, { onProgress }: ResticCall): Promise<UploadedSnapshot> {
     const { repository, signal, args } = invocation;
-    let saved: SavedSnapshot | undefined;
+    let saved: UploadedSnapshot | undefined;
     const save = async (each: Invocation): Promise<void> => {
       for await (const message of this.#messages(each)) {
         const id = fieldOf(message, "snapshot_id");
@@ -155,7 +159,9 @@ export class HostRestic implements Restic {
   /** Undefined: the password does not open the repository. */
   async #keyIdOf(repository: Repository, signal: AbortSignal): Promise<string | undefined> {
     try {
-      const keys = tryParseJson(await this.#text({ repository, args: ["key", "list", "--json"], isReadOnly: true, signal }));
+      const keys = tryParseJson(
+        await this.#text({ repository, args: ["key", "list", "--json"], isReadOnly: true, signal }),
+      );
       const id = fieldOf(Array.isArray(keys) && keys.find((key) => fieldOf(key, "current") === true), "id");
       return isSnapshotId(id) ? id : "";
     } catch (error) {

@@ -31,7 +31,12 @@ export class BackupSteps {
     const { files } = this.#modules;
     const { order, signal } = step;
     const [restic, repository] = [this.#restic(), repositoryOf(order)];
-    const saved = await restic.saveFolder(repository, await files.snapshotPath(staging), factsOf(order, "files", facts), step);
+    const saved = await restic.saveFolder(
+      repository,
+      await files.snapshotPath(staging),
+      factsOf(order, "files", facts),
+      step,
+    );
     try {
       // restic does not miss the files that a prune removed before restic listed them.
       await files.snapshotPath(staging);
@@ -62,9 +67,18 @@ export class BackupSteps {
     const { engine } = this.#modules;
     const { taskId = "", argv = [] } = order.dump ?? {};
     if (taskId === "" || argv.length === 0) throw new SwarmError("InvalidArgument", "the order names no dump");
+    if (engine.exec === undefined) throw new SwarmError("Unimplemented", "its engine cannot run a dump");
     const container = (await engine.list({ [taskLabel]: taskId }, signal)).find(({ state }) => state === "running");
     if (container === undefined) throw new SwarmError("FailedPrecondition", `task ${taskId} does not run`);
-    const config = { containerId: container.id, argv, env: [], user: "", dir: "", hasInput: false, terminal: undefined };
+    const config = {
+      containerId: container.id,
+      argv,
+      env: [],
+      user: "",
+      dir: "",
+      hasInput: false,
+      terminal: undefined,
+    };
     const command = await engine.exec(config, signal);
     let complaint = "";
     for await (const { stream, payload } of command.output) {
@@ -73,7 +87,8 @@ export class BackupSteps {
     }
     const code = await command.exitCode();
     if (code === 0) return;
-    const words = complaint.replace(/\p{Cc}+/gu, " ").trim() || (code >= 126 && code <= 127 ? "it could not be run" : "");
+    const words =
+      complaint.replace(/\p{Cc}+/gu, " ").trim() || (code >= 126 && code <= 127 ? "it could not be run" : "");
     throw new SwarmError("Unknown", `the dump command ended with code ${code}${words && `: ${words}`}`);
   }
 
@@ -91,6 +106,5 @@ function repositoryOf({ repository }: TransferOrder): Repository {
 
 function factsOf({ snapshot }: TransferOrder, kind: SnapshotFacts["kind"], facts: ArchiveFacts): SnapshotFacts {
   if (snapshot === undefined) throw new SwarmError("InvalidArgument", "the order describes no snapshot");
-  const { timeMs, generation, hostname } = snapshot;
-  return { kind, timeMs, generation, hostname, ...facts };
+  return { kind, ...snapshot, ...facts };
 }

@@ -233,7 +233,9 @@ export class Quiescer {
   /** Includes the containers that bind the volume's folder, or a folder in it. */
   async #writers(volumes: Volumes, signal: AbortSignal): Promise<readonly ContainerSummary[]> {
     const isVolume = (source: string): boolean =>
-      volumes.some(({ name, mountpoint }) => source === name || (mountpoint !== "" && `${source}/`.startsWith(`${mountpoint}/`)));
+      volumes.some(
+        ({ name, mountpoint }) => source === name || (mountpoint !== "" && `${source}/`.startsWith(`${mountpoint}/`)),
+      );
     const { engine } = this.#modules;
     const mounting = (await engine.list({}, signal)).filter(({ writable }) => writable.some(isVolume));
     const found = await withTrueStates(mounting, engine, signal);

@@ -1,7 +1,8 @@
 // A host's Skep daemon, started from the built checkout like a user would.
 
 import { existsSync, readFileSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { dirname, join, resolve } from "node:path";
+import { has, programPath } from "../../support/programs.js";
 import { eventually } from "./eventually.js";
 import { DockerHttp } from "./http.js";
 import type { Namespaces, Resident } from "./namespaces.js";
@@ -17,6 +18,11 @@ export function nodeFlags(path: string): readonly string[] {
   const [line = ""] = readFileSync(path, "utf8").split("\n", 1);
   return line.split(" ").slice(3);
 }
+
+/** Puts restic into the PATH of every host. */
+export const hostEnv: Readonly<Record<string, string>> = has("restic")
+  ? { PATH: `${process.env["PATH"]}:${dirname(programPath("restic"))}` }
+  : {};
 
 export interface DaemonOptions {
   readonly namespaces: Namespaces;
@@ -62,7 +68,7 @@ export class Daemon {
       ...[...before, ...this.program, "daemon", "--data-dir", this.dataFolder, "--host", `unix://${this.socketPath}`],
       ...["--engine", `unix://${engineSocketPath}`, "--name", hostname, ...extra],
     ];
-    const daemon = await namespaces.start(command, join(folder, "skep.log"));
+    const daemon = await namespaces.start(command, join(folder, "skep.log"), hostEnv);
     this.#process = daemon;
     const { tookMs } = await eventually(async () => !daemon.isAlive || (await this.http.get("/_ping")).status === 200, {
       what: `the daemon on ${hostname} answers`,

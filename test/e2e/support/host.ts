@@ -3,7 +3,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { has, programPath } from "../../support/programs.js";
-import { Daemon, skepProgram } from "./daemon.js";
+import { Daemon, hostEnv, skepProgram } from "./daemon.js";
 import { whichAll } from "./detect.js";
 import { Engine } from "./engine.js";
 import { eventually } from "./eventually.js";
@@ -71,7 +71,10 @@ export class Host {
 
   /** Runs a command on the host. A non-zero exit throws unless `mayFail` is set. */
   exec(command: readonly string[], options: RunOptions = {}): Promise<Result> {
-    return this.#namespaces.run(command, { ...options, env: { HOME: join(this.folder, "home"), ...options.env } });
+    return this.#namespaces.run(command, {
+      ...options,
+      env: { ...hostEnv, HOME: join(this.folder, "home"), ...options.env },
+    });
   }
 
   /** Starts a command that keeps running on the host. Both of its outputs are appended to `logPath`. */

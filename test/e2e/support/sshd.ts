@@ -126,13 +126,13 @@ async function startServer(hosts: Hosts, host: Host, key: string, options: SshOp
 }
 
 /** Returns the public key. */
-async function newKey(path: string): Promise<string> {
+export async function newKey(path: string): Promise<string> {
   await run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", "", "-f", path]);
   return readFileSync(`${path}.pub`, "utf8");
 }
 
 /** Shell code that hides the machine's accounts. ssh takes the home folder from them, not from HOME. */
-function ownAccounts(folder: string): string {
+export function ownAccounts(folder: string): string {
   const docker = /^docker:.*?:(\d+):/m.exec(readFileSync("/etc/group", "utf8"))?.[1] ?? "999";
   const others = readFileSync("/etc/passwd", "utf8").replace(/^(root|deploy|guest):.*\n/gm, "");
   const own = [

@@ -180,6 +180,10 @@ export interface NewSnapshot {
   readonly timeMs: number;
   readonly generation: number;
   readonly hostname: string;
+  /** As in `SnapshotFacts` of model/restic.ts. */
+  readonly number: number;
+  readonly isUnconfirmed: boolean;
+  readonly writer: string;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -259,7 +263,7 @@ export interface TransferResult {
   /** SNAPSHOT, PACK: the writers were paused in place of a stop, because a full disk would not let them start again. */
   readonly isPausedForSpace: boolean;
   /** UPLOAD, DUMP. */
-  readonly saved: SavedSnapshot | undefined;
+  readonly saved: UploadedSnapshot | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -269,7 +273,7 @@ export interface TransferResult_LabelsEntry {
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
-export interface SavedSnapshot {
+export interface UploadedSnapshot {
   readonly id: string;
   /** The length of its files. */
   readonly bytes: number;
@@ -804,7 +808,7 @@ export const Repository_EnvEntry = {
 };
 
 function createBaseNewSnapshot(): NewSnapshot {
-  return { timeMs: 0, generation: 0, hostname: "" };
+  return { timeMs: 0, generation: 0, hostname: "", number: 0, isUnconfirmed: false, writer: "" };
 }
 
 export const NewSnapshot = {
@@ -817,6 +821,15 @@ export const NewSnapshot = {
     }
     if (message.hostname !== "") {
       writer.uint32(26).string(message.hostname);
+    }
+    if (message.number !== 0) {
+      writer.uint32(32).uint64(message.number);
+    }
+    if (message.isUnconfirmed !== false) {
+      writer.uint32(40).bool(message.isUnconfirmed);
+    }
+    if (message.writer !== "") {
+      writer.uint32(50).string(message.writer);
     }
     writeUnknown(message, writer);
     return writer;
@@ -850,6 +863,27 @@ export const NewSnapshot = {
 
           message.hostname = reader.string();
           continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.number = longToNumber(reader.uint64() as Long);
+          continue;
+        case 5:
+          if (tag !== 40) {
+            break;
+          }
+
+          message.isUnconfirmed = reader.bool();
+          continue;
+        case 6:
+          if (tag !== 50) {
+            break;
+          }
+
+          message.writer = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -868,6 +902,9 @@ export const NewSnapshot = {
     message.timeMs = object.timeMs ?? 0;
     message.generation = object.generation ?? 0;
     message.hostname = object.hostname ?? "";
+    message.number = object.number ?? 0;
+    message.isUnconfirmed = object.isUnconfirmed ?? false;
+    message.writer = object.writer ?? "";
     return message;
   },
 };
@@ -1272,7 +1309,7 @@ export const TransferResult = {
       writer.uint32(888).bool(message.isPausedForSpace);
     }
     if (message.saved !== undefined) {
-      SavedSnapshot.encode(message.saved, writer.uint32(1602).fork()).ldelim();
+      UploadedSnapshot.encode(message.saved, writer.uint32(1602).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -1398,7 +1435,7 @@ export const TransferResult = {
             break;
           }
 
-          message.saved = SavedSnapshot.decode(reader, reader.uint32());
+          message.saved = UploadedSnapshot.decode(reader, reader.uint32());
           continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
@@ -1436,7 +1473,7 @@ export const TransferResult = {
     message.notResumed = object.notResumed ?? "";
     message.isPausedForSpace = object.isPausedForSpace ?? false;
     message.saved = (object.saved !== undefined && object.saved !== null)
-      ? SavedSnapshot.fromPartial(object.saved)
+      ? UploadedSnapshot.fromPartial(object.saved)
       : undefined;
     return message;
   },
@@ -1500,12 +1537,12 @@ export const TransferResult_LabelsEntry = {
   },
 };
 
-function createBaseSavedSnapshot(): SavedSnapshot {
+function createBaseUploadedSnapshot(): UploadedSnapshot {
   return { id: "", bytes: 0, addedBytes: 0 };
 }
 
-export const SavedSnapshot = {
-  encode(message: SavedSnapshot, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+export const UploadedSnapshot = {
+  encode(message: UploadedSnapshot, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
     if (message.id !== "") {
       writer.uint32(10).string(message.id);
     }
@@ -1519,10 +1556,10 @@ export const SavedSnapshot = {
     return writer;
   },
 
-  decode(input: _m0.Reader | Uint8Array, length?: number): SavedSnapshot {
+  decode(input: _m0.Reader | Uint8Array, length?: number): UploadedSnapshot {
     const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
     let end = length === undefined ? reader.len : reader.pos + length;
-    const message = createBaseSavedSnapshot() as any;
+    const message = createBaseUploadedSnapshot() as any;
     while (reader.pos < end) {
       const tag = reader.uint32();
       switch (tag >>> 3) {
@@ -1556,11 +1593,11 @@ export const SavedSnapshot = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<SavedSnapshot>, I>>(base?: I): SavedSnapshot {
-    return SavedSnapshot.fromPartial(base ?? ({} as any));
+  create<I extends Exact<DeepPartial<UploadedSnapshot>, I>>(base?: I): UploadedSnapshot {
+    return UploadedSnapshot.fromPartial(base ?? ({} as any));
   },
-  fromPartial<I extends Exact<DeepPartial<SavedSnapshot>, I>>(object: I): SavedSnapshot {
-    const message = createBaseSavedSnapshot() as any;
+  fromPartial<I extends Exact<DeepPartial<UploadedSnapshot>, I>>(object: I): UploadedSnapshot {
+    const message = createBaseUploadedSnapshot() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
     message.bytes = object.bytes ?? 0;

@@ -1,0 +1,180 @@
+// A storage server on the hosts' switch, with each kind of backup target. It has no route to anywhere else.
+
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { programPath } from "../../support/programs.js";
+import { eventually } from "./eventually.js";
+import type { Hosts } from "./hosts.js";
+import { Namespaces, type Resident } from "./namespaces.js";
+import { SUBNET, type Switch } from "./network.js";
+import { type Result, type RunOptions, run } from "./process.js";
+import { newKey, ownAccounts } from "./sshd.js";
+
+const serverNumber = 210;
+const address = `${SUBNET}.${serverNumber}`;
+const withinMs = 180_000;
+
+export interface Target {
+  /** For `backup init`. */
+  readonly url: string;
+  readonly env: Readonly<Record<string, string>>;
+  /** For `--env-file`. Every host can read it. */
+  readonly envFile: string;
+}
+
+/** SeaweedFS as an S3 server with static keys. It outlives the hosts, and ends with `hosts.end()`. */
+export async function startBucket(hosts: Hosts): Promise<Target & { readonly server: StorageServer }> {
+  const server = await StorageServer.start(hosts);
+  return { ...(await server.startS3()), server };
+}
+
+export class StorageServer {
+  readonly folder: string;
+  readonly #namespaces: Namespaces;
+  readonly #network: Switch;
+  #s3: Resident | undefined;
+
+  private constructor(folder: string, namespaces: Namespaces, network: Switch) {
+    this.folder = folder;
+    this.#namespaces = namespaces;
+    this.#network = network;
+  }
+
+  static async start(hosts: Hosts): Promise<StorageServer> {
+    const folder = join(hosts.run.path, "storage");
+    for (const name of ["s3", "rest", "sftp", "home"]) mkdirSync(join(folder, name), { recursive: true });
+    writeFileSync(join(folder, "resolv.conf"), "nameserver 127.0.0.1\n");
+    const setUp = [
+      "resolv=$(readlink -f /etc/resolv.conf); mount -t tmpfs tmpfs /run; mkdir -p /run/sshd $(dirname $resolv)",
+      `[ -e $resolv ] || : > $resolv; mount --bind ${folder}/resolv.conf $resolv`,
+      ownAccounts(folder),
+    ];
+    const namespaces = await Namespaces.start(hosts.run, "storage", setUp.join("; "));
+    const { network } = hosts.host(1);
+    await network.connect(namespaces, serverNumber);
+    return new StorageServer(folder, namespaces, network);
+  }
+
+  exec(command: readonly string[], options: RunOptions = {}): Promise<Result> {
+    return this.#namespaces.run(command, { timeoutMs: withinMs, ...options });
+  }
+
+  /** Runs plain restic on one repository of a target, as a user would. */
+  restic({ url, env }: Target, name: string, password: string, args: readonly string[]): Promise<Result> {
+    const command = [programPath("restic"), "--no-cache", "--repo", `${url}/${name}`, ...args];
+    return this.exec(command, { env: { ...env, RESTIC_PASSWORD: password }, mayFail: true });
+  }
+
+  /** From now on, no packet gets an answer. */
+  linkDown(): Promise<void> {
+    return this.#network.disconnect(serverNumber);
+  }
+
+  linkUp(): Promise<void> {
+    return this.#network.reconnect(serverNumber);
+  }
+
+  /** A later call starts the server again with its objects and these keys. */
+  async startS3(secretKey = "s3-secret-of-the-test"): Promise<Target> {
+    await this.stopS3();
+    const [config, accessKey] = [join(this.folder, "s3.json"), "SKEPTESTKEY"];
+    const identity = {
+      name: "skep",
+      credentials: [{ accessKey, secretKey }],
+      actions: ["Admin", "Read", "Write", "List"],
+    };
+    writeFileSync(config, JSON.stringify({ identities: [identity] }));
+    const flags = [
+      ...[`-dir=${this.folder}/s3`, `-ip=${address}`, "-master.telemetry=false", "-master.volumeSizeLimitMB=1024"],
+      ...["-master.electionTimeout=1s", "-volume.max=30", "-volume.minFreeSpace=1MiB"],
+      ...["-s3", `-s3.config=${config}`, "-s3.port.iceberg=0"],
+    ];
+    // Its sockets have fixed names in /tmp.
+    const ownTmp =
+      'cd "$0"; mount -t tmpfs tmpfs /tmp; mkdir -p "$0"; mount --no-canonicalize --rbind . "$0"; exec "$@"';
+    const weed = ["unshare", "--mount", "sh", "-ec", ownTmp, this.folder, programPath("weed"), "server", ...flags];
+    this.#s3 = await this.#start("s3", weed);
+    const bucket = `http://${address}:8333/backups`;
+    const curl = [
+      "curl",
+      "-sS",
+      "--noproxy",
+      "*",
+      "-m",
+      "20",
+      "--aws-sigv4",
+      "aws:amz:us-east-1:s3",
+      "-u",
+      `${accessKey}:${secretKey}`,
+    ];
+    const put = [...curl, "-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD", "-X", "PUT"];
+    await this.#until("s3", async () => {
+      await this.exec([...put, bucket]);
+      return this.exec([...put, "--fail", "--data-binary", "yes", `${bucket}/ready`]);
+    });
+    return this.#target("s3", `s3:${bucket}/swarm`, { AWS_ACCESS_KEY_ID: accessKey, AWS_SECRET_ACCESS_KEY: secretKey });
+  }
+
+  /** From now on, connections are refused. */
+  async stopS3(): Promise<void> {
+    await this.#s3?.end("SIGKILL");
+  }
+
+  /** Its repositories are in the folder `rest`. */
+  async startRest(): Promise<Target> {
+    const env = { RESTIC_REST_USERNAME: "skep", RESTIC_REST_PASSWORD: "rest-secret-of-the-test" };
+    const flags = ["--addr", `${address}:8000`, "--user", env.RESTIC_REST_USERNAME, "--pass", env.RESTIC_REST_PASSWORD];
+    const serve = [
+      "serve",
+      "restic",
+      "--config=/dev/null",
+      "--cache-objects=false",
+      ...flags,
+      join(this.folder, "rest"),
+    ];
+    await this.#start("rest", [programPath("rclone"), ...serve]);
+    await this.#until("rest", () => this.exec(["curl", "-sS", "--noproxy", "*", `http://${address}:8000/`]));
+    return this.#target("rest", `rest:http://${address}:8000/swarm`, env);
+  }
+
+  /** Its repositories are in the folder `sftp`. */
+  async startSftp(): Promise<Target> {
+    const path = (name: string): string => join(this.folder, name);
+    const [hostKey] = await Promise.all([newKey(path("host-key")), newKey(path("key"))]);
+    const config = [
+      ...[`HostKey ${path("host-key")}`, `AuthorizedKeysFile ${path("key.pub")}`, "StrictModes no", "PidFile none"],
+      ...["PasswordAuthentication no", "AddressFamily inet", "Port 2222", "Subsystem sftp internal-sftp"],
+    ];
+    writeFileSync(path("sshd_config"), `${config.join("\n")}\n`);
+    await this.#start("sftp", [programPath("sshd"), "-D", "-e", "-f", path("sshd_config")]);
+    await this.#until("sftp", () => this.#log("sftp").includes("Server listening"));
+    const { stdout: key } = await run(["base64", "-w0", path("key")]);
+    const env = { SFTP_PRIVATE_KEY: key, SFTP_HOST_KEY: hostKey.trim() };
+    return this.#target("sftp", `sftp://root@${address}:2222/${path("sftp")}`, env);
+  }
+
+  #start(name: string, command: readonly string[]): Promise<Resident> {
+    return this.#namespaces.start(command, join(this.folder, `${name}.log`), { HOME: join(this.folder, "home") });
+  }
+
+  async #until(name: string, isReady: () => unknown): Promise<void> {
+    await eventually(isReady, { what: `the ${name} server answers`, withinMs, everyMs: 500 }).catch((error) => {
+      throw new Error(`${error}\n${this.#log(name).slice(-3_000)}`);
+    });
+  }
+
+  #log(name: string): string {
+    return readFileSync(join(this.folder, `${name}.log`), "utf8");
+  }
+
+  #target(name: string, url: string, env: Target["env"]): Target {
+    const envFile = join(this.folder, `${name}.env`);
+    writeFileSync(
+      envFile,
+      Object.entries(env)
+        .map((pair) => `${pair.join("=")}\n`)
+        .join(""),
+    );
+    return { url, env, envFile };
+  }
+}

@@ -1,0 +1,165 @@
+// The real restic, on a folder and on servers of this test that misbehave.
+
+import { execFileSync, spawn } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import { once } from "node:events";
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
+import { createServer, type RequestListener } from "node:http";
+import type { AddressInfo } from "node:net";
+import { dirname, join } from "node:path";
+import { buffer } from "node:stream/consumers";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import type { Repository } from "../../src/gen/skep/v1/transfer.js";
+import { managerRepository, nodeRepository, type SnapshotFacts } from "../../src/model/index.js";
+import { HostRestic } from "../../src/restic/host/index.js";
+import { needs, programPath } from "../support/programs.js";
+
+const { signal } = new AbortController();
+const call = { signal };
+const recoveryKey = "the-recovery-key";
+const facts: SnapshotFacts = {
+  kind: "files",
+  timeMs: 1_700_000_000_123,
+  hostname: "h1",
+  generation: 2,
+  number: 7,
+  isUnconfirmed: true,
+  writer: "w",
+  labels: { "a,b": "c=d é" },
+  idMapping: "1000.1000",
+};
+const patiently = { timeout: 60_000 };
+
+let folder: string;
+let restic: HostRestic;
+let volume: Repository;
+let node: Repository;
+
+const repository = (name: string, url = join(folder, "target"), env = {}): Repository =>
+  managerRepository({ url, env }, name, recoveryKey);
+const pathOf = (...names: string[]): string => join(volume.url, volume.name, ...names);
+const sh = (script: string): string => execFileSync("sh", ["-ec", script], { cwd: folder, encoding: "utf8" });
+
+async function* bytesOf(content: Uint8Array, end: () => unknown = () => {}): AsyncIterable<Uint8Array> {
+  yield content;
+  await end();
+}
+
+async function serve(listener: RequestListener): Promise<string> {
+  const server = createServer(listener).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  onTestFinished(() => void server.close().closeAllConnections());
+  return `rest:http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+describe(...needs(["restic"], "restic", { timeout: 240_000 }), () => {
+  beforeAll(async () => {
+    folder = mkdtempSync("/dev/shm/skep-test-");
+    mkdirSync(join(folder, "target"));
+    restic = new HostRestic({ folders: [dirname(programPath("restic"))], retryMs: 1_000, lockMs: 0 });
+    volume = repository("volume-a");
+    await restic.create(repository("state"), signal);
+    node = nodeRepository(restic, volume, (await restic.create(volume, signal)).nodeKeyId);
+  }, 240_000);
+
+  afterAll(() => rmSync(folder, { recursive: true, force: true }));
+
+  test("restores a folder with its own mode, links and holes, and keeps the snapshot's facts", async () => {
+    sh(
+      "mkdir -p a/tree/sub b/tree; cd a/tree; echo x >sub/f; ln sub/f hard; ln -s /nowhere soft; truncate -s 9M holes; chmod 710 .",
+    );
+    const { id, bytes } = await restic.saveFolder(node, join(folder, "a/tree"), facts, call);
+    await restic.restoreFolder(node, id, join(folder, "b/tree"), call);
+    const list = (top: string): string => sh(`cd ${top}/tree; find . -printf '%p %y %m %U %n %l %T@\\n' | sort`);
+    expect(list("b")).toBe(list("a"));
+    expect(statSync(join(folder, "b/tree/holes")).blocks).toBeLessThan(100);
+    expect(await restic.snapshots(volume, signal)).toContainEqual({ ...facts, id, bytes });
+  });
+
+  test("opens only one repository with a node's password, and adds that password once", async () => {
+    await expect(restic.snapshots({ ...node, name: "state" }, signal)).rejects.toMatchObject({
+      kind: "PermissionDenied",
+    });
+    const { isNew, nodeKeyId } = await restic.create(volume, signal);
+    expect([isNew, node.keyId.startsWith(nodeKeyId), readdirSync(pathOf("keys")).length]).toEqual([false, true, 2]);
+    await expect(restic.snapshots(repository("volume-none"), signal)).rejects.toMatchObject({ kind: "NotFound" });
+  });
+
+  test("leaves no snapshot and no lock of a stream that breaks or is empty", async () => {
+    const before = readdirSync(pathOf("snapshots"));
+    const broken = bytesOf(randomBytes(300_000), () => Promise.reject(new Error("the dump broke")));
+    await expect(restic.saveStream(node, broken, facts, call)).rejects.toThrow("the dump broke");
+    await expect(restic.saveStream(node, bytesOf(new Uint8Array()), facts, call)).rejects.toThrow("is empty");
+    expect(readdirSync(pathOf("snapshots"))).toEqual(before);
+    await expect.poll(() => readdirSync(pathOf("locks")), patiently).toEqual([]);
+  });
+
+  test("is not blocked by the lock of a dead restic, and respects that of a live one", async () => {
+    const env = { RESTIC_REPOSITORY: pathOf(), RESTIC_PASSWORD: recoveryKey };
+    const args = ["--no-cache", "backup", "--stdin"];
+    const other = spawn(programPath("restic"), args, { env, stdio: ["pipe", "ignore", "ignore"] });
+    onTestFinished(() => void other.kill("SIGKILL"));
+    await expect.poll(() => readdirSync(pathOf("locks")).length, patiently).toBe(1);
+    await expect(restic.prune(volume, signal)).rejects.toThrow("another restic has locked");
+    other.kill("SIGKILL");
+    await once(other, "exit");
+    await restic.prune(volume, signal);
+  });
+
+  test("reads a stream back, and names a damaged pack", async () => {
+    const content = randomBytes(3_000_000);
+    const { id } = await restic.saveStream(node, bytesOf(content), facts, call);
+    expect((await buffer(restic.readStream(node, id, signal))).equals(content)).toBe(true);
+    const pack = join(folder, sh("find target/volume-a/data -size +2M").trim());
+    const bytes = readFileSync(pack).fill(0, 1_000, 1_100);
+    rmSync(pack);
+    writeFileSync(pack, bytes);
+    await expect(buffer(restic.readStream(node, id, signal))).rejects.toThrow("is damaged");
+    await expect(restic.check(node, { part: 1, parts: 1 }, signal)).rejects.toThrow("is damaged");
+    await restic.forget(node, [id], signal);
+    await expect(buffer(restic.readStream(node, id, signal))).rejects.toThrow("the snapshot is not in");
+  });
+
+  test("refuses a folder that is not the mounted target", async () => {
+    const create = (url: string) => restic.create(repository("volume-a", url), signal);
+    await expect(create(join(folder, "missing"))).rejects.toThrow("does not exist on this host");
+    await expect(create(folder)).rejects.toThrow("lacks the swarm's backups");
+    await expect(restic.requireUsable({ url: "/etc", env: {} }, signal)).rejects.toThrow("root disk");
+    expect(existsSync(join(folder, "volume-a"))).toBe(false);
+  });
+
+  test.each([
+    [401, "refuses the keys"],
+    [507, "is full"],
+    [500, "keeps failing"],
+  ])("gives up on a server that answers %i", async (status, text) => {
+    const url = await serve((_request, response) => void response.writeHead(status).end());
+    await expect(restic.snapshots(repository("state", url), signal)).rejects.toThrow(text);
+  });
+
+  test("gives up on a server that drops connections or does not answer", async () => {
+    const hasty = new HostRestic({ folders: [dirname(programPath("restic"))], idleMs: 2_000, retryMs: 1_000 });
+    for (const url of [await serve(({ socket }) => void socket.resetAndDestroy()), await serve(() => {})])
+      await expect(hasty.snapshots(repository("state", url), signal)).rejects.toThrow("is unreachable");
+  });
+
+  test("says that a host has no restic, or one that is too old", async () => {
+    const usable = () => new HostRestic({ folders: [folder] }).requireUsable(volume, signal);
+    await expect(usable()).rejects.toThrow("restic is not installed");
+    const old = mkdtempSync("/var/tmp/skep-test-");
+    onTestFinished(() => rmSync(old, { recursive: true }));
+    writeFileSync(join(old, "restic"), "#!/bin/sh\necho restic 0.14.0 compiled with go1.19\n", { mode: 0o755 });
+    await expect(new HostRestic({ folders: [old] }).requireUsable(volume, signal)).rejects.toThrow(
+      "is restic 0.14.0, and backups need restic 0.17 or newer",
+    );
+  });
+});
