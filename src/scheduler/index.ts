@@ -26,6 +26,7 @@ export { acceptsTasks, type NodeInfo } from "./decide/node-info.js";
 export type { NodeSet } from "./decide/node-set.js";
 export { reserveOnNode } from "./decide/place.js";
 export * from "./dry-run.js";
+export { rejoinedNodes } from "./homes/rejoin.js";
 export type { DataWait } from "./homes/waits.js";
 export { folderWaitIn } from "./homes/waits.js";
 export { Scheduler } from "./scheduler.js";

@@ -226,6 +226,33 @@ describe("a row from a backup", () => {
     expect(w.where("db1")).toBe("waiting for its data (volume data is on n3, which is down)");
   });
 
+  test("follows a host that has joined again with its disk during that minute", async () => {
+    const w = await started();
+    await w.node("n3", down);
+    await w.home("n3", { isUnverified: true });
+    await w.add("db1");
+    w.copy("again", 1);
+    await w.node("again", { hostname: "n3" });
+    await w.clock.advance(61_000);
+    expect([w.where("db1"), w.row().stale, w.warnings]).toEqual(["again", ["n3"], []]);
+  });
+
+  test.each(["down", "removed"])("lets no task of an upgraded swarm start empty while the home is %s", async (how) => {
+    const w = await started();
+    await w.write((tx) => {
+      const { cluster } = tx;
+      if (cluster?.spec) tx.put("cluster", { ...cluster, spec: { ...cluster.spec, dataPolicy: undefined } });
+    });
+    await w.node("n3", down);
+    await w.home("n3", { isUnverified: true, hostname: "n3" });
+    await w.add("db1");
+    await w.clock.advance(61_000);
+    if (how === "removed") await w.write((tx) => tx.delete("node", "n3"));
+    await w.node("again", { hostname: "n3" });
+    await w.clock.advance(20_000);
+    expect(w.where("db1")).toContain("waiting for its data");
+  });
+
   test("is trusted after a minute, with a warning", async () => {
     const w = await started();
     w.copy("n1", 1);

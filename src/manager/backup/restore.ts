@@ -80,6 +80,7 @@ export async function restoredSnapshot(
   await writer.update((tx) => {
     makeOnlyManager(tx, header, manager);
     markHomesUnverified(tx);
+    suspendBackups(tx);
   });
   store.stepDown();
   return store.snapshot();
@@ -102,6 +103,12 @@ function makeOnlyManager(tx: Transaction, header: BackupHeader, { raftId, addr, 
 function markHomesUnverified(tx: Transaction): void {
   for (const row of [...tx.table("volume").all()])
     tx.put("volume", { ...row, isUnverified: true, move: undefined, successor: "" });
+}
+
+/** The restore may be a drill, while the original swarm still writes to the target. */
+function suspendBackups(tx: Transaction): void {
+  const { cluster } = tx;
+  if (cluster?.backups) tx.put("cluster", { ...cluster, backups: { ...cluster.backups, isSuspended: true } });
 }
 
 function asRole(node: Node, role: NodeRole, tx: Transaction): Node {

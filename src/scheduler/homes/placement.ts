@@ -306,7 +306,7 @@ class Decision {
     const [first] = homed;
     if (first === undefined) return undefined;
     this.watched.push(...homed.map(({ home }) => home));
-    const mayLeave = this.#user.policy === "prefer" && !this.#isDrainedUnasked(first);
+    const mayLeave = this.#user.policy === "prefer" && !this.#isDrainedUnasked(first) && !this.#awaitsRestore(first);
     if (homed.some(({ home }) => home !== first.home)) {
       const text = homesText(this.#context.view, homed);
       if (!mayLeave) return waiting("split", first.id, `${text}: move them to one node`);
@@ -330,6 +330,11 @@ class Decision {
     const node = view.table("node").get(home);
     const isDrained = node?.spec?.availability === NodeAvailability.DRAIN && node.status?.state !== NodeState.DOWN;
     return isDrained && !hasChosenPrefer(this.#user.spec, view.cluster);
+  }
+
+  /** Nor does it start empty on new hosts after its restore, while the home has never answered. */
+  #awaitsRestore({ home, unasked }: Volume): boolean {
+    return unasked.includes(home) && !hasChosenPrefer(this.#user.spec, this.#context.view.cluster);
   }
 
   #tryHome(row: Volume, forgotten: readonly Volume[]): NodeInfo | Obstacle {

@@ -19,6 +19,16 @@ export function rejoinedNodes(view: View, row: Volume): readonly Node[] {
   );
 }
 
+/** Whether the node may be the home's host under a new id. After the restore of a swarm, nobody knows when the home left. */
+export function isNewerNamesake(view: View, row: Volume, node: Node): boolean {
+  const former = view.table("node").get(row.home);
+  return (
+    node.description?.hostname === (former?.description?.hostname ?? row.hostname) &&
+    millis(node.meta?.createdAt) > millis((former ?? row).meta?.createdAt) &&
+    !row.stale.includes(node.id)
+  );
+}
+
 export function canListCopies(node: Node): boolean {
   return isResponsive(node) && agentCan(node, "listVolumes");
 }

@@ -21,7 +21,7 @@ import { agentCan, boundVolumesOf, dataUserOf, mayWrite, nodeNameById, type View
 import { lastPlacedTask } from "./history.js";
 import type { Finding } from "./placement.js";
 import { newVolumeRow, type RowUpdate, unansweredText, withHome, withStale } from "./record.js";
-import { canListCopies, rejoinedNodes } from "./rejoin.js";
+import { canListCopies, isNewerNamesake, rejoinedNodes } from "./rejoin.js";
 import { type Answers, surveyTickMs } from "./survey.js";
 import { homeName } from "./waits.js";
 
@@ -169,7 +169,7 @@ function nodeThatUsed(view: View, task: Task, id: string): Node | undefined {
   return view.table("node").get(used.nodeId);
 }
 
-/** The data may have moved since the backup. A home that does not answer stays the home. */
+/** The data may have moved since the backup. A home that does not answer stays the home, unless its host has rejoined. */
 function resolveAfterRestore(view: View, row: Volume, evidence: Evidence): HomeResolution {
   const { nodeCopies, silent, waitedMs } = evidence;
   if (waitedMs < restoreLookupTimeoutMs && silent.some((node) => mayReturn(node, evidence)))
@@ -180,12 +180,13 @@ function resolveAfterRestore(view: View, row: Volume, evidence: Evidence): HomeR
   if (isGone && !mayWrite(view, "volume.copy") && waitedMs < restoreLookupTimeoutMs) return resolution(evidence, false);
   const candidates =
     row.home === "" || isGone ? nodeCopies.filter(({ node }) => !row.stale.includes(node.id)) : nodeCopies;
-  const home = unasked.includes(row.home) ? undefined : lastWritten(candidates, row.home);
+  const rejoined = nodeCopies.filter(({ node }) => isNewerNamesake(view, row, node));
+  const home = unasked.includes(row.home) ? lastWritten(rejoined) : lastWritten(candidates, row.home);
   const kept =
     mayStartEmpty(row) || row.copy === undefined ? { ...row, copy: { state: HomeCopyState.PRESENT, mark: "" } } : row;
   const verified = { ...(home === undefined ? kept : withHome(view, kept, home)), isUnverified: false, unasked };
   const warning = `after the restore ${dataName(row.id)} has its home on ${homeName(view, verified)}, although ${unansweredText(view, unasked)}`;
-  const isGuess = verified.home !== "" && unasked.some((id) => id !== verified.home);
+  const isGuess = verified.home !== "" && unasked.some((id) => id !== verified.home && id !== row.home);
   return resolution(evidence, true, {
     row: withCopies(view, verified, evidence),
     warning: isGuess ? warning : undefined,
@@ -213,7 +214,7 @@ function homeAfterRejoin(view: View, row: Volume, { nodeCopies }: Evidence): Row
 /** A copy that turns up later wins only if it was written last and no task is on the home. */
 function homeAfterLateAnswer(view: View, row: Volume, evidence: Evidence): RowUpdate | undefined {
   const { copies, nodeCopies } = evidence;
-  const unasked = row.unasked.filter((id) => !copies.has(id) && view.table("node").get(id) !== undefined);
+  const unasked = row.unasked.filter((id) => !copies.has(id) && (id === row.home || view.table("node").get(id)));
   if (unasked.length === row.unasked.length || row.move !== undefined) return undefined;
   const late = nodeCopies.filter(({ node }) => row.unasked.includes(node.id));
   const next = withStale(view, { ...row, unasked }, nodeIdsOf(late));
