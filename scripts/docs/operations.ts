@@ -74,6 +74,8 @@ export interface Operations {
   "GET /status": { answer: api.SystemStatus };
   /** Lists what is wrong in the swarm. */
   "GET /problems": { query: api.ProblemFilter; answer: api.ProblemList };
+  /** Sends a sample to the webhook, and a request to the monitor. */
+  "POST /notify/test": { answer: api.NotifyTest };
   /** Streams the whole cluster in short rows, and then its changes. */
   "GET /overview": { lines: api.OverviewLine };
   /** Streams the audit trail, oldest first. A cursor ends each batch. */

@@ -62,6 +62,7 @@ export const actions = {
   unlock: "unlocked",
   login: "login stored",
   logout: "login removed",
+  "test-webhooks": "webhooks tested",
   forget: "forgotten",
   dismiss: "warning dismissed",
   move: "move requested",

@@ -9,6 +9,7 @@ import { deferred, type Log, messageOf } from "../base/index.js";
 import { DockerEngine, type EmbeddedEngine, type EngineAddress, parseEngineAddress } from "../engine/index.js";
 import { httpGet } from "../manager/autoscaler/host/index.js";
 import { accessPki, createPki } from "../manager/ca/host/index.js";
+import { callWebhook } from "../manager/notifier/host/index.js";
 import { HostRestic } from "../restic/host/index.js";
 import {
   HostPauseGuard,
@@ -199,13 +200,19 @@ class Daemon {
           ...(address.kind !== "tcp" && { roleSockets }),
           payloadFolder: address.kind === "embedded" ? undefined : await openPayloadFolder(options),
           disk: openDisk(options.dataDir),
-          disks: { dataDir: options.dataDir, seesEngine: address.kind === "unix", measure: measureDisk },
+          disks: {
+            dataDir: options.dataDir,
+            seesEngine: address.kind === "unix",
+            measure: measureDisk,
+            files: openDisk(options.dataDir),
+          },
           ...(address.kind === "unix" && { readHostCounters }),
           restic: new HostRestic(),
           pki: createPki(),
           accessPki,
           askCredentialHelper: credentialHelpers(systemClock),
           httpGet,
+          callWebhook,
           random: systemRandom,
           answer: (request, signal) => api.answer({ ...request, closed: () => signal }),
           clientApi: {

@@ -6,6 +6,7 @@ import { type AskCredentialHelper, type Metrics, messageOf, SwarmError, settledW
 import type { Engine } from "../engine/index.js";
 import type { HttpGet } from "../manager/autoscaler/index.js";
 import { parseUnlockKey } from "../manager/ca/index.js";
+import type { CallWebhook } from "../manager/control/index.js";
 import type { AccessPki } from "../model/index.js";
 import type { ForwardHandler, RelayHandler } from "../rpc/index.js";
 import { LevelState } from "../worker/host/index.js";
@@ -61,6 +62,7 @@ export interface MemberStarterModules extends Omit<IdentityModules, "keyAtRest">
   readonly roleSockets?: RoleSockets | undefined;
   readonly askCredentialHelper?: AskCredentialHelper;
   readonly httpGet?: HttpGet;
+  readonly callWebhook?: CallWebhook;
   readonly metrics: Metrics;
   /** Answers an API request that another manager received. */
   readonly answer: ForwardHandler;

@@ -117,6 +117,11 @@ export const swarmSpec = table("swarm.Spec", {
     (value): readonly string[] | undefined => value?.subnets,
     skepOnly,
   ),
+  /** `80%` or `off`. */
+  DiskLimit: omitEmptyText("diskLimit", skepOnly),
+  /** The names of secrets. An update without the field keeps the name, and an empty name turns the webhook off. */
+  NotifySecret: omitEmptyText("notifySecret", skepOnly),
+  MonitorSecret: omitEmptyText("monitorSecret", skepOnly),
 });
 export type SwarmSpec = JsonOf<typeof swarmSpec>;
 
@@ -162,6 +167,9 @@ function decodeUpdate(from: Reader, { stored, nodes }: CurrentSwarm): ClusterSpe
       !dataPolicy || dataPolicy === (stored?.dataPolicy ?? upgradedDataPolicy) ? stored?.dataPolicy : dataPolicy,
     rebalance: asked.rebalance || stored?.rebalance,
     trustedProxies: from.has("TrustedProxies") ? asked.trustedProxies : stored?.trustedProxies,
+    diskLimit: asked.diskLimit || stored?.diskLimit,
+    notifySecret: from.has("NotifySecret") ? (asked.notifySecret ?? "") : stored?.notifySecret,
+    monitorSecret: from.has("MonitorSecret") ? (asked.monitorSecret ?? "") : stored?.monitorSecret,
   };
 }
 

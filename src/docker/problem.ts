@@ -41,3 +41,8 @@ export interface ProblemFilter {
   /** Id or name. It also selects the problems of the service's nodes and volumes, and of the whole swarm. */
   readonly service?: string;
 }
+
+/** The answer of POST /skep/v1/notify/test. A webhook that fails gives an error instead. */
+export interface NotifyTest {
+  readonly Reached: readonly ("notify" | "monitor")[];
+}

@@ -5,6 +5,7 @@
 
 import type { AttachedContainer } from "./attached.js";
 import type { ExecConfig, ExecProcess } from "./exec.js";
+import type { ImageStore } from "./images.js";
 import type { EngineVolume } from "./volumes.js";
 
 /** Body of `POST /containers/create`. It uses Docker's own field names, so the real client sends it unchanged. */
@@ -118,7 +119,13 @@ export interface HostConfig {
   readonly MemorySwappiness?: number;
   readonly NanoCpus?: number;
   readonly Isolation?: string;
-  readonly LogConfig?: { readonly Type: string; readonly Config: Readonly<Record<string, string>> };
+  readonly LogConfig?: LogConfig;
+}
+
+export interface LogConfig {
+  /** Empty: the engine's default driver. */
+  readonly Type: string;
+  readonly Config: Readonly<Record<string, string>>;
 }
 
 export interface EngineDevice {
@@ -302,6 +309,8 @@ export interface LogOptions {
 export type Outage = "none" | "stopped" | "crashed";
 
 export interface Engine {
+  /** Absent: images take no room. */
+  readonly imageStore?: ImageStore;
   /** The cheapest call. Fails with Unavailable within a bound when the engine is silent. */
   ping(signal: AbortSignal): Promise<void>;
   /** The engine's description. Fails with Unavailable within a bound when the engine is silent. */
@@ -318,6 +327,11 @@ export interface Engine {
     onProgress: (progress: PullProgress) => void,
     signal: AbortSignal,
   ): Promise<void>;
+  /**
+   * The driver and options of a container that names none. Only a container shows them, so the first call creates and
+   * removes one with this name and image. Absent: logs take no room.
+   */
+  logDefaults?(name: string, image: string, signal: AbortSignal): Promise<LogConfig>;
   /** Creates a container and returns its id. AlreadyExists when the name is taken. */
   create(name: string, config: CreateContainer, signal: AbortSignal): Promise<string>;
   /**

@@ -10,6 +10,7 @@ export { DockerEngine } from "./docker/index.js";
 export * from "./embedded/index.js";
 export type * from "./engine.js";
 export type { ExecProcess } from "./exec.js";
+export type { ImageStore, StoredImage } from "./images.js";
 export { openEngine } from "./open.js";
 export * from "./published.js";
 export type { EngineVolume } from "./volumes.js";

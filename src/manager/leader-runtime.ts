@@ -7,9 +7,10 @@ import { type LoopModules, type Writer } from "../store/index.js";
 import { Allocator } from "./allocator/index.js";
 import { Autoscaler, type HttpGet } from "./autoscaler/index.js";
 import { Ca, type Pki, RootRotator } from "./ca/index.js";
-import { Control, LoginRefresher, type ManagerStatuses, VersionReaper } from "./control/index.js";
+import { type CallWebhook, Control, LoginRefresher, type ManagerStatuses, VersionReaper } from "./control/index.js";
 import { Dispatcher } from "./dispatcher/index.js";
 import { ExecBroker } from "./exec/index.js";
+import { publicProblems } from "./insight/index.js";
 import { LogBroker } from "./logs/index.js";
 import {
   type Consensus,
@@ -20,6 +21,7 @@ import {
   RoleManager,
 } from "./members/index.js";
 import { Mover } from "./mover/index.js";
+import { Notifier } from "./notifier/index.js";
 import { Cron, Enforcer, Orchestrator, Reaper } from "./orchestrator/index.js";
 import { Rebalancer } from "./rebalancer/index.js";
 import { ServiceMetrics } from "./service-metrics.js";
@@ -38,6 +40,7 @@ export interface LeaderRuntimeModules extends LoopModules {
   readonly accessPki?: AccessPki;
   readonly askCredentialHelper?: AskCredentialHelper;
   readonly httpGet?: HttpGet;
+  readonly callWebhook?: CallWebhook;
   readonly self: KnownManager;
   readonly consensus: Consensus;
   readonly readIndex: () => Promise<unknown>;
@@ -119,6 +122,11 @@ export class LeaderRuntime {
         ...modulesOf("traffic"),
         calls: this.dispatcher.calls,
         samplesOf: (serviceId) => this.usage.current({ serviceId }).Tasks,
+      }),
+      notifier: new Notifier({
+        ...modulesOf("notifier"),
+        webhooks: this.control.webhooks,
+        problems: () => publicProblems(this.control, modules.clock.now()),
       }),
       metrics: new ServiceMetrics(modules),
     };

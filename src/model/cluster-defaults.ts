@@ -39,6 +39,7 @@ export function initialClusterSpec(asked: ClusterSpec = ClusterSpec.fromPartial(
     ...(asked.acme && { acme: asked.acme }),
     ...(asked.trustedProxies && { trustedProxies: asked.trustedProxies }),
     ...(asked.rebalance && { rebalance: asked.rebalance }),
+    ...(asked.diskLimit && { diskLimit: asked.diskLimit }),
   };
 }
 

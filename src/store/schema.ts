@@ -7,6 +7,7 @@ import type { BackupRecord } from "../gen/skep/v1/backup_record.js";
 import type { AcmeAccount, SiteCertificate } from "../gen/skep/v1/certificates.js";
 import type { Login } from "../gen/skep/v1/login.js";
 import type { JournalEntry } from "../gen/skep/v1/move_in.js";
+import type { Outbox } from "../gen/skep/v1/notifications.js";
 import type {
   Address,
   Attachment,
@@ -37,6 +38,7 @@ export interface Rows {
   config: Payload;
   attachment: Attachment;
   login: Login;
+  outbox: Outbox;
   acmeAccount: AcmeAccount;
   certificate: SiteCertificate;
   volume: Volume;
@@ -67,6 +69,7 @@ export interface Indexes {
   config: "name";
   attachment: "node";
   login: never;
+  outbox: never;
   acmeAccount: never;
   certificate: never;
   /** `home`: a node's id. `move`: the id of a move that is under way. */
@@ -127,6 +130,7 @@ export const indexRules: { readonly [T in TableName]: RulesOf<T> } = {
   config: { name: byField((config) => nameKey(payloadName(config))) },
   attachment: { node: byField((attachment) => attachment.nodeId) },
   login: {},
+  outbox: {},
   acmeAccount: {},
   certificate: {},
   volume: { home: byField((volume) => volume.home), move: byField((volume) => volume.move?.id ?? "") },

@@ -7,7 +7,9 @@ import {
   type DiskReport,
   type EngineHealth,
   type GoodbyeReason,
+  type ImageQuestion,
   type KnownAssignment,
+  type NeededImages,
   type NodeStandings,
   type PrePull,
   RefusalKind,
@@ -49,6 +51,7 @@ export interface AgentModules extends Omit<World, "metrics"> {
   readonly stateChanged: (state: SessionState) => void;
   readonly onNodeStatuses?: (standings: NodeStandings) => void;
   readonly onPrePulls?: (pulls: readonly PrePull[]) => void;
+  readonly onNeededImages?: (answer: NeededImages) => void;
   readonly logs: LogReaders;
   readonly transfers?: Pick<TransferJobs, "sessionEnded">;
   /** Runs a command that the leader offers. It may outlive the session. */
@@ -143,6 +146,12 @@ export class Agent {
     if (this.#isAccepted) this.#session?.send({ $case: "askNodes", value: { nodeIds } });
   }
 
+  /** False: there is no session. */
+  askImages(question: ImageQuestion): boolean {
+    if (this.#isAccepted) this.#session?.send({ $case: "askImages", value: question });
+    return this.#isAccepted;
+  }
+
   /** The plain containers in overlay networks changed. */
   reportAttachments(): void {
     const { report } = this.#modules.attachments;
@@ -213,6 +222,7 @@ export class Agent {
         }),
       onNodeStatuses: (standings) => this.#modules.onNodeStatuses?.(standings),
       onPrePulls: (pulls) => this.#modules.onPrePulls?.(pulls),
+      onNeededImages: (answer) => this.#modules.onNeededImages?.(answer),
       onExecRequest: (execId) => {
         if (connection.attach) this.#modules.exec(execId, connection.attach);
       },

@@ -1,7 +1,9 @@
 // Watches the disks of Skep's folder and of the engine's folder, and says when the node cannot use one of them.
 
-import { type Clock, type Log, sleep } from "../base/index.js";
+import { type Clock, type Log, type Metrics, sleep } from "../base/index.js";
 import type { DiskReport, DiskSpace } from "../gen/skep/v1/dispatcher.js";
+import { diskFolderText, diskUse } from "../model/index.js";
+import type { LedgerFiles } from "./old-images/ledger.js";
 
 const samplePeriodMs = 2_000;
 /**
@@ -29,6 +31,8 @@ export interface HostDisks {
   readonly dataDir: string;
   /** False: the engine's folder is on another host, or there is none. */
   readonly seesEngine: boolean;
+  /** The files in Skep's folder. Absent: the node removes no images. */
+  readonly files?: LedgerFiles;
   /** Undefined: the daemon cannot see the folder. */
   measure(path: string): Promise<DiskFacts | undefined>;
 }
@@ -73,6 +77,36 @@ export class DiskWatch {
     }
   }
 
+  /** The used percent of the engine's disk at this moment. */
+  async measureEngine(): Promise<number | undefined> {
+    const { disks, engineFolder } = this.#modules;
+    const [sample] = disks?.seesEngine ? await this.#sample(disks, "engine", engineFolder()) : [];
+    return sample && diskUse(sample.space).percent;
+  }
+
+  expose(metrics: Metrics, nodeName: () => string): void {
+    const values = (read: (space: DiskSpace) => number) => () =>
+      this.#samples.map(({ space }) => ({ labels: { node: nodeName(), folder: space.use }, value: read(space) }));
+    // @metric {node, folder} `folder` is skep or engine.
+    metrics.collected(
+      "skep_node_disk_size_bytes",
+      "Size of a folder's disk.",
+      values((disk) => disk.totalBytes),
+    );
+    // @metric {node, folder}
+    metrics.collected(
+      "skep_node_disk_free_bytes",
+      "Free space of a folder's disk.",
+      values((disk) => disk.freeBytes),
+    );
+    // @metric {node, folder}
+    metrics.collected(
+      "skep_node_disk_inodes_used_ratio",
+      "Used share of the inodes of a folder's disk.",
+      values((disk) => disk.usedInodesShare ?? 0),
+    );
+  }
+
   /** Call it when the result of `writeError` has changed. */
   update(): void {
     const { log, onChange } = this.#modules;
@@ -90,11 +124,11 @@ export class DiskWatch {
 
   get #fault(): string {
     const { disks, writeError } = this.#modules;
-    const faults = this.#samples.flatMap(({ space, fault }) => (fault ? `${folderText(space)} ${fault}` : []));
+    const faults = this.#samples.flatMap(({ space, fault }) => (fault ? `${diskFolderText(space)} ${fault}` : []));
     const error = writeError();
     const isExplained = this.#samples.some(({ space, fault }) => space.use === "skep" && fault);
     if (error !== undefined && !isExplained)
-      faults.unshift(`${folderText({ use: "skep", path: disks?.dataDir ?? "" })} takes no writes (${error})`);
+      faults.unshift(`${diskFolderText({ use: "skep", path: disks?.dataDir ?? "" })} takes no writes (${error})`);
     return faults.join(", and ");
   }
 
@@ -102,7 +136,9 @@ export class DiskWatch {
     const facts = path ? await disks.measure(path) : undefined;
     if (!path || !facts) return [];
     const wasFaulty = this.#samples.some(({ space, fault }) => space.use === use && fault);
-    const space = { use, path, totalBytes: facts.totalBytes, freeBytes: facts.freeBytes };
+    const { totalBytes, freeBytes, totalInodes, freeInodes } = facts;
+    const inodes = totalInodes > 0 && { usedInodesShare: 1 - freeInodes / totalInodes };
+    const space = { use, path, totalBytes, freeBytes, ...inodes };
     return [{ space, fault: faultOf(facts, wasFaulty ? 2 : 1) }];
   }
 }
@@ -116,11 +152,8 @@ function faultOf(facts: DiskFacts, factor: number): string | undefined {
   return isLow(facts.freeInodes, facts.totalInodes, freeInodesMin) ? "has no free inodes" : undefined;
 }
 
-function folderText({ use, path }: Pick<DiskSpace, "use" | "path">): string {
-  return `${use === "skep" ? "Skep's" : "the engine's"} folder ${path}`.trimEnd();
-}
-
 function isNear(now: DiskSpace, before: DiskSpace | undefined): boolean {
   if (now.path !== before?.path || now.totalBytes !== before.totalBytes) return false;
+  if (Math.abs((now.usedInodesShare ?? 0) - (before.usedInodesShare ?? 0)) > reportedShareMin) return false;
   return Math.abs(now.freeBytes - before.freeBytes) <= now.totalBytes * reportedShareMin;
 }

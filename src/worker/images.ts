@@ -8,6 +8,7 @@ import type { PullProgress } from "../engine/index.js";
 import type { PrePull, TaskAssignment } from "../gen/skep/v1/dispatcher.js";
 import type { AbortFanOut } from "./abort-fan-out.js";
 import type { EngineModules } from "./engine-modules.js";
+import type { ImageCollector } from "./old-images/collector.js";
 import { Semaphore } from "./semaphore.js";
 
 /** How long a registry may take to answer at all while the image is here. */
@@ -51,8 +52,13 @@ export interface ImageUser {
   readonly signal: AbortSignal;
 }
 
+interface ImagesModules extends EngineModules {
+  /** Absent: this node removes no images. */
+  readonly imageCollector?: Pick<ImageCollector, "removal" | "recording"> | undefined;
+}
+
 export class Images {
-  readonly #modules: EngineModules;
+  readonly #modules: ImagesModules;
   readonly #pulls = new Map<string, Pull>();
   readonly #lookups = new Map<string, Promise<boolean>>();
   readonly #cooldownUntilMs = new Map<string, number>();
@@ -60,7 +66,7 @@ export class Images {
   /** A pull may outlive the tasks that need it for a short time, but not the daemon. */
   readonly #abortFanOut: AbortFanOut;
 
-  constructor(abortFanOut: AbortFanOut, modules: EngineModules) {
+  constructor(abortFanOut: AbortFanOut, modules: ImagesModules) {
     this.#abortFanOut = abortFanOut;
     this.#modules = modules;
   }
@@ -71,6 +77,8 @@ export class Images {
    */
   async use(user: ImageUser, create: () => Promise<void>): Promise<void> {
     const image = user.task.spec?.container?.image ?? "";
+    const removal = this.#modules.imageCollector?.removal;
+    if (removal) await orAborted(removal, user.signal);
     if (isImageId(image)) return create();
     if (this.#isUnresponsive(image) || image.includes("@sha256:")) {
       await this.#pullIfMissing(image, user);
@@ -90,6 +98,8 @@ export class Images {
   /** Pulls ahead of a task, behind the pulls of all tasks. A task that comes meanwhile shares the pull. */
   async prePull(wanted: PrePull, signal: AbortSignal): Promise<void> {
     const { image } = wanted;
+    const removal = this.#modules.imageCollector?.removal;
+    if (removal) await orAborted(removal, signal);
     if (isImageId(image) || this.#isUnresponsive(image)) return;
     if (image.includes("@sha256:") && (await orAborted(this.#hasImage(image), signal))) return;
     const pull = this.#getOrStartPull(wanted, Number.POSITIVE_INFINITY, reuseMs);
@@ -258,7 +268,9 @@ export class Images {
 
   #run(pull: Pull, image: string, auth: string, order: number, signal: AbortSignal): Promise<void> {
     const onProgress = (progress: PullProgress): void => notifyProgress(pull, progress);
-    return this.#semaphore.run(order, () => this.#modules.engine.pull(image, auth, onProgress, signal), signal);
+    const { engine, imageCollector } = this.#modules;
+    const fetch = (): Promise<void> => engine.pull(image, auth, onProgress, signal);
+    return this.#semaphore.run(order, () => imageCollector?.recording(image, fetch, signal) ?? fetch(), signal);
   }
 
   #evictOldest(): void {

@@ -13,15 +13,21 @@ export class PrePuller {
   readonly #semaphore = new Semaphore(() => pullsMax - 1);
   /** The pulls of the leader's last list, also those that have ended. */
   #listed = new Map<string, AbortController>();
+  #listedImages: readonly string[] = [];
 
   constructor(images: Images, abortFanOut: AbortFanOut) {
     this.#images = images;
     this.#abortFanOut = abortFanOut;
   }
 
+  get listedImages(): readonly string[] {
+    return this.#listedImages;
+  }
+
   /** Takes the leader's whole list. A pull that is no longer listed is given up, unless a task waits for it. */
   set(pulls: readonly PrePull[]): void {
     const before = this.#listed;
+    this.#listedImages = pulls.map(({ image }) => image);
     this.#listed = new Map(pulls.map((pull) => [pullKey(pull), before.get(pullKey(pull)) ?? this.#start(pull)]));
     for (const [key, stop] of before)
       if (!this.#listed.has(key)) stop.abort(new SwarmError("Aborted", "the update has ended"));

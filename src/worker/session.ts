@@ -7,6 +7,7 @@ import {
   type Assignments,
   type AttachmentRefusals,
   type ManagerMessage,
+  type NeededImages,
   type NetworkChange,
   type NetworkPart,
   type NodeStandings,
@@ -67,6 +68,7 @@ export interface SessionEvents {
   readonly onRequest: (request: NodeRequest) => void;
   readonly onNodeStatuses: (standings: NodeStandings) => void;
   readonly onPrePulls: (pulls: readonly PrePull[]) => void;
+  readonly onNeededImages?: (answer: NeededImages) => void;
   readonly onSites?: (change: SiteChange) => void;
   readonly onExecRequest: (execId: string) => void;
   readonly onLogSubscriptions: (wanted: LogSubscriptions) => void;
@@ -166,6 +168,8 @@ export class AgentSession {
         return this.#events.onNodeStatuses(message.value);
       case "sites":
         return this.#events.onSites?.(message.value);
+      case "neededImages":
+        return this.#events.onNeededImages?.(message.value);
       case "prePulls":
         return this.#events.onPrePulls(message.value.pulls);
       case "exec":

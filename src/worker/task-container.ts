@@ -3,6 +3,7 @@
 import { isKind, SwarmError } from "../base/index.js";
 import type { Container, ContainerSummary, CreateContainer } from "../engine/index.js";
 import { macOf } from "../model/index.js";
+import { mayNeedLogBound, withLogBound } from "./container/log-bound.js";
 import { taskLabel } from "./container/names.js";
 import type { ObservedContainer } from "./step.js";
 import type { TaskModules } from "./task-modules.js";
@@ -121,8 +122,9 @@ export class TaskContainer {
   async #createOrAdopt(config: CreateContainer, signal: AbortSignal): Promise<void> {
     const { engine } = this.#modules;
     const { name } = this.#options;
+    const bounded = engine.logDefaults && mayNeedLogBound(config) ? await this.#withLogBound(config, signal) : config;
     try {
-      const id = await engine.create(name, config, signal);
+      const id = await engine.create(name, bounded, signal);
       this.#id = id;
       const observed = { id, name, image: config.Image, labels: config.Labels, ports: [], endpoints: [] };
       this.#observed = { ...observed, state: { kind: "created" } };
@@ -133,6 +135,19 @@ export class TaskContainer {
       this.#id = found.id;
       await this.#connectMissing(found, config, signal);
       this.#observed = found;
+    }
+  }
+
+  async #withLogBound(config: CreateContainer, signal: AbortSignal): Promise<CreateContainer> {
+    const { engine, log } = this.#modules;
+    try {
+      const defaults = await engine.logDefaults?.(`skep-log-check.${this.#options.taskId}`, config.Image, signal);
+      return defaults ? withLogBound(config, defaults) : config;
+    } catch (error) {
+      if (signal.aborted || isKind(error, "NotFound") || isKind(error, "Unavailable")) throw error;
+      // @log The task starts with the engine's log settings. Set `max-size` in the engine's `log-opts`.
+      log.warn("log of a task not bounded", { task: this.#options.name, error });
+      return config;
     }
   }
 

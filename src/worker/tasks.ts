@@ -11,6 +11,7 @@ import { ContainerWatch } from "./container-watch.js";
 import type { EngineWatch } from "./engine-watch.js";
 import { Images } from "./images.js";
 import { Journal } from "./journal.js";
+import type { ImageCollector } from "./old-images/collector.js";
 import { OtherContainers, type OtherContainersModules } from "./other-containers.js";
 import type { PayloadsById } from "./payloads/files.js";
 import { MemoryFolder, type PayloadFolder } from "./payloads/folder.js";
@@ -59,6 +60,7 @@ export interface TasksModules extends World {
   readonly setIdle?: TaskModules["setIdle"];
   readonly askNodes?: OtherContainersModules["askNodes"];
   readonly engineWatch: EngineWatch;
+  readonly imageCollector?: ImageCollector | undefined;
   readonly outsideWriters?: OutsideWriters;
   readonly state: LocalState;
   /** Absent: the engine has no real containers, so secrets and configs need no real files. */
@@ -248,7 +250,7 @@ export class Tasks {
         restarts.add();
         this.journal.write({ kind: "assignment", assignment });
       },
-      images: new Images(this.#abortFanOut, { engine, clock, log }),
+      images: new Images(this.#abortFanOut, { engine, clock, log, imageCollector: this.#modules.imageCollector }),
       starts: new Semaphore(() => this.#options.startsMax ?? startConcurrency(engineWatch.info)),
       stops,
       quiesced: this.quiesced,

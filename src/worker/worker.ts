@@ -29,6 +29,7 @@ import {
   type SendProbes,
   Warnings,
 } from "./network/index.js";
+import { ImageCollector } from "./old-images/collector.js";
 import type { Leftover } from "./other-containers.js";
 import type { PayloadFolder } from "./payloads/folder.js";
 import { Reporter } from "./reporter.js";
@@ -105,6 +106,7 @@ export class Worker {
   readonly #reporter: Reporter;
   readonly #engineWatch: EngineWatch;
   readonly #diskWatch: DiskWatch;
+  readonly #imageCollector: ImageCollector | undefined;
   readonly #dockerGuard: DockerSwarmGuard;
   readonly #tasks: Tasks;
   readonly #networks: Networks;
@@ -131,6 +133,7 @@ export class Worker {
       writeError: () => this.#tasks.journal.error,
       onChange: () => this.#agent.reportDisks(),
     });
+    this.#imageCollector = this.#newImageCollector();
     this.#dockerGuard = new DockerSwarmGuard({
       ...modules,
       isOwn: (container) => this.#tasks.others.isOwn(container),
@@ -148,6 +151,7 @@ export class Worker {
       {
         ...modules,
         engineWatch: this.#engineWatch,
+        imageCollector: this.#imageCollector,
         outsideWriters: this.#dockerGuard,
         reporter: this.#reporter,
         setAnonymousAside,
@@ -202,6 +206,7 @@ export class Worker {
       contact,
       onNodeStatuses: (standings) => this.#tasks.others.applyNodeStatuses(standings),
       onPrePulls: (pulls) => this.#tasks.prePulls.set(pulls),
+      onNeededImages: (answer) => this.#imageCollector?.answered(answer),
       logs: this.#logs,
       transfers: this.#transfers,
       handlers: requestHandlers(
@@ -220,6 +225,7 @@ export class Worker {
       networks: this.#networks,
       stateChanged: (state) => {
         this.#reporter.setLevel(state.level ?? 0);
+        this.#imageCollector?.setLimit(state.diskLimit);
         this.#networks.setLegacyBridges(modules.releaseCan?.(state.level ?? 0, "gatewayBridges") === false);
         this.#setMigration(state.moveIn);
         modules.stateChanged(state);
@@ -236,6 +242,7 @@ export class Worker {
       running: () => (this.#engineWatch.isUnresponsive ? [] : this.#tasks.running),
       report: (report) => this.#agent.reportUsage(report),
     });
+    this.#diskWatch.expose(modules.metrics, () => name ?? this.#engineWatch.info?.hostname ?? "");
     exposeUsage(modules.metrics, this.#usage, () => name ?? this.#engineWatch.info?.hostname ?? "");
   }
 
@@ -289,6 +296,7 @@ export class Worker {
       this.#engineWatch.run(signal),
       this.#engineWatch.firstCheck.then(() => this.#diskWatch.run(signal)),
       this.#dockerGuard.run(signal),
+      this.#imageCollector?.run(signal),
       this.#networks.run(signal),
       this.#nodeLocal.run(signal),
       this.#attachments.run(signal),
@@ -337,6 +345,23 @@ export class Worker {
     if (!this.#engineWatch.isUnresponsive) await this.#networks.listed;
     signal.throwIfAborted();
     await this.#agent.run(signal);
+  }
+
+  #newImageCollector(): ImageCollector | undefined {
+    const { engine, disks } = this.#modules;
+    if (!engine.imageStore || !disks?.seesEngine || !disks.files) return undefined;
+    return new ImageCollector({
+      ...this.#modules,
+      images: engine.imageStore,
+      files: disks.files,
+      measure: () => this.#diskWatch.measureEngine(),
+      wanted: () => [
+        ...this.#tasks.assignments.flatMap(({ spec }) => spec?.container?.image ?? []),
+        ...this.#tasks.prePulls.listedImages,
+      ],
+      // The services of Docker's swarm may need the same images, and the leader does not know them all.
+      ask: (question) => !this.#engineWatch.info?.inSwarm && this.#agent.askImages(question),
+    });
   }
 
   #describe(): NodeDescription | undefined {

@@ -38,6 +38,7 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
   "manager/rebalancer": [...manager, "scheduler", "manager/orchestrator"],
   "manager/traffic": [...manager, "docker", "manager/orchestrator"],
   "manager/usage": [...manager, "docker"],
+  "manager/notifier": [...manager, "docker", "manager/control"],
   "manager/members": [...manager, "raft", "manager/control"],
   "manager/backup": [...manager, "raft", "manager/members"],
   worker: ["base", "gen", "model", "engine"],

@@ -1,4 +1,5 @@
 // Compares skep with recordings of docker 28.2.2: it must make the same calls to an engine, and print the same.
+
 import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { skepFlags } from "../../src/cli/commands/service/container-fields.js";
@@ -8,6 +9,7 @@ import { labelFlags } from "../../src/cli/commands/service/label-flags.js";
 import { swapFlags } from "../../src/cli/commands/service/swap.js";
 import { acmeFlags } from "../../src/cli/commands/swarm/acme.js";
 import { specFlags } from "../../src/cli/commands/swarm/spec.js";
+import { operationFlags } from "../../src/cli/commands/swarm/update.js";
 import type { FlagTable } from "../../src/cli/flags/flag.js";
 import { runCli } from "../../src/cli/index.js";
 import { asSkep, recordings, replay } from "./support/replay.js";
@@ -20,7 +22,7 @@ function withOwnHeartbeat(help: string): string {
 
 /** Docker has no such flags. */
 function withoutDataPolicy(help: string): string {
-  return help.replace(/ +--(acme-[a-z]+|data-policy|rebalance) [^)]*\)\n/g, "");
+  return help.replace(/ +--(acme-[a-z]+|data-policy|disk-limit|monitor-secret|notify-secret|rebalance) [^)]*\)\n/g, "");
 }
 
 describe("skep sends the same requests and prints the same output as docker", () => {
@@ -134,7 +136,12 @@ const ours: Readonly<Record<string, readonly string[]>> = {
     ...linesOf({ ...skepFlags, ...swapFlags, ...labelFlags, ...accessCreateFlags }),
   ],
   "swarm init": linesOf({ ...acmeFlags, "data-policy": specFlags["data-policy"], rebalance: specFlags.rebalance }),
-  "swarm update": linesOf({ ...acmeFlags, "data-policy": specFlags["data-policy"], rebalance: specFlags.rebalance }),
+  "swarm update": linesOf({
+    ...operationFlags,
+    ...acmeFlags,
+    "data-policy": specFlags["data-policy"],
+    rebalance: specFlags.rebalance,
+  }),
   "service update": linesOf({ ...skepFlags, ...swapFlags, ...labelFlags, ...accessUpdateFlags, ...rollbackFlags }),
   "service rollback": [
     "--to uint Revision to roll back to, see 'skep service history' (default the previous revision)",

@@ -159,7 +159,12 @@ onRealHosts("a container of a service", () => {
   describe("equals the container that Docker's swarm mode creates for the same command", () => {
     test.each(Object.keys(services))("%s", async (name) => {
       const [ours, theirs] = await Promise.all([containerOf(skep(), name), containerOf(docker(), name)]);
-      expect(ours).toEqual(theirs);
+      // Skep bounds the log of a service that names no driver.
+      const bound = { "HostConfig.LogConfig.Config.max-size": "20m", "HostConfig.LogConfig.Config.max-file": "3" };
+      const namesDriver = Object.entries(services).some(
+        ([each, flags]) => each === name && flags.includes("--log-driver"),
+      );
+      expect(ours).toEqual({ ...theirs, ...(!namesDriver && bound) });
     });
   });
 

@@ -17,6 +17,7 @@ import { labelRoutes } from "./labels.js";
 import { logRoutes } from "./logs.js";
 import { networkRoutes } from "./networks.js";
 import { nodeRoutes } from "./nodes.js";
+import { notifyRoutes } from "./notify.js";
 import { overviewRoutes } from "./overview.js";
 import { payloadRoutes } from "./payloads.js";
 import { problemRoutes } from "./problems.js";
@@ -64,6 +65,7 @@ export const routes: readonly Route[] = [
   ...insightRoutes,
   ...overviewRoutes,
   ...problemRoutes,
+  ...notifyRoutes,
   ...usageRoutes,
   ...auditRoutes,
   ...backupRoutes,

@@ -11,6 +11,7 @@ import { doctor } from "./doctor.js";
 import { job } from "./job/index.js";
 import { network } from "./network/index.js";
 import { node } from "./node/index.js";
+import { notify } from "./notify.js";
 import { config, secret } from "./payload/index.js";
 import { registry } from "./registry/index.js";
 import { service } from "./service/index.js";
@@ -32,6 +33,7 @@ export const nouns: readonly Noun[] = [
   migration,
   network,
   node,
+  notify,
   registry,
   secret,
   service,

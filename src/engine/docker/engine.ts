@@ -15,12 +15,14 @@ import type {
   Engine,
   EngineInfo,
   EngineNetwork,
+  LogConfig,
   LogLine,
   LogOptions,
   Outage,
   PullProgress,
 } from "../engine.js";
 import type { ExecConfig, ExecProcess } from "../exec.js";
+import type { ImageStore } from "../images.js";
 import type { EngineVolume } from "../volumes.js";
 import { attachedCandidateIds, parseAttachedContainer } from "./attached.js";
 import { withCreatingBinds } from "./binds.js";
@@ -29,6 +31,7 @@ import { rejectUnsupportedOptions } from "./create.js";
 import { pullFailure, RemovalInProgress, UnsupportedVersion, unreachable, withoutCredentials } from "./errors.js";
 import { type ExecCalls, startExec } from "./exec.js";
 import { type Call, EngineHttp, type EngineResponse, path, type Query } from "./http.js";
+import { parseImage } from "./images.js";
 import { parseInfo } from "./info.js";
 import { items, object, text } from "./json.js";
 import { jsonValues } from "./json-stream.js";
@@ -54,6 +57,24 @@ export class DockerEngine implements Engine {
    * The API version chosen for this engine. It is dropped when the engine goes away, because another one may follow.
    */
   #version: string | undefined;
+  /** They change only when the engine restarts, which ends its stream of events. */
+  #logDefaults: LogConfig | undefined;
+
+  readonly imageStore: ImageStore = {
+    list: async (signal) => (await this.#listAll("/images/json", "list images", signal)).map(parseImage),
+    usedIds: async (signal) =>
+      (await this.#listAll("/containers/json", "list containers", signal)).map((each) => text(object(each)["ImageID"])),
+    idOf: async (image, signal) => {
+      const request = { what: `image ${image}`, signal, quick: true };
+      const answer = await ignoreNotFound(this.#send("GET", path`/images/${lookupName(image)}/json`, request));
+      return answer && parseImage(tryParseJson(answer.body)).id;
+    },
+    remove: async (image, signal) => {
+      // A parent image may belong to the user.
+      const request = { what: `remove image ${image}`, signal, query: { noprune: "1" }, boundMs: bounds.workMs };
+      await ignoreNotFound(this.#send("DELETE", path`/images/${image}`, request));
+    },
+  };
 
   constructor(options: { readonly address: SocketAddress }, modules: { readonly clock: Clock }) {
     this.#address = options.address;
@@ -99,6 +120,24 @@ export class DockerEngine implements Engine {
       if (!(error instanceof SwarmError)) throw error;
       // An error status (404, 500) before the stream is a refusal of the registry, too.
       throw withoutCredentials(registryErrorKinds.has(error.kind) ? pullFailure(error.message) : error, registryAuth);
+    }
+  }
+
+  async logDefaults(name: string, image: string, signal: AbortSignal): Promise<LogConfig> {
+    if (this.#logDefaults) return this.#logDefaults;
+    const request = { what: "read the default log driver", signal, boundMs: bounds.workMs };
+    const body = { Image: image, Entrypoint: ["true"], HostConfig: { NetworkMode: "none" } };
+    // A daemon that ended here has left the container.
+    await this.remove(name, signal);
+    const id = await this.#create("/containers/create", { ...request, query: { name }, body });
+    try {
+      const answer = await this.#send("GET", path`/containers/${id}/json`, request);
+      const found = object(object(object(tryParseJson(answer.body))["HostConfig"])["LogConfig"]);
+      const options = Object.entries(object(found["Config"])).map(([key, value]) => [key, text(value)]);
+      this.#logDefaults = { Type: text(found["Type"]), Config: Object.fromEntries(options) };
+      return this.#logDefaults;
+    } finally {
+      await this.remove(id, new AbortController().signal);
     }
   }
 
@@ -343,11 +382,23 @@ export class DockerEngine implements Engine {
   async *#events(labels: Readonly<Record<string, string>>, since: string, signal: AbortSignal) {
     const filters = { type: ["container"], event: eventNames, label: labelFilter(labels) };
     const query = { since, filters: JSON.stringify(filters) };
-    for await (const value of jsonValues(this.#stream("GET", "/events", { what: "events", signal, query }))) {
-      const event = parseEvent(value);
-      if (event) yield event;
+    try {
+      for await (const value of jsonValues(this.#stream("GET", "/events", { what: "events", signal, query }))) {
+        const event = parseEvent(value);
+        if (event) yield event;
+      }
+    } finally {
+      this.#logDefaults = undefined;
     }
     throw unreachable(this.#address, new Error("it ended the stream of events"));
+  }
+
+  async #listAll(to: string, what: string, signal: AbortSignal): Promise<readonly unknown[]> {
+    const answer = await this.#send("GET", to, { what, signal, query: { all: "1" }, boundMs: bounds.workMs });
+    const list = tryParseJson(answer.body);
+    // An empty list would mean that nothing was there before a pull, or that no image is in use.
+    if (!Array.isArray(list)) throw new SwarmError("Unknown", `${what}: the engine's answer is no list`);
+    return list;
   }
 
   async #awaitRemoval(id: string, conflict: SwarmError, signal: AbortSignal): Promise<void> {

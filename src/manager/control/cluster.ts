@@ -7,6 +7,7 @@ import { deepEqual, validateCluster } from "../../model/index.js";
 import type { Transaction, View } from "../../store/index.js";
 import { requireStorableCluster } from "./storable.js";
 import { outOfSequence } from "./version.js";
+import { checkWebhookSecrets } from "./webhooks.js";
 import type { Writes } from "./write.js";
 
 export interface TokenRotation {
@@ -48,7 +49,8 @@ export class ClusterControl {
   }
 
   /** Replaces the whole spec, and rotates tokens and the root if asked to. */
-  async update(requestId: string, version: number, spec: ClusterSpec, rotate: TokenRotation): Promise<void> {
+  async update(requestId: string, version: number, asked: ClusterSpec, rotate: TokenRotation): Promise<void> {
+    const spec = withoutEmptyWebhooks(asked);
     validateCluster(spec);
     // A repeated request has an old version. It must get its first answer, so only the write refuses the version.
     const isCurrent = this.#store.cluster?.meta?.version === version;
@@ -58,6 +60,7 @@ export class ClusterControl {
       if (cluster === undefined) throw rpcError("NotFound", "no cluster");
       if (settings === undefined || cluster.meta?.version !== version) throw outOfSequence();
       requireStorableCluster(tx, spec);
+      checkWebhookSecrets(tx, spec);
       const { rootCa = cluster.rootCa, config } = settings;
       tx.put("cluster", { ...cluster, rootCa, spec: { ...spec, ca: config } });
       if (rotate.worker || rotate.manager) this.#ca.rotateTokens(tx, rotate);
@@ -75,4 +78,9 @@ export class ClusterControl {
   unlockKey(): string {
     return this.#ca.unlockKey();
   }
+}
+
+/** An empty name turns a webhook off. */
+function withoutEmptyWebhooks({ notifySecret, monitorSecret, ...spec }: ClusterSpec): ClusterSpec {
+  return { ...spec, ...(notifySecret && { notifySecret }), ...(monitorSecret && { monitorSecret }) };
 }

@@ -21,6 +21,7 @@ import { Rebalances } from "./rebalances.js";
 import { Rollouts } from "./rollouts.js";
 import { Services } from "./services.js";
 import { VolumeRecords } from "./volumes/records.js";
+import { Webhooks, type WebhooksModules } from "./webhooks.js";
 import { confirmLeaderOnError, type Guard, Writes } from "./write.js";
 
 export interface ControlOptions {
@@ -31,6 +32,7 @@ export interface ControlOptions {
 export interface ControlModules
   extends Pick<LoginsModules, "askCredentialHelper">,
     Pick<CredentialsModules, "accessPki">,
+    Pick<WebhooksModules, "callWebhook">,
     WriterModules {
   readonly random: Random;
   readonly ca: CertificateAuthority;
@@ -59,6 +61,7 @@ export class Control {
   readonly volumeRecords: VolumeRecords;
   readonly cluster: ClusterControl;
   readonly trail: Trail;
+  readonly webhooks: Webhooks;
   readonly hooks: RequestHooks;
   readonly managerStatuses: ManagerStatuses;
   /** Aborts when this leadership ends, and everything made for this control ends with it. */
@@ -85,6 +88,7 @@ export class Control {
     this.volumeRecords = new VolumeRecords(parts);
     this.cluster = new ClusterControl(parts);
     this.trail = new Trail(parts);
+    this.webhooks = new Webhooks(parts);
     this.hooks = hooks;
     this.#modules = { ...modules, hooks };
   }

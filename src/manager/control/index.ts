@@ -53,4 +53,5 @@ export { hasOlderManagers, requireStorableCluster, requireStorableNode, requireS
 export type { UpdateOptions } from "./update.js";
 export { type RemovedCopy, requireForgettable } from "./volumes/records.js";
 export { type VolumeUser, volumeUsers } from "./volumes/users.js";
+export type { CallWebhook, Webhooks } from "./webhooks.js";
 export { lostLeadership, noLeaderMessage, Writes } from "./write.js";

@@ -35,8 +35,12 @@ function requireValidLabels(view: View, asked: ServiceSpec): void {
   }
 }
 
-export function requireStorableCluster(view: View, { acme, dataPolicy, rebalance, trustedProxies }: ClusterSpec): void {
+export function requireStorableCluster(view: View, spec: ClusterSpec): void {
+  const { acme, dataPolicy, rebalance, trustedProxies } = spec;
   if (trustedProxies) requireWritable(view, "cluster.spec.trustedProxies", "--trusted-proxy");
+  if (spec.diskLimit) requireWritable(view, "cluster.spec.diskLimit", "--disk-limit");
+  if (spec.notifySecret) requireWritable(view, "cluster.spec.notifySecret", "--notify-secret");
+  if (spec.monitorSecret) requireWritable(view, "cluster.spec.monitorSecret", "--monitor-secret");
   if (acme) requireWritable(view, "cluster.spec.acme", "--acme-directory, --acme-email or --acme-cacert");
   if (rebalance) requireWritable(view, "cluster.spec.rebalance", "--rebalance");
   if (dataPolicy !== undefined) requireWritable(view, "cluster.spec.dataPolicy", "--data-policy");

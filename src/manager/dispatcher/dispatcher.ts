@@ -195,6 +195,7 @@ export class Dispatcher {
         for (const row of [change.row, change.previous]) this.#sessions.of(row?.home ?? "")?.touchState();
       else if (change.table === "cluster" && change.row?.level !== change.previous?.level) this.#noteLevel();
     }
+    if (changes.some(concernsDiskPressure)) this.#noteDiskLimit();
     for (const [nodeId, networkIds] of this.#feeds.note(changes)) {
       this.#sessions.of(nodeId)?.touchNetworks(networkIds);
     }
@@ -208,6 +209,11 @@ export class Dispatcher {
   #noteLevel(): void {
     for (const nodeId of this.#rows.deferredNodeIds()) this.#dirtyNodes.add(nodeId);
     for (const nodeId of this.#liveness.clocks.skewedNodeIds()) this.#dirtyNodes.add(nodeId);
+    this.#wakeup.notify();
+  }
+
+  #noteDiskLimit(): void {
+    for (const nodeId of this.#liveness.diskSpaces.keys()) this.#dirtyNodes.add(nodeId);
     this.#wakeup.notify();
   }
 
@@ -336,6 +342,12 @@ export class Dispatcher {
       await sleep(clock, orphanPeriodMs, signal);
     }
   }
+}
+
+function concernsDiskPressure(change: RowChange): boolean {
+  if (change.table !== "cluster") return false;
+  const { row, previous } = change;
+  return row?.spec?.diskLimit !== previous?.spec?.diskLimit || row?.level !== previous?.level;
 }
 
 function concernsSessionState(change: RowChange): boolean {

@@ -1,6 +1,6 @@
 // Decides from heartbeats which nodes are alive. Synchronous; the caller passes in monotonic times.
 
-import type { EngineHealth } from "../../gen/skep/v1/dispatcher.js";
+import type { DiskSpace, EngineHealth } from "../../gen/skep/v1/dispatcher.js";
 import { type Node, NodeState } from "../../gen/skep/v1/objects.js";
 import { ClockOffsets } from "./clock-offsets.js";
 import {
@@ -37,6 +37,8 @@ const massFailureNodesMin = 4;
 
 export class Liveness {
   readonly clocks = new ClockOffsets();
+  /** The disks of each node that has reported to this leader. */
+  readonly diskSpaces = new Map<string, readonly DiskSpace[]>();
   readonly #nodes = new Map<string, Presence>();
   readonly #diskFaults = new Map<string, string>();
   /** The time at which the last expected node came. */
@@ -102,6 +104,7 @@ export class Liveness {
   forget(nodeId: string): void {
     this.#nodes.delete(nodeId);
     this.#diskFaults.delete(nodeId);
+    this.diskSpaces.delete(nodeId);
     this.clocks.forget(nodeId);
   }
 

@@ -2,9 +2,10 @@
 
 import { wallTime } from "../../base/index.js";
 import { type Node, type NodeDescription, NodeState, type NodeStatus } from "../../gen/skep/v1/objects.js";
-import { deepEqual } from "../../model/index.js";
+import { deepEqual, diskBounds } from "../../model/index.js";
 import { asStored, type LoopModules, mayWrite, type View } from "../../store/index.js";
 import { withClockOffset } from "./clock-offsets.js";
+import { withDiskPressure } from "./disk-pressure.js";
 import type { Liveness } from "./liveness.js";
 import { type NodeVerdict, withVerdict } from "./presence.js";
 
@@ -68,7 +69,9 @@ export class NodeRows {
     const now = wallTime(this.#modules.clock.now());
     const judged = verdict ? withVerdict(node.status, verdict, now) : node.status;
     const offsetMs = mayWrite(view, "node.status.clockSkew") ? this.#modules.liveness.clocks.of(node.id) : undefined;
-    const status = judged && offsetMs !== undefined ? withClockOffset(judged, offsetMs, now) : judged;
+    const timed = judged && offsetMs !== undefined ? withClockOffset(judged, offsetMs, now) : judged;
+    const bounds = mayWrite(view, "node.status.diskPressure") ? diskBounds(view.cluster?.spec?.diskLimit) : undefined;
+    const status = timed && withDiskPressure(timed, this.#modules.liveness.diskSpaces.get(node.id), bounds, now);
     return status && addr !== undefined && addr !== status.addr ? { ...status, addr } : status;
   }
 

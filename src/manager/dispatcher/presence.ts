@@ -183,5 +183,6 @@ export function withVerdict(status: NodeStatus | undefined, verdict: NodeVerdict
     addr: status?.addr ?? "",
     since: now,
     ...(status?.clockSkew && { clockSkew: status.clockSkew }),
+    ...(status?.diskPressure && { diskPressure: status.diskPressure }),
   };
 }

@@ -59,6 +59,7 @@ function sharedState(view: View, managers: readonly ManagerPeer[]): Shared {
     ...(cluster?.rootCa?.rotation && { renewalSpreadMs: view.table("node").size * renewalGapMs }),
     certificateGeneration: cluster?.spec?.ca?.forceRotate ?? 0,
     heartbeatPeriod,
+    ...(cluster?.spec?.diskLimit && { diskLimit: cluster.spec.diskLimit }),
     moveIn: cluster?.moveIn && stateForNodes(view.table("service").all()),
     level: cluster?.level || newestLevel,
   };

@@ -27,6 +27,7 @@ import { isNodeAnswer, type SessionPeer } from "../../model/index.js";
 import { type LoopModules, NotLeader } from "../../store/index.js";
 import type { Liveness } from "./liveness.js";
 import type { LogRequests } from "./log-requests.js";
+import { neededImages } from "./needed-images.js";
 import type { AttachmentReports } from "./networks/attachments.js";
 import type { Detach } from "./networks/detach.js";
 import type { NetworkFeeds } from "./networks/feeds.js";
@@ -272,6 +273,8 @@ export class Sessions {
       case "disks":
         if (this.#noteDisks(session.nodeId, message.value)) this.#storeNode(session, {});
         return;
+      case "askImages":
+        return void session.request({ $case: "neededImages", value: neededImages(this.#modules.store, message.value) });
       case "networksDone":
         return session.networksDone(message.value.number);
       case "attachments":
@@ -293,7 +296,9 @@ export class Sessions {
   /** True if the node's status changes. */
   #noteDisks(nodeId: string, report: DiskReport | undefined): boolean {
     this.#modules.disksReported?.(nodeId, report);
-    return this.#modules.liveness.disks(nodeId, report?.fault ?? "");
+    const { liveness, rows, store } = this.#modules;
+    liveness.diskSpaces.set(nodeId, report?.disks.slice(0, 2) ?? []);
+    return liveness.disks(nodeId, report?.fault ?? "") || rows.isStale(store, nodeId);
   }
 
   #handleHeartbeat(session: Session, { number, wallMs }: AgentHeartbeat): void {

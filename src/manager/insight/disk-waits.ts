@@ -1,7 +1,7 @@
-// Names the nodes on which an unusable disk keeps a task at its old spec.
+// Names the nodes whose disks affect a change: an unusable disk keeps a task at its old spec, and a nearly full one ranks last.
 
 import type { Service } from "../../gen/skep/v1/objects.js";
-import { isJob, isWanted } from "../../model/index.js";
+import { diskPressureOf, isJob, isWanted } from "../../model/index.js";
 import { specOf, type View } from "../../store/index.js";
 import { isUpToDate } from "../control/index.js";
 import { diskWaits } from "../orchestrator/index.js";
@@ -19,4 +19,18 @@ export function diskWaitWarnings(view: View, service: Service, draft = view): re
   return [...new Set(kept.map(({ nodeId }) => hostname(view, nodeId)))]
     .slice(0, namesMax)
     .map((node) => `${service.name} keeps its old spec on ${node} until that node's disk is usable again.`);
+}
+
+/** For the nodes that have the service's tasks, whose replacements may go elsewhere. */
+export function diskPressureWarnings(view: View, service: Service): readonly string[] {
+  const nodeIds = new Set(
+    [...view.table("task").by("service", service.id)].filter(isWanted).map(({ nodeId }) => nodeId),
+  );
+  return [...nodeIds]
+    .flatMap((id) => {
+      const node = view.table("node").get(id);
+      const pressure = node && diskPressureOf(node);
+      return pressure ? `${hostname(view, id)} ranks last for new tasks, because ${pressure}.` : [];
+    })
+    .slice(0, namesMax);
 }

@@ -19,6 +19,7 @@ export { exposeData, summarizeData } from "./data.js";
 export { explain } from "./explain.js";
 export { createInsight } from "./insight.js";
 export { plan } from "./plan.js";
+export { publicProblems } from "./problems/public-list.js";
 export { problemKinds } from "./problems/scan.js";
 export { watchProblems } from "./problems/watch.js";
 export { summarizeTasks } from "./summary.js";

@@ -12,7 +12,7 @@ import { type MoveFacts, noFacts } from "../mover/index.js";
 import { dryRun } from "../orchestrator/index.js";
 import { adminSocketWarnings } from "./admin-sockets.js";
 import { anonymousPlanWarnings } from "./anonymous-volumes.js";
-import { diskWaitWarnings } from "./disk-waits.js";
+import { diskPressureWarnings, diskWaitWarnings } from "./disk-waits.js";
 import { modeName } from "./names.js";
 import { plannedNotes } from "./notes.js";
 import { planPlacements } from "./placing.js";
@@ -104,6 +104,7 @@ export function* planChange(
         ...adminSocketWarnings(spec),
         ...anonymousPlanWarnings(before, draft, service),
         ...diskWaitWarnings(before, service, draft),
+        ...diskPressureWarnings(before, service),
         ...places.Warnings,
       ],
     },

@@ -37,7 +37,8 @@ export function* survey(view: View, nowMs: number): Generator<void, Survey> {
 
 export function subjectOf(view: View, { nodes }: Survey, service: Service, isTarget: Subject["isTarget"]): Subject {
   const replaceable = new Set(replaceableTasks(view, service).map(({ id }) => id));
-  return { group: groupOfService(view, service, nodes), replaceable, isTarget };
+  const hasRoom: Subject["isTarget"] = (info) => !info.node.status?.diskPressure && isTarget(info);
+  return { group: groupOfService(view, service, nodes), replaceable, isTarget: hasRoom };
 }
 
 /** Counts the step's slot on its target alone. The old task keeps its resources. */

@@ -3,6 +3,7 @@
 import { isAddress, millis, parseCidr, rpcError, SwarmError } from "../../base/index.js";
 import type { CaConfig, ClusterSpec } from "../../gen/skep/v1/specs.js";
 import { validateDataPolicy } from "../data.js";
+import { validateDiskLimit } from "../disk-limit.js";
 import { isNegative, nanosecondsOf } from "../duration.js";
 import { rebalanceMode } from "../labels/placement.js";
 import { validateAcme } from "./acme.js";
@@ -43,6 +44,7 @@ export function validateCluster(spec: ClusterSpec): void {
   if (spec.acme) validateAcme(spec.acme);
   validateTrustedProxies(spec.trustedProxies?.subnets ?? []);
   validateDataPolicy("DataPolicy", spec.dataPolicy);
+  validateDiskLimit(spec.diskLimit);
   if (spec.rebalance && rebalanceMode.parse(spec.rebalance) === undefined) {
     const asked = JSON.stringify(spec.rebalance.slice(0, 64));
     throw rpcError("InvalidArgument", `Rebalance must be ${rebalanceMode.values}, not ${asked}`);

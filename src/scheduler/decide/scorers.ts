@@ -26,6 +26,7 @@ export interface ScoreContext extends PlacementRequest {
 }
 
 export const scorers: readonly Scorer[] = [
+  { name: "disk pressure", prepare: () => (info) => (info.node.status?.diskPressure ? 1 : 0) },
   {
     name: "recent failures",
     prepare({ nodes, key, nowMs }) {

@@ -23,6 +23,7 @@ import type { SimPrometheus } from "./prometheus.js";
 import type { RaftLines } from "./raft-lines.js";
 import { Trace } from "./trace.js";
 import { User } from "./user.js";
+import type { SimWebhook } from "./webhook.js";
 
 export interface SimClusterOptions {
   readonly seed?: number;
@@ -120,6 +121,10 @@ export class SimCluster {
 
   get prometheus(): SimPrometheus {
     return this.#machines.prometheus;
+  }
+
+  get webhook(): SimWebhook {
+    return this.#machines.webhook;
   }
 
   get network(): SimNetwork {

@@ -22,6 +22,7 @@ import { simProbes } from "./probes.js";
 import { SimPrometheus } from "./prometheus.js";
 import { RaftLines } from "./raft-lines.js";
 import type { Trace } from "./trace.js";
+import { SimWebhook } from "./webhook.js";
 
 export interface MachinesOptions {
   readonly engine: EmbeddedOptions;
@@ -55,6 +56,7 @@ export class Machines {
   readonly lines: RaftLines;
   readonly observer: Observer;
   readonly prometheus = new SimPrometheus();
+  readonly webhook = new SimWebhook();
   /** Managers that refused to start with a flipped bit. */
   refused = 0;
   readonly #options: MachinesOptions;
@@ -184,6 +186,7 @@ export class Machines {
         log: this.#log,
         pki: this.#pki,
         httpGet: this.prometheus.get,
+        webhook: this.webhook,
         lines: this.lines,
         random: random.fork(name === firstManager ? "manager" : `manager ${name}`),
         join: (from, request) => this.managers.askFor(from, ({ members }) => members.join(from.nodeId, request)),

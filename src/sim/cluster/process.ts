@@ -13,6 +13,7 @@ import { firstManager } from "./network.js";
 import type { RaftLines } from "./raft-lines.js";
 import { type OnWritten, recordedWriter } from "./recorder.js";
 import { watchedDisk } from "./watched-disk.js";
+import type { SimWebhook } from "./webhook.js";
 
 /** How the process begins, if not from the data on its disk. */
 export interface Bootstrap {
@@ -45,6 +46,7 @@ export interface MachineEnvironment {
   readonly log: Log;
   readonly pki: Pki;
   readonly httpGet: HttpGet;
+  readonly webhook: SimWebhook;
   readonly lines: RaftLines;
   readonly onWritten: OnWritten;
   /** A manager's store at this revision applied an entry of the log. */
@@ -111,6 +113,7 @@ function newManager(options: ProcessOptions, program: SimProgram, modules: Proce
       sealer: noopSealer,
       pki,
       httpGet: modules.httpGet,
+      callWebhook: modules.webhook.caller(program.clock),
       clock: program.clock,
       random,
       log: simLog(program, log.with({ program: name === firstManager ? "manager" : name })),

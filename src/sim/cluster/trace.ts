@@ -102,6 +102,8 @@ function agentText(message: AgentMessageBody): string | undefined {
       return `${message.value.copies.length} copies of volumes`;
     case "volumesPruned":
       return "volumes pruned";
+    case "askImages":
+      return `asks about images: ${message.value.keys.length}`;
     case "askNodes":
       return `asks about the nodes ${message.value.nodeIds.join(", ")}`;
     case "transfer":
@@ -163,6 +165,8 @@ function managerText(message: ManagerMessageBody): string | undefined {
       return `refused attachments: ${Object.keys(message.value.refusals).length}`;
     case "sites":
       return `sites ${message.value.number}`;
+    case "neededImages":
+      return `needed images: ${message.value.keys.length}`;
     case "prePulls":
       return `images to pull: ${message.value.pulls.map(({ image }) => image).join(", ") || "none"}`;
     case "refusal":

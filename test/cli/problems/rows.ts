@@ -2,6 +2,7 @@
 
 import { wallTime } from "../../../src/base/index.js";
 import { Login } from "../../../src/gen/skep/v1/login.js";
+import { Outbox } from "../../../src/gen/skep/v1/notifications.js";
 import { Cluster, Node, NodeState, Service, UpdateState, WaitStage } from "../../../src/gen/skep/v1/objects.js";
 import { type DeepPartial, MountType } from "../../../src/gen/skep/v1/specs.js";
 import { HomeCopyState, Volume } from "../../../src/gen/skep/v1/volume.js";
@@ -67,6 +68,21 @@ export const rows: Record<KindName, Row> = {
       const message = "disk unusable: Skep's folder /var/lib/skep is full";
       changeWorker(scene, { status: { state: NodeState.READY, suspended: true, message } });
     },
+  },
+  "disk-pressure": {
+    says: "h2 ranks last for new tasks, because the engine's folder /d is running out of space.",
+    cause(scene) {
+      const diskPressure = { message: "the engine's folder /d is running out of space" };
+      changeWorker(scene, { status: { state: NodeState.READY, diskPressure } });
+    },
+  },
+  "notify-failing": {
+    says: "Notifications do not reach the webhook in secret hook: it answered with status 500.",
+    cause: (scene) => failWebhook(scene, "notify"),
+  },
+  "monitor-failing": {
+    says: "Requests do not reach the monitor in secret hook: it answered with status 500.",
+    cause: (scene) => failWebhook(scene, "monitor"),
   },
   "clock-skew": {
     says: "The clock of h2 is 24 hours behind",
@@ -246,6 +262,14 @@ export function failTask(scene: Scene, err = "task: non-zero exit (1)"): void {
 
 function putWaitingTask(scene: Scene, reason: string): void {
   putTask(scene, { state: "PENDING", nodeId: "", task: { wait: { stage: WaitStage.SCHEDULER, reason } } });
+}
+
+function failWebhook({ tx }: Scene, kind: "notify" | "monitor"): void {
+  tx.put("cluster", Cluster.fromPartial({ ...tx.cluster, spec: { ...tx.cluster?.spec, [`${kind}Secret`]: "hook" } }));
+  tx.put("outbox", {
+    ...Outbox.fromPartial({ id: "outbox" }),
+    [`${kind}Failure`]: { reason: "it answered with status 500" },
+  });
 }
 
 function beginMigration({ tx }: Scene): void {

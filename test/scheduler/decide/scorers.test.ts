@@ -1,6 +1,7 @@
 // A new way to rank nodes is one more row in the table of scorers.
 
 import { expect, test } from "vitest";
+import { Node } from "../../../src/gen/skep/v1/objects.js";
 import { activeFilters } from "../../../src/scheduler/decide/filters.js";
 import { needsOf } from "../../../src/scheduler/decide/needs.js";
 import type { NodeInfo } from "../../../src/scheduler/decide/node-info.js";
@@ -54,4 +55,13 @@ test("a row that depends on other nodes sees each placement", () => {
     },
   };
   expect(placeWith([apartByZone], 4)).toEqual(["a1", "b2", "a2", "b1"]);
+});
+
+test("a node with a nearly full disk gets only the tasks that no other node can take", () => {
+  const nodes = new NodeSet();
+  const tight = aNode({ id: "a", nanoCpus: 3e9 });
+  nodes.put(Node.fromPartial({ ...tight, status: { ...tight.status, diskPressure: { message: "full" } } }));
+  nodes.put(aNode({ id: "b", nanoCpus: 3e9 }));
+  const group = { serviceId: "web", key: "web.1", needs, filters: activeFilters(needs) };
+  expect(place(nodes, group, ["1", "2", "3", "4"], 0).map(({ info }) => info.id)).toEqual(["b", "b", "b", "a"]);
 });

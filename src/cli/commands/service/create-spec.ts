@@ -134,16 +134,21 @@ function taskTemplate(flags: CreateValues, image: string, args: readonly string[
       MaxReplicas: flags["replicas-max-per-node"],
     }),
     ...(resolved.networks.length === 0 ? {} : { Networks: resolved.networks }),
-    ...(flags["log-driver"] ? { LogDriver: logDriver(flags["log-driver"], flags["log-opt"] ?? []) } : {}),
+    ...definedFields({ LogDriver: logDriver(flags) }),
     ForceUpdate: 0,
   };
 }
 
+/** Docker ignores options without a driver. Here those that replace the default bound of the log still count. */
 export function logDriver(
-  name: string,
-  options: readonly string[],
-): { Name: string; Options?: Record<string, string> } {
-  return { Name: name, ...definedFields({ Options: nonEmpty(sortedRecord(keyValues(options))) }) };
+  flags: Pick<CreateValues, "log-driver" | "log-opt">,
+  before?: TaskSpec["LogDriver"],
+): TaskSpec["LogDriver"] {
+  const { "log-driver": Name, "log-opt": options = [] } = flags;
+  if (Name) return { Name, ...definedFields({ Options: nonEmpty(sortedRecord(keyValues(options))) }) };
+  const bounds = options.filter((option) => /^max-(size|file)=/.test(option));
+  if (bounds.length === 0 || before?.Name) return before;
+  return { Options: { ...before?.Options, ...sortedRecord(keyValues(bounds)) } };
 }
 
 function containerSpec(flags: CreateValues, image: string, args: readonly string[], resolved: Resolved): ContainerSpec {

@@ -77,8 +77,7 @@ function taskTemplate(task: TaskSpec, flags: UpdateValues, resolved: UpdateResol
   const restart = restartPolicyFromFlags(flags, task.RestartPolicy);
   const { Networks: before, LogDriver: driver, ...rest } = task;
   const networks = resolved.networks ?? before ?? [];
-  // As in docker, an empty driver changes nothing, and neither do options without a driver.
-  const log = flags["log-driver"] ? logDriver(flags["log-driver"], flags["log-opt"] ?? []) : driver;
+  const log = logDriver(flags, driver);
   return inGoFieldOrder<TaskSpec>("swarm.TaskSpec", {
     ...rest,
     ContainerSpec: containerSpec(task.ContainerSpec ?? {}, flags, resolved),

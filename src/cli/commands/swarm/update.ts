@@ -1,27 +1,48 @@
 // `skep swarm update`
-import type { Swarm } from "../../../docker/index.js";
+import { definedFields } from "../../../base/index.js";
+import type { Swarm, SwarmSpec } from "../../../docker/index.js";
 import { noArguments, verb } from "../../command.js";
-import { toggle } from "../../flags/basic.js";
+import { CliError } from "../../errors.js";
+import { text, toggle } from "../../flags/basic.js";
 import { rotateQuery } from "./rotate.js";
 import { editedSpec, specFlags } from "./spec.js";
 import { unlockText } from "./words.js";
+
+export const operationFlags = {
+  "disk-limit": text('Share of a disk above which nodes remove old images ("80%", "off")'),
+  "monitor-secret": text('Secret with a URL that gets a request each minute ("" for none)'),
+  "notify-secret": text('Secret with the URL of a webhook for problems ("" for none)'),
+};
 
 export const update = verb({
   name: "update",
   use: "[OPTIONS]",
   about: "Update the swarm",
   args: noArguments,
-  flags: { ...specFlags, autolock: toggle("Change manager autolocking setting (true|false)") },
+  flags: { ...specFlags, ...operationFlags, autolock: toggle("Change manager autolocking setting (true|false)") },
   async run({ flags, client, world, help }) {
     if (Object.keys(flags).length === 0) {
       world.stdout.write(help.page);
       return;
     }
+    if (flags["disk-limit"] === "") throw new CliError("--disk-limit must be a share such as 80%, or off");
     const swarm = await client.get<Swarm>("/swarm");
-    const body = await editedSpec(swarm.Spec, flags, world, swarm.TLSInfo.TrustRoot ?? "");
+    const own = definedFields({
+      DiskLimit: flags["disk-limit"],
+      NotifySecret: flags["notify-secret"],
+      MonitorSecret: flags["monitor-secret"],
+    });
+    const body = { ...(await editedSpec(swarm.Spec, flags, world, swarm.TLSInfo.TrustRoot ?? "")), ...own };
     await client.post("/swarm/update", { query: rotateQuery(swarm.Version.Index), body });
+    if (Object.keys(own).length > 0) requireStored(own, (await client.get<Swarm>("/swarm")).Spec);
     world.stdout.write("Swarm updated.\n");
     const locksNow = body.EncryptionConfig.AutoLockManagers && !swarm.Spec.EncryptionConfig.AutoLockManagers;
     if (locksNow) world.stdout.write(await unlockText(client));
   },
 });
+
+/** An older leader ignores the settings that it does not know. */
+function requireStored(asked: Partial<SwarmSpec>, stored: SwarmSpec): void {
+  const [lost] = Object.entries(asked).find(([name, value]) => value !== "" && !(name in stored)) ?? [];
+  if (lost) throw new CliError(`the leader did not store ${lost}: upgrade Skep on every manager first`);
+}

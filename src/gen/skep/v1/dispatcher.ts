@@ -102,6 +102,7 @@ export interface AgentMessage {
     | { readonly $case: "askNodes"; readonly value: NodeQuestion }
     | { readonly $case: "transfer"; readonly value: TransferReport }
     | { readonly $case: "disks"; readonly value: DiskReport }
+    | { readonly $case: "askImages"; readonly value: ImageQuestion }
     | { readonly $case: "sites"; readonly value: SiteReport }
     | { readonly $case: "traffic"; readonly value: TrafficAnswer }
     | undefined;
@@ -129,7 +130,7 @@ export interface AgentOpen {
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
-/** Sent when it has changed. Only `fault` is stored, in the node's status. Older leaders skip it. */
+/** Sent when it has changed. Only `fault` and a disk's pressure are stored, in the node's status. Older leaders skip it. */
 export interface DiskReport {
   readonly disks: readonly DiskSpace[];
   /** Names each folder that the node cannot write to, and why. Empty: there is none. */
@@ -144,6 +145,24 @@ export interface DiskSpace {
   readonly path: string;
   readonly totalBytes: number;
   readonly freeBytes: number;
+  /** From 0 to 1. Older agents send none. */
+  readonly usedInodesShare?: number | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** A node asks this before it removes images. Older leaders do not answer, so nothing is removed. */
+export interface ImageQuestion {
+  readonly number: number;
+  /** As `imageKey` (src/model/disk-limit.ts) makes them. */
+  readonly keys: readonly string[];
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface NeededImages {
+  /** The number of the question. */
+  readonly number: number;
+  /** The keys of the question that a service or its rollback needs. */
+  readonly keys: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -263,6 +282,7 @@ export interface ManagerMessage {
     | { readonly $case: "nodes"; readonly value: NodeStandings }
     | { readonly $case: "transfer"; readonly value: TransferOrder }
     | { readonly $case: "prePulls"; readonly value: PrePulls }
+    | { readonly $case: "neededImages"; readonly value: NeededImages }
     | { readonly $case: "sites"; readonly value: SiteChange }
     | { readonly $case: "countTraffic"; readonly value: TrafficRequest }
     | undefined;
@@ -316,6 +336,8 @@ export interface SessionState {
     | undefined;
   /** The volumes and folders whose home this node is. */
   readonly onlyCopies: readonly string[];
+  /** As in the cluster's spec. */
+  readonly diskLimit?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -696,6 +718,9 @@ export const AgentMessage = {
       case "disks":
         DiskReport.encode(message.message.value, writer.uint32(562).fork()).ldelim();
         break;
+      case "askImages":
+        ImageQuestion.encode(message.message.value, writer.uint32(1762).fork()).ldelim();
+        break;
       case "sites":
         SiteReport.encode(message.message.value, writer.uint32(2002).fork()).ldelim();
         break;
@@ -812,6 +837,13 @@ export const AgentMessage = {
 
           message.message = { $case: "disks", value: DiskReport.decode(reader, reader.uint32()) };
           continue;
+        case 220:
+          if (tag !== 1762) {
+            break;
+          }
+
+          message.message = { $case: "askImages", value: ImageQuestion.decode(reader, reader.uint32()) };
+          continue;
         case 250:
           if (tag !== 2002) {
             break;
@@ -892,6 +924,11 @@ export const AgentMessage = {
     }
     if (object.message?.$case === "disks" && object.message?.value !== undefined && object.message?.value !== null) {
       message.message = { $case: "disks", value: DiskReport.fromPartial(object.message.value) };
+    }
+    if (
+      object.message?.$case === "askImages" && object.message?.value !== undefined && object.message?.value !== null
+    ) {
+      message.message = { $case: "askImages", value: ImageQuestion.fromPartial(object.message.value) };
     }
     if (object.message?.$case === "sites" && object.message?.value !== undefined && object.message?.value !== null) {
       message.message = { $case: "sites", value: SiteReport.fromPartial(object.message.value) };
@@ -1101,7 +1138,7 @@ export const DiskReport = {
 };
 
 function createBaseDiskSpace(): DiskSpace {
-  return { use: "", path: "", totalBytes: 0, freeBytes: 0 };
+  return { use: "", path: "", totalBytes: 0, freeBytes: 0, usedInodesShare: undefined };
 }
 
 export const DiskSpace = {
@@ -1117,6 +1154,9 @@ export const DiskSpace = {
     }
     if (message.freeBytes !== 0) {
       writer.uint32(32).uint64(message.freeBytes);
+    }
+    if (message.usedInodesShare !== undefined) {
+      writer.uint32(1761).double(message.usedInodesShare);
     }
     writeUnknown(message, writer);
     return writer;
@@ -1157,6 +1197,13 @@ export const DiskSpace = {
 
           message.freeBytes = longToNumber(reader.uint64() as Long);
           continue;
+        case 220:
+          if (tag !== 1761) {
+            break;
+          }
+
+          message.usedInodesShare = reader.double();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1176,6 +1223,123 @@ export const DiskSpace = {
     message.path = object.path ?? "";
     message.totalBytes = object.totalBytes ?? 0;
     message.freeBytes = object.freeBytes ?? 0;
+    message.usedInodesShare = object.usedInodesShare ?? undefined;
+    return message;
+  },
+};
+
+function createBaseImageQuestion(): ImageQuestion {
+  return { number: 0, keys: [] };
+}
+
+export const ImageQuestion = {
+  encode(message: ImageQuestion, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.number !== 0) {
+      writer.uint32(8).uint64(message.number);
+    }
+    for (const v of message.keys) {
+      writer.uint32(18).string(v!);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ImageQuestion {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseImageQuestion() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.number = longToNumber(reader.uint64() as Long);
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.keys.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<ImageQuestion>, I>>(base?: I): ImageQuestion {
+    return ImageQuestion.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<ImageQuestion>, I>>(object: I): ImageQuestion {
+    const message = createBaseImageQuestion() as any;
+    copyUnknown(object, message);
+    message.number = object.number ?? 0;
+    message.keys = object.keys?.map((e) => e) || [];
+    return message;
+  },
+};
+
+function createBaseNeededImages(): NeededImages {
+  return { number: 0, keys: [] };
+}
+
+export const NeededImages = {
+  encode(message: NeededImages, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.number !== 0) {
+      writer.uint32(8).uint64(message.number);
+    }
+    for (const v of message.keys) {
+      writer.uint32(18).string(v!);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): NeededImages {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseNeededImages() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.number = longToNumber(reader.uint64() as Long);
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.keys.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<NeededImages>, I>>(base?: I): NeededImages {
+    return NeededImages.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<NeededImages>, I>>(object: I): NeededImages {
+    const message = createBaseNeededImages() as any;
+    copyUnknown(object, message);
+    message.number = object.number ?? 0;
+    message.keys = object.keys?.map((e) => e) || [];
     return message;
   },
 };
@@ -2067,6 +2231,9 @@ export const ManagerMessage = {
       case "prePulls":
         PrePulls.encode(message.message.value, writer.uint32(482).fork()).ldelim();
         break;
+      case "neededImages":
+        NeededImages.encode(message.message.value, writer.uint32(1762).fork()).ldelim();
+        break;
       case "sites":
         SiteChange.encode(message.message.value, writer.uint32(2002).fork()).ldelim();
         break;
@@ -2190,6 +2357,13 @@ export const ManagerMessage = {
 
           message.message = { $case: "prePulls", value: PrePulls.decode(reader, reader.uint32()) };
           continue;
+        case 220:
+          if (tag !== 1762) {
+            break;
+          }
+
+          message.message = { $case: "neededImages", value: NeededImages.decode(reader, reader.uint32()) };
+          continue;
         case 250:
           if (tag !== 2002) {
             break;
@@ -2273,6 +2447,11 @@ export const ManagerMessage = {
     }
     if (object.message?.$case === "prePulls" && object.message?.value !== undefined && object.message?.value !== null) {
       message.message = { $case: "prePulls", value: PrePulls.fromPartial(object.message.value) };
+    }
+    if (
+      object.message?.$case === "neededImages" && object.message?.value !== undefined && object.message?.value !== null
+    ) {
+      message.message = { $case: "neededImages", value: NeededImages.fromPartial(object.message.value) };
     }
     if (object.message?.$case === "sites" && object.message?.value !== undefined && object.message?.value !== null) {
       message.message = { $case: "sites", value: SiteChange.fromPartial(object.message.value) };
@@ -2495,6 +2674,7 @@ function createBaseSessionState(): SessionState {
     level: undefined,
     moveIn: undefined,
     onlyCopies: [],
+    diskLimit: undefined,
   };
 }
 
@@ -2526,6 +2706,9 @@ export const SessionState = {
     }
     for (const v of message.onlyCopies) {
       writer.uint32(802).string(v!);
+    }
+    if (message.diskLimit !== undefined) {
+      writer.uint32(1762).string(message.diskLimit);
     }
     writeUnknown(message, writer);
     return writer;
@@ -2601,6 +2784,13 @@ export const SessionState = {
 
           message.onlyCopies.push(reader.string());
           continue;
+        case 220:
+          if (tag !== 1762) {
+            break;
+          }
+
+          message.diskLimit = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2629,6 +2819,7 @@ export const SessionState = {
       ? MigrationState.fromPartial(object.moveIn)
       : undefined;
     message.onlyCopies = object.onlyCopies?.map((e) => e) || [];
+    message.diskLimit = object.diskLimit ?? undefined;
     return message;
   },
 };

@@ -282,7 +282,18 @@ export interface NodeStatus {
     | boolean
     | undefined;
   /** Absent: the node's clock agrees with the leader's, or the node's release does not tell its time. */
-  readonly clockSkew?: ClockSkew | undefined;
+  readonly clockSkew?:
+    | ClockSkew
+    | undefined;
+  /** Present while a disk is nearly full. The node then ranks last for new tasks. */
+  readonly diskPressure?: DiskPressure | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface DiskPressure {
+  /** Names the folder and what it lacks. It has no figure that changes. */
+  readonly message: string;
+  readonly since: Timestamp | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1997,6 +2008,7 @@ function createBaseNodeStatus(): NodeStatus {
     suspended: false,
     hasLeft: undefined,
     clockSkew: undefined,
+    diskPressure: undefined,
   };
 }
 
@@ -2022,6 +2034,9 @@ export const NodeStatus = {
     }
     if (message.clockSkew !== undefined) {
       ClockSkew.encode(message.clockSkew, writer.uint32(562).fork()).ldelim();
+    }
+    if (message.diskPressure !== undefined) {
+      DiskPressure.encode(message.diskPressure, writer.uint32(1762).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -2083,6 +2098,13 @@ export const NodeStatus = {
 
           message.clockSkew = ClockSkew.decode(reader, reader.uint32());
           continue;
+        case 220:
+          if (tag !== 1762) {
+            break;
+          }
+
+          message.diskPressure = DiskPressure.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2108,6 +2130,69 @@ export const NodeStatus = {
     message.hasLeft = object.hasLeft ?? undefined;
     message.clockSkew = (object.clockSkew !== undefined && object.clockSkew !== null)
       ? ClockSkew.fromPartial(object.clockSkew)
+      : undefined;
+    message.diskPressure = (object.diskPressure !== undefined && object.diskPressure !== null)
+      ? DiskPressure.fromPartial(object.diskPressure)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseDiskPressure(): DiskPressure {
+  return { message: "", since: undefined };
+}
+
+export const DiskPressure = {
+  encode(message: DiskPressure, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.message !== "") {
+      writer.uint32(10).string(message.message);
+    }
+    if (message.since !== undefined) {
+      Timestamp.encode(message.since, writer.uint32(18).fork()).ldelim();
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): DiskPressure {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseDiskPressure() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.message = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.since = Timestamp.decode(reader, reader.uint32());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<DiskPressure>, I>>(base?: I): DiskPressure {
+    return DiskPressure.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<DiskPressure>, I>>(object: I): DiskPressure {
+    const message = createBaseDiskPressure() as any;
+    copyUnknown(object, message);
+    message.message = object.message ?? "";
+    message.since = (object.since !== undefined && object.since !== null)
+      ? Timestamp.fromPartial(object.since)
       : undefined;
     return message;
   },

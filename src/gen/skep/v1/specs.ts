@@ -656,7 +656,19 @@ export interface ClusterSpec {
     | undefined;
   /** For services without the label skep.rebalance: auto or manual. Absent: manual. */
   readonly rebalance?: string | undefined;
-  readonly trustedProxies?: TrustedProxies | undefined;
+  readonly trustedProxies?:
+    | TrustedProxies
+    | undefined;
+  /** The share of a disk above which nodes remove old images, such as 80%, or off. Absent: 80%. */
+  readonly diskLimit?:
+    | string
+    | undefined;
+  /** The name of the secret with the URL that gets the problems. Absent: nobody is notified. */
+  readonly notifySecret?:
+    | string
+    | undefined;
+  /** The name of the secret with the URL that gets a request each minute. */
+  readonly monitorSecret?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -5718,6 +5730,9 @@ function createBaseClusterSpec(): ClusterSpec {
     dataPolicy: undefined,
     rebalance: undefined,
     trustedProxies: undefined,
+    diskLimit: undefined,
+    notifySecret: undefined,
+    monitorSecret: undefined,
   };
 }
 
@@ -5755,6 +5770,15 @@ export const ClusterSpec = {
     }
     if (message.trustedProxies !== undefined) {
       TrustedProxies.encode(message.trustedProxies, writer.uint32(2002).fork()).ldelim();
+    }
+    if (message.diskLimit !== undefined) {
+      writer.uint32(1762).string(message.diskLimit);
+    }
+    if (message.notifySecret !== undefined) {
+      writer.uint32(1842).string(message.notifySecret);
+    }
+    if (message.monitorSecret !== undefined) {
+      writer.uint32(1850).string(message.monitorSecret);
     }
     writeUnknown(message, writer);
     return writer;
@@ -5844,6 +5868,27 @@ export const ClusterSpec = {
 
           message.trustedProxies = TrustedProxies.decode(reader, reader.uint32());
           continue;
+        case 220:
+          if (tag !== 1762) {
+            break;
+          }
+
+          message.diskLimit = reader.string();
+          continue;
+        case 230:
+          if (tag !== 1842) {
+            break;
+          }
+
+          message.notifySecret = reader.string();
+          continue;
+        case 231:
+          if (tag !== 1850) {
+            break;
+          }
+
+          message.monitorSecret = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -5886,6 +5931,9 @@ export const ClusterSpec = {
     message.trustedProxies = (object.trustedProxies !== undefined && object.trustedProxies !== null)
       ? TrustedProxies.fromPartial(object.trustedProxies)
       : undefined;
+    message.diskLimit = object.diskLimit ?? undefined;
+    message.notifySecret = object.notifySecret ?? undefined;
+    message.monitorSecret = object.monitorSecret ?? undefined;
     return message;
   },
 };

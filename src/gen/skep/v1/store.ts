@@ -13,6 +13,7 @@ import { BackupRecord } from "./backup_record.js";
 import { AcmeAccount, SiteCertificate } from "./certificates.js";
 import { Login } from "./login.js";
 import { JournalEntry } from "./move_in.js";
+import { Outbox } from "./notifications.js";
 import {
   Address,
   Attachment,
@@ -44,6 +45,7 @@ export const Table = {
   CONFIG: 13,
   ATTACHMENT: 20,
   LOGIN: 30,
+  OUTBOX: 230,
   VOLUME: 31,
   ACME_ACCOUNT: 270,
   CERTIFICATE: 271,
@@ -69,6 +71,7 @@ export namespace Table {
   export type CONFIG = typeof Table.CONFIG;
   export type ATTACHMENT = typeof Table.ATTACHMENT;
   export type LOGIN = typeof Table.LOGIN;
+  export type OUTBOX = typeof Table.OUTBOX;
   export type VOLUME = typeof Table.VOLUME;
   export type ACME_ACCOUNT = typeof Table.ACME_ACCOUNT;
   export type CERTIFICATE = typeof Table.CERTIFICATE;
@@ -115,6 +118,7 @@ export interface Row {
     | { readonly $case: "config"; readonly value: Payload }
     | { readonly $case: "attachment"; readonly value: Attachment }
     | { readonly $case: "login"; readonly value: Login }
+    | { readonly $case: "outbox"; readonly value: Outbox }
     | { readonly $case: "volume"; readonly value: Volume }
     | { readonly $case: "acmeAccount"; readonly value: AcmeAccount }
     | { readonly $case: "certificate"; readonly value: SiteCertificate }
@@ -394,6 +398,9 @@ export const Row = {
       case "login":
         Login.encode(message.row.value, writer.uint32(242).fork()).ldelim();
         break;
+      case "outbox":
+        Outbox.encode(message.row.value, writer.uint32(1842).fork()).ldelim();
+        break;
       case "volume":
         Volume.encode(message.row.value, writer.uint32(250).fork()).ldelim();
         break;
@@ -511,6 +518,13 @@ export const Row = {
 
           message.row = { $case: "login", value: Login.decode(reader, reader.uint32()) };
           continue;
+        case 230:
+          if (tag !== 1842) {
+            break;
+          }
+
+          message.row = { $case: "outbox", value: Outbox.decode(reader, reader.uint32()) };
+          continue;
         case 31:
           if (tag !== 250) {
             break;
@@ -610,6 +624,9 @@ export const Row = {
     }
     if (object.row?.$case === "login" && object.row?.value !== undefined && object.row?.value !== null) {
       message.row = { $case: "login", value: Login.fromPartial(object.row.value) };
+    }
+    if (object.row?.$case === "outbox" && object.row?.value !== undefined && object.row?.value !== null) {
+      message.row = { $case: "outbox", value: Outbox.fromPartial(object.row.value) };
     }
     if (object.row?.$case === "volume" && object.row?.value !== undefined && object.row?.value !== null) {
       message.row = { $case: "volume", value: Volume.fromPartial(object.row.value) };

@@ -3,7 +3,7 @@
 
 import type { Rights } from "../../../gen/skep/v1/access.js";
 import type { Payload, Service } from "../../../gen/skep/v1/objects.js";
-import { type PayloadKind, payloadName, permissionDenied, stackOf } from "../../../model/index.js";
+import { type PayloadKind, payloadName, permissionDenied, stackOf, webhookUsing } from "../../../model/index.js";
 import { type Rows, specOf, type TableName, type Transaction } from "../../../store/index.js";
 import { versionsOf } from "../payloads/versions.js";
 import { Deployer } from "./deployer.js";
@@ -74,6 +74,12 @@ function payloadRule(kind: PayloadKind): Rule<Payload> {
     const [current] = versionsOf(deployer.view, kind, name);
     if (after) deployer.requirePayloadLabel(kind, after, current);
     else deployer.requireStack(`${kind} ${name}`, stackOf(current?.spec));
+    // A new version would choose where the leader sends its requests.
+    if (kind === "secret" && before?.number !== after?.number && webhookUsing(deployer.view.cluster?.spec, name))
+      throw permissionDenied(
+        `secret ${name} holds a webhook of the swarm, so it needs the role admin`,
+        "needs-role-admin",
+      );
     // Only the labels of a stored version change, unless it gets a new number.
     if (current && before?.number !== after?.number) deployer.requirePayloadUsers(kind, name);
   };

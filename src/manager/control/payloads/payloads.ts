@@ -3,7 +3,7 @@
 import { newId, rpcError } from "../../../base/index.js";
 import type { Payload } from "../../../gen/skep/v1/objects.js";
 import { PayloadSpec } from "../../../gen/skep/v1/specs.js";
-import { type PayloadKind, payloadKinds, payloadName, validatePayload } from "../../../model/index.js";
+import { type PayloadKind, payloadKinds, payloadName, validatePayload, webhookUsing } from "../../../model/index.js";
 import { requireWritable, type Transaction } from "../../../store/index.js";
 import { outOfSequence } from "../version.js";
 import type { PartModules } from "../write.js";
@@ -63,6 +63,11 @@ export class Payloads {
       const row = findPayload(tx, kind, input);
       const versions = versionsOf(tx, kind, payloadName(row));
       const removed = versions[0]?.id === row.id ? versions : [row];
+      const webhook = kind === "secret" && removed === versions && webhookUsing(tx.cluster?.spec, payloadName(row));
+      if (webhook) {
+        const remedy = `run 'skep swarm update --${webhook}-secret ""' first`;
+        throw rpcError("InvalidArgument", `secret '${payloadName(row)}' is in use by the swarm: ${remedy}`);
+      }
       const users = servicesNeeding(tx, kind, removed).map(({ name }) => name);
       if (users.length > 0) {
         const services = `service${users.length > 1 ? "s" : ""}: ${users.join(", ")}`;

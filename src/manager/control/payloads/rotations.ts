@@ -6,6 +6,7 @@ import { PayloadSpec, type TemplateDriver } from "../../../gen/skep/v1/specs.js"
 import { deepEqual, type PayloadKind, payloadName, validatePayload } from "../../../model/index.js";
 import type { Transaction } from "../../../store/index.js";
 import { rollbackStarted } from "../update.js";
+import { checkWebhookSecrets } from "../webhooks.js";
 import type { PartModules } from "../write.js";
 import { outdatedServices, updateServices, type VersionRollout } from "./move.js";
 import { hasData, putVersion } from "./payloads.js";
@@ -66,6 +67,7 @@ export class Rotations {
       }
       const spec = PayloadSpec.fromPartial({ ...previous.spec, annotations: current.spec?.annotations });
       tx.put(kind, { ...previous, spec, number: current.number + 1 });
+      if (kind === "secret") checkWebhookSecrets(tx, tx.cluster?.spec, rollout.name);
       return true;
     });
   }
@@ -106,5 +108,6 @@ function putContent(tx: Transaction, { kind, name }: VersionRollout, id: string,
   const isChanged = !hasData(current, data) || !deepEqual(current.spec?.templating, spec.templating);
   if (isChanged) putVersion(tx, kind, { id, meta: undefined, spec, number: current.number + 1 });
   else if (!deepEqual(current.spec?.annotations, spec.annotations)) tx.put(kind, { ...current, spec });
+  if (kind === "secret") checkWebhookSecrets(tx, tx.cluster?.spec, name);
   return isChanged;
 }

@@ -2,7 +2,14 @@
 
 import { millis } from "../../../base/index.js";
 import { type Node, NodeState } from "../../../gen/skep/v1/objects.js";
-import { conflictingPortIn, diskFaultOf, networkWarnings, nodeName, overlayFault } from "../../../model/index.js";
+import {
+  conflictingPortIn,
+  diskFaultOf,
+  diskPressureOf,
+  networkWarnings,
+  nodeName,
+  overlayFault,
+} from "../../../model/index.js";
 import { clockSkewFinding } from "./clock-skew.js";
 import { type ProblemKinds, startGraceMs } from "./kind.js";
 import { portConflicts } from "./port-conflict.js";
@@ -56,6 +63,20 @@ export const nodeKinds = {
           `'df -h', 'df -i' and 'dmesg' on ${name}`,
         ],
         sinceMs: statusSinceMs(node),
+      };
+    },
+  },
+  "disk-pressure": {
+    about: "A disk of a node is nearly full, so the node ranks last for new tasks.",
+    find(node) {
+      const pressure = diskPressureOf(node);
+      if (pressure === undefined) return undefined;
+      const name = nodeName(node);
+      return {
+        severity: "warning",
+        message: `${name} ranks last for new tasks, because ${pressure}.`,
+        remedies: [`'docker system df', 'df -h' and 'df -i' on ${name} to see what fills the disk`],
+        sinceMs: millis(node.status?.diskPressure?.since),
       };
     },
   },

@@ -7,6 +7,7 @@ import { type Cluster, NodeState } from "../../../gen/skep/v1/objects.js";
 import { migrationConflicts, migrationText } from "../../../migration/insight/index.js";
 import { unchosenRiskText } from "../data.js";
 import type { Finding, ProblemKinds } from "./kind.js";
+import { webhookProblemKinds } from "./webhook-kinds.js";
 
 export const volumeKinds = {
   "volume-lost": {
@@ -68,6 +69,7 @@ export const swarmKinds = {
       return { severity: "warning", message, remedies: ["'skep swarm update --data-policy follow'"] };
     },
   },
+  ...webhookProblemKinds,
   "migration-unfinished": {
     about: "A migration from Docker's swarm mode has begun, and has not ended.",
     find(_, { view }) {

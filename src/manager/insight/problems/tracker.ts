@@ -61,6 +61,13 @@ class ProblemTracker {
     });
   }
 
+  /** As `list`, but without the remedies that are costly to find. */
+  plainList(nowMs: number, visible: View): readonly Problem[] {
+    const current = this.#current(nowMs);
+    const found = asSeenIn(visible, current).toSorted(byUrgency);
+    return found.map((each) => encode(each, [], current.startsMs.get(each.id) ?? nowMs));
+  }
+
   /** The kind of each problem. */
   kinds(nowMs: number): readonly string[] {
     return this.#current(nowMs).found.map(({ kind }) => kind);

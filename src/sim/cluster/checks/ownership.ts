@@ -99,6 +99,11 @@ const owners: Readonly<
     deletes: ["control", "versions"],
     fields: { spec: ["control"], number: ["control"] },
   },
+  outbox: {
+    creates: ["notifier"],
+    deletes: ["notifier"],
+    fields: { secret: ["notifier"], alerts: ["notifier"], notifyFailure: ["notifier"], monitorFailure: ["notifier"] },
+  },
   login: {
     creates: ["control"],
     deletes: ["control"],

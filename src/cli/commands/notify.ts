@@ -1,0 +1,22 @@
+// `skep notify test`
+import type { NotifyTest } from "../../docker/index.js";
+import { type Noun, noArguments, verb } from "../command.js";
+import { needsNewerManagers } from "../errors.js";
+import { withSlowNotice } from "../slow-notice.js";
+
+const results = { notify: "The webhook took a sample message.", monitor: "The monitor took a request." };
+
+const test = verb({
+  name: "test",
+  use: "",
+  about: "Send a sample message to the swarm's webhook",
+  args: noArguments,
+  flags: {},
+  async run({ client, world }) {
+    const request = client.post<NotifyTest>("/skep/v1/notify/test", {}).catch(needsNewerManagers("notify test"));
+    const { Reached } = await withSlowNotice("the webhook", request, world);
+    for (const kind of Reached) world.stdout.write(`${results[kind]}\n`);
+  },
+});
+
+export const notify: Noun = { name: "notify", about: "Manage notifications about problems", verbs: [test] };

@@ -1,0 +1,17 @@
+// The images that an engine stores.
+
+export interface StoredImage {
+  readonly id: string;
+  /** Its tags and digests, as `app:1` and `app@sha256:…`. */
+  readonly names: readonly string[];
+}
+
+export interface ImageStore {
+  list(signal: AbortSignal): Promise<readonly StoredImage[]>;
+  /** Undefined: the engine has no such image. */
+  idOf(image: string, signal: AbortSignal): Promise<string | undefined>;
+  /** The ids of the images of all containers, also of stopped ones. */
+  usedIds(signal: AbortSignal): Promise<readonly string[]>;
+  /** Removes a name or an id, never by force. A missing image is no error. FailedPrecondition: something needs it. */
+  remove(nameOrId: string, signal: AbortSignal): Promise<void>;
+}

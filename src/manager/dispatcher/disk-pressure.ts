@@ -1,0 +1,26 @@
+// Decides from a node's report whether one of its disks is nearly full. Pure.
+
+import { truncate, type WallTime } from "../../base/index.js";
+import type { DiskSpace } from "../../gen/skep/v1/dispatcher.js";
+import type { NodeStatus } from "../../gen/skep/v1/objects.js";
+import { type DiskBounds, diskFolderText, diskUse } from "../../model/index.js";
+
+const folderTextMax = 200;
+
+/** The same object if that is nothing new. Without `disks`, the node has not reported to this leader yet. */
+export function withDiskPressure(
+  status: NodeStatus,
+  disks: readonly DiskSpace[] | undefined,
+  bounds: DiskBounds | undefined,
+  now: WallTime,
+): NodeStatus {
+  if (bounds && disks === undefined) return status;
+  const { diskPressure: before, ...rest } = status;
+  const isTight = (percent: number): boolean =>
+    bounds !== undefined && (before ? percent >= bounds.pressureEndsBelow : percent > bounds.pressureAbove);
+  // The engine's folder comes last. If both folders share a disk, it is the likelier cause.
+  const disk = disks?.findLast((each) => isTight(diskUse(each).percent));
+  if (disk === undefined) return before ? rest : status;
+  const message = `${truncate(diskFolderText(disk), folderTextMax)} is running out of ${diskUse(disk).of}`;
+  return message === before?.message ? status : { ...rest, diskPressure: { message, since: before?.since ?? now } };
+}

@@ -1,0 +1,11 @@
+// The list of problems for a reader outside the swarm, who may see what a viewer sees.
+
+import type { Problem } from "../../../docker/index.js";
+import { withPublicError, withPublicMessages } from "../../../model/index.js";
+import { mappedView } from "../../../store/index.js";
+import { type ProblemSource, trackerOf } from "./tracker.js";
+
+export function publicProblems(source: ProblemSource, nowMs: number): readonly Problem[] {
+  const visible = mappedView(source.view, { service: withPublicMessages, task: withPublicError });
+  return trackerOf(source).plainList(nowMs, visible);
+}

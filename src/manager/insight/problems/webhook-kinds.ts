@@ -1,0 +1,30 @@
+// The kinds of problems of the swarm's webhooks.
+
+import { millis } from "../../../base/index.js";
+import type { Cluster } from "../../../gen/skep/v1/objects.js";
+import { outboxId, type WebhookKind, webhookSecretOf } from "../../../model/index.js";
+import type { View } from "../../../store/index.js";
+import type { Finding, ProblemKinds } from "./kind.js";
+
+export const webhookProblemKinds = {
+  "notify-failing": {
+    about: "The webhook does not take the messages about problems.",
+    find: (_, { view }) => webhookFinding(view, "notify", "Notifications do not reach the webhook"),
+  },
+  "monitor-failing": {
+    about: "The outside monitor does not take the swarm's requests.",
+    find: (_, { view }) => webhookFinding(view, "monitor", "Requests do not reach the monitor"),
+  },
+} satisfies ProblemKinds<Cluster>;
+
+function webhookFinding(view: View, kind: WebhookKind, what: string): Finding | undefined {
+  const secret = webhookSecretOf(view.cluster?.spec, kind);
+  const failure = view.table("outbox").get(outboxId)?.[`${kind}Failure`];
+  if (secret === undefined || failure === undefined) return undefined;
+  return {
+    severity: kind === "notify" ? "failure" : "warning",
+    message: `${what} in secret ${secret}: ${failure.reason}.`,
+    remedies: ["'skep notify test'", `'skep secret rotate ${secret} FILE' with the right URL`],
+    sinceMs: millis(failure.since),
+  };
+}

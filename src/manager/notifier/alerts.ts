@@ -1,0 +1,117 @@
+// Decides which problems become alerts, and which alerts end. Synchronous; the caller passes in the monotonic time.
+
+import { millis } from "../../base/index.js";
+import type { Alert } from "../../gen/skep/v1/notifications.js";
+
+/** @limit Notifications: time that a problem lasts before its message */
+const lastingMs = 60_000;
+/**
+ * A problem that returns sooner has not ended. Each return after an all-clear doubles the time.
+ * @limit Notifications: time without a problem before its all-clear
+ */
+const clearMs = 30_000;
+/** @limit Notifications: longest time before the all-clear of a problem that keeps returning */
+const clearMaxMs = 3_600_000;
+/** @limit Notifications: wait of a message for further problems of the same burst */
+const gatherMs = 20_000;
+/** A new leader counts this much of a problem's age. Its first view may be wrong, so it watches for the rest. */
+const inheritedMaxMs = 40_000;
+/** @limit Notifications: problems that are followed one by one */
+const alertsMax = 200;
+const overflowId = "more-problems";
+
+interface Sighting {
+  readonly firstMs: number;
+  /** Undefined: the last look found the problem. */
+  goneMs: number | undefined;
+}
+
+export class AlertTimer {
+  readonly #sightings = new Map<string, Sighting>();
+  /** The recent all-clears of each problem. */
+  readonly #clears = new Map<string, { readonly count: number; readonly atMs: number }>();
+  #isFirstLook = true;
+
+  /** The alerts after one look at the open problems, which come with the most urgent first. */
+  next(stored: readonly Alert[], open: readonly Alert[], nowMs: number, wallMs: number): readonly Alert[] {
+    const problems = new Map(bounded(stored, open).map((problem) => [problem.id, problem]));
+    this.#look(stored, problems, nowMs, wallMs);
+    const known = new Set(stored.map(({ id }) => id));
+    const fresh = [...problems.values()].filter(({ id }) => !known.has(id));
+    const beginning = due(fresh, ({ id }) => (this.#sightings.get(id)?.firstMs ?? nowMs) + lastingMs, nowMs);
+    const gone = stored.filter(({ id, hasEnded }) => !hasEnded && !problems.has(id));
+    const ending = new Set(
+      due(gone, ({ id }) => (this.#sightings.get(id)?.goneMs ?? nowMs) + this.#clearMsOf(id), nowMs),
+    );
+    for (const { id } of ending) {
+      this.#clears.set(id, { count: (this.#clears.get(id)?.count ?? 0) + 1, atMs: nowMs });
+      this.#sightings.delete(id);
+    }
+    const kept = stored.map((alert) =>
+      ending.has(alert) ? { ...alert, hasEnded: true } : revised(alert, problems.get(alert.id)),
+    );
+    return withoutOldEnds([...kept, ...beginning]);
+  }
+
+  #look(stored: readonly Alert[], problems: ReadonlyMap<string, Alert>, nowMs: number, wallMs: number): void {
+    const alerted = new Set(stored.flatMap(({ id, hasEnded }) => (hasEnded ? [] : id)));
+    for (const { id, since } of problems.values()) {
+      const ageMs = this.#isFirstLook ? Math.min(inheritedMaxMs, Math.max(0, wallMs - millis(since))) : 0;
+      this.#sightings.set(id, { firstMs: this.#sightings.get(id)?.firstMs ?? nowMs - ageMs, goneMs: undefined });
+    }
+    this.#isFirstLook = false;
+    for (const id of alerted) if (!this.#sightings.has(id)) this.#sightings.set(id, { firstMs: nowMs, goneMs: nowMs });
+    for (const [id, sighting] of this.#sightings) {
+      if (problems.has(id)) continue;
+      sighting.goneMs ??= nowMs;
+      if (!alerted.has(id) && nowMs - sighting.goneMs >= clearMs) this.#sightings.delete(id);
+    }
+    for (const [id, { atMs }] of this.#clears)
+      if (!alerted.has(id) && nowMs - atMs > clearMaxMs) this.#clears.delete(id);
+  }
+
+  #clearMsOf(id: string): number {
+    return Math.min(clearMaxMs, clearMs * 2 ** (this.#clears.get(id)?.count ?? 0));
+  }
+}
+
+/** The alerts that the webhook has yet to hear of. */
+export function unsent(alerts: readonly Alert[]): readonly Alert[] {
+  return alerts.filter(({ isSent, hasEnded }) => hasEnded || !isSent);
+}
+
+export function afterDelivery(alerts: readonly Alert[]): readonly Alert[] {
+  return alerts.flatMap((alert) => (alert.hasEnded ? [] : { ...alert, isSent: true }));
+}
+
+/** The alerts whose time has come. None, while another one follows soon after the first. */
+function due(alerts: readonly Alert[], dueMsOf: (alert: Alert) => number, nowMs: number): readonly Alert[] {
+  const times = alerts.map(dueMsOf);
+  const lastMs = Math.min(...times) + gatherMs;
+  return times.some((ms) => ms > nowMs && ms <= lastMs) ? [] : alerts.filter((alert) => dueMsOf(alert) <= nowMs);
+}
+
+/** A warning that becomes a failure is news. A problem that returns before its all-clear was sent is still open. */
+function revised(alert: Alert, problem: Alert | undefined): Alert {
+  if (problem === undefined) return alert;
+  if (problem.severity === "failure" && alert.severity !== "failure") return problem;
+  return alert.hasEnded ? { ...alert, hasEnded: false } : alert;
+}
+
+/** The problems that have an alert, as many others as fit, and one that stands for the rest. */
+function bounded(stored: readonly Alert[], open: readonly Alert[]): readonly Alert[] {
+  const alerted = new Set(stored.flatMap(({ id, hasEnded }) => (hasEnded || id === overflowId ? [] : id)));
+  const others = open.filter(({ id }) => !alerted.has(id));
+  const room = Math.max(0, alertsMax - alerted.size);
+  const left = others[room];
+  if (left === undefined) return open;
+  const message = `The swarm has more than ${alertsMax} problems, and the others get no message.`;
+  const overflow = { ...left, id: overflowId, kind: overflowId, message, remedy: "'skep system status'" };
+  return [...open.filter(({ id }) => alerted.has(id)), ...others.slice(0, room), overflow];
+}
+
+/** Ended alerts pile up while the webhook is down. */
+function withoutOldEnds(alerts: readonly Alert[]): readonly Alert[] {
+  const dropped = new Set(alerts.filter(({ hasEnded }) => hasEnded).slice(0, -alertsMax - 1));
+  return alerts.filter((alert) => !dropped.has(alert));
+}

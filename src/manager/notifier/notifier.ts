@@ -1,0 +1,161 @@
+// The leader's loop that looks at the problems, stores the alerts and calls the webhooks.
+
+import { type Counter, type Timer, truncate, Wake, wallTime } from "../../base/index.js";
+import type { Problem } from "../../docker/index.js";
+import { type Alert, Outbox, type WebhookFailure } from "../../gen/skep/v1/notifications.js";
+import { deepEqual, outboxId, type WebhookKind, webhookBody } from "../../model/index.js";
+import { type ControlLoop, type LoopModules, runControlLoop } from "../../store/index.js";
+import type { Webhooks } from "../control/index.js";
+import { AlertTimer, afterDelivery, unsent } from "./alerts.js";
+
+const lookEveryMs = 5_000;
+/** @limit Notifications: shortest time between two messages */
+const messageGapMs = 30_000;
+/** @limit Notifications: first wait after a failed message; it doubles with each failure */
+const retryMs = 10_000;
+/** @limit Notifications: longest wait after a failed message */
+const retryMaxMs = 600_000;
+/** @limit Notifications: time between two requests to the monitor */
+const monitorEveryMs = 60_000;
+const messageMax = 400;
+
+export interface NotifierModules extends LoopModules {
+  readonly webhooks: Pick<Webhooks, "urlOf" | "call">;
+  /** The open problems as a viewer sees them, the most urgent first. */
+  readonly problems: () => readonly Problem[];
+  readonly readIndex: () => Promise<unknown>;
+}
+
+/** When a URL may be called again. The time is monotonic. */
+interface Pace {
+  readonly url: string | undefined;
+  readonly failures: number;
+  readonly nextMs: number;
+}
+
+export class Notifier implements ControlLoop {
+  readonly tables = ["cluster"] as const;
+  readonly wakeup = new Wake();
+  readonly #modules: NotifierModules;
+  readonly #paces = new Map<WebhookKind, Pace>();
+  readonly #requests: Counter;
+  #alertTimer = new AlertTimer();
+  #nextLook: Timer | undefined;
+
+  constructor(modules: NotifierModules) {
+    this.#modules = modules;
+    // @metric On the leader. `webhook` is notify or monitor, and `result` is ok or failed.
+    this.#requests = modules.metrics.counter("skep_webhook_requests_total", "Requests to webhooks.", [
+      "webhook",
+      "result",
+    ]);
+  }
+
+  run(signal: AbortSignal): Promise<void> {
+    return runControlLoop(this.#modules.store, this.#modules.clock, this, signal).finally(() =>
+      this.#nextLook?.cancel(),
+    );
+  }
+
+  rebuild(): Iterable<unknown> {
+    return [];
+  }
+
+  onChanges(): void {
+    this.wakeup.notify();
+  }
+
+  async work(signal: AbortSignal): Promise<void> {
+    const { store, clock, writer } = this.#modules;
+    const { notifySecret = "", monitorSecret = "" } = store.cluster?.spec ?? {};
+    this.#nextLook?.cancel();
+    if (notifySecret === "") this.#alertTimer = new AlertTimer();
+    if (notifySecret === "" && monitorSecret === "") {
+      if (store.table("outbox").size > 0) await writer.update((tx) => tx.delete("outbox", outboxId));
+      return;
+    }
+    if (notifySecret === "") await this.#store({ secret: "", alerts: [], notifyFailure: undefined });
+    else await this.#notify(notifySecret, signal);
+    if (monitorSecret === "") await this.#store({ monitorFailure: undefined });
+    // The monitor then raises the alarm that the webhook cannot.
+    else if (this.#outbox.notifyFailure === undefined && (await this.#mayCall("monitor")))
+      await this.#store({ monitorFailure: await this.#call("monitor", undefined, signal) });
+    if (!signal.aborted) this.#nextLook = clock.after(lookEveryMs, () => this.wakeup.notify());
+  }
+
+  async #notify(secret: string, signal: AbortSignal): Promise<void> {
+    const { store, clock } = this.#modules;
+    const before = this.#outbox;
+    // Another webhook knows none of the open problems.
+    const stored =
+      before.secret === secret
+        ? before.alerts
+        : afterDelivery(before.alerts).map((alert) => ({ ...alert, isSent: false }));
+    const open = this.#openProblems();
+    const alerts = open ? this.#alertTimer.next(stored, open, clock.monotonic(), clock.now()) : stored;
+    const news = unsent(alerts);
+    await this.#store({ secret, alerts, ...(news.length === 0 && { notifyFailure: undefined }) });
+    if (news.length === 0 || !(await this.#mayCall("notify"))) return;
+    const notifyFailure = await this.#call("notify", webhookBody(store.cluster?.id ?? "", news), signal);
+    await this.#store({ notifyFailure, alerts: notifyFailure ? alerts : afterDelivery(alerts) });
+  }
+
+  /** Undefined: the scan failed. That must not stop the leader's other loops. */
+  #openProblems(): readonly Alert[] | undefined {
+    try {
+      return this.#modules.problems().flatMap((problem) => (problem.Kind === "notify-failing" ? [] : alertOf(problem)));
+    } catch (error) {
+      // @log This is a bug. The webhook hears of no new problem until a scan succeeds.
+      this.#modules.log.error("the scan for notifications failed", { error });
+      return undefined;
+    }
+  }
+
+  /** A new URL is called at once. A leader that was frozen or cut off calls nobody. */
+  async #mayCall(kind: WebhookKind): Promise<boolean> {
+    const { webhooks, clock, readIndex } = this.#modules;
+    if (this.#paces.get(kind)?.url !== webhooks.urlOf(kind)) this.#paces.delete(kind);
+    if (clock.monotonic() < (this.#paces.get(kind)?.nextMs ?? Number.NEGATIVE_INFINITY)) return false;
+    const [round] = await Promise.allSettled([readIndex()]);
+    return round.status === "fulfilled";
+  }
+
+  async #call(kind: WebhookKind, json: string | undefined, signal: AbortSignal): Promise<WebhookFailure | undefined> {
+    const { webhooks, clock, log } = this.#modules;
+    const [url, startMs] = [webhooks.urlOf(kind), clock.monotonic()];
+    const reason = await webhooks.call(kind, json, signal);
+    const failures = reason === undefined ? 0 : (this.#paces.get(kind)?.failures ?? 0) + 1;
+    const waitMs = failures === 0 ? messageGapMs : Math.min(retryMaxMs, retryMs * 2 ** (failures - 1));
+    // The monitor's request is due in the last look before the minute is over.
+    const nextMs = kind === "monitor" ? startMs + monitorEveryMs - lookEveryMs : clock.monotonic() + waitMs;
+    this.#paces.set(kind, { url, failures, nextMs });
+    this.#requests.add(1, { webhook: kind, result: reason === undefined ? "ok" : "failed" });
+    if (reason === undefined) return undefined;
+    // @log The leader tries again. Check the URL with `skep notify test`.
+    if (failures === 1) log.warn("webhook failed", { webhook: kind, error: reason });
+    return { reason, since: this.#outbox[`${kind}Failure`]?.since ?? wallTime(clock.now()) };
+  }
+
+  get #outbox(): Outbox {
+    return this.#modules.store.table("outbox").get(outboxId) ?? Outbox.fromPartial({ id: outboxId });
+  }
+
+  /** Only this loop writes the row, so it cannot change in between. */
+  async #store(changes: Partial<Outbox>): Promise<void> {
+    const row = { ...this.#outbox, ...changes };
+    if (!deepEqual(row, this.#outbox)) await this.#modules.writer.update((tx) => tx.put("outbox", row));
+  }
+}
+
+function alertOf({ ID, Kind, Severity, Message, Remedies: [remedy = ""], Since }: Problem): Alert {
+  return {
+    id: ID,
+    kind: Kind,
+    severity: Severity,
+    message: truncate(Message, messageMax),
+    remedy: truncate(remedy, messageMax / 2),
+    since: wallTime(Date.parse(Since) || 0),
+    hasEnded: false,
+    isSent: false,
+  };
+}

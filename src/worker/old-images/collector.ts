@@ -1,0 +1,174 @@
+// Removes old images that Skep pulled while the engine's disk is above the swarm's limit. The leader says which images
+// the services need, so a node without a leader removes nothing.
+
+import { atMost, type Counter, deferred, isKind, sleep, type World } from "../../base/index.js";
+import type { ImageStore, StoredImage } from "../../engine/index.js";
+import type { ImageQuestion, NeededImages } from "../../gen/skep/v1/dispatcher.js";
+import { askedImageKeysMax, type DiskBounds, diskBounds, imageKey, imageMatcher } from "../../model/index.js";
+import { ImageLedger, type LedgerFiles } from "./ledger.js";
+
+const checkEveryMs = 2_000;
+/** @limit Images: wait after a removal of old images that left the disk above its limit, unless a pull follows */
+const restMs = 30_000;
+const answerMs = 10_000;
+/** An older answer of the leader does not count. */
+const answerAgeMaxMs = 10_000;
+
+export interface ImageCollectorModules extends Omit<World, "random"> {
+  readonly images: ImageStore;
+  readonly files: LedgerFiles;
+  /** The used percent of the engine's disk. Undefined: it is unknown. */
+  readonly measure: () => Promise<number | undefined>;
+  /** The images of this node's tasks, and those that it pulls ahead. */
+  readonly wanted: () => readonly string[];
+  /** False: there is no session. */
+  readonly ask: (question: ImageQuestion) => boolean;
+}
+
+export class ImageCollector {
+  readonly #modules: ImageCollectorModules;
+  readonly #ledger: ImageLedger;
+  readonly #loaded: Promise<void>;
+  readonly #removed: Counter;
+  /** Undefined until a leader has sent the limit. */
+  #bounds: DiskBounds | undefined;
+  #question = { number: 0, answer: deferred<readonly string[]>() };
+  #removal: Promise<unknown> | undefined;
+  #restUntilMs = Number.NEGATIVE_INFINITY;
+
+  constructor(modules: ImageCollectorModules) {
+    this.#modules = modules;
+    this.#ledger = new ImageLedger(modules.files);
+    this.#loaded = this.#ledger.load();
+    this.#removed = modules.metrics.counter("skep_worker_images_removed_total", "Old images that this node removed.");
+  }
+
+  /** The removal that is under way; it never rejects. A task waits for it before it asks for its image. */
+  get removal(): Promise<unknown> | undefined {
+    return this.#removal;
+  }
+
+  setLimit(limit: string | undefined): void {
+    this.#bounds = diskBounds(limit);
+  }
+
+  answered({ number, keys }: NeededImages): void {
+    if (number === this.#question.number) this.#question.answer.resolve(keys);
+  }
+
+  /** Runs a pull, and notes the image if the host did not have it. If the engine cannot tell, the image stays for good. */
+  async recording(name: string, pull: () => Promise<void>, signal: AbortSignal): Promise<void> {
+    const { images, clock } = this.#modules;
+    await this.#loaded;
+    const before = await this.#ledger.reconcile(() => images.list(signal)).catch(() => undefined);
+    await pull();
+    const id = before && (await images.idOf(name, signal).catch(() => undefined));
+    if (!before || !id) return;
+    this.#ledger.noteUse(this.#isWanted(), clock.now());
+    this.#ledger.notePull(
+      id,
+      name,
+      before.find((image) => image.id === id),
+      clock.now(),
+    );
+    this.#restUntilMs = Number.NEGATIVE_INFINITY;
+    void this.#ledger.save();
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    const { clock, log } = this.#modules;
+    await this.#loaded;
+    for (;;) {
+      await sleep(clock, checkEveryMs, signal);
+      if (clock.monotonic() >= this.#restUntilMs && (await this.#isAbove("removeAbove"))) {
+        this.#restUntilMs = clock.monotonic() + restMs;
+        await this.#collect(signal).catch((error: unknown) => {
+          signal.throwIfAborted();
+          // @log The node tries again in 30 s.
+          log.warn("removing old images failed", { error });
+        });
+      }
+      await this.#ledger.save();
+    }
+  }
+
+  async #collect(signal: AbortSignal): Promise<void> {
+    const { images, clock } = this.#modules;
+    const all = await this.#ledger.reconcile(() => images.list(signal));
+    const used = new Set(await images.usedIds(signal));
+    const queue = this.#ledger.own(all).filter(({ id }) => !used.has(id));
+    let answer: { readonly mayGo: ReadonlyMap<string, boolean>; readonly atMs: number } | undefined;
+    for (const [at, image] of queue.entries()) {
+      if (!answer?.mayGo.has(image.id) || clock.monotonic() - answer.atMs > answerAgeMaxMs) {
+        const atMs = clock.monotonic();
+        const mayGo = await this.#askLeader(queue.slice(at));
+        if (mayGo === undefined) return;
+        answer = { mayGo, atMs };
+      }
+      if (!answer.mayGo.get(image.id)) continue;
+      if (!(await this.#isAbove("removeDownTo"))) break;
+      await this.#removeUnlessWanted(image, signal);
+    }
+    if (!(await this.#isAbove("removeAbove"))) this.#restUntilMs = Number.NEGATIVE_INFINITY;
+  }
+
+  /** By id, whether no service needs the image, for as many images as fit into a question. */
+  async #askLeader(images: readonly StoredImage[]): Promise<ReadonlyMap<string, boolean> | undefined> {
+    const { ask, clock } = this.#modules;
+    let room = askedImageKeysMax;
+    const asked = images.filter((image) => {
+      room -= keysOf(image).length;
+      return room >= 0;
+    });
+    const question = { number: this.#question.number + 1, answer: deferred<readonly string[]>() };
+    this.#question = question;
+    if (!ask({ number: question.number, keys: asked.flatMap(keysOf) })) return undefined;
+    const needed = await atMost(clock, answerMs, question.answer.promise);
+    return needed && new Map(asked.map((image) => [image.id, !keysOf(image).some((key) => needed.includes(key))]));
+  }
+
+  /** Nothing waits between the check and the start of the removal. So a task either keeps the image or pulls it again. */
+  async #removeUnlessWanted(image: StoredImage, signal: AbortSignal): Promise<void> {
+    if (keysOf(image).some(this.#isWanted())) return;
+    const removal = this.#remove(image, signal);
+    this.#removal = Promise.allSettled([removal]);
+    await removal.finally(() => {
+      this.#removal = undefined;
+    });
+  }
+
+  async #remove(listed: StoredImage, signal: AbortSignal): Promise<void> {
+    const { images, log } = this.#modules;
+    // A user may have tagged the image meanwhile, and the engine removes an id together with its only tag.
+    const [image] = this.#ledger.own((await images.list(signal)).filter(({ id }) => id === listed.id));
+    if (image === undefined || !image.names.every((name) => listed.names.includes(name))) return;
+    try {
+      await images.remove(image.id, signal).catch(async (error: unknown) => {
+        // Without force, an image with several names goes only name by name. That would also untag an image in use.
+        if (!isKind(error, "FailedPrecondition") || (await images.usedIds(signal)).includes(image.id)) throw error;
+        for (const name of image.names) await images.remove(name, signal);
+      });
+    } catch (error) {
+      if (signal.aborted || isKind(error, "Unavailable")) throw error;
+      // @log A container or another image needs the image, or the engine failed. The node goes on with the next image.
+      log.warn("old image not removed", { image: image.names[0] ?? image.id, error });
+      return;
+    }
+    this.#ledger.forget(image.id);
+    this.#removed.add();
+    log.info("old image removed", { image: image.names[0] ?? image.id });
+  }
+
+  #isWanted(): (key: string) => boolean {
+    return imageMatcher(new Set([...new Set(this.#modules.wanted())].map(imageKey)));
+  }
+
+  async #isAbove(bound: "removeAbove" | "removeDownTo"): Promise<boolean> {
+    const percent = this.#bounds && (await this.#modules.measure());
+    return percent !== undefined && this.#bounds !== undefined && percent > this.#bounds[bound];
+  }
+}
+
+function keysOf({ id, names }: StoredImage): readonly string[] {
+  return [...new Set([id, ...names.map(imageKey)])];
+}

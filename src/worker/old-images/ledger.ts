@@ -1,0 +1,102 @@
+// The images that Skep has pulled onto this host. A lost or damaged file only means that those images stay.
+
+import { type Disk, familiarImage, isRecord, parseImage, tryParseJson } from "../../base/index.js";
+import type { StoredImage } from "../../engine/index.js";
+import { imageKey } from "../../model/index.js";
+
+const fileName = "pulled-images.json";
+/** @limit Images: pulled images that a node remembers */
+const entriesMax = 10_000;
+const namesMax = 100;
+
+export type LedgerFiles = Pick<Disk, "readFile" | "replaceFile">;
+
+interface Entry {
+  readonly id: string;
+  /** The references by which Skep pulled the image. */
+  readonly names: readonly string[];
+  /** Wall time. It only orders the images. */
+  usedMs: number;
+}
+
+export class ImageLedger {
+  readonly #files: LedgerFiles;
+  readonly #entries = new Map<string, Entry>();
+  #isSaved = true;
+  #saving: Promise<void> = Promise.resolve();
+
+  constructor(files: LedgerFiles) {
+    this.#files = files;
+  }
+
+  async load(): Promise<void> {
+    const data = await this.#files.readFile(fileName).catch(() => undefined);
+    const list = data && tryParseJson(Buffer.from(data).toString());
+    if (Array.isArray(list)) for (const entry of list.filter(isEntry)) this.#entries.set(entry.id, entry);
+  }
+
+  /** Never rejects. After a failure, as on a full disk, the next call writes again. */
+  save(): Promise<void> {
+    this.#saving = this.#saving.then(async () => {
+      if (this.#isSaved) return;
+      this.#isSaved = true;
+      await this.#files.replaceFile(fileName, Buffer.from(JSON.stringify([...this.#entries.values()]))).catch(() => {
+        this.#isSaved = false;
+      });
+    });
+    return this.#saving;
+  }
+
+  /** `before`: the same image before the pull, if the engine had it. */
+  notePull(id: string, name: string, before: StoredImage | undefined, nowMs: number): void {
+    const known = this.#entries.get(id);
+    if (before && (!known || before.names.some((each) => imageKey(each) === imageKey(name)))) return;
+    if (!known && this.#entries.size >= entriesMax) return;
+    const names = [...new Set([...(known?.names ?? []), name])].slice(0, namesMax);
+    this.#entries.set(id, { id, names, usedMs: nowMs });
+    this.#isSaved = false;
+  }
+
+  /** The next pull or removal saves the times. */
+  noteUse(isUsed: (key: string) => boolean, nowMs: number): void {
+    for (const entry of this.#entries.values()) if (entry.names.map(imageKey).some(isUsed)) entry.usedMs = nowMs;
+  }
+
+  /** Lists the images, and forgets those that are gone: a user may bring them back. */
+  async reconcile(list: () => Promise<readonly StoredImage[]>): Promise<readonly StoredImage[]> {
+    const known = [...this.#entries.values()];
+    const images = await list();
+    const ids = new Set(images.map(({ id }) => id));
+    for (const entry of known) if (!ids.has(entry.id) && this.#entries.get(entry.id) === entry) this.forget(entry.id);
+    return images;
+  }
+
+  forget(id: string): void {
+    if (this.#entries.delete(id)) this.#isSaved = false;
+  }
+
+  /** The images that Skep pulled and that nobody else has named, the longest unused first. */
+  own(images: readonly StoredImage[]): readonly StoredImage[] {
+    const usedMs = ({ id }: StoredImage): number => this.#entries.get(id)?.usedMs ?? 0;
+    return images.filter((image) => isOwn(image, this.#entries.get(image.id))).sort((a, b) => usedMs(a) - usedMs(b));
+  }
+}
+
+/** A pull by tag also gives the image a digest in the same repository. */
+function isOwn({ names }: StoredImage, entry: Entry | undefined): boolean {
+  if (entry === undefined) return false;
+  const [keys, repositories] = [entry.names.map(imageKey), entry.names.map(repositoryOf)];
+  return names.every((name) =>
+    name.includes("@") ? repositories.includes(repositoryOf(name)) : keys.includes(imageKey(name)),
+  );
+}
+
+function repositoryOf(name: string): string {
+  const image = parseImage(name);
+  return image ? familiarImage({ ...image, tag: undefined, digest: undefined }) : name;
+}
+
+function isEntry(value: unknown): value is Entry {
+  if (!isRecord(value) || typeof value["id"] !== "string" || typeof value["usedMs"] !== "number") return false;
+  return Array.isArray(value["names"]) && value["names"].every((name) => typeof name === "string");
+}
