@@ -2,6 +2,9 @@ import { availableParallelism } from "node:os";
 import process from "node:process";
 import { defineConfig } from "vitest/config";
 
+// No daemon of a test has a default ACME authority, so none can reach a public one.
+process.env["SKEP_ACME_DIRECTORY"] = "";
+
 /**
  * Ends a test or a hook that hangs. It does not measure speed, because a busy machine may take minutes. Scenarios have
  * their own limits in virtual time.

@@ -30,8 +30,17 @@ export function noticesOf(root, inputs, native) {
 function sectionOf(root, folder) {
   const { name, version, license } = manifestOf(root, folder);
   const files = [...noticeFiles(join(root, folder)), ...below(join(root, folder, "deps"))];
-  if (files.length === 0) throw new Error(`${folder} has no licence text: find it before this package is bundled`);
-  return [`${name} ${version} (${license})`, ...files.map((file) => readFileSync(file, "utf8").trim())].join("\n\n");
+  const texts =
+    files.length > 0 ? files.map((file) => readFileSync(file, "utf8")) : licenceInReadme(join(root, folder));
+  if (texts.length === 0) throw new Error(`${folder} has no licence text: find it before this package is bundled`);
+  return [`${name} ${version} (${license})`, ...texts.map((text) => text.trim())].join("\n\n");
+}
+
+/** Some packages have the whole MIT licence at the end of their README. */
+function licenceInReadme(folder) {
+  const readme = join(folder, "README.md");
+  const text = existsSync(readme) ? readFileSync(readme, "utf8") : "";
+  return text.match(/^Copyright .*\s+Permission is hereby granted[\s\S]*?DEALINGS IN THE\s+SOFTWARE\./m) ?? [];
 }
 
 function manifestOf(root, folder) {

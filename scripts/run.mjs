@@ -26,6 +26,8 @@ await build({
 });
 await stop();
 
+// No daemon of a benchmark or a demo has a default ACME authority, so none can reach a public one.
+process.env.SKEP_ACME_DIRECTORY = "";
 process.argv = [process.execPath, outfile, ...args];
 process.setSourceMapsEnabled(true);
 await import(pathToFileURL(outfile).href);

@@ -237,6 +237,9 @@ export interface Operations {
   /** Removes the old, unused versions of a config. */
   "POST /configs/{id}/prune": Pruned;
 
+  /** Ends the wait after a failed order. `force` skips the check of the name, and `renew` replaces a valid certificate. */
+  "POST /sites/{id}/retry": { query: { force?: boolean; renew?: boolean }; answer: Empty };
+
   /** Lists the logins to registries, without their credentials. */
   "GET /registries": { answer: api.RegistryLogin[] };
   /** Stores a login: a user with a password, or a credential helper. */

@@ -16,6 +16,7 @@ export type ObjectKind =
   | "volume"
   | "stack"
   | "registry"
+  | "site"
   | "credential"
   | "move"
   | "swarm"
@@ -52,6 +53,7 @@ export const actions = {
   pause: "paused",
   resume: "resumed",
   rotate: "rotated",
+  retry: "certificate requested",
   prune: "pruned",
   exec: "exec requested",
   backup: "backup requested",

@@ -9,6 +9,7 @@ import { deferred, type Log, messageOf } from "../base/index.js";
 import { DockerEngine, type EmbeddedEngine, type EngineAddress, parseEngineAddress } from "../engine/index.js";
 import { httpGet } from "../manager/autoscaler/host/index.js";
 import { accessPki, createPki } from "../manager/ca/host/index.js";
+import { hostAcme } from "../manager/certificates/host/index.js";
 import { callWebhook } from "../manager/notifier/host/index.js";
 import { HostRestic } from "../restic/host/index.js";
 import {
@@ -213,6 +214,7 @@ class Daemon {
           askCredentialHelper: credentialHelpers(systemClock),
           httpGet,
           callWebhook,
+          acme: hostAcme(process.env),
           random: systemRandom,
           answer: (request, signal) => api.answer({ ...request, closed: () => signal }),
           clientApi: {

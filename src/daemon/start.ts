@@ -6,6 +6,7 @@ import { type AskCredentialHelper, type Metrics, messageOf, SwarmError, settledW
 import type { Engine } from "../engine/index.js";
 import type { HttpGet } from "../manager/autoscaler/index.js";
 import { parseUnlockKey } from "../manager/ca/index.js";
+import type { Acme } from "../manager/certificates/index.js";
 import type { CallWebhook } from "../manager/control/index.js";
 import type { AccessPki } from "../model/index.js";
 import type { ForwardHandler, RelayHandler } from "../rpc/index.js";
@@ -63,6 +64,7 @@ export interface MemberStarterModules extends Omit<IdentityModules, "keyAtRest">
   readonly askCredentialHelper?: AskCredentialHelper;
   readonly httpGet?: HttpGet;
   readonly callWebhook?: CallWebhook;
+  readonly acme?: Acme;
   readonly metrics: Metrics;
   /** Answers an API request that another manager received. */
   readonly answer: ForwardHandler;

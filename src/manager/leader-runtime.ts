@@ -7,6 +7,7 @@ import { type LoopModules, type Writer } from "../store/index.js";
 import { Allocator } from "./allocator/index.js";
 import { Autoscaler, type HttpGet } from "./autoscaler/index.js";
 import { Ca, type Pki, RootRotator } from "./ca/index.js";
+import { type Acme, CertificateIssuer } from "./certificates/index.js";
 import { type CallWebhook, Control, LoginRefresher, type ManagerStatuses, VersionReaper } from "./control/index.js";
 import { Dispatcher } from "./dispatcher/index.js";
 import { ExecBroker } from "./exec/index.js";
@@ -41,6 +42,7 @@ export interface LeaderRuntimeModules extends LoopModules {
   readonly askCredentialHelper?: AskCredentialHelper;
   readonly httpGet?: HttpGet;
   readonly callWebhook?: CallWebhook;
+  readonly acme?: Acme;
   readonly self: KnownManager;
   readonly consensus: Consensus;
   readonly readIndex: () => Promise<unknown>;
@@ -111,6 +113,10 @@ export class LeaderRuntime {
       reaper: new Reaper(modulesOf("reaper")),
       versions: new VersionReaper(modulesOf("versions")),
       logins: new LoginRefresher({ ...modulesOf("logins"), logins: this.control.logins }),
+      certificates: new CertificateIssuer({
+        ...modulesOf("certificates"),
+        confirmations: (name) => this.dispatcher.sites.confirmations(name),
+      }),
       roles: new RoleManager(modulesOf("roles")),
       ca: this.ca,
       rotator: new RootRotator(modulesOf("ca")),

@@ -17,6 +17,7 @@ import { isLeadershipLost, Store, type Writer } from "../store/index.js";
 import type { HttpGet } from "./autoscaler/index.js";
 import { bootstrapSwarm, type NewSwarm } from "./bootstrap.js";
 import type { KeyPair, Pki } from "./ca/index.js";
+import type { Acme } from "./certificates/index.js";
 import type { CallWebhook, Control, ManagerStatuses } from "./control/index.js";
 import { exposeData, watchProblems } from "./insight/index.js";
 import { LeaderRuntime } from "./leader-runtime.js";
@@ -68,6 +69,7 @@ export interface ManagerModules extends Omit<RaftModules, "stateMachine"> {
   readonly askCredentialHelper?: AskCredentialHelper;
   readonly httpGet?: HttpGet;
   readonly callWebhook?: CallWebhook;
+  readonly acme?: Acme;
   /** This manager's certificate while it is valid, for external CAs. */
   readonly ownCertificate?: () => KeyPair | undefined;
 

@@ -30,7 +30,7 @@ export {
   runningAnonymousPaths,
 } from "./anonymous-volumes.js";
 export { backupRecordOf, passSourceOn, raiseGeneration } from "./backups.js";
-export { type CertificateBundle, coversName, readCertificateBundle } from "./certificate-bundle.js";
+export { type CertificateBundle, coversName, type NamedBundle, readCertificateBundle } from "./certificate-bundle.js";
 export {
   acmeAccountId,
   acmeThumbprintOf,

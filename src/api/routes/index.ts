@@ -7,6 +7,7 @@ import { atEngine, engineRead, type Route } from "../route.js";
 import { accessRoutes } from "./access.js";
 import { auditRoutes } from "./audit.js";
 import { backupRoutes } from "./backup.js";
+import { certificateRoutes } from "./certificates.js";
 import { containerRoutes } from "./containers.js";
 import { distributionRoutes } from "./distribution.js";
 import { execRoutes } from "./exec.js";
@@ -51,6 +52,7 @@ export const routes: readonly Route[] = [
   ...logRoutes,
   ...execRoutes,
   ...registryRoutes,
+  ...certificateRoutes,
   ...distributionRoutes,
   ...accessRoutes,
   ...containerRoutes,

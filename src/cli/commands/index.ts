@@ -15,6 +15,7 @@ import { notify } from "./notify.js";
 import { config, secret } from "./payload/index.js";
 import { registry } from "./registry/index.js";
 import { service } from "./service/index.js";
+import { site } from "./site/index.js";
 import { stack } from "./stack/index.js";
 import { swarm } from "./swarm/index.js";
 import { system } from "./system/index.js";
@@ -35,6 +36,7 @@ export const nouns: readonly Noun[] = [
   node,
   notify,
   registry,
+  site,
   secret,
   service,
   stack,

@@ -5,6 +5,7 @@ import type { Rights } from "../../gen/skep/v1/access.js";
 import { MigrationControl } from "../../migration/control/index.js";
 import type { Batch, View, WriterModules } from "../../store/index.js";
 import { Trail } from "./audit/trail.js";
+import { Certificates } from "./certificates.js";
 import { type CertificateAuthority, ClusterControl } from "./cluster.js";
 import { guardedFor } from "./confinement/guard.js";
 import { Credentials, type CredentialsModules } from "./credentials.js";
@@ -47,6 +48,7 @@ export interface ControlModules
 
 export class Control {
   readonly services: Services;
+  readonly certificates: Certificates;
   readonly credentials: Credentials;
   readonly history: History;
   readonly rollouts: Rollouts;
@@ -74,6 +76,7 @@ export class Control {
     this.signal = options.signal;
     this.managerStatuses = managerStatuses;
     this.services = new Services(parts);
+    this.certificates = new Certificates(parts);
     this.credentials = new Credentials(parts);
     this.history = new History(parts);
     this.jobs = new Jobs(parts);

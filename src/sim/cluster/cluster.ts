@@ -11,6 +11,7 @@ import type { LeaderRuntime, ManagerOptions } from "../../manager/index.js";
 import { revisionOf, type Store, type Transaction } from "../../store/index.js";
 import { SeededRandom } from "../random.js";
 import { VirtualClock } from "../time.js";
+import type { SimAuthority } from "./authority.js";
 import { Checks } from "./checks/checks.js";
 import { containersOf, type SimContainer } from "./containers.js";
 import { SimData } from "./data/data.js";
@@ -117,6 +118,10 @@ export class SimCluster {
 
   get managers(): SimManagers {
     return this.#machines.managers;
+  }
+
+  get authority(): SimAuthority {
+    return this.#machines.authority;
   }
 
   get prometheus(): SimPrometheus {

@@ -8,6 +8,7 @@ import type { Transaction } from "../../store/index.js";
 import { OwnClock } from "../own-clock.js";
 import type { SeededRandom } from "../random.js";
 import type { VirtualClock } from "../time.js";
+import { SimAuthority } from "./authority.js";
 import type { Checks } from "./checks/checks.js";
 import type { Instant } from "./checks/slots.js";
 import type { SimData } from "./data/data.js";
@@ -57,6 +58,7 @@ export class Machines {
   readonly observer: Observer;
   readonly prometheus = new SimPrometheus();
   readonly webhook = new SimWebhook();
+  readonly authority: SimAuthority;
   /** Managers that refused to start with a flipped bit. */
   refused = 0;
   readonly #options: MachinesOptions;
@@ -69,6 +71,7 @@ export class Machines {
     this.#options = options;
     this.#modules = modules;
     const { clock, random, checks, trace } = modules;
+    this.authority = new SimAuthority(clock);
     const { network } = this;
     const { linkDelayMs: delayMs, isEncoded } = options;
     this.observer = new Observer({
@@ -187,6 +190,7 @@ export class Machines {
         pki: this.#pki,
         httpGet: this.prometheus.get,
         webhook: this.webhook,
+        acme: this.authority,
         lines: this.lines,
         random: random.fork(name === firstManager ? "manager" : `manager ${name}`),
         join: (from, request) => this.managers.askFor(from, ({ members }) => members.join(from.nodeId, request)),

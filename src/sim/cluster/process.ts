@@ -3,6 +3,7 @@
 import { type Clock, type Log, type Random, silentMetrics } from "../../base/index.js";
 import type { HttpGet } from "../../manager/autoscaler/index.js";
 import type { Pki } from "../../manager/ca/index.js";
+import type { Acme } from "../../manager/certificates/index.js";
 import { type KnownManager, Manager, type ManagerOptions, type NewSwarm } from "../../manager/index.js";
 import { noopSealer } from "../../raft/index.js";
 import type { Transaction } from "../../store/index.js";
@@ -47,6 +48,7 @@ export interface MachineEnvironment {
   readonly pki: Pki;
   readonly httpGet: HttpGet;
   readonly webhook: SimWebhook;
+  readonly acme: Acme;
   readonly lines: RaftLines;
   readonly onWritten: OnWritten;
   /** A manager's store at this revision applied an entry of the log. */
@@ -114,6 +116,7 @@ function newManager(options: ProcessOptions, program: SimProgram, modules: Proce
       pki,
       httpGet: modules.httpGet,
       callWebhook: modules.webhook.caller(program.clock),
+      acme: modules.acme,
       clock: program.clock,
       random,
       log: simLog(program, log.with({ program: name === firstManager ? "manager" : name })),

@@ -1,6 +1,7 @@
 // For each kind of problem, a change of the store that causes it. A kind without a row does not compile, and fails a test.
 
 import { wallTime } from "../../../src/base/index.js";
+import { AcmeAccount, SiteCertificate } from "../../../src/gen/skep/v1/certificates.js";
 import { Login } from "../../../src/gen/skep/v1/login.js";
 import { Outbox } from "../../../src/gen/skep/v1/notifications.js";
 import { Cluster, Node, NodeState, Service, UpdateState, WaitStage } from "../../../src/gen/skep/v1/objects.js";
@@ -222,11 +223,35 @@ export const rows: Record<KindName, Row> = {
       putWeb(scene, { spec: { task: { container: { image: "web", mounts } } } });
     },
   },
+  "certificate-wrong-dns": failedOrder("dns"),
+  "certificate-port-closed": failedOrder("port"),
+  "certificate-rate-limited": failedOrder("rate-limit"),
+  "certificate-failed": failedOrder("refused"),
+  "certificate-expiring": {
+    says: "The certificate of shop.test ends in 3 days.",
+    cause(scene) {
+      const day = (days: number) => wallTime(scene.nowMs + days * 86_400_000);
+      putSite(scene, { issued: { notBefore: day(-87), notAfter: day(3.5) } });
+    },
+  },
   "login-failed": {
     says: "The login for ghcr.io could not be refreshed.",
     cause: ({ tx }) => tx.put("login", Login.fromPartial({ id: "ghcr.io", helper: "pass", failure: "locked" })),
   },
 };
+
+function failedOrder(fault: string): Row {
+  return {
+    says: "The site shop.test gets no certificate: the reason.",
+    cause: (scene) => putSite(scene, { failure: { fault, message: "the reason" } }),
+  };
+}
+
+function putSite(scene: Scene, certificate: DeepPartial<SiteCertificate>): void {
+  putWeb(scene, { spec: { annotations: { name: "web", labels: { "skep.http": "shop.test:80" } }, sites: {} } });
+  scene.tx.put("acmeAccount", AcmeAccount.fromPartial({ id: "account" }));
+  scene.tx.put("certificate", SiteCertificate.fromPartial({ id: "shop.test", ...certificate }));
+}
 
 export function putWeb({ tx }: Scene, options: ServiceOptions = {}): void {
   const built = aService({ id: "s1", name: "web", ...options });

@@ -7,6 +7,7 @@ import { type PayloadKind, payloadKinds, payloadName, validatePayload, webhookUs
 import { requireWritable, type Transaction } from "../../../store/index.js";
 import { outOfSequence } from "../version.js";
 import type { PartModules } from "../write.js";
+import { certificateUsers } from "./certificate-users.js";
 import { servicesNeeding, unusedAmong } from "./users.js";
 import { findPayload, versionsOf } from "./versions.js";
 
@@ -68,7 +69,9 @@ export class Payloads {
         const remedy = `run 'skep swarm update --${webhook}-secret ""' first`;
         throw rpcError("InvalidArgument", `secret '${payloadName(row)}' is in use by the swarm: ${remedy}`);
       }
-      const users = servicesNeeding(tx, kind, removed).map(({ name }) => name);
+      const sites = removed === versions ? certificateUsers(tx, { kind, name: payloadName(row) }) : [];
+      const needing = [...servicesNeeding(tx, kind, removed), ...sites.map(({ service }) => service)];
+      const users = [...new Set(needing.map(({ name }) => name))];
       if (users.length > 0) {
         const services = `service${users.length > 1 ? "s" : ""}: ${users.join(", ")}`;
         throw rpcError("InvalidArgument", `${kind} '${payloadName(row)}' is in use by the following ${services}`);

@@ -8,6 +8,7 @@ import type { Transaction } from "../../../store/index.js";
 import { rollbackStarted } from "../update.js";
 import { checkWebhookSecrets } from "../webhooks.js";
 import type { PartModules } from "../write.js";
+import { checkCertificateUsers } from "./certificate-users.js";
 import { outdatedServices, updateServices, type VersionRollout } from "./move.js";
 import { hasData, putVersion } from "./payloads.js";
 import { servicesUsing } from "./users.js";
@@ -52,6 +53,7 @@ export class Rotations {
     const current = findCurrent(store, kind, input);
     return store.dryRun((tx) => {
       const isChanged = putContent(writes.guard(tx), rollout, newId(random), request);
+      if (isChanged) checkCertificateUsers(tx, rollout, this.#modules.clock.now());
       return { current, isChanged, services: outdatedServices(tx, rollout) };
     });
   }
@@ -87,6 +89,7 @@ export class Rotations {
     const outdated = outdatedServices(store, rollout);
     const changedTo = await writes.once(requestId, (tx) => {
       const isChanged = makeCurrent(tx);
+      if (isChanged) checkCertificateUsers(tx, rollout, this.#modules.clock.now());
       const current = findCurrent(tx, kind, name);
       updateServices(tx, rollout, current.spec?.data.length);
       return isChanged ? current.id : "";

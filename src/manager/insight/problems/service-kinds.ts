@@ -25,6 +25,7 @@ import { dataWaitIn } from "../data-help.js";
 import { explain } from "../explain.js";
 import { hostname, slotName } from "../names.js";
 import { waitCauseOf } from "../waits.js";
+import { certificateKinds } from "./certificate-kinds.js";
 import { type Finding, type ProblemKinds, type SwarmFacts, startGraceMs } from "./kind.js";
 import type { ServiceFacts } from "./service-facts.js";
 
@@ -227,6 +228,7 @@ export const serviceKinds = {
       };
     },
   },
+  ...certificateKinds,
 } satisfies ProblemKinds<ServiceFacts>;
 
 function severityOf({ running }: ServiceFacts): ProblemSeverity {

@@ -124,7 +124,7 @@ const owners: Readonly<
     creates: ["certificates", "control"],
     deletes: ["certificates"],
     fields: {
-      issued: ["certificates"],
+      issued: ["certificates", "control"],
       order: ["certificates"],
       failure: ["certificates", "control"],
       skipsCheck: ["certificates", "control"],

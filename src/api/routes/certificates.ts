@@ -1,0 +1,15 @@
+// Asks for a new attempt at the certificate of a site. Docker has no such call.
+
+import type { LeaderCall } from "../call.js";
+import { type ApiResponse, jsonText } from "../http.js";
+import { atLeader, type Route } from "../route.js";
+
+/** Only for admins, because all stacks share the authority's limits. */
+export const certificateRoutes: readonly Route[] = [
+  atLeader("POST", "/skep/v1/sites/{id}/retry", ["retry", "site", "admin"], retry),
+];
+
+async function retry({ control, id, query, request }: LeaderCall): Promise<ApiResponse> {
+  await control.certificates.retry(request.id, id, { force: query.flag("force"), renew: query.flag("renew") });
+  return { ...jsonText("{}"), logFields: [{ name: id }] };
+}

@@ -1,0 +1,9 @@
+// `skep site …`
+import type { Noun } from "../../command.js";
+import { retry } from "./retry.js";
+
+export const site: Noun = {
+  name: "site",
+  about: "Manage the sites that the nodes serve over HTTPS",
+  verbs: [retry],
+};

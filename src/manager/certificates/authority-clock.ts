@@ -1,0 +1,24 @@
+// The time by the authority's clock. A leader's wrong clock then neither repeats orders nor misses a renewal.
+
+import type { Clock } from "../../base/index.js";
+import type { Authority } from "./acme.js";
+
+export class AuthorityClock {
+  readonly #clock: Clock;
+  /** The authority's time minus the monotonic time. */
+  #offsetMs: number | undefined;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** The leader's own time until an authority has told its time. */
+  now(): number {
+    return this.#offsetMs === undefined ? this.#clock.now() : this.#clock.monotonic() + this.#offsetMs;
+  }
+
+  async set(authority: Authority): Promise<void> {
+    const timeMs = await authority.time();
+    this.#offsetMs = timeMs === undefined ? undefined : timeMs - this.#clock.monotonic();
+  }
+}

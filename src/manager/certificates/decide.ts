@@ -1,0 +1,53 @@
+// Decides what the certificate of one name needs next. Pure.
+
+import { millis } from "../../base/index.js";
+import type { SiteCertificate } from "../../gen/skep/v1/certificates.js";
+
+export interface NameFacts {
+  readonly row: SiteCertificate;
+  /** Whether a site needs an ordered certificate for the name. */
+  readonly isWanted: boolean;
+  readonly directory: string;
+  /** The generation of the account's settings. */
+  readonly generation: number;
+  /** By the authority's clock, if the leader knows it. */
+  readonly nowMs: number;
+  readonly failureAgeMs: number;
+}
+
+export type Step =
+  | { readonly kind: "wait"; readonly ms: number }
+  | { readonly kind: "order" | "advance" | "forget-failure" | "delete" };
+
+/** The order of a removed site is kept this long. It may already have a certificate. */
+const unusedOrderKeptMs = 24 * 3_600_000;
+
+export function nextStep(facts: NameFacts): Step {
+  const { row, isWanted, directory, generation, nowMs, failureAgeMs } = facts;
+  const { issued, order, failure } = row;
+  const backoffMs = failure?.generation === generation ? failure.waitMs - failureAgeMs : 0;
+  if (!isWanted) {
+    const keptMs = Math.max(
+      issued ? millis(issued.notAfter) - nowMs : 0,
+      order ? millis(row.meta?.updatedAt) + unusedOrderKeptMs - nowMs : 0,
+      failure?.orders ? backoffMs : 0,
+    );
+    return keptMs > 0 ? { kind: "wait", ms: keptMs } : { kind: "delete" };
+  }
+  const isOrdered = order?.directory === directory;
+  const freshMs = issued?.directory === directory ? millis(issued.renewAt) - nowMs : 0;
+  if (freshMs > 0 && !isOrdered) return failure ? { kind: "forget-failure" } : { kind: "wait", ms: freshMs };
+  if (backoffMs > 0) return { kind: "wait", ms: backoffMs };
+  return { kind: isOrdered ? "advance" : "order" };
+}
+
+/**
+ * A certificate with less time than this counts as a failure. It would be due again at once.
+ * @limit Sites: shortest life of an ordered certificate
+ */
+export const certificateLifeMinMs = 30_000;
+
+/** After two thirds of the time that is left. Authorities date certificates back, so their start does not count. */
+export function renewalTimeMs(notAfterMs: number, receivedMs: number): number {
+  return receivedMs + ((notAfterMs - receivedMs) * 2) / 3;
+}

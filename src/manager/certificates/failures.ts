@@ -1,0 +1,77 @@
+// Turns a failed attempt into the stored failure, with the wait until the next attempt. Pure.
+
+import { exponentialMs, messageOf, millis, truncate, wallTime } from "../../base/index.js";
+import type { CertificateFailure, SiteCertificate } from "../../gen/skep/v1/certificates.js";
+import type { CertificateFault } from "../../model/index.js";
+import { AuthorityError, type AuthorityProblem } from "./acme.js";
+
+export interface Fault {
+  readonly fault: CertificateFault;
+  readonly message: string;
+  /** The leader saw the fault itself, and spent no order. */
+  readonly isCheck?: boolean;
+  /** The order may still succeed. */
+  readonly keepsOrder?: boolean;
+  readonly retryAfterMs?: number | undefined;
+}
+
+/** @limit Sites: first wait after a failed order */
+const orderRetryFirstMs = 5 * 60_000;
+/** @limit Sites: longest wait after a failed order */
+const orderRetryMaxMs = 6 * 3_600_000;
+/** @limit Sites: longest wait that an authority can ask for */
+const retryAfterMaxMs = 7 * 24 * 3_600_000;
+/** @limit Sites: longest wait between two checks of a name that does not reach the swarm */
+const checkRetryMaxMs = 5 * 60_000;
+const checkRetryFirstMs = 5_000;
+const detailLengthMax = 400;
+
+export function faultOf(error: unknown): Fault {
+  if (error instanceof AuthorityError) return faultOfProblem(error.problem);
+  const message = `the authority gives no usable answer: ${plain(messageOf(error))}`;
+  return { fault: "unreachable", message, keepsOrder: true };
+}
+
+function faultOfProblem({ type, detail, status, retryAfterMs }: AuthorityProblem): Fault {
+  const says = plain(detail || type || `status ${status}`);
+  if (type === "rateLimited" || status === 429)
+    return { fault: "rate-limit", message: `the authority limits orders: ${says}`, keepsOrder: true, retryAfterMs };
+  if (status !== undefined && status >= 500)
+    return { fault: "unreachable", message: `the authority has a fault: ${says}`, keepsOrder: true, retryAfterMs };
+  if (status === undefined && type === "connection")
+    return { fault: "port", message: `the authority cannot reach port 80: ${says}` };
+  if (status === undefined && ["dns", "unauthorized", "incorrectResponse"].includes(type))
+    return { fault: "dns", message: `the authority does not find the swarm under the name: ${says}` };
+  return { fault: "refused", message: `the authority refuses: ${says}`, retryAfterMs };
+}
+
+/** An authority's text may quote a foreign page, and ends up in terminals. */
+function plain(text: string): string {
+  return truncate(text.replace(/[\p{C}\s]+/gu, " ").trim(), detailLengthMax).replace(/\.$/, "");
+}
+
+export interface FailureFacts {
+  readonly generation: number;
+  /** The leader's time. */
+  readonly nowMs: number;
+  readonly authorityNowMs: number;
+}
+
+export function failureAfter(
+  { failure, issued }: SiteCertificate,
+  fault: Fault,
+  facts: FailureFacts,
+): CertificateFailure {
+  const { generation, nowMs, authorityNowMs } = facts;
+  const before = failure?.generation === generation ? failure : undefined;
+  const orders = (before?.orders ?? 0) + (fault.isCheck ? 0 : 1);
+  const checks = fault.isCheck ? (before?.checks ?? 0) + 1 : 0;
+  const backoffMs = fault.isCheck
+    ? exponentialMs({ firstMs: checkRetryFirstMs, maxMs: checkRetryMaxMs }, checks)
+    : exponentialMs({ firstMs: orderRetryFirstMs, maxMs: orderRetryMaxMs }, orders);
+  // A short certificate gets several attempts before it ends.
+  const lifeMs = millis(issued?.notAfter) - millis(issued?.notBefore);
+  const boundMs = millis(issued?.notAfter) > authorityNowMs ? Math.max(lifeMs / 12, checkRetryFirstMs) : backoffMs;
+  const waitMs = Math.ceil(Math.max(Math.min(backoffMs, boundMs), Math.min(fault.retryAfterMs ?? 0, retryAfterMaxMs)));
+  return { fault: fault.fault, message: fault.message, at: wallTime(nowMs), waitMs, orders, checks, generation };
+}

@@ -1,0 +1,204 @@
+// The loop that gets a certificate for each name. It runs the steps of several names at once, and no step waits for
+// the authority's work.
+
+import { Ages, asError, type Counter, messageOf, millis, type Random, Wake } from "../../base/index.js";
+import type { AcmeAccount, SiteCertificate } from "../../gen/skep/v1/certificates.js";
+import { type ControlLoop, type LoopModules, type RowChange, runControlLoop } from "../../store/index.js";
+import type { Acme } from "./acme.js";
+import { AuthorityClock } from "./authority-clock.js";
+import { nextStep, type Step } from "./decide.js";
+import { type Fault, faultOf } from "./failures.js";
+import { offerCertificateMetrics } from "./metrics.js";
+import { type Confirmations, Pacing } from "./pacing.js";
+import { currentAccount, putAccount, rowAfter, rowOf, settingsOf } from "./rows.js";
+import { advanceOrder, type Outcome, placeOrder, type StepContext } from "./steps.js";
+import { WantedNames } from "./wanted-names.js";
+
+export interface IssuerModules extends LoopModules {
+  readonly random: Random;
+  /** Absent: this manager orders nothing. */
+  readonly acme?: Acme;
+  readonly confirmations: (name: string) => Confirmations;
+}
+
+/** @limit Sites: names that the leader checks or orders at once */
+const concurrentStepsMax = 16;
+/** The loop looks at least this often, because the wall clock may jump. */
+const lookEveryMs = 60_000;
+const askTimeEveryMs = 3_600_000;
+const rowsPerWriteMax = 100;
+
+export class CertificateIssuer implements ControlLoop {
+  readonly tables = ["cluster", "service", "certificate"] as const;
+  readonly wakeup = new Wake();
+  readonly #modules: IssuerModules;
+  readonly #wanted: WantedNames;
+  readonly #time: AuthorityClock;
+  readonly #failureAges: Ages;
+  readonly #pacing: Pacing;
+  readonly #attempts: Counter;
+  readonly #running = new Set<string>();
+  #askTimeAtMs = 0;
+  /** A step runs beside `work`, so the next `work` throws its error. */
+  #error: Error | undefined;
+
+  constructor(modules: IssuerModules) {
+    this.#modules = modules;
+    this.#wanted = new WantedNames(modules.store);
+    this.#time = new AuthorityClock(modules.clock);
+    this.#failureAges = new Ages(modules.clock);
+    this.#pacing = new Pacing(modules.clock);
+    // @metric {outcome} On the leader: `ordered`, `issued`, or the cause of a failure.
+    this.#attempts = modules.metrics.counter("skep_certificate_steps_total", "Steps towards certificates.", [
+      "outcome",
+    ]);
+  }
+
+  run(signal: AbortSignal): Promise<void> {
+    offerCertificateMetrics(this.#modules, signal);
+    return runControlLoop(this.#modules.store, this.#modules.clock, this, signal);
+  }
+
+  rebuild(): Iterable<unknown> {
+    this.#wanted.forget();
+    return [];
+  }
+
+  onChanges(changes: readonly RowChange[]): void {
+    for (const change of changes) if (change.table !== "service" || this.#wanted.note(change)) this.wakeup.notify();
+  }
+
+  async work(signal: AbortSignal): Promise<void> {
+    const { acme, store, writer, clock } = this.#modules;
+    const error = this.#error;
+    this.#error = undefined;
+    if (error) throw error;
+    if (acme === undefined || this.#wanted.all.size + store.table("certificate").size === 0) return;
+    const account = currentAccount(store, acme);
+    if (account === undefined) await writer.update((tx) => putAccount(tx, acme));
+    else {
+      const context = { ...this.#modules, acme, view: store, time: this.#time, settings: settingsOf(store, acme) };
+      const waitMs = await this.#takeSteps({ ...context, account, signal });
+      await this.wakeup.waitAtMost(clock, waitMs, signal);
+    }
+    this.wakeup.notify();
+  }
+
+  /** Returns how long nothing else is due. */
+  async #takeSteps(context: StepContext): Promise<number> {
+    const { store, confirmations } = this.#modules;
+    const names = new Set([...this.#wanted.all, ...[...store.table("certificate").all()].map(({ id }) => id)]);
+    for (const name of this.#failureAges.keys()) if (!names.has(name)) this.#failureAges.forget(name);
+    this.#pacing.keepOnly(this.#wanted.all);
+    this.#askTime(context);
+    const [due, untidy]: [SiteCertificate[], string[]] = [[], []];
+    let waitMs = lookEveryMs;
+    for (const name of names) {
+      if (this.#running.has(name)) continue;
+      const row = rowOf(store, name);
+      const step = this.#stepOf(row, context.account);
+      if (step.kind === "delete" || step.kind === "forget-failure") {
+        untidy.push(name);
+        continue;
+      }
+      const leftMs = step.kind === "wait" ? step.ms : this.#pacing.waitMs(name, confirmations);
+      if (leftMs > 0) waitMs = Math.min(waitMs, Math.ceil(leftMs));
+      else due.push(row);
+    }
+    due.sort((a, b) => rankOf(a) - rankOf(b));
+    for (const row of due.slice(0, concurrentStepsMax - this.#running.size)) this.#start(row, context);
+    if (untidy.length > 0) await this.#tidy(untidy.slice(0, rowsPerWriteMax), context.account);
+    return waitMs;
+  }
+
+  #stepOf(row: SiteCertificate, { settings, generation }: AcmeAccount): Step {
+    return nextStep({
+      row,
+      isWanted: this.#wanted.all.has(row.id),
+      directory: settings?.directory ?? "",
+      generation,
+      nowMs: this.#time.now(),
+      failureAgeMs: row.failure ? this.#failureAges.of(row.id, millis(row.failure.at)) : 0,
+    });
+  }
+
+  /** A leader whose clock is behind learns here that certificates are due. A failure shows at the next renewal. */
+  #askTime({ acme, settings, account, signal }: StepContext): void {
+    const { store, clock, log } = this.#modules;
+    if (clock.monotonic() < this.#askTimeAtMs) return;
+    if (![...this.#wanted.all].some((name) => rowOf(store, name).issued?.directory === settings.directory)) return;
+    this.#askTimeAtMs = clock.monotonic() + askTimeEveryMs;
+    acme
+      .authority(settings, account.key, signal)
+      .then((authority) => this.#time.set(authority))
+      .then(
+        () => this.wakeup.notify(),
+        (error: unknown) => log.debug("the authority does not tell its time", { reason: messageOf(error) }),
+      );
+  }
+
+  async #tidy(names: readonly string[], account: AcmeAccount): Promise<void> {
+    await this.#modules.writer.update((tx) => {
+      this.#wanted.forget();
+      for (const row of names.flatMap((name) => tx.table("certificate").get(name) ?? [])) {
+        const { kind } = this.#stepOf(row, account);
+        if (kind === "delete") tx.delete("certificate", row.id);
+        if (kind === "forget-failure") tx.put("certificate", { ...row, failure: undefined });
+      }
+    });
+  }
+
+  #start(row: SiteCertificate, context: StepContext): void {
+    this.#running.add(row.id);
+    void this.#attempt(row, context)
+      .then((outcome) => this.#record(row, outcome, context))
+      .catch((error: unknown) => {
+        this.#pacing.noteLostWrite(row.id);
+        this.#error = asError(error);
+      })
+      .finally(() => {
+        this.#running.delete(row.id);
+        this.wakeup.notify();
+      });
+  }
+
+  async #attempt(row: SiteCertificate, context: StepContext): Promise<Outcome> {
+    try {
+      if (row.order?.directory === context.settings.directory)
+        return this.#pacing.judge(row.id, await advanceOrder(row.id, row.order, context));
+      const outcome = await placeOrder(row, context, () => this.#stepOf(row, context.account).kind === "order");
+      return outcome.kind === "waiting" ? outcome : this.#pacing.judge(row.id, outcome);
+    } catch (error) {
+      return this.#pacing.judge(row.id, { kind: "failed", fault: faultOf(error) });
+    }
+  }
+
+  async #record(before: SiteCertificate, outcome: Outcome, { account, signal }: StepContext): Promise<void> {
+    const { writer, clock, log } = this.#modules;
+    signal.throwIfAborted();
+    if (outcome.kind === "waiting") return;
+    const facts = { generation: account.generation, nowMs: clock.now(), authorityNowMs: this.#time.now() };
+    await writer.update((tx) => {
+      const row = rowOf(tx, before.id);
+      // A user has asked for a new attempt during the check, so the check is out of date.
+      if (outcome.kind === "failed" && outcome.fault.isCheck && row.meta?.version !== before.meta?.version) return;
+      tx.put("certificate", rowAfter(row, outcome, facts));
+    });
+    if (outcome.kind === "gone") return;
+    this.#attempts.add(1, { outcome: outcome.kind === "failed" ? outcome.fault.fault : outcome.kind });
+    if (outcome.kind === "failed") this.#logFailure(before, outcome.fault);
+    else if (outcome.kind === "ordered") log.info("certificate ordered", { site: before.id });
+    else log.info("certificate issued", { site: before.id });
+  }
+
+  #logFailure({ id, failure }: SiteCertificate, { message, isCheck }: Fault): void {
+    if (isCheck && failure?.message === message) return;
+    // @log `skep system status` names the remedy. A certificate that the site has stays in use.
+    this.#modules.log.warn("no new certificate", { site: id, reason: message });
+  }
+}
+
+/** Orders that are under way come first, and names that have failed come last. */
+function rankOf({ order, failure }: SiteCertificate): number {
+  return order ? 0 : failure ? 2 : 1;
+}

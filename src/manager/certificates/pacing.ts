@@ -1,0 +1,86 @@
+// The short waits of each name, which a new leader need not know: for the nodes, and between two looks at an order.
+
+import { type Clock, exponentialMs, getOrInsert } from "../../base/index.js";
+import type { Outcome } from "./steps.js";
+
+/** Counts the ready nodes with a proxy. */
+export interface Confirmations {
+  /** Those that answer the challenges of the name. */
+  readonly serving: number;
+  /** Those that have neither confirmed the name nor reported a fault. */
+  readonly waiting: number;
+}
+
+/** @limit Sites: wait of an order for the last nodes to serve its name */
+const confirmationWaitMs = 20_000;
+/** @limit Sites: time for an authority to finish an order */
+const orderTimeoutMs = 10 * 60_000;
+const confirmationPollMs = 250;
+const orderPoll = { firstMs: 250, maxMs: 10_000 };
+/** The lost write may have been the order, so the name pauses before it orders again. */
+const afterLostWriteMs = 30_000;
+
+interface Pace {
+  notBeforeMs: number;
+  /** When the name first waited for nodes. */
+  dueSinceMs?: number;
+  /** Present if this leader has placed the order. */
+  isOwnOrder?: boolean;
+  polledSinceMs?: number;
+  polls: number;
+}
+
+export class Pacing {
+  readonly #clock: Clock;
+  readonly #paces = new Map<string, Pace>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  keepOnly(names: ReadonlySet<string>): void {
+    for (const name of this.#paces.keys()) if (!names.has(name)) this.#paces.delete(name);
+  }
+
+  /** How long a step that is due must still wait. One node that hangs delays it, but does not stop it. */
+  waitMs(name: string, confirmations: (name: string) => Confirmations): number {
+    const nowMs = this.#clock.monotonic();
+    const pace = this.#paceOf(name);
+    if (pace.notBeforeMs > nowMs) return pace.notBeforeMs - nowMs;
+    pace.dueSinceMs ??= nowMs;
+    const isLate = nowMs - pace.dueSinceMs >= confirmationWaitMs;
+    const { serving, waiting } = confirmations(name);
+    if (serving > 0 && (waiting === 0 || isLate)) return 0;
+    return isLate ? 4 * confirmationPollMs : confirmationPollMs;
+  }
+
+  /** Notes the outcome of a step. An order that never ends, or that the authority loses at once, becomes a failure. */
+  judge(name: string, outcome: Outcome): Outcome {
+    const nowMs = this.#clock.monotonic();
+    const pace = this.#paceOf(name);
+    if (outcome.kind === "ordered") {
+      pace.isOwnOrder = true;
+      return outcome;
+    }
+    if (outcome.kind === "waiting" && nowMs - (pace.polledSinceMs ??= nowMs) < orderTimeoutMs) {
+      const askedMs = Math.min(outcome.retryAfterMs ?? 0, orderTimeoutMs);
+      pace.notBeforeMs = nowMs + Math.max(askedMs, exponentialMs(orderPoll, ++pace.polls));
+      return outcome;
+    }
+    this.#paces.delete(name);
+    if (outcome.kind === "waiting") return unanswered("the authority did not finish the order in time");
+    return outcome.kind === "gone" && pace.isOwnOrder ? unanswered("the authority has lost the order") : outcome;
+  }
+
+  noteLostWrite(name: string): void {
+    this.#paceOf(name).notBeforeMs = this.#clock.monotonic() + afterLostWriteMs;
+  }
+
+  #paceOf(name: string): Pace {
+    return getOrInsert(this.#paces, name, () => ({ notBeforeMs: 0, polls: 0 }));
+  }
+}
+
+function unanswered(message: string): Outcome {
+  return { kind: "failed", fault: { fault: "unreachable", message } };
+}

@@ -1,0 +1,55 @@
+// The writes of the loop. Pure.
+
+import { AcmeAccount, SiteCertificate } from "../../gen/skep/v1/certificates.js";
+import { AcmeConfig } from "../../gen/skep/v1/specs.js";
+import { deepEqual } from "../../model/index.js";
+import { acmeAccountId, type Transaction, type View } from "../../store/index.js";
+import type { Acme } from "./acme.js";
+import { type FailureFacts, failureAfter } from "./failures.js";
+import type { Outcome } from "./steps.js";
+
+/** An empty row for a name that has none yet. */
+export function rowOf(view: View, name: string): SiteCertificate {
+  return view.table("certificate").get(name) ?? SiteCertificate.fromPartial({ id: name });
+}
+
+export function settingsOf({ cluster }: View, { defaultDirectory }: Acme): AcmeConfig {
+  const asked = cluster?.spec?.acme;
+  return AcmeConfig.fromPartial({ ...asked, directory: asked?.directory || defaultDirectory });
+}
+
+/** The account, if it has the present settings. */
+export function currentAccount(view: View, acme: Acme): AcmeAccount | undefined {
+  const account = view.table("acmeAccount").get(acmeAccountId);
+  return deepEqual(account?.settings, settingsOf(view, acme)) ? account : undefined;
+}
+
+export function putAccount(tx: Transaction, acme: Acme): void {
+  if (currentAccount(tx, acme)) return;
+  const before = tx.table("acmeAccount").get(acmeAccountId);
+  const account = before ?? AcmeAccount.fromPartial({ id: acmeAccountId, ...acme.newKey() });
+  tx.put("acmeAccount", { ...account, settings: settingsOf(tx, acme), generation: account.generation + 1 });
+}
+
+export function rowAfter(row: SiteCertificate, outcome: Outcome, facts: FailureFacts): SiteCertificate {
+  switch (outcome.kind) {
+    case "waiting":
+      return row;
+    case "gone":
+      return { ...row, order: undefined };
+    case "ordered":
+      // The count of failed orders stays until a certificate arrives. A fault that only the leader saw is over.
+      return { ...row, order: outcome.order, failure: row.failure?.orders ? row.failure : undefined };
+    case "issued":
+      return { ...row, issued: outcome.issued, order: undefined, failure: undefined };
+    case "failed": {
+      const { fault } = outcome;
+      // An authority that agrees with the leader's check ends a user's exception.
+      const skipsCheck = row.skipsCheck && (row.issued !== undefined || !["dns", "port"].includes(fault.fault));
+      const order = fault.keepsOrder ? row.order : undefined;
+      return { ...row, order, skipsCheck, failure: failureAfter(row, fault, facts) };
+    }
+    default:
+      return outcome satisfies never;
+  }
+}

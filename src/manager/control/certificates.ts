@@ -1,0 +1,53 @@
+// What users change about the certificates of sites.
+
+import { millis, SwarmError, wallTime } from "../../base/index.js";
+import { SiteCertificate } from "../../gen/skep/v1/certificates.js";
+import { certificateStateOf, sitesOf, type View } from "../../store/index.js";
+import type { PartModules } from "./write.js";
+
+export interface RetryRequest {
+  /** Skips the leader's check of the name, and the wait that a rate limit asks for. */
+  readonly force: boolean;
+  /** Replaces a certificate that is not due. */
+  readonly renew: boolean;
+}
+
+export class Certificates {
+  readonly #modules: PartModules;
+
+  constructor(modules: PartModules) {
+    this.#modules = modules;
+  }
+
+  /** Ends the wait after a failure. */
+  async retry(requestId: string, input: string, { force, renew }: RetryRequest): Promise<void> {
+    const name = input.toLowerCase();
+    await this.#modules.writes.once(requestId, (tx) => {
+      requireOrderedSite(tx, name);
+      const nowMs = this.#modules.clock.now();
+      const { failure } = certificateStateOf(tx, { name }, nowMs);
+      const row = tx.table("certificate").get(name) ?? SiteCertificate.fromPartial({ id: name });
+      if (failure?.fault === "rate-limit" && !force && (failure.nextAttemptMs ?? 0) > nowMs) {
+        const until = new Date(failure.nextAttemptMs ?? 0).toISOString();
+        throw refusal(`the authority limits orders for ${name}, so Skep waits until ${until}: --force orders now`);
+      }
+      if (row.issued && !row.failure && !row.order && !renew && millis(row.issued.renewAt) > nowMs)
+        throw refusal(`the certificate of ${name} is not due: --renew replaces it now`);
+      const issued = row.issued && renew ? { ...row.issued, renewAt: wallTime(0) } : row.issued;
+      tx.put("certificate", { ...row, issued, failure: undefined, skipsCheck: row.skipsCheck || force });
+      return name;
+    });
+  }
+}
+
+function requireOrderedSite(view: View, name: string): void {
+  const site = sitesOf(view).find((each) => each.name === name);
+  if (site === undefined) throw new SwarmError("NotFound", `site ${name.slice(0, 253)} not found`);
+  if (!site.isTls) throw refusal(`the site ${name} has only routes with http://, so it needs no certificate`);
+  if (site.secret)
+    throw refusal(`the site ${name} has its own certificate: 'skep secret rotate ${site.secret}' replaces it`);
+}
+
+function refusal(text: string): SwarmError {
+  return new SwarmError("FailedPrecondition", text);
+}

@@ -1,0 +1,21 @@
+// The sites that take their certificate from a secret. They follow its current version without an update.
+
+import type { PayloadKind } from "../../../model/index.js";
+import { checkOwnCertificate, type ServiceClaim, type View } from "../../../store/index.js";
+import { otherClaims } from "../sites.js";
+
+interface Named {
+  readonly kind: PayloadKind;
+  readonly name: string;
+}
+
+/** Also those that an automatic rollback would bring back. */
+export function certificateUsers(view: View, { kind, name }: Named): readonly ServiceClaim[] {
+  return kind === "secret" ? otherClaims(view, "").filter(({ secret, isPlain }) => secret === name && !isPlain) : [];
+}
+
+/** Refuses a new current version that would take HTTPS from a site. */
+export function checkCertificateUsers(view: View, payload: Named, nowMs: number): void {
+  const names = new Set(certificateUsers(view, payload).map(({ name }) => name));
+  if (names.size > 0) checkOwnCertificate(view, payload.name, [...names], nowMs);
+}

@@ -1,0 +1,111 @@
+// An ACME authority and a DNS server for the test hosts, on a machine of their own. Test hosts reach no other authority.
+
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { programPath } from "../../support/programs.js";
+import { opensslCertificate, serverCertificate } from "../../support/roots.js";
+import { eventually } from "./eventually.js";
+import type { Host } from "./host.js";
+import type { Hosts } from "./hosts.js";
+import { Namespaces, type Resident } from "./namespaces.js";
+import { SUBNET } from "./network.js";
+
+export interface PebbleOptions {
+  /** The life of its certificates. Five years when absent. */
+  readonly lifeSeconds?: number;
+  /** It refuses orders for these names. */
+  readonly blocked?: readonly string[];
+}
+
+const number = 250;
+
+export class Pebble {
+  readonly address = `${SUBNET}.${number}`;
+  readonly directory = `https://${this.address}:14000/dir`;
+  /** Verifies the directory's server. */
+  readonly serverRootFile: string;
+  /** Verifies the certificates of sites. */
+  readonly rootFile: string;
+  /** A machine outside the swarm, for clients. */
+  readonly machine: Namespaces;
+  readonly #folder: string;
+  #process: Resident | undefined;
+
+  private constructor(folder: string, machine: Namespaces) {
+    this.#folder = folder;
+    this.machine = machine;
+    this.serverRootFile = join(folder, "server-root.crt");
+    this.rootFile = join(folder, "root.crt");
+  }
+
+  /** All hosts ask its DNS server from now on. It ends with the hosts. */
+  static async start(hosts: Hosts, options: PebbleOptions = {}): Promise<Pebble> {
+    const folder = join(hosts.run.path, "pebble");
+    mkdirSync(folder);
+    const pebble = new Pebble(folder, await Namespaces.start(hosts.run, "pebble", ":"));
+    await hosts.host(1).network.connect(pebble.machine, number);
+    serverCertificate(folder, opensslCertificate(folder, "server-root"), pebble.address);
+    const off = ["http01", "https01", "tlsalpn01", "defaultIPv4", "defaultIPv6"].map((flag) => `-${flag}=`);
+    const dns = [`${programPath("pebble")}-challtestsrv`, `-dns01=${pebble.address}:53`, ...off];
+    await pebble.machine.start(dns, join(folder, "dns.log"));
+    for (const host of hosts.all) writeFileSync(join(host.folder, "resolv.conf"), `nameserver ${pebble.address}\n`);
+    await pebble.restart(options);
+    return pebble;
+  }
+
+  /** The flags of `swarm init` or `swarm update` that choose this authority. */
+  get flags(): readonly string[] {
+    return ["--acme-directory", this.directory, "--acme-cacert", this.serverRootFile];
+  }
+
+  /** It forgets its accounts and orders, and gets a new root. */
+  async restart({ lifeSeconds, blocked = [] }: PebbleOptions = {}): Promise<void> {
+    await this.stop();
+    const path = (name: string) => join(this.#folder, name);
+    const pebble = {
+      listenAddress: `${this.address}:14000`,
+      managementListenAddress: `${this.address}:15000`,
+      certificate: path("server.crt"),
+      privateKey: path("server.key"),
+      httpPort: 80,
+      tlsPort: 443,
+      certificateValidityPeriod: lifeSeconds,
+      domainBlocklist: blocked,
+    };
+    writeFileSync(path("config.json"), JSON.stringify({ pebble }));
+    const command = [programPath("pebble"), "-config", path("config.json"), "-dnsserver", `${this.address}:53`];
+    const env = { PEBBLE_VA_NOSLEEP: "1", PEBBLE_AUTHZREUSE: "0" };
+    this.#process = await this.machine.start(command, path("pebble.log"), env);
+    const root = ["--cacert", this.serverRootFile, "-o", this.rootFile, `https://${this.address}:15000/roots/0`];
+    await eventually(() => this.#curl(root), { what: "Pebble answers", withinMs: 120_000, everyMs: 300 });
+  }
+
+  async stop(): Promise<void> {
+    await this.#process?.end("SIGKILL");
+  }
+
+  /** Replaces the A records of the name. */
+  async point(name: string, targets: readonly Pick<Host, "address">[]): Promise<void> {
+    const body = JSON.stringify({ host: name, addresses: targets.map(({ address }) => address) });
+    for (const action of targets.length > 0 ? ["clear-a", "add-a"] : ["clear-a"])
+      await this.#curl(["-d", body, `http://${this.address}:8055/${action}`]);
+  }
+
+  /** Fetches a page from one host, with a verified certificate. */
+  async fetch(name: string, host: Pick<Host, "address">, rootFile = this.rootFile): Promise<string> {
+    return this.#curl(["--cacert", rootFile, "--resolve", `${name}:443:${host.address}`, `https://${name}/`]);
+  }
+
+  get log(): string {
+    return readFileSync(join(this.#folder, "pebble.log"), "utf8");
+  }
+
+  /** How many orders it has accepted. */
+  get orders(): number {
+    return this.log.match(/Added order/g)?.length ?? 0;
+  }
+
+  async #curl(args: readonly string[]): Promise<string> {
+    return (await this.machine.run(["curl", "-fsS", "--noproxy", "*", "--max-time", "40", ...args])).stdout;
+  }
+}

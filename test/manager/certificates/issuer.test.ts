@@ -1,0 +1,313 @@
+import { afterEach, describe, expect, test } from "vitest";
+import { Cluster, Node } from "../../../src/gen/skep/v1/objects.js";
+import { AuthorityError, CertificateIssuer } from "../../../src/manager/certificates/index.js";
+import { Certificates } from "../../../src/manager/control/certificates.js";
+import { Writes } from "../../../src/manager/control/write.js";
+import { letsEncryptDirectory } from "../../../src/model/index.js";
+import { SimAuthority } from "../../../src/sim/cluster/authority.js";
+import { OwnClock } from "../../../src/sim/own-clock.js";
+import { certificateFor, certificateStateOf } from "../../../src/store/index.js";
+import { aCluster, aService, memoryStore, putService } from "../../support/memory.js";
+
+const [minute, hour, day] = [60_000, 3_600_000, 86_400_000];
+const shop = "shop.test";
+const nodeAddress = "10.0.0.1";
+let leading = new AbortController();
+afterEach(() => leading.abort());
+
+/** A leader with the site shop.test. No time has passed. */
+async function start() {
+  const memory = memoryStore();
+  const { store, clock } = memory;
+  const [authority, ownClock] = [new SimAuthority(clock), new OwnClock(clock)];
+  const nodes = { serving: 3, waiting: 0 };
+  const run = () => {
+    leading = new AbortController();
+    const { signal } = leading;
+    const issuer = new CertificateIssuer({ ...memory, clock: ownClock, acme: authority, confirmations: () => nodes });
+    issuer.run(signal).catch((error: unknown) => signal.aborted || expect.fail(String(error)));
+  };
+  const addSite = (name: string, route = `${name}:80`) => {
+    const spec = { annotations: { name, labels: { "skep.http": route } }, sites: {} };
+    return memory.writer.update((tx) => putService(tx, aService({ id: name, name, spec })));
+  };
+  await memory.writer.update((tx) => {
+    tx.put("cluster", aCluster());
+    tx.put("node", Node.fromPartial({ id: "n1", status: { addr: nodeAddress } }));
+  });
+  await addSite(shop);
+  run();
+  let requests = 0;
+  return {
+    authority,
+    ownClock,
+    nodes,
+    store,
+    addSite,
+    pass: (ms: number) => clock.advance(ms),
+    orders: (name = shop) => authority.requested.filter((each) => each.name === name).length,
+    gapsMin: () =>
+      authority.requested
+        .slice(1)
+        .map(({ atMs }, at) => Math.round((atMs - (authority.requested[at]?.atMs ?? 0)) / minute)),
+    state: (name = shop) => certificateStateOf(store, { name }, clock.now()),
+    chain: () => certificateFor(store, { name: shop })?.chain,
+    removeSite: () =>
+      memory.writer.update((tx) => {
+        tx.delete("service", shop);
+        tx.delete("revision", `${shop}.1`);
+      }),
+    setDirectory: (directory: string) =>
+      memory.writer.update((tx) =>
+        tx.put("cluster", Cluster.fromPartial({ ...tx.cluster, spec: { ...tx.cluster?.spec, acme: { directory } } })),
+      ),
+    retry: (flags: { force?: boolean; renew?: boolean } = {}, name = shop) =>
+      new Certificates({ ...memory, writes: new Writes(memory) }).retry(`request-${++requests}`, name, {
+        force: false,
+        renew: false,
+        ...flags,
+      }),
+    elect() {
+      leading.abort();
+      memory.changeLeader();
+      run();
+    },
+  };
+}
+
+const refusal = (type: string, status: number, retryAfterMs?: number) =>
+  new AuthorityError({ type, status, detail: "no\u001b[2J\nway", retryAfterMs });
+
+describe("a new site", () => {
+  test("gets its certificate with one order, and the next one after two thirds of its life", async () => {
+    const { authority, pass, orders, state, chain } = await start();
+    authority.lifeMs = 9 * day;
+    await pass(3_000);
+    const first = chain();
+    expect([state().status, orders()]).toEqual(["valid", 1]);
+    await pass(6 * day - minute);
+    expect([chain(), orders()]).toEqual([first, 1]);
+    await pass(2 * minute);
+    expect(orders()).toBe(2);
+    expect(chain()).not.toBe(first);
+  });
+
+  test("waits for the nodes, but not forever for the last one", async () => {
+    const { nodes, pass, orders, addSite } = await start();
+    Object.assign(nodes, { serving: 0, waiting: 3 });
+    await pass(hour);
+    expect(orders()).toBe(0);
+    Object.assign(nodes, { serving: 2, waiting: 1 });
+    await addSite("b.test");
+    await pass(15_000);
+    expect([orders(), orders("b.test")]).toEqual([1, 0]);
+    await pass(10_000);
+    expect(orders("b.test")).toBe(1);
+  });
+
+  test("orders nothing with http://", async () => {
+    const { addSite, pass, orders } = await start();
+    await addSite("plain.test", "http://plain.test:80");
+    await pass(minute);
+    expect(orders("plain.test")).toBe(0);
+  });
+
+  test("does not wait for 100 names whose validation hangs", async () => {
+    const { authority, addSite, pass, state } = await start();
+    for (let index = 0; index < 100; index++) {
+      authority.stuck.add(`s${index}.test`);
+      await addSite(`s${index}.test`);
+    }
+    await pass(20_000);
+    await addSite("late.test");
+    await pass(4_000);
+    expect([state("late.test").status, state("s1.test").status]).toEqual(["valid", "pending"]);
+    await pass(10 * minute);
+    expect(state("s1.test").failure?.reason).toMatch(/did not finish the order/);
+  });
+});
+
+describe("the leader's own check", () => {
+  type Servers = Readonly<Record<string, "swarm" | "other" | "silent">>;
+  async function pointAt(servers: Servers) {
+    const swarm = await start();
+    swarm.nodes.serving = 0;
+    swarm.authority.records.set(shop, Object.keys(servers));
+    for (const [address, server] of Object.entries(servers))
+      if (server !== "silent") swarm.authority.servers.set(address, server);
+    swarm.nodes.serving = 3;
+    await swarm.pass(hour);
+    return swarm;
+  }
+
+  test.each<[string, Servers, string]>([
+    ["has no address", {}, "dns"],
+    ["points at another server", { "192.0.2.1": "other" }, "dns"],
+    ["has an old AAAA record", { [nodeAddress]: "swarm", "2001:db8::1": "other" }, "dns"],
+    ["points at loopback", { "127.0.0.1": "swarm" }, "dns"],
+    ["points at a node with a closed port", { [nodeAddress]: "silent" }, "port"],
+  ])("spends no order on a name that %s, and notices the repair", async (_, servers, fault) => {
+    const { authority, pass, orders, state } = await pointAt(servers);
+    expect([orders(), state().status, state().failure?.fault]).toEqual([0, "failed", fault]);
+    authority.records.set(shop, [nodeAddress]);
+    authority.servers.set(nodeAddress, "swarm");
+    await pass(5 * minute + 5_000);
+    expect([orders(), state().status, state().failure]).toEqual([1, "valid", undefined]);
+  });
+
+  test.each<[string, Servers]>([
+    ["a router does not let the leader reach its outer address", { "192.0.2.1": "silent" }],
+    ["a balancer is in front of the nodes", { "192.0.2.1": "swarm" }],
+    ["one of its nodes is down", { [nodeAddress]: "silent", "10.0.0.2": "swarm" }],
+  ])("lets the order pass if %s", async (_, servers) => {
+    expect((await pointAt(servers)).state().status).toBe("valid");
+  });
+
+  test("yields to --force, also at each renewal", async () => {
+    const { authority, retry, pass, orders, state } = await pointAt({});
+    authority.lifeMs = 3 * hour;
+    await retry({ force: true });
+    await pass(2 * hour + minute);
+    expect([orders(), state().status]).toEqual([2, "valid"]);
+  });
+
+  test("applies again after the authority has agreed with it", async () => {
+    const { authority, retry, pass, orders } = await pointAt({});
+    authority.failedChallenges.set(shop, { type: "dns", detail: "NXDOMAIN" });
+    await retry({ force: true });
+    await pass(day);
+    expect(orders()).toBe(1);
+  });
+
+  test("sends no reserved name to Let's Encrypt", async () => {
+    const { nodes, setDirectory, pass, orders, state } = await start();
+    nodes.serving = 0;
+    await setDirectory(letsEncryptDirectory);
+    nodes.serving = 3;
+    await pass(hour);
+    expect([orders(), state().failure?.reason]).toEqual([0, expect.stringContaining("reserved or private")]);
+  });
+});
+
+describe("after a failure", () => {
+  test("the waits grow from 5 minutes to 6 hours, also through elections", async () => {
+    const { authority, pass, elect, gapsMin, state } = await start();
+    authority.failedChallenges.set(shop, { type: "connection", detail: "Timeout" });
+    for (let round = 0; round < 24; round++) {
+      await pass(hour);
+      elect();
+    }
+    expect(gapsMin()).toEqual([5, 10, 20, 40, 80, 160, 320, 360, 360]);
+    expect(state().failure).toMatchObject({ fault: "port", remedy: expect.stringContaining("Open port 80") });
+  });
+
+  test("a rate limit decides the wait, and only --force ends it", async () => {
+    const { authority, pass, elect, retry, orders, state } = await start();
+    authority.refusals.set(shop, refusal("rateLimited", 429, 30 * hour));
+    await pass(minute);
+    elect();
+    await pass(29 * hour);
+    await expect(retry()).rejects.toThrow(/limits orders for shop.test, so Skep waits until/);
+    expect([orders(), state().failure?.reason]).toEqual([1, "the authority limits orders: no [2J way"]);
+    await pass(hour);
+    expect(orders()).toBe(2);
+    await retry({ force: true });
+    await pass(1_000);
+    expect(orders()).toBe(3);
+  });
+
+  test("a retry or another directory ends the wait", async () => {
+    const { authority, pass, retry, setDirectory, orders, state } = await start();
+    authority.refusals.set(shop, refusal("rejectedIdentifier", 400));
+    await pass(1_000);
+    expect(state().failure?.fault).toBe("refused");
+    await retry();
+    await pass(1_000);
+    await setDirectory("https://other.test/directory");
+    await pass(1_000);
+    expect(orders()).toBe(3);
+  });
+
+  test("the old certificate stays, and a short one gets several attempts", async () => {
+    const { authority, pass, chain, state } = await start();
+    authority.lifeMs = 2 * minute;
+    await pass(5_000);
+    const first = chain();
+    authority.refusals.set(shop, new Error("connect ECONNREFUSED"));
+    await pass(100_000);
+    expect([chain(), state().status, state().failure?.fault]).toEqual([first, "expiring", "unreachable"]);
+    authority.refusals.clear();
+    await pass(14_000);
+    expect(state()).toEqual({ status: "valid", notAfterMs: expect.any(Number) });
+  });
+
+  test("a certificate that ends at once causes no storm of orders", async () => {
+    const { authority, pass, orders, state } = await start();
+    authority.lifeMs = 1_000;
+    await pass(hour);
+    expect([orders(), state().failure?.reason]).toEqual([4, expect.stringContaining("useless certificate")]);
+  });
+});
+
+describe("a new leader", () => {
+  test.each([150, 300, 500, 800, 1_100, 1_400])("continues the order after an election at %d ms", async (atMs) => {
+    const { pass, elect, orders, state } = await start();
+    await pass(atMs);
+    elect();
+    await pass(5_000);
+    expect([orders(), state().status]).toEqual([1, "valid"]);
+  });
+
+  test("of a restored swarm replaces an order that the authority has forgotten", async () => {
+    const { authority, pass, elect, orders, state } = await start();
+    await pass(300);
+    authority.forgetOrders();
+    elect();
+    await pass(5_000);
+    expect([orders(), state().status]).toEqual([2, "valid"]);
+  });
+
+  test.each([365 * day, -365 * day])("renews on time with a clock that is wrong by %d ms", async (offsetMs) => {
+    const { authority, ownClock, pass, elect, gapsMin } = await start();
+    authority.lifeMs = 9 * hour;
+    await pass(5_000);
+    ownClock.wallOffsetMs = offsetMs;
+    elect();
+    await pass(13 * hour);
+    expect(gapsMin()).toEqual([360, 360]);
+  });
+});
+
+test("a site that returns reuses its certificate, and an unused certificate goes at its end", async () => {
+  const { authority, store, pass, addSite, removeSite, orders, state } = await start();
+  authority.lifeMs = 9 * hour;
+  await pass(5_000);
+  await removeSite();
+  await pass(hour);
+  await addSite(shop);
+  await pass(hour);
+  expect([orders(), state().status]).toEqual([1, "valid"]);
+  await removeSite();
+  await pass(7 * hour + minute);
+  expect([orders(), store.table("certificate").size]).toEqual([1, 0]);
+});
+
+test("another directory replaces each certificate, which is served meanwhile", async () => {
+  const { pass, setDirectory, chain } = await start();
+  await pass(5_000);
+  await setDirectory("https://other.test/directory");
+  await pass(500);
+  expect(chain()).toContain("authority.test");
+  await pass(5_000);
+  expect(chain()).toContain("other.test");
+});
+
+test("a retry replaces a good certificate only with --renew, and knows only sites", async () => {
+  const { pass, retry, orders } = await start();
+  await pass(5_000);
+  await expect(retry()).rejects.toThrow("the certificate of shop.test is not due: --renew replaces it now");
+  await expect(retry({}, "other.test")).rejects.toThrow("site other.test not found");
+  await retry({ renew: true });
+  await pass(hour);
+  expect(orders()).toBe(2);
+});
