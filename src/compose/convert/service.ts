@@ -11,6 +11,7 @@ import {
 import { restartConditions } from "../schema/deploy.js";
 import { child } from "../tree.js";
 import { convertContainer } from "./container.js";
+import type { Dependency } from "./dependencies.js";
 import { serviceNameOf } from "./names.js";
 import { convertAttachments } from "./networks.js";
 import { convertPorts, type TakenPorts } from "./ports.js";
@@ -18,6 +19,17 @@ import { convertResources } from "./resources.js";
 import { type Scope, stackLabels } from "./scope.js";
 import { checkTemplates } from "./templates.js";
 import { definedFieldsIfAny, type Value } from "./value.js";
+
+export interface StackService {
+  readonly name: string;
+  /** File, line and key, for messages. */
+  readonly origin: string;
+  /** It refers to networks, secrets and configs by name. */
+  readonly spec: ServiceSpec;
+  readonly dependencies: readonly Dependency[];
+  /** Only for the job of a `pre_start` step: the service that waits for it. */
+  readonly precedes?: { readonly service: string; readonly sharesImage: boolean };
+}
 
 /** The properties of a service that depend on the other services of the stack. */
 export interface Role {

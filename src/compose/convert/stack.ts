@@ -1,19 +1,20 @@
 // Turns a merged Compose file into the objects of a swarm, in Docker's JSON.
-import type { ServiceSpec } from "../../docker/index.js";
+
 import { TemplateChecker } from "../../model/index.js";
 import type { Project } from "../load.js";
 import { placeText } from "../messages.js";
 import { normalize } from "../read/normalize.js";
 import { checkSources } from "../schema/project.js";
 import { child, mapping, withDefaults, withKeys } from "../tree.js";
-import { type Dependency, startOrder } from "./dependencies.js";
+import { type Dependency, stackServicesMax, startOrder } from "./dependencies.js";
 import { warnOfLocalData } from "./locality.js";
 import { serviceNameOf } from "./names.js";
 import { convertNetworks, mustLeaveBridge, type StackNetwork, serviceNames } from "./networks.js";
 import { convertPayloads, type StackPayload } from "./payloads.js";
 import type { TakenPorts } from "./ports.js";
+import { withPreStart } from "./pre-start.js";
 import type { Scope } from "./scope.js";
-import { convertService } from "./service.js";
+import { convertService, type StackService } from "./service.js";
 import { Value } from "./value.js";
 
 export interface Stack {
@@ -22,15 +23,6 @@ export interface Stack {
   readonly payloads: readonly StackPayload[];
   /** A service comes after its dependencies. */
   readonly services: readonly StackService[];
-}
-
-export interface StackService {
-  readonly name: string;
-  /** File, line and key, for messages. */
-  readonly origin: string;
-  /** It refers to networks, secrets and configs by name. */
-  readonly spec: ServiceSpec;
-  readonly dependencies: readonly Dependency[];
 }
 
 /** Adds a warning for each key that the objects do not carry. @throws ComposeError */
@@ -55,10 +47,24 @@ export async function convertStack({ tree, inactive, reading }: Project, name: s
   // Compose does not create an unused volume either.
   root.at("volumes").ignoreRest("");
   warnOfLocalData(services, scope);
+  const all = withSteps(services, scope);
   // Loading has applied the name, and the specification gives the version no meaning.
   for (const key of ["name", "version"]) root.at(key);
   root.warnOfUnread();
-  return { name, networks, payloads, services: [...services.values()] };
+  return { name, networks, payloads, services: all };
+}
+
+function withSteps(services: ReadonlyMap<string, StackService>, scope: Scope): readonly StackService[] {
+  const names = new Set([...services.values()].map(({ name }) => name));
+  const all = [...services].flatMap(([key, service]) => {
+    const expanded = withPreStart(key, service, scope);
+    const clash = expanded.find(({ name, precedes }) => precedes && names.has(name));
+    const steps = scope.root.at("services").at(key).at("pre_start");
+    return clash ? steps.refuse(`a step and a service get the name ${clash.name}. Rename the service.`) : expanded;
+  });
+  if (all.length > stackServicesMax)
+    scope.root.at("services").refuse(`a stack has at most ${stackServicesMax} services and steps`);
+  return all;
 }
 
 async function convertServices(scope: Scope): Promise<ReadonlyMap<string, StackService>> {

@@ -31,6 +31,7 @@ export async function withEnvironment(
     // The files of a service that is switched off need not exist.
     if (!parts.isActive(service)) continue;
     const build = child(service, "build");
+    const steps = child(service, "pre_start");
     const args = inherited(child(build, "args"), parts);
     const own = inherited(child(service, "environment"), parts);
     const environment = await mergeEnvFiles(own, child(service, "env_file"), parts);
@@ -38,6 +39,9 @@ export async function withEnvironment(
       environment: parts.quirks?.has("emptyValue") ? resolveVariables(environment, parts) : environment,
       labels: await mergeEnvFiles(child(service, "labels"), child(service, "label_file"), parts),
       build: build && withKeys(build, { args: args && mapChildren(args, (arg) => (isNull(arg) ? undefined : arg)) }),
+      pre_start:
+        steps &&
+        mapChildren(steps, (step) => withKeys(step, { environment: inherited(child(step, "environment"), parts) })),
       env_file: undefined,
       label_file: undefined,
     });

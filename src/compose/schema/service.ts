@@ -1,6 +1,6 @@
 // Every key of a service in the Compose specification.
 import { isAddress } from "../../base/index.js";
-import { quoted, refuse } from "../messages.js";
+import { placeText, quoted, refuse } from "../messages.js";
 import { resolvePath } from "../paths.js";
 import { entriesOf, list, scalar, scalarText, textAt, toTree } from "../tree.js";
 import { command } from "./command.js";
@@ -172,6 +172,23 @@ const engineDefault = ignored("the default of each node's engine applies");
 const hooks = (advice: string): Shape =>
   ignored(`the command does not run. ${advice}`, setOf(struct({}, { isOpen: true })));
 
+/** The same step may come twice. */
+const preStart = setOf(
+  struct(
+    {
+      command,
+      environment: pairs,
+      image: text,
+      per_replica: sometimesIgnored("the step runs once for the whole service", flag),
+      privileged: flag,
+      user: text,
+      working_dir: text,
+    },
+    { isOpen: true },
+  ),
+  ({ place }) => `${placeText(place)} ${place.key}`,
+);
+
 export const service = struct({
   annotations: ignored("containers get no annotations. Use labels", pairs),
   attach: silentlyIgnored(flag),
@@ -241,7 +258,7 @@ export const service = struct({
   platform: text,
   ports,
   post_start: hooks("Put it into the entrypoint"),
-  pre_start: hooks("Make it a service, and depend on it with service_completed_successfully"),
+  pre_start: preStart,
   pre_stop: hooks("Handle the stop signal in the container"),
   privileged: flag,
   profiles: texts,

@@ -78,9 +78,7 @@ export async function stackChanges(
   const resources = await resourceChanges(stack, parts);
   const images = new Images({ resolve, sendsAuth: flags["with-registry-auth"] === true }, parts);
   const known = new Map(members.map((service) => [objectName(service), service]));
-  const candidates = await Promise.all(
-    stack.services.map((service) => toCandidate(service, known.get(service.name), images)),
-  );
+  const candidates = await Promise.all(stack.services.map((service) => toCandidate(service, known, images)));
   const wanted = new Map(stack.services.map(({ name, spec }) => [name, spec]));
   const changing = members.filter((service) => flags.prune === true || wanted.has(objectName(service)));
   const verdicts = await new ConvergencePoller({ stack: stack.name }, parts).poll();
@@ -112,8 +110,15 @@ async function requireRightToRemove({ ID }: Service, client: Client): Promise<vo
   });
 }
 
-async function toCandidate(service: StackService, present: Service | undefined, images: Images): Promise<Candidate> {
-  const pinned = await images.pin(service.spec, present?.Spec);
+async function toCandidate(
+  service: StackService,
+  known: ReadonlyMap<string, Service>,
+  images: Images,
+): Promise<Candidate> {
+  const { name, precedes } = service;
+  const present = known.get(name);
+  // A step gets the digest of its service. A newer one would migrate the data for a release that does not come.
+  const pinned = await images.pin(service.spec, (precedes?.sharesImage ? known.get(precedes.service) : present)?.Spec);
   const { RunningTasks = 0, DesiredTasks = 0 } = present?.ServiceStatus ?? {};
   const spec = present ? keepEquivalentValues(pinned, present.Spec, RunningTasks >= DesiredTasks) : pinned;
   // The mark alone is no reason for an update.

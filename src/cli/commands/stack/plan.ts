@@ -84,8 +84,13 @@ function planSteps(
         prunes ? dataNotes(objectName(service), records) : ["not in the file: --prune removes it"],
       ),
     ),
-    ...services.map(({ action, name, causes, plan }) => ({
-      ...step(action, "service", name, action === "keep" ? socketWarnings(plan) : causes),
+    ...services.map(({ action, name, causes, plan, precedes }) => ({
+      ...step(action, "service", name, [
+        ...(precedes
+          ? [`a pre_start step of ${precedes.service}: it ${action === "keep" ? "does not run again" : "runs first"}`]
+          : []),
+        ...(action === "keep" ? socketWarnings(plan) : causes),
+      ]),
       ...(action !== "keep" && { Plan: withoutValues(plan, takeover.variables.get(name)) }),
     })),
   ];

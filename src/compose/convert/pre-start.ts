@@ -1,0 +1,107 @@
+// `pre_start`: each step becomes a job of the stack, and the service depends on these jobs. So the service itself
+// changes only once, after the last step, and a deploy that fails or is interrupted leaves it as it was.
+import { definedFields } from "../../base/index.js";
+import { type ContainerSpec, type Labels, type ServiceSpec, stackImageLabel, stackLabel } from "../../docker/index.js";
+import { placeText } from "../messages.js";
+import { scalarText } from "../tree.js";
+import type { Dependency } from "./dependencies.js";
+import { serviceNameOf } from "./names.js";
+import type { Scope } from "./scope.js";
+import type { StackService } from "./service.js";
+import type { Value } from "./value.js";
+
+/** @limit Stacks: `pre_start` steps of a service */
+const stepsMax = 20;
+/** These labels limit what the inherited mounts allow: a move of the data, and the rights of Docker's socket. */
+const mountLabels: readonly string[] = ["skep.data", "skep.socket"];
+
+/** The jobs of the service's steps in their order, and then the service. */
+export function withPreStart(key: string, owner: StackService, scope: Scope): readonly StackService[] {
+  const service = scope.root.at("services").at(key);
+  const steps = service.at("pre_start").items;
+  if (steps.length === 0) return [owner];
+  if (steps.length > stepsMax) service.at("pre_start").refuse(`a service has at most ${stepsMax} steps`);
+  checkMounts(service.at("pre_start"), owner.spec);
+  // A step that a deploy skips does not wait for the step before it. So each job depends on all earlier ones.
+  const earlier: Dependency[] = [];
+  const jobs = steps.map((step, at): StackService => {
+    const name = serviceNameOf(`${key}-pre-start-${at + 1}`, scope);
+    const dependencies = [...owner.dependencies.map((each) => ({ ...each, restarts: false })), ...earlier];
+    earlier.push({ service: name, condition: "service_completed_successfully", isRequired: true, restarts: false });
+    const spec = jobSpec(name, step, owner.spec, scope);
+    const sharesImage = spec.TaskTemplate.ContainerSpec?.Image === owner.spec.TaskTemplate.ContainerSpec?.Image;
+    return { name, origin: placeText(step.place), spec, dependencies, precedes: { service: owner.name, sharesImage } };
+  });
+  return [...jobs, { ...owner, dependencies: [...owner.dependencies, ...earlier] }];
+}
+
+function checkMounts(steps: Value, { TaskTemplate, Mode }: ServiceSpec): void {
+  const mounts = TaskTemplate.ContainerSpec?.Mounts ?? [];
+  const template = mounts.find(({ Source }) => Source?.includes("{{"));
+  if (template) {
+    steps.refuse(
+      `a step cannot share ${template.Source}, because each task fills in that name. Put the step into the entrypoint.`,
+    );
+  }
+  const written = mounts.find(({ Type, ReadOnly, VolumeOptions }) => {
+    const isShared = VolumeOptions?.DriverConfig?.Options ?? (VolumeOptions?.DriverConfig?.Name ?? "local") !== "local";
+    return Type === "volume" && !ReadOnly && !isShared;
+  });
+  if (written?.Source && (Mode.Global || (Mode.Replicated?.Replicas ?? 1) > 1))
+    steps.warn(
+      `the steps run on one node, and tasks on other nodes have their own volume ${written.Source}`,
+      "one node",
+    );
+}
+
+/** The job gets no port, alias, healthcheck or label, so no client takes it for the service. */
+function jobSpec(Name: string, step: Value, { Labels, TaskTemplate }: ServiceSpec, scope: Scope): ServiceSpec {
+  const perReplica = step.at("per_replica");
+  if (perReplica.flag) perReplica.ignore("the step runs once for the whole service");
+  const { Resources, Placement, Networks, LogDriver } = TaskTemplate;
+  const own = { [stackLabel]: scope.name };
+  const container = stepContainer(step, TaskTemplate.ContainerSpec ?? {}, own);
+  const inherited = Object.entries(Labels ?? {}).filter(([name]) => mountLabels.includes(name));
+  return {
+    Name,
+    Labels: { ...Object.fromEntries(inherited), ...own, [stackImageLabel]: container.Image ?? "" },
+    TaskTemplate: {
+      ForceUpdate: 0,
+      ...definedFields({
+        ContainerSpec: container,
+        // The old tasks still hold their reservations, so a step that reserved as much might never get a node.
+        Resources: Resources?.Limits ? { Limits: Resources.Limits } : undefined,
+        RestartPolicy: { Condition: "none", MaxAttempts: 0 },
+        Placement: definedFields({ Constraints: Placement?.Constraints, Platforms: Placement?.Platforms }),
+        Networks: Networks?.map(({ Aliases: _, ...attachment }) => attachment),
+        LogDriver,
+      }),
+    },
+    Mode: { ReplicatedJob: {} },
+    EndpointSpec: {},
+  };
+}
+
+function stepContainer(step: Value, service: ContainerSpec, Labels: Labels): ContainerSpec {
+  const { Command: _, Args: __, Dir, ...inherited } = service;
+  const Image = step.at("image").text ?? service.Image;
+  const Args = step.at("command").texts;
+  if (!Args?.length && Image === service.Image) step.refuse('needs the key "command", or an image of its own');
+  const variables = new Map((service.Env ?? []).map((line) => [line.split("=", 1)[0], line]));
+  for (const [name, { tree }] of step.at("environment").entries)
+    variables.set(name, scalarText(tree) === undefined ? name : `${name}=${scalarText(tree)}`);
+  const Privileged = step.at("privileged").flag;
+  return {
+    ...inherited,
+    ...definedFields({
+      Image,
+      Args,
+      Labels,
+      Env: [...variables.values()].sort(),
+      Dir: step.at("working_dir").text ?? (Image === service.Image ? Dir : undefined),
+      User: step.at("user").text,
+      Healthcheck: { Test: ["NONE"] },
+      HostAccess: Privileged === undefined ? undefined : { ...service.HostAccess, Privileged },
+    }),
+  };
+}
