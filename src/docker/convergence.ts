@@ -44,6 +44,8 @@ export type ConvergenceReason =
   | "held"
   /** Tasks have ended, and the restart policy starts no more. */
   | "tasks-ended"
+  /** A task stays although it is unhealthy, or cannot start because its probes do not run. */
+  | "unhealthy"
   | "restarting"
   | "updating"
   /** A slot has no task that could run. */
@@ -122,6 +124,8 @@ export interface TaskFacts {
   readonly sinceMs: number;
   /** Whether the task is a restart that has not run for long. */
   readonly isRetry: boolean;
+  /** Whether the task is starting, but its health gives no hope that this ends soon. */
+  readonly isUnhealthy?: boolean;
   /** When the task's restart delay ends. */
   readonly notBeforeMs?: number | undefined;
   readonly error: string | undefined;
@@ -158,7 +162,7 @@ export function judgeConvergence(service: ServiceFacts, nowMs: number): Converge
   // A pull, a start and a running job are progress, because the engine or the user's program bounds them.
   const isActive = ({ state }: TaskFacts): boolean => ["preparing", "starting", isJob && "running"].includes(state);
   const advanced = tasks.filter((task) => !task.isRetry || (isRunning(task) && age(task.sinceMs) >= stableMs));
-  const idleMs = slots.some((task) => !task.isRetry && isActive(task)) ? 0 : age(latest(advanced));
+  const idleMs = slots.some((task) => !task.isRetry && !task.isUnhealthy && isActive(task)) ? 0 : age(latest(advanced));
 
   const verdict = (): Verdict => {
     const needsTasks = total > 0 && !(isJob && isComplete) && outcome !== "completed";
@@ -273,6 +277,7 @@ function convergenceReason(slots: readonly TaskFacts[], isUpdating: boolean): Co
   const live = slots.filter((task) => isWanted(task) && !isTerminal(task.state));
   const cause = live.find(({ waitCause }) => waitCause)?.waitCause;
   if (cause !== undefined) return cause;
+  if (live.some(({ isUnhealthy }) => isUnhealthy)) return "unhealthy";
   if (slots.some((task) => task.isRetry && isWanted(task) && !isRunning(task) && !hasCompleted(task)))
     return "restarting";
   if (isUpdating) return "updating";

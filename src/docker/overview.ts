@@ -99,6 +99,8 @@ export interface TaskOverview {
   /** When the task reached its state. */
   readonly Since: number;
   readonly Error?: string | undefined;
+  /** `unhealthy`: the task stays, but gets no traffic. `unknown`: its probes cannot run. */
+  readonly Health?: string | undefined;
 }
 
 /** An overlay network. */

@@ -2,7 +2,7 @@
 
 import { escapeControls } from "../base/index.js";
 import type { Task as TaskRow } from "../gen/skep/v1/objects.js";
-import { drainingSuffix, roleOf, shownSlot, stateText } from "../model/index.js";
+import { drainingSuffix, roleOf, shownSlot, shownState, stateText } from "../model/index.js";
 import { computed, encodedSeparately, type Labels, unused } from "./fields.js";
 import { timeText } from "./json/write.js";
 import { meta, version } from "./meta.js";
@@ -53,7 +53,7 @@ export function shownDesiredState(row: TaskRow): TaskState {
 
 const taskStatus = table("swarm.TaskStatus", {
   Timestamp: computed("time", ({ status }: TaskRow) => timeText(status?.timestamp)),
-  State: computed("string", ({ status }: TaskRow) => stateText(status?.state ?? 0) as TaskState),
+  State: computed("string", (row: TaskRow) => stateText(shownState(row)) as TaskState),
   Message: computed("string", ({ status }: TaskRow) => printable(status?.message)),
   /** If there was no other error, this shows why a manager stopped the task, or that it is stranded. */
   Err: computed("string", (row: TaskRow) => printable(row.status?.err || strandedText(row) || row.stopReason)),

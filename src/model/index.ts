@@ -73,6 +73,15 @@ export {
   portKey,
   usesMesh,
 } from "./port-conflicts.js";
+export {
+  type HealthFault,
+  healthFaultIn,
+  healthPrefixes,
+  keepsUnhealthy,
+  type Probe,
+  type ProbeTarget,
+  probeOf,
+} from "./probe.js";
 export type { Quorum, QuorumManager } from "./quorum.js";
 export * from "./redact.js";
 export * from "./redact-errors.js";

@@ -2,7 +2,7 @@
 // in manager/orchestrator/replacement/rules.ts.
 
 import { type Task, TaskState } from "../gen/skep/v1/objects.js";
-import { isOnNode, isWanted, stateOf } from "./task.js";
+import { isOnNode, isReady, isWanted, stateOf } from "./task.js";
 
 export type ReplacementCause = "canary" | "outage" | "move" | "drain" | "rebalance" | "addresses" | "update";
 
@@ -55,7 +55,7 @@ export function runsEachReplica(tasks: readonly Task[], replicas: number): boole
 
 /** A stranded task only ran when its node last reported. */
 export function isRunning(task: Task): boolean {
-  return stateOf(task) === TaskState.RUNNING && roleOf(task) !== "stranded";
+  return isReady(task) && roleOf(task) !== "stranded";
 }
 
 /** Undefined for the first task of a slot. */

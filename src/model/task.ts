@@ -50,6 +50,22 @@ export function stateOf(task: Task): TaskState {
   return task.status?.state ?? TaskState.NEW;
 }
 
+/** Whether the task stays although it is unhealthy. It gets no traffic, and does not count as running. */
+export function isUnhealthy(task: Task): boolean {
+  return task.status?.container?.health === "unhealthy" && !isTerminal(stateOf(task));
+}
+
+/** Whether the task runs, and is not unhealthy. */
+export function isReady(task: Task): boolean {
+  return stateOf(task) === TaskState.RUNNING && !isUnhealthy(task);
+}
+
+/** The state for clients. An unhealthy task is STARTING again, because proxies and scripts take RUNNING for healthy. */
+export function shownState({ status }: Pick<Task, "status">): TaskState {
+  const state = status?.state ?? TaskState.NEW;
+  return state === TaskState.RUNNING && status?.container?.health === "unhealthy" ? TaskState.STARTING : state;
+}
+
 /** Whether the task has ended: it will not run again, and its resources are free. */
 export function isTerminal(state: TaskState): boolean {
   return state > TaskState.RUNNING;

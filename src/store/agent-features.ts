@@ -2,6 +2,7 @@
 
 import type { Node } from "../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
+import { keepsUnhealthy, probeOf } from "../model/index.js";
 import { nodeLevel } from "./format.js";
 
 /** A release runs beside the two before it. It still opens the data of every level. */
@@ -27,6 +28,7 @@ export const firstLevels = {
   keepAnonymousVolumes: 4,
   checkMounts: 4,
   tellTime: 4,
+  probes: 4,
 } as const;
 
 export type AgentFeature = keyof typeof firstLevels;
@@ -50,6 +52,8 @@ export interface AgentRequirement {
 const requirements: readonly (AgentRequirement & { readonly isUsed: (spec: ServiceSpec) => boolean })[] = [
   { feature: "roleSockets", part: "the label skep.socket", isUsed: ({ task }) => task?.socket !== undefined },
   { feature: "serveSites", part: "the label skep.http", isUsed: ({ sites }) => sites !== undefined },
+  { feature: "probes", part: "the label skep.unhealthy", isUsed: ({ task }) => keepsUnhealthy(task?.container) },
+  { feature: "probes", part: "the label skep.probe", isUsed: ({ task }) => probeOf(task?.container) !== undefined },
 ];
 
 /** The part that needs the newest agent; undefined: any agent will do. `isConfined`: the node must check mounts. */

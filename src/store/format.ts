@@ -65,6 +65,7 @@ export const additions = {
   "task.status.ports.hostIp": 2,
   "task.status.container.anonymousVolumes": 4,
   "task.status.container.closedPorts": 4,
+  "task.status.container.health": 4,
   "task.restart.specVersion": 4,
   "task.outage": 3,
   "task.isCanary": 3,

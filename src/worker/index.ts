@@ -42,6 +42,7 @@ export type {
 export { bridgeName } from "./network/index.js";
 export type { Leftover } from "./other-containers.js";
 export { MemoryFolder, type PayloadFolder } from "./payloads/folder.js";
+export type { ProbeRequest, ProbeResult } from "./probe/probe.js";
 export { type Connection, SessionRefused } from "./session.js";
 export { type LocalContent, type LocalState, MemoryState } from "./state.js";
 export type { TaskSummary } from "./task-summary.js";

@@ -3,10 +3,10 @@
 import { SwarmError, type Timer, Wake } from "../base/index.js";
 import type { TaskAssignment } from "../gen/skep/v1/dispatcher.js";
 import { type RestartRecord, TaskState, type TaskStatus } from "../gen/skep/v1/objects.js";
-import { stateText } from "../model/index.js";
+import { keepsUnhealthy, stateText } from "../model/index.js";
 import { taskName } from "./container/names.js";
 import type { TaskPayloads } from "./payloads/task-payloads.js";
-import { isIdle, type Report } from "./step.js";
+import { isIdle, type Report, unhealthyError } from "./step.js";
 import { TaskContainer } from "./task-container.js";
 import type { TaskModules } from "./task-modules.js";
 import { buildTaskStatus } from "./task-status.js";
@@ -38,6 +38,8 @@ export class LocalTask {
   readonly payloads: TaskPayloads | undefined;
   /** Makes the task's run decide again. */
   readonly wake = new Wake();
+  /** The last result of the task's probes. `reason` is absent if the probe passed. */
+  probed: { readonly reason: string | undefined; readonly isUnknown: boolean } | undefined;
   readonly #modules: TaskModules;
   readonly #waitAbort = new AbortController();
   readonly #callAbort = new AbortController();
@@ -95,6 +97,10 @@ export class LocalTask {
   /** Whether the container was stopped because it was unhealthy. */
   get wasUnhealthy(): boolean {
     return this.#end.wasUnhealthy;
+  }
+
+  get keepsUnhealthy(): boolean {
+    return this.#assignment.desiredState !== TaskState.COMPLETE && keepsUnhealthy(this.#assignment.spec?.container);
   }
 
   /** Whether the task is out of this node's balancer and names. */
@@ -175,7 +181,9 @@ export class LocalTask {
   }
 
   statusAfter(report: Report): TaskStatus {
-    return buildTaskStatus(report, this.#status, this.container.observed, this.#modules.clock.now());
+    const cause = this.wasUnhealthy && report.err?.endsWith(unhealthyError) ? this.probed?.reason : undefined;
+    const explained = cause ? { ...report, err: `${report.err}: ${cause}` } : report;
+    return buildTaskStatus(explained, this.#status, this.container.observed, this.#modules.clock.now());
   }
 
   /** Gives the task its next state, and reports it. */

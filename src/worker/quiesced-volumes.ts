@@ -22,6 +22,21 @@ type Gate = "closed" | "stopped";
 export class QuiescedVolumes {
   readonly tasks = new Set<QuiescibleTask>();
   readonly #gates = new Map<string, Gate>();
+  /** For each task, the `mark` after its volume was last opened. */
+  readonly #openedAt = new WeakMap<QuiescibleTask, number>();
+  #openings = 0;
+
+  /** The present moment, for `hasHeld`. */
+  get mark(): number {
+    return this.#openings;
+  }
+
+  /** Whether a backup may have kept the task still at any time since the mark. */
+  hasHeld(taskId: string, mark: number): boolean {
+    if (this.#gates.size === 0 && mark === this.#openings) return false;
+    const task = [...this.tasks].find(({ id }) => id === taskId);
+    return task !== undefined && ((this.#openedAt.get(task) ?? 0) > mark || this.blockerOf(task) !== undefined);
+  }
 
   /** open → closed. */
   close(volume: string): void {
@@ -39,7 +54,11 @@ export class QuiescedVolumes {
   /** closed or stopped → open. */
   open(volume: string): void {
     this.#gates.delete(volume);
-    for (const task of this.writersOf(volume)) task.wake();
+    this.#openings += 1;
+    for (const task of this.writersOf(volume)) {
+      this.#openedAt.set(task, this.#openings);
+      task.wake();
+    }
   }
 
   writersOf(volume: string): readonly QuiescibleTask[] {

@@ -26,6 +26,8 @@ export interface StepInput {
   readonly mustRestart: boolean;
   /** Whether the container was stopped because it was unhealthy. */
   readonly wasUnhealthy: boolean;
+  /** Whether an unhealthy container keeps running. */
+  readonly keepsUnhealthy?: boolean;
   /** Whether the assignment is gone. Then the container is removed, too. */
   readonly isRemoved: boolean;
   /** Whether the task has a mount through which it could keep data. */
@@ -119,6 +121,7 @@ export function hasEnded(container: ObservedContainer): boolean {
 export function isIdle(status: TaskStatus, container: ObservedContainer, isInterrupted: boolean): boolean | undefined {
   if (isInterrupted || status.state > TaskState.RUNNING) return true;
   if (status.state < TaskState.RUNNING) return false;
+  if (status.container?.health === "unhealthy") return true;
   if (isUnknown(container)) return undefined;
   const state = containerState(container);
   if (state?.kind !== "running" && state?.kind !== "paused") return true;
@@ -181,7 +184,7 @@ function startingStep(input: StepInput): Step {
       return input.isConfirmed || input.isInterrupted ? { kind: "start" } : wait;
     case "running":
     case "paused":
-      if (state.health === "unhealthy") return { kind: "stop", isUnhealthy: true };
+      if (state.health === "unhealthy") return unhealthyStep(input);
       return state.health === "starting" || state.health === "unchecked" ? wait : report(TaskState.RUNNING);
     case "restarting":
     case "removing":
@@ -205,7 +208,7 @@ function runningStep(input: StepInput): Step {
   switch (state.kind) {
     case "running":
     case "paused":
-      return state.health === "unhealthy" ? { kind: "stop", isUnhealthy: true } : wait;
+      return state.health === "unhealthy" ? unhealthyStep(input) : wait;
     case "restarting":
     case "removing":
       return wait;
@@ -219,6 +222,10 @@ function runningStep(input: StepInput): Step {
     default:
       return state satisfies never;
   }
+}
+
+function unhealthyStep({ keepsUnhealthy }: StepInput): Step {
+  return keepsUnhealthy ? wait : { kind: "stop", isUnhealthy: true };
 }
 
 type ExitedState = Extract<ContainerState, { kind: "exited" | "dead" }>;

@@ -16,6 +16,9 @@ const runningWithoutDetails: Container["state"] = { kind: "running", pid: 0, sta
 /** The part of a container that lists and events describe. */
 export type ContainerIdentity = Pick<ContainerSummary, "id" | "name" | "labels">;
 
+export type RunningState = Extract<Container["state"], { readonly kind: "running" | "paused" }>;
+type JudgeHealth = (state: RunningState) => RunningState["health"];
+
 export interface TaskContainerOptions {
   readonly taskId: string;
   readonly name: string;
@@ -31,6 +34,7 @@ export class TaskContainer {
   #observed: ObservedContainer = unknown;
   /** Counts hints of changes: an answer that is older than the last hint is not used. */
   #generation = 0;
+  readonly #judges: JudgeHealth[] = [];
 
   constructor(options: TaskContainerOptions, modules: TaskModules) {
     this.#options = options;
@@ -39,7 +43,19 @@ export class TaskContainer {
   }
 
   get observed(): ObservedContainer {
-    return this.#observed;
+    const observed = this.#observed;
+    if (this.#judges.length === 0 || "kind" in observed) return observed;
+    const { state } = observed;
+    if (state.kind !== "running" && state.kind !== "paused") return observed;
+    return {
+      ...observed,
+      state: this.#judges.reduce((before, judge) => ({ ...before, health: judge(before) }), state),
+    };
+  }
+
+  /** Lets a step replace the health of the running container. A later judge gets the verdict of the judge before it. */
+  judgeHealthBy(judge: JudgeHealth): void {
+    this.#judges.push(judge);
   }
 
   /** Whether the container has never run, so that it holds no data. */

@@ -10,6 +10,7 @@ import type { Images } from "./images.js";
 import type { LeaderContact } from "./leader-contact.js";
 import type { ReadSockets } from "./listeners/sockets.js";
 import type { Joining } from "./network/index.js";
+import type { ProbeResult, RunProbe } from "./probe/probe.js";
 import type { QuiescedVolumes } from "./quiesced-volumes.js";
 import type { RequiredDataModules } from "./required-data.js";
 import type { Semaphore } from "./semaphore.js";
@@ -26,6 +27,9 @@ export interface TaskModules extends RemovalModules, Omit<RequiredDataModules, "
   readonly connections: CountConnections | undefined;
   /** Undefined: tasks do not report their closed ports. */
   readonly readSockets?: ReadSockets | undefined;
+  /** Undefined: the health of a task with a probe stays unknown. */
+  readonly runProbe?: RunProbe | undefined;
+  readonly countProbe: (result: ProbeResult["kind"]) => void;
   /** Undefined: a task that mounts Docker's socket gets the engine's socket. */
   readonly apiSocket: ApiSocket | undefined;
   /** Undefined: a task whose socket has a role is rejected. */

@@ -160,6 +160,7 @@ export class TaskRun {
       mustRestart:
         this.#needsRestart || (isRunning(container.observed) && this.#steps.some((step) => step.mustStop?.())),
       wasUnhealthy,
+      keepsUnhealthy: this.task.keepsUnhealthy,
       isRemoved,
       writesData: !this.task.isWanted && writesData(assignment),
     });

@@ -18,12 +18,15 @@ export function buildTaskStatus(
   container: ObservedContainer,
   nowMs: number,
 ): TaskStatus {
+  const facts = containerStatus(container, previous.container);
+  // A container that starts again stays unhealthy until a check passes.
+  const health = report.state === previous.state && report.err === undefined ? previous.container?.health : undefined;
   return {
     timestamp: wallTime(nowMs),
     state: report.state,
     message: report.message,
-    err: report.err ?? "",
-    container: containerStatus(container, previous.container),
+    err: report.err ?? (health ? previous.err : ""),
+    container: facts && (health ?? facts.health) ? { ...facts, health } : facts,
     ports: report.state === TaskState.RUNNING && !("kind" in container) ? portStatus(container.ports) : [],
     appliedAt: undefined,
   };

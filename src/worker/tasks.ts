@@ -56,6 +56,7 @@ export interface TasksModules extends World {
   readonly publishPorts?: TaskModules["publishPorts"];
   readonly connections?: TaskModules["connections"];
   readonly readSockets?: TaskModules["readSockets"];
+  readonly runProbe?: TaskModules["runProbe"];
   readonly contact?: TaskModules["contact"];
   readonly setIdle?: TaskModules["setIdle"];
   readonly askNodes?: OtherContainersModules["askNodes"];
@@ -233,6 +234,8 @@ export class Tasks {
     const { nodeId, clusterId, name } = this.#options;
     const help = "Containers that this node started again while it had no manager.";
     const restarts = this.#modules.metrics.counter("skep_worker_local_restarts_total", help);
+    // @metric {result} The result is `passed`, `failed` or `unknown`.
+    const probes = this.#modules.metrics.counter("skep_worker_probes_total", "Probes that this node ran.", ["result"]);
     return {
       engine,
       files: this.#modules.files,
@@ -241,6 +244,8 @@ export class Tasks {
       publishPorts: this.#modules.publishPorts,
       connections: this.#modules.connections,
       readSockets: this.#modules.readSockets,
+      runProbe: this.#modules.runProbe,
+      countProbe: (result) => probes.add(1, { result }),
       setAnonymousAside: this.#modules.setAnonymousAside,
       apiSocket: this.#modules.apiSocket,
       roleSockets: this.#modules.roleSockets,

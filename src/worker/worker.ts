@@ -32,6 +32,7 @@ import {
 import { ImageCollector } from "./old-images/collector.js";
 import type { Leftover } from "./other-containers.js";
 import type { PayloadFolder } from "./payloads/folder.js";
+import type { RunProbe } from "./probe/probe.js";
 import { Reporter } from "./reporter.js";
 import { requestHandlers } from "./requests.js";
 import type { Connection } from "./session.js";
@@ -66,6 +67,8 @@ export interface WorkerModules extends World {
   readonly connections?: CountConnections;
   /** Absent: tasks do not report their closed ports. */
   readonly readSockets?: ReadSockets;
+  /** Absent: the health of a task with a probe stays unknown. */
+  readonly runProbe?: RunProbe;
   /** Absent: the requests to canaries are not counted. */
   readonly readCounter?: ReadCounter;
   readonly containers?: ContainerHost;

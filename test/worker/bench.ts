@@ -7,6 +7,7 @@ import { TaskState, type TaskStatus } from "../../src/gen/skep/v1/objects.js";
 import { SeededRandom, VirtualClock } from "../../src/sim/index.js";
 import { EngineWatch } from "../../src/worker/engine-watch.js";
 import { notJoining } from "../../src/worker/network/networks.js";
+import type { RunProbe } from "../../src/worker/probe/probe.js";
 import { Reporter } from "../../src/worker/reporter.js";
 import { type LocalState, MemoryState } from "../../src/worker/state.js";
 import { Tasks, type TasksOptions } from "../../src/worker/tasks.js";
@@ -18,6 +19,7 @@ export interface BenchOptions {
   readonly seenAs?: (engine: EmbeddedEngine) => Engine;
   readonly embedded?: EmbeddedOptions;
   readonly state?: LocalState;
+  readonly runProbe?: RunProbe;
   readonly tasks?: Partial<TasksOptions>;
 }
 
@@ -55,6 +57,7 @@ export class Bench {
       joining: () => Promise.resolve(notJoining),
       askNodes: (nodeIds: readonly string[]) => void this.asked.push(...nodeIds),
       reporter,
+      runProbe: options.runProbe,
     };
     const engineWatch: EngineWatch = new EngineWatch({
       ...modules,

@@ -5,7 +5,7 @@ import type { NodeOverview, OverviewChange, ServiceOverview, TaskOverview } from
 import { familiarImage } from "../commands/image.js";
 import { parseTimeMs } from "../words.js";
 import type { Board, BoardEvent, Health } from "./board.js";
-import { nodeHealth, taskHealth } from "./health.js";
+import { liveState, nodeHealth, taskHealth } from "./health.js";
 import { nodeNameOf, taskNameOf } from "./select.js";
 import { volumeNotes } from "./volumes.js";
 
@@ -112,6 +112,7 @@ const taskStateLabels: Partial<Record<TaskOverview["State"], string>> = {
 /** Empty for a state that is worth no event. */
 function taskStateLabel(task: TaskOverview | undefined): string {
   if (task === undefined) return "";
+  if (liveState(task) === "unhealthy") return "turned unhealthy";
   return task.State === "pending" && task.Error ? "must wait" : (taskStateLabels[task.State] ?? "");
 }
 

@@ -34,8 +34,13 @@ export function taskHealth({ nodes }: Tables, task: TaskOverview): Health {
   if (hasEnded(task)) return "idle";
   if (nodes.get(task.NodeID)?.State === "down") return "failed";
   if (!isDesired(task)) return "idle";
-  if (task.State === "running") return "ok";
+  if (task.State === "running") return task.Health ? "warning" : "ok";
   return task.Error === undefined ? "busy" : "warning";
+}
+
+/** The state of a task that is wanted. */
+export function liveState({ State, Health }: TaskOverview): string {
+  return Health === "unhealthy" ? Health : State;
 }
 
 export function serviceHealth(service: ServiceOverview): Health {

@@ -2,7 +2,7 @@
 // first, and its history follows.
 import { escapeControls } from "../../base/index.js";
 import { isDraining, type Node, type Service, type Task } from "../../docker/index.js";
-import { isBackupMessage } from "../../model/index.js";
+import { healthFaultIn, isBackupMessage } from "../../model/index.js";
 import { type Client, segment, unlessNotFound } from "../client.js";
 import type { CommandContext } from "../command.js";
 import { text, toggle } from "../flags/basic.js";
@@ -125,7 +125,8 @@ function imageText(task: Task, truncates: boolean): string {
 }
 
 function stateText({ Status }: Task, nowMs: number): string {
-  return `${capitalize(Status.State)} ${humanDuration(nowMs - parseTimeMs(Status.Timestamp)).toLowerCase()} ago`;
+  const state = healthFaultIn(Status.Err) === "unhealthy" ? "unhealthy, started" : Status.State;
+  return `${capitalize(state)} ${humanDuration(nowMs - parseTimeMs(Status.Timestamp)).toLowerCase()} ago`;
 }
 
 /** The task's error or, if it has none, why it waits (only Skep reports that). */

@@ -3,7 +3,7 @@
 import { groupBy } from "../../base/index.js";
 import { type NodeOverview, type ServiceOverview, type TaskOverview } from "../../docker/index.js";
 import type { Board } from "../board/board.js";
-import { nodeHealth, serviceHealth, taskHealth } from "../board/health.js";
+import { liveState, nodeHealth, serviceHealth, taskHealth } from "../board/health.js";
 import { fullestDiskOf, percentText, usedShare } from "../board/node-use.js";
 import { byName, countWaiting, hasEnded, isDesired, nodeNameOf, taskNameOf, taskTag } from "../board/select.js";
 import { familiarImage } from "../commands/image.js";
@@ -153,7 +153,7 @@ function tagSpans(tag: string): Line {
 function stateWord({ nodes }: Board, task: TaskOverview): string {
   if (hasEnded(task)) return task.State;
   if (nodes.get(task.NodeID)?.State === "down") return "lost";
-  return isDesired(task) ? task.State : "stopping";
+  return isDesired(task) ? liveState(task) : "stopping";
 }
 
 /** By service and slot. In a slot the current task comes first. */

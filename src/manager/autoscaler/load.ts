@@ -2,7 +2,7 @@
 
 import type { UsageSample } from "../../docker/index.js";
 import { type Task, TaskState } from "../../gen/skep/v1/objects.js";
-import { type Autoscaling, stateOf } from "../../model/index.js";
+import { type Autoscaling, isReady, stateOf } from "../../model/index.js";
 import type { Load } from "./decide.js";
 
 /**
@@ -15,7 +15,7 @@ export function loadOf(
   samples: ReadonlyMap<string, UsageSample>,
   { queryResult, isYoung }: { readonly queryResult: number | undefined; readonly isYoung: (task: Task) => boolean },
 ): Load | undefined {
-  const running = placed.filter((task) => stateOf(task) === TaskState.RUNNING);
+  const running = placed.filter(isReady);
   if (running.length === 0) return undefined;
   const sampled = running.filter((task) => !isYoung(task)).flatMap(({ id }) => samples.get(id) ?? []);
   const ofUsage = (signal: string, field: keyof UsageSample, target: number) => ({

@@ -9,6 +9,7 @@ import {
   isActive,
   isDirty,
   isJob,
+  isReady,
   isWanted,
   placementConstraints,
   roleOf,
@@ -51,9 +52,9 @@ export function countTasks(view: View, service: Service): ServiceCounts {
   }
 }
 
-/** Whether the task runs, as far as anybody knows: a task on a node that is down does not count. */
+/** Whether the task runs, as far as anybody knows: an unhealthy task, or a task on a Down node, does not count. */
 export function isTaskRunning(view: View, task: Task): boolean {
-  return stateOf(task) === TaskState.RUNNING && view.table("node").get(task.nodeId)?.status?.state !== NodeState.DOWN;
+  return isReady(task) && view.table("node").get(task.nodeId)?.status?.state !== NodeState.DOWN;
 }
 
 /** The nodes on which a global service should run a task, or on which a global job has yet to complete. */

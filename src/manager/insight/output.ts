@@ -5,7 +5,7 @@ import { messageOf } from "../../base/index.js";
 import type { Explanation, TaskOutput } from "../../docker/index.js";
 import type { LogLine, LogReadOptions } from "../../gen/skep/v1/logs.js";
 import { type Task, TaskState } from "../../gen/skep/v1/objects.js";
-import { isWanted, type LogPart, stateOf, statusAtMs } from "../../model/index.js";
+import { isWanted, type LogPart, shownState, stateOf, statusAtMs } from "../../model/index.js";
 import { taskSpecOf, type View } from "../../store/index.js";
 import { bySlot, hostname, slotName } from "./names.js";
 
@@ -48,7 +48,7 @@ function tasksToSample(view: View, { ID, Failures, Update, Verdict }: Explanatio
   // A program that keeps exiting with 0 may say why.
   const exited = Verdict?.Reason === "restarting" ? tasks.filter((task) => stateOf(task) === TaskState.COMPLETE) : [];
   if (exited.length > 0) return exited.sort((a, b) => statusAtMs(b) - statusAtMs(a)).slice(0, 1);
-  const starting = tasks.filter((task) => isWanted(task) && stateOf(task) === TaskState.STARTING);
+  const starting = tasks.filter((task) => isWanted(task) && shownState(task) === TaskState.STARTING);
   return starting.sort(bySlot).slice(0, 1);
 }
 

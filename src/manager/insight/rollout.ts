@@ -4,7 +4,7 @@
 import type { NodeRoom, PlannedRollout } from "../../docker/index.js";
 import { type Service, TaskState } from "../../gen/skep/v1/objects.js";
 import { type ServiceSpec, UpdateFailureAction, UpdateOrder } from "../../gen/skep/v1/specs.js";
-import { type EffectiveUpdate, effectiveUpdateConfig, nodeName, stateOf } from "../../model/index.js";
+import { type EffectiveUpdate, effectiveUpdateConfig, isReady, nodeName, stateOf } from "../../model/index.js";
 import { type NodeInfo, placementRequest } from "../../scheduler/index.js";
 import { networkIdsOf, type View } from "../../store/index.js";
 import { isRollingBack } from "../orchestrator/index.js";
@@ -35,7 +35,7 @@ export function rolloutOf(view: View, service: Service, spec: ServiceSpec, diff:
  * away stop in any case.
  */
 function keepsRunning({ order, parallelism }: EffectiveUpdate, { replaced, removed, counts }: TaskDiff): number {
-  const isRunning = (task: (typeof replaced)[number]): boolean => stateOf(task) === TaskState.RUNNING;
+  const isRunning = (task: (typeof replaced)[number]): boolean => isReady(task);
   const running = counts.Running - removed.filter(isRunning).length;
   if (order === UpdateOrder.START_FIRST) return running;
   const exchanged = replaced.filter(isRunning).length;

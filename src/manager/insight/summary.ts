@@ -3,7 +3,7 @@
 import { getOrInsert, millis } from "../../base/index.js";
 import type { TasksSummary } from "../../docker/index.js";
 import { type Task, TaskState } from "../../gen/skep/v1/objects.js";
-import { isActive, stateOf } from "../../model/index.js";
+import { isActive, shownState, stateOf } from "../../model/index.js";
 import { timeText } from "./names.js";
 
 interface WaitCounter {
@@ -18,7 +18,7 @@ export function summarizeTasks(tasks: Iterable<Task>): TasksSummary {
   let running = 0;
   let pending = 0;
   for (const task of tasks) {
-    const state = stateOf(task);
+    const state = shownState(task);
     if (!isActive(task) || state > TaskState.RUNNING) continue;
     if (state === TaskState.RUNNING) {
       running += 1;

@@ -2,7 +2,7 @@
 
 import type { PlannedTasks } from "../../docker/index.js";
 import { NodeState, type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
-import { isDirty, isJob, isTerminal, isWanted, replicasOf, roleOf, stateOf } from "../../model/index.js";
+import { isDirty, isJob, isReady, isTerminal, isWanted, replicasOf, roleOf, stateOf } from "../../model/index.js";
 import { slotKeyOf, specOf, taskSpecOf, type View } from "../../store/index.js";
 import { updateSkips } from "../orchestrator/index.js";
 
@@ -95,7 +95,7 @@ function countsOf(
   const Removed = Math.max(removed.length, live.length - after);
   const Replaced = Math.min(replaced.length, live.length - Removed);
   return {
-    Running: live.filter((task) => stateOf(task) === TaskState.RUNNING).length,
+    Running: live.filter(isReady).length,
     Before: live.length,
     After: after,
     Added: after - live.length + Removed,

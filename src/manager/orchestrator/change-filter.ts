@@ -11,6 +11,7 @@ import {
   isGlobal,
   isResponsive,
   isTerminal,
+  isUnhealthy,
   isWanted,
   replacementOf,
   roleOf,
@@ -166,6 +167,7 @@ function mattersToService(service: Service, row: Task | undefined, previous: Tas
   const hasChanged =
     previous === undefined ||
     stateOf(row) !== stateOf(previous) ||
+    isUnhealthy(row) !== isUnhealthy(previous) ||
     row.desiredState !== previous.desiredState ||
     (roleOf(row) === "canary") !== (roleOf(previous) === "canary") ||
     (roleOf(row) === "canary" && row.status?.err !== previous.status?.err);
@@ -190,6 +192,7 @@ function mattersToSlot(view: View, row: Task, previous: Task | undefined): boole
   if (isTerminal(state)) return before === undefined || !isTerminal(before) || isWanted(row);
   if (changesRivalry(view, row, previous)) return true;
   if (!isWanted(row)) return false;
+  if (previous !== undefined && isUnhealthy(row) !== isUnhealthy(previous)) return true;
   const placedNow = row.nodeId !== "" && previous?.nodeId !== row.nodeId;
   const allocatedNow = before === TaskState.NEW && state !== TaskState.NEW;
   const preparedNow = state === TaskState.READY && before !== state && replacementOf(row)?.cause === "rebalance";

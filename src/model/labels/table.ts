@@ -4,6 +4,7 @@ import { clientAddress } from "../client-address.js";
 import { dataPolicy } from "../data.js";
 import { drainTime } from "../drain.js";
 import { dataWriters } from "../one-writer.js";
+import { probeTarget, unhealthyAction } from "../probe.js";
 import { socketRole } from "../task-socket.js";
 import { autoscaleLabels } from "./autoscale.js";
 import { canaryCount, canaryPromoteAfter, canaryTraffic, canaryWeight } from "./canary.js";
@@ -18,6 +19,8 @@ export const skepLabels: readonly SkepLabel<unknown>[] = [
   dataWriters,
   clientAddress,
   drainTime,
+  probeTarget,
+  unhealthyAction,
   socketRole,
   canaryCount,
   canaryPromoteAfter,

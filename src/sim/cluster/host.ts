@@ -10,6 +10,8 @@ import {
   MemoryFolder,
   MemoryState,
   memoryVolumeFiles,
+  type ProbeRequest,
+  type ProbeResult,
   type SendProbes,
   timerPauseGuard,
   Worker,
@@ -97,6 +99,8 @@ export class SimHost {
   connections = 0;
   /** While set, the local state takes no writes. On a read-only disk it cannot even be marked as outdated. */
   diskFault: "full" | "read-only" | undefined;
+  /** What the probes of its containers find. */
+  answerProbe: (request: ProbeRequest) => ProbeResult = () => ({ kind: "passed" });
   /** The sockets of each of its containers. Undefined: they cannot be read. */
   sockets: { readonly tcp: string; readonly udp: string } | undefined;
   /** The requests that its containers have got, by their process. */
@@ -377,6 +381,7 @@ export class SimHost {
         ...(sendProbes && { sendProbes: (targets) => program.call(() => sendProbes(targets)) }),
         readCounter: (pid, counter) => program.call(async () => this.requests.read(pid, counter)),
         connections: () => program.call(() => Promise.resolve(this.connections)),
+        runProbe: (request) => program.call(() => Promise.resolve(this.answerProbe(request))),
         readSockets: () => program.call(() => Promise.resolve(this.sockets)),
         state: {
           load: () => program.call(() => state.load()),

@@ -16,6 +16,7 @@ import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { deepEqual, dnsSourceLabel } from "../../model/index.js";
 import type { CountConnections } from "../drain/drain.js";
 import type { ReadSockets } from "../listeners/sockets.js";
+import type { RunProbe } from "../probe/probe.js";
 import type { ReadCounter } from "../traffic/count.js";
 import type { ContainerHost } from "./attach/adapt.js";
 import type { Bridges } from "./bridges.js";
@@ -52,6 +53,7 @@ export interface HostNetwork {
   readonly names: NameHost;
   readonly connections: CountConnections;
   readonly readSockets: ReadSockets;
+  readonly runProbe: RunProbe;
   readonly readCounter: ReadCounter;
   readonly containers: ContainerHost;
   readonly sendProbes: SendProbes;

@@ -5,9 +5,11 @@ import { closedPortsStep } from "./closed-ports.js";
 import { confinedMountsStep } from "./confined-mounts.js";
 import { connectionDrainingStep } from "./connection-draining.js";
 import { healthAfterPauseStep } from "./health-after-pause.js";
+import { healthReportStep } from "./health-report.js";
 import { hostPortsStep } from "./host-ports.js";
 import { localRestartStep } from "./local-restart.js";
 import { payloadsStep } from "./payloads.js";
+import { probeStep } from "./probe.js";
 import { quiesceStep } from "./quiesce.js";
 import { requiredDataStep } from "./required-data.js";
 import { apiSocketStep, roleSocketStep } from "./sockets.js";
@@ -29,4 +31,6 @@ export const taskSteps: readonly MakeTaskStep[] = [
   localRestartStep,
   healthAfterPauseStep,
   closedPortsStep,
+  probeStep,
+  healthReportStep,
 ];

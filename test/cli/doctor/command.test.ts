@@ -52,7 +52,7 @@ test("a good host without Skep passes", async () => {
   expect(out).toMatchInlineSnapshot(`
     "HOST      CHECK      RESULT    DETAILS
     h1        engine     ok        Docker Engine 28.5.1
-    h1        programs   ok        ip, nft, iptables, nsenter, conntrack, rsync
+    h1        programs   ok        ip, nft, iptables, nsenter, conntrack, perl, rsync
     h1        kernel     ok        Linux 6.1.0 has vxlan
     h1        ports      ok        Free: 2377/tcp, 4789/udp. No other host was probed
     h1        mtu        ok        MTU 1450

@@ -150,6 +150,22 @@ export const rows: Record<KindName, Row> = {
     afterMs: 61_000,
     cause: (scene) => putTask(scene, { state: "PREPARING" }),
   },
+  "tasks-unhealthy": {
+    says: "web: 0 of 1 task running. web.1 on h2 is unhealthy, and without traffic: port 80 refuses connections.",
+    cause(scene) {
+      const { status } = aTask({ state: "RUNNING", atMs: scene.nowMs });
+      const fault = { err: "unhealthy: port 80 refuses connections", container: { health: "unhealthy" } };
+      putTask(scene, { task: { status: { ...status, ...fault } } });
+    },
+  },
+  "probe-unavailable": {
+    says: "web.1 on h2 is not probed: perl is not installed.",
+    cause(scene) {
+      const { status } = aTask({ state: "RUNNING", atMs: scene.nowMs });
+      const fault = { err: "health unknown: perl is not installed", container: { health: "unknown" } };
+      putTask(scene, { task: { status: { ...status, ...fault } } });
+    },
+  },
   "port-closed": {
     says: "web.1 does not answer on the published target port 80/tcp. The program listens on 3000/tcp",
     cause(scene) {

@@ -18,9 +18,11 @@ export const labelFlags: FlagTable = Object.fromEntries(
  * `before`: the spec that is stored.
  */
 export async function requireKnownLabels(client: Client, spec: ServiceSpec, before?: ServiceSpec): Promise<void> {
-  const added = skepLabels.filter(
-    ({ name, level }) => level > 2 && spec.Labels?.[name] !== undefined && spec.Labels[name] !== before?.Labels?.[name],
-  );
+  const added = skepLabels.filter(({ name, level, on }) => {
+    const textIn = (each?: ServiceSpec) =>
+      (on === "container" ? each?.TaskTemplate?.ContainerSpec : each)?.Labels?.[name];
+    return level > 2 && textIn(spec) !== undefined && textIn(spec) !== textIn(before);
+  });
   if (added.length === 0) return;
   const known = await client.get<readonly { readonly Name: string }[]>("/skep/v1/labels").catch((error: unknown) => {
     if (!hasCode(error, "unknown-route")) throw error;

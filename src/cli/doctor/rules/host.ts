@@ -48,6 +48,7 @@ const needed: readonly { readonly names: readonly string[]; readonly apt: string
   { names: ["iptables", "iptables-restore"], apt: "iptables" },
   { names: ["nsenter"], apt: "util-linux" },
   { names: ["conntrack"], apt: "conntrack", dnf: "conntrack-tools", without: "UDP clients stick to ended tasks" },
+  { names: ["perl"], apt: "perl-base", dnf: "perl-interpreter", without: "tasks with skep.probe do not start" },
   { names: ["rsync"], apt: "rsync", without: "volumes can neither move nor be backed up" },
 ];
 

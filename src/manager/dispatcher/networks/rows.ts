@@ -20,6 +20,7 @@ import {
   canaryName,
   hasLegacyBridge,
   isEncrypted,
+  isReady,
   isWanted,
   keepsClientAddress,
   parseIpv4,
@@ -173,7 +174,7 @@ export function isPlaced(task: Task): boolean {
 
 /** Whether the task gets new connections. */
 export function isServing(task: Task): boolean {
-  return stateOf(task) === TaskState.RUNNING && isWanted(task);
+  return isReady(task) && isWanted(task);
 }
 
 export function ipOf({ id, networkId }: Address): string {

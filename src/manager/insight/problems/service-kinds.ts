@@ -2,13 +2,17 @@
 
 import { listSome, millis, plural } from "../../../base/index.js";
 import type { ExplainedFailure, ExplainedNote, ProblemSeverity } from "../../../docker/index.js";
-import { type Task, TaskState, UpdateState } from "../../../gen/skep/v1/objects.js";
+import { NodeState, type Task, TaskState, UpdateState } from "../../../gen/skep/v1/objects.js";
 import {
+  type HealthFault,
+  healthPrefixes,
   isActive,
   isGlobal,
   isJob,
+  isLive,
   isScheduled,
   isStaged,
+  isUnhealthy,
   isWanted,
   replicasOf,
   runIn,
@@ -45,10 +49,40 @@ export const serviceKinds = {
         message: `${countText(facts)} ${failureText(worst)}${more}`,
         remedies: worst.GivenUp
           ? [`'skep service update --force ${service.name}' to start it again`]
-          : worst.Error.includes("unhealthy container")
+          : worst.Error.endsWith("unhealthy container")
             ? [`'skep service explain ${service.name}' to see the output of the healthcheck`]
             : [`'skep service logs ${service.name}' to find the cause`],
         sinceMs: firstFailureMs(facts),
+      };
+    },
+  },
+  "tasks-unhealthy": {
+    about: "Tasks with the label `skep.unhealthy=keep` are unhealthy. They stay, and get no traffic.",
+    find(facts, swarm) {
+      const found = healthFinding(facts, swarm, "unhealthy");
+      if (found === undefined) return undefined;
+      const { name } = facts.service;
+      return {
+        severity: severityOf(facts),
+        message: `${countText(facts)} ${found.who} unhealthy, and without traffic: ${found.cause}.`,
+        remedies: [
+          `'skep service logs ${name}' to find the cause`,
+          `'skep service update --force ${name}' for new tasks`,
+        ],
+        sinceMs: found.sinceMs,
+      };
+    },
+  },
+  "probe-unavailable": {
+    about: "A node cannot run the probes of a task. A running task keeps its traffic, and a new task gets none.",
+    find(facts, swarm) {
+      const found = healthFinding(facts, swarm, "unknown");
+      if (found === undefined) return undefined;
+      return {
+        severity: severityOf(facts),
+        message: `${found.who} not probed: ${found.cause}.`,
+        remedies: ["'skep doctor' to check the node"],
+        sinceMs: found.sinceMs,
       };
     },
   },
@@ -86,6 +120,7 @@ export const serviceKinds = {
       const late = waitFinding(facts, swarm, (task) => isLate(task, swarm) && blockOf(task, swarm) === undefined);
       // A slow start may still succeed.
       if (late) return facts.verdict.State === "stalled" ? late : { ...late, severity: "warning" };
+      if (facts.verdict.Reason === "unhealthy") return undefined;
       if (isJob(spec) || waiting.some((task) => blockOf(task, swarm))) return undefined;
       const hasEnded = facts.tasks.some((task) => stateOf(task) === TaskState.COMPLETE);
       const isFull = isGlobal(spec) ? running > 0 && !hasEnded : running >= (replicasOf(spec) ?? 0);
@@ -109,7 +144,11 @@ export const serviceKinds = {
     about: "A task still runs a minute after the end of its grace period.",
     find({ service, tasks }, { view, nowMs }) {
       const dueMs = (task: Task): number => millis(task.meta?.updatedAt) + stopTimeoutMs(taskSpecOf(view, task));
-      const task = tasks.find((each) => !isWanted(each) && isTaskRunning(view, each) && nowMs > dueMs(each));
+      const isKept = (task: Task): boolean =>
+        isUnhealthy(task) && view.table("node").get(task.nodeId)?.status?.state !== NodeState.DOWN;
+      const task = tasks.find(
+        (each) => !isWanted(each) && (isTaskRunning(view, each) || isKept(each)) && nowMs > dueMs(each),
+      );
       if (task === undefined) return undefined;
       const node = hostname(view, task.nodeId);
       return {
@@ -231,6 +270,19 @@ export const serviceKinds = {
   ...certificateKinds,
 } satisfies ProblemKinds<ServiceFacts>;
 
+/** The task with the oldest fault stands for all. `who`: `web.1 on h2 is` */
+function healthFinding({ service, tasks }: ServiceFacts, { view }: SwarmFacts, fault: HealthFault) {
+  const faulty = tasks.filter((task) => isActive(task) && isLive(task) && task.status?.container?.health === fault);
+  const [first, ...others] = faulty.sort((a, b) => statusAtMs(a) - statusAtMs(b));
+  if (first === undefined) return undefined;
+  const verb = others.length === 0 ? "is" : `and ${others.length} more are`;
+  return {
+    who: `${slotName(view, service.name, first)} on ${hostname(view, first.nodeId)} ${verb}`,
+    cause: first.status?.err.slice(healthPrefixes[fault].length),
+    sinceMs: statusAtMs(first),
+  };
+}
+
 function severityOf({ running }: ServiceFacts): ProblemSeverity {
   return running === 0 ? "failure" : "warning";
 }
@@ -295,6 +347,7 @@ function blockOf(task: Task, { view, nowMs }: SwarmFacts): "room" | "data" | und
 
 /** A wait with a known end, such as a restart delay, is as the user asked. */
 function isLate(task: Task, { view, nowMs }: SwarmFacts): boolean {
+  if (task.status?.container?.health) return false;
   const { sinceMs, untilMs = 0 } = waitCauseOf(view, task);
   if (Math.abs(nowMs - sinceMs) <= startGraceMs || untilMs > nowMs) return false;
   // A task keeps its state for a moment after such a wait has ended.

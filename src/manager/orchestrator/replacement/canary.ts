@@ -5,7 +5,7 @@
 // context with the previous revision, so restarts and scaling make old tasks.
 
 import { type Task, TaskState, UpdateState } from "../../../gen/skep/v1/objects.js";
-import { endedInOutage, isStaged, isTerminal, readSlot, stateOf } from "../../../model/index.js";
+import { endedInOutage, isStaged, isTerminal, isUnhealthy, readSlot, stateOf } from "../../../model/index.js";
 import { isDraining, isLost, isTaskDirty, type ServiceContext } from "../service-context.js";
 import { deadlineLeftMs, overdueText, slotName } from "../update/deadline.js";
 import { mayOverlap } from "./order.js";
@@ -22,7 +22,7 @@ export function judgeCanary(context: ServiceContext, task: Task, slot: readonly 
   if (isTerminal(state)) return fail(task, `canary ${slotName(next, task)} ended: ${endText(task)}`);
   const node = next.node(task.nodeId);
   if (task.nodeId !== "" && (isLost(node) || isDraining(node))) return stop(task);
-  if (state === TaskState.RUNNING) {
+  if (state === TaskState.RUNNING || isUnhealthy(task)) {
     // The node reports that the canary is unhealthy, and waits for the order to stop it.
     const error = task.status?.err;
     return error ? fail(task, `canary ${slotName(next, task)} failed: ${error}`) : wait;

@@ -3,7 +3,7 @@
 // that got further then stays, and the other is made again when it is due.
 
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
-import { isJob, isLive, readSlot, stateOf } from "../../../model/index.js";
+import { isJob, isLive, isReady, readSlot, stateOf } from "../../../model/index.js";
 import { isTaskDirty, isUnreachable, isYounger, mayStay, type ServiceContext } from "../service-context.js";
 import { needsFolder } from "./drain.js";
 import { isSlotStartFirst } from "./order.js";
@@ -22,7 +22,7 @@ export function judgeOverlap(context: ServiceContext, _task: Task, slot: readonl
   const kept =
     live.length > 1 && !isSlotStartFirst(context, slot)
       ? live.reduce((best, task) => preferredTask(context, best, task))
-      : live.find((task) => stateOf(task) === TaskState.RUNNING && isCurrentAndMayStay(context, task));
+      : live.find((task) => isReady(task) && isCurrentAndMayStay(context, task));
   return kept === undefined ? wait : stop(...rivals.filter((task) => task !== kept));
 }
 

@@ -3,6 +3,7 @@
 import { TaskState } from "../../../gen/skep/v1/objects.js";
 import {
   hasSlotData,
+  isReady,
   isStaged,
   slotsWithRequiredNodes,
   spreadDescriptors,
@@ -104,7 +105,7 @@ function removeSlot(slot: Slot): readonly Step[] {
 }
 
 function isRunning(slot: Slot): boolean {
-  return slot.replica.some((task) => stateOf(task) === TaskState.RUNNING);
+  return slot.replica.some(isReady);
 }
 
 /** Numbers the slots on each node from 0. Undefined for a slot without a node, or with several tasks. */

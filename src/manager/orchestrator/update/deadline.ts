@@ -3,9 +3,16 @@
 
 import { millis } from "../../../base/index.js";
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
-import { createdAtMs, isWanted, stateOf } from "../../../model/index.js";
+import {
+  createdAtMs,
+  effectiveUpdateConfig,
+  isUnhealthy,
+  isWanted,
+  stateOf,
+  statusAtMs,
+} from "../../../model/index.js";
 import type { Step } from "../action.js";
-import { isCreatedByUpdate, isUpdating, type ServiceContext } from "../service-context.js";
+import { isCreatedByUpdate, isRollingBack, isUpdating, type ServiceContext } from "../service-context.js";
 
 /**
  * After this long without progress a task of an update has failed. A slot without a running task stops delaying the
@@ -20,9 +27,17 @@ export const progressDeadlineMs = 10 * 60_000;
  */
 export function overdueInMs(context: ServiceContext, task: Task, isUnplaced = false): number | undefined {
   if (!isUpdating(context.service) || !isCreatedByUpdate(context, task) || isOverdue(task)) return undefined;
+  if (isWanted(task) && isUnhealthy(task) && isMonitored(context, task)) return 0;
   const isDelayed = task.desiredState < TaskState.RUNNING && !isUnplaced;
   if (!isWanted(task) || isDelayed || stateOf(task) >= TaskState.RUNNING) return undefined;
   return deadlineLeftMs(context, task);
+}
+
+/** A task that stays although it is unhealthy fails its update as long as its end would. */
+function isMonitored(context: ServiceContext, task: Task): boolean {
+  const since = task.restart?.runningSince;
+  const { monitorMs } = effectiveUpdateConfig(context.spec, isRollingBack(context.service));
+  return since === undefined || statusAtMs(task) - millis(since) <= monitorMs;
 }
 
 /** Milliseconds until a task that does not run has made no progress for too long. */
@@ -47,6 +62,7 @@ export function isOverdue(task: Task): boolean {
 
 /** `task web.3 made no progress for 10m: no suitable node (…)` */
 export function overdueText(context: ServiceContext, task: Task): string {
+  if (isUnhealthy(task)) return `task ${slotName(context, task)} is ${task.status?.err}`;
   const reason = task.wait?.reason || task.status?.err || task.status?.message || "no word from its node";
   const minutes = Math.round(deadlineOf(context, task) / 60_000);
   return `task ${slotName(context, task)} made no progress for ${minutes}m: ${reason}`;

@@ -2,7 +2,7 @@
 
 import { millis } from "../../../base/index.js";
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
-import { effectiveUpdateConfig, isWanted, readSlot, stateOf, statusAtMs } from "../../../model/index.js";
+import { effectiveUpdateConfig, isReady, isWanted, readSlot, stateOf, statusAtMs } from "../../../model/index.js";
 import { unaddressedIn } from "../replacement/addresses.js";
 import type { Slot } from "../replicated/slots.js";
 import { isCreatedByUpdate, isRollingBack, isTaskDirty, remainingMs, type ServiceContext } from "../service-context.js";
@@ -118,5 +118,5 @@ function downForMs(context: ServiceContext, sinceMs: number): number {
 /** Whether a task should run in the slot and none does. */
 function isDown({ replica }: Slot): boolean {
   const wanted = replica.filter(isWanted);
-  return wanted.length > 0 && !wanted.some((task) => stateOf(task) === TaskState.RUNNING);
+  return wanted.length > 0 && !wanted.some(isReady);
 }

@@ -4,7 +4,7 @@
 import { millis } from "../../../base/index.js";
 import { NodeState, type Service, type Task, TaskState, UpdateState } from "../../../gen/skep/v1/objects.js";
 import { NodeAvailability, UpdateOrder } from "../../../gen/skep/v1/specs.js";
-import { deepEqual, replicasOf } from "../../../model/index.js";
+import { deepEqual, isReady, replicasOf } from "../../../model/index.js";
 import { type RowChange, slotKeyOf, specOf, taskSpecOf, type View } from "../../../store/index.js";
 import { hasOneWriter, isSwitching } from "./homes.js";
 import { satisfiesAll } from "./placement.js";
@@ -108,7 +108,7 @@ const isSilent = ({ outage }: Task): boolean => outage !== undefined && outage.e
 
 /** A canary does not count, because a rollback may end it at any time. */
 function isHealthy(task: Task): boolean {
-  return isWanted(task) && task.status?.state === TaskState.RUNNING && !task.isCanary && !isSilent(task);
+  return isWanted(task) && isReady(task) && !task.isCanary && !isSilent(task);
 }
 
 function isOnItsWay(task: Task | undefined): boolean {

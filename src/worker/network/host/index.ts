@@ -1,5 +1,6 @@
 import { countConnections } from "../../drain/host/connections.js";
 import { readSockets } from "../../listeners/host/read-sockets.js";
+import { Prober } from "../../probe/host/prober.js";
 import { readCounter } from "../../traffic/host/counter.js";
 import type { HostNetwork } from "../names.js";
 import { balancerAddress, uplinkAddress } from "../uplink.js";
@@ -16,9 +17,11 @@ export function openHostNetwork(dataDir: string): HostNetwork {
   const relay = new Relay({ target: balancerAddress, source: uplinkAddress });
   const resolvers = new Resolvers();
   const probes = new ProbeSockets();
+  const prober = new Prober();
   return {
     connections: countConnections,
     readSockets,
+    runProbe: (request) => prober.run(request),
     readCounter,
     kernel: new HostKernel(),
     containers: containerHost,

@@ -3,7 +3,7 @@
 import { useMemo, useState } from "preact/hooks";
 import type { TaskOverview, Usage, UsageSample } from "../../../../docker/index.js";
 import type { Board } from "../../../board/board.js";
-import { taskHealth } from "../../../board/health.js";
+import { liveState, taskHealth } from "../../../board/health.js";
 import { byName, hasEnded, isDesired, nodeNameOf, taskNameOf, taskTag } from "../../../board/select.js";
 import { capitalize } from "../../../words.js";
 import { ago, bytes, cpuPercent, rate } from "../format.js";
@@ -92,7 +92,7 @@ function TaskRow({ board, task, usage }: { board: Board; task: TaskOverview; usa
 function taskStateText({ nodes }: Board, task: TaskOverview): string {
   if (hasEnded(task)) return capitalize(task.State);
   if (nodes.get(task.NodeID)?.State === "down") return "Node is down";
-  return isDesired(task) ? capitalize(task.State) : "Stopping";
+  return isDesired(task) ? capitalize(liveState(task)) : "Stopping";
 }
 
 export function UsageHeads() {

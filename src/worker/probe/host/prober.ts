@@ -1,0 +1,120 @@
+// The daemon's side of the helper that runs probes. It starts the helper at the first probe, and replaces a helper that
+// has ended or hangs. The probes that such a helper had get no result.
+
+import { type ChildProcess, spawn } from "node:child_process";
+import type { Socket } from "node:net";
+import { createInterface } from "node:readline";
+import type { ProbeRequest, ProbeResult } from "../probe.js";
+import { program } from "./program.js";
+
+/** The number of the system call setns, by Node's name of the architecture. */
+const setnsNumbers: Readonly<Record<string, number>> = {
+  x64: 308,
+  arm64: 268,
+  arm: 375,
+  ia32: 346,
+  ppc64: 350,
+  s390x: 339,
+  riscv64: 268,
+  loong64: 268,
+};
+/**
+ * Only seconds in which the daemon runs are counted.
+ * @limit Services: seconds of silence after which a node replaces the helper for its probes
+ */
+const patienceSeconds = 10;
+const restartMs = 1_000;
+
+interface Pending {
+  readonly request: ProbeRequest;
+  readonly resolve: (result: ProbeResult) => void;
+}
+
+export class Prober {
+  readonly #pending = new Map<string, Pending>();
+  #helper: ChildProcess | undefined;
+  #lastEnd = { atMs: Number.NEGATIVE_INFINITY, reason: "" };
+  #count = 0;
+
+  /** Undefined: no helper runs. */
+  get pid(): number | undefined {
+    return this.#helper?.pid;
+  }
+
+  run(request: ProbeRequest): Promise<ProbeResult> {
+    if (performance.now() - this.#lastEnd.atMs >= restartMs) this.#helper ??= this.#start();
+    const input = this.#helper?.stdin;
+    if (!input) return Promise.resolve({ kind: "unknown", reason: this.#lastEnd.reason });
+    const { pid, containerId, port, timeoutMs, addresses, path } = request;
+    const id = String(++this.#count);
+    input.write(`${[id, pid, containerId, port, timeoutMs, addresses.join(), path ?? []].flat().join(" ")}\n`);
+    return new Promise((resolve) => this.#pending.set(id, { request, resolve }));
+  }
+
+  /** The helper ends with its input, and so with the daemon. */
+  #start(): ChildProcess | undefined {
+    const setns = setnsNumbers[process.arch];
+    if (setns === undefined) return this.#ended(`probes do not support the architecture ${process.arch}`);
+    let helper: ChildProcess;
+    try {
+      helper = spawn("perl", ["-e", program, String(setns)], { cwd: "/", env: { PATH: process.env["PATH"] } });
+    } catch (error) {
+      return this.#ended(startFault(error as NodeJS.ErrnoException));
+    }
+    let [silentSeconds, stderr] = [0, ""];
+    const end = (reason: string): void => {
+      clearInterval(watchdog);
+      if (helper.pid !== undefined) helper.kill("SIGKILL");
+      if (this.#helper === helper) this.#ended(reason);
+    };
+    const watchdog = setInterval(() => {
+      if (this.#pending.size === 0) return;
+      if (++silentSeconds > patienceSeconds) end(`the helper for probes did not answer for ${patienceSeconds} s`);
+      else helper.stdin?.write("\n");
+    }, 1_000).unref();
+    helper.on("error", (error) => end(startFault(error)));
+    helper.on("close", () => end(`the helper for probes has ended${stderr && `: ${stderr.split("\n")[0]}`}`));
+    helper.stdin?.on("error", () => undefined);
+    helper.stderr?.on("data", (chunk) => (stderr ||= String(chunk).slice(0, 200)));
+    if (helper.stdout) {
+      createInterface({ input: helper.stdout }).on("line", (line) => {
+        silentSeconds = 0;
+        this.#take(line);
+      });
+    }
+    for (const handle of [helper, helper.stdin, helper.stdout, helper.stderr]) (handle as Socket | null)?.unref();
+    return helper;
+  }
+
+  #take(line: string): void {
+    const [id = "", word = "", ...detail] = line.split(" ");
+    const pending = this.#pending.get(id);
+    this.#pending.delete(id);
+    pending?.resolve(resultOf(word, detail.join(" "), pending.request));
+  }
+
+  #ended(reason: string): undefined {
+    this.#helper = undefined;
+    this.#lastEnd = { atMs: performance.now(), reason };
+    for (const { resolve } of this.#pending.values()) resolve({ kind: "unknown", reason });
+    this.#pending.clear();
+  }
+}
+
+function startFault({ code, message }: NodeJS.ErrnoException): string {
+  return code === "ENOENT" ? "perl is not installed" : `the helper for probes did not start: ${message}`;
+}
+
+/** model/redact-errors.ts lists the reasons of failures, so that viewers can read them. */
+function resultOf(word: string, detail: string, { port, timeoutMs }: ProbeRequest): ProbeResult {
+  if (word === "passed") return { kind: "passed" };
+  const faults: Readonly<Record<string, string>> = {
+    refused: "refuses connections",
+    timeout: `gives no answer within ${timeoutMs / 1000} s`,
+    closed: "closes the connection without an answer",
+    garbled: "does not answer with HTTP",
+    status: `answers with status ${detail}`,
+  };
+  const fault = faults[word];
+  return fault ? { kind: "failed", reason: `port ${port} ${fault}` } : { kind: "unknown", reason: detail };
+}

@@ -1,0 +1,138 @@
+// The helper that runs all probes of a node. It is Perl, because Node cannot enter a namespace, and a process for each
+// probe would cost too much. It needs only the modules of perl-base.
+//
+// A request is the line `ID PID CONTAINER PORT TIMEOUT_MS ADDRESS,ADDRESS [PATH]`, and its answer is `ID WORD [DETAIL]`.
+// An empty line is answered with an empty line. The argument is the number of the system call setns.
+
+/** @limit Services: bytes of an answer in which a probe looks for the HTTP status */
+const headBytesMax = 8_192;
+/** @limit Services: bytes of an answer that a probe reads before it closes the connection */
+const answerBytesMax = 65_536;
+
+export const program = String.raw`
+use strict;
+use Socket qw(:DEFAULT inet_pton pack_sockaddr_in6 AF_INET6);
+use Fcntl;
+use Errno;
+use POSIX ();
+$0 = "skep-probes";
+$SIG{PIPE} = "IGNORE";
+my $setns = 0 + shift;
+open(my $home, "<", "/proc/self/ns/net") or die "no network namespace: $!\n";
+my $tickMs = 1000 / POSIX::sysconf(POSIX::_SC_CLK_TCK());
+my ($input, $output, $now, $ticks, %open) = ("", "", 0, (POSIX::times())[0]);
+
+sub answer { my ($p, $text) = @_; $output .= "$p->{id} $text\n" unless $p->{answered}++; }
+sub hang_up { my $s = delete $_[0]{socket} or return; delete $open{fileno $s}; close $s; }
+sub finish { answer(@_); hang_up($_[0]); }
+
+sub begin {
+  my %p;
+  @p{qw(id pid container port timeout addresses path)} = split / /, shift;
+  $p{addresses} = [split /,/, $p{addresses}];
+  $p{end} = $now + $p{timeout};
+  open($p{namespace}, "<", "/proc/$p{pid}/ns/net") or return finish(\%p, "unknown its process cannot be read: $!");
+  # The container may have ended, and another process may have its pid.
+  open(my $groups, "<", "/proc/$p{pid}/cgroup") or return finish(\%p, "unknown its process cannot be read: $!");
+  sysread($groups, my $text, 65536);
+  return finish(\%p, "unknown its process is not in the container") if index($text, $p{container}) < 0;
+  dial(\%p);
+}
+
+sub dial {
+  my $p = shift;
+  hang_up($p);
+  while (defined(my $address = shift @{$p->{addresses}})) {
+    my $family = $address =~ /:/ ? AF_INET6 : AF_INET;
+    my $ip = inet_pton($family, $address) or next;
+    my ($from, $to) = map { $family == AF_INET ? pack_sockaddr_in($_, $ip) : pack_sockaddr_in6($_, $ip) } 0, $p->{port};
+    syscall($setns, fileno $p->{namespace}, 0x40000000) == 0
+      or return finish($p, "unknown its network cannot be entered: $!");
+    my $error = socket(my $s, $family, SOCK_STREAM, 0) ? 0 : $! + 0;
+    syscall($setns, fileno $home, 0x40000000) == 0 or die "the host's network cannot be entered: $!\n";
+    # Only an address of the container can be bound, so no probe leaves the container.
+    $error ||= bind($s, $from) ? 0 : $! + 0;
+    next if $error == Errno::EAFNOSUPPORT || $error == Errno::EADDRNOTAVAIL;
+    return finish($p, "unknown no socket: " . ($! = $error)) if $error;
+    $p->{from} = unpack("x2 n", getsockname $s);
+    # A socket that got the probed port would connect to itself.
+    if ($p->{from} == $p->{port}) { unshift @{$p->{addresses}}, $address; $p->{spare} = $s; next; }
+    fcntl($s, F_SETFL, O_NONBLOCK);
+    next unless connect($s, $to) || $! == Errno::EINPROGRESS;
+    $p->{socket} = $s;
+    $open{fileno $s} = $p;
+    return;
+  }
+  finish($p, "refused");
+}
+
+sub connected {
+  my $p = shift;
+  my $s = $p->{socket};
+  my $error = unpack("i", getsockopt($s, SOL_SOCKET, SO_ERROR));
+  return finish($p, defined $p->{path} ? "closed" : "passed") if $error == Errno::ECONNRESET || $error == Errno::EPIPE;
+  return dial($p) if $error;
+  @$p{qw(connected head bytes look)} = (1, "", 0, $now + 500);
+  return shutdown($s, 1) unless defined $p->{path};
+  syswrite($s, "GET $p->{path} HTTP/1.1\r\nHost: localhost:$p->{port}\r\nUser-Agent: skep-probe\r\n"
+    . "Accept: */*\r\nConnection: close\r\n\r\n");
+}
+
+sub readable {
+  my $p = shift;
+  my $count = sysread($p->{socket}, my $data, 16384);
+  return if !defined $count && $! == Errno::EAGAIN;
+  return finish($p, "passed") unless defined $p->{path};
+  return finish($p, "closed") unless $count;
+  $p->{bytes} += $count;
+  # The rest of the answer is read, because servers log a connection that is reset.
+  if ($p->{answered}) { hang_up($p) if $p->{bytes} >= ${answerBytesMax}; return; }
+  $p->{head} .= $data;
+  1 while $p->{head} =~ s{\AHTTP/1\.\d 1\d\d.*?\r?\n\r?\n}{}s;
+  if ($p->{head} =~ m{\AHTTP/1\.\d ([2-9]\d\d)\s}) {
+    answer($p, $1 < 400 ? "passed" : "status $1");
+    $p->{end} = $now + 1000;
+  } elsif ($p->{bytes} >= ${headBytesMax} || (length $p->{head} > 12 && $p->{head} !~ m{\AHTTP/1\.\d 1\d\d})) {
+    finish($p, "garbled");
+  }
+}
+
+# The kernel also completes connections to a frozen program. A socket has an inode only after the program accepts it.
+sub is_accepted {
+  my $p = shift;
+  my $pattern = sprintf '^ *\d+: \w+:%04X \w+:%04X(?: +\S+){6} +[1-9]', $p->{port}, $p->{from};
+  for my $name (qw(tcp tcp6)) {
+    open(my $list, "<", "/proc/$p->{pid}/net/$name") or next;
+    while (my $line = <$list>) { return 1 if $line =~ $pattern; }
+  }
+  return 0;
+}
+
+while (1) {
+  my ($reads, $writes) = ("", "");
+  vec($reads, 0, 1) = 1;
+  vec($open{$_}{connected} ? $reads : $writes, $_, 1) = 1 for keys %open;
+  my @waiting = map { [$_, $open{$_}] } keys %open;
+  next if select($reads, $writes, undef, @waiting ? 0.1 : undef) < 0;
+  # Only the time in which this process runs counts, so a stalled machine fails no probe.
+  my $passed = -$ticks + ($ticks = (POSIX::times())[0]);
+  $passed *= $tickMs;
+  $now += $passed < 0 ? 0 : $passed > 200 ? 200 : $passed;
+  for (@waiting) {
+    my ($fd, $p) = @$_;
+    if (vec($writes, $fd, 1)) { connected($p); next; }
+    if (vec($reads, $fd, 1)) { readable($p); next unless $p->{socket} && $now > $p->{end} + 1000; }
+    my $is_late = $now > $p->{end};
+    if ($p->{connected} && !defined $p->{path} && ($is_late || $now >= $p->{look})) {
+      $p->{look} = $now + 5000;
+      if (is_accepted($p)) { finish($p, "passed"); next; }
+    }
+    finish($p, "timeout") if $is_late;
+  }
+  if (vec($reads, 0, 1)) {
+    sysread(STDIN, $input, 65536, length $input) or exit;
+    while ($input =~ s/\A(.*)\n//) { my $line = $1; if ($line eq "") { $output .= "\n" } else { begin($line) } }
+  }
+  substr($output, 0, syswrite(STDOUT, $output) || exit, "") while length $output;
+}
+`;

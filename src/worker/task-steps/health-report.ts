@@ -1,0 +1,44 @@
+// Tells the leader of a task that stays although it is unhealthy, or whose probes cannot run. The task's state cannot
+// say so, because a state never goes back.
+
+import { TaskState } from "../../gen/skep/v1/objects.js";
+import { type HealthFault, healthPrefixes, keepsUnhealthy, probeOf } from "../../model/index.js";
+import type { LocalTask } from "../local-task.js";
+import type { MakeTaskStep } from "./task-step.js";
+
+export const healthReportStep: MakeTaskStep = (task, { log }) => {
+  const spec = task.assignment.spec?.container;
+  const hasProbe = probeOf(spec) !== undefined;
+  if (!hasProbe && !keepsUnhealthy(spec)) return undefined;
+  return {
+    follow() {
+      const { status, isWanted, probed } = task;
+      if (!isWanted || !status.container || status.state < TaskState.STARTING || status.state > TaskState.RUNNING)
+        return;
+      // Until its first probe, this daemon knows no more than the status says.
+      const health = hasProbe && !probed ? "same" : faultOf(task);
+      if (health === "same") return;
+      const err = health ? `${healthPrefixes[health]}${probed?.reason ?? "the healthcheck fails"}` : "";
+      if (health === status.container.health && (health === undefined || err === status.err)) return;
+      const { state, message } = status;
+      task.report({ state, message }, { ...status, err, container: { ...status.container, health } });
+      // @log A task is unhealthy and stays, or its node cannot probe it. `error` says which.
+      if (health) log.warn("task is not known to be healthy", { task: task.name, error: err });
+      else log.info("task is healthy again", { task: task.name });
+    },
+  };
+};
+
+/** An unhealthy task stays so until a check passes, also while it is paused or starts again. */
+function faultOf({
+  container: { observed },
+  status,
+  probed,
+  keepsUnhealthy,
+}: LocalTask): HealthFault | "same" | undefined {
+  if ("kind" in observed || (observed.state.kind !== "running" && observed.state.kind !== "paused")) return "same";
+  const { health } = observed.state;
+  if (health === "unhealthy") return keepsUnhealthy ? "unhealthy" : "same";
+  if (status.container?.health === "unhealthy" && health !== "healthy") return "same";
+  return probed?.isUnknown ? "unknown" : undefined;
+}

@@ -1,0 +1,119 @@
+// Probes a task with the label skep.probe. The results take the place of the engine's health.
+
+import { sleep } from "../../base/index.js";
+import type { Container, CreateContainer } from "../../engine/index.js";
+import { TaskState } from "../../gen/skep/v1/objects.js";
+import { type Probe, probeOf } from "../../model/index.js";
+import type { LocalTask } from "../local-task.js";
+import { afterResult, type ProbeResult, type ProbeState, unknownsMax } from "../probe/probe.js";
+import type { RunningState } from "../task-container.js";
+import type { TaskModules } from "../task-modules.js";
+import type { MakeTaskStep, TaskStep } from "./task-step.js";
+
+/** The first probe of a new container comes this soon. */
+const firstProbeMs = 100;
+
+export const probeStep: MakeTaskStep = (task, modules) => {
+  const probe = probeOf(task.assignment.spec?.container);
+  return probe && task.assignment.desiredState !== TaskState.COMPLETE ? new Probing(probe, task, modules) : undefined;
+};
+
+/** The probes of one run of the container. */
+interface Watch {
+  readonly pid: number;
+  readonly startedAt: string;
+  state: ProbeState;
+}
+
+class Probing implements TaskStep {
+  readonly #probe: Probe;
+  readonly #task: LocalTask;
+  readonly #modules: TaskModules;
+  #watch: Watch | undefined;
+
+  constructor(probe: Probe, task: LocalTask, modules: TaskModules) {
+    this.#probe = probe;
+    this.#task = task;
+    this.#modules = modules;
+    task.container.judgeHealthBy((state) => this.#watchOf(state)?.state.health ?? "starting");
+  }
+
+  /** The image's own healthcheck does not run. */
+  prepare(config: CreateContainer): CreateContainer {
+    return { ...config, Healthcheck: { Test: ["NONE"] } };
+  }
+
+  follow(): undefined {
+    const task = this.#task;
+    const { observed } = task.container;
+    if (!task.isWanted || task.status.state > TaskState.RUNNING) this.#watch = undefined;
+    else if (!("kind" in observed)) this.#followContainer(observed);
+  }
+
+  #followContainer(container: Container): void {
+    const { state } = container;
+    if (state.kind !== "running" && state.kind !== "paused") this.#watch = undefined;
+    else if (!this.#watchOf(state)) {
+      const first = { health: this.#firstHealth(state), failures: 0, unknowns: 0, countedAtMs: 0 };
+      this.#watch = { pid: state.pid, startedAt: state.startedAt, state: first };
+      this.#run(this.#watch, container).catch((error: unknown) => {
+        if (!this.#task.waits.aborted) throw error;
+      });
+    }
+  }
+
+  #watchOf({ pid, startedAt }: RunningState): Watch | undefined {
+    return this.#watch?.pid === pid && this.#watch.startedAt === startedAt ? this.#watch : undefined;
+  }
+
+  /** A container that an earlier daemon has probed keeps its health, so a restart of the daemon changes nothing. */
+  #firstHealth({ pid }: RunningState): ProbeState["health"] {
+    const { status, sinceStartMs } = this.#task;
+    if (Number.isFinite(sinceStartMs)) return "starting";
+    if (status.container?.health === "unhealthy") return "unhealthy";
+    return status.state === TaskState.RUNNING && status.container?.pid === pid ? "healthy" : "starting";
+  }
+
+  async #run(watch: Watch, container: Container): Promise<void> {
+    const { clock, random, quiesced } = this.#modules;
+    const [task, probe, beginMs] = [this.#task, this.#probe, clock.monotonic()];
+    // After a restart of the daemon, the probes of all tasks spread over their interval.
+    let waitMs = watch.state.health === "starting" ? firstProbeMs : Math.ceil(random.next() * probe.intervalMs);
+    for (;;) {
+      await sleep(clock, waitMs, task.waits);
+      if (this.#watch !== watch) return;
+      const mark = quiesced.mark;
+      const result = await this.#ask(watch, container);
+      if (this.#watch !== watch || task.waits.aborted) return;
+      const isExcused = result.kind !== "passed" && (task.isInterrupted || quiesced.hasHeld(task.id, mark));
+      if (!isExcused) this.#record(watch, afterResult(probe, watch.state, result, clock.monotonic() - beginMs));
+      waitMs = watch.state.health === "starting" ? probe.startIntervalMs : probe.intervalMs;
+    }
+  }
+
+  async #ask({ pid }: Watch, { id: containerId, endpoints }: Container): Promise<ProbeResult> {
+    const { runProbe, countProbe } = this.#modules;
+    const { port, path, timeoutMs } = this.#probe;
+    const addresses = ["127.0.0.1", ...endpoints.map(({ ip }) => ip), "::1"];
+    const result: ProbeResult = runProbe
+      ? await runProbe({ containerId, pid, addresses, port, timeoutMs, ...(path !== undefined && { path }) })
+      : { kind: "unknown", reason: "the containers of this node's engine are out of reach" };
+    countProbe(result.kind);
+    return result;
+  }
+
+  #record(watch: Watch, next: ProbeState): void {
+    const task = this.#task;
+    const before = watch.state;
+    watch.state = next;
+    const isUnknown = next.unknowns >= unknownsMax;
+    if (next.unknowns > 0 && !isUnknown) return;
+    const { probed } = task;
+    if (probed && probed.reason === next.reason && probed.isUnknown === isUnknown && next.health === before.health)
+      return;
+    task.probed = { reason: next.reason, isUnknown };
+    if (task.status.state === TaskState.STARTING && next.health === "starting" && !isUnknown)
+      task.announce({ message: `starting: ${next.reason}` });
+    task.wake.notify();
+  }
+}

@@ -1,0 +1,113 @@
+// The real helper against servers on this machine's loopback. Entering a namespace needs root.
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { type AddressInfo, createServer, type Socket } from "node:net";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { Prober } from "../../src/worker/probe/host/prober.js";
+import type { ProbeRequest } from "../../src/worker/probe/probe.js";
+import { needs } from "../support/programs.js";
+
+const prober = new Prober();
+/** Any word of this process's cgroups stands for the id of its container. */
+const containerId = () => readFileSync("/proc/self/cgroup", "utf8").split(/\s/)[0] ?? "";
+const probe = (port: number, more: Partial<ProbeRequest> = {}) =>
+  prober.run({
+    pid: process.pid,
+    containerId: containerId(),
+    addresses: ["127.0.0.1"],
+    timeoutMs: 20_000,
+    port,
+    ...more,
+  });
+const failed = (text: string) => ({ kind: "failed", reason: expect.stringContaining(text) });
+const passed = { kind: "passed" };
+
+async function serve(handle: (socket: Socket) => void, host = "127.0.0.1"): Promise<number> {
+  const server = createServer({ allowHalfOpen: true }, (socket) => handle(socket.on("error", () => undefined)));
+  await once(server.listen(0, host), "listening");
+  onTestFinished(() => void server.close());
+  return (server.address() as AddressInfo).port;
+}
+
+const [title, options] = needs(["perl"], "the helper for probes");
+describe.runIf(process.getuid?.() === 0)(title, options, () => {
+  test.each([
+    ["HTTP/1.1 200 OK\r\n\r\n", passed],
+    ["HTTP/1.0 302 Found\r\nLocation: /other\r\n\r\n", passed],
+    ["HTTP/1.1 103 Early Hints\r\nLink: a\r\n\r\nHTTP/1.1 503 No\r\n\r\n", failed("answers with status 503")],
+    ["HTTP/1.1 404 secret\r\n\r\n", failed("answers with status 404")],
+    ["SSH-2.0-OpenSSH_9.2\r\n", failed("does not answer with HTTP")],
+    ["", failed("closes the connection without an answer")],
+  ])("judges the answer %j", async (answer, result) => {
+    let request = "";
+    const port = await serve((socket) =>
+      socket.once("data", (data) => {
+        request = String(data);
+        socket.end(answer);
+      }),
+    );
+    expect(await probe(port, { path: "/health?a=$b" })).toEqual(result);
+    expect(request).toContain(`GET /health?a=$b HTTP/1.1\r\nHost: localhost:${port}\r\n`);
+  });
+
+  test.each([
+    ["HTTP/1.1 200 OK\r\n\r\n", passed],
+    ["HTTP/1.1 100 Continue\r\n", failed("does not answer with HTTP")],
+  ])("closes an endless answer that begins with %j", async (head, result) => {
+    let isClosed = false;
+    const port = await serve((socket) => {
+      socket.write(head);
+      const timer = setInterval(() => socket.write("x".repeat(10_000)), 5);
+      socket.on("close", () => {
+        clearInterval(timer);
+        isClosed = true;
+      });
+    });
+    expect(await probe(port, { path: "/" })).toEqual(result);
+    await expect.poll(() => isClosed, { timeout: 20_000 }).toBe(true);
+  });
+
+  test("a silent server passes a TCP probe, and fails an HTTP probe", async () => {
+    const port = await serve(() => undefined);
+    expect(await probe(port)).toEqual(passed);
+    expect(await probe(port, { path: "/", timeoutMs: 200 })).toEqual(failed("gives no answer within 0.2 s"));
+  });
+
+  test("tries each address", async () => {
+    const port = await serve((socket) => socket.end(), "127.0.0.2");
+    expect(await probe(port)).toEqual(failed("refuses connections"));
+    expect(await probe(port, { addresses: ["127.0.0.1", "", "127.0.0.2"] })).toEqual(passed);
+  });
+
+  test("a frozen program fails a TCP probe, although the kernel connects", async () => {
+    const listen =
+      'const s = net.createServer((c) => c.end()).listen(0, "127.0.0.1", () => console.log(`$` + s.address().port))';
+    const child = spawn(process.execPath, ["-e", listen]);
+    onTestFinished(() => void child.kill("SIGKILL"));
+    const port = Number(String(await once(child.stdout, "data")).slice(1));
+    expect(await probe(port)).toEqual(passed);
+    child.kill("SIGSTOP");
+    await expect.poll(() => readFileSync(`/proc/${child.pid}/stat`, "utf8")).toContain(") T ");
+    expect(await probe(port, { timeoutMs: 700 })).toEqual(failed("gives no answer"));
+  });
+
+  test("does not probe a process that is not in the container", async () => {
+    let connections = 0;
+    const port = await serve(() => connections++);
+    expect(await probe(port, { containerId: "f".repeat(64) })).toMatchObject({ kind: "unknown" });
+    expect(connections).toBe(0);
+  });
+
+  test.each(["SIGKILL", "SIGSTOP"] as const)(
+    "after %s a probe has no result, and a new helper works",
+    async (signal) => {
+      const port = await serve((socket) => socket.end());
+      expect(await probe(port)).toEqual(passed);
+      process.kill(prober.pid ?? Number.NaN, signal);
+      expect(await probe(port)).toMatchObject({ kind: "unknown" });
+      await expect.poll(() => probe(port), { timeout: 20_000 }).toEqual(passed);
+    },
+    60_000,
+  );
+});
