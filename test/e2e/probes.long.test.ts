@@ -56,7 +56,7 @@ volumes: { db: , files: }
 secrets: { sql: { content: "${sql}" } }
 `;
 
-onRealHosts(...needs(["postgres", "perl", "rsync"], "probes and pre_start", { timeout: 400_000 }), () => {
+onRealHosts(...needs(["curl", "postgres", "perl", "rsync"], "probes and pre_start", { timeout: 400_000 }), () => {
   beforeAll(async () => {
     hosts = await startHosts(2, { images: [busybox, staticServer, postgres, client] });
     await startSwarm(hosts, { managers: 1 });
@@ -79,7 +79,8 @@ onRealHosts(...needs(["postgres", "perl", "rsync"], "probes and pre_start", { ti
       "service create -q --no-resolve-image --stop-signal KILL --name peer --network net --constraint node.role==manager client",
     );
     const answering = async () => {
-      const loop = "for n in 1 2 3 4 5 6 7 8 9 10 11 12; do busybox wget -Y off -T 5 -qO- http://127.0.0.1:8080; done";
+      const loop =
+        "for n in 1 2 3 4 5 6 7 8 9 10 11 12; do curl -s --noproxy 127.0.0.1 -m 5 http://127.0.0.1:8080; done";
       return [...new Set((await manager.exec(["sh", "-c", loop])).stdout.trim().split("\n"))].sort();
     };
     const named = async () => (await skep("service exec peer nslookup -type=a tasks.web.")).match(/Address: 10\./g);
@@ -111,7 +112,7 @@ onRealHosts(...needs(["postgres", "perl", "rsync"], "probes and pre_start", { ti
   test("a TCP probe survives backups, and replaces a container that a user has paused", async () => {
     await skep(`${create} --name tcp --probe tcp://:80 ${onWorker} --mount src=pages,dst=/www static`);
     const [first] = await idsOf("tcp");
-    for (const mode of ["pause", "stop"])
+    for (const mode of ["snapshot", "stop"])
       await skep(`volume backup pages --mode ${mode} -o ${manager.folder}/${mode}.tar`);
     expect(await idsOf("tcp")).toEqual([first]);
     await worker.engine.http.ok("POST", `/containers/${first}/pause`);
@@ -141,7 +142,7 @@ onRealHosts(...needs(["postgres", "perl", "rsync"], "probes and pre_start", { ti
     await inWeb("touch", "/files/hold");
     const deploying = deploy(shop(3, "alter table orders add total int;"));
     await expect.poll(() => inWeb("cat", "/files/log"), patient).toBe("1\n3\n");
-    await skep(`volume backup shop_files --mode pause -o ${manager.folder}/files.tar`);
+    await skep(`volume backup shop_files --mode snapshot -o ${manager.folder}/files.tar`);
     await inWeb("rm", "/files/hold");
     expect(await deploying).toMatchObject({ code: 0 });
     expect(await inWeb("sh", "-c", "echo $RELEASE; cat /files/log; psql -Atc 'select count(total) from orders'")).toBe(

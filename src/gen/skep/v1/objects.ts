@@ -607,7 +607,11 @@ export interface ContainerStatus {
     | AnonymousVolumes
     | undefined;
   /** Absent: the container listens on all its published ports, or the node has not looked yet. */
-  readonly closedPorts?: ClosedPorts | undefined;
+  readonly closedPorts?:
+    | ClosedPorts
+    | undefined;
+  /** `unhealthy`: the task stays, but gets no traffic. `unknown`: its probes cannot run. The status's `err` has the cause. */
+  readonly health?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -4363,6 +4367,7 @@ function createBaseContainerStatus(): ContainerStatus {
     exitCode: 0,
     anonymousVolumes: undefined,
     closedPorts: undefined,
+    health: undefined,
   };
 }
 
@@ -4382,6 +4387,9 @@ export const ContainerStatus = {
     }
     if (message.closedPorts !== undefined) {
       ClosedPorts.encode(message.closedPorts, writer.uint32(1202).fork()).ldelim();
+    }
+    if (message.health !== undefined) {
+      writer.uint32(1922).string(message.health);
     }
     writeUnknown(message, writer);
     return writer;
@@ -4429,6 +4437,13 @@ export const ContainerStatus = {
 
           message.closedPorts = ClosedPorts.decode(reader, reader.uint32());
           continue;
+        case 240:
+          if (tag !== 1922) {
+            break;
+          }
+
+          message.health = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4453,6 +4468,7 @@ export const ContainerStatus = {
     message.closedPorts = (object.closedPorts !== undefined && object.closedPorts !== null)
       ? ClosedPorts.fromPartial(object.closedPorts)
       : undefined;
+    message.health = object.health ?? undefined;
     return message;
   },
 };
