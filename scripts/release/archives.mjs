@@ -66,7 +66,7 @@ Version: ${version}
 Architecture: ${node.arch}
 Maintainer: The Skep project
 Installed-Size: ${kib}
-Depends: ${libraries.join(", ")}, iproute2, nftables, iptables, conntrack, rsync
+Depends: ${libraries.join(", ")}, iproute2, nftables, iptables, conntrack, haproxy, rsync
 Suggests: docker-ce | docker.io, wireguard-tools
 Section: admin
 Priority: optional

@@ -21,6 +21,7 @@ import {
   type LocalState,
   type PauseGuard,
   type PayloadFolder,
+  type Proxy,
   type ReadHostCounters,
   type RoleSockets,
   type TaskSummary,
@@ -67,6 +68,7 @@ export interface MemberModules extends World {
   readonly readHostCounters?: ReadHostCounters | undefined;
   readonly marks?: VolumeMarks | undefined;
   readonly volumeFiles?: VolumeFiles | undefined;
+  readonly proxy?: Proxy | undefined;
   readonly pauseGuard?: PauseGuard | undefined;
   readonly restic?: Restic | undefined;
   readonly apiSocket?: () => ApiSocket | undefined;
@@ -280,6 +282,7 @@ export class Member {
         readHostCounters: this.#modules.readHostCounters,
         marks: this.#modules.marks,
         volumeFiles: this.#modules.volumeFiles,
+        proxy: this.#modules.proxy,
         pauseGuard: this.#modules.pauseGuard,
         restic: this.#modules.restic,
         apiSocket: this.#modules.apiSocket?.(),

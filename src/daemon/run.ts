@@ -13,18 +13,20 @@ import { hostAcme } from "../manager/certificates/host/index.js";
 import { callWebhook } from "../manager/notifier/host/index.js";
 import { HostRestic } from "../restic/host/index.js";
 import {
+  Haproxy,
   HostPauseGuard,
   HostRoleSockets,
   HostVolumeFiles,
   HostVolumeMarks,
   measureDisk,
+  memoryRoot,
   openHostNetwork,
   privateMemoryFolder,
   RealFiles,
   readHostCounters,
   remoteFiles,
 } from "../worker/host/index.js";
-import { memoryVolumeFiles, unreadableMarks } from "../worker/index.js";
+import { MemoryProxy, memoryVolumeFiles, unreadableMarks } from "../worker/index.js";
 import { type Api, serveApi } from "./api/serve.js";
 import { findApiSocket } from "./api/socket-path.js";
 import { waitForSwarmState } from "./api/startup-wait.js";
@@ -172,6 +174,7 @@ class Daemon {
         embedded: undefined,
       }[address.kind];
       const inMemory = (prefix: string) => () => privateMemoryFolder(prefix, memoryFolderOf(options));
+      const proxyFolderPrefix = "skep-proxy-";
       const starter = new MemberStarter(
         {
           name: options.name,
@@ -196,8 +199,13 @@ class Daemon {
           ...(address.kind === "unix" && {
             volumeFiles: new HostVolumeFiles(`${options.dataDir}/transfers`, inMemory("skep-transfers-")),
             pauseGuard: new HostPauseGuard(address.path, inMemory("skep-pauses-")),
+            proxy: new Haproxy({
+              locate: () => memoryRoot(proxyFolderPrefix, memoryFolderOf(options)),
+              open: inMemory(proxyFolderPrefix),
+              log,
+            }),
           }),
-          ...(address.kind === "embedded" && { volumeFiles: memoryVolumeFiles(clock) }),
+          ...(address.kind === "embedded" && { volumeFiles: memoryVolumeFiles(clock), proxy: new MemoryProxy() }),
           ...(address.kind !== "tcp" && { roleSockets }),
           payloadFolder: address.kind === "embedded" ? undefined : await openPayloadFolder(options),
           disk: openDisk(options.dataDir),

@@ -17,10 +17,12 @@ import {
   type UsageReport,
 } from "../gen/skep/v1/dispatcher.js";
 import type { NodeDescription } from "../gen/skep/v1/objects.js";
+import type { SiteReport } from "../gen/skep/v1/sites.js";
 import type { AttachExec } from "./exec.js";
 import type { LeaderContact } from "./leader-contact.js";
 import type { LogReaders } from "./logs/index.js";
 import type { Attachments, Networks } from "./network/index.js";
+import type { Sites } from "./proxy/sites.js";
 import type { Reporter } from "./reporter.js";
 import { handleRequest, type RequestHandlers } from "./requests.js";
 import { ReconnectPolicy, type SessionEnd } from "./retry.js";
@@ -52,6 +54,7 @@ export interface AgentModules extends Omit<World, "metrics"> {
   readonly onNodeStatuses?: (standings: NodeStandings) => void;
   readonly onPrePulls?: (pulls: readonly PrePull[]) => void;
   readonly onNeededImages?: (answer: NeededImages) => void;
+  readonly sites?: Pick<Sites, "hasAny" | "sessionOpened" | "apply">;
   readonly logs: LogReaders;
   readonly transfers?: Pick<TransferJobs, "sessionEnded">;
   /** Runs a command that the leader offers. It may outlive the session. */
@@ -163,6 +166,11 @@ export class Agent {
     if (this.#isAccepted && !this.#isStopped) this.#session?.send({ $case: "usage", value: report });
   }
 
+  /** Without a session the report is dropped. */
+  reportSites(report: SiteReport): void {
+    if (this.#isAccepted && !this.#isStopped) this.#session?.send({ $case: "sites", value: report });
+  }
+
   /** Tells the leader why the node goes, so that it need not guess from silence. No session follows. */
   async goodbye(reason: GoodbyeReason): Promise<void> {
     this.#isStopped = true;
@@ -204,6 +212,7 @@ export class Agent {
         this.reportDisks();
         this.#modules.attachments.refused({ refusals: {} });
         this.#modules.onPrePulls?.([]);
+        this.#modules.sites?.sessionOpened();
         this.reportAttachments();
         this.#disconnectLog.recovered({ sessionId });
         log.debug("session with the manager opened", { sessionId });
@@ -223,6 +232,7 @@ export class Agent {
       onNodeStatuses: (standings) => this.#modules.onNodeStatuses?.(standings),
       onPrePulls: (pulls) => this.#modules.onPrePulls?.(pulls),
       onNeededImages: (answer) => this.#modules.onNeededImages?.(answer),
+      onSites: (change) => this.#modules.sites?.apply(change),
       onExecRequest: (execId) => {
         if (connection.attach) this.#modules.exec(execId, connection.attach);
       },
@@ -244,6 +254,7 @@ export class Agent {
       engine: this.#modules.engineHealth(),
       networks: this.#modules.networks.known,
       disks: this.#sentDisks,
+      ...(this.#modules.sites?.hasAny && { hasSites: true }),
     };
   }
 

@@ -33,6 +33,9 @@ import { ImageCollector } from "./old-images/collector.js";
 import type { Leftover } from "./other-containers.js";
 import type { PayloadFolder } from "./payloads/folder.js";
 import type { RunProbe } from "./probe/probe.js";
+import { SiteFirewall } from "./proxy/firewall.js";
+import type { Proxy } from "./proxy/proxy.js";
+import { Sites } from "./proxy/sites.js";
 import { Reporter } from "./reporter.js";
 import { requestHandlers } from "./requests.js";
 import type { Connection } from "./session.js";
@@ -88,6 +91,8 @@ export interface WorkerModules extends World {
   /** Absent: the engine ends with the daemon. */
   readonly pauseGuard?: PauseGuard | undefined;
   readonly restic?: Restic | undefined;
+  /** Absent: the engine is on another host, so the node cannot serve sites. */
+  readonly proxy?: Proxy | undefined;
   readonly apiSocket?: ApiSocket | undefined;
   readonly roleSockets?: RoleSockets | undefined;
   /**
@@ -117,6 +122,7 @@ export class Worker {
   readonly #warnings: Warnings;
   readonly #listeners: PortListeners;
   readonly #attachments: Attachments;
+  readonly #sites: Sites;
   readonly #logs: LogReaders;
   readonly #transfers: TransferJobs;
   readonly #anonymous: AnonymousKeeper | undefined;
@@ -202,6 +208,13 @@ export class Worker {
       networks: this.#networks,
       reportChanged: () => this.#agent.reportAttachments(),
     });
+    const call = modules.kernel?.call?.bind(modules.kernel);
+    this.#sites = new Sites({
+      ...modules,
+      firewall: call && new SiteFirewall({ ...modules, call, warnings: this.#warnings }),
+      ingress: () => (modules.kernel ? this.#networks.ingress : "ready"),
+      report: (report) => this.#agent.reportSites(report),
+    });
     this.#logs = new LogReaders(options, modules);
     this.#transfers = new TransferJobs({ ...modules, quiesced: this.#tasks.quiesced });
     this.#agent = new Agent(options, {
@@ -210,6 +223,7 @@ export class Worker {
       onNodeStatuses: (standings) => this.#tasks.others.applyNodeStatuses(standings),
       onPrePulls: (pulls) => this.#tasks.prePulls.set(pulls),
       onNeededImages: (answer) => this.#imageCollector?.answered(answer),
+      sites: this.#sites,
       logs: this.#logs,
       transfers: this.#transfers,
       handlers: requestHandlers(
@@ -291,6 +305,7 @@ export class Worker {
   async run(signal: AbortSignal): Promise<void> {
     this.#runSignal = signal;
     await this.#tasks.payloads.restore();
+    await this.#sites.recall();
     const content = await this.#modules.state.load();
     this.#dockerGuard.setMigration(content.migration);
     this.#networks.recall(content.networks);
@@ -304,6 +319,7 @@ export class Worker {
       this.#nodeLocal.run(signal),
       this.#attachments.run(signal),
       this.#listeners.run(signal),
+      this.#sites.run(signal),
       this.#tasks.run(signal),
       this.#serve(signal),
       this.#usage.run(signal),
@@ -327,7 +343,8 @@ export class Worker {
 
   /** Removes every container and network of this node. Call it after `leaving`, when the node is no longer a member. */
   async removeAll(signal: AbortSignal): Promise<void> {
-    await this.#tasks.removeAll(signal);
+    // The keys of the sites leave the node even if its engine hangs.
+    await Promise.all([this.#sites.removeAll(signal), this.#tasks.removeAll(signal)]);
     await this.#attachments.releaseAll(signal);
     await this.#nodeLocal.prune(signal);
     await this.#networks.removeAll(signal);

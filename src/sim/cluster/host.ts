@@ -8,6 +8,7 @@ import { newestLevel } from "../../store/index.js";
 import {
   type LocalContent,
   MemoryFolder,
+  MemoryProxy,
   MemoryState,
   memoryVolumeFiles,
   type ProbeRequest,
@@ -110,6 +111,7 @@ export class SimHost {
   readonly #options: SimHostOptions;
   /** The secrets and configs in the memory of the machine. */
   readonly payloads = new MemoryFolder();
+  readonly proxy = new MemoryProxy();
   readonly #modules: SimHostModules;
   readonly #connector: SimConnector;
   readonly #state = new MemoryState();
@@ -350,6 +352,7 @@ export class SimHost {
     this.#isPowered = true;
     this.#boots += 1;
     this.payloads.files.clear();
+    this.proxy.served = undefined;
     this.#killContainers();
     this.recoverEngine();
     this.link.reset();
@@ -398,6 +401,13 @@ export class SimHost {
           tasks: () => program.call(() => this.payloads.tasks()),
           write: (taskId, files) => program.call(() => this.payloads.write(taskId, files)),
           remove: (taskId) => program.call(() => this.payloads.remove(taskId)),
+        },
+        proxy: {
+          recall: () => this.proxy.recall(),
+          serve: (set) => program.call(() => this.proxy.serve(set)),
+          takeRequests: () => program.call(() => this.proxy.takeRequests()),
+          stop: () => program.call(() => this.proxy.stop()),
+          watch: () => {},
         },
         volumeFiles: disk ? simVolumeFiles(disk, program) : memoryVolumeFiles(program.clock),
         marks: disk?.marks,

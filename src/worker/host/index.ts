@@ -1,11 +1,18 @@
 /** The node's local state on a real disk, the files of its volumes, and the host's part in overlay networks. */
 export { openHostNetwork } from "../network/host/index.js";
+export { Haproxy } from "../proxy/host/haproxy.js";
 export { HostPauseGuard } from "../transfer/host/pause-guard.js";
 export { HostVolumeFiles } from "../transfer/host/volume-files.js";
 export { measureDisk } from "./disks.js";
 export { RealFiles, remoteFiles } from "./files.js";
 export { readHostCounters } from "./host-counters.js";
 export { LevelState } from "./level.js";
-export { isWritableMemory, privateMemoryFolder, TmpfsFolder, type TmpfsFolderOptions } from "./payload-folder.js";
+export {
+  isWritableMemory,
+  memoryRoot,
+  privateMemoryFolder,
+  TmpfsFolder,
+  type TmpfsFolderOptions,
+} from "./payload-folder.js";
 export { HostRoleSockets } from "./role-sockets.js";
 export { HostVolumeMarks } from "./volume-marks.js";

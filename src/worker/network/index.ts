@@ -53,7 +53,7 @@ export type {
 } from "./kernel.js";
 export { bridgeName } from "./kernel.js";
 export type { HostNetwork, NameHost } from "./names.js";
-export { type Joining, Networks, notJoining, type Place } from "./networks.js";
+export { type IngressState, type Joining, Networks, notJoining, type Place } from "./networks.js";
 export { NodeLocalNetworks } from "./node-local.js";
 export type { SendProbes } from "./path-probe.js";
 export { PortListeners, type PortSockets } from "./port-listeners.js";

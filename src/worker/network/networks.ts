@@ -47,6 +47,9 @@ export interface Joining extends DnsOffer {
   readonly localNames?: ReadonlyMap<string, string>;
 }
 
+/** `pending`: the network is being set up. */
+export type IngressState = "ready" | "pending" | { readonly fault: string };
+
 export const notJoining: Joining = { places: [], nameservers: [] };
 
 export class Networks {
@@ -99,6 +102,16 @@ export class Networks {
   /** The networks that this node has, for a new session. */
   get known(): readonly KnownNetwork[] {
     return this.#set.digests;
+  }
+
+  /** Whether the balancer can lead connections from the host to tasks. */
+  get ingress(): IngressState {
+    const { missing } = this.#ability;
+    if (missing !== "") return missing === notProbedText ? "pending" : { fault: missing };
+    const network = [...this.rows.values()].find(({ head }) => head.ingress);
+    const fault = network && this.#reconciler.errorOf(network);
+    if (fault !== undefined) return { fault };
+    return network && this.#reconciler.hasInterface(network) ? "ready" : "pending";
   }
 
   /** Loads the node's saved networks. Call it before `run`. */

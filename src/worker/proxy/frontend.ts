@@ -1,0 +1,111 @@
+// HAProxy's rules for a request, in their order. They look everything up in the maps that config.ts writes.
+
+export interface FrontendOptions {
+  /** Absent: challenges go to the site. */
+  readonly thumbprint: string | undefined;
+  readonly hasTrusted: boolean;
+  readonly hasCanaries: boolean;
+}
+
+/** A client draws a number below this. It gets the canaries while its number is below their share of it. */
+export const drawMax = 10_000;
+const cookie = "skep_canary";
+
+export function frontendLines({ thumbprint, hasTrusted, hasCanaries }: FrontendOptions): readonly string[] {
+  const rules = [
+    ...siteRules,
+    ...(thumbprint === undefined ? [] : [challengeRule(thumbprint)]),
+    ...forwardingRules(hasTrusted),
+    ...routeRules,
+    ...(hasCanaries ? canaryRules : []),
+  ];
+  return [
+    hasTrusted ? "acl trusted src -f trusted.list" : "acl trusted always_false",
+    ...rules.map((rule) => `http-request ${rule}`),
+    ...(hasCanaries ? [cookieLine] : []),
+    "use_backend %[var(txn.backend)]",
+  ];
+}
+
+const has = (name: string): string => `{ var(txn.${name}) -m found }`;
+
+function refuse(status: number, text: string): string {
+  return String.raw`return status ${status} content-type text/plain string "${text}\n"`;
+}
+
+/** Finds the entry of the name in one variable, or else the entry of its wildcard. */
+function lookUp(name: string, entry: string): readonly string[] {
+  return [
+    `set-var(txn.${entry}) var(txn.${name}),map_str(sites.map)`,
+    `set-var(txn.${entry}) 'var(txn.${name}),regsub("^[^.]+","*"),map_str(sites.map)' if !${has(entry)}`,
+  ];
+}
+
+const siteRules = [
+  // Case, a port and a last dot do not make another name.
+  "set-var(txn.host) req.fhdr(host),field(1,:),lower,rtrim(.) if { req.fhdr(host) -m reg '^[A-Za-z0-9_.-]{1,254}(:[0-9]*)?$' }",
+  ...lookUp("host", "entry"),
+  `${refuse(404, "No site has this name.")} if !${has("entry")}`,
+  "set-var(txn.site) 'var(txn.entry),field(1,\",\")'",
+  // A browser may use a connection for all names of its certificate, but not for a site with another certificate.
+  "set-var(txn.sni) ssl_fc_sni,lower if { ssl_fc_has_sni } !{ ssl_fc_sni,lower,strcmp(txn.host) eq 0 } !trusted",
+  ...lookUp("sni", "sni_entry"),
+  `set-var(txn.certificate) 'var(txn.sni_entry),field(2,",")' if ${has("sni")}`,
+  `${refuse(421, "This connection belongs to another site.")} if ${has("sni")} !{ 'var(txn.entry),field(2,","),strcmp(txn.certificate)' eq 0 }`,
+];
+
+/** The answer to HTTP-01 follows from the token and the account, so every node knows it. */
+function challengeRule(thumbprint: string): string {
+  const isChallenge = "{ path_beg /.well-known/acme-challenge/ } { path_reg '^/[^/]+/[^/]+/[A-Za-z0-9_-]{1,256}$' }";
+  const answer = `content-type text/plain lf-string "%[path,field(4,/)].${thumbprint}"`;
+  return `return status 200 ${answer} if ${isChallenge} !{ var(txn.site) -m beg * }`;
+}
+
+function forwardingRules(hasTrusted: boolean): readonly string[] {
+  const count = (header: string): string => `req.fhdr_cnt(${header})`;
+  const unlessSent = (header: string, value: string): string =>
+    `add-header ${header} ${value}${hasTrusted ? ` if { ${count(header)} eq 0 }` : ""}`;
+  return [
+    // Many servers read `_` in the name of a header as `-`.
+    "del-header '^(forwarded$|x[-_]forwarded[-_]|x[-_]real[-_]ip$)' -m reg if !trusted",
+    ...(hasTrusted
+      ? [
+          `add-header x-real-ip %[req.hdr_ip(x-forwarded-for,-1)] if { ${count("x-real-ip")} eq 0 } { req.hdr_ip(x-forwarded-for,-1) -m found }`,
+          `add-header x-forwarded-for %[src] if { ${count("x-forwarded-for")} gt 1 }`,
+          `set-header x-forwarded-for "%[req.fhdr(x-forwarded-for)], %[src]" if { ${count("x-forwarded-for")} eq 1 }`,
+          `add-header x-forwarded-port 443 if { ${count("x-forwarded-port")} eq 0 } { req.hdr(x-forwarded-proto,1) -i https }`,
+        ]
+      : []),
+    unlessSent("x-forwarded-for", "%[src]"),
+    unlessSent("x-real-ip", "%[src]"),
+    unlessSent("x-forwarded-host", "%[req.fhdr(host)]"),
+    unlessSent("x-forwarded-port", "%[dst_port]"),
+    unlessSent("x-forwarded-proto", "%[ssl_fc,iif(https,http)]"),
+  ];
+}
+
+const field = (place: number): string => `var(txn.route),field(${place},",")`;
+const slash = String.raw`/|\\|%2f|%5c`;
+
+const routeRules = [
+  "set-var(txn.redirect) var(txn.site),map_str(redirects.map)",
+  `redirect prefix %[var(txn.redirect)] code 308 if ${has("redirect")}`,
+  "set-var(txn.path) path",
+  "set-var(txn.route) var(txn.site),concat(,txn.path,/),map_beg(routes.map)",
+  `${refuse(404, "No service has this path.")} if !${has("route")}`,
+  // The service of /api may resolve /api/../admin, and would then serve a path that has no route to it.
+  `${refuse(400, "The path leaves its route.")} if { '${field(3)}' -m str below } { path_reg -i '(${slash})([.]|%2e){2}($|${slash}|[;#]|%3b)' }`,
+  // Only a trusted proxy can have set this header.
+  `redirect prefix https://%[var(txn.host)] code 308 if !{ ssl_fc } { '${field(2)}' -m str tls } !{ req.hdr(x-forwarded-proto,1) -i https }`,
+  `set-var(txn.backend) '${field(1)}'`,
+];
+
+const canaryRules = [
+  `set-var(txn.share) '${field(4)}' if { var(txn.route) -m sub ,canary: }`,
+  `set-var(txn.draw) req.cook_val(${cookie}) if ${has("share")} { req.cook(${cookie}) -m reg '^[0-9]{1,4}$' }`,
+  `set-var(txn.new_draw) rand(${drawMax}) if ${has("share")} !${has("draw")}`,
+  `set-var(txn.draw) var(txn.new_draw) if ${has("new_draw")}`,
+  `set-var(txn.backend) '${field(5)}' if ${has("share")} { var(txn.draw),sub(txn.share) -m int lt 0 }`,
+];
+
+const cookieLine = `http-response add-header set-cookie "${cookie}=%[var(txn.new_draw)]; Path=/; HttpOnly; SameSite=Lax" if ${has("new_draw")}`;

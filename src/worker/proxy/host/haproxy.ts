@@ -1,0 +1,211 @@
+// Serves the sites with the host's HAProxy. All files are in one folder in memory, which only the daemon's user can
+// enter. It has the newest sites, and a numbered folder for each process.
+
+import { createHash } from "node:crypto";
+import { existsSync } from "node:fs";
+import { mkdir, readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { type Log, onAbort } from "../../../base/index.js";
+import { type ProxyCertificate, SiteChange, type SiteRequests } from "../../../gen/skep/v1/sites.js";
+import { balancerAddress, uplinkAddress } from "../../network/uplink.js";
+import { controlFile, type ProxyAddresses, type ProxyFacts, proxyFiles } from "../config.js";
+import { noSites, type Proxy, type SiteFaults, type SiteSet } from "../proxy.js";
+import { alertOf, refusedOf, takenPortText } from "../refusals.js";
+import { checkedSites } from "../site-checks.js";
+import { numberOf, Processes } from "./processes.js";
+import { check, findProgram, type Program, programFolders, start } from "./program.js";
+
+/** Later releases must read these files, and find the processes as program.ts does. */
+const sitesFile = "sites";
+const digestFile = "digest";
+
+export interface HaproxyOptions {
+  /** The folder's path, which may not exist. */
+  readonly locate: () => Promise<string>;
+  /** Creates the folder, or checks that it is private. */
+  readonly open: () => Promise<string>;
+  readonly log: Log;
+  /** Absent: the ports 80 and 443 of all addresses, and the host's balancer. */
+  readonly addresses?: ProxyAddresses;
+  readonly reuseRate?: number;
+  readonly programFolders?: readonly string[];
+}
+
+export class Haproxy implements Proxy {
+  readonly #options: HaproxyOptions;
+  #processes: Processes | undefined;
+  #onEnd: (() => void) | undefined;
+  #served: { readonly set: SiteSet; readonly faults: SiteFaults } | undefined;
+  #number = 0;
+  /** Why HAProxy refuses a certificate, by its text. */
+  #refused = new Map<string, string>();
+
+  constructor(options: HaproxyOptions) {
+    this.#options = options;
+  }
+
+  async recall(): Promise<SiteSet | undefined> {
+    const { locate, open } = this.#options;
+    if (!existsSync(await locate().catch(() => ""))) return undefined;
+    try {
+      const { sites, certificates, settings } = SiteChange.decode(await readFile(join(await open(), sitesFile)));
+      return { sites, certificates, settings };
+    } catch {
+      return noSites;
+    }
+  }
+
+  async serve(set: SiteSet, signal: AbortSignal): Promise<SiteFaults> {
+    if (set === this.#served?.set && (await this.#processes?.current()) !== undefined) return this.#served.faults;
+    const root = await this.#options.open();
+    try {
+      const saved = join(root, sitesFile);
+      await writeFile(`${saved}.part`, SiteChange.encode({ ...wholeChange, ...set }).finish(), { mode: 0o600 });
+      await rename(`${saved}.part`, saved);
+      this.#processes ??= await this.#adopt(root);
+      this.#served = undefined;
+      this.#served = { set, faults: await this.#reload(set, root, this.#processes, signal) };
+      return this.#served.faults;
+    } finally {
+      if (signal.aborted) this.#release();
+    }
+  }
+
+  async takeRequests(): Promise<readonly SiteRequests[]> {
+    return (await this.#processes?.takeRequests()) ?? [];
+  }
+
+  async stop(): Promise<void> {
+    const root = await this.#options.locate().catch(() => undefined);
+    this.#release();
+    this.#refused.clear();
+    if (root === undefined) return;
+    await rm(join(root, sitesFile), { force: true });
+    await new Processes(root, this.#options.log, () => {}).stop();
+    await rm(root, { recursive: true, force: true });
+  }
+
+  watch(onEnd: () => void, signal: AbortSignal): void {
+    this.#onEnd = onEnd;
+    onAbort(signal, () => this.#release());
+  }
+
+  #release(): void {
+    this.#processes?.release();
+    this.#processes = undefined;
+    this.#served = undefined;
+  }
+
+  async #adopt(root: string): Promise<Processes> {
+    const processes = new Processes(root, this.#options.log, () => this.#onEnd?.());
+    await processes.adopt();
+    const folders = (await readdir(root)).filter((name) => numberOf(name) > 0);
+    this.#number = Math.max(this.#number, ...folders.map(numberOf));
+    const current = await processes.current();
+    for (const name of folders) if (join(root, name) !== current) await rm(join(root, name), everything);
+    return processes;
+  }
+
+  async #reload(set: SiteSet, root: string, processes: Processes, signal: AbortSignal): Promise<SiteFaults> {
+    const program = await findProgram(this.#options.programFolders ?? programFolders(), signal);
+    const facts = await this.#facts(program, root);
+    const { sites, faults } = checkedSites(set.sites);
+    const pems = new Set(set.certificates.map(({ pem }) => pem));
+    this.#refused = new Map([...this.#refused].filter(([pem]) => pems.has(pem)));
+    const usable = (): SiteSet => ({
+      ...set,
+      sites,
+      certificates: set.certificates.filter(({ pem }) => !this.#refused.has(pem)),
+    });
+    const tryStart = () => this.#start(proxyFiles(usable(), facts), { program, root, processes, signal });
+    let output = await tryStart();
+    if (output !== undefined && takenPortText(output) === undefined) {
+      if (await this.#findRefused(usable(), facts, { program, root, processes, signal })) output = await tryStart();
+    }
+    if (output !== undefined) throw new Error(takenPortText(output) ?? `haproxy does not start: ${alertOf(output)}`);
+    const reasons = new Map(set.certificates.map(({ id, pem }) => [id, this.#refused.get(pem)]));
+    const refused = sites.flatMap(({ name, certificateId }) => {
+      const reason = reasons.get(certificateId);
+      return reason === undefined ? [] : [[name, `haproxy refuses the certificate, so replace it: ${reason}`] as const];
+    });
+    return { ...faults, ...Object.fromEntries(refused) };
+  }
+
+  /** Returns the output of a start that failed. The process before it then goes on. */
+  async #start(files: Files, { program, root, processes, signal }: Reload): Promise<string | undefined> {
+    const digest = createHash("sha256")
+      .update(JSON.stringify([...files]))
+      .digest("hex");
+    const current = await processes.current();
+    if (current && (await readFile(join(current, digestFile), "utf8").catch(() => "")) === digest) return undefined;
+    const folder = join(root, String((this.#number += 1)));
+    try {
+      await writeFiles(folder, new Map([...files, [digestFile, digest]]));
+      const { isOk, output } = await start(program, folder, current && join(current, controlFile), signal);
+      if (isOk) await processes.replace(folder);
+      else await rm(folder, everything);
+      if (isOk) this.#options.log.debug("the proxy has a new configuration", { number: this.#number });
+      // The port may be held by a process whose daemon died while it started.
+      else if (current === undefined) await processes.adopt();
+      return isOk ? undefined : output;
+    } catch (error) {
+      // The new process may run without answering.
+      if (!signal.aborted) await processes.adopt();
+      if ((await processes.current()) !== folder && !signal.aborted) await rm(folder, everything);
+      throw error;
+    } finally {
+      for (const name of files.keys()) if (name.endsWith(".pem")) await rm(join(folder, name), { force: true });
+    }
+  }
+
+  /** True: HAProxy refuses some of the certificates, and nothing else. */
+  async #findRefused(set: SiteSet, facts: ProxyFacts, { program, root, signal }: Reload): Promise<boolean> {
+    const folder = join(root, "check");
+    const alerts = new Map<ProxyCertificate | undefined, string>();
+    const accepts = async (certificates: readonly ProxyCertificate[]): Promise<boolean> => {
+      const ids = new Set(certificates.map(({ id }) => id));
+      const sites = set.sites.filter(({ certificateId }) => ids.has(certificateId));
+      try {
+        await writeFiles(folder, proxyFiles({ ...set, sites, certificates }, facts));
+        const { isOk, output } = await check(program, folder, signal);
+        alerts.set(certificates[0], alertOf(output).replace(/^parsing .*? : /, ""));
+        return isOk;
+      } finally {
+        await rm(folder, everything);
+      }
+    };
+    const refused = (await accepts([])) ? await refusedOf(set.certificates, accepts) : [];
+    for (const each of refused) this.#refused.set(each.pem, alerts.get(each) ?? "");
+    return refused.length > 0;
+  }
+
+  async #facts(program: Program, root: string): Promise<ProxyFacts> {
+    const chroot = process.geteuid?.() === 0 ? join(root, "empty") : undefined;
+    if (chroot !== undefined) await mkdir(chroot, { recursive: true, mode: 0o555 });
+    const addresses = this.#options.addresses ?? {
+      listen: existsSync("/proc/net/if_inet6") ? ["0.0.0.0", "::"] : ["0.0.0.0"],
+      httpPort: 80,
+      httpsPort: 443,
+      balancer: balancerAddress,
+      source: uplinkAddress,
+    };
+    return { ...program, ...addresses, chroot, reuseRate: this.#options.reuseRate };
+  }
+}
+
+type Files = ReadonlyMap<string, string>;
+
+interface Reload {
+  readonly program: Program;
+  readonly root: string;
+  readonly processes: Processes;
+  readonly signal: AbortSignal;
+}
+
+const everything = { recursive: true, force: true } as const;
+const wholeChange = { number: 0, whole: true, isContinued: false, removedSites: [], removedCertificates: [] };
+
+async function writeFiles(folder: string, files: Files): Promise<void> {
+  await mkdir(folder, { recursive: true, mode: 0o700 });
+  for (const [name, text] of files) await writeFile(join(folder, name), text, { mode: 0o600 });
+}

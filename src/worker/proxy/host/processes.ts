@@ -1,0 +1,164 @@
+// The HAProxy processes of one daemon. The newest takes the connections, and the older ones finish theirs. There is no
+// master process: a new process gets the listening sockets from the one before it.
+
+import { rm } from "node:fs/promises";
+import { totalmem } from "node:os";
+import { basename, join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Log } from "../../../base/index.js";
+import type { SiteRequests } from "../../../gen/skep/v1/sites.js";
+import { controlFile } from "../config.js";
+import { RequestCounter } from "../requests.js";
+import { Control } from "./control.js";
+import { folderOf, memoryOf, processesOf, signalProcess } from "./program.js";
+
+/** @limit Sites: earlier configurations that keep their open connections on one node */
+const oldProcessesMax = 100;
+/** The old processes may take this share of the host's memory. */
+const oldMemoryShare = 0.25;
+/** When the proxy stops, open requests get this much time. */
+const stopMs = 3_000;
+const pollMs = 20;
+
+interface Process {
+  readonly pid: number;
+  readonly folder: string;
+  readonly counter: RequestCounter;
+  /** Absent: it was old already when this daemon began. */
+  control?: Control | undefined;
+}
+
+export class Processes {
+  readonly #root: string;
+  readonly #log: Log;
+  readonly #onEnd: () => void;
+  #current: Process | undefined;
+  /** The oldest comes first. */
+  #old: Process[] = [];
+  #requests: SiteRequests[] = [];
+
+  constructor(root: string, log: Log, onEnd: () => void) {
+    this.#root = root;
+    this.#log = log;
+    this.#onEnd = onEnd;
+  }
+
+  /** Takes over the processes that run. Their requests so far are left out, because they may have been reported. */
+  async adopt(): Promise<void> {
+    this.release();
+    const found = [...(await processesOf(this.#root))].map(([pid, folder]) => newProcess(pid, folder));
+    this.#old = found.sort((a, b) => numberOf(a.folder) - numberOf(b.folder));
+    for (const each of this.#old.toReversed()) {
+      if (this.#current || !(await this.#connect(each))) await signalProcess(each.pid, this.#root, "SIGUSR1");
+      else this.#current = each;
+    }
+    this.#old = this.#old.filter((each) => each !== this.#current);
+    if (this.#current) await this.#count(this.#current);
+    this.#requests = [];
+  }
+
+  /** The folder of the process that takes connections. Undefined: there is none. */
+  async current(): Promise<string | undefined> {
+    const current = this.#current;
+    if (!current || current.control?.isOpen) return current?.folder;
+    // HAProxy closes the connection of a daemon that was frozen.
+    if (!current.control?.isFrozen && (await this.#connect(current))) return current.folder;
+    // @log The process was killed, crashed or hung. Its open connections are lost, and Skep starts a new process.
+    this.#log.warn("the proxy has ended", { pid: current.pid, wasFrozen: current.control?.isFrozen === true });
+    await this.#kill(current);
+    this.#current = undefined;
+    return undefined;
+  }
+
+  /** Makes the process that has started in this folder the current one, once it answers. */
+  async replace(folder: string): Promise<void> {
+    const control = await Control.open(join(folder, controlFile), this.#onEnd);
+    if (!control) throw new Error("haproxy ended right after its start");
+    await control.ask("prompt");
+    const pid = infoOf(await control.ask("show info"), "Pid");
+    const before = this.#current;
+    this.#current = { ...newProcess(pid, folder), control };
+    if (!before) return;
+    // HAProxy 2.4 hides the counters of a process that stops.
+    await this.#count(before);
+    await signalProcess(before.pid, this.#root, "SIGUSR1");
+    this.#old.push(before);
+    await this.#bound();
+  }
+
+  async takeRequests(): Promise<readonly SiteRequests[]> {
+    await Promise.all([this.#current && this.#count(this.#current), ...this.#old.map((old) => this.#checkOld(old))]);
+    return this.#requests.splice(0);
+  }
+
+  async stop(): Promise<void> {
+    this.release();
+    const all = [...(await processesOf(this.#root))].map(([pid, folder]) => newProcess(pid, folder));
+    for (const { pid } of all) await signalProcess(pid, this.#root, "SIGUSR1");
+    await Promise.all(all.map((each) => this.#ended(each, stopMs).then(() => this.#kill(each))));
+  }
+
+  /** The processes keep running. */
+  release(): void {
+    for (const each of [this.#current, ...this.#old]) each?.control?.close();
+    this.#current = undefined;
+    this.#old = [];
+  }
+
+  /** A process that hangs would keep the ports, so it is killed. */
+  async #connect(each: Process): Promise<boolean> {
+    each.control = await Control.open(join(each.folder, controlFile), this.#onEnd);
+    await each.control?.ask("prompt").catch(() => undefined);
+    if (each.control?.isFrozen) await this.#kill(each);
+    return each.control?.isOpen === true;
+  }
+
+  async #count({ control, counter }: Process): Promise<void> {
+    if (!control?.isOpen) return;
+    const requests = await counter.take((command) => control.ask(command)).catch(() => []);
+    this.#requests.push(...requests);
+  }
+
+  async #checkOld(old: Process): Promise<void> {
+    const info = await old.control?.ask("show info").catch(() => undefined);
+    await this.#count(old);
+    if (info !== undefined && infoOf(info, "CurrConns") === 0) old.control?.close();
+    if (old.control?.isFrozen || (await folderOf(old.pid, this.#root)) === undefined) await this.#kill(old);
+  }
+
+  async #bound(): Promise<void> {
+    let bytes = 0;
+    for (const [at, old] of this.#old.toReversed().entries()) {
+      bytes += await memoryOf(old.pid);
+      if (at === 0 || (at < oldProcessesMax && bytes <= totalmem() * oldMemoryShare)) continue;
+      // @log Each change of the sites leaves a process until its websockets end. Too many were left, so the oldest ended.
+      this.#log.warn("closed the connections of an earlier proxy configuration", { pid: old.pid });
+      await this.#kill(old);
+    }
+  }
+
+  async #kill(each: Process): Promise<void> {
+    each.control?.close();
+    await signalProcess(each.pid, this.#root, "SIGKILL");
+    await this.#ended(each, stopMs);
+    await rm(each.folder, { recursive: true, force: true }).catch(() => undefined);
+    this.#old = this.#old.filter((other) => other !== each);
+  }
+
+  async #ended({ pid }: Process, limitMs: number): Promise<void> {
+    for (let ms = 0; ms < limitMs && (await folderOf(pid, this.#root)) !== undefined; ms += pollMs) await sleep(pollMs);
+  }
+}
+
+/** Each configuration has a folder with its number. */
+export function numberOf(folder: string): number {
+  return Number(basename(folder)) || 0;
+}
+
+function newProcess(pid: number, folder: string): Process {
+  return { pid, folder, counter: new RequestCounter() };
+}
+
+function infoOf(text: string, name: string): number {
+  return Number(new RegExp(`^${name}: (\\d+)$`, "m").exec(text)?.[1]);
+}

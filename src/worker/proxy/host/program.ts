@@ -1,0 +1,112 @@
+// Runs the host's `haproxy`, and finds its processes.
+
+import { spawn } from "node:child_process";
+import { access, constants, readdir, readFile, readlink } from "node:fs/promises";
+import { availableParallelism, getPriority } from "node:os";
+import { basename, join } from "node:path";
+import { configFile, folderVariable, type ProxyFacts } from "../config.js";
+
+/** The longest start. A thousand certificates take seconds. */
+const startMs = 120_000;
+/** @limit Sites: open connections of clients on one node */
+const connectionsMax = 50_000;
+/** Each process that still has a websocket keeps its threads. */
+const threadsMax = 8;
+/** Files that a process needs beside its connections. */
+const spareFiles = 200;
+const installText = "install it with 'apt-get install haproxy' or 'dnf install haproxy'";
+
+export interface Program extends Pick<ProxyFacts, "majorVersion" | "threads" | "connectionsMax"> {
+  readonly path: string;
+}
+
+export interface Outcome {
+  readonly isOk: boolean;
+  readonly output: string;
+}
+
+/** The places in which `haproxy` is looked for. A service's PATH may lack the folders for administrators. */
+export function programFolders(): readonly string[] {
+  return [
+    ...(process.env["PATH"] ?? "").split(":").filter((each) => each.startsWith("/")),
+    "/usr/local/sbin",
+    "/usr/sbin",
+  ];
+}
+
+/** Rejects with the remedy. */
+export async function findProgram(folders: readonly string[], signal: AbortSignal): Promise<Program> {
+  const paths = folders.map((folder) => join(folder, "haproxy"));
+  const found = await Promise.allSettled(paths.map((path) => access(path, constants.X_OK)));
+  const path = paths.find((_, at) => found[at]?.status === "fulfilled");
+  if (path === undefined) throw new Error(`haproxy is not installed: ${installText}`);
+  const { output } = await run([path, "-v"], "/", signal);
+  const [, major, minor] = /version (\d+)\.(\d+)/.exec(output) ?? [];
+  if (major === undefined) throw new Error(`${path} does not run: ${output.trim() || "it gave no reason"}`);
+  if (Number(major) * 100 + Number(minor) < 204) {
+    throw new Error(`haproxy ${major}.${minor} is too old: install version 2.4 or newer`);
+  }
+  const filesMax = Number(/^Max open files +\S+ +(\d+)/m.exec(await readFile("/proc/self/limits", "utf8"))?.[1]);
+  return {
+    path,
+    majorVersion: Number(major),
+    threads: Math.min(threadsMax, availableParallelism()),
+    // A connection may also have two pipes.
+    connectionsMax: Math.min(connectionsMax, Math.floor((filesMax - spareFiles) / 3) || connectionsMax),
+  };
+}
+
+/** Resolves when the process listens, in a session of its own. It does not inherit the daemon's priority. */
+export function start({ path }: Program, folder: string, sockets: string | undefined, signal: AbortSignal) {
+  const words = ["-D", "-f", join(folder, configFile), ...(sockets === undefined ? [] : ["-x", sockets])];
+  return run(["nice", "-n", String(Math.max(0, -getPriority())), path, ...words], folder, signal);
+}
+
+export function check({ path }: Program, folder: string, signal: AbortSignal): Promise<Outcome> {
+  return run([path, "-c", "-f", configFile], folder, signal);
+}
+
+function run([program = "", ...words]: readonly string[], cwd: string, signal: AbortSignal): Promise<Outcome> {
+  return new Promise((resolve, reject) => {
+    const env = { PATH: process.env["PATH"], LC_ALL: "C", [folderVariable]: basename(cwd) };
+    const options = { cwd, env, signal, detached: true, timeout: startMs, killSignal: "SIGKILL" } as const;
+    const child = spawn(program, words, { ...options, stdio: ["ignore", "pipe", "pipe"] });
+    let output = "";
+    child.on("error", reject).on("close", (code) => resolve({ isOk: code === 0, output }));
+    for (const stream of [child.stdout, child.stderr]) stream?.on("data", (chunk) => (output += String(chunk)));
+  });
+}
+
+/** The folder below `root` with which this process was started. Undefined: it has ended, or is another program. */
+export async function folderOf(pid: number, root: string): Promise<string | undefined> {
+  const words = (await readFile(`/proc/${pid}/cmdline`, "utf8").catch(() => "")).split("\0");
+  const config = words[1] === "-D" && words[2] === "-f" ? words[3] : undefined;
+  return config?.startsWith(`${root}/`) ? config.slice(0, config.lastIndexOf("/")) : undefined;
+}
+
+/** Asks the kernel, because a daemon may have died before it could note a process. */
+export async function processesOf(root: string): Promise<ReadonlyMap<number, string>> {
+  const found = new Map<number, string>();
+  const mounts = (pid: number | "self") => readlink(`/proc/${pid}/ns/mnt`).catch(() => undefined);
+  for (const pid of (await readdir("/proc")).map(Number).filter(Boolean)) {
+    const folder = await folderOf(pid, root);
+    // A daemon in a container may have a folder with the same path.
+    if (folder !== undefined && (await mounts(pid)) === (await mounts("self"))) found.set(pid, folder);
+  }
+  return found;
+}
+
+/** Checks the process first, because its id may have been given again. */
+export async function signalProcess(pid: number, root: string, name: "SIGUSR1" | "SIGKILL"): Promise<void> {
+  try {
+    if ((await folderOf(pid, root)) !== undefined) process.kill(pid, name);
+  } catch {
+    // The process has ended already.
+  }
+}
+
+/** 0: the process has ended. */
+export async function memoryOf(pid: number): Promise<number> {
+  const status = await readFile(`/proc/${pid}/status`, "utf8").catch(() => "");
+  return Number(/^RssAnon:\s+(\d+)/m.exec(status)?.[1] ?? 0) * 1024;
+}

@@ -1,0 +1,38 @@
+// The proxy of simulated hosts and embedded engines. It opens no port.
+
+import type { SiteRequests } from "../../gen/skep/v1/sites.js";
+import type { Proxy, SiteFaults, SiteSet } from "./proxy.js";
+import { checkedSites } from "./site-checks.js";
+
+export class MemoryProxy implements Proxy {
+  /** Undefined: the proxy does not run. */
+  served: SiteSet | undefined;
+  /** While it is set, the proxy takes no sites. */
+  fault: string | undefined;
+  readonly #requests: SiteRequests[] = [];
+
+  /** Stands for requests that were answered. */
+  count(serviceId: string, isCanary: boolean, requests: number, errors = 0): void {
+    this.#requests.push({ serviceId, isCanary, requests, errors });
+  }
+
+  async recall(): Promise<SiteSet | undefined> {
+    return this.served;
+  }
+
+  async serve(set: SiteSet): Promise<SiteFaults> {
+    if (this.fault !== undefined) throw new Error(this.fault);
+    this.served = set;
+    return checkedSites(set.sites).faults;
+  }
+
+  async takeRequests(): Promise<readonly SiteRequests[]> {
+    return this.#requests.splice(0);
+  }
+
+  async stop(): Promise<void> {
+    this.served = undefined;
+  }
+
+  watch(): void {}
+}

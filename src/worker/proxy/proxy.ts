@@ -1,0 +1,32 @@
+// What the worker needs from the program that serves its sites.
+
+import type { ProxyCertificate, ProxySettings, ProxySite, SiteRequests } from "../../gen/skep/v1/sites.js";
+
+/** Everything that a node serves. */
+export interface SiteSet {
+  readonly sites: readonly ProxySite[];
+  readonly certificates: readonly ProxyCertificate[];
+  readonly settings?: ProxySettings | undefined;
+}
+
+export const noSites: SiteSet = { sites: [], certificates: [] };
+
+/** Why single sites are not served, by name. */
+export type SiteFaults = Readonly<Record<string, string>>;
+
+/** It outlives the daemon, but not the machine. Calls do not overlap. */
+export interface Proxy {
+  /** The sites that an earlier daemon has left. Never rejects. */
+  recall(): Promise<SiteSet | undefined>;
+  /**
+   * Starts, adopts or reloads the proxy, unless it serves this set already. Rejects with a fault and its remedy. The
+   * sites of the last call that succeeded are then still served, if possible.
+   */
+  serve(set: SiteSet, signal: AbortSignal): Promise<SiteFaults>;
+  /** The requests since the last call. It also ends a process that hangs. Never rejects. */
+  takeRequests(): Promise<readonly SiteRequests[]>;
+  /** Ends the proxy, and forgets its sites and keys. */
+  stop(): Promise<void>;
+  /** Until the signal is aborted, `onEnd` is called when the proxy ends by itself. Aborting leaves the proxy running. */
+  watch(onEnd: () => void, signal: AbortSignal): void;
+}

@@ -1,0 +1,82 @@
+// Turns the counters of one HAProxy process into requests and errors by service.
+
+import type { SiteRequests } from "../../gen/skep/v1/sites.js";
+import { fallbackServer, sideOf } from "./backends.js";
+
+/** One line of `show stat`. A backend counts requests when they end, and a server counts the answers of tasks. */
+interface Row {
+  readonly backend: string;
+  readonly server: string;
+  readonly all: number;
+  readonly clientErrors: number;
+  /** 5xx, and requests that ended without a status. */
+  readonly errors: number;
+}
+
+/** With more busy backends, one listing of all servers is cheaper than a listing for each. */
+const listingsMax = 20;
+
+export class RequestCounter {
+  /** The requests of each backend at the last reading. */
+  readonly #totals = new Map<string, number>();
+  /** What was passed on so far, by backend and side. */
+  readonly #taken = new Map<string, SiteRequests>();
+
+  /** The requests since the last call. `ask` runs a command of HAProxy's control socket. */
+  async take(ask: (command: string) => Promise<string>): Promise<readonly SiteRequests[]> {
+    const backends = parseRows(await ask("show stat -1 2 -1"));
+    const busy = backends.filter(({ backend, all }) => sideOf(backend) && all !== (this.#totals.get(backend) ?? 0));
+    const servers: Row[] = [];
+    for (const name of busy.length > listingsMax ? ["-1"] : busy.map(({ backend }) => backend)) {
+      servers.push(...parseRows(await ask(`show stat ${name} 4 -1`)));
+    }
+    return busy.flatMap((row) => {
+      this.#totals.set(row.backend, row.all);
+      const own = servers.filter(({ backend }) => backend === row.backend);
+      return totalsOf(row, own).map((total) => this.#added(`${row.backend} ${total.isCanary}`, total));
+    });
+  }
+
+  /** Servers and backends count at different moments, so a difference between them can fall for a while. */
+  #added(key: string, total: SiteRequests): SiteRequests {
+    const before = this.#taken.get(key) ?? { requests: 0, errors: 0 };
+    const requests = Math.max(0, total.requests - before.requests);
+    const errors = Math.min(requests, Math.max(0, total.errors - before.errors));
+    this.#taken.set(key, { ...total, requests: before.requests + requests, errors: before.errors + errors });
+    return { ...total, requests, errors };
+  }
+}
+
+/** One entry for each service and side that has requests. */
+export function summed(all: readonly SiteRequests[]): readonly SiteRequests[] {
+  const sums = new Map<string, SiteRequests>();
+  for (const each of all.filter(({ requests }) => requests > 0)) {
+    const key = `${each.serviceId} ${each.isCanary}`;
+    const { requests = 0, errors = 0 } = sums.get(key) ?? {};
+    sums.set(key, { ...each, requests: requests + each.requests, errors: errors + each.errors });
+  }
+  return [...sums.values()];
+}
+
+function totalsOf(row: Row, servers: readonly Row[]): readonly SiteRequests[] {
+  const { serviceId = "", isCanary = false } = sideOf(row.backend) ?? {};
+  // HAProxy notes a 400 when a client gives up waiting. A task that hangs must not look healthy.
+  const unanswered = Math.max(0, row.clientErrors - servers.reduce((sum, each) => sum + each.clientErrors, 0));
+  const { all = 0, errors = 0 } = servers.find(({ server }) => server === fallbackServer) ?? {};
+  return [
+    { serviceId, isCanary, requests: row.all - all, errors: row.errors + unanswered - errors },
+    ...(isCanary ? [{ serviceId, isCanary: false, requests: all, errors }] : []),
+  ];
+}
+
+function parseRows(csv: string): readonly Row[] {
+  const [head = "", ...lines] = csv.trim().split("\n");
+  const columns = ["1xx", "2xx", "3xx", "4xx", "5xx", "other"].map((kind) => head.split(",").indexOf(`hrsp_${kind}`));
+  return lines.map((line) => {
+    const fields = line.split(",", Math.max(...columns) + 1);
+    const counts = columns.map((at) => Number(fields[at]) || 0);
+    const [, , , clientErrors = 0, serverErrors = 0, others = 0] = counts;
+    const [backend = "", server = ""] = fields;
+    return { backend, server, all: counts.reduce((a, b) => a + b), clientErrors, errors: serverErrors + others };
+  });
+}

@@ -1,0 +1,46 @@
+// Keeps text that could mean something to HAProxy out of its files. The leader has checked it too, but it may run
+// another release.
+
+import { goQuote } from "../../base/index.js";
+import type { ProxyRoute, ProxySite } from "../../gen/skep/v1/sites.js";
+import type { SiteFaults } from "./proxy.js";
+
+const labels = String.raw`[a-z0-9_-]+(\.[a-z0-9_-]+)*`;
+const segments = String.raw`(/(?!\.\.?(/|$))[\w.~-]+)*`;
+const namePattern = new RegExp(String.raw`^(\*\.)?${labels}$`);
+const pathPattern = new RegExp(`^${segments}$`);
+const originPattern = new RegExp(`^https?://${labels}${segments}$`);
+/** Longer texts would not fit the lines and buffers of HAProxy. */
+const lengthMax = 1_024;
+
+/** A site with one bad route is left out as a whole, or another of its routes would get that route's requests. */
+export function checkedSites(all: readonly ProxySite[]): { sites: readonly ProxySite[]; faults: SiteFaults } {
+  const sites: ProxySite[] = [];
+  const faults: [string, string][] = [];
+  for (const site of all) {
+    const fault = faultOf(site);
+    if (fault === undefined) sites.push(site);
+    else faults.push([site.name, `this node cannot serve ${fault}`]);
+  }
+  return { sites, faults: Object.fromEntries(faults) };
+}
+
+function faultOf({ name, routes, redirectTo }: ProxySite): string | undefined {
+  if (!fits(name, namePattern)) return `the name ${goQuote(name)}`;
+  if (redirectTo !== "" && !fits(redirectTo, originPattern)) return `a redirect to ${goQuote(redirectTo)}`;
+  const bad = routes.find((route) => !isSound(route));
+  return bad && `the route ${goQuote(bad.path)}`;
+}
+
+function isSound({ path, serviceId, port, canary }: ProxyRoute): boolean {
+  const hasSoundCanary = !canary || (isPort(canary.port) && canary.share >= 0 && canary.share <= 1);
+  return fits(path, pathPattern) && fits(serviceId, /^[\w-]{1,64}$/) && isPort(port) && hasSoundCanary;
+}
+
+function fits(text: string, pattern: RegExp): boolean {
+  return text.length <= lengthMax && pattern.test(text);
+}
+
+function isPort(port: number): boolean {
+  return port >= 1 && port <= 65_535;
+}

@@ -1,0 +1,209 @@
+// Keeps the proxy of this node running with the leader's sites, and reports its state and its requests.
+
+import { backoffMs, messageOf, ProblemLog, sleep, Wake, type World } from "../../base/index.js";
+import type { SiteChange, SiteReport, SiteRequests } from "../../gen/skep/v1/sites.js";
+import { deepEqual } from "../../model/index.js";
+import type { IngressState } from "../network/index.js";
+import type { SiteFirewall } from "./firewall.js";
+import { noSites, type Proxy, type SiteFaults, type SiteSet } from "./proxy.js";
+import { summed } from "./requests.js";
+
+/** Time between two reports of requests. */
+const reportMs = 2_000;
+/** Changes that come within this time share a reload. */
+const gatherMs = 100;
+/** Time between two tries after a fault. */
+const retry = { firstMs: 500, maxMs: 5_000 };
+/** An ingress network that is not set up after this time is a fault. */
+const ingressMs = 30_000;
+const ingressPollMs = 100;
+/** A report must fit one message. */
+const siteFaultsMax = 100;
+const faultLengthMax = 400;
+
+export interface SitesModules extends Omit<World, "metrics"> {
+  /** Absent: the engine is on another host. */
+  readonly proxy?: Proxy | undefined;
+  /** Absent: the host has no real firewall. */
+  readonly firewall?: Pick<SiteFirewall, "update"> | undefined;
+  readonly ingress: () => IngressState;
+  /** Without a session the report is dropped. */
+  readonly report: (report: SiteReport) => void;
+}
+
+export class Sites {
+  readonly #modules: SitesModules;
+  readonly #wake = new Wake();
+  readonly #faultLog: ProblemLog;
+  /** The parts of a change whose last message has not come yet. */
+  #parts: SiteChange[] = [];
+  #set = noSites;
+  /** The numbers of the newest change, and of the newest that is served. */
+  #session = { received: 0, applied: 0 };
+  /** Whether the proxy may run. */
+  #isStarted = false;
+  #isRemoved = false;
+  #fault = "";
+  #siteFaults: SiteFaults = {};
+  #failures = 0;
+  #retryAtMs = 0;
+  #countedAtMs = 0;
+  #pendingSinceMs: number | undefined;
+  #reported: object | undefined;
+  #lastRound: Promise<unknown> = Promise.resolve();
+
+  constructor(modules: SitesModules) {
+    this.#modules = modules;
+    const texts = {
+      // @log `fault` names the cause and its remedy. Skep retries within 5 s.
+      failureMessage: "cannot serve sites",
+      recoveryMessage: "sites are served again",
+    };
+    this.#faultLog = new ProblemLog(texts, modules.log);
+  }
+
+  get hasAny(): boolean {
+    return this.#isStarted || this.#set.sites.length > 0;
+  }
+
+  /** Takes over the sites of an earlier daemon, so they need no leader. Call it before `run`. */
+  async recall(): Promise<void> {
+    const set = await this.#modules.proxy?.recall();
+    this.#isStarted = set !== undefined;
+    this.#set = set ?? noSites;
+  }
+
+  /** The numbers of changes count only within a session. */
+  sessionOpened(): void {
+    this.#parts = [];
+    this.#session = { received: 0, applied: 0 };
+    this.#reported = undefined;
+  }
+
+  apply(part: SiteChange): void {
+    if (this.#isRemoved) return;
+    this.#parts.push(part);
+    if (part.isContinued) return;
+    this.#set = changed(this.#set, this.#parts.splice(0));
+    this.#session.received = part.number;
+    this.#retryAtMs = 0;
+    this.#wake.notify();
+  }
+
+  /** Runs until the signal is aborted. The proxy keeps running. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { clock, proxy } = this.#modules;
+    proxy?.watch(() => this.#wake.notify(), signal);
+    if (!this.hasAny) await this.#wake.wait(signal);
+    for (;;) {
+      await sleep(clock, gatherMs, signal);
+      await this.#queueRound(signal);
+      if (!this.hasAny) await this.#wake.wait(signal);
+      else await this.#wake.waitAtMost(clock, this.#isPending ? ingressPollMs : reportMs - gatherMs, signal);
+    }
+  }
+
+  /** Ends the proxy because the node left the swarm. */
+  async removeAll(signal: AbortSignal): Promise<void> {
+    this.#isRemoved = true;
+    this.#set = noSites;
+    this.#retryAtMs = 0;
+    await this.#queueRound(signal);
+  }
+
+  /** Starts a round when the previous round has ended. */
+  #queueRound(signal: AbortSignal): Promise<void> {
+    const round = this.#lastRound.then(() => this.#round(signal));
+    this.#lastRound = round.catch(() => undefined);
+    return round;
+  }
+
+  async #round(signal: AbortSignal): Promise<void> {
+    const { clock, proxy } = this.#modules;
+    const [set, session, number] = [this.#set, this.#session, this.#session.received];
+    if (!this.#isStarted) this.#countedAtMs = clock.monotonic();
+    if (this.hasAny) await this.#modules.firewall?.update(set.sites.length > 0);
+    if (clock.monotonic() >= this.#retryAtMs) await this.#serve(set, signal);
+    const ingress = set.sites.length > 0 ? this.#ingress() : "ready";
+    if (this.#fault === "" && ingress === "ready") session.applied = number;
+    const fault = this.#fault || (typeof ingress === "object" ? ingress.fault : "");
+    if (fault === "") this.#faultLog.recovered();
+    else this.#faultLog.failed({ fault });
+    this.#report(fault);
+    if (!proxy || !this.#isStarted || clock.monotonic() - this.#countedAtMs < reportMs) return;
+    const requests = summed(await proxy.takeRequests());
+    const periodMs = Math.round(clock.monotonic() - this.#countedAtMs);
+    this.#countedAtMs = clock.monotonic();
+    this.#report(fault, { requests, periodMs });
+  }
+
+  async #serve(set: SiteSet, signal: AbortSignal): Promise<void> {
+    const { proxy, clock, random } = this.#modules;
+    try {
+      if (set.sites.length === 0) {
+        if (this.#isStarted) await proxy?.stop();
+        this.#isStarted = false;
+        this.#pendingSinceMs = undefined;
+        this.#siteFaults = {};
+      } else {
+        if (!proxy) throw new Error(remoteEngineText);
+        this.#isStarted = true;
+        this.#siteFaults = await proxy.serve(set, signal);
+      }
+      this.#fault = "";
+      this.#failures = 0;
+    } catch (error) {
+      signal.throwIfAborted();
+      this.#fault = messageOf(error);
+      this.#failures += 1;
+      if (set === this.#set) this.#retryAtMs = clock.monotonic() + backoffMs(retry, this.#failures, random);
+    }
+  }
+
+  #ingress(): IngressState {
+    const { clock, ingress } = this.#modules;
+    const state = ingress();
+    this.#pendingSinceMs = state === "pending" ? (this.#pendingSinceMs ?? clock.monotonic()) : undefined;
+    if (state === "ready" || this.#isPending) return state;
+    const cause = state === "pending" ? "it is not set up" : state.fault;
+    return { fault: `the ingress network does not work on this node: ${cause}` };
+  }
+
+  get #isPending(): boolean {
+    return this.#pendingSinceMs !== undefined && this.#modules.clock.monotonic() - this.#pendingSinceMs < ingressMs;
+  }
+
+  #report(fault: string, counts?: { requests: readonly SiteRequests[]; periodMs: number }): void {
+    const siteFaults = Object.entries(this.#siteFaults).slice(0, siteFaultsMax);
+    const state = {
+      applied: this.#session.applied,
+      fault: fault.slice(0, faultLengthMax),
+      siteFaults: Object.fromEntries(siteFaults.map(([name, text]) => [name, text.slice(0, faultLengthMax)])),
+    };
+    if (!counts && deepEqual(state, this.#reported)) return;
+    this.#reported = state;
+    this.#modules.report({ ...state, requests: [], periodMs: 0, ...counts });
+  }
+}
+
+const remoteEngineText =
+  "the engine is on another host: run the daemon there, or give the node the label skep.http=off";
+
+/** The order is fixed, so that equal sets give equal files. */
+function changed(before: SiteSet, parts: readonly SiteChange[]): SiteSet {
+  const from = parts.some(({ whole }) => whole) ? noSites : before;
+  const sites = new Map(from.sites.map((site) => [site.name, site]));
+  const certificates = new Map(from.certificates.map((certificate) => [certificate.id, certificate]));
+  for (const part of parts) {
+    for (const name of part.removedSites) sites.delete(name);
+    for (const id of part.removedCertificates) certificates.delete(id);
+    for (const site of part.sites) sites.set(site.name, site);
+    for (const certificate of part.certificates) certificates.set(certificate.id, certificate);
+  }
+  const settings = parts.findLast((part) => part.settings)?.settings ?? from.settings;
+  return { sites: inOrder(sites), certificates: inOrder(certificates), settings };
+}
+
+function inOrder<T>(map: ReadonlyMap<string, T>): readonly T[] {
+  return [...map].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, value]) => value);
+}
