@@ -29,6 +29,17 @@ interface AtOffset {
   /** The bytes that were sent before. A repeated request adds nothing twice. */
   offset: number;
 }
+type SnapshotChoice = {
+  /** The start of a snapshot's id. */
+  snapshot?: string;
+  /** The latest snapshot up to this time, in seconds since 1970. */
+  at?: number;
+};
+type SnapshotRestore = SnapshotChoice &
+  OnNode & {
+    /** The name of a new volume that gets the data instead. */
+    as?: string;
+  };
 interface OnNode {
   /** The id or name of a node. */
   node?: string;
@@ -67,6 +78,13 @@ export interface Operations {
     headers: UnlockKey;
     body: Bytes;
     answer: string;
+  };
+  /** Restores a swarm from the newest state in a backup target, on a node without a swarm. */
+  "POST /restore-from-target": {
+    query: SnapshotChoice & { listenAddr?: string; advertiseAddr?: string; dataPathAddr?: string };
+    headers: UnlockKey;
+    body: { Target: string; Env?: Record<string, string>; RecoveryKey: string };
+    answer: api.RestoredSwarm;
   };
   /** Counts the nodes and managers, for `/info`. */
   "GET /cluster": { answer: Pick<api.SwarmInfo, "Nodes" | "Managers" | "Cluster"> };
@@ -323,6 +341,33 @@ export interface Operations {
   "POST /restores/{id}/input": Input;
   /** Ends the archive of a restore. */
   "POST /restores/{id}/close": { query: AtOffset };
+
+  /** Lists the snapshots of a volume, or of `@state`. The answer has the frames of a backup. */
+  "GET /backups/{id}/snapshots": { answer: Bytes };
+  /** Shows the snapshot and the node that a restore would take, in the frames of a backup. */
+  "POST /backups/{id}/plan": { query: SnapshotRestore; answer: Bytes };
+  /** Restores a volume from the backup target. The answer has the frames of a backup. */
+  "POST /backups/{id}/restore": {
+    query: SnapshotRestore & {
+      /** Confirms that the host of a home that is down or removed is switched off. */
+      homeIsOff?: boolean;
+      /** Sets files under the volume's name aside. */
+      replace?: boolean;
+      /** Refuses unless the nodes say that the data is lost. */
+      ifLost?: boolean;
+    };
+    answer: Bytes;
+  };
+  /** Downloads a volume's dump from the backup target, in the frames of a backup. */
+  "POST /backups/{id}/dump": { query: SnapshotChoice; answer: Bytes };
+  /** Lists the volumes whose data is lost, each with a plan or with steps, in the frames of a backup. */
+  "GET /lost-volumes": {
+    query: {
+      /** Waits for nodes that may have the data. */
+      wait?: boolean;
+    };
+    answer: Bytes;
+  };
 
   /** Shows the state of a move from Docker Swarm. */
   "GET /move": { answer: migration.MigrationStatus };

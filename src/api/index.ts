@@ -25,6 +25,7 @@ export { errorResponse, requestBytesMax } from "./http.js";
 export type {
   ApiModules,
   ApiOptions,
+  BackupRestores,
   EngineHttp,
   EngineRequest,
   EngineResponse,

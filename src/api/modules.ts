@@ -5,13 +5,17 @@ import type {
   Convergence,
   DrainPlan,
   Explanation,
+  LostVolume,
   OverviewChange,
   Planned,
   PlannedRebalance,
   ProblemFilter,
   ProblemList,
+  RestorePlan,
+  SnapshotList,
   SystemStatus,
   TaskOutput,
+  UnmetConstraint,
   Usage,
   UsageHistory,
 } from "../docker/index.js";
@@ -20,12 +24,16 @@ import type { Service } from "../gen/skep/v1/objects.js";
 import type { ClusterSpec, NodeAvailability, NodeSpec } from "../gen/skep/v1/specs.js";
 import { type Control, type ServiceRequest, type StackRequest, type View } from "../manager/control/index.js";
 import type {
+  ArchiveEvent,
   Execs,
   LogPart,
   LogSelector,
   NetworkAttacher,
   NodeVolumes,
   Quorum,
+  Restic,
+  SnapshotChoice,
+  SnapshotRestoreRequest,
   VolumeArchives,
   VolumeMoves,
 } from "../model/index.js";
@@ -57,6 +65,8 @@ export interface ApiModules {
     remove: () => Promise<T>,
     signal: AbortSignal,
   ) => Promise<T>;
+  /** Fetches the state of a swarm from a backup target. */
+  readonly restic?: Pick<Restic, "snapshots" | "readStream">;
   /** A new id per request. */
   readonly newId: () => string;
 }
@@ -133,6 +143,8 @@ export interface SwarmNode {
   moves(): VolumeMoves | undefined;
   /** Backups and restores of volumes, while this node leads. */
   archives(): VolumeArchives | undefined;
+  /** Restores from the backup target, while this node leads. */
+  backupRestores?(): BackupRestores | undefined;
   /** Logs of services and tasks, while this node leads. */
   logs(): Logs | undefined;
   /** Commands in the containers of tasks, while this node leads. */
@@ -175,6 +187,17 @@ export interface SwarmNode {
   backup(signal: AbortSignal, key?: string): Promise<AsyncIterable<Uint8Array>>;
   /** Creates a swarm with one manager from a backup, on a node without a swarm. Resolves with the node's id. */
   restore(options: RestoreOptions, backup: AsyncIterable<Uint8Array>): Promise<string>;
+}
+
+/** The work begins when the events are read, and ends with the signal. */
+export interface BackupRestores {
+  /** `id`: a volume's name, or `stateId`. */
+  snapshots(id: string, signal: AbortSignal): AsyncIterable<ArchiveEvent<SnapshotList>>;
+  plan(request: SnapshotRestoreRequest, signal: AbortSignal): AsyncIterable<ArchiveEvent<RestorePlan>>;
+  restore(request: SnapshotRestoreRequest, signal: AbortSignal): AsyncIterable<ArchiveEvent>;
+  dump(volume: string, choice: SnapshotChoice, signal: AbortSignal): AsyncIterable<ArchiveEvent<RestorePlan>>;
+  lostVolumes(waits: boolean, signal: AbortSignal): AsyncIterable<ArchiveEvent<readonly LostVolume[]>>;
+  unmetConstraints(nodeId: string): readonly UnmetConstraint[];
 }
 
 export interface UsageSource {

@@ -1,6 +1,6 @@
 // The relation of this host to a swarm, with its transitions: inactive → pending → active → inactive.
 
-import type { ApiResponse, ForwardedRequest } from "../api/index.js";
+import type { ApiResponse, BackupRestores, ForwardedRequest } from "../api/index.js";
 import {
   type InitOptions,
   type JoinOptions,
@@ -128,6 +128,10 @@ export class LocalNode implements SwarmNode {
 
   archives(): VolumeArchives | undefined {
     return this.member?.manager?.leading?.archives;
+  }
+
+  backupRestores(): BackupRestores | undefined {
+    return this.member?.manager?.leading?.recovery;
   }
 
   execs(): Execs | undefined {

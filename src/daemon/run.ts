@@ -173,6 +173,7 @@ class Daemon {
         tcp: unreadableMarks,
         embedded: undefined,
       }[address.kind];
+      const restic = new HostRestic();
       const inMemory = (prefix: string) => () => privateMemoryFolder(prefix, memoryFolderOf(options));
       const proxyFolderPrefix = "skep-proxy-";
       const starter = new MemberStarter(
@@ -216,7 +217,7 @@ class Daemon {
             files: openDisk(options.dataDir),
           },
           ...(address.kind === "unix" && { readHostCounters }),
-          restic: new HostRestic(),
+          restic,
           pki: createPki(),
           accessPki,
           askCredentialHelper: credentialHelpers(systemClock),
@@ -235,7 +236,18 @@ class Daemon {
       );
       const node = new LocalNode({ state, starter, version, clock, log });
       const { promise: ready, resolve: open } = deferred();
-      const api: Api = await serveApi(options, { address, engine, marks, node, version, clock, log, metrics, ready });
+      const api: Api = await serveApi(options, {
+        restic,
+        address,
+        engine,
+        marks,
+        node,
+        version,
+        clock,
+        log,
+        metrics,
+        ready,
+      });
       opened.unshift(() => api.close());
       // Only the metrics address shows the lag, and measuring it wakes the process.
       const lag = options.metricsAddr && watchLoopLag(clock, metrics);

@@ -14,6 +14,7 @@ export { skepLabels } from "../model/index.js";
 export type * from "./access.js";
 export * from "./api-version.js";
 export type * from "./audit.js";
+export * from "./backup-restore.js";
 export * from "./capabilities.js";
 export {
   preserveClusterFields,

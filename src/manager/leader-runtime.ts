@@ -1,7 +1,7 @@
 // Puts together everything that runs only while this manager leads: the loops, the dispatcher, the CA and control.
 
 import { type AskCredentialHelper, type Random, Scope } from "../base/index.js";
-import type { AccessPki } from "../model/index.js";
+import type { AccessPki, Restic } from "../model/index.js";
 import { Scheduler } from "../scheduler/index.js";
 import { type LoopModules, type Writer } from "../store/index.js";
 import { Allocator } from "./allocator/index.js";
@@ -25,6 +25,7 @@ import { Mover } from "./mover/index.js";
 import { Notifier } from "./notifier/index.js";
 import { Cron, Enforcer, Orchestrator, Reaper } from "./orchestrator/index.js";
 import { Rebalancer } from "./rebalancer/index.js";
+import { Recovery } from "./recovery/index.js";
 import { ServiceMetrics } from "./service-metrics.js";
 import { TrafficWatcher } from "./traffic/index.js";
 import { Archives, Copier, TransferJobs } from "./transfer/index.js";
@@ -43,6 +44,7 @@ export interface LeaderRuntimeModules extends LoopModules {
   readonly httpGet?: HttpGet;
   readonly callWebhook?: CallWebhook;
   readonly acme?: Acme;
+  readonly restic?: Restic | undefined;
   readonly self: KnownManager;
   readonly consensus: Consensus;
   readonly readIndex: () => Promise<unknown>;
@@ -64,6 +66,7 @@ export class LeaderRuntime {
   readonly copier: Copier;
   readonly mover: Mover;
   readonly archives: Archives;
+  readonly recovery: Recovery;
   readonly usage: UsageCollector;
   readonly #scope: Scope;
   readonly #parts: Readonly<Record<string, { run(signal: AbortSignal): Promise<void> }>>;
@@ -97,6 +100,7 @@ export class LeaderRuntime {
       volumes: this.dispatcher.volumes,
     };
     this.archives = new Archives({ ...modulesOf("mover"), ...archiving, signal: this.#scope.signal });
+    this.recovery = new Recovery({ ...modules, ...archiving, archives: this.archives });
     const sampling = {
       samples: (signal: AbortSignal) => this.usage.samples(signal),
       sampledSinceMs: (nodeId: string) => this.usage.sampledSinceMs(nodeId),

@@ -11,7 +11,7 @@ import {
 } from "../base/index.js";
 import type { Message } from "../gen/skep/raft/v1/messages.js";
 import type { Membership } from "../gen/skep/raft/v1/raft.js";
-import type { AccessPki, Quorum } from "../model/index.js";
+import type { AccessPki, Quorum, Restic } from "../model/index.js";
 import { RaftMember, type RaftModules, type RaftOptions, type RaftStatus, type StateMachine } from "../raft/index.js";
 import { isLeadershipLost, Store, type Writer } from "../store/index.js";
 import type { HttpGet } from "./autoscaler/index.js";
@@ -70,6 +70,7 @@ export interface ManagerModules extends Omit<RaftModules, "stateMachine"> {
   readonly httpGet?: HttpGet;
   readonly callWebhook?: CallWebhook;
   readonly acme?: Acme;
+  readonly restic?: Restic | undefined;
   /** This manager's certificate while it is valid, for external CAs. */
   readonly ownCertificate?: () => KeyPair | undefined;
 

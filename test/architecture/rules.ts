@@ -35,6 +35,7 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
   ],
   "manager/autoscaler": [...manager, "docker", "scheduler", "manager/orchestrator"],
   "manager/mover": [...manager, "scheduler", "manager/control"],
+  "manager/recovery": [...manager, "docker", "scheduler", "manager/mover", "manager/transfer"],
   "manager/rebalancer": [...manager, "scheduler", "manager/orchestrator"],
   "manager/traffic": [...manager, "docker", "manager/orchestrator"],
   "manager/usage": [...manager, "docker"],

@@ -1,8 +1,19 @@
 // /skep/v1/backup and /skep/v1/restore: writes a swarm's state to a file, and makes a swarm from one. Docker has no
 // such calls.
 
+import { childController, SwarmError } from "../../base/index.js";
+import { encodeSnapshot, type RestoredSwarm } from "../../docker/index.js";
+import {
+  checkedRecoveryKey,
+  chooseSnapshot,
+  managerRepository,
+  parseBackupTarget,
+  stateRepositoryName,
+} from "../../model/index.js";
 import { advertiseAddress, dataPathAddress, listenAddress, parseTcpAddress } from "../addresses.js";
 import { type Call } from "../call.js";
+import { readBody } from "../decode/body.js";
+import { decodeSnapshotChoice } from "../decode/snapshot-choice.js";
 import { type ApiResponse, jsonText } from "../http.js";
 import type { RestoreOptions } from "../modules.js";
 import { here, type Route } from "../route.js";
@@ -14,6 +25,7 @@ const defaultListenAddr = "0.0.0.0:2377";
 export const backupRoutes: readonly Route[] = [
   here("GET", "/skep/v1/backup", ["backup", "swarm", "admin"], backup),
   { ...here("POST", "/skep/v1/restore", ["restore", "swarm", "admin"], restore), upload: true },
+  here("POST", "/skep/v1/restore-from-target", ["restore", "swarm", "admin"], restoreFromTarget),
 ];
 
 /** Works on any manager, with or without a leader, because it reads the manager's own store. */
@@ -33,6 +45,33 @@ async function restore(call: Call): Promise<ApiResponse> {
   const { upload } = call.request;
   if (upload === undefined) throw invalid("no backup was sent");
   return jsonText(JSON.stringify(await node.restore(restoreOptions(call), upload)));
+}
+
+/** Writes nothing to the target. */
+async function restoreFromTarget(call: Call): Promise<ApiResponse> {
+  const { node, restic } = call.shared.modules;
+  if (node.state().local !== "inactive") throw unavailable(alreadyInSwarm);
+  const [options, choice, body] = [
+    restoreOptions(call),
+    decodeSnapshotChoice(call.query),
+    readBody(call.request, "restore"),
+  ];
+  const target = parseBackupTarget(body.text("Target"), body.textMap("Env"));
+  const repository = managerRepository(target, stateRepositoryName, checkedRecoveryKey(body.text("RecoveryKey")));
+  if (restic === undefined) throw new SwarmError("Unimplemented", "this daemon cannot run restic");
+  const reading = childController(call.request.closed());
+  try {
+    const snapshots = await restic.snapshots(repository, reading.signal);
+    const snapshot = chooseSnapshot(snapshots, choice, { subject: "the swarm's state" });
+    if (node.state().local !== "inactive") throw unavailable(alreadyInSwarm);
+    const NodeID = await node.restore(options, restic.readStream(repository, snapshot.id, reading.signal));
+    const UnmetConstraints = node.backupRestores?.()?.unmetConstraints(NodeID) ?? [];
+    return jsonText(
+      JSON.stringify({ NodeID, Snapshot: encodeSnapshot(snapshot), UnmetConstraints } satisfies RestoredSwarm),
+    );
+  } finally {
+    reading.abort();
+  }
 }
 
 /** The key travels in a header, because a query may end up in a log. */

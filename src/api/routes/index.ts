@@ -7,6 +7,7 @@ import { atEngine, engineRead, type Route } from "../route.js";
 import { accessRoutes } from "./access.js";
 import { auditRoutes } from "./audit.js";
 import { backupRoutes } from "./backup.js";
+import { backupRestoreRoutes } from "./backup-restores.js";
 import { certificateRoutes } from "./certificates.js";
 import { containerRoutes } from "./containers.js";
 import { distributionRoutes } from "./distribution.js";
@@ -63,6 +64,7 @@ export const routes: readonly Route[] = [
   ...swarmVolumeRoutes,
   ...volumeMoveRoutes,
   ...volumeArchiveRoutes,
+  ...backupRestoreRoutes,
   ...stackRoutes,
   ...insightRoutes,
   ...overviewRoutes,

@@ -5,6 +5,7 @@ import { type ListenAddress as ApiAddress, type ApiServer, createApiServer } fro
 import { type MetricsRegistry, systemRandom } from "../../base/host/index.js";
 import { type Clock, type Log, newId } from "../../base/index.js";
 import type { DockerEngine, EmbeddedEngine, EngineAddress } from "../../engine/index.js";
+import type { Restic } from "../../model/index.js";
 import { nextTurn } from "../../raft/host/index.js";
 import { removeOnPurpose, type VolumeMarks } from "../../worker/index.js";
 import { type DaemonOptions, defaults, type ListenAddress } from "../flags.js";
@@ -20,6 +21,7 @@ export interface ApiParts {
   readonly engine: DockerEngine | EmbeddedEngine;
   readonly marks: VolumeMarks | undefined;
   readonly node: LocalNode;
+  readonly restic: Restic;
   readonly version: string;
   readonly clock: Clock;
   readonly log: Log;
@@ -46,6 +48,7 @@ export async function serveApi(options: DaemonOptions, parts: ApiParts): Promise
       clock,
       log,
       metrics,
+      restic: parts.restic,
       opened: ready,
       defaultAdvertiseAddr: options.defaultAdvertiseAddr,
       engine: await apiEngine(options.engine, address, engine),

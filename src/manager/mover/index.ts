@@ -13,6 +13,6 @@
  * delays their replacements, by the rules in store/moves.ts.
  */
 export { askForMoves, type MoveFacts, noFacts } from "./facts.js";
-export { isLive, moveGroupOf } from "./group.js";
+export { type Group, isLive, moveGroupOf } from "./group.js";
 export { Mover } from "./mover.js";
-export { plannedMove } from "./target.js";
+export { nodeObstacle, plannedMove, rankedNodes } from "./target.js";

@@ -30,7 +30,7 @@ export function plannedMove(view: View, volume: Volume, facts: MoveFacts): Plann
   const obstacle = groupObstacle(view, group) ?? pinObstacle(view, group) ?? sourceObstacle(view, group, facts);
   if (obstacle !== undefined) return { group, obstacle };
   const reasons: string[] = [];
-  for (const node of ranked(view, group)) {
+  for (const node of rankedNodes(view, group)) {
     const reason = nodeObstacle(view, group, node) ?? targetObstacle(group, node.id, facts);
     if (reason === undefined) return { group, to: node };
     reasons.push(`${nodeName(node)}: ${reason}`);
@@ -73,7 +73,7 @@ function pinObstacle(view: View, { users }: Group): string | undefined {
 }
 
 /** Tries all the group's tasks on the node together, because each could fit alone. */
-function nodeObstacle(view: View, group: Group, node: Node): string | undefined {
+export function nodeObstacle(view: View, group: Group, node: Node): string | undefined {
   if (node.status?.state === NodeState.DOWN) return "it is down";
   if (node.spec?.availability === NodeAvailability.DRAIN) return "it is drained";
   if (!agentCan(node, "copyVolumes")) return "its Skep is too old";
@@ -111,7 +111,7 @@ function arrivingAt(view: View, nodeId: string, { volumes: own }: Group): readon
 }
 
 /** The other nodes, best first. Members of one service stay apart, and the nodes of earlier failures come last. */
-function ranked(view: View, { home, volumes, users }: Group): readonly Node[] {
+export function rankedNodes(view: View, { home, volumes, users }: Group): readonly Node[] {
   const services = new Set(users.map(({ service }) => service.id));
   const arriving = new Map<string, number>();
   for (const { move } of view.table("volume").all()) if (move) arriving.set(move.to, (arriving.get(move.to) ?? 0) + 1);

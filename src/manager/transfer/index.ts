@@ -15,4 +15,6 @@
 
 export { Archives } from "./archives.js";
 export { Copier } from "./copier.js";
+export type { ProgressReporter } from "./events.js";
 export { TransferJobs } from "./jobs.js";
+export { type RestoreSource, requireReplaceable } from "./restore.js";

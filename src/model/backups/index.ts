@@ -1,5 +1,6 @@
 // Scheduled backups. Start at layout.ts; manager/backups decides when a run starts.
 
+export * from "./choice.js";
 export * from "./layout.js";
 export * from "./recovery-key.js";
 export * from "./source.js";

@@ -76,6 +76,10 @@ export const examples: readonly (readonly [RegExp, (context: Context) => Example
   [/^POST .*\/volumes\/.*\/move$/, ({ known }) => ({ query: { node: known("nodes").id } })],
   [/\/volumes\/.*\/backup$/, ({ random }) => ({ query: some(random, { mode: "live", node: "h2" }) })],
   [/\/volumes\/.*\/restore$/, () => ({ query: { size: "1024" } })],
+  [
+    /\/backups\/.*\/(plan|restore|dump)$/,
+    ({ random }) => ({ query: some(random, { at: "1800000000", as: "drill", node: "h2", replace: "1" }) }),
+  ],
   [/\/restores\//, () => ({ query: { offset: "0" } })],
   [
     /\/access\/.*\/update$/,
@@ -158,6 +162,14 @@ export const examples: readonly (readonly [RegExp, (context: Context) => Example
     }),
   ],
   [/\/swarm\/unlock$/, () => ({ state: "locked", body: { UnlockKey: unlockKey } })],
+  [
+    /\/restore-from-target$/,
+    () => ({
+      state: "inactive",
+      query: { listenAddr: "eth0:2377", advertiseAddr: "10.0.0.1" },
+      body: { Target: "/mnt/backups", Env: {}, RecoveryKey: `SKEPKEY-1-${"a".repeat(43)}` },
+    }),
+  ],
   [/\/restore$/, () => ({ state: "inactive", query: { listenAddr: "eth0:2377", advertiseAddr: "10.0.0.1" } })],
 ];
 

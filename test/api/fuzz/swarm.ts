@@ -14,6 +14,7 @@ import { taskAssignment } from "../../../src/manager/dispatcher/task-assignment.
 import { ExecBroker } from "../../../src/manager/exec/index.js";
 import { createInsight } from "../../../src/manager/insight/index.js";
 import { Mover } from "../../../src/manager/mover/index.js";
+import { Recovery } from "../../../src/manager/recovery/index.js";
 import { Archives, Copier, TransferJobs } from "../../../src/manager/transfer/index.js";
 import { UsageCollector } from "../../../src/manager/usage/index.js";
 import { allowances } from "../../../src/model/index.js";
@@ -101,6 +102,7 @@ export class FuzzedSwarm {
       moves: () => moves,
       archives: () => archives,
       volumes: () => volumes,
+      backupRestores: () => new Recovery({ ...world, archives, volumes }),
     };
     const engine = new EmbeddedEngine({}, { clock, random });
     this.#api = new Api(

@@ -56,6 +56,7 @@ export function transportOf(cluster: SimCluster, isOlderLeader: boolean): HttpTr
         control: () => cluster.leading?.control,
         volumes: () => cluster.leading?.dispatcher.volumes,
         logs: () => cluster.leading?.logs,
+        backupRestores: () => cluster.leading?.recovery,
         moves: () => cluster.leading?.mover,
       }),
       engine: { address: "none", fetch: absent },

@@ -8,9 +8,12 @@ import { text } from "../../flags/basic.js";
 import { showBytes } from "../../flags/quantities.js";
 import { listenAddress } from "../../flags/swarm.js";
 import { withSlowNotice } from "../../slow-notice.js";
-import { fileErrorText, fileFailure } from "../../text-file.js";
+import { fileErrorText, fileFailure, readTextFile } from "../../text-file.js";
+import type { World } from "../../world.js";
+import { snapshotFlags, snapshotQuery } from "../backup/snapshot-flags.js";
 import { readKey } from "../swarm/unlock.js";
 import { readKeyFile, readOrMakeKeyFile } from "./key-file.js";
+import { isBackupTarget, nextStepsText, prepareRestoreFromTarget } from "./restore-from-target.js";
 
 const keyHeader = "Skep-Unlock-Key";
 
@@ -53,17 +56,22 @@ async function* whole(body: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Arra
   }
 }
 
+const targetFlagNames = ["at", "env-file", "recovery-key-file", "snapshot"] as const;
+
 const restoreFlags = {
+  ...snapshotFlags,
+  "env-file": text("File with the variables that open the backup target", { offers: "files" }),
+  "recovery-key-file": text("File with the recovery key of the backup target", { offers: "files" }),
   "advertise-addr": text('Advertised address (format: "<ip|interface>[:port]")'),
   "data-path-addr": text('Address or interface to use for data path traffic (format: "<ip|interface>")'),
-  "key-file": text("File with the key of the backup", { offers: "files" }),
+  "key-file": text("File with the key of the backup, or with the swarm's unlock key", { offers: "files" }),
   "listen-addr": listenAddress('Listen address (format: "<ip|interface>[:port]")'),
 };
 
 export const restore = verb({
   name: "restore",
-  use: "[OPTIONS] FILE",
-  about: "Restore a swarm from a backup, with this node as its only manager",
+  use: "[OPTIONS] FILE | TARGET",
+  about: "Restore a swarm from a file or a backup target, with this node as its only manager",
   args: oneArgument,
   offers: "files",
   flags: restoreFlags,
@@ -73,22 +81,55 @@ export const restore = verb({
       dataPathAddr: flags["data-path-addr"],
       listenAddr: flags["listen-addr"],
     };
-    const send = (headers: Readonly<Record<string, string>>) => upload({ file, client, world, query, headers });
-    const keyFile = flags["key-file"];
-    const known = keyFile === undefined ? {} : { [keyHeader]: await readKeyFile(keyFile, world) };
-    const nodeId = await send(known).catch(async (error: unknown) => {
-      if (!hasCode(error, "needs-unlock-key")) throw error;
-      return send({ [keyHeader]: await readKey(world) });
-    });
+    const { "key-file": keyFile, "env-file": envFile, "recovery-key-file": recoveryKeyFile } = flags;
+    if (
+      (await isBackupTarget(file, world)) ||
+      (targetFlagNames.some((name) => flags[name] !== undefined) && !(await world.exists(file)))
+    ) {
+      const options = {
+        target: file,
+        envFile,
+        recoveryKeyFile,
+        query: { ...query, ...snapshotQuery(flags, world.now()) },
+      };
+      // `backup init` reads the recovery key from --key-file.
+      const isRecoveryKey = keyFile !== undefined && (await holdsRecoveryKey(keyFile, world));
+      const keys = isRecoveryKey ? { recoveryKeyFile: recoveryKeyFile ?? keyFile } : {};
+      const send = await prepareRestoreFromTarget({ ...options, ...keys }, { client, world });
+      const restored = await withUnlockKey(send, isRecoveryKey ? undefined : keyFile, world);
+      world.stdout.write(nextStepsText(restored, options, world.now()));
+      return warnOfCredentials({ client, world });
+    }
+    const given = targetFlagNames.find((name) => flags[name] !== undefined);
+    if (given) throw new CliError(`--${given} applies to a backup target, and ${file} is a file`);
+    const nodeId = await withUnlockKey((headers) => upload({ file, client, world, query, headers }), keyFile, world);
     world.stdout.write(
       `Swarm restored: current node (${nodeId}) is now its only manager.\n\n` +
         "Workers reconnect if this node has the address of a former manager. Otherwise they must join again.\n" +
         "To add a manager, run 'skep swarm join-token manager' and follow the instructions.\n",
     );
     await warnOfCredentials({ client, world });
-    return undefined;
   },
 });
+
+/** Asks for the key only if the backup needs one. */
+async function withUnlockKey<T>(
+  send: (headers: Readonly<Record<string, string>>) => Promise<T>,
+  keyFile: string | undefined,
+  world: World,
+): Promise<T> {
+  const known = keyFile === undefined ? {} : { [keyHeader]: await readKeyFile(keyFile, world) };
+  return send(known).catch(async (error: unknown) => {
+    if (!hasCode(error, "needs-unlock-key")) throw error;
+    const key = await readKey(world);
+    if (key === "") throw error;
+    return send({ [keyHeader]: key });
+  });
+}
+
+async function holdsRecoveryKey(file: string, world: World): Promise<boolean> {
+  return (await readTextFile(file, world).catch(fileFailure(file))).includes("SKEPKEY-");
+}
 
 /** A backup knows no later revocation. */
 async function warnOfCredentials({ client, world }: CommandContext): Promise<void> {

@@ -1,0 +1,16 @@
+// Reads which snapshot a restore takes: `snapshot`, the start of an id, or `at`, in seconds since 1970.
+
+import type { SnapshotChoice } from "../../model/index.js";
+import { invalid } from "../texts.js";
+import { printable } from "./body.js";
+import type { Query } from "./query.js";
+
+export function decodeSnapshotChoice(query: Query): SnapshotChoice {
+  const [id, at] = [query.get("snapshot"), query.get("at")];
+  if (id !== "" && at !== "") throw invalid("snapshot and at exclude each other");
+  if (id !== "" && !/^[0-9a-f]{4,64}$/.test(id))
+    throw invalid(`invalid snapshot ${JSON.stringify(printable(id))}: use an id that 'skep backup snapshots' lists`);
+  if (at !== "" && !/^\d{1,12}(\.\d{1,9})?$/.test(at))
+    throw invalid(`invalid at ${JSON.stringify(printable(at))}: use seconds since 1970`);
+  return { ...(id !== "" && { id }), ...(at !== "" && { atMs: Math.round(Number(at) * 1_000) }) };
+}

@@ -1,0 +1,77 @@
+// `skep system restore TARGET`: the daemon fetches the swarm's state from a backup target.
+
+import { listSome } from "../../../base/index.js";
+import type { RestoredSwarm, UnmetConstraint } from "../../../docker/index.js";
+import type { Query } from "../../client.js";
+import type { CommandContext } from "../../command.js";
+import { CliError, hasCode } from "../../errors.js";
+import { withSlowNotice } from "../../slow-notice.js";
+import type { World } from "../../world.js";
+import { readRecoveryKey, readTargetEnv } from "../backup/keys.js";
+import { snapshotText } from "../backup/snapshot-flags.js";
+
+const namesMax = 5;
+
+export interface TargetOptions {
+  readonly target: string;
+  readonly envFile: string | undefined;
+  readonly recoveryKeyFile: string | undefined;
+  readonly query: Query;
+}
+
+/** A file of that name wins, as it did before there were targets. */
+export async function isBackupTarget(text: string, { exists }: World): Promise<boolean> {
+  if (!(await exists(text))) return /^(s3|sftp|rest|local):/.test(text);
+  return exists(`${text}/.`);
+}
+
+/** Reads the keys once. The result sends the request with the given headers. */
+export async function prepareRestoreFromTarget(
+  { target, envFile, recoveryKeyFile, query }: TargetOptions,
+  { client, world }: CommandContext,
+): Promise<(headers: Readonly<Record<string, string>>) => Promise<RestoredSwarm>> {
+  const { env, recoveryKey } = await readTargetEnv(envFile, world);
+  const fromEnv = recoveryKey ?? (world.env["SKEP_RECOVERY_KEY"]?.trim() || undefined);
+  const RecoveryKey = await readRecoveryKey({ file: recoveryKeyFile, fromEnv }, world).catch((error: unknown) => {
+    throw error instanceof CliError ? new CliError(error.message.replace("--key-file", "--recovery-key-file")) : error;
+  });
+  const body = { Target: target, Env: env, RecoveryKey };
+  return (headers) => {
+    const restored = client.post<RestoredSwarm>("/skep/v1/restore-from-target", { body, query, headers });
+    return withSlowNotice("the state to arrive, and the swarm to come up", restored, world).catch((error: unknown) => {
+      throw hasCode(error, "unknown-route") ? new CliError("a backup target needs a newer Skep on this node") : error;
+    });
+  };
+}
+
+export function nextStepsText(
+  { NodeID, Snapshot, UnmetConstraints }: RestoredSwarm,
+  target: TargetOptions,
+  nowMs: number,
+): string {
+  const init = ["skep backup init", target.target, ...(target.envFile ? ["--env-file", target.envFile] : [])];
+  const steps = [
+    "Join the other hosts. 'skep swarm join-token worker' prints the command.",
+    ...(UnmetConstraints.length === 0
+      ? []
+      : [["Give the nodes what services need:", ...UnmetConstraints.map(needText)].join("\n     ")]),
+    "Run 'skep backup restore --all'. Until then, tasks wait for their data.",
+    `Resume the backups with '${init.join(" ")}', unless this is a drill.\n   Until then, this swarm writes nothing to the target.`,
+    "Remove the lost nodes with 'skep node rm ID'.",
+  ];
+  return [
+    `Swarm restored from the ${snapshotText(Snapshot, nowMs)}: current node (${NodeID}) is now its only manager.`,
+    "",
+    "Next steps:",
+    ...steps.map((step, at) => `${at + 1}. ${step}`),
+    "",
+  ].join("\n");
+}
+
+function needText({ Constraint, Services, FormerNodes }: UnmetConstraint): string {
+  const [, key, value] = /^node\.labels\.(.+?)==(.*)$/i.exec(Constraint) ?? [];
+  const label = /^[\w.:/-]+$/.test(value ?? "") ? `${key}=${value}` : `'${key}=${value}'`;
+  const need = key === undefined ? `a node with ${Constraint}` : `skep node update --label-add ${label} NODE`;
+  const before = FormerNodes.length === 0 ? "" : `, as on ${listSome(FormerNodes, namesMax, FormerNodes.length)}`;
+  return `${need}    # for ${listSome(Services, namesMax, Services.length)}${before}`;
+}

@@ -1,0 +1,71 @@
+// Chooses the snapshot for a restore.
+
+import { SwarmError } from "../../base/index.js";
+import type { BackupSnapshot } from "../restic.js";
+
+/** Without a field: the latest snapshot. */
+export interface SnapshotChoice {
+  /** The start of an id. */
+  readonly id?: string | undefined;
+  /** The latest snapshot that was made by this time. */
+  readonly atMs?: number | undefined;
+}
+
+export interface SnapshotRestoreRequest {
+  readonly volume: string;
+  readonly choice?: SnapshotChoice;
+  /** The name of a new volume that gets the data instead. */
+  readonly as?: string;
+  /** Absent: the leader chooses. */
+  readonly nodeId?: string;
+  /** The user has said that the host of a silent home is off. */
+  readonly isHomeOff?: boolean;
+  /** The user accepts that files under the volume's name are set aside. */
+  readonly mayReplace?: boolean;
+  /** The restore fails unless the nodes say that the data is lost. */
+  readonly isOnlyIfLost?: boolean;
+}
+
+const shortSnapshotIdLength = 8;
+
+/**
+ * `snapshots` are in the order of `Restic.snapshots`. `subject`: `volume db`. `listCommand` lists the snapshots.
+ * @throws SwarmError if none fits, or if the user must name the snapshot
+ */
+export function chooseSnapshot(
+  snapshots: readonly BackupSnapshot[],
+  { id, atMs }: SnapshotChoice,
+  { subject, listCommand }: { readonly subject: string; readonly listCommand?: string },
+): BackupSnapshot {
+  const refusal = (kind: "NotFound" | "FailedPrecondition", text: string): SwarmError =>
+    new SwarmError(kind, listCommand ? `${text} ('${listCommand}' lists its snapshots)` : text);
+  if (snapshots.length === 0) throw new SwarmError("NotFound", `the backup target has no snapshot of ${subject}`);
+  if (id !== undefined) {
+    const [only, other] = snapshots.filter((each) => each.id.startsWith(id));
+    if (only && !other) return only;
+    throw refusal("NotFound", `${subject} has ${only ? "several snapshots" : "no snapshot"} with the id ${id}`);
+  }
+  // Users see the times in whole seconds.
+  const early = snapshots.filter(({ timeMs }) => atMs === undefined || timeMs - (timeMs % 1_000) <= atMs);
+  if (early.length === 0) {
+    const first = snapshots.reduce((min, { timeMs }) => Math.min(min, timeMs), Number.POSITIVE_INFINITY);
+    throw refusal("NotFound", `the oldest snapshot of ${subject} is from ${snapshotTime(first)}`);
+  }
+  const confirmed = early.filter(({ isUnconfirmed }) => !isUnconfirmed);
+  const latest = confirmed.at(-1);
+  if (latest === undefined)
+    throw refusal("FailedPrecondition", `${subject} has only unconfirmed snapshots: name one with --snapshot`);
+  const filled = confirmed.findLast(({ bytes }) => bytes > 0);
+  if (filled === undefined || filled === latest) return latest;
+  const text = `the snapshot ${shortSnapshotId(latest.id)} of ${subject} is empty, and ${shortSnapshotId(filled.id)} from ${snapshotTime(filled.timeMs)} is the last with data`;
+  throw refusal("FailedPrecondition", `${text}: name one with --snapshot`);
+}
+
+export function shortSnapshotId(id: string): string {
+  return id.slice(0, shortSnapshotIdLength);
+}
+
+/** As `--at` takes it. */
+export function snapshotTime(timeMs: number): string {
+  return new Date(timeMs).toISOString().replace(/\.\d+/, "");
+}
