@@ -7,8 +7,10 @@ import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
 import { systemClock } from "../../src/base/host/index.js";
 import { AccessRole, Rights } from "../../src/gen/skep/v1/access.js";
 import { Webhooks } from "../../src/manager/control/webhooks.js";
+import { publicProblems } from "../../src/manager/insight/index.js";
 import { callWebhook } from "../../src/manager/notifier/host/index.js";
 import { stackLabel } from "../../src/model/index.js";
+import { failTask, putWeb } from "../cli/problems/rows.js";
 import { apiFixture, type Fixture } from "./fixture.js";
 
 let fixture: Fixture;
@@ -95,4 +97,17 @@ test.each<[string, RequestListener, string | undefined]>([
   const webhooks = new Webhooks({ store: fixture.store, clock: systemClock, callWebhook });
   expect(await webhooks.call("notify", "{}", new AbortController().signal)).toBe(reason);
   expect(seen).toEqual(["POST /PLANTED 2 {}"]);
+});
+
+test("the problems for a webhook hide what a viewer may not read", async () => {
+  const nowMs = systemClock.now();
+  await fixture.writer.update((tx) => {
+    const scene = { tx, nowMs, managers: new Map() };
+    putWeb(scene);
+    failTask(scene, "starting container failed: exec: PLANTED");
+  });
+  expect((await fixture.ask("GET", "/skep/v1/problems")).text).toContain("PLANTED");
+  const shown = JSON.stringify(publicProblems(fixture.control, nowMs));
+  expect(shown).toContain("starting container failed: [hidden by role]");
+  expect(shown).not.toContain("PLANTED");
 });

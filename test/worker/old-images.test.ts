@@ -30,7 +30,10 @@ function node() {
           await hooks.beforeRemoval();
           const id = idOf(name) ?? "";
           const names = images.get(id) ?? [];
-          if (name === id && names.length > 1) throw new SwarmError("FailedPrecondition", "must be forced");
+          if (name === id && names.length > 1)
+            throw new SwarmError("FailedPrecondition", "image is referenced in multiple repositories");
+          if (name === id && id === "parent")
+            throw new SwarmError("FailedPrecondition", "image has dependent child images");
           images.set(
             id,
             names.filter((each) => each !== name),
@@ -124,6 +127,12 @@ test("a task or a tag that comes during the leader's answer keeps its image", as
     images.set("b", ["mine:1"]);
   };
   expect(await leftAt(100)).toBe("a b");
+});
+
+test("an image on which the user has built another keeps its name", async () => {
+  const { pull, leftAt } = node();
+  await pull("parent", "old");
+  expect(await leftAt(100)).toBe("parent");
 });
 
 test("a task that comes during a removal can wait for its end", async () => {

@@ -64,7 +64,7 @@ export class Webhooks {
     const kinds = webhookKinds.filter((kind) => webhookSecretOf(store.cluster?.spec, kind));
     if (kinds.length === 0)
       throw rpcError("FailedPrecondition", "the swarm has no webhook: run 'skep swarm update --notify-secret NAME'");
-    const message = "This is a test from 'skep notify test'. Nothing is wrong.";
+    const message = "This is a sample of 'skep notify test'. Nothing is wrong.";
     const sample = {
       id: "test",
       kind: "test",

@@ -23,6 +23,7 @@ import type { SeededRandom } from "../random.js";
 import { type LocalManager, SimConnector } from "./connector.js";
 import type { VolumeDisk } from "./data/disk.js";
 import { simVolumeFiles } from "./data/files.js";
+import { simDisks } from "./disks.js";
 import { engineSeenBy, type OnEngineCall } from "./engine.js";
 import { SimKernel } from "./kernel.js";
 import { type Accept, type Direction, Link, type LinkEvents } from "./link.js";
@@ -102,6 +103,8 @@ export class SimHost {
   diskFault: "full" | "read-only" | undefined;
   /** What the probes of its containers find. */
   answerProbe: (request: ProbeRequest) => ProbeResult = () => ({ kind: "passed" });
+  /** A daemon watches its disk only if this is set when it starts. */
+  diskUsedPercent: number | undefined;
   /** The sockets of each of its containers. Undefined: they cannot be read. */
   sockets: { readonly tcp: string; readonly udp: string } | undefined;
   /** The requests that its containers have got, by their process. */
@@ -410,6 +413,7 @@ export class SimHost {
           watch: () => {},
         },
         volumeFiles: disk ? simVolumeFiles(disk, program) : memoryVolumeFiles(program.clock),
+        disks: this.diskUsedPercent === undefined ? undefined : simDisks(program, () => this.diskUsedPercent ?? 0),
         marks: disk?.marks,
         files: disk?.files,
         pauseGuard: timerPauseGuard(this.engine, this.clock),

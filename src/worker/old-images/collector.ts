@@ -1,7 +1,7 @@
 // Removes old images that Skep pulled while the engine's disk is above the swarm's limit. The leader says which images
 // the services need, so a node without a leader removes nothing.
 
-import { atMost, type Counter, deferred, isKind, sleep, type World } from "../../base/index.js";
+import { atMost, type Counter, deferred, isKind, messageOf, sleep, type World } from "../../base/index.js";
 import type { ImageStore, StoredImage } from "../../engine/index.js";
 import type { ImageQuestion, NeededImages } from "../../gen/skep/v1/dispatcher.js";
 import { askedImageKeysMax, type DiskBounds, diskBounds, imageKey, imageMatcher } from "../../model/index.js";
@@ -145,12 +145,15 @@ export class ImageCollector {
     try {
       await images.remove(image.id, signal).catch(async (error: unknown) => {
         // Without force, an image with several names goes only name by name. That would also untag an image in use.
-        if (!isKind(error, "FailedPrecondition") || (await images.usedIds(signal)).includes(image.id)) throw error;
+        if (!/multiple repositories/.test(messageOf(error)) || (await images.usedIds(signal)).includes(image.id))
+          throw error;
         for (const name of image.names) await images.remove(name, signal);
       });
     } catch (error) {
       if (signal.aborted || isKind(error, "Unavailable")) throw error;
-      // @log A container or another image needs the image, or the engine failed. The node goes on with the next image.
+      // A container or an image that a user built still needs it.
+      if (isKind(error, "FailedPrecondition")) return;
+      // @log The engine failed. The node goes on with the next image.
       log.warn("old image not removed", { image: image.names[0] ?? image.id, error });
       return;
     }
