@@ -4,7 +4,7 @@
 import type { Clock, Collect, Log, Metrics } from "../base/index.js";
 import { type Service, UpdateState } from "../gen/skep/v1/objects.js";
 import { dockerConflictsOf } from "../migration/model/index.js";
-import { addedNotes, isActive, isUnhealthy, networkWarnings, nodeName } from "../model/index.js";
+import { addedNotes, isActive, isUnhealthy, keepsUnhealthy, networkWarnings, nodeName } from "../model/index.js";
 import { type LoopModules, type Store, specOf, type View } from "../store/index.js";
 import { countTasks } from "./control/index.js";
 import { convergenceOf } from "./insight/index.js";
@@ -44,13 +44,15 @@ export class ServiceMetrics {
       "Tasks of a service that run on nodes that are not down.",
       each((service) => [[countTasks(view, service).running]]),
     );
-    // @metric {service, mode}
+    // @metric {service, mode} Only with the label `skep.unhealthy=keep`.
     metrics.collected(
       "skep_service_tasks_unhealthy",
       "Tasks of a service that stay although they are unhealthy. They do not count as running.",
-      each(({ id }) => [
-        [[...view.table("task").by("service", id)].filter((task) => isActive(task) && isUnhealthy(task)).length],
-      ]),
+      each((service) => {
+        const tasks = [...view.table("task").by("service", service.id)];
+        const count = tasks.filter((task) => isActive(task) && isUnhealthy(task)).length;
+        return count > 0 || keepsUnhealthy(specOf(view, service).task?.container) ? [[count]] : [];
+      }),
     );
     // @metric {service, mode, state} The state is `none`, `updating`, `paused`, `completed`, `rollback_started`,
     // `rollback_paused` or `rollback_completed`.

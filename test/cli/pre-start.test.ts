@@ -95,6 +95,24 @@ test("a step and its service meet at the home of their volume", async () => {
   }
 });
 
+test("finished steps do not keep a volume on a drained node, and the next step runs at its new home", async () => {
+  const { cluster, deploy, skep } = await start();
+  const web = `image: web:1, volumes: [data:/d], ${steps("true")}`;
+  await deploy(web);
+  const [home] = Object.keys(cluster.spread("shop_web"));
+  await skep(`node update --availability drain ${home}`);
+  await cluster.eventually(
+    "web has moved",
+    () => cluster.running("shop_web").some(({ host }) => host !== home),
+    120_000,
+  );
+  await skep(`node update --availability active ${home}`);
+  expect(await deploy(web.replace("web:1", "web:2"))).toMatchObject({ exit: 0 });
+  const nodes = ["web", "web-pre-start-1"].map((name) => cluster.tasks(`shop_${name}`).at(-1)?.nodeId);
+  expect(nodes[0]).toBe(nodes[1]);
+  expect(nodes[0]).not.toBe(cluster.node(home ?? "").id);
+});
+
 test("--prune and rm remove the jobs", async () => {
   const { deploy, skep } = await start();
   const names = async () => (await skep("service ls --format {{.Name}}")).out.split("\n").filter(Boolean);

@@ -1,8 +1,13 @@
 // The labels skep.probe and skep.unhealthy, on whole clusters in memory.
 import { expect, test } from "vitest";
+import { liveState } from "../../src/cli/board/health.js";
+import { findService } from "../../src/manager/control/index.js";
+import { taskOverview } from "../../src/manager/insight/overview-rows.js";
+import { publicError } from "../../src/model/index.js";
 import { probeTarget } from "../../src/model/probe.js";
 import { SimCluster } from "../../src/sim/cluster/index.js";
 import { SeededRandom } from "../../src/sim/index.js";
+import { agentRequirementOf, releaseCan, specOf } from "../../src/store/index.js";
 import type { ProbeResult } from "../../src/worker/index.js";
 import { commandLineOf } from "./support/cluster.js";
 
@@ -35,6 +40,17 @@ test.each([
   expect(await skep(`${create} ${flags} a`)).toMatchObject({ exit: 1, err: expect.stringContaining(text) });
 });
 
+test.each([
+  [probe, "the label skep.probe"],
+  ["--unhealthy keep", "the label skep.unhealthy"],
+])("with %s an older agent gets no task", async (flags, part) => {
+  const { cluster, skep } = await start();
+  await skep(`${create} -d ${flags} a`);
+  const requirement = agentRequirementOf(specOf(cluster.store, findService(cluster.store, "web")));
+  expect(requirement).toMatchObject({ feature: "probes", part });
+  expect(releaseCan(3, "probes")).toBe(false);
+});
+
 test("no accepted probe can add a word or a line to its request", () => {
   const random = new SeededRandom(1);
   const parts = ["/", "a", "80", " ", "\r", "\n", "\t", "\0", "é", "#", "?", "@", ":", "%20"];
@@ -60,6 +76,8 @@ test("a task runs once its probe passes, and is replaced when the probe fails", 
   answer((id) => (id === first ? failed : passed));
   await cluster.eventually("the task is replaced", () => ids().length === 1 && ids()[0] !== first);
   expect(await out("service ps --no-trunc web")).toContain("unhealthy container: port 80 answers with status 503");
+  // Viewers can read the cause.
+  for (const { status } of cluster.tasks("web")) expect(publicError(status?.err ?? "")).toBe(status?.err);
 });
 
 test("a kept task stays through a restart of its daemon, and no view calls it healthy", async () => {
@@ -79,6 +97,7 @@ test("a kept task stays through a restart of its daemon, and no view calls it he
   );
   expect(await out("service ls")).toContain("0/1");
   expect(await out("service ps web")).toContain("Unhealthy");
+  expect(cluster.tasks("web").map(taskOverview).map(liveState)).toEqual(["unhealthy"]);
   expect(await out("service explain web")).toMatch(/0 of 1 task running[\s\S]*unhealthy, and without traffic: port 80/);
   expect(await skep("service scale web=1")).toMatchObject({ exit: 1 });
   answer(() => passed);
