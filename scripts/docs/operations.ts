@@ -201,6 +201,9 @@ export interface Operations {
   /** Resizes the terminal of the command. */
   "POST /exec/{id}/resize": { query: TerminalSize };
 
+  /** Lists the routes of all sites. */
+  "GET /sites": { answer: api.SiteRoute[] };
+
   /** Lists the scheduled jobs. */
   "GET /jobs": { answer: api.ScheduledJob[] };
   /** Shows a scheduled job with its runs. */

@@ -1,23 +1,24 @@
 // The interfaces through which the API reaches this node, its engine and the managers.
 
 import type { Clock, Log, Metrics } from "../base/index.js";
-import type {
-  Convergence,
-  DrainPlan,
-  Explanation,
-  LostVolume,
-  OverviewChange,
-  Planned,
-  PlannedRebalance,
-  ProblemFilter,
-  ProblemList,
-  RestorePlan,
-  SnapshotList,
-  SystemStatus,
-  TaskOutput,
-  UnmetConstraint,
-  Usage,
-  UsageHistory,
+import {
+  type Convergence,
+  type DrainPlan,
+  type Explanation,
+  type LostVolume,
+  type OverviewChange,
+  type Planned,
+  type PlannedRebalance,
+  type ProblemFilter,
+  type ProblemList,
+  type RestorePlan,
+  type SiteRoute,
+  type SnapshotList,
+  type SystemStatus,
+  type TaskOutput,
+  type UnmetConstraint,
+  type Usage,
+  type UsageHistory,
 } from "../docker/index.js";
 import type { LogReadOptions } from "../gen/skep/v1/logs.js";
 import type { Service } from "../gen/skep/v1/objects.js";
@@ -84,6 +85,8 @@ export interface Insight {
   convergence(view: View, service: Service, nowMs: number): Convergence;
   /** `service`: id, name or id prefix. `nowMs`: wall time. */
   explain(view: View, service: string, nowMs: number): Explanation;
+  /** Judges the routes of services by the state at this moment. */
+  sites(control: Control, nowMs: number): { routesOf(service: Service): readonly SiteRoute[] };
   /** Never rejects: an output says why its lines are missing. */
   outputs(
     view: View,

@@ -12,7 +12,11 @@ import {
 import {
   checkPortConflicts,
   checkServiceLimits,
+  claimsCollide,
   type PortHolder,
+  routeKey,
+  type SiteClaim,
+  siteClaimsOf,
   validateHealthTest,
   validateLabels,
   validateNetwork,
@@ -31,6 +35,7 @@ export function checkStack({ networks, payloads, services }: Stack): void {
     if (spec) withOrigin(origin, () => validatePayload(kind, decodePayloadSpec(kind, jsonReader({ Name, ...spec }))));
   }
   const holders: PortHolder[] = [];
+  const claimed: (SiteClaim & { readonly service: string })[] = [];
   for (const { origin, name, spec } of services) {
     withOrigin(origin, () => {
       const model = toModelSpec(withNamesAsIds(spec));
@@ -41,6 +46,13 @@ export function checkStack({ networks, payloads, services }: Stack): void {
       const ports = model.endpoint?.ports ?? [];
       checkPortConflicts(ports, holders);
       holders.push({ id: origin, name, ports });
+      // Control lets two services of a stack have one route, because a deploy may be moving it.
+      const claims = siteClaimsOf({ ...model, sites: { certificate: "" } });
+      for (const claim of claims) {
+        const rival = claimed.find((other) => claimsCollide(claim, other));
+        if (rival) throw new SwarmError("InvalidArgument", `${routeKey(claim)} is also a site of ${rival.service}`);
+      }
+      claimed.push(...claims.map((claim) => ({ ...claim, service: name })));
     });
   }
 }

@@ -4,6 +4,7 @@
 import { sortableMs } from "../base/index.js";
 import type { UpdateStatus } from "./service.js";
 import type { ServiceSpec } from "./service-spec.js";
+import type { SiteRoute } from "./site.js";
 import type { TaskState } from "./task.js";
 
 /**
@@ -46,6 +47,8 @@ export type ConvergenceReason =
   | "tasks-ended"
   /** A task stays although it is unhealthy, or cannot start because its probes do not run. */
   | "unhealthy"
+  /** A task does not listen on the port of its route. `Error` has the details. */
+  | "port-closed"
   | "restarting"
   | "updating"
   /** A slot has no task that could run. */
@@ -82,6 +85,8 @@ export interface Convergence extends Verdict {
   readonly Warnings?: readonly string[];
   /** Silent nodes and ports that another program holds, in whole sentences. A command prints them when it ends. */
   readonly FinalWarnings?: readonly string[];
+  /** Absent: the service has no routes. */
+  readonly Sites?: readonly SiteRoute[];
   /** The task of each slot or node. */
   readonly Tasks: readonly SlotProgress[];
 }

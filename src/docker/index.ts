@@ -56,6 +56,7 @@ export type { ConfigReference, FileTarget, SecretReference } from "./references.
 export * from "./service.js";
 export * from "./service-spec.js";
 export { type Shape, shapeOf } from "./shapes.js";
+export type * from "./site.js";
 export * from "./stack.js";
 export type * from "./status.js";
 export type * from "./system.js";

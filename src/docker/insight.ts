@@ -4,6 +4,7 @@ import type { ServiceSpec } from "../gen/skep/v1/specs.js";
 import type { Verdict } from "./convergence.js";
 import type { ScheduledJob } from "./job.js";
 import type { Problem } from "./problem.js";
+import { type SiteRoute } from "./site.js";
 import type { TaskState } from "./task.js";
 import type { VolumeRecord } from "./volume.js";
 
@@ -45,6 +46,8 @@ export interface Explanation {
   readonly OtherProblems?: number;
   /** Why the service may not work although its tasks run, in whole sentences. Absent: there are no hints. */
   readonly Hints?: readonly string[];
+  /** Absent: the service has no routes. */
+  readonly Sites?: readonly SiteRoute[];
   /** How much was left out of the lists above. */
   readonly LeftOut: { readonly Waits: number; readonly Failures: number };
   /** Commands and instructions, the most promising first. */

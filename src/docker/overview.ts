@@ -78,6 +78,8 @@ export interface ServiceOverview extends Judged {
   readonly PreviousRevision?: number | undefined;
   readonly NetworkIDs: readonly string[];
   readonly Ports: readonly PortConfig[];
+  /** Those of its routes. Absent: it has none. */
+  readonly URLs?: readonly string[];
   readonly Update?: UpdateStatus | undefined;
   /** Has the numbers of running and desired tasks. Its lists are shorter than those of `explain`. */
   readonly Explanation: Omit<Explanation, "At">;

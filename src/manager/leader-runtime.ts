@@ -27,7 +27,8 @@ import { Cron, Enforcer, Orchestrator, Reaper } from "./orchestrator/index.js";
 import { Rebalancer } from "./rebalancer/index.js";
 import { Recovery } from "./recovery/index.js";
 import { ServiceMetrics } from "./service-metrics.js";
-import { TrafficWatcher } from "./traffic/index.js";
+import { offerSiteMetrics } from "./site-metrics.js";
+import { AnswerWatcher, TrafficWatcher } from "./traffic/index.js";
 import { Archives, Copier, TransferJobs } from "./transfer/index.js";
 import { UsageCollector } from "./usage/index.js";
 
@@ -83,9 +84,13 @@ export class LeaderRuntime {
     const usageReported = this.usage.report.bind(this.usage);
     const disksReported = this.usage.reportDisks.bind(this.usage);
     this.dispatcher = new Dispatcher({ ...modulesOf("dispatcher"), ...agentSources, usageReported, disksReported });
+    const proxies = this.dispatcher.sites;
     this.transfers = new TransferJobs({ ...modules, calls: this.dispatcher.calls });
     this.copier = new Copier({ ...modules, jobs: this.transfers });
-    this.control = new Control({ signal: this.#scope.signal }, { ...modulesOf("control"), ca: this.ca });
+    this.control = new Control(
+      { signal: this.#scope.signal },
+      { ...modulesOf("control"), ca: this.ca, proxies: () => proxies },
+    );
     this.members = new Members({ ...modulesOf("members"), signal: this.#scope.signal });
     this.mover = new Mover({
       ...modulesOf("mover"),
@@ -127,7 +132,7 @@ export class LeaderRuntime {
       logs: this.logs,
       execs: this.execs,
       usage: this.usage,
-      autoscaler: new Autoscaler({ ...modulesOf("autoscaler"), ...sampling }),
+      autoscaler: new Autoscaler({ ...modulesOf("autoscaler"), ...sampling, proxies }),
       traffic: new TrafficWatcher({
         ...modulesOf("traffic"),
         calls: this.dispatcher.calls,
@@ -138,7 +143,9 @@ export class LeaderRuntime {
         webhooks: this.control.webhooks,
         problems: () => publicProblems(this.control, modules.clock.now()),
       }),
+      answers: new AnswerWatcher({ ...modulesOf("traffic"), requests: proxies.requests }),
       metrics: new ServiceMetrics(modules),
+      siteMetrics: { run: (signal) => offerSiteMetrics({ ...modules, proxies }, signal) },
     };
   }
 

@@ -227,7 +227,11 @@ export class Manager {
     await this.#raft.start();
     this.#checkLogOwner();
     this.#quorum.start();
-    const source = { view: this.store, managerStatuses: this.#managerStatuses };
+    const source = {
+      view: this.store,
+      managerStatuses: this.#managerStatuses,
+      proxies: () => this.leading?.control.proxies(),
+    };
     void watchProblems(
       { ...this.#modules, ...source, isLeading: () => this.leading !== undefined },
       this.#lifetime.signal,

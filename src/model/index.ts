@@ -82,6 +82,7 @@ export {
   type ProbeTarget,
   probeOf,
 } from "./probe.js";
+export type * from "./proxy-facts.js";
 export type { Quorum, QuorumManager } from "./quorum.js";
 export * from "./redact.js";
 export * from "./redact-errors.js";

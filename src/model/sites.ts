@@ -32,6 +32,11 @@ export function siteClaimsOf(spec: ServiceSpec): readonly SiteClaim[] {
   return claims;
 }
 
+/** Whether two claims ask for the same requests. A redirect takes all paths of its name. */
+export function claimsCollide(a: SiteClaim, b: SiteClaim): boolean {
+  return a.name === b.name && (a.path === b.path || a.redirectTo !== undefined || b.redirectTo !== undefined);
+}
+
 /** The container's ports that have a route, sorted. */
 export function routedPortsOf(spec: ServiceSpec): readonly number[] {
   return [...new Set(siteClaimsOf(spec).map(({ port }) => port))].sort((a, b) => a - b);

@@ -90,7 +90,7 @@ export {
   type TableName,
   tableNames,
 } from "./schema.js";
-export { claimsCollide, claimsOfRevision, type ServiceClaim, type Site, sitesOf } from "./sites.js";
+export { claimsOfRevision, type ServiceClaim, type Site, sitesOf } from "./sites.js";
 export { Store, type Writer } from "./store.js";
 export type { View } from "./view.js";
 export type { Batch, Reader, RowChange } from "./watch.js";

@@ -2,7 +2,7 @@
 
 import { append, millis } from "../base/index.js";
 import type { Service } from "../gen/skep/v1/objects.js";
-import { type SiteClaim, siteClaimsOf, stackOf } from "../model/index.js";
+import { claimsCollide, type SiteClaim, siteClaimsOf, stackOf } from "../model/index.js";
 import { revisionOf } from "./joins.js";
 import type { View } from "./view.js";
 
@@ -40,11 +40,6 @@ export function claimsOfRevision(view: View, service: Service, revision: number)
   const { spec } = revisionOf(view, service.id, revision);
   const secret = spec.sites?.certificate || undefined;
   return siteClaimsOf(spec).map((claim) => ({ ...claim, service, stack: stackOf(spec), secret }));
-}
-
-/** Whether two claims ask for the same requests. A redirect takes all paths of its name. */
-export function claimsCollide(a: SiteClaim, b: SiteClaim): boolean {
-  return a.name === b.name && (a.path === b.path || a.redirectTo !== undefined || b.redirectTo !== undefined);
 }
 
 function siteOf(name: string, asked: readonly ServiceClaim[]): Site {

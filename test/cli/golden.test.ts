@@ -22,7 +22,10 @@ function withOwnHeartbeat(help: string): string {
 
 /** Docker has no such flags. */
 function withoutDataPolicy(help: string): string {
-  return help.replace(/ +--(acme-[a-z]+|data-policy|disk-limit|monitor-secret|notify-secret|rebalance) [^)]*\)\n/g, "");
+  return help.replace(
+    / +--(acme-[a-z]+|data-policy|disk-limit|monitor-secret|notify-secret|rebalance|trusted-proxy) [^)]*\)\n/g,
+    "",
+  );
 }
 
 describe("skep sends the same requests and prints the same output as docker", () => {
@@ -135,12 +138,18 @@ const ours: Readonly<Record<string, readonly string[]>> = {
     "--plan Show what would happen, without doing it",
     ...linesOf({ ...skepFlags, ...swapFlags, ...labelFlags, ...accessCreateFlags }),
   ],
-  "swarm init": linesOf({ ...acmeFlags, "data-policy": specFlags["data-policy"], rebalance: specFlags.rebalance }),
+  "swarm init": linesOf({
+    ...acmeFlags,
+    "data-policy": specFlags["data-policy"],
+    rebalance: specFlags.rebalance,
+    "trusted-proxy": specFlags["trusted-proxy"],
+  }),
   "swarm update": linesOf({
     ...operationFlags,
     ...acmeFlags,
     "data-policy": specFlags["data-policy"],
     rebalance: specFlags.rebalance,
+    "trusted-proxy": specFlags["trusted-proxy"],
   }),
   "service update": linesOf({ ...skepFlags, ...swapFlags, ...labelFlags, ...accessUpdateFlags, ...rollbackFlags }),
   "service rollback": [

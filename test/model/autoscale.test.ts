@@ -25,7 +25,10 @@ test.each([
 });
 
 test.each([
-  ["max needs the label skep.autoscale.cpu, skep.autoscale.memory or skep.autoscale.query", specWith({ max: "5" })],
+  [
+    "max needs the label skep.autoscale.cpu, skep.autoscale.memory, skep.autoscale.requests or skep.autoscale.query",
+    specWith({ max: "5" }),
+  ],
   ["cpu needs the label skep.autoscale.max", specWith({ cpu: "70%" })],
   ["min must not be above skep.autoscale.max", specWith({ max: "2", min: "3", cpu: "70%" })],
   ['cpu must be a percentage from 1% to 9999%, such as 70%, not "0.7"', specWith({ max: "2", cpu: "0.7" })],

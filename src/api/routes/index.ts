@@ -28,6 +28,7 @@ import { registryRoutes } from "./registries.js";
 import { rolloutRoutes } from "./rollouts.js";
 import { rotationRoutes } from "./rotations.js";
 import { serviceRoutes } from "./services.js";
+import { siteRoutes } from "./sites.js";
 import { stackRoutes } from "./stacks.js";
 import { swarmRoutes } from "./swarm.js";
 import { swarmNetworks } from "./swarm-networks.js";
@@ -69,6 +70,7 @@ export const routes: readonly Route[] = [
   ...insightRoutes,
   ...overviewRoutes,
   ...problemRoutes,
+  ...siteRoutes,
   ...notifyRoutes,
   ...usageRoutes,
   ...auditRoutes,

@@ -9,12 +9,14 @@ import {
   type Planned,
   preserveServiceFields,
   Reader,
+  type SiteRoute,
   type StackPlan,
   stackLabel,
   toJson,
   withoutCleared,
   withoutIgnoredFields,
 } from "../../docker/index.js";
+import { type Service } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability, NodeSpec, type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { findNode, findService, type ServiceRequest, specOf } from "../../manager/control/index.js";
 import { withDefaults } from "../../model/index.js";
@@ -47,8 +49,15 @@ async function convergence(call: LeaderCall): Promise<ApiResponse> {
     (service) => stack === "" || specOf(view, service).annotations?.labels[stackLabel] === stack,
   );
   const nowMs = shared.modules.clock.now();
-  return jsonText(toJson(services.map((service) => insight.convergence(view, service, nowMs))));
+  const sites = insight.sites(call.control, nowMs);
+  const verdictOf = (service: Service) => ({
+    ...insight.convergence(view, service, nowMs),
+    ...unlessEmpty(sites.routesOf(service)),
+  });
+  return jsonText(toJson(services.map(verdictOf)));
 }
+
+const unlessEmpty = (Sites: readonly SiteRoute[]) => Sites.length > 0 && { Sites };
 
 /** Only a caller that manages the service gets the output of its tasks. */
 async function explain(call: LeaderCall): Promise<ApiResponse> {
@@ -59,7 +68,8 @@ async function explain(call: LeaderCall): Promise<ApiResponse> {
   const all = insight.problems(control, visible, {}, nowMs);
   const { Problems } = insight.problems(control, visible, { service: id }, nowMs);
   const OtherProblems = all.Problems.length + all.LeftOut - Problems.length;
-  const explanation = { ...insight.explain(visible, id, nowMs), Problems, OtherProblems };
+  const routes = insight.sites(control, nowMs).routesOf(findService(control.view, id));
+  const explanation = { ...insight.explain(visible, id, nowMs), ...unlessEmpty(routes), Problems, OtherProblems };
   const mayReadLogs = seesService(rights, control.view, findService(control.view, id));
   const logs = query.flag("output") && mayReadLogs ? node.logs() : undefined;
   if (logs === undefined) return jsonText(toJson(explanation));

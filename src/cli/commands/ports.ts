@@ -1,5 +1,5 @@
 // Published ports as text, with neighbouring ones joined: `*:9000-9001->90-91/udp`.
-import type { PortConfig } from "../../docker/index.js";
+import { type PortConfig, type ServiceOverview } from "../../docker/index.js";
 
 interface Range {
   readonly address: string;
@@ -50,4 +50,9 @@ function byProtocolAndPort(a: PortConfig, b: PortConfig): number {
 function rangeText({ address, protocol, published, target, length }: Range): string {
   const span = (first: number): string => (length === 1 ? `${first}` : `${first}-${first + length - 1}`);
   return `${address}:${span(published)}->${span(target)}/${protocol}`;
+}
+
+/** The ways to a service on the boards: its sites, and then its ports. */
+export function entrances({ URLs = [], Ports }: Pick<ServiceOverview, "URLs" | "Ports">): readonly string[] {
+  return [...URLs, ...portRanges(Ports)];
 }

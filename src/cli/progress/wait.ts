@@ -11,6 +11,7 @@ import type { World } from "../world.js";
 import { ConvergencePoller } from "./convergence.js";
 import { Explainer } from "./explainer.js";
 import { ProgressView } from "./render.js";
+import { waitForSites } from "./sites.js";
 import { printHints, warningPrinter } from "./warnings.js";
 
 interface WaitOptions {
@@ -61,7 +62,11 @@ export async function waitOnService(
   const isOver = await untilInterrupted(world, async (signal) => {
     const verdict = await lastVerdict(signal);
     printHints(verdict, view, world);
-    if (onRollback === undefined || !verdict.Update?.State?.startsWith("rollback")) return true;
+    if (onRollback === undefined || !verdict.Update?.State?.startsWith("rollback")) {
+      const poll = async () => [...(await retryDuringOutage(() => poller.poll(signal), world, signal)).values()];
+      await waitForSites({ verdicts: [verdict], poll, view, world, signal });
+      return true;
+    }
     await explainer.explainFailure(signal);
     if (onRollback === "fail") throw new CliError(`the update of service ${name} was rolled back`);
     return true;
@@ -75,7 +80,7 @@ function report(view: ProgressView, name: string, now: Convergence, before: Conv
   const { State: update = "", Message = "" } = now.Update ?? {};
   const isRollback = update.startsWith("rollback");
   const wasVerifying = before?.MonitorLeftMs !== undefined;
-  if (now.Reason === "held" || now.Reason === "update-paused") return false;
+  if (now.Reason === "held" || now.Reason === "port-closed" || now.Reason === "update-paused") return false;
   if (now.Update?.Canary) {
     const { Running, Wanted } = now.Update.Canary;
     view.show([`canaries: ${Running} out of ${Wanted} running`], [], [Message]);
@@ -109,6 +114,7 @@ function failureOf(name: string, now: Convergence, isOver: boolean): string | un
   if (isOver) return undefined;
   const { State, Reason, Update, IdleMs } = now;
   const error = escapeControls(now.Error ?? "");
+  if (Reason === "port-closed") return `service ${name} has not converged: ${error}\n${backgroundNotice}`;
   if (Reason === "held") return `service ${name} is held: 'skep move start' releases it`;
   if (Reason === "update-paused")
     return `service ${Update?.State?.startsWith("rollback") ? "rollback" : "update"} paused: ${Update?.Message ?? ""}`;

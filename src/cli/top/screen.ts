@@ -6,7 +6,7 @@ import type { Problem } from "../board/health.js";
 import { fullestDiskOf, percentText } from "../board/node-use.js";
 import { changingText, listProblems } from "../board/problems.js";
 import { plain } from "../colour.js";
-import { portRanges } from "../commands/ports.js";
+import { entrances } from "../commands/ports.js";
 import { explanationText } from "../commands/service/explain-text.js";
 import { documentLines, eventLine, problemLines } from "./documents.js";
 import { bytesText, usageLines } from "./figures.js";
@@ -125,7 +125,7 @@ function factsLine({ services, nodes }: Board, id: string): Line {
   if (service)
     return [
       ...imageLine(service),
-      span(["", service.Mode, `revision ${service.Revision}`, ...portRanges(service.Ports)].join(" · ")),
+      span(["", service.Mode, `revision ${service.Revision}`, ...entrances(service)].join(" · ")),
     ];
   const node = nodes.get(id);
   if (node === undefined) return [span("It was removed.", "warning")];

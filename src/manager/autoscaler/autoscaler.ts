@@ -9,6 +9,7 @@ import {
   isRunning,
   isUpdating,
   isWanted,
+  type ProxyFacts,
   replicasOf,
   roleOf,
   stableRevisionOf,
@@ -38,6 +39,8 @@ import { roomFor } from "./room.js";
 const queryWaitMs = 2_000;
 /** Each change is a transaction of its own, because a service with many ports has a large row. */
 const openWritesMax = 50;
+/** The request rate is the mean over this time. */
+const requestWindowMs = 10_000;
 
 export interface AutoscalerModules extends WriterModules {
   /** The fresh samples of all running tasks, by the task's id. */
@@ -45,6 +48,7 @@ export interface AutoscalerModules extends WriterModules {
   /** When the time began that the samples of a node cover, by the monotonic clock. */
   readonly sampledSinceMs: (nodeId: string) => number | undefined;
   readonly httpGet?: HttpGet;
+  readonly proxies?: ProxyFacts;
 }
 
 interface Change {
@@ -165,7 +169,7 @@ export class Autoscaler implements ControlLoop {
     policy: Autoscaling,
     samples: ReadonlyMap<string, UsageSample>,
   ): Observation {
-    const { store, clock, sampledSinceMs } = this.#modules;
+    const { store, clock, sampledSinceMs, proxies } = this.#modules;
     const tasks = [...store.table("task").by("service", service.id)];
     const wanted = tasks.filter((task) => isWanted(task) && roleOf(task) !== "canary");
     const placed = wanted.filter(({ nodeId }) => nodeId !== "");
@@ -177,16 +181,25 @@ export class Autoscaler implements ControlLoop {
     const isYoung = ({ id, nodeId }: Task): boolean =>
       policy.warmUpMs > 0 &&
       (sampledSinceMs(nodeId) ?? nowMs) < (starts.tasks.get(id)?.startedMs ?? nowMs) + policy.warmUpMs;
+    const requestRate = policy.requests && proxies ? requestRateOf(proxies, service.id) : undefined;
     return {
       nowMs,
       replicas: replicasOf(specOf(store, service)) ?? 0,
       update: updateOf(service),
       isWarmingUp: running.some((task) => samples.has(task.id) && isYoung(task)),
       room: placed.length < wanted.length ? 0 : Number.POSITIVE_INFINITY,
-      load: loadOf(policy, placed, samples, { queryResult: result?.value, isYoung }),
+      load: loadOf(policy, placed, samples, { queryResult: result?.value, requestRate, isYoung }),
       queryFailure: result?.failure,
     };
   }
+}
+
+/** A proxy that neither counts nor has a fault may have requests, so the rate may be too low. */
+function requestRateOf(proxies: ProxyFacts, serviceId: string) {
+  const recent = proxies.requests.recentOf(serviceId, requestWindowMs);
+  const isKnown = (id: string): boolean =>
+    proxies.requests.isCounting(id, requestWindowMs) || proxies.faultOf(id) !== "";
+  return recent && { perSecond: recent.perSecond, isComplete: proxies.proxyNodes().every(({ id }) => isKnown(id)) };
 }
 
 function updateOf(service: Service): Observation["update"] {

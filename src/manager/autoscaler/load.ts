@@ -5,6 +5,13 @@ import { type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import { type Autoscaling, isReady, stateOf } from "../../model/index.js";
 import type { Load } from "./decide.js";
 
+interface Signals {
+  readonly queryResult: number | undefined;
+  /** `isComplete`: every proxy has reported. */
+  readonly requestRate?: { readonly perSecond: number; readonly isComplete: boolean } | undefined;
+  readonly isYoung: (task: Task) => boolean;
+}
+
 /**
  * `placed`: the wanted tasks that have a node. The sum counts, not the mean. So a task that has no sample cannot make
  * the load look higher than it is. Nor can a task that `isYoung`: its sample shows its start, and is skipped.
@@ -13,7 +20,7 @@ export function loadOf(
   policy: Autoscaling,
   placed: readonly Task[],
   samples: ReadonlyMap<string, UsageSample>,
-  { queryResult, isYoung }: { readonly queryResult: number | undefined; readonly isYoung: (task: Task) => boolean },
+  { queryResult, requestRate, isYoung }: Signals,
 ): Load | undefined {
   const running = placed.filter(isReady);
   if (running.length === 0) return undefined;
@@ -28,9 +35,15 @@ export function loadOf(
     needed: queryResult === undefined ? undefined : queryResult / target,
     isComplete: queryResult !== undefined,
   });
+  const ofRequests = (target: number) => ({
+    signal: "the request rate",
+    needed: requestRate && requestRate.perSecond / target,
+    isComplete: requestRate?.isComplete ?? false,
+  });
   const loads = [
     ...(policy.nanoCpus ? [ofUsage("CPU", "NanoCPUs", policy.nanoCpus)] : []),
     ...(policy.memoryBytes ? [ofUsage("memory", "MemoryBytes", policy.memoryBytes)] : []),
+    ...(policy.requests ? [ofRequests(policy.requests)] : []),
     ...(policy.query ? [ofQuery(policy.query.target)] : []),
   ];
   const [highest] = loads.filter((each): each is Load => each.needed !== undefined).sort((a, b) => b.needed - a.needed);

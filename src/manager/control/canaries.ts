@@ -136,6 +136,8 @@ function trafficChange(view: View, stable: ServiceSpec, spec: ServiceSpec): stri
   if (portsOf(stable).length > 0 && !deepEqual(portsOf(stable), portsOf(spec))) return "changes the published ports";
   const routesOf = (each: ServiceSpec): readonly string[] =>
     siteClaimsOf(each).map((claim) => [routeKey(claim), claim.isH2c, claim.isPlain, claim.redirectTo].join());
+  // The old tasks would get no request, so nothing could be compared with the canaries' answers.
+  if (stable.sites === undefined && spec.sites !== undefined) return "adds the first route";
   if (routesOf(stable).some((route) => !routesOf(spec).includes(route))) return "removes or changes a route";
   for (const { target, aliases } of stable.task?.networks ?? []) {
     const kept = spec.task?.networks.filter((each) => each.target === target) ?? [];

@@ -3,6 +3,7 @@
 import { newId, type Random } from "../../base/index.js";
 import type { Rights } from "../../gen/skep/v1/access.js";
 import { MigrationControl } from "../../migration/control/index.js";
+import { type ProxyFacts } from "../../model/index.js";
 import type { Batch, View, WriterModules } from "../../store/index.js";
 import { Trail } from "./audit/trail.js";
 import { Certificates } from "./certificates.js";
@@ -40,6 +41,8 @@ export interface ControlModules
   /** Absent: the caller is an admin. */
   readonly guard?: Guard;
   readonly managerStatuses: ManagerStatuses;
+  /** Absent: this manager does not lead. */
+  readonly proxies?: () => ProxyFacts | undefined;
   /** Resolves once a majority has confirmed that the store is up to date. Absent: there is no other manager. */
   readonly readIndex?: () => Promise<unknown>;
   /** Present if this control shares its requests with another control of the same term. */
@@ -107,6 +110,11 @@ export class Control {
   /** The applied state. Synchronous: read everything for one answer without an await in between. */
   get view(): View {
     return this.#modules.store;
+  }
+
+  /** What the nodes have reported about their sites. */
+  proxies(): ProxyFacts | undefined {
+    return this.#modules.proxies?.();
   }
 
   /** Everything committed from now on in the tables that users see. */

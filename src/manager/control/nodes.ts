@@ -8,6 +8,7 @@ import { levelTooLowError, nodeLevel, onlyCopiesOn, type Transaction } from "../
 import { demotionError } from "./demotion.js";
 import { findNode } from "./find.js";
 import type { ManagerStatuses } from "./manager-statuses.js";
+import { checkProxyLabel } from "./sites.js";
 import { requireStorableNode } from "./storable.js";
 import { checkVersion } from "./version.js";
 import type { PartModules } from "./write.js";
@@ -36,6 +37,7 @@ export class Nodes {
       this.#checkRoleChange(tx, node, spec.desiredRole);
       checkVersion(node, version);
       requireStorableNode(tx, spec);
+      checkProxyLabel(spec, node.spec);
       tx.put("node", this.#withSpec(node, spec, tx.version + 1));
       return "";
     });
@@ -47,6 +49,7 @@ export class Nodes {
       const before = findNode(draft, input);
       this.#checkRoleChange(draft, before, spec.desiredRole);
       requireStorableNode(draft, spec);
+      checkProxyLabel(spec, before.spec);
       const node = this.#withSpec(before, spec, draft.version + 1);
       draft.put("node", node);
       return { draft, node };

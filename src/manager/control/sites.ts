@@ -2,8 +2,9 @@
 
 import { rpcError, SwarmError } from "../../base/index.js";
 import { type Service, UpdateState } from "../../gen/skep/v1/objects.js";
-import { PortProtocol, PublishMode, type ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { type NodeSpec, PortProtocol, PublishMode, type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import {
+  claimsCollide,
   deepEqual,
   firstHiddenPort,
   hiddenPortCount,
@@ -11,6 +12,7 @@ import {
   httpLabels,
   httpRoutes,
   isWanted,
+  proxyNodeLabel,
   proxyPorts,
   replacesAllTasks,
   routeKey,
@@ -20,7 +22,6 @@ import {
 } from "../../model/index.js";
 import {
   checkOwnCertificate,
-  claimsCollide,
   claimsOfRevision,
   ingressOf,
   mayWrite,
@@ -78,6 +79,13 @@ export function checkEndpoint(view: View, serviceId: string, spec: ServiceSpec):
   checkProxyPortsFree(view, serviceId);
   checkRoutesFree(view, serviceId, spec);
   checkCertificate(view, spec);
+}
+
+/** With a value such as `false`, the node would keep getting the keys of all sites. */
+export function checkProxyLabel(spec: NodeSpec, stored: NodeSpec | undefined): void {
+  const value = spec.annotations?.labels[proxyNodeLabel];
+  if (value === undefined || value === "off" || value === stored?.annotations?.labels[proxyNodeLabel]) return;
+  throw rpcError("InvalidArgument", `the node label ${proxyNodeLabel} must be off or absent`);
 }
 
 /** The claims of the other services, also those that an automatic rollback would bring back. */

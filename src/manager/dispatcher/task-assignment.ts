@@ -7,6 +7,7 @@ import {
   isWanted,
   loginAuthFor,
   roleOf,
+  routedPortsOf,
   shownSlot,
   stateOf,
   withSocketPlaceholders,
@@ -60,6 +61,7 @@ export function taskAssignment(view: View, task: Task): TaskAssignment {
     data: taskData(view, task, spec),
     ...(roleOf(task) === "canary" && { isCanary: true }),
     ...(confinement && { confinement }),
+    ...(spec.sites && { routed: { ports: routedPortsOf(spec), isCanary: roleOf(task) === "canary" } }),
   };
 }
 

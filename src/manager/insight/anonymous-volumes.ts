@@ -18,18 +18,29 @@ import { convergenceOf } from "./convergence.js";
 import { diskWaitWarnings } from "./disk-waits.js";
 import { portConflictWarnings } from "./network-warnings.js";
 import { withProbation } from "./probation.js";
+import { closedRouteOf, idleHttpLabelText } from "./site-notes.js";
 import { unconfirmedWarnings } from "./unconfirmed.js";
 
 export function convergenceWithWarnings(view: View, service: Service, nowMs: number): Convergence {
   const verdict = convergenceOf(view, service, nowMs);
-  const Warnings = [...anonymousVolumesOf(view, service).nested.map(nestedWarning), ...diskWaitWarnings(view, service)];
-  const FinalWarnings = [...unconfirmedWarnings(view, service), ...portConflictWarnings(view, service)];
+  const closed = closedRouteOf(view, service, nowMs);
+  const Warnings = [
+    ...anonymousVolumesOf(view, service).nested.map(nestedWarning),
+    ...diskWaitWarnings(view, service),
+    ...(closed && !closed.isOverdue ? [closed.text] : []),
+  ];
+  const FinalWarnings = [
+    ...unconfirmedWarnings(view, service),
+    ...portConflictWarnings(view, service),
+    ...[idleHttpLabelText(specOf(view, service)) ?? []].flat(),
+  ];
   const Hints = closedPortHints(view, service);
   const texts = {
     ...(Warnings.length > 0 && { Warnings }),
     ...(FinalWarnings.length > 0 && { FinalWarnings }),
     ...(Hints.length > 0 && { Hints }),
   };
+  if (closed?.isOverdue) return { ...verdict, ...texts, State: "failed", Reason: "port-closed", Error: closed.text };
   return withProbation(view, service, { ...verdict, ...texts }, nowMs);
 }
 

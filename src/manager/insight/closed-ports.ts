@@ -23,7 +23,7 @@ export function closedPortHints(
     const names = group.slice(0, listedMax).map((task) => slotName(view, service.name, task));
     const { ports = [], listening = [] } = closedPortsOf(group[0]) ?? {};
     const subject = `${listSome(names, listedMax, group.length)} ${group.length === 1 ? "does" : "do"}`;
-    return `${subject} not answer on the published target port ${ports.join(", ")}. ${remedy(ports, listening)}`;
+    return `${subject} not answer on the published target port ${ports.join(", ")}. ${closedPortRemedy(ports, listening)}`;
   });
 }
 
@@ -42,7 +42,7 @@ function closedPortsOf(task: Task | undefined) {
   return task?.status?.container?.closedPorts;
 }
 
-function remedy(ports: readonly string[], listening: readonly string[]): string {
+export function closedPortRemedy(ports: readonly string[], listening: readonly string[]): string {
   const loopback = listening.filter((socket) => ports.some((port) => socket.endsWith(`:${port}`)));
   if (loopback.length > 0) return `The program listens only on ${loopback.join(", ")}: make it listen on 0.0.0.0.`;
   if (listening.length > 0) return `The program listens on ${listening.join(", ")}: check the target port.`;

@@ -28,6 +28,7 @@ import { loginHints } from "./login-hints.js";
 import { modeName, timeText } from "./names.js";
 import { explainNetworkWarnings } from "./network-warnings.js";
 import { explainNotes } from "./notes.js";
+import { closedRouteOf } from "./site-notes.js";
 import { explainUpdate } from "./update.js";
 import { waitsOf } from "./waits.js";
 
@@ -55,7 +56,11 @@ export function explain(view: View, input: string, nowMs: number): Explanation {
     ...failures.filter(({ Recovered }) => !Recovered),
     ...(FailedTask ? [FailedTask] : []),
   ]);
-  const Hints = [...closedPortHints(view, service), misplacedTraefikLabels(spec) ?? []].flat();
+  const Hints = [
+    ...closedPortHints(view, service),
+    closedRouteOf(view, service, nowMs)?.text ?? [],
+    misplacedTraefikLabels(spec) ?? [],
+  ].flat();
   return {
     At: timeText(nowMs),
     ID: service.id,

@@ -22,4 +22,5 @@ export { plan } from "./plan.js";
 export { publicProblems } from "./problems/public-list.js";
 export { problemKinds } from "./problems/scan.js";
 export { watchProblems } from "./problems/watch.js";
+export { SiteJudge } from "./sites.js";
 export { summarizeTasks } from "./summary.js";

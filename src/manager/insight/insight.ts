@@ -13,6 +13,7 @@ import { plan, type Turn } from "./plan.js";
 import { selectProblems } from "./problems/select.js";
 import { type ProblemSource, trackerOf } from "./problems/tracker.js";
 import { rebalancePlan } from "./rebalance.js";
+import { SiteJudge } from "./sites.js";
 import { planStack } from "./stack-plan.js";
 
 export function createInsight(turn: Turn) {
@@ -20,6 +21,7 @@ export function createInsight(turn: Turn) {
     convergence: convergenceWithWarnings,
     explain,
     outputs: outputsOf,
+    sites: (control: Control, nowMs: number) => new SiteJudge(control.view, control.proxies(), nowMs),
     plan: (control: Control, request: ServiceRequest, nowMs: number, nodes?: AskedNodes) =>
       withMoveFacts(
         control.view,

@@ -13,6 +13,7 @@ import { timeText } from "./names.js";
 import { oldPayloadNotes } from "./payload-notes.js";
 import { affinityNote, rebalanceForecast, rebalanceObstacleNote } from "./placement-notes.js";
 import { forecastSchedule, lostTaskNotes } from "./schedule.js";
+import { idleHttpLabelText, siteForecast } from "./site-notes.js";
 
 /** Says what a feature will do with the service. Undefined: the service does not use the feature. */
 type Forecast = (view: View, service: Service, nowMs: number) => Note | undefined;
@@ -24,6 +25,7 @@ const forecasts: readonly Forecast[] = [
   affinityNote,
   rebalanceForecast,
   autoscaleForecast,
+  siteForecast,
 ];
 
 /** `draft` has the service as the change would leave it. */
@@ -48,6 +50,7 @@ export function explainNotes(view: View, service: Service): readonly ExplainedNo
     ...oldPayloadNotes(view, spec).map((note) => explained(note, millis(service.meta?.updatedAt))),
     ...labelWarnings(spec).map((warning) => aboutLabel("no-effect", warning)),
     ...(idleSocket === undefined ? [] : [aboutLabel("no-effect", idleSocket)]),
+    ...[idleHttpLabelText(spec) ?? []].flat().map((text) => aboutLabel("no-effect", text)),
     ...tooNew.map(({ name }) => aboutLabel("older-manager", `The label ${name} needs a newer Skep on every manager.`)),
   ];
 }

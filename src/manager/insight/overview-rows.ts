@@ -23,8 +23,10 @@ import {
   networkWarnings,
   nodeName,
   roleOf,
+  routeUrl,
   shownSlot,
   shownState,
+  siteClaimsOf,
   stateOf,
   stateText,
   statusAtMs,
@@ -83,6 +85,7 @@ export function serviceOverview(view: View, service: Service, nowMs: number): Se
     PreviousRevision: service.previousRevision,
     NetworkIDs: networkIdsOf(view, spec),
     Ports: [...(Endpoint?.Ports ?? []), ...(onHosts ?? [])],
+    ...(spec.sites && { URLs: siteClaimsOf(spec).flatMap((claim) => (claim.redirectTo ? [] : routeUrl(claim))) }),
     Update: UpdateStatus,
     Explanation: explanation,
   };

@@ -32,7 +32,7 @@ export interface Finding {
 }
 
 export function blocksPromotion({ kind }: Verdict): boolean {
-  return kind === "starved" || kind === "unknown";
+  return kind === "starved" || kind === "unknown" || kind === "unproven";
 }
 
 /** The same object if the row needs no change. */
@@ -66,6 +66,8 @@ function noteOf(kind: Note["kind"], verdict: Verdict, { name }: Service, spec: S
       "traffic-unknown",
       `Skep cannot tell whether the canaries get traffic: ${verdict.why}. ${promote}`,
     );
+  if (verdict.kind === "unproven")
+    return canaryNote(kind, "no-traffic", `The canaries wait for traffic: ${verdict.why}. ${promote}`);
   const hint = pinnedConnectionsHint(spec);
   return canaryNote(
     kind,

@@ -6,7 +6,10 @@
  * TW1  it promotes only canaries that are due, and only if one of them got traffic or the service had none.
  * TW2  a task that cannot be measured never counts as a task without traffic.
  * TW3  the nodes keep the counters, so a new leader knows the requests from before its election.
+ * TW4  the canaries of a site are rolled back only by a test that holds at all looks together. A new leader counts
+ *      their answers again.
  *
- * Start at judge.ts. tally.ts adds up the readings, and watcher.ts is the loop.
+ * Start at judge.ts. tally.ts adds up the readings, and watcher.ts is the loop. For sites, start at error-test.ts.
  */
+export { AnswerWatcher } from "./answer-watcher.js";
 export { TrafficWatcher } from "./watcher.js";

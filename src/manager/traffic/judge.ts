@@ -26,7 +26,8 @@ export type Verdict =
   | { readonly kind: "served" | "even" | "starved" }
   /** The next readings will tell. */
   | { readonly kind: "counting" }
-  | { readonly kind: "unknown"; readonly why: string };
+  /** `unproven`: the answers of a site's canaries do not show yet that they are sound. */
+  | { readonly kind: "unknown" | "unproven"; readonly why: string };
 
 export interface Evidence {
   readonly running: readonly Tally[];

@@ -3,17 +3,8 @@
 import { Ages, append, Wake } from "../../base/index.js";
 import type { UsageSample } from "../../docker/index.js";
 import type { TaskTraffic } from "../../gen/skep/v1/dispatcher.js";
-import type { Service, Task } from "../../gen/skep/v1/objects.js";
-import {
-  canaryPromoteAfter,
-  canaryTraffic,
-  isRunning,
-  isWanted,
-  type NodeCaller,
-  roleOf,
-  statusAtMs,
-  trafficNoteOf,
-} from "../../model/index.js";
+import type { Task } from "../../gen/skep/v1/objects.js";
+import { canaryPromoteAfter, type NodeCaller, roleOf, statusAtMs, trafficNoteOf } from "../../model/index.js";
 import {
   type ControlLoop,
   type RowChange,
@@ -22,8 +13,9 @@ import {
   type View,
   type WriterModules,
 } from "../../store/index.js";
-import { blocksPromotion, decided, type Finding } from "./decide.js";
+import { blocksPromotion } from "./decide.js";
 import { judgeTraffic, type Verdict } from "./judge.js";
+import { changed, isWatched, servingTasks, youngestCanary } from "./rows.js";
 import { type Tally, tallied } from "./tally.js";
 
 /** @limit Services: shortest time between two counts of a canary's traffic */
@@ -101,7 +93,8 @@ export class TrafficWatcher implements ControlLoop {
     const { store } = this.#modules;
     const service = store.table("service").get(id);
     if (!service?.updateStatus?.canary) this.#ages.forget(id);
-    if (!isWatched(store, service)) this.#watches.delete(id);
+    // The answers of a site say more than its packets, so the answer watcher has its canaries.
+    if (!isWatched(store, service) || specOf(store, service).sites) this.#watches.delete(id);
     else if (!this.#watches.has(id)) {
       this.#watches.set(id, { nextMs: 0 });
       this.#added.notify();
@@ -201,34 +194,6 @@ export class TrafficWatcher implements ControlLoop {
       wasBlocked,
     };
   }
-}
-
-function isWatched(view: View, service: Service | undefined): service is Service {
-  const status = service?.updateStatus;
-  if (service === undefined || !status?.canary || status.isPausedByUser || status.cause !== undefined) return false;
-  const { wanted, running } = status.canary;
-  return wanted > 0 && running === wanted && canaryTraffic.of(specOf(view, service)) !== "optional";
-}
-
-/** The row to write. Undefined also if the canaries have changed since they were counted. */
-function changed(view: View, youngest: Task, finding: Finding, nowMs: number): Service | undefined {
-  const service = view.table("service").get(youngest.serviceId);
-  if (!isWatched(view, service)) return undefined;
-  const canaries = servingTasks(view, service.id).filter((task) => roleOf(task) === "canary");
-  const areSound =
-    canaries.length === service.updateStatus?.canary?.wanted && canaries.every((each) => !each.status?.err);
-  if (!areSound || youngestCanary(canaries)?.id !== youngest.id) return undefined;
-  const next = decided(service, specOf(view, service), finding, nowMs);
-  return next === service ? undefined : next;
-}
-
-function servingTasks(view: View, serviceId: string): readonly Task[] {
-  return [...view.table("task").by("service", serviceId)].filter((task) => isWanted(task) && isRunning(task));
-}
-
-function youngestCanary(tasks: readonly Task[]): Task | undefined {
-  const canaries = tasks.filter((task) => roleOf(task) === "canary");
-  return canaries.sort((a, b) => statusAtMs(b) - statusAtMs(a) || (a.id < b.id ? -1 : 1))[0];
 }
 
 /** The engine reports no bytes for such a task. */

@@ -5,6 +5,7 @@ import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { dataName, localDataOf, withReplicas } from "../data.js";
 import { replicasOf } from "../policy.js";
 import { replicasMax } from "../validation/limits.js";
+import { httpRoutes } from "./http.js";
 import { defineLabel, type SkepLabel } from "./label.js";
 import { durationMs, wholeNumber } from "./values.js";
 
@@ -66,6 +67,19 @@ const memory = defineLabel<{ readonly percent: number } | { readonly bytes: numb
   },
 });
 
+const requests: SkepLabel<number> = defineLabel({
+  name: "skep.autoscale.requests",
+  grant: "none",
+  values: "a number above 0",
+  placeholder: "float",
+  parse: parsePositive,
+  default: "none",
+  help: "Requests a second to the service's sites that one replica should handle",
+  needs: max,
+  level: 4,
+  check: (_, spec) => (httpRoutes.textIn(spec) === undefined ? `needs the label ${httpRoutes.name}` : undefined),
+});
+
 const query: SkepLabel<string> = defineLabel({
   name: "skep.autoscale.query",
   grant: "none",
@@ -86,7 +100,7 @@ const queryTarget = defineLabel({
   grant: "none",
   values: "a number above 0",
   placeholder: "float",
-  parse: (text) => (/^\d{1,15}(\.\d{1,9})?$/.test(text) && Number(text) > 0 ? Number(text) : undefined),
+  parse: parsePositive,
   default: "none",
   help: "Share of the query's result that one replica should handle",
   needs: query,
@@ -131,6 +145,7 @@ export const autoscaleLabels: readonly SkepLabel<unknown>[] = [
   max,
   cpu,
   memory,
+  requests,
   query,
   queryTarget,
   prometheus,
@@ -146,6 +161,8 @@ export interface Autoscaling {
   readonly warmUpMs: number;
   readonly nanoCpus: number | undefined;
   readonly memoryBytes: number | undefined;
+  /** Requests a second. */
+  readonly requests?: number | undefined;
   readonly query: { readonly server: string; readonly text: string; readonly target: number } | undefined;
 }
 
@@ -165,6 +182,7 @@ function read(spec: ServiceSpec): Autoscaling | undefined {
   const targets = {
     nanoCpus: percent && (percent / 100) * cpuBase(spec),
     memoryBytes: memoryTarget(spec),
+    requests: spec.sites && requests.of(spec),
     query: server && text && target ? { server, text, target } : undefined,
   };
   if (Object.values(targets).every((each) => each === undefined)) return undefined;
@@ -195,8 +213,8 @@ function unreachable({ task }: ServiceSpec, resource: "nanoCpus" | "memoryBytes"
 }
 
 function missingTarget(spec: ServiceSpec): string | undefined {
-  const hasTarget = [cpu, memory, query].some((label) => label.textIn(spec) !== undefined);
-  return hasTarget ? undefined : `needs the label ${cpu.name}, ${memory.name} or ${query.name}`;
+  const hasTarget = [cpu, memory, requests, query].some((label) => label.textIn(spec) !== undefined);
+  return hasTarget ? undefined : `needs the label ${cpu.name}, ${memory.name}, ${requests.name} or ${query.name}`;
 }
 
 /** A second replica must not write the data of the first. */
@@ -208,6 +226,10 @@ function sharedData(spec: ServiceSpec): string | undefined {
     shared &&
     `cannot scale a service whose replicas would all write ${dataName(shared)}: mount it read-only, or put {{.Task.Slot}} in its name`
   );
+}
+
+function parsePositive(text: string): number | undefined {
+  return /^\d{1,15}(\.\d{1,9})?$/.test(text) && Number(text) > 0 ? Number(text) : undefined;
 }
 
 function parsePercent(text: string): number | undefined {

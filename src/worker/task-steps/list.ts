@@ -12,6 +12,7 @@ import { payloadsStep } from "./payloads.js";
 import { probeStep } from "./probe.js";
 import { quiesceStep } from "./quiesce.js";
 import { requiredDataStep } from "./required-data.js";
+import { routedPortsStep } from "./routed-ports.js";
 import { apiSocketStep, roleSocketStep } from "./sockets.js";
 import type { MakeTaskStep } from "./task-step.js";
 import { writeGateStep } from "./write-gate.js";
@@ -32,5 +33,6 @@ export const taskSteps: readonly MakeTaskStep[] = [
   healthAfterPauseStep,
   closedPortsStep,
   probeStep,
+  routedPortsStep,
   healthReportStep,
 ];

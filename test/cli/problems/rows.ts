@@ -4,12 +4,20 @@ import { wallTime } from "../../../src/base/index.js";
 import { AcmeAccount, SiteCertificate } from "../../../src/gen/skep/v1/certificates.js";
 import { Login } from "../../../src/gen/skep/v1/login.js";
 import { Outbox } from "../../../src/gen/skep/v1/notifications.js";
-import { Cluster, Node, NodeState, Service, UpdateState, WaitStage } from "../../../src/gen/skep/v1/objects.js";
+import {
+  Cluster,
+  Node,
+  NodeState,
+  Service,
+  TaskState,
+  UpdateState,
+  WaitStage,
+} from "../../../src/gen/skep/v1/objects.js";
 import { type DeepPartial, MountType } from "../../../src/gen/skep/v1/specs.js";
 import { HomeCopyState, Volume } from "../../../src/gen/skep/v1/volume.js";
 import type { ManagerStatus } from "../../../src/manager/control/index.js";
 import type { problemKinds } from "../../../src/manager/insight/index.js";
-import { portConflictWarning } from "../../../src/model/index.js";
+import { type ProxyFacts, portConflictWarning } from "../../../src/model/index.js";
 import type { Transaction } from "../../../src/store/index.js";
 import { workerId } from "../../api/fixture.js";
 import { aService, aTask, putService, type ServiceOptions, type TaskOptions } from "../../support/memory.js";
@@ -22,6 +30,8 @@ export interface Scene {
   readonly tx: Transaction;
   readonly nowMs: number;
   readonly managers: Map<string, ManagerStatus>;
+  /** The worker's proxy serves every site. */
+  readonly proxies: { -readonly [Key in keyof ProxyFacts]: ProxyFacts[Key] };
 }
 
 export interface Row {
@@ -250,11 +260,46 @@ export const rows: Record<KindName, Row> = {
       putSite(scene, { issued: { notBefore: day(-87), notAfter: day(3.5) } });
     },
   },
+  "site-not-served": {
+    says: "http://shop.test does not work: no node can run the proxy.",
+    cause(scene) {
+      putPlainSite(scene);
+      scene.proxies.proxyNodes = () => [];
+    },
+  },
+  "site-errors": {
+    says: "http://shop.test does not work: the last requests to web all got a 5xx or no answer.",
+    cause(scene) {
+      putPlainSite(scene);
+      scene.proxies.requests = { ...scene.proxies.requests, failedInARow: () => 3 };
+    },
+  },
+  "site-port-closed": {
+    says: "does not answer on port 3000/tcp of skep.http. The program listens only on 127.0.0.1:3000/tcp",
+    afterMs: 20_000,
+    cause(scene) {
+      putPlainSite(scene);
+      const container = { closedPorts: { ports: ["3000/tcp"], listening: ["127.0.0.1:3000/tcp"] } };
+      putTask(scene, { task: { status: { state: TaskState.STARTING, appliedAt: wallTime(scene.nowMs), container } } });
+    },
+  },
+  "proxy-failed": {
+    says: "The proxy on h2 fails: install haproxy",
+    cause(scene) {
+      changeWorker(scene, { spec: { annotations: { labels: { changed: "yes" } } } });
+      scene.proxies.faultOf = (id) => (id === workerId ? "install haproxy" : "");
+    },
+  },
   "login-failed": {
     says: "The login for ghcr.io could not be refreshed.",
     cause: ({ tx }) => tx.put("login", Login.fromPartial({ id: "ghcr.io", helper: "pass", failure: "locked" })),
   },
 };
+
+function putPlainSite(scene: Scene): void {
+  const annotations = { name: "web", labels: { "skep.http": "http://shop.test:3000" } };
+  putWeb(scene, { spec: { annotations, sites: { certificate: "" } } });
+}
 
 function failedOrder(fault: string): Row {
   return {

@@ -17,6 +17,7 @@ import type { Explanation, ProblemList, SystemStatus } from "../../../src/docker
 import { Cluster } from "../../../src/gen/skep/v1/objects.js";
 import { watchProblems } from "../../../src/manager/insight/index.js";
 import { newestLevel } from "../../../src/store/index.js";
+import { workerId } from "../../api/fixture.js";
 import { memoryStore } from "../../support/memory.js";
 import { boardFixture } from "../board/support.js";
 import { skepWith } from "../doctor/support.js";
@@ -38,7 +39,21 @@ export async function healthySwarm() {
   const { clock, control, client, writer } = fixture;
   const managers = new Map(control.managerStatuses.all());
   control.managerStatuses.all = () => managers;
-  const change = (cause: (scene: Scene) => void) => writer.update((tx) => cause({ tx, managers, nowMs: clock.now() }));
+  const none = { requests: 0, errors: 0 };
+  const proxies: Scene["proxies"] = {
+    proxyNodes: () => [...control.view.table("node").all()].filter(({ id }) => id === workerId),
+    faultOf: () => "",
+    statesOf: (_, nodes) => nodes.map((node) => ({ node, state: "serving", fault: "" })),
+    requests: {
+      totalOf: () => ({ stable: none, canary: none }),
+      recentOf: () => undefined,
+      failedInARow: () => 0,
+      isCounting: () => true,
+    },
+  };
+  control.proxies = () => proxies;
+  const change = (cause: (scene: Scene) => void) =>
+    writer.update((tx) => cause({ tx, managers, proxies, nowMs: clock.now() }));
   await change(({ tx }) => tx.put("cluster", Cluster.fromPartial({ ...tx.cluster, level: newestLevel })));
   await change((scene) => {
     putWeb(scene);
@@ -50,7 +65,7 @@ export async function healthySwarm() {
   const metrics = { ...silentMetrics, collected: (_: string, __: string, read: Collect) => void (collect = read) };
   const over = new AbortController();
   onTestFinished(() => over.abort());
-  const source = { view: control.view, managerStatuses: control.managerStatuses };
+  const source = { view: control.view, managerStatuses: control.managerStatuses, proxies: () => proxies };
   void watchProblems({ ...source, clock, metrics, log: silentLog, isLeading: () => true }, over.signal);
 
   const list = (query = {}) => client.get<ProblemList>("/skep/v1/problems", { query });

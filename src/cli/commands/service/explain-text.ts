@@ -7,6 +7,7 @@ import type {
   Explanation,
   LackingNodes,
   ScheduledJob,
+  SiteRoute,
   TaskOutput,
   UpdateExplanation,
 } from "../../../docker/index.js";
@@ -36,6 +37,7 @@ export function explanationText(answer: Explanation, paint: Paint): string {
     ...(Update?.FailedTask && explanation.Failures.length === 0 ? [failedTaskLine(Update.FailedTask)] : []),
     ...moreLine(LeftOut.Failures, "slot is failing", "slots are failing"),
     ...(explanation.Outputs ?? []).flatMap(outputLines),
+    ...(explanation.Sites ?? []).map(siteLine),
     ...explanation.Lacking.map(shortageLine),
     ...(explanation.Data === undefined ? [] : dataLines(explanation.Data)),
     ...(explanation.ClientAddress === undefined ? [] : [explanation.ClientAddress]),
@@ -73,6 +75,10 @@ export function healthcheckText(answer: Explanation): string {
   const checks = (escapeTexts(answer).Outputs ?? []).filter(({ Healthcheck }) => Healthcheck);
   const lines = checks.flatMap((output) => outputLines({ ...output, Log: [] }));
   return lines.map((line) => `${line}\n`).join("");
+}
+
+function siteLine({ URL, State, Nodes, Fault }: SiteRoute): string {
+  return `${URL} is ${State}${Fault ? `: ${Fault.Reason}` : ` on ${plural(Nodes.Serving, "node")}`}.`;
 }
 
 function failedTaskLine({ Task, Node, Error }: Pick<ExplainedFailure, "Task" | "Node" | "Error">): string {

@@ -1,9 +1,11 @@
 // `skep site …`
+
 import type { Noun } from "../../command.js";
+import { ls } from "./ls.js";
 import { retry } from "./retry.js";
 
 export const site: Noun = {
   name: "site",
   about: "Manage the sites that the nodes serve over HTTPS",
-  verbs: [retry],
+  verbs: [ls, retry],
 };

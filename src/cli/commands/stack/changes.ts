@@ -16,6 +16,7 @@ import { byName, listStackObjects, objectName } from "./members.js";
 import { withErrorOrigin } from "./origin.js";
 import { type ResourceChanges, resourceChanges } from "./resources.js";
 import { type Candidate, type ServiceChange } from "./service-change.js";
+import { siteTrial, withoutTrialSites } from "./site-trial.js";
 import {
   hasClientLabel,
   imageOf,
@@ -148,15 +149,18 @@ async function planServiceChange(candidate: Candidate, snapshot: StackSnapshot):
   await requireKnownLabels(snapshot.client, candidate.spec, present?.Spec);
   const restarts = restartCauses(candidate, snapshot);
   const spec = restarts.length > 0 ? withForceUpdate(candidate.spec) : candidate.spec;
-  const { trial: dryRun, pending } = dryRunSpec(spec, snapshot);
-  const after = (spec.EndpointSpec?.Ports ?? []).flatMap((port) => snapshot.freed.get(portKey(port)) ?? []);
+  const sites = siteTrial(spec, present?.Spec, snapshot.resources, snapshot.freed);
+  const { trial: dryRun, pending: lacking } = dryRunSpec({ ...spec, Labels: sites.labels }, snapshot);
+  const pending = [...lacking, ...sites.pending];
+  const holders = (spec.EndpointSpec?.Ports ?? []).flatMap((port) => snapshot.freed.get(portKey(port)) ?? []);
+  const after = [...holders, ...sites.after];
   // The leader checks a deployer's rights to the parts that the trial lacks.
   const final = pending.length > 0 ? { FinalSpec: spec } : {};
   const ask = (body: object): Promise<Plan> =>
     withErrorOrigin(
       candidate,
-      snapshot.client.post(`${wholeSpecPrefix}/skep/v1/services/plan`, { body: { ...body, ...final } }),
-    );
+      snapshot.client.post<Plan>(`${wholeSpecPrefix}/skep/v1/services/plan`, { body: { ...body, ...final } }),
+    ).then((plan) => withoutTrialSites(plan, sites));
   const change = { ...candidate, spec, after, causes: [], request: { Spec: dryRun, ...final } };
   if (present === undefined) return { ...change, action: "create", plan: await ask({ Spec: dryRun }) };
   if (isJob(present.Spec) !== isJob(spec)) {

@@ -3,11 +3,13 @@
 import { escapeControls } from "../../../base/index.js";
 import type { Dependency } from "../../../compose/index.js";
 import { type Convergence, stableMs, stallLimitMs } from "../../../docker/index.js";
+import { httpRoutes } from "../../../model/index.js";
 import type { CommandContext } from "../../command.js";
 import { CliError } from "../../errors.js";
 import { ConvergencePoller } from "../../progress/convergence.js";
 import { Explainer } from "../../progress/explainer.js";
 import { ProgressView } from "../../progress/render.js";
+import { waitForSites } from "../../progress/sites.js";
 import { pollMs, retryDuringOutage } from "../../progress/wait.js";
 import { printHints, warningPrinter } from "../../progress/warnings.js";
 import { humanDuration } from "../../words.js";
@@ -79,6 +81,7 @@ export class Deployment {
       await this.#show();
       if (this.#allMembers.every(({ verdict }) => isDeployed(verdict))) {
         await this.#explainEnd();
+        await this.#awaitSites(poller, startMs);
         return this.#view.note(this.#successText());
       }
       const reason = this.#abortReason(startMs, world.monotonic());
@@ -88,6 +91,17 @@ export class Deployment {
       }
       await world.sleep(pollMs, signal);
     }
+  }
+
+  async #awaitSites(poller: ConvergencePoller, startMs: number): Promise<void> {
+    const [{ world }, { signal }, { timeoutMs }] = [this.#context, this.#stop, this.#options];
+    const poll = async (): Promise<readonly Convergence[]> => {
+      const verdicts = await retryDuringOutage(() => poller.poll(signal), world, signal);
+      return this.#allMembers.flatMap(({ sent }) => verdicts.get(sent?.id ?? "") ?? []);
+    };
+    const verdicts = this.#allMembers.flatMap(({ verdict }) => verdict ?? []);
+    const withinMs = timeoutMs && startMs + timeoutMs - world.monotonic();
+    await waitForSites({ verdicts, poll, withinMs, view: this.#view, world, signal });
   }
 
   /** Prints the hints for the services that run, and the last output of those that fail. */
@@ -123,7 +137,13 @@ export class Deployment {
   }
 
   #awaitedBy(change: ServiceChange): readonly string[] {
-    const blockers = change.after.filter((name) => this.#members.has(name) && !this.#members.get(name)?.sent);
+    // Sites need their ports for good, and the update that frees them may still roll back.
+    const hasSites = change.spec.Labels?.[httpRoutes.name] !== undefined;
+    const hasFreed = ({ sent, verdict }: Member): boolean => (hasSites ? isDeployed(verdict) : sent !== undefined);
+    const blockers = change.after.filter((name) => {
+      const other = this.#members.get(name);
+      return other !== undefined && other.change !== change && !hasFreed(other);
+    });
     return [...this.#dependenciesAt(change, "closed"), ...blockers.map((name) => `a port of ${name}`)];
   }
 
@@ -218,6 +238,7 @@ function isDeployed(verdict: Convergence | undefined): boolean {
 
 /** `2/3 running` */
 function statusText({ State, Reason, Update, Mode, Done, Total, Error }: Convergence): string {
+  if (Reason === "port-closed") return escapeControls(Error ?? "");
   if (Reason === "held") return "held, so it does not run in Skep: 'skep move start' releases it";
   if (Reason === "update-paused" || Update?.Canary || Update?.State === "rollback_started")
     return Update?.Message ?? "";

@@ -1,4 +1,5 @@
 // Has the leader plan all changes of a deploy together, so that each plan counts the room that the others take or free.
+
 import {
   decodeService,
   type Plan,
@@ -13,6 +14,7 @@ import { declaredRulesOf } from "../../../model/index.js";
 import type { Client } from "../../client.js";
 import { DaemonError, hasCode } from "../../errors.js";
 import type { ServiceChange } from "./service-change.js";
+import { withSiteNotesOf } from "./site-trial.js";
 import { wholeSpecPrefix } from "./specs.js";
 
 /** `changes` have the plans of each service alone. They stay if the leader cannot plan this stack as a whole. */
@@ -32,7 +34,9 @@ export async function planTogether(
     const { Plans } = await client.post<StackPlan>(`${wholeSpecPrefix}/skep/v1/stacks/plan`, { body });
     return changes.map((change) => {
       const plan = Plans[sent.indexOf(change)];
-      return plan ? { ...change, plan: { ...plan, Changes: change.plan.Changes } } : change;
+      return plan
+        ? { ...change, plan: { ...withSiteNotesOf(change.plan, plan), Changes: change.plan.Changes } }
+        : change;
     });
   } catch (error) {
     if (!hasCode(error, "unknown-route") && !(error instanceof DaemonError && error.status === 413)) throw error;

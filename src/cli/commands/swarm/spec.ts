@@ -22,7 +22,9 @@ export const specFlags = {
   "external-ca": externalCas(),
   "max-snapshots": uint("Number of additional Raft snapshots to retain"),
   "snapshot-interval": uint("Number of log entries between Raft snapshots", { shown: "10000" }),
-  "trusted-proxy": list('Address or subnet of a proxy in front of the sites, whose X-Forwarded-For is kept, or "none"'),
+  "trusted-proxy": list(
+    'Address or subnet of a proxy in front of the sites, whose X-Forwarded-For is kept ("none": no proxy)',
+  ),
   "task-history-limit": int("Task history retention limit", { shown: "5" }),
 };
 

@@ -424,7 +424,11 @@ export interface TaskAssignment {
     | boolean
     | undefined;
   /** The mounts of this task that the node checks before each start. */
-  readonly confinement?: Confinement | undefined;
+  readonly confinement?:
+    | Confinement
+    | undefined;
+  /** Absent: the task has no routes. The task runs only once it listens on these ports. */
+  readonly routed?: RoutedTask | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -3181,6 +3185,7 @@ function createBaseTaskAssignment(): TaskAssignment {
     data: undefined,
     isCanary: undefined,
     confinement: undefined,
+    routed: undefined,
   };
 }
 
@@ -3242,6 +3247,9 @@ export const TaskAssignment = {
     }
     if (message.confinement !== undefined) {
       Confinement.encode(message.confinement, writer.uint32(642).fork()).ldelim();
+    }
+    if (message.routed !== undefined) {
+      RoutedTask.encode(message.routed, writer.uint32(2002).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -3390,6 +3398,13 @@ export const TaskAssignment = {
 
           message.confinement = Confinement.decode(reader, reader.uint32());
           continue;
+        case 250:
+          if (tag !== 2002) {
+            break;
+          }
+
+          message.routed = RoutedTask.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3441,6 +3456,9 @@ export const TaskAssignment = {
     message.isCanary = object.isCanary ?? undefined;
     message.confinement = (object.confinement !== undefined && object.confinement !== null)
       ? Confinement.fromPartial(object.confinement)
+      : undefined;
+    message.routed = (object.routed !== undefined && object.routed !== null)
+      ? RoutedTask.fromPartial(object.routed)
       : undefined;
     return message;
   },

@@ -3,22 +3,19 @@
 
 import type { Clock } from "../../../base/index.js";
 import { type Node, NodeState, type Service } from "../../../gen/skep/v1/objects.js";
-import { deepEqual, isProxyOff, networkUnsupportedReason } from "../../../model/index.js";
+import {
+  deepEqual,
+  isProxyOff,
+  networkUnsupportedReason,
+  type ProxyFacts,
+  type ProxyState,
+} from "../../../model/index.js";
 import { agentCan, ingressOf, type RowChange, revisionId, type View } from "../../../store/index.js";
 import { emptyConfig, type ProxyConfig, proxyConfigOf } from "./proxy-config.js";
 import { SiteRequestCounts } from "./requests.js";
 import type { SiteSet } from "./site-set.js";
 
-/** One node's part in one site. */
-export interface ProxyState {
-  readonly node: Node;
-  /** `stale`: the proxy answers for the name, but lacks the site's newest change. */
-  readonly state: "serving" | "stale" | "waiting" | "failed";
-  /** With the remedy. Empty unless the state is `failed`. */
-  readonly fault: string;
-}
-
-export class SiteFeed {
+export class SiteFeed implements ProxyFacts {
   readonly requests: SiteRequestCounts;
   readonly #view: View;
   readonly #setOf: (nodeId: string) => SiteSet | undefined;
@@ -35,7 +32,7 @@ export class SiteFeed {
   configFor(nodeId: string): ProxyConfig {
     const config = this.#current();
     const node = this.#view.table("node").get(nodeId);
-    return node && whyNoProxy(this.#view, node) === undefined ? config : emptyConfig;
+    return node && runsProxy(this.#view, node) ? config : emptyConfig;
   }
 
   /** Notes what was committed. True: the sites may have changed. */
@@ -52,13 +49,11 @@ export class SiteFeed {
     this.#isStale = true;
   }
 
-  /** The nodes that should serve sites now. */
   proxyNodes(): readonly Node[] {
     const isUp = ({ status }: Node): boolean => status?.state !== NodeState.DOWN && !status?.suspended;
-    return [...this.#view.table("node").all()].filter((node) => isUp(node) && !whyNoProxy(this.#view, node));
+    return [...this.#view.table("node").all()].filter((node) => isUp(node) && runsProxy(this.#view, node));
   }
 
-  /** Why the node's proxy serves no site, or not the newest change. Empty: it has reported no fault. */
   faultOf(nodeId: string): string {
     return this.#setOf(nodeId)?.report?.fault ?? "";
   }
@@ -114,10 +109,7 @@ export class SiteFeed {
   }
 }
 
-/** Follows the node's name. Undefined: the node runs a proxy while the swarm has sites. */
-export function whyNoProxy(view: View, node: Node): string | undefined {
-  if (isProxyOff(node)) return "has the label skep.http=off";
-  if (!agentCan(node, "serveSites")) return "runs a Skep that is too old for sites";
+function runsProxy(view: View, node: Node): boolean {
   const ingress = ingressOf(view);
-  return ingress && networkUnsupportedReason(node, ingress) !== "" ? "cannot join the routing mesh" : undefined;
+  return !isProxyOff(node) && agentCan(node, "serveSites") && !(ingress && networkUnsupportedReason(node, ingress));
 }

@@ -48,7 +48,7 @@ export function proxyConfigOf(view: View, before: ProxyConfig): ProxyConfig {
 }
 
 /** The canaries' share of the clients; 0: no canary serves. Without a weight it is their share of the tasks. */
-export function canaryShareOf(view: View, service: Service): number {
+function canaryShareOf(view: View, service: Service): number {
   const { canary, total = 0 } = service.updateStatus ?? {};
   if (!canary?.running) return 0;
   return canaryWeight.of(specOf(view, service)) ?? canary.wanted / (canary.wanted + Math.max(total, 1));

@@ -2,27 +2,14 @@
 
 import type { Clock } from "../../../base/index.js";
 import type { SiteReport } from "../../../gen/skep/v1/sites.js";
+import type { RecentRequests, RequestCount, RequestFacts, SideCounts } from "../../../model/index.js";
 import type { View } from "../../../store/index.js";
 
 /** @limit Sites: time over which the rates of requests and of errors are measured */
 const windowMs = 20_000;
 /** A node reports every 2 s. */
 const reportsMax = 30;
-
-export interface RequestCount {
-  readonly requests: number;
-  /** The requests that got a 5xx, or no answer. */
-  readonly errors: number;
-}
-
-export interface SideCounts {
-  readonly stable: RequestCount;
-  readonly canary: RequestCount;
-}
-
-export interface RecentRequests extends RequestCount {
-  readonly perSecond: number;
-}
+const failuresMax = 10;
 
 interface Period {
   /** Monotonic. */
@@ -34,11 +21,13 @@ interface Period {
 const none: RequestCount = { requests: 0, errors: 0 };
 const noSides: SideCounts = { stable: none, canary: none };
 
-export class SiteRequestCounts {
+export class SiteRequestCounts implements RequestFacts {
   readonly #view: View;
   readonly #clock: Clock;
   readonly #totals = new Map<string, SideCounts>();
   readonly #periods = new Map<string, readonly Period[]>();
+  /** The newest reports of each service since its last success, with the wall time at which their period began. */
+  readonly #failures = new Map<string, readonly { readonly fromMs: number; readonly errors: number }[]>();
 
   constructor(view: View, clock: Clock) {
     this.#view = view;
@@ -55,16 +44,19 @@ export class SiteRequestCounts {
       this.#totals.set(serviceId, { ...totals, [side]: sum(totals[side], count) });
       byService.set(serviceId, sum(byService.get(serviceId) ?? none, count));
     }
+    for (const [id, { requests: all, errors }] of byService) {
+      const failure = { fromMs: this.#clock.now() - periodMs, errors };
+      if (errors < all) this.#failures.delete(id);
+      else if (errors > 0) this.#failures.set(id, [...(this.#failures.get(id) ?? []), failure].slice(-failuresMax));
+    }
     const period = { endMs: this.#clock.monotonic(), lengthMs: periodMs, byService };
     this.#periods.set(nodeId, [...this.#within(nodeId, windowMs), period].slice(-reportsMax));
   }
 
-  /** Since this manager leads. The counts only grow. */
   totalOf(serviceId: string): SideCounts {
     return this.#totals.get(serviceId) ?? noSides;
   }
 
-  /** Undefined: no proxy has reported in that time. */
   recentOf(serviceId: string, withinMs = windowMs): RecentRequests | undefined {
     let recent: RecentRequests | undefined;
     for (const nodeId of this.#periods.keys()) {
@@ -78,6 +70,11 @@ export class SiteRequestCounts {
     return recent;
   }
 
+  failedInARow(serviceId: string, sinceMs: number): number {
+    const failures = this.#failures.get(serviceId) ?? [];
+    return failures.reduce((all, { fromMs, errors }) => all + (fromMs >= sinceMs ? errors : 0), 0);
+  }
+
   isCounting(nodeId: string, withinMs: number): boolean {
     return this.#within(nodeId, withinMs).length > 0;
   }
@@ -85,6 +82,7 @@ export class SiteRequestCounts {
   /** A service or a node is gone. */
   forget(id: string): void {
     this.#totals.delete(id);
+    this.#failures.delete(id);
     this.#periods.delete(id);
   }
 

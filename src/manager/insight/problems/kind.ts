@@ -1,6 +1,7 @@
 // What a kind of problem declares. The list, its route, its metric, its reference page and all views follow from that.
 
 import type { ProblemSeverity } from "../../../docker/index.js";
+import { type ProxyFacts } from "../../../model/index.js";
 import type { View } from "../../../store/index.js";
 import type { ManagerStatus } from "../../control/index.js";
 
@@ -21,6 +22,8 @@ export interface SwarmFacts {
   /** By node id. Only the leader knows that a manager is unreachable. */
   readonly managers: ReadonlyMap<string, ManagerStatus>;
   readonly nowMs: number;
+  /** Only the leader has them. */
+  readonly proxies?: ProxyFacts | undefined;
 }
 
 /** Viewers read every finding. It may quote the errors of its own service, but no spec and no other secret. */

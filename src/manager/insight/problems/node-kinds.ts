@@ -13,6 +13,7 @@ import {
 import { clockSkewFinding } from "./clock-skew.js";
 import { type ProblemKinds, startGraceMs } from "./kind.js";
 import { portConflicts } from "./port-conflict.js";
+import { proxyKinds } from "./site-kinds.js";
 
 /** A node renews its certificate before the last fifth of its life. So this share is left only if the renewal fails. */
 const overdueShare = 0.1;
@@ -173,6 +174,7 @@ export const nodeKinds = {
       };
     },
   },
+  ...proxyKinds,
 } satisfies ProblemKinds<Node>;
 
 /** A node that is down reports nothing, so its last reports may be out of date. */

@@ -32,6 +32,7 @@ import { waitCauseOf } from "../waits.js";
 import { certificateKinds } from "./certificate-kinds.js";
 import { type Finding, type ProblemKinds, type SwarmFacts, startGraceMs } from "./kind.js";
 import type { ServiceFacts } from "./service-facts.js";
+import { siteKinds } from "./site-kinds.js";
 
 /** The orchestrator fills an empty slot, or starts a delayed task, within this time. */
 const refillMs = 5_000;
@@ -268,6 +269,7 @@ export const serviceKinds = {
     },
   },
   ...certificateKinds,
+  ...siteKinds,
 } satisfies ProblemKinds<ServiceFacts>;
 
 /** The task with the oldest fault stands for all. `who`: `web.1 on h2 is` */

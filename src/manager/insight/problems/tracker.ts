@@ -22,7 +22,7 @@ const hintedMax = 20;
 const messageMax = 1_000;
 const remediesMax = 8;
 
-export type ProblemSource = Pick<Control, "view" | "managerStatuses">;
+export type ProblemSource = Pick<Control, "view" | "managerStatuses"> & Partial<Pick<Control, "proxies">>;
 
 const trackers = new WeakMap<View, ProblemTracker>();
 
@@ -86,7 +86,7 @@ class ProblemTracker {
       last?.state === state ? rescanMs : 0,
     );
     if (last !== undefined && Math.abs(nowMs - last.swarm.nowMs) < validMs) return last;
-    const swarm = { view, managers: managerStatuses.all(), nowMs };
+    const swarm = { view, managers: managerStatuses.all(), nowMs, proxies: this.#source.proxies?.() };
     const found = scan(swarm);
     // A clock that was set back must not leave a start in the future.
     const startOf = ({ id, sinceMs }: Found): number => Math.min(last?.startsMs.get(id) ?? (sinceMs || nowMs), nowMs);
@@ -108,12 +108,11 @@ class ProblemTracker {
 
 /** Only the problems of services quote errors, so only they are worded again. */
 function asSeenIn(view: View, { found, swarm }: Scan): readonly Found[] {
+  const seen = { ...swarm, view };
   const ids = new Set(found.flatMap(({ object }) => (object.Type === "service" ? object.ID : [])));
   return [
     ...found.filter(({ object }) => object.Type !== "service"),
-    ...[...ids]
-      .flatMap((id) => view.table("service").get(id) ?? [])
-      .flatMap((service) => scanService(service, { ...swarm, view })),
+    ...[...ids].flatMap((id) => view.table("service").get(id) ?? []).flatMap((service) => scanService(service, seen)),
   ];
 }
 

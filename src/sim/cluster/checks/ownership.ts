@@ -293,7 +293,11 @@ function serviceTransitions(part: string, row: Service, previous: Service): read
     return ["orchestrator changed a service's spec outside an automatic rollback"];
   }
   const isStatusChanged = !deepEqual(row.updateStatus, previous.updateStatus);
-  if (part === "traffic" && isStatusChanged && (row.updateStatus?.canary || !previous.updateStatus?.canary?.promoteAt))
+  const isPromotion = !row.updateStatus?.canary && previous.updateStatus?.canary?.promoteAt !== undefined;
+  const { cause, ...withoutCause } = row.updateStatus ?? {};
+  const isCondemnation =
+    cause !== undefined && row.updateStatus?.canary && deepEqual(withoutCause, previous.updateStatus);
+  if (part === "traffic" && isStatusChanged && !isPromotion && !isCondemnation)
     return ["traffic wrote an update status that is no promotion by promote-after"];
   const isNewRollout = isSpecChanged && (row.updateStatus === undefined || isRollback || row.updateStatus.canary);
   if (part === "control" && isStatusChanged && !isNewRollout && !isSteered(row, previous)) {

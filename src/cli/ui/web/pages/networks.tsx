@@ -70,8 +70,8 @@ function describe({ services }: Board, network: Network) {
     stack: Labels?.[stackLabel] ?? "",
     subnets: (IPAM.Config ?? []).map(({ Subnet }) => Subnet).join("\n"),
     traits: [...traits, isEncrypted && "encrypted"].filter(Boolean).join(" · "),
-    services: [...services.values()].filter(({ NetworkIDs, Ports }) =>
-      Ingress ? Ports.some(({ PublishMode }) => PublishMode !== "host") : NetworkIDs.includes(Id),
+    services: [...services.values()].filter(({ NetworkIDs, Ports, URLs }) =>
+      Ingress ? URLs || Ports.some(({ PublishMode }) => PublishMode !== "host") : NetworkIDs.includes(Id),
     ),
   };
 }

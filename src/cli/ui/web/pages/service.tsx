@@ -5,7 +5,7 @@ import type { Board } from "../../../board/board.js";
 import { serviceHealth, serviceProblem } from "../../../board/health.js";
 import { problemsOf } from "../../../board/problems.js";
 import { familiarImage } from "../../../commands/image.js";
-import { portRanges } from "../../../commands/ports.js";
+import { entrances } from "../../../commands/ports.js";
 import { dataLines } from "../../../commands/service/data-text.js";
 import { capitalize } from "../../../words.js";
 import { manages } from "../../rights.js";
@@ -32,7 +32,7 @@ export function ServicePage({
   service,
   tab,
 }: Session & { service: ServiceOverview; tab: string }) {
-  const { ID, Name, Image, Mode, Revision, Ports, Update } = service;
+  const { ID, Name, Image, Mode, Revision, Update } = service;
   const health = serviceHealth(service);
   const isManaged = manages(identity, service.Stack);
   const about = [
@@ -40,7 +40,7 @@ export function ServicePage({
     `${replicas(service)} tasks`,
     Mode,
     `revision ${Revision}`,
-    ...portRanges(Ports),
+    ...entrances(service),
   ];
   return (
     <>

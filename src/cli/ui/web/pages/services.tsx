@@ -5,7 +5,7 @@ import type { Board } from "../../../board/board.js";
 import { serviceHealth } from "../../../board/health.js";
 import { byName, countWaiting } from "../../../board/select.js";
 import { familiarImage } from "../../../commands/image.js";
-import { portRanges } from "../../../commands/ports.js";
+import { entrances } from "../../../commands/ports.js";
 import { replicas, serviceState } from "../format.js";
 import { Empty, PageHead, Status } from "../parts/basics.js";
 import { useFilter, useLimit } from "../parts/lists.js";
@@ -63,7 +63,7 @@ function ServiceRow({ board, service }: { board: Board; service: ServiceOverview
       <td>
         <Status health={health}>{serviceState(service, health)}</Status>
       </td>
-      <td class="wide clip mono">{portRanges(service.Ports).join(", ")}</td>
+      <td class="wide clip mono">{entrances(service).join(", ")}</td>
       <td class="number">{replicas(service)}</td>
       <td class="wide number">{countWaiting(service) || "–"}</td>
       <UsageCells usage={board.usage.Services[service.ID]} />

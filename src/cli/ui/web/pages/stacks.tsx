@@ -5,7 +5,7 @@ import type { NetworkOverview, ServiceOverview } from "../../../../docker/index.
 import type { Board } from "../../../board/board.js";
 import { serviceHealth } from "../../../board/health.js";
 import { byName, groupByStack, type Stack } from "../../../board/select.js";
-import { portRanges } from "../../../commands/ports.js";
+import { entrances } from "../../../commands/ports.js";
 import { replicas } from "../format.js";
 import { Empty, Mark, PageHead, Section } from "../parts/basics.js";
 import { useFilter, useLimit } from "../parts/lists.js";
@@ -90,7 +90,7 @@ function ServiceBox({ service }: { service: ServiceOverview }) {
         <b class="clip grow">{service.Name}</b>
         <span class="muted wide">{replicas(service)}</span>
       </span>
-      <p class="muted mono clip">{portRanges(service.Ports).join(", ")}</p>
+      <p class="muted mono clip">{entrances(service).join(", ")}</p>
     </a>
   );
 }

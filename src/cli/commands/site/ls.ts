@@ -1,0 +1,69 @@
+// `skep site ls`
+import { escapeControls } from "../../../base/index.js";
+import type { SiteRoute } from "../../../docker/index.js";
+import { noArguments, verb } from "../../command.js";
+import { needsNewerManagers } from "../../errors.js";
+import { toggle } from "../../flags/basic.js";
+import { listFormat } from "../../flags/shared.js";
+import { type Listing, renderListing } from "../../format.js";
+import { compareNatural, humanDuration, parseTimeMs } from "../../words.js";
+
+export const ls = verb({
+  name: "ls",
+  aliases: ["list"],
+  use: "[OPTIONS]",
+  about: "List the routes of all sites with their certificates, requests and faults",
+  args: noArguments,
+  flags: { format: listFormat, quiet: toggle("Only display URLs", { short: "q" }) },
+  async run({ flags: { format, quiet = false }, client, world }) {
+    const all = await client.get<readonly SiteRoute[]>("/skep/v1/sites").catch(needsNewerManagers("site ls"));
+    const sorted = all.toSorted((a, b) => compareNatural(a.Name, b.Name) || compareNatural(a.Path, b.Path));
+    world.stdout.write(renderListing(listing(world.now()), sorted, { format, quiet }));
+  },
+});
+
+function listing(nowMs: number): Listing<SiteRoute> {
+  return {
+    typeName: "*site.siteContext",
+    headers: {
+      URL: "URL",
+      Name: "NAME",
+      Service: "SERVICE",
+      Target: "TARGET",
+      State: "STATE",
+      Nodes: "NODES",
+      Certificate: "CERTIFICATE",
+      Requests: "REQUESTS",
+      Fault: "FAULT",
+      Remedy: "REMEDY",
+    },
+    table: "{{.URL}}\t{{.Target}}\t{{.State}}\t{{.Nodes}}\t{{.Certificate}}\t{{.Requests}}\t{{.Fault}}",
+    quiet: "{{.URL}}",
+    columns: ({ URL, Name, ServiceName, Port, RedirectTo, State, Nodes, Certificate, Requests, Fault }) => ({
+      URL: () => URL,
+      Name: () => Name,
+      Service: () => ServiceName,
+      Target: () => RedirectTo ?? `${ServiceName}:${Port}`,
+      State: () => State,
+      Nodes: () => `${Nodes.Serving}/${Nodes.Wanted}`,
+      Certificate: () => certificateText(Certificate, nowMs),
+      Requests: () => requestsText(Requests),
+      Fault: () => escapeControls(Fault?.Reason ?? ""),
+      Remedy: () => escapeControls(Fault?.Remedy ?? ""),
+    }),
+  };
+}
+
+function certificateText(certificate: SiteRoute["Certificate"], nowMs: number): string {
+  if (certificate === undefined) return "none";
+  const { Status, NotAfter, Secret } = certificate;
+  const left = NotAfter && Status !== "expired" && humanDuration(parseTimeMs(NotAfter) - nowMs).toLowerCase();
+  return `${Status}${left ? `, ${left} left` : ""}${Secret ? ` (${Secret})` : ""}`;
+}
+
+function requestsText(requests: SiteRoute["Requests"]): string {
+  if (requests === undefined) return "";
+  const { PerSecond, ErrorShare } = requests;
+  const rate = `${PerSecond.toFixed(PerSecond > 0 && PerSecond < 10 ? 1 : 0)}/s`;
+  return ErrorShare > 0 ? `${rate}, ${Math.ceil(100 * ErrorShare)}% 5xx` : rate;
+}

@@ -1,0 +1,72 @@
+// Waits for the sites of services whose tasks run, and prints their URLs.
+
+import { escapeControls } from "../../base/index.js";
+import { type Convergence, type SiteRoute, stallLimitMs } from "../../docker/index.js";
+import { CliError } from "../errors.js";
+import type { World } from "../world.js";
+import type { ProgressView } from "./render.js";
+
+const pollMs = 500;
+/** A shorter wait is not worth a line. */
+const tellAfterMs = 2_000;
+/**
+ * A program that the deploy has removed may still hold the proxy's ports while it stops.
+ * @limit Sites: a command's wait for a proxy that reports a fault
+ */
+const proxyFaultWaitMs = 30_000;
+
+export interface SiteWait {
+  /** The last verdicts on the services. */
+  readonly verdicts: readonly Convergence[];
+  /** Asks for the verdicts on the same services again. */
+  readonly poll: () => Promise<readonly Convergence[]>;
+  /** Absent: the limit of a stalled service. */
+  readonly withinMs?: number | undefined;
+  readonly view: ProgressView;
+  readonly world: World;
+  readonly signal: AbortSignal;
+}
+
+/** @throws CliError that names each route that does not work, with its remedy */
+export async function waitForSites(wait: SiteWait): Promise<void> {
+  const { poll, view, world, signal, withinMs = stallLimitMs } = wait;
+  const routesIn = (verdicts: readonly Convergence[]) => verdicts.flatMap(({ Sites = [] }) => Sites);
+  const [startMs, told] = [world.monotonic(), new Set<string>()];
+  let routes = routesIn(wait.verdicts);
+  const isOpen = ({ State, Fault }: SiteRoute): boolean =>
+    State === "pending" || (Fault?.Kind === "proxy" && world.monotonic() - startMs < proxyFaultWaitMs);
+  while (routes.some(isOpen) && world.monotonic() - startMs < withinMs) {
+    const waiting = world.monotonic() - startMs < tellAfterMs ? [] : routes.filter(isOpen);
+    for (const line of waiting.map(faultLine).filter((each) => !told.has(each))) {
+      told.add(line);
+      view.note(line);
+    }
+    await world.sleep(pollMs, signal);
+    routes = routesIn(await poll());
+  }
+  const broken = routes.filter((route) => isBroken(route, routes));
+  for (const route of routes.filter((each) => !broken.includes(each))) view.note(readyLine(route));
+  if (broken.length === 0) return;
+  const lines = broken.flatMap((route) => [
+    `  ${faultLine(route)}`,
+    ...(route.Fault?.Remedy ? [`    ${escapeControls(route.Fault.Remedy)}`] : []),
+  ]);
+  const subject = broken.length === 1 ? "a site does" : "sites do";
+  throw new CliError([`the services are deployed, but ${subject} not work:`, ...lines].join("\n"));
+}
+
+/** The recent errors may be those of the tasks that this command has replaced. */
+function isBroken({ State, Fault, ServiceID }: SiteRoute, all: readonly SiteRoute[]): boolean {
+  const cause = Fault?.Kind === "target" ? all.find((each) => each.ServiceID === ServiceID)?.Fault : Fault;
+  return State !== "ready" && State !== "stopped" && cause?.Kind !== "errors";
+}
+
+function readyLine(route: SiteRoute): string {
+  const { URL, RedirectTo, ServiceName, Fault } = route;
+  if (Fault) return faultLine(route);
+  return RedirectTo ? `${URL} redirects to ${RedirectTo}` : `${URL} is served by ${ServiceName}`;
+}
+
+function faultLine({ URL, Fault }: SiteRoute): string {
+  return `${URL}: ${escapeControls(Fault?.Reason ?? "")}`;
+}

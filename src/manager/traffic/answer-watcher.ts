@@ -1,0 +1,157 @@
+// The loop for the canaries of sites. It rolls back canaries that answer worse than the old tasks, and carries out
+// `promote-after` once they have answered enough requests.
+
+import { Ages, sleep, Wake } from "../../base/index.js";
+import type { Service } from "../../gen/skep/v1/objects.js";
+import {
+  canaryPromoteAfter,
+  canaryTraffic,
+  type RequestCount,
+  type RequestFacts,
+  type SideCounts,
+  statusAtMs,
+} from "../../model/index.js";
+import {
+  type ControlLoop,
+  type RowChange,
+  runControlLoop,
+  specOf,
+  type View,
+  type WriterModules,
+} from "../../store/index.js";
+import { blocksPromotion, type Finding } from "./decide.js";
+import { type AnswerVerdict, canaryRequestsMin, judgeAnswers, shareOf } from "./error-test.js";
+import type { Verdict } from "./judge.js";
+import { changed, servingTasks, youngestCanary } from "./rows.js";
+
+/** The nodes report as often. */
+const periodMs = 2_000;
+/** The first reports may still have the requests of earlier canaries. */
+const settleMs = 3_000;
+/** A second test begins again after this time, so that hours without a fault cannot hide a new fault. */
+const spanMs = 5 * 60_000;
+
+export interface AnswerWatcherModules extends WriterModules {
+  readonly requests: RequestFacts;
+}
+
+/** Times are monotonic. */
+interface Watch {
+  readonly revision: number;
+  readonly beganMs: number;
+  /** The totals when the count began, and when its latest span began. */
+  first?: SideCounts;
+  span?: { readonly atMs: number; readonly totals: SideCounts };
+  /** Since when the canaries have been blocked, or have not been. */
+  blocked?: { readonly is: boolean; readonly sinceMs: number };
+}
+
+export class AnswerWatcher implements ControlLoop {
+  readonly tables = ["service"] as const;
+  readonly wakeup = new Wake();
+  readonly #modules: AnswerWatcherModules;
+  readonly #watches = new Map<string, Watch>();
+  /** The age of each service's youngest canary. */
+  readonly #ages: Ages;
+
+  constructor(modules: AnswerWatcherModules) {
+    this.#modules = modules;
+    this.#ages = new Ages(modules.clock);
+  }
+
+  run(signal: AbortSignal): Promise<void> {
+    return runControlLoop(this.#modules.store, this.#modules.clock, this, signal);
+  }
+
+  *rebuild(): Iterable<unknown> {
+    for (const { id } of this.#modules.store.table("service").all()) yield this.#track(id);
+  }
+
+  onChanges(changes: readonly RowChange[]): void {
+    for (const { id } of changes) this.#track(id);
+  }
+
+  async work(signal: AbortSignal): Promise<void> {
+    while (this.#watches.size > 0) {
+      await sleep(this.#modules.clock, periodMs, signal);
+      for (const id of [...this.#watches.keys()]) await this.#round(id);
+    }
+  }
+
+  #track(id: string): void {
+    const { store, clock } = this.#modules;
+    const service = store.table("service").get(id);
+    if (!hasServingCanaries(store, service)) {
+      this.#watches.delete(id);
+      this.#ages.forget(id);
+    } else if (this.#watches.get(id)?.revision !== service.revision) {
+      this.#watches.set(id, { revision: service.revision, beganMs: clock.monotonic() });
+      this.wakeup.notify();
+    }
+  }
+
+  async #round(id: string): Promise<void> {
+    const { store, clock, requests } = this.#modules;
+    this.#track(id);
+    const [watch, nowMs, totals] = [this.#watches.get(id), clock.monotonic(), requests.totalOf(id)];
+    if (watch === undefined || nowMs - watch.beganMs < settleMs) return;
+    watch.first ??= totals;
+    watch.span ??= { atMs: nowMs, totals };
+    const [all, latest] = [since(watch.first, totals), since(watch.span.totals, totals)];
+    if (nowMs - watch.span.atMs >= spanMs) watch.span = { atMs: nowMs, totals };
+    const worse = [all, latest].find((counts) => judgeAnswers(counts) === "worse");
+    if (worse) return this.#write((view) => condemned(view, id, watch.revision, worse));
+    const [service, youngest] = [store.table("service").get(id), youngestCanary(servingTasks(store, id))];
+    if (service === undefined || youngest === undefined) return;
+    const spec = specOf(store, service);
+    // A user who promotes needs no count, and the orchestrator promotes canaries whose traffic is optional.
+    if (canaryPromoteAfter.of(spec) === undefined || canaryTraffic.of(spec) === "optional") return;
+    const verdict = verdictOf(judgeAnswers(all));
+    if (watch.blocked?.is !== blocksPromotion(verdict))
+      watch.blocked = { is: blocksPromotion(verdict), sinceMs: nowMs };
+    const ageMs = this.#ages.of(id, statusAtMs(youngest));
+    const finding: Finding = { verdict, ageMs, forMs: nowMs - watch.blocked.sinceMs, wasBlocked: false };
+    await this.#write((view) => changed(view, youngest, finding, clock.now()));
+  }
+
+  async #write(rowIn: (view: View) => Service | undefined): Promise<void> {
+    if (rowIn(this.#modules.store) === undefined) return;
+    await this.#modules.writer.update((tx) => {
+      const row = rowIn(tx);
+      if (row) tx.put("service", row);
+    });
+  }
+}
+
+function hasServingCanaries(view: View, service: Service | undefined): service is Service {
+  const status = service?.updateStatus;
+  if (service === undefined || !status?.canary?.running || status.cause !== undefined) return false;
+  return specOf(view, service).sites !== undefined;
+}
+
+/** The orchestrator rolls back an update that has a cause. Undefined: the counted canaries are gone. */
+function condemned(view: View, id: string, revision: number, { canary, stable }: SideCounts): Service | undefined {
+  const service = view.table("service").get(id);
+  if (!hasServingCanaries(view, service) || service.revision !== revision || !service.updateStatus) return undefined;
+  const text = (count: RequestCount): string => `${(100 * shareOf(count)).toFixed(1)}% of ${count.requests} requests`;
+  const cause = `the canaries answered ${text(canary)} with 5xx, and the old tasks ${text(stable)}`;
+  return { ...service, updateStatus: { ...service.updateStatus, cause } };
+}
+
+/** The texts have no figure that changes, because each new text is a write. */
+function verdictOf(verdict: AnswerVerdict): Verdict {
+  if (verdict === "sound") return { kind: "served" };
+  const why =
+    verdict === "few"
+      ? `they must answer ${canaryRequestsMin} requests, unless ${canaryTraffic.name} is optional`
+      : "their share of 5xx looks higher than that of the old tasks, and more requests will tell";
+  return { kind: "unproven", why };
+}
+
+function since(before: SideCounts, now: SideCounts): SideCounts {
+  const added = (side: keyof SideCounts): RequestCount => ({
+    requests: now[side].requests - before[side].requests,
+    errors: now[side].errors - before[side].errors,
+  });
+  return { stable: added("stable"), canary: added("canary") };
+}

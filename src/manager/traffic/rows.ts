@@ -1,0 +1,35 @@
+// The rows that both watchers read and write. Pure.
+
+import type { Service, Task } from "../../gen/skep/v1/objects.js";
+import { canaryTraffic, isRunning, isWanted, roleOf, statusAtMs } from "../../model/index.js";
+import { specOf, type View } from "../../store/index.js";
+import { decided, type Finding } from "./decide.js";
+
+/** Whether all canaries run, and their traffic decides about their promotion. */
+export function isWatched(view: View, service: Service | undefined): service is Service {
+  const status = service?.updateStatus;
+  if (service === undefined || !status?.canary || status.isPausedByUser || status.cause !== undefined) return false;
+  const { wanted, running } = status.canary;
+  return wanted > 0 && running === wanted && canaryTraffic.of(specOf(view, service)) !== "optional";
+}
+
+/** The row to write. Undefined also if the canaries have changed since they were counted. */
+export function changed(view: View, youngest: Task, finding: Finding, nowMs: number): Service | undefined {
+  const service = view.table("service").get(youngest.serviceId);
+  if (!isWatched(view, service)) return undefined;
+  const canaries = servingTasks(view, service.id).filter((task) => roleOf(task) === "canary");
+  const areSound =
+    canaries.length === service.updateStatus?.canary?.wanted && canaries.every((each) => !each.status?.err);
+  if (!areSound || youngestCanary(canaries)?.id !== youngest.id) return undefined;
+  const next = decided(service, specOf(view, service), finding, nowMs);
+  return next === service ? undefined : next;
+}
+
+export function servingTasks(view: View, serviceId: string): readonly Task[] {
+  return [...view.table("task").by("service", serviceId)].filter((task) => isWanted(task) && isRunning(task));
+}
+
+export function youngestCanary(tasks: readonly Task[]): Task | undefined {
+  const canaries = tasks.filter((task) => roleOf(task) === "canary");
+  return canaries.sort((a, b) => statusAtMs(b) - statusAtMs(a) || (a.id < b.id ? -1 : 1))[0];
+}

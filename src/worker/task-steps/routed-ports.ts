@@ -1,0 +1,82 @@
+// Keeps a task with routes at STARTING until it listens on their ports. So an update stops no old task for a task that
+// cannot answer. The step never stops a task, so a program may start as slowly as it needs.
+
+import { sleep } from "../../base/index.js";
+import { TaskState } from "../../gen/skep/v1/objects.js";
+import { PortConfig, PortProtocol } from "../../gen/skep/v1/specs.js";
+import { deepEqual } from "../../model/index.js";
+import { closedPorts } from "../listeners/sockets.js";
+import type { RunningState } from "../task-container.js";
+import type { MakeTaskStep } from "./task-step.js";
+
+/** The time between two looks is a tenth of the time so far, within these bounds. */
+const pauseMs = { min: 50, max: 2_000 };
+/** Most programs listen by then, so their tasks report nothing. */
+const reportAfterMs = 2_000;
+/** The sockets of an ended process cannot be read either. So only this time without a list shows that none will come. */
+const unreadableMs = 5_000;
+
+/** One run of the container. */
+interface Watch {
+  readonly pid: number;
+  readonly startedAt: string;
+  isListening: boolean;
+}
+
+export const routedPortsStep: MakeTaskStep = (task, { readSockets, clock }) => {
+  const ports = task.assignment.routed?.ports ?? [];
+  if (!readSockets || ports.length === 0) return undefined;
+  const routed = ports.map((targetPort) => PortConfig.fromPartial({ protocol: PortProtocol.TCP, targetPort }));
+  let watch: Watch | undefined;
+  const watchOf = ({ pid, startedAt }: RunningState): Watch | undefined =>
+    watch?.pid === pid && watch.startedAt === startedAt ? watch : undefined;
+  /** A container that an earlier daemon has reported as running keeps its requests. */
+  const isProven = ({ pid }: RunningState): boolean =>
+    task.status.state === TaskState.RUNNING &&
+    task.status.container?.pid === pid &&
+    !Number.isFinite(task.sinceStartMs);
+  task.container.judgeHealthBy((state) =>
+    state.health === "unhealthy" || (watchOf(state)?.isListening ?? isProven(state)) ? state.health : "starting",
+  );
+
+  const report = (closed: ReturnType<typeof closedPorts>): void => {
+    const { status } = task;
+    if (status.state !== TaskState.STARTING || !status.container || deepEqual(closed, status.container.closedPorts))
+      return;
+    const next = { ...status, container: { ...status.container, closedPorts: closed } };
+    task.report({ state: status.state, message: status.message }, next);
+  };
+
+  const awaitSockets = async (own: Watch): Promise<void> => {
+    const startMs = clock.monotonic();
+    for (let readMs = startMs; ; ) {
+      const lists = await readSockets(own.pid);
+      if (watch !== own || task.waits.aborted) return;
+      const [closed, nowMs] = [lists && closedPorts(routed, lists), clock.monotonic()];
+      if (lists ? closed === undefined : nowMs - readMs >= unreadableMs) break;
+      if (lists) readMs = nowMs;
+      if (lists && nowMs - startMs >= reportAfterMs) report(closed);
+      await sleep(clock, Math.min(pauseMs.max, Math.max(pauseMs.min, Math.round((nowMs - startMs) / 10))), task.waits);
+    }
+    report(undefined);
+    own.isListening = true;
+    task.wake.notify();
+  };
+
+  return {
+    follow() {
+      const { observed } = task.container;
+      if (!task.isWanted || task.status.state > TaskState.RUNNING) watch = undefined;
+      else if ("kind" in observed) return;
+      else if (observed.state.kind !== "running" && observed.state.kind !== "paused") watch = undefined;
+      else if (!watchOf(observed.state)) {
+        const { pid, startedAt } = observed.state;
+        watch = { pid, startedAt, isListening: isProven(observed.state) };
+        if (watch.isListening) return;
+        awaitSockets(watch).catch((error: unknown) => {
+          if (!task.waits.aborted) throw error;
+        });
+      }
+    },
+  };
+};
