@@ -260,6 +260,20 @@ export interface Operations {
 
   /** Ends the wait after a failed order. `force` skips the check of the name, and `renew` replaces a valid certificate. */
   "POST /sites/{id}/retry": { query: { force?: boolean; renew?: boolean }; answer: Empty };
+  /** Lists the last backups, and the data that no backup holds. */
+  "GET /backups": {
+    query: {
+      /** Only these volumes, or `@state`, with commas between them. */
+      names?: string;
+    };
+    answer: api.BackupList;
+  };
+  /** Tries a backup target, and stores it. The answer is a stream of JSON lines. A dry run only says how the target is used. */
+  "POST /backups/init": { query: DryRun; body: api.BackupSetup; answer: api.BackupSetupLine };
+  /** Forgets the backup target and its keys. */
+  "POST /backups/off": { status: 200 };
+  /** Requests backups. They run after the answer. */
+  "POST /backups/run": { body: api.BackupRunRequest; answer: api.BackupRequests };
 
   /** Lists the logins to registries, without their credentials. */
   "GET /registries": { answer: api.RegistryLogin[] };

@@ -2,6 +2,7 @@
 
 import type { Clock, Log, Metrics } from "../base/index.js";
 import {
+  type BackupList,
   type Convergence,
   type DrainPlan,
   type Explanation,
@@ -33,11 +34,13 @@ import type {
   NodeVolumes,
   Quorum,
   Restic,
+  ScheduledBackups,
   SnapshotChoice,
   SnapshotRestoreRequest,
   VolumeArchives,
   VolumeMoves,
 } from "../model/index.js";
+
 import type { ApiResponse, ForwardedRequest } from "./http.js";
 
 export interface ApiOptions {
@@ -110,6 +113,8 @@ export interface Insight {
   planRebalance(view: View, serviceIds: readonly string[], nowMs: number): Promise<PlannedRebalance>;
   /** `visible`: the state with only the errors that the caller may read. */
   problems(control: Control, visible: View, filter: ProblemFilter, nowMs: number): ProblemList;
+  /** `names`: only these, and nothing about unsaved data. */
+  backups(view: View, nowMs: number, names?: readonly string[]): BackupList;
   /** For one reader. `changes` first gives all rows, and then the rows that changed since its last call. */
   overview(control: Control, visible: View): { changes(nowMs: number): Iterable<OverviewChange> };
 }
@@ -148,6 +153,8 @@ export interface SwarmNode {
   archives(): VolumeArchives | undefined;
   /** Restores from the backup target, while this node leads. */
   backupRestores?(): BackupRestores | undefined;
+  /** The scheduled backups, while this node leads. */
+  backups?(): ScheduledBackups | undefined;
   /** Logs of services and tasks, while this node leads. */
   logs(): Logs | undefined;
   /** Commands in the containers of tasks, while this node leads. */

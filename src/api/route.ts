@@ -14,6 +14,7 @@ export type ObjectKind =
   | "config"
   | "network"
   | "volume"
+  | "backups"
   | "stack"
   | "registry"
   | "site"
@@ -58,6 +59,8 @@ export const actions = {
   exec: "exec requested",
   backup: "backup requested",
   restore: "restore requested",
+  "set-up": "setup requested",
+  "turn-off": "turned off",
   init: "initialized",
   join: "joined",
   leave: "left",

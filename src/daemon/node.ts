@@ -16,7 +16,15 @@ import {
 import { type Clock, exponentialMs, type Log, messageOf, ProblemLog, SwarmError, sleep } from "../base/index.js";
 import { parseUnlockKey } from "../manager/ca/index.js";
 import type { Control } from "../manager/control/index.js";
-import type { Execs, NetworkAttacher, NodeVolumes, Quorum, VolumeArchives, VolumeMoves } from "../model/index.js";
+import type {
+  Execs,
+  NetworkAttacher,
+  NodeVolumes,
+  Quorum,
+  ScheduledBackups,
+  VolumeArchives,
+  VolumeMoves,
+} from "../model/index.js";
 import { hostOf } from "./connection/address.js";
 import { LeaderRoute } from "./connection/leader-route.js";
 import { NodeLockedError } from "./keys/index.js";
@@ -124,6 +132,10 @@ export class LocalNode implements SwarmNode {
 
   moves(): VolumeMoves | undefined {
     return this.member?.manager?.leading?.mover;
+  }
+
+  backups(): ScheduledBackups | undefined {
+    return this.member?.manager?.leading?.backups;
   }
 
   archives(): VolumeArchives | undefined {

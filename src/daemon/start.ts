@@ -292,6 +292,7 @@ export class MemberStarter {
     });
     const supervisor: ManagerSupervisor = new ManagerSupervisor({
       ...this.#modules,
+      version: this.#options.version,
       record,
       identity,
       keyRing,

@@ -15,6 +15,7 @@ export type * from "./access.js";
 export * from "./api-version.js";
 export type * from "./audit.js";
 export * from "./backup-restore.js";
+export type * from "./backups.js";
 export * from "./capabilities.js";
 export {
   preserveClusterFields,

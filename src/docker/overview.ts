@@ -119,6 +119,8 @@ export interface VolumeOverview extends VolumeRecord, Judged {
   readonly ID: string;
   /** As in `volume ls`. */
   readonly State: string;
+  /** Absent: the swarm has no backup target. */
+  readonly Backup?: { readonly Scheduled: boolean; readonly LastAt?: string };
 }
 
 /** The effect of a drain, or of another change, on the tasks of a node. */

@@ -26,6 +26,7 @@ import { Notifier } from "./notifier/index.js";
 import { Cron, Enforcer, Orchestrator, Reaper } from "./orchestrator/index.js";
 import { Rebalancer } from "./rebalancer/index.js";
 import { Recovery } from "./recovery/index.js";
+import { BackupLoop, type SaveState } from "./scheduled-backups/index.js";
 import { ServiceMetrics } from "./service-metrics.js";
 import { offerSiteMetrics } from "./site-metrics.js";
 import { AnswerWatcher, TrafficWatcher } from "./traffic/index.js";
@@ -46,6 +47,7 @@ export interface LeaderRuntimeModules extends LoopModules {
   readonly callWebhook?: CallWebhook;
   readonly acme?: Acme;
   readonly restic?: Restic | undefined;
+  readonly saveState?: SaveState | undefined;
   readonly self: KnownManager;
   readonly consensus: Consensus;
   readonly readIndex: () => Promise<unknown>;
@@ -68,6 +70,7 @@ export class LeaderRuntime {
   readonly mover: Mover;
   readonly archives: Archives;
   readonly recovery: Recovery;
+  readonly backups: BackupLoop;
   readonly usage: UsageCollector;
   readonly #scope: Scope;
   readonly #parts: Readonly<Record<string, { run(signal: AbortSignal): Promise<void> }>>;
@@ -106,6 +109,8 @@ export class LeaderRuntime {
     };
     this.archives = new Archives({ ...modulesOf("mover"), ...archiving, signal: this.#scope.signal });
     this.recovery = new Recovery({ ...modules, ...archiving, archives: this.archives });
+    const { locks } = this.archives;
+    this.backups = new BackupLoop({ ...modulesOf("backups"), ...archiving, locks, hooks: this.control.hooks });
     const sampling = {
       samples: (signal: AbortSignal) => this.usage.samples(signal),
       sampledSinceMs: (nodeId: string) => this.usage.sampledSinceMs(nodeId),
@@ -117,6 +122,7 @@ export class LeaderRuntime {
       dispatcher: this.dispatcher,
       enforcer: new Enforcer(modulesOf("enforcer")),
       mover: this.mover,
+      backups: this.backups,
       rebalancer: new Rebalancer(modulesOf("rebalancer")),
       cron: new Cron(modulesOf("cron")),
       reaper: new Reaper(modulesOf("reaper")),

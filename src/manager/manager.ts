@@ -34,6 +34,7 @@ import {
   snapshotSettings,
 } from "./members/index.js";
 import { namedLog } from "./named-log.js";
+import type { SaveState } from "./scheduled-backups/index.js";
 
 export interface ManagerOptions {
   readonly nodeId: string;
@@ -71,6 +72,7 @@ export interface ManagerModules extends Omit<RaftModules, "stateMachine"> {
   readonly callWebhook?: CallWebhook;
   readonly acme?: Acme;
   readonly restic?: Restic | undefined;
+  readonly saveState?: SaveState | undefined;
   /** This manager's certificate while it is valid, for external CAs. */
   readonly ownCertificate?: () => KeyPair | undefined;
 

@@ -29,6 +29,7 @@ export {
   rowsWithAnonymousPaths,
   runningAnonymousPaths,
 } from "./anonymous-volumes.js";
+export { type BackupPlan, backupPlansOf, dumpedVolumeOf, hasUnconfirmedData } from "./backup-plans.js";
 export { backupRecordOf, passSourceOn, raiseGeneration } from "./backups.js";
 export { type CertificateBundle, coversName, type NamedBundle, readCertificateBundle } from "./certificate-bundle.js";
 export {

@@ -37,6 +37,7 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
   "manager/mover": [...manager, "scheduler", "manager/control"],
   "manager/recovery": [...manager, "docker", "scheduler", "manager/mover", "manager/transfer"],
   "manager/rebalancer": [...manager, "scheduler", "manager/orchestrator"],
+  "manager/scheduled-backups": [...manager, "manager/control", "manager/transfer"],
   "manager/traffic": [...manager, "docker", "manager/orchestrator"],
   "manager/usage": [...manager, "docker"],
   "manager/notifier": [...manager, "docker", "manager/control"],

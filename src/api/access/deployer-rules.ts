@@ -18,7 +18,15 @@ import {
   type View,
   versionsOf,
 } from "../../manager/control/index.js";
-import { isOnNode, type PayloadKind, payloadName, requestedSocket, stackOf } from "../../model/index.js";
+import {
+  isOnNode,
+  type PayloadKind,
+  payloadName,
+  permissionDenied,
+  requestedSocket,
+  stackOf,
+  stateId,
+} from "../../model/index.js";
 import type { LeaderCall } from "../call.js";
 import { readBody } from "../decode/body.js";
 import type { MountingSpecs } from "./existing-volumes.js";
@@ -151,6 +159,17 @@ export function rotatesPayload(kind: PayloadKind): DeployerRule {
 
 export const changesVolume: DeployerRule = { check: (deployer, { id }) => deployer.requireVolume(id) };
 export const movesVolume: DeployerRule = { check: (deployer, { id }) => deployer.requireVolumeGroup(id) };
+
+/** The state, the choice of the latest backup and the cost of a check are an admin's. */
+export const backsUpVolumes: DeployerRule = {
+  check(deployer, { request }) {
+    const body = readBody(request, "BackupRunRequest");
+    const names = body.texts("Volumes");
+    if (names.length === 0 || names.includes(stateId) || body.flag("Accept") || body.flag("Check"))
+      throw permissionDenied("a backup of the state, --accept and --check need the role admin", "needs-role-admin");
+    for (const name of names) deployer.requireVolumeGroup(name);
+  },
+};
 
 export const prunesStackVolumes: DeployerRule = {
   check: (deployer, { id }) => deployer.requireStack("each such volume", id),

@@ -58,7 +58,7 @@ function withWrites(tx: Transaction, { action, object }: Declaration, subject: S
     if (change.kind === "delete" && change.table === "login") names.push(change.id);
     if (change.kind !== "put") continue;
     const { table, row } = change;
-    if (table === "login") names.push(row.id);
+    if (table === "login" || (table === "backup" && object === "backups")) names.push(row.id);
     else if (table === "service") (object === "service" ? names : services).push(row.name);
     else if (table === "network" && object === "network") ({ id, name } = row);
     else if (table === "volume" && row.move) changes.push(`to ${hostnameOf(tx, row.move.to)}`);

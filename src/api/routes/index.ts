@@ -27,6 +27,7 @@ import { rebalanceRoutes } from "./rebalance.js";
 import { registryRoutes } from "./registries.js";
 import { rolloutRoutes } from "./rollouts.js";
 import { rotationRoutes } from "./rotations.js";
+import { scheduledBackupRoutes } from "./scheduled-backups.js";
 import { serviceRoutes } from "./services.js";
 import { siteRoutes } from "./sites.js";
 import { stackRoutes } from "./stacks.js";
@@ -66,6 +67,7 @@ export const routes: readonly Route[] = [
   ...volumeMoveRoutes,
   ...volumeArchiveRoutes,
   ...backupRestoreRoutes,
+  ...scheduledBackupRoutes,
   ...stackRoutes,
   ...insightRoutes,
   ...overviewRoutes,

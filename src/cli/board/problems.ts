@@ -51,7 +51,8 @@ function leaderProblems({ problems, volumes, atMs }: Board): readonly Problem[] 
     .map((problem) => {
       const { Severity, Object: object, Message, Remedies } = problem;
       // The first sentence is the title, except for the long sentences about volumes.
-      const volume = object.Type === "volume" ? volumes.get(object.ID) : undefined;
+      const volume =
+        object.Type === "volume" && !problem.Kind.startsWith("backup-") ? volumes.get(object.ID) : undefined;
       const end = volume ? 0 : Message.indexOf(". ") + 1 || Message.length;
       return {
         kind: object.Type,

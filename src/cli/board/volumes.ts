@@ -1,7 +1,7 @@
 // Judges the volumes of a board, and describes their changes.
 
 import type { VolumeOverview } from "../../docker/index.js";
-import { parseTimeMs } from "../words.js";
+import { humanDuration, parseTimeMs } from "../words.js";
 import { type Health, severityHealth } from "./board.js";
 
 export function volumeHealth(volume: VolumeOverview): Health {
@@ -15,6 +15,14 @@ export function volumeHealth(volume: VolumeOverview): Health {
 
 export function volumeState({ State, Move }: VolumeOverview): string {
   return State === "moving" ? `moving to ${Move?.To.Hostname}` : State;
+}
+
+/** The age of the last backup. Empty: the swarm has no backup target. */
+export function backupText({ Backup }: VolumeOverview, nowMs: number): string {
+  if (Backup === undefined) return "";
+  if (Backup.LastAt === undefined) return Backup.Scheduled ? "none yet" : "off";
+  const age = `${humanDuration(Math.max(0, nowMs - parseTimeMs(Backup.LastAt))).toLowerCase()} ago`;
+  return Backup.Scheduled ? age : `${age}, now off`;
 }
 
 export function* volumeNotes(

@@ -5,7 +5,7 @@ import type { Problem } from "../board/health.js";
 import type { LogEntry } from "../board/log.js";
 import { listProblems } from "../board/problems.js";
 import { byName, nodeNameOf, taskNameOf } from "../board/select.js";
-import { volumeHealth, volumeState } from "../board/volumes.js";
+import { backupText, volumeHealth, volumeState } from "../board/volumes.js";
 import { helpLines } from "../commands/service/explain-text.js";
 import { alignTable } from "../table.js";
 import { shortId } from "../words.js";
@@ -49,11 +49,19 @@ export function problemLines({ health, title, reasons, wouldHelp }: Problem, wid
   ];
 }
 
-function volumeLines({ volumes }: Board): readonly Line[] {
+function volumeLines({ volumes, atMs }: Board): readonly Line[] {
   if (volumes.size === 0) return [[span("No volume has a home. 'skep volume ls' lists the volumes of all nodes.")]];
   const rows = byName(volumes.values());
-  const cells = rows.map((row) => [row.Name, row.Home?.Hostname ?? "", volumeState(row), row.Services.join(",")]);
-  const table = alignTable([["VOLUME", "NODE", "STATE", "USED BY"], ...cells].map((row) => row.join("\t")));
+  const ifBackedUp = (cell: string): readonly string[] => (rows.some(({ Backup }) => Backup) ? [cell] : []);
+  const cells = rows.map((row) => [
+    row.Name,
+    row.Home?.Hostname ?? "",
+    volumeState(row),
+    ...ifBackedUp(backupText(row, atMs)),
+    row.Services.join(","),
+  ]);
+  const headers = ["VOLUME", "NODE", "STATE", ...ifBackedUp("LAST BACKUP"), "USED BY"];
+  const table = alignTable([headers, ...cells].map((row) => row.join("\t")));
   const [header = "", ...lines] = table.split("\n");
   return [
     [span(`  ${header}`, "title")],

@@ -31,6 +31,7 @@ import { hostOf, splitAddress } from "../connection/address.js";
 import type { LeaderChangeNotifier } from "../connection/leader-changes.js";
 import type { NodeIdentity } from "../identity/index.js";
 import { AutolockReconciler, type NodeKeys } from "../keys/index.js";
+import { createBackup } from "../storage/backup.js";
 import { type MembershipRecord, withoutForcingFlag, withoutJoiningFlag } from "../storage/membership-record.js";
 import { announce, type MembershipStatus } from "./announce.js";
 import { LeaderLinks } from "./leader-links.js";
@@ -56,6 +57,8 @@ export interface ManagerRuntimeOptions {
 }
 
 export interface ManagerRuntimeModules extends Omit<ManagerModules, "transport" | "nextTurn" | "atOnce" | "sealer"> {
+  /** The release of this daemon. */
+  readonly version: string;
   readonly record: MembershipRecord;
   readonly identity: NodeIdentity;
   /** The keys that encrypt the log and the snapshots. */
@@ -203,6 +206,11 @@ export class ManagerRuntime {
       {
         ...this.#modules,
         ownCertificate: () => (identity.isValidNow ? identity.current : undefined),
+        saveState: () =>
+          createBackup(
+            { nodeId, skepVersion: this.#modules.version, key: undefined },
+            { ...this.#modules, manager: this.manager },
+          ),
         nextTurn,
         atOnce,
         transport: this.#links,

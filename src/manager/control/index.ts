@@ -18,6 +18,7 @@
 export type { RowChange, Transaction, View } from "../../store/index.js";
 export {
   mappedView,
+  nameKey,
   nestedVolumes,
   networkLackingNodeAddress,
   predecessorOf,

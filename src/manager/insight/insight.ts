@@ -4,6 +4,7 @@ import type { ProblemFilter } from "../../docker/index.js";
 import type { View } from "../../store/index.js";
 import { type Control, type ServiceRequest, type StackRequest } from "../control/index.js";
 import { convergenceWithWarnings } from "./anonymous-volumes.js";
+import { listBackups } from "./backups.js";
 import { type NodeRequest, planNode } from "./drain.js";
 import { explain } from "./explain.js";
 import { type AskedNodes, withMoveFacts } from "./move-facts.js";
@@ -20,6 +21,7 @@ export function createInsight(turn: Turn) {
   return {
     convergence: convergenceWithWarnings,
     explain,
+    backups: listBackups,
     outputs: outputsOf,
     sites: (control: Control, nowMs: number) => new SiteJudge(control.view, control.proxies(), nowMs),
     plan: (control: Control, request: ServiceRequest, nowMs: number, nodes?: AskedNodes) =>

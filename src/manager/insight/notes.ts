@@ -8,6 +8,7 @@ import { clusterLevel, revisionOf, type View } from "../../store/index.js";
 import { idleSocketLabelText } from "./admin-sockets.js";
 import { anonymousNotes } from "./anonymous-volumes.js";
 import { autoscaleForecast } from "./autoscale.js";
+import { backupNote } from "./backups.js";
 import { canaryForecast } from "./canary.js";
 import { timeText } from "./names.js";
 import { oldPayloadNotes } from "./payload-notes.js";
@@ -26,6 +27,7 @@ const forecasts: readonly Forecast[] = [
   rebalanceForecast,
   autoscaleForecast,
   siteForecast,
+  backupNote,
 ];
 
 /** `draft` has the service as the change would leave it. */
@@ -42,7 +44,7 @@ export function explainNotes(view: View, service: Service): readonly ExplainedNo
   const tooNew = newerLabels(spec, clusterLevel(view.cluster)).filter((label) => label.of(spec) !== undefined);
   return [
     ...service.notes.map((note) => explained(note as Note, millis(note.at))),
-    ...[affinityNote, rebalanceObstacleNote]
+    ...[affinityNote, backupNote, rebalanceObstacleNote]
       .flatMap((noteOf) => noteOf(view, service) ?? [])
       .map((note) => explained(note, millis(meta?.createdAt))),
     ...lostTaskNotes(view, service).map(({ note, atMs }) => explained(note, atMs)),

@@ -14,6 +14,7 @@ import type { Network, Node, Service, Task } from "../../gen/skep/v1/objects.js"
 import { declaredRulesOf, deepEqual } from "../../model/index.js";
 import { nameKey, specOf } from "../../store/index.js";
 import type { Control } from "../control/index.js";
+import { backupsOnBoard } from "./backups.js";
 import { volumeRecords } from "./data.js";
 import { networkOverview, nodeOverview, serviceOverview, taskOverview } from "./overview-rows.js";
 
@@ -125,10 +126,11 @@ export class Overview {
   *#volumeChanges(serviceIds: Set<string>): Generator<OverviewChange, void> {
     const { view } = this.#control;
     const before = this.#volumes;
+    const backups = backupsOnBoard(view);
     this.#volumes = new Map(
       volumeRecords(view).map((each) => [
         each.Name,
-        this.#judged("volume", { ...each, ID: each.Name, State: stateOfHome(each) }),
+        this.#judged("volume", { ...each, ID: each.Name, State: stateOfHome(each), ...backups(each.Name) }),
       ]),
     );
     for (const ID of new Set([...before.keys(), ...this.#volumes.keys()])) {

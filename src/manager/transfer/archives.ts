@@ -20,6 +20,7 @@ import {
 import { archiveSource } from "./archive-source.js";
 import { Backup } from "./backup.js";
 import { type ProgressReporter, streamEvents } from "./events.js";
+import { VolumeLocks } from "./locks.js";
 import { Restore, type RestoreModules, type RestoreOrder } from "./restore.js";
 import { Upload } from "./upload.js";
 import { requireHarmlessRestore, requireWholeBackup } from "./whole-volume.js";
@@ -35,7 +36,7 @@ export class Archives implements VolumeArchives {
   readonly #modules: ArchivesModules;
   readonly #uploads = new Map<string, Upload>();
   /** The volumes with a restore, or with a backup that is not live. */
-  readonly #staged = new Set<string>();
+  readonly locks = new VolumeLocks();
   #count = 0;
 
   constructor(modules: ArchivesModules) {
@@ -56,7 +57,7 @@ export class Archives implements VolumeArchives {
     }
     return this.follow(async (reporter) => {
       const run = (): Promise<ArchiveResult> => new Backup(volume, nodeId, reporter, this.#modules).run(mode);
-      const result = await (mode === "live" ? run() : this.#withVolumeLock(volume, run));
+      const result = await (mode === "live" ? run() : this.locks.during([volume], run));
       this.#modules.log.info("volume backed up", {
         volume,
         node: this.#modules.jobs.nameOf(nodeId),
@@ -78,10 +79,12 @@ export class Archives implements VolumeArchives {
     const restore = new Restore({ ...request, moveId: id, nodeId, source }, this.#modules);
     const work = (reporter: ProgressReporter): Promise<ArchiveResult> => {
       this.#uploads.set(id, upload);
-      return this.#withVolumeLock(volume, () => restore.run(reporter)).finally(() => {
-        this.#uploads.delete(id);
-        upload.close();
-      });
+      return this.locks
+        .during([volume], () => restore.run(reporter))
+        .finally(() => {
+          this.#uploads.delete(id);
+          upload.close();
+        });
     };
     return { id, events: explained(this.follow(work, signal), () => restore) };
   }
@@ -97,7 +100,7 @@ export class Archives implements VolumeArchives {
       requireHarmlessRestore(this.#modules.store, order.volume, order.nodeId);
       const begun = new Restore({ ...order, moveId: newId(this.#modules.random) }, this.#modules);
       restore = begun;
-      return this.#withVolumeLock(order.volume, () => begun.run(reporter));
+      return this.locks.during([order.volume], () => begun.run(reporter));
     };
     return explained(this.follow(work, signal), () => restore);
   }
@@ -108,14 +111,6 @@ export class Archives implements VolumeArchives {
 
   end(id: string, length: number): void {
     this.#uploadOf(id).end(length);
-  }
-
-  /** A node that makes a staging copy removes the volume's other ones, so two would destroy each other's files. */
-  async #withVolumeLock(volume: string, work: () => Promise<ArchiveResult>): Promise<ArchiveResult> {
-    if (this.#staged.has(volume))
-      throw new SwarmError("FailedPrecondition", `another backup or restore of volume ${volume} is under way`);
-    this.#staged.add(volume);
-    return work().finally(() => this.#staged.delete(volume));
   }
 
   /** Runs work that ends with its client or with the leadership. It counts as one of the backups and restores. */

@@ -16,5 +16,7 @@
 export { Archives } from "./archives.js";
 export { Copier } from "./copier.js";
 export type { ProgressReporter } from "./events.js";
-export { TransferJobs } from "./jobs.js";
+export { type Order, TransferJobs } from "./jobs.js";
+export type { VolumeLocks } from "./locks.js";
 export { type RestoreSource, requireReplaceable } from "./restore.js";
+export { Snapshot } from "./snapshot.js";

@@ -17,6 +17,8 @@ export interface SnapshotModules {
   readonly step: (order: Partial<Order> & Pick<Order, "step">) => Promise<TransferResult>;
   readonly progress: ProgressReporter["progress"];
   readonly random: Random;
+  /** Makes the error that replaces a stop of the writers. Absent: they may be stopped. */
+  readonly refuseStop?: (why: string) => Error;
 }
 
 export interface LastPass {
@@ -64,6 +66,7 @@ export class Snapshot {
       if (!isKind(error, "DeadlineExceeded")) throw error;
       this.#whyStopped = messageOf(error);
     }
+    if (this.#modules.refuseStop) throw this.#modules.refuseStop(this.#whyStopped);
     this.#modules.progress("stopping");
     return this.#pass(Quiesce.STOP).catch((error: unknown) => {
       throw error instanceof SwarmError ? new SwarmError(error.kind, `${this.#whyStopped}\n${error.message}`) : error;

@@ -1,7 +1,8 @@
-// Scheduled backups. Start at layout.ts; manager/backups decides when a run starts.
+// Scheduled backups. Start at layout.ts; manager/scheduled-backups starts the runs.
 
 export * from "./choice.js";
 export * from "./layout.js";
 export * from "./recovery-key.js";
+export type * from "./service.js";
 export * from "./source.js";
-export * from "./tags.js";
+export * from "./timing.js";

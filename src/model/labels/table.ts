@@ -7,6 +7,7 @@ import { dataWriters } from "../one-writer.js";
 import { probeTarget, unhealthyAction } from "../probe.js";
 import { socketRole } from "../task-socket.js";
 import { autoscaleLabels } from "./autoscale.js";
+import { backupLabels } from "./backup.js";
 import { canaryCount, canaryPromoteAfter, canaryTraffic, canaryWeight } from "./canary.js";
 import { cronLabels } from "./cron.js";
 import { httpLabels } from "./http.js";
@@ -28,6 +29,7 @@ export const skepLabels: readonly SkepLabel<unknown>[] = [
   canaryWeight,
   ...httpLabels,
   ...cronLabels,
+  ...backupLabels,
   ...placementLabels,
   ...autoscaleLabels,
 ];

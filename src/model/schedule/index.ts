@@ -2,5 +2,6 @@
 
 export * from "./changes.js";
 export { dueAfter, lastDueUntil } from "./due-times.js";
+export type { CronPattern } from "./pattern.js";
 export * from "./runs.js";
 export * from "./settings.js";

@@ -12,6 +12,7 @@ import { revisionOf, type Store, type Transaction } from "../../store/index.js";
 import { SeededRandom } from "../random.js";
 import { VirtualClock } from "../time.js";
 import type { SimAuthority } from "./authority.js";
+import type { SimBackupTarget } from "./backup-target.js";
 import { Checks } from "./checks/checks.js";
 import { containersOf, type SimContainer } from "./containers.js";
 import { SimData } from "./data/data.js";
@@ -130,6 +131,10 @@ export class SimCluster {
 
   get webhook(): SimWebhook {
     return this.#machines.webhook;
+  }
+
+  get backupTarget(): SimBackupTarget {
+    return this.#machines.backupTarget;
   }
 
   get network(): SimNetwork {

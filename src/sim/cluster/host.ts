@@ -20,6 +20,7 @@ import {
 import { OwnClock } from "../own-clock.js";
 import { SimProgram } from "../program.js";
 import type { SeededRandom } from "../random.js";
+import type { SimBackupTarget } from "./backup-target.js";
 import { type LocalManager, SimConnector } from "./connector.js";
 import type { VolumeDisk } from "./data/disk.js";
 import { simVolumeFiles } from "./data/files.js";
@@ -75,6 +76,7 @@ export interface SimHostModules extends LinkEvents {
   readonly onEngineCall: OnEngineCall;
   /** Undefined: volumes have no content. */
   readonly newDisk?: (engine: EmbeddedEngine) => VolumeDisk | undefined;
+  readonly backupTarget?: SimBackupTarget;
   readonly sendProbes?: SendProbes;
   readonly onKernelChange?: (what: string) => void;
   /** The daemon ended with an error, and was not killed. */
@@ -414,6 +416,7 @@ export class SimHost {
         },
         volumeFiles: disk ? simVolumeFiles(disk, program) : memoryVolumeFiles(program.clock),
         disks: this.diskUsedPercent === undefined ? undefined : simDisks(program, () => this.diskUsedPercent ?? 0),
+        restic: this.#modules.backupTarget?.resticOf(program, disk),
         marks: disk?.marks,
         files: disk?.files,
         pauseGuard: timerPauseGuard(this.engine, this.clock),

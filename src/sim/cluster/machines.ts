@@ -9,6 +9,7 @@ import { OwnClock } from "../own-clock.js";
 import type { SeededRandom } from "../random.js";
 import type { VirtualClock } from "../time.js";
 import { SimAuthority } from "./authority.js";
+import { SimBackupTarget } from "./backup-target.js";
 import type { Checks } from "./checks/checks.js";
 import type { Instant } from "./checks/slots.js";
 import type { SimData } from "./data/data.js";
@@ -59,6 +60,7 @@ export class Machines {
   readonly prometheus = new SimPrometheus();
   readonly webhook = new SimWebhook();
   readonly authority: SimAuthority;
+  readonly backupTarget = new SimBackupTarget();
   /** Managers that refused to start with a flipped bit. */
   refused = 0;
   readonly #options: MachinesOptions;
@@ -152,6 +154,7 @@ export class Machines {
           trace.say(`${name} engine`, `${verb} ${withTaskNames(host, what)}`);
           if (verb === "stop") checks.stops(host, what, this.hosts, this.instant);
         },
+        backupTarget: this.backupTarget,
         newDisk: (hostEngine) => this.#modules.data?.addDisk(name, hostEngine),
         sendProbes: simProbes(name, this.#hosts, this.network),
         onKernelChange: (what) => {
@@ -191,6 +194,7 @@ export class Machines {
         httpGet: this.prometheus.get,
         webhook: this.webhook,
         acme: this.authority,
+        backupTarget: this.backupTarget,
         lines: this.lines,
         random: random.fork(name === firstManager ? "manager" : `manager ${name}`),
         join: (from, request) => this.managers.askFor(from, ({ members }) => members.join(from.nodeId, request)),

@@ -9,6 +9,7 @@ import { noopSealer } from "../../raft/index.js";
 import type { Transaction } from "../../store/index.js";
 import type { SimDisk } from "../disk.js";
 import { SimProgram } from "../program.js";
+import type { SimBackupTarget } from "./backup-target.js";
 import { simLog } from "./log.js";
 import { firstManager } from "./network.js";
 import type { RaftLines } from "./raft-lines.js";
@@ -49,6 +50,7 @@ export interface MachineEnvironment {
   readonly httpGet: HttpGet;
   readonly webhook: SimWebhook;
   readonly acme: Acme;
+  readonly backupTarget?: SimBackupTarget;
   readonly lines: RaftLines;
   readonly onWritten: OnWritten;
   /** A manager's store at this revision applied an entry of the log. */
@@ -97,7 +99,7 @@ export function newProcess(options: ProcessOptions, modules: ProcessModules): Pr
 function newManager(options: ProcessOptions, program: SimProgram, modules: ProcessModules): Manager {
   const { name, address, nodeId, raftId, peers, isJoining, raftSizes, newSwarm, forceNewCluster = false } = options;
   const { disk, log, pki, random, lines, onWritten, onSynced, plant } = modules;
-  return new Manager(
+  const manager: Manager = new Manager(
     {
       nodeId,
       advertiseAddr: address,
@@ -117,6 +119,8 @@ function newManager(options: ProcessOptions, program: SimProgram, modules: Proce
       httpGet: modules.httpGet,
       callWebhook: modules.webhook.caller(program.clock),
       acme: modules.acme,
+      restic: modules.backupTarget?.resticOf(program),
+      saveState: async () => bytesOf(manager.store.snapshot()),
       clock: program.clock,
       random,
       log: simLog(program, log.with({ program: name === firstManager ? "manager" : name })),
@@ -130,6 +134,11 @@ function newManager(options: ProcessOptions, program: SimProgram, modules: Proce
         }),
     },
   );
+  return manager;
+}
+
+async function* bytesOf(chunks: Iterable<Uint8Array>): AsyncIterable<Uint8Array> {
+  yield* chunks;
 }
 
 function reportAppliedEntries({ store }: Manager, program: SimProgram, { onApply }: ProcessModules): void {

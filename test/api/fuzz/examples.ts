@@ -80,6 +80,13 @@ export const examples: readonly (readonly [RegExp, (context: Context) => Example
     /\/backups\/.*\/(plan|restore|dump)$/,
     ({ random }) => ({ query: some(random, { at: "1800000000", as: "drill", node: "h2", replace: "1" }) }),
   ],
+  [
+    /\/backups\/init$/,
+    () => ({
+      body: { Target: "s3:https://s3.test/b", Env: { AWS_ACCESS_KEY_ID: "a", AWS_SECRET_ACCESS_KEY: planted } },
+    }),
+  ],
+  [/\/backups\/run$/, () => ({ body: { Volumes: ["data"], Accept: true, Check: true } })],
   [/\/restores\//, () => ({ query: { offset: "0" } })],
   [
     /\/access\/.*\/update$/,

@@ -15,9 +15,11 @@ import { ExecBroker } from "../../../src/manager/exec/index.js";
 import { createInsight } from "../../../src/manager/insight/index.js";
 import { Mover } from "../../../src/manager/mover/index.js";
 import { Recovery } from "../../../src/manager/recovery/index.js";
+import { BackupLoop } from "../../../src/manager/scheduled-backups/index.js";
 import { Archives, Copier, TransferJobs } from "../../../src/manager/transfer/index.js";
 import { UsageCollector } from "../../../src/manager/usage/index.js";
 import { allowances } from "../../../src/model/index.js";
+import { MemoryRestic } from "../../../src/restic/index.js";
 import { simPki } from "../../../src/sim/cluster/pki.js";
 import { VirtualClock } from "../../../src/sim/index.js";
 import { newestLevel } from "../../../src/store/index.js";
@@ -96,7 +98,17 @@ export class FuzzedSwarm {
       volumes,
       signal: leading.signal,
     });
+    const self = { nodeId: "" };
+    const backups = new BackupLoop({
+      ...world,
+      copier,
+      volumes,
+      self,
+      locks: archives.locks,
+      restic: new MemoryRestic(),
+    });
     const leaderParts = {
+      backups: () => backups,
       execs: () => execs,
       usage: () => usage,
       moves: () => moves,

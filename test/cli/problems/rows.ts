@@ -1,6 +1,7 @@
 // For each kind of problem, a change of the store that causes it. A kind without a row does not compile, and fails a test.
 
 import { wallTime } from "../../../src/base/index.js";
+import { BackupRecord } from "../../../src/gen/skep/v1/backup_record.js";
 import { AcmeAccount, SiteCertificate } from "../../../src/gen/skep/v1/certificates.js";
 import { Login } from "../../../src/gen/skep/v1/login.js";
 import { Outbox } from "../../../src/gen/skep/v1/notifications.js";
@@ -290,6 +291,34 @@ export const rows: Record<KindName, Row> = {
       scene.proxies.faultOf = (id) => (id === workerId ? "install haproxy" : "");
     },
   },
+  "backup-failed": {
+    says: "The backup of volume data failed. It has none yet.",
+    cause: (scene) => putBackup(scene, "data", { failure: { message: "no space", count: 1 } }),
+  },
+  "backup-late": {
+    says: "The backup of volume data is late",
+    cause: (scene) => putBackup(scene, "data", { handledUntil: wallTime(scene.nowMs - 27 * 3_600_000) }),
+  },
+  "backup-unconfirmed": {
+    says: "Volume data has other data than its latest backup.",
+    cause: (scene) => putBackup(scene, "data", { isUnconfirmed: true }),
+  },
+  "backups-suspended": {
+    says: "The swarm makes no backups.",
+    cause: ({ tx }) => tx.put("cluster", Cluster.fromPartial({ ...tx.cluster, backups: { isSuspended: true } })),
+  },
+  "backup-of-state-failed": {
+    says: "The backup of the swarm's state failed.",
+    cause: (scene) => putBackup(scene, "@state", { failure: { message: "no space", count: 1 } }),
+  },
+  "backup-check-failed": {
+    says: "The backups of volume data failed their check.",
+    cause: (scene) => putBackup(scene, "data", { check: { failure: "damaged" } }),
+  },
+  "backup-cleanup-failed": {
+    says: "Old backups of volume data could not be removed.",
+    cause: (scene) => putBackup(scene, "data", { forgetFailure: "forbidden" }),
+  },
   "login-failed": {
     says: "The login for ghcr.io could not be refreshed.",
     cause: ({ tx }) => tx.put("login", Login.fromPartial({ id: "ghcr.io", helper: "pass", failure: "locked" })),
@@ -312,6 +341,13 @@ function putSite(scene: Scene, certificate: DeepPartial<SiteCertificate>): void 
   putWeb(scene, { spec: { annotations: { name: "web", labels: { "skep.http": "shop.test:80" } }, sites: {} } });
   scene.tx.put("acmeAccount", AcmeAccount.fromPartial({ id: "account" }));
   scene.tx.put("certificate", SiteCertificate.fromPartial({ id: "shop.test", ...certificate }));
+}
+
+function putBackup(scene: Scene, id: string, record: DeepPartial<BackupRecord>): void {
+  const { tx } = scene;
+  putData(scene, {});
+  tx.put("cluster", Cluster.fromPartial({ ...tx.cluster, backups: { target: "/mnt/backups" } }));
+  tx.put("backup", BackupRecord.fromPartial({ ...record, id }));
 }
 
 export function putWeb({ tx }: Scene, options: ServiceOptions = {}): void {

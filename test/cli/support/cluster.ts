@@ -57,6 +57,7 @@ export function transportOf(cluster: SimCluster, isOlderLeader: boolean): HttpTr
         volumes: () => cluster.leading?.dispatcher.volumes,
         logs: () => cluster.leading?.logs,
         backupRestores: () => cluster.leading?.recovery,
+        backups: () => cluster.leading?.backups,
         moves: () => cluster.leading?.mover,
       }),
       engine: { address: "none", fetch: absent },

@@ -1,10 +1,13 @@
 // `skep backup …`
 import type { Noun } from "../../command.js";
+import { init, off } from "./init.js";
+import { ls } from "./ls.js";
 import { restore } from "./restore.js";
+import { run } from "./run.js";
 import { snapshots } from "./snapshots.js";
 
 export const backup: Noun = {
   name: "backup",
   about: "Manage the scheduled backups of volumes and of the swarm's state",
-  verbs: [restore, snapshots],
+  verbs: [init, ls, off, restore, run, snapshots],
 };

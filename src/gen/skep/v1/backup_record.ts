@@ -59,6 +59,8 @@ export interface BackupRecord {
   readonly wantsCheck: boolean;
   /** `skep.backup` and `skep.backup.keep` of the last service. They still hold when no service names the volume. */
   readonly labels: { [key: string]: string };
+  /** Why expired snapshots were not forgotten after the last run. Empty: they were. */
+  readonly forgetFailure: string;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -108,6 +110,9 @@ export interface RepositoryCheck {
   readonly quarter: number;
   /** Empty: the repository is sound. */
   readonly failure: string;
+  /** Why the last prune failed. Empty: it succeeded. */
+  readonly pruneFailure: string;
+  readonly hasReadAll: boolean;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -131,6 +136,7 @@ function createBaseBackupRecord(): BackupRecord {
     wantsConfirmation: false,
     wantsCheck: false,
     labels: {},
+    forgetFailure: "",
   };
 }
 
@@ -190,6 +196,9 @@ export const BackupRecord = {
     Object.entries(message.labels).forEach(([key, value]) => {
       BackupRecord_LabelsEntry.encode({ key: key as any, value }, writer.uint32(146).fork()).ldelim();
     });
+    if (message.forgetFailure !== "") {
+      writer.uint32(154).string(message.forgetFailure);
+    }
     writeUnknown(message, writer);
     return writer;
   },
@@ -330,6 +339,13 @@ export const BackupRecord = {
             message.labels[entry18.key] = entry18.value;
           }
           continue;
+        case 19:
+          if (tag !== 154) {
+            break;
+          }
+
+          message.forgetFailure = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -378,6 +394,7 @@ export const BackupRecord = {
       }
       return acc;
     }, {});
+    message.forgetFailure = object.forgetFailure ?? "";
     return message;
   },
 };
@@ -670,7 +687,7 @@ export const BackupFailure = {
 };
 
 function createBaseRepositoryCheck(): RepositoryCheck {
-  return { at: undefined, quarter: 0, failure: "" };
+  return { at: undefined, quarter: 0, failure: "", pruneFailure: "", hasReadAll: false };
 }
 
 export const RepositoryCheck = {
@@ -683,6 +700,12 @@ export const RepositoryCheck = {
     }
     if (message.failure !== "") {
       writer.uint32(26).string(message.failure);
+    }
+    if (message.pruneFailure !== "") {
+      writer.uint32(34).string(message.pruneFailure);
+    }
+    if (message.hasReadAll !== false) {
+      writer.uint32(40).bool(message.hasReadAll);
     }
     writeUnknown(message, writer);
     return writer;
@@ -716,6 +739,20 @@ export const RepositoryCheck = {
 
           message.failure = reader.string();
           continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.pruneFailure = reader.string();
+          continue;
+        case 5:
+          if (tag !== 40) {
+            break;
+          }
+
+          message.hasReadAll = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -734,6 +771,8 @@ export const RepositoryCheck = {
     message.at = (object.at !== undefined && object.at !== null) ? Timestamp.fromPartial(object.at) : undefined;
     message.quarter = object.quarter ?? 0;
     message.failure = object.failure ?? "";
+    message.pruneFailure = object.pruneFailure ?? "";
+    message.hasReadAll = object.hasReadAll ?? false;
     return message;
   },
 };

@@ -6,6 +6,7 @@ import type { Login } from "../../../gen/skep/v1/login.js";
 import { type Cluster, NodeState } from "../../../gen/skep/v1/objects.js";
 import { migrationConflicts, migrationText } from "../../../migration/insight/index.js";
 import { unchosenRiskText } from "../data.js";
+import { swarmBackupKinds, volumeBackupKinds } from "./backup-kinds.js";
 import type { Finding, ProblemKinds } from "./kind.js";
 import { webhookProblemKinds } from "./webhook-kinds.js";
 
@@ -31,6 +32,7 @@ export const volumeKinds = {
     about: "An anonymous volume lies below a volume, so its files neither move nor get into a backup.",
     find: (record) => volumeFinding(record, "anonymous volume", "failure", undefined),
   },
+  ...volumeBackupKinds,
 } satisfies ProblemKinds<VolumeRecord>;
 
 export const registryKinds = {
@@ -86,6 +88,7 @@ export const swarmKinds = {
       return { severity: "failure", message: conflicts.join(" "), remedies: ["'skep move status'"] };
     },
   },
+  ...swarmBackupKinds,
 } satisfies ProblemKinds<Cluster>;
 
 function volumeFinding(

@@ -178,14 +178,15 @@ const owners: Readonly<
       wantsConfirmation: ["backups"],
       wantsCheck: ["backups"],
       labels: ["backups"],
+      forgetFailure: ["backups"],
     },
   },
   journal: { creates: ["control"], deletes: ["control"], fields: { value: ["control"] } },
   credential: { creates: ["control"], deletes: ["control"], fields: {} },
   audit: {
-    creates: ["control", "mover"],
+    creates: ["control", "mover", "backups"],
     deletes: [],
-    fields: { count: ["control", "mover"], records: ["control", "mover"] },
+    fields: { count: ["control", "mover", "backups"], records: ["control", "mover", "backups"] },
   },
   request: { creates: [], deletes: [], fields: {} },
   address: {

@@ -38,7 +38,9 @@ export function simVolumeFiles(disk: VolumeDisk, program: SimProgram): VolumeFil
       if (order.isFresh) Object.assign(folder, { content: noWrites, pass: undefined });
       const target = disk.folderOf(order.volume);
       if (target?.installed?.moveId === order.moveId) target.installed = undefined;
-      return { pass: folder.pass ?? "" };
+      // The volume's own folder is an entry too.
+      const size = { bytes: folder.content.count, files: 1 + Math.min(1, folder.content.count) };
+      return { pass: folder.pass ?? "", size };
     },
     scan: async (volume, step) => {
       const digest = digestOf((await slowly(volume, step)).content);

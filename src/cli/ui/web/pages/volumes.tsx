@@ -5,7 +5,7 @@ import { useState } from "preact/hooks";
 import type { SwarmVolumeCopy, SwarmVolumeList, VolumeOverview } from "../../../../docker/index.js";
 import type { Board, Health } from "../../../board/board.js";
 import { problemsOf } from "../../../board/problems.js";
-import { volumeHealth, volumeState } from "../../../board/volumes.js";
+import { backupText, volumeHealth, volumeState } from "../../../board/volumes.js";
 import { capitalize, compareNatural, parseTimeMs } from "../../../words.js";
 import { ago, bytes } from "../format.js";
 import { Empty, PageHead, Status } from "../parts/basics.js";
@@ -21,6 +21,7 @@ interface Line {
   readonly health: Health;
   readonly services: readonly string[];
   readonly usage: SwarmVolumeCopy["Usage"];
+  readonly backup?: string;
 }
 
 export function VolumesPage({ board }: { board: Board }) {
@@ -31,7 +32,7 @@ export function VolumesPage({ board }: { board: Board }) {
     "volumes",
     [asked, ...homes.map(({ Home }) => `${Home?.ID} ${Home?.State}`)].join(),
   );
-  const all = volumeRows(homes, value);
+  const all = volumeRows(homes, value, board.atMs);
   const found = all.filter(({ name, node, state, services }) =>
     matches(name, node?.Hostname ?? "", state, ...services),
   );
@@ -70,6 +71,7 @@ export function VolumesPage({ board }: { board: Board }) {
 }
 
 function Copies({ lines, nowMs }: { lines: readonly Line[]; nowMs: number }) {
+  const hasBackups = lines.some(({ backup }) => backup);
   return (
     <table class="card">
       <thead>
@@ -79,10 +81,11 @@ function Copies({ lines, nowMs }: { lines: readonly Line[]; nowMs: number }) {
           <th>State</th>
           <th class="wide number">Size</th>
           <th class="wide">Last write</th>
+          {hasBackups && <th class="wide">Last backup</th>}
         </tr>
       </thead>
       <tbody>
-        {lines.map(({ name, node, state, health, services, usage }) => (
+        {lines.map(({ name, node, state, health, services, usage, backup }) => (
           <tr key={`${name} ${node?.ID}`}>
             <td class="clip">
               <b>{name}</b>
@@ -94,6 +97,7 @@ function Copies({ lines, nowMs }: { lines: readonly Line[]; nowMs: number }) {
             </td>
             <td class="wide number">{usage ? `${usage.Partial ? "> " : ""}${bytes(usage.Size)}` : "–"}</td>
             <td class="wide">{usage?.LastWrite ? ago(parseTimeMs(usage.LastWrite), nowMs) : "–"}</td>
+            {hasBackups && <td class="wide">{backup || "–"}</td>}
           </tr>
         ))}
       </tbody>
@@ -102,7 +106,11 @@ function Copies({ lines, nowMs }: { lines: readonly Line[]; nowMs: number }) {
 }
 
 /** A home comes before the other copies of its volume. */
-function volumeRows(homes: readonly VolumeOverview[], list: SwarmVolumeList | undefined): readonly Line[] {
+function volumeRows(
+  homes: readonly VolumeOverview[],
+  list: SwarmVolumeList | undefined,
+  nowMs: number,
+): readonly Line[] {
   const copies = list?.Volumes.flatMap(({ Services, Copies }) => Copies.map((copy) => ({ Services, copy }))) ?? [];
   const others = new Map(copies.map((each) => [`${each.copy.Name} ${each.copy.Node.ID}`, each]));
   const lines = homes.map((volume): Line => {
@@ -110,7 +118,15 @@ function volumeRows(homes: readonly VolumeOverview[], list: SwarmVolumeList | un
     const usage = others.get(key)?.copy.Usage;
     others.delete(key);
     const { Name: name, Home: node, Services: services } = volume;
-    return { name, node, state: volumeState(volume), health: volumeHealth(volume), services, usage };
+    return {
+      name,
+      node,
+      state: volumeState(volume),
+      health: volumeHealth(volume),
+      services,
+      usage,
+      backup: backupText(volume, nowMs),
+    };
   });
   for (const { Services, copy } of others.values()) {
     if (copy.Presence === "missing" || copy.Role === "staging" || copy.Role === "home") continue;

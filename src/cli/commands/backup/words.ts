@@ -1,0 +1,31 @@
+// Texts that `backup ls` and `backup run` share.
+import type { BackupStatus } from "../../../docker/index.js";
+
+export function pauseText({ Pause, Dump }: NonNullable<BackupStatus["Last"]>): string {
+  if (Dump) return "none (dump)";
+  return Pause === 0 ? "none" : `${(Pause / 1e9).toFixed(2)}s`;
+}
+
+export function unconfirmedText(name: string): string {
+  return (
+    "the volume was replaced or emptied, so a restore still takes its earlier data. " +
+    `'skep backup restore ${name}' brings that back, and 'skep backup run --accept ${name}' goes on with the new data`
+  );
+}
+
+export function errorsOf({
+  Name,
+  State,
+  Error: error,
+  Obstacle,
+  CheckError,
+  CleanupError,
+}: BackupStatus): readonly string[] {
+  return [
+    State === "failed" ? error : undefined,
+    State === "late" && Obstacle ? `the backup is late, because ${Obstacle}` : undefined,
+    State === "unconfirmed" ? unconfirmedText(Name) : undefined,
+    CheckError && `the check failed: ${CheckError}`,
+    CleanupError && `old backups were not removed: ${CleanupError}`,
+  ].flatMap((text) => text || []);
+}

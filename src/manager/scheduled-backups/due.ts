@@ -1,0 +1,94 @@
+// Chooses the work that starts now. Pure.
+
+import { groupBy, millis } from "../../base/index.js";
+import { hasOpenRequest, isCheckDue, nextRunMs, stateId } from "../../model/index.js";
+import type { BackupPlan } from "../../store/index.js";
+
+/** @limit Backups: runs of volumes at once */
+const runsMax = 4;
+/** @limit Backups: runs at once on one node */
+const runsPerNodeMax = 2;
+/** @limit Backups: wait of the state for the volumes' runs */
+const stateWaitMsMax = 15 * 60_000;
+
+/** One run, or one check. The plans of a run share a pause. */
+export interface Work {
+  readonly kind: "volumes" | "state" | "check";
+  readonly plans: readonly BackupPlan[];
+  /** The ids that called for the work. The others only come along. */
+  readonly due: ReadonlySet<string>;
+}
+
+export interface Situation {
+  readonly plans: readonly BackupPlan[];
+  readonly running: readonly Work[];
+  /** The ids that a restore or a user's archive holds, or that wait for a moment after a disturbed run. */
+  readonly isHeld: (id: string) => boolean;
+  /** How long the state has waited for the volumes. */
+  readonly stateWaitedMs: number;
+  readonly nowMs: number;
+}
+
+export interface Decision {
+  readonly starts: readonly Work[];
+  /** Their requests cannot be met. */
+  readonly refused: readonly BackupPlan[];
+  readonly isStateWaiting: boolean;
+  /** Something is due, and must wait. */
+  readonly isWaiting: boolean;
+}
+
+export function decide({ plans, running, isHeld, stateWaitedMs, nowMs }: Situation): Decision {
+  const busy = new Set(running.flatMap((work) => work.plans.map(({ id }) => id)));
+  const dueMs = new Map(plans.map(({ id, record, pattern }) => [id, nextRunMs(record, pattern, nowMs) ?? Infinity]));
+  const dueOf = ({ id }: BackupPlan): number => dueMs.get(id) ?? Infinity;
+  const isBlocked = ({ obstacle }: BackupPlan): boolean => obstacle !== undefined && obstacle.kind !== "brief";
+  const allDue = plans.filter((plan) => dueOf(plan) <= nowMs && !busy.has(plan.id));
+  const due = allDue.filter((plan) => plan.id !== stateId && !isBlocked(plan)).sort((a, b) => dueOf(a) - dueOf(b));
+  const dueIds = new Set(due.map(({ id }) => id));
+
+  const groups = groupBy(
+    plans.filter((plan) => plan.row && !isBlocked(plan) && (plan.pattern || dueIds.has(plan.id))),
+    groupKey,
+  );
+  const runs = running.filter(({ kind }) => kind === "volumes");
+  const starts: Work[] = [];
+  for (const key of new Set(due.map(groupKey))) {
+    const group = groups.get(key) ?? [];
+    const others = [...runs, ...starts];
+    const isFull =
+      others.length >= runsMax ||
+      others.filter((work) => work.plans[0]?.row?.home === group[0]?.row?.home).length >= runsPerNodeMax;
+    if (isFull || group.some(({ id, obstacle }) => obstacle || busy.has(id) || isHeld(id))) continue;
+    starts.push({ kind: "volumes", plans: group, due: dueIds });
+  }
+
+  const state = allDue.find(({ id }) => id === stateId);
+  const areVolumesOpen = runs.length + due.length > 0;
+  const isStateWaiting = state !== undefined && areVolumesOpen && stateWaitedMs < stateWaitMsMax;
+  if (state && !isStateWaiting && !isHeld(stateId)) starts.push(alone("state", state));
+
+  const taken = new Set([...busy, ...starts.flatMap((work) => work.plans.map(({ id }) => id))]);
+  const [unchecked] = plans
+    .filter(({ id, record }) => isCheckDue(record, nowMs) && !taken.has(id) && !dueIds.has(id) && !isHeld(id))
+    .sort((a, b) => millis(a.record.check?.at) - millis(b.record.check?.at));
+  const isTargetInDoubt = plans.some(({ id, record }) => id === stateId && (record.failure || hasOpenRequest(record)));
+  if (unchecked && !isTargetInDoubt && !running.some(({ kind }) => kind === "check"))
+    starts.push(alone("check", unchecked));
+
+  return {
+    starts,
+    refused: allDue.filter((plan) => isBlocked(plan) && hasOpenRequest(plan.record)),
+    isStateWaiting,
+    isWaiting: [...due, ...(state ? [state] : [])].some(({ id }) => !taken.has(id)),
+  };
+}
+
+/** The volumes of one slot show one moment, so that a database and its log fit together. A dump pauses nothing. */
+function groupKey({ id, row, service, dump }: BackupPlan): string {
+  return service === undefined || dump ? id : `${service.id} ${Math.max(1, row?.slot ?? 0)} ${row?.home}`;
+}
+
+function alone(kind: Work["kind"], plan: BackupPlan): Work {
+  return { kind, plans: [plan], due: new Set([plan.id]) };
+}

@@ -1,0 +1,41 @@
+// Chooses the generation of the next snapshot (B1). Pure.
+
+import type { BackupRecord, BackupSource } from "../../gen/skep/v1/backup_record.js";
+import { type BackupSnapshot, continuesBackups, optionalCopy } from "../../model/index.js";
+
+export interface FoundData {
+  /** What the home has just said. Undefined: the swarm's state. */
+  readonly source: BackupSource | undefined;
+  readonly isEmpty: boolean;
+  /** A user has said that this is the volume's data now. */
+  readonly isConfirmed: boolean;
+}
+
+export type Numbering = Pick<BackupRecord, "generation" | "number" | "isUnconfirmed">;
+type Known = Pick<BackupSnapshot, "generation" | "number">;
+
+/** Whether the record alone tells the generation. Otherwise the repository must be read. */
+export function continuesGeneration(record: BackupRecord, found: FoundData): boolean {
+  return record.generation > 0 && !record.isRestored && isKnownData(record, found);
+}
+
+/** `snapshots`: those of the repository. They may be left out while `continuesGeneration` holds. */
+export function nextNumbering(record: BackupRecord, found: FoundData, snapshots?: readonly Known[]): Numbering {
+  const highest = (field: keyof Known): number =>
+    snapshots?.reduce((most, each) => Math.max(most, each[field]), 0) ?? 0;
+  const number = Math.max(record.number, highest("number")) + 1;
+  const mayHideBackups = snapshots?.length !== 0 && !found.isConfirmed;
+  // A higher generation in the repository is from a time that this record does not know.
+  if (continuesGeneration(record, found) && highest("generation") <= record.generation)
+    return { generation: record.generation, number, isUnconfirmed: record.isUnconfirmed && mayHideBackups };
+  const isTrusted = found.source === undefined || (record.isRestored && isKnownData(record, found));
+  const generation = Math.max(record.generation + (record.isRestored ? 0 : 1), highest("generation") + 1);
+  return { generation, number, isUnconfirmed: !isTrusted && mayHideBackups };
+}
+
+/** A volume that somebody has emptied keeps its mark. */
+function isKnownData(record: BackupRecord, { source, isEmpty }: FoundData): boolean {
+  if (source === undefined) return true;
+  const isEmptied = isEmpty && record.last?.isEmpty === false && !record.isUnconfirmed;
+  return !isEmptied && continuesBackups(record, { home: source.nodeId, copy: { ...optionalCopy, mark: source.mark } });
+}

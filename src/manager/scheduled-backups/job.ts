@@ -1,0 +1,137 @@
+// Carries out one piece of work, and stores its outcomes.
+
+import { type Counter, isKind, messageOf } from "../../base/index.js";
+import { TaskState } from "../../gen/skep/v1/objects.js";
+import { isWanted, stateOf } from "../../model/index.js";
+import { type BackupPlan, isLeadershipLost, type View } from "../../store/index.js";
+import type { Work } from "./due.js";
+import type { Pacing } from "./pacing.js";
+import { answer, change, recordFailure, recordSuccess, requestStateRun } from "./records.js";
+import { checkRepository, forgetExpired, type RunContext, saveState } from "./run.js";
+import { Displaced } from "./target.js";
+import { type Report, VolumeRun } from "./volume-run.js";
+
+export interface JobModules extends RunContext {
+  readonly leadership: AbortSignal;
+  readonly pacing: Pacing;
+  readonly runs: Counter;
+}
+
+/** Rejects if the outcome could not be stored. The work is then still due. */
+export async function runJob(work: Work, modules: JobModules): Promise<void> {
+  try {
+    if (work.kind === "check") for (const { id } of work.plans) await checkIfReachable(id, modules);
+    else for (const plan of await save(work, modules)) await followUp(plan, modules);
+  } catch (error) {
+    if (!(error instanceof Displaced)) throw error;
+    await suspend(error, modules);
+  }
+}
+
+/** A target that does not answer is no sign of damage. A run of the state reports it, and the check waits for that run. */
+async function checkIfReachable(id: string, modules: JobModules): Promise<void> {
+  const { writer, target, signal } = modules;
+  try {
+    await target.requireClaim(signal);
+  } catch (error) {
+    if (signal.aborted || error instanceof Displaced) throw error;
+    return writer.update((tx) => requestStateRun(tx));
+  }
+  await checkRepository(id, "quarter", modules);
+}
+
+/** Returns the plans that have a new snapshot. */
+async function save(work: Work, modules: JobModules): Promise<readonly BackupPlan[]> {
+  const { store, writer, clock, log, locks, signal, leadership, pacing, runs } = modules;
+  const startMs = clock.now();
+  const open = new Map(work.plans.map((plan) => [plan, surroundingsOf(store, plan)]));
+  const saved: BackupPlan[] = [];
+  const report: Report = async (plan, outcome) => {
+    const before = open.get(plan);
+    open.delete(plan);
+    if ("error" in outcome) return fail(plan, outcome.error, before !== surroundingsOf(store, plan), modules);
+    await writer.update((tx) => {
+      signal.throwIfAborted();
+      recordSuccess(tx, plan.record, outcome.last, startMs);
+    });
+    saved.push(plan);
+    pacing.ended(plan.id);
+    runs.add(1, { result: "saved" });
+    const { id: snapshot, bytes, pauseMs } = outcome.last;
+    log.info("backup saved", { name: plan.id, snapshot: snapshot.slice(0, 8), bytes, pauseMs });
+  };
+  const failAll = async (error: unknown): Promise<void> => {
+    if (signal.aborted || error instanceof Displaced || isLeadershipLost(error)) throw error;
+    for (const plan of [...open.keys()]) await report(plan, { error });
+  };
+  if (work.kind === "state") {
+    for (const plan of work.plans) await saveState(plan, modules).then((last) => report(plan, { last }), failAll);
+    return saved;
+  }
+  const run = new VolumeRun(work, report, modules);
+  const ids = work.plans.map(({ id }) => id);
+  await locks.during(ids, () =>
+    run
+      .run()
+      .catch(failAll)
+      .finally(() => run.cleanUp(leadership)),
+  );
+  return saved;
+}
+
+/** A run that an update, a move or a restart has disturbed is repeated, and counts as no failure. */
+async function fail(
+  { id, record }: BackupPlan,
+  error: unknown,
+  hasChanged: boolean,
+  modules: JobModules,
+): Promise<void> {
+  const { writer, clock, log, signal, pacing, runs } = modules;
+  if (signal.aborted || isLeadershipLost(error)) throw error;
+  const reason = messageOf(error);
+  // Somebody may have removed the repository, or the nodes' key.
+  const isUnprepared = record.isPrepared && (isKind(error, "NotFound") || isKind(error, "PermissionDenied"));
+  if (isUnprepared) await writer.update((tx) => change(tx, id, () => ({ isPrepared: false })));
+  if ((hasChanged || isUnprepared || isKind(error, "Aborted")) && pacing.mayRepeat(id))
+    return log.info("backup interrupted", { name: id, reason });
+  await writer.update((tx) => recordFailure(tx, record, reason, clock.now()));
+  pacing.ended(id);
+  runs.add(1, { result: "failed" });
+  // @log Earlier backups are unharmed, and the run is repeated. `reason` names the cause.
+  log.warn("backup failed", { name: id, reason });
+}
+
+async function followUp(plan: BackupPlan, modules: JobModules): Promise<void> {
+  const { writer, pacing } = modules;
+  if (plan.record.wantsCheck) {
+    await checkRepository(plan.id, "all", modules);
+    await writer.update((tx) => answer(tx, plan.record));
+  }
+  if (plan.record.forgetFailure || pacing.mayForget(plan.id)) await forgetExpired(plan, modules);
+}
+
+async function suspend({ message }: Displaced, { writer, log, target }: JobModules): Promise<void> {
+  await writer.update((tx) => {
+    const { cluster } = tx;
+    if (cluster?.backups?.claim !== target.settings.claim) return;
+    tx.put("cluster", { ...cluster, backups: { ...cluster.backups, isSuspended: true } });
+  });
+  // @log This swarm makes no backups until `skep backup init` gives it a target.
+  log.warn("backups suspended", { reason: message });
+}
+
+/** Differs after a change that may break a run through no fault of the target. */
+function surroundingsOf(view: View, { id, service }: BackupPlan): string {
+  const row = view.table("volume").get(id);
+  const running = [...view.table("task").by("service", service?.id ?? "")].filter(
+    (task) => isWanted(task) && stateOf(task) === TaskState.RUNNING,
+  );
+  const status = view.table("node").get(row?.home ?? "")?.status;
+  return JSON.stringify([
+    row?.home,
+    row?.move?.id,
+    status?.state,
+    status?.since,
+    running.map((task) => task.id).sort(),
+  ]);
+}

@@ -1,0 +1,33 @@
+// Offers the last backup of the state and of each volume to Prometheus.
+
+import { type Collect, millis } from "../../base/index.js";
+import type { LastSnapshot } from "../../gen/skep/v1/backup_record.js";
+import type { LoopModules } from "../../store/index.js";
+
+/** The series end with the leadership. */
+export function exposeBackups({ store, metrics }: LoopModules, signal: AbortSignal): void {
+  const ofLast =
+    (figureOf: (last: LastSnapshot) => number): Collect =>
+    () =>
+      (signal.aborted || !store.cluster?.backups ? [] : [...store.table("backup").all()]).flatMap(({ id, last }) =>
+        last ? { labels: { name: id }, value: figureOf(last) } : [],
+      );
+  // @metric {name} On the leader. The name is a volume's, or `@state`.
+  metrics.collected(
+    "skep_backup_last_success_timestamp_seconds",
+    "When the last backup was taken.",
+    ofLast(({ at }) => millis(at) / 1000),
+  );
+  // @metric {name}
+  metrics.collected(
+    "skep_backup_size_bytes",
+    "The size of the data in the last backup.",
+    ofLast(({ bytes }) => bytes),
+  );
+  // @metric {name}
+  metrics.collected(
+    "skep_backup_pause_seconds",
+    "How long the last backup paused the tasks.",
+    ofLast(({ pauseMs }) => pauseMs / 1000),
+  );
+}

@@ -1,0 +1,87 @@
+// The writes to the table `backup`.
+
+import { SwarmError, truncate, wallTime } from "../../base/index.js";
+import type { BackupRecord, LastSnapshot } from "../../gen/skep/v1/backup_record.js";
+import { deepEqual, hasOpenRequest, isCopyLost, type RunRequest, stateId } from "../../model/index.js";
+import { type BackupPlan, backupPlansOf, backupRecordOf, type Transaction, type View } from "../../store/index.js";
+
+/** Bounds the size of a row, because the message may come from a program on a node. */
+const messageMax = 1_000;
+
+export function change(tx: Transaction, id: string, fields: (record: BackupRecord) => Partial<BackupRecord>): void {
+  const record = backupRecordOf(tx, id);
+  tx.put("backup", { ...record, ...fields(record) });
+}
+
+/** The record as the volume's row and labels call for it. Undefined: it has nothing to remember. */
+export function upToDate({ id, record, row, labels, pattern }: BackupPlan, nowMs: number): BackupRecord | undefined {
+  const isUnused = id !== stateId && row === undefined && record.generation === 0 && !hasOpenRequest(record);
+  if (isUnused) return undefined;
+  // The wait for the first due time begins with the schedule.
+  const handledUntil = pattern && (record.handledUntil ?? wallTime(nowMs));
+  const next = { ...record, labels, handledUntil, source: sourceOf(record, row) };
+  return deepEqual(next, record) ? record : next;
+}
+
+/** A move or a restore makes a copy whose mark comes a moment later. If that copy is lost first, nothing continues it. */
+function sourceOf({ source }: BackupRecord, row: BackupPlan["row"]): BackupRecord["source"] {
+  if (source === undefined || source.mark !== "") return source;
+  if (row?.home !== source.nodeId || isCopyLost(row) || row.copy?.isAbsent) return undefined;
+  return { ...source, mark: row.copy?.mark ?? "" };
+}
+
+export function addRequests(tx: Transaction, { volumes, confirms, checks }: RunRequest): void {
+  for (const { id } of requestedPlans(tx, volumes)) {
+    change(tx, id, (record) => ({
+      requested: record.requested + 1,
+      wantsConfirmation: record.wantsConfirmation || confirms,
+      wantsCheck: record.wantsCheck || checks,
+    }));
+  }
+}
+
+export function requestedPlans(view: View, volumes: readonly string[]): BackupPlan[] {
+  const plans = backupPlansOf(view);
+  if (volumes.length === 0) return plans.filter(({ pattern }) => pattern !== undefined);
+  return [...new Set(volumes)].map((name) => {
+    const plan = plans.find(({ id }) => id === name);
+    if (plan && plan.obstacle?.kind !== "nothing") return plan;
+    const text = `volume ${truncate(name, 200)} cannot be backed up, because ${plan?.obstacle?.text ?? "it has no home"}`;
+    throw new SwarmError(plan ? "FailedPrecondition" : "NotFound", `${text}: 'skep backup ls' lists the volumes`);
+  });
+}
+
+/** `begun`: the record when the run began. `startMs`: due times until then are handled. */
+export function recordSuccess(tx: Transaction, begun: BackupRecord, last: LastSnapshot, startMs: number): void {
+  change(tx, begun.id, ({ check }) => ({
+    last,
+    failure: undefined,
+    handledUntil: wallTime(startMs),
+    check: check ?? { at: last.at, quarter: 0, failure: "", pruneFailure: "", hasReadAll: false },
+  }));
+  if (begun.id !== stateId) requestStateRun(tx);
+  if (!begun.wantsCheck) answer(tx, begun);
+}
+
+export function requestStateRun(tx: Transaction): void {
+  change(tx, stateId, ({ requested }) => ({ requested: requested + 1 }));
+}
+
+export function recordFailure(tx: Transaction, begun: BackupRecord, message: string, nowMs: number): void {
+  change(tx, begun.id, ({ failure }) => ({
+    failure: { message: storedText(message), at: wallTime(nowMs), count: (failure?.count ?? 0) + 1 },
+  }));
+  answer(tx, begun);
+}
+
+export function storedText(message: string): string {
+  return truncate(message, messageMax);
+}
+
+/** A request that came during the run stays open, with its wishes. */
+export function answer(tx: Transaction, begun: BackupRecord): void {
+  change(tx, begun.id, ({ requested, answered }) => ({
+    answered: Math.max(answered, begun.requested),
+    ...(requested === begun.requested && { wantsConfirmation: false, wantsCheck: false }),
+  }));
+}

@@ -1,0 +1,36 @@
+// Chooses the snapshots to forget (B2). Pure.
+//
+// A snapshot's age is the sum of the gaps between it and the newest one, and a gap counts for at most one period of the
+// schedule, or one day. So neither a clock that jumps nor a long time without backups ages the old snapshots out.
+
+import type { BackupSnapshot } from "../../model/index.js";
+
+const dayMs = 86_400_000;
+/** @limit Backups: time for which every snapshot is kept */
+const keepAllMs = 2 * dayMs;
+
+export interface Retention {
+  readonly generation: number;
+  readonly keepMs: number;
+  /** Of the schedule. */
+  readonly periodMs: number;
+}
+
+/** `snapshots`: oldest first. Keeps all of two days, and then the last of each day in UTC. */
+export function expiredSnapshots(
+  snapshots: readonly Pick<BackupSnapshot, "id" | "generation" | "timeMs">[],
+  { generation, keepMs, periodMs }: Retention,
+): readonly string[] {
+  const newestFirst = snapshots.filter((each) => each.generation === generation).reverse();
+  const expired: string[] = [];
+  let ageMs = 0;
+  for (const [at, { id, timeMs }] of newestFirst.entries()) {
+    const nextMs = newestFirst[at - 1]?.timeMs;
+    if (nextMs === undefined) continue;
+    // The age is that of the next snapshot: until then, this one was the newest.
+    const isLastOfDay = Math.floor(timeMs / dayMs) !== Math.floor(nextMs / dayMs);
+    if (ageMs >= (isLastOfDay ? keepMs : keepAllMs)) expired.push(id);
+    ageMs += Math.min(Math.max(0, nextMs - timeMs), Math.max(dayMs, periodMs));
+  }
+  return expired;
+}

@@ -1,0 +1,101 @@
+// `skep backup init`: proves that a target works, claims it, and only then stores the settings.
+
+import { isKind, newId, readAll, SwarmError, wallTime } from "../../base/index.js";
+import type { BackupSettings } from "../../gen/skep/v1/objects.js";
+import {
+  type BackupSnapshot,
+  recoveryKeyBytes,
+  recoveryKeyText,
+  type SetupRequest,
+  type SetupStep,
+  stateId,
+  type TargetProbe,
+} from "../../model/index.js";
+import { backupPlansOf, requireWritable, type Transaction } from "../../store/index.js";
+import type { BackupModules } from "./modules.js";
+import { change } from "./records.js";
+import { Target } from "./target.js";
+
+interface Found extends TargetProbe {
+  readonly newestClaim?: BackupSnapshot | undefined;
+  /** The stored claim is the target's newest. */
+  readonly isOwn?: boolean;
+}
+
+export async function probe(request: SetupRequest, modules: BackupModules, signal: AbortSignal): Promise<Found> {
+  const { store, random } = modules;
+  requireWritable(store, "cluster.backups", "backup init");
+  const stored = store.cluster?.backups;
+  const hasKey = stored !== undefined;
+  // Any key tells whether a repository exists.
+  const key = request.recoveryKey ?? stored?.recoveryKey ?? recoveryKeyText(random.bytes(recoveryKeyBytes));
+  const target = new Target(settingsOf(request, key, ""), modules);
+  await target.restic.requireUsable(request.target, signal);
+  let states: readonly BackupSnapshot[];
+  try {
+    states = await target.restic.snapshots(target.repositoryOf(stateId), signal);
+  } catch (error) {
+    if (isKind(error, "NotFound")) return { use: "empty", hasKey };
+    if (isKind(error, "PermissionDenied") && request.recoveryKey === undefined) return { use: "locked", hasKey };
+    throw error;
+  }
+  const newestClaim = await target.newestClaim(signal);
+  const isOwn = stored?.isSuspended === false && newestClaim?.writer === stored.claim;
+  const last = states.at(-1);
+  if (isOwn || last === undefined) return { use: "free", hasKey, newestClaim, isOwn };
+  return { use: "taken", hasKey, newestClaim, lastWrite: { timeMs: last.timeMs, hostname: last.hostname } };
+}
+
+export async function setUp(
+  request: SetupRequest,
+  onStep: (step: SetupStep) => void,
+  modules: BackupModules,
+  signal: AbortSignal,
+): Promise<void> {
+  const { store, writer, random, clock, log } = modules;
+  onStep("opening");
+  const stored = store.cluster?.backups;
+  const { use, newestClaim, isOwn = false } = await probe(request, modules, signal);
+  const key = request.recoveryKey ?? stored?.recoveryKey;
+  if (key === undefined || use === "locked") throw new SwarmError("InvalidArgument", "the target needs a recovery key");
+  if (use === "taken" && !request.takesOver)
+    throw new SwarmError(
+      "FailedPrecondition",
+      "another swarm may use the target: confirm that this swarm takes it over",
+    );
+  const claim = isOwn && stored ? stored.claim : newId(random);
+  const target = new Target(settingsOf(request, key, claim), modules);
+  onStep("creating");
+  for (const repository of [target.repositoryOf(stateId), target.claims])
+    await target.restic.create(repository, signal);
+  onStep("writing");
+  const id = await target.claim((newestClaim?.generation ?? 0) + 1, signal);
+  onStep("reading");
+  const damaged = () => new SwarmError("Aborted", "the target gave other bytes back than it got");
+  const bytes = await readAll(target.restic.readStream(target.claims, id, signal), 1_000, damaged);
+  if (Buffer.from(bytes).toString().trim() !== claim) throw damaged();
+  signal.throwIfAborted();
+  await writer.update((tx) => {
+    if (tx.cluster) tx.put("cluster", { ...tx.cluster, backups: target.settings });
+    restartRecords(tx, { isOwn, hasBackups: use === "taken" }, clock.now());
+  });
+  log.info("backups set up", { target: request.target.url });
+}
+
+/** Everything is saved at once, which also proves that each node reaches the target. */
+function restartRecords(tx: Transaction, { isOwn, hasBackups }: Record<string, boolean>, nowMs: number): void {
+  for (const { id, pattern, obstacle } of backupPlansOf(tx)) {
+    const isWanted = pattern !== undefined && obstacle?.kind !== "fault";
+    change(tx, id, ({ requested }) => ({
+      requested: requested + Number(isWanted),
+      ...(!isOwn && { isPrepared: false, nodeKeyId: "", failure: undefined, handledUntil: pattern && wallTime(nowMs) }),
+      // The states of the swarm that had the target keep their own generation.
+      ...(!isOwn && id === stateId && { isRestored: true }),
+      ...(!isOwn && !hasBackups && { last: undefined, check: undefined, forgetFailure: "" }),
+    }));
+  }
+}
+
+function settingsOf({ target: { url, env } }: SetupRequest, recoveryKey: string, claim: string): BackupSettings {
+  return { target: url, env: { ...env }, recoveryKey, claim, isSuspended: false };
+}

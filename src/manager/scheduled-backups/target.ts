@@ -1,0 +1,85 @@
+// The repositories of one target, as the leader uses them with the recovery key.
+
+import { isKind, SwarmError, singleChunk } from "../../base/index.js";
+import type { BackupSettings } from "../../gen/skep/v1/objects.js";
+import type { Repository } from "../../gen/skep/v1/transfer.js";
+import {
+  type BackupSnapshot,
+  claimsRepositoryName,
+  managerRepository,
+  type Restic,
+  repositoryNameOf,
+  type SnapshotFacts,
+} from "../../model/index.js";
+import { nodeNameById } from "../../store/index.js";
+import type { BackupModules } from "./modules.js";
+
+/** Another swarm has claimed the target. */
+export class Displaced extends SwarmError {}
+
+export class Target {
+  readonly settings: BackupSettings;
+  readonly #modules: BackupModules;
+
+  constructor(settings: BackupSettings, modules: BackupModules) {
+    this.settings = settings;
+    this.#modules = modules;
+  }
+
+  get restic(): Restic {
+    const { restic } = this.#modules;
+    if (restic === undefined) throw new SwarmError("FailedPrecondition", "the leader cannot run restic");
+    return restic;
+  }
+
+  /** `id`: of a record. */
+  repositoryOf(id: string): Repository {
+    return this.#repository(repositoryNameOf(id));
+  }
+
+  get claims(): Repository {
+    return this.#repository(claimsRepositoryName);
+  }
+
+  /** For a snapshot that the leader saves itself. */
+  factsOf(
+    kind: SnapshotFacts["kind"],
+    { generation, number }: Pick<SnapshotFacts, "generation" | "number">,
+  ): SnapshotFacts {
+    const { store, clock, self } = this.#modules;
+    const [hostname, writer] = [nodeNameById(store, self.nodeId), this.settings.claim];
+    const timeMs = Math.floor(clock.now());
+    return { kind, generation, number, timeMs, hostname, writer, isUnconfirmed: false, labels: {}, idMapping: "" };
+  }
+
+  /** Undefined: the target has no claim. */
+  async newestClaim(signal: AbortSignal): Promise<BackupSnapshot | undefined> {
+    const claims = await this.restic.snapshots(this.claims, signal).catch((error: unknown) => {
+      if (isKind(error, "NotFound")) return [];
+      throw error;
+    });
+    return claims.at(-1);
+  }
+
+  /** Resolves with the snapshot's id. */
+  async claim(generation: number, signal: AbortSignal): Promise<string> {
+    const bytes = singleChunk(Buffer.from(`${this.settings.claim}\n`));
+    const facts = this.factsOf("claim", { generation, number: generation });
+    return (await this.restic.saveStream(this.claims, bytes, facts, { signal })).id;
+  }
+
+  /** B3 */
+  async requireClaim(signal: AbortSignal): Promise<void> {
+    const newest = await this.newestClaim(signal);
+    if (newest?.writer === this.settings.claim) return;
+    if (newest)
+      throw new Displaced("FailedPrecondition", `another swarm has taken the target over, on ${newest.hostname}`);
+    const text = "the target has lost its repositories, or is not mounted: 'skep backup init' makes new repositories";
+    throw new SwarmError("FailedPrecondition", text);
+  }
+
+  #repository(name: string): Repository {
+    const { target: url, env, recoveryKey } = this.settings;
+    return managerRepository({ url, env }, name, recoveryKey);
+  }
+}

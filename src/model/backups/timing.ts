@@ -1,0 +1,62 @@
+// Says when a record is due, and when it is late. Clocks may be wrong, and a spare backup harms nobody. So a stored time
+// that lies in the future counts as long ago.
+
+import { millis, type WallTime } from "../../base/index.js";
+import type { BackupRecord } from "../../gen/skep/v1/backup_record.js";
+import { dueAfter } from "../schedule/due-times.js";
+import type { CronPattern } from "../schedule/pattern.js";
+
+const hourMs = 3_600_000;
+/** The clocks of two leaders may differ by this much without a spare run. */
+const skewMs = 5 * 60_000;
+/** @limit Backups: wait after a first failure, which grows fourfold with each further failure */
+const retryFirstMs = 30_000;
+/** @limit Backups: longest wait after a failure */
+const retryMaxMs = 6 * hourMs;
+/** @limit Backups: time from a due time until the backup is late */
+const lateMs = 2 * hourMs;
+/** @limit Backups: time between two checks of a quarter of the data */
+const checkEveryMs = 7 * 24 * hourMs;
+/** @limit Backups: time from a failed check to a check of all data */
+const recheckMs = 24 * hourMs;
+
+export function hasOpenRequest({ requested, answered }: BackupRecord): boolean {
+  return requested > answered;
+}
+
+/** Wall time. Undefined: only a request starts a run. */
+export function nextRunMs(record: BackupRecord, pattern: CronPattern | undefined, nowMs: number): number | undefined {
+  if (hasOpenRequest(record)) return 0;
+  if (pattern === undefined) return undefined;
+  const { failure } = record;
+  if (failure === undefined) return firstDueMs(pastMs(record.handledUntil, nowMs), pattern);
+  const failedMs = pastMs(failure.at, nowMs);
+  const waitMs = Math.min(retryMaxMs, retryFirstMs * 4 ** (failure.count - 1));
+  return Math.min(failedMs + waitMs, firstDueMs(failedMs, pattern));
+}
+
+/** When the backup became late. Undefined: it is not. */
+export function lateSinceMs(record: BackupRecord, pattern: CronPattern | undefined, nowMs: number): number | undefined {
+  if (pattern === undefined || record.handledUntil === undefined) return undefined;
+  const sinceMs = firstDueMs(millis(record.handledUntil), pattern) + lateMs;
+  return nowMs >= sinceMs ? sinceMs : undefined;
+}
+
+export function isCheckDue({ check, last }: BackupRecord, nowMs: number): boolean {
+  if (last === undefined || check === undefined) return false;
+  return nowMs - pastMs(check.at, nowMs) >= (check.failure === "" ? checkEveryMs : recheckMs);
+}
+
+/** The time between the next two due times. */
+export function periodMs(pattern: CronPattern, nowMs: number): number {
+  const firstMs = firstDueMs(nowMs, pattern);
+  return firstDueMs(firstMs, pattern) - firstMs;
+}
+
+function firstDueMs(afterMs: number, pattern: CronPattern): number {
+  return dueAfter({ pattern, timeZone: "UTC" }, afterMs);
+}
+
+function pastMs(time: WallTime | undefined, nowMs: number): number {
+  return millis(time) > nowMs + skewMs ? 0 : millis(time);
+}

@@ -1,0 +1,84 @@
+// The labels that make exceptions from the nightly backups.
+
+import { messageOf, splitCommand } from "../../base/index.js";
+import { type CronPattern, parsePattern } from "../schedule/pattern.js";
+import { defineLabel } from "./label.js";
+import { parseDurationMs } from "./values.js";
+
+const dayMs = 86_400_000;
+export const backupDefaults = { schedule: "@daily", keep: "30d", keepMs: 30 * dayMs } as const;
+/** @limit Backups: days of `skep.backup.keep` */
+const keepDaysMax = 3_650;
+/** @limit Backups: characters in `skep.backup.dump` */
+const dumpLengthMax = 4_096;
+
+const scheduleValues = 'off, or a cron pattern such as "0 * * * *"';
+
+export const backupSchedule = defineLabel<CronPattern | "off">({
+  name: "skep.backup",
+  grant: "none",
+  level: 4,
+  values: scheduleValues,
+  placeholder: "string",
+  default: backupDefaults.schedule,
+  help: 'When the volumes are backed up, in UTC ("off", or a cron pattern)',
+  parse(text) {
+    const pattern = text === "off" ? undefined : patternOf(text);
+    return typeof pattern === "string" ? undefined : (pattern ?? "off");
+  },
+  explain: (text) => `must be ${scheduleValues}, not ${JSON.stringify(text.slice(0, 64))}: ${patternOf(text)}`,
+});
+
+export const backupKeep = defineLabel({
+  name: "skep.backup.keep",
+  grant: "none",
+  level: 4,
+  values: `a duration from 2d to ${keepDaysMax}d`,
+  placeholder: "duration",
+  default: backupDefaults.keep,
+  help: "How long one backup of each day is kept",
+  parse(text) {
+    const ms = /^\d{1,4}d$/.test(text) ? Number.parseInt(text, 10) * dayMs : (parseDurationMs(text) ?? 0);
+    return ms >= 2 * dayMs && ms <= keepDaysMax * dayMs ? ms : undefined;
+  },
+});
+
+export const backupDump = defineLabel({
+  name: "skep.backup.dump",
+  // It runs only in the service's own task, as a healthcheck does.
+  grant: "none",
+  level: 4,
+  values: 'a command such as "pg_dumpall -U postgres"',
+  placeholder: "string",
+  default: "the files are saved",
+  help: "Command whose output is backed up instead of the first volume's files",
+  modes: ["replicated"],
+  parse(text) {
+    const words = wordsOf(text);
+    return typeof words === "string" ? undefined : words;
+  },
+  explain: (text) => `must be a command such as "pg_dumpall -U postgres": ${wordsOf(text)}`,
+});
+
+export const backupLabels = [backupSchedule, backupKeep, backupDump];
+
+/** The pattern, or the reason why the text is none. */
+function patternOf(text: string): CronPattern | string {
+  if (/^\s*(CRON_)?TZ=/.test(text)) return "its times are in UTC";
+  return text.trim().startsWith("@") || text.trim().split(/\s+/).length === 5
+    ? parsePattern(text)
+    : "it needs 5 fields";
+}
+
+/** The words, or the reason why the text is no command. The reason quotes nothing, since a command may have a password. */
+function wordsOf(text: string): readonly string[] | string {
+  if (text.length > dumpLengthMax || text.includes("\0")) return `a text of at most ${dumpLengthMax} characters`;
+  try {
+    const words = splitCommand(text);
+    if (!words[0]) return "it is empty";
+    const needsShell = /^\w+=/.test(words[0]) || words.some((word) => /^(\|\|?|&&|;|\d?>.*|<)$/.test(word));
+    return needsShell ? "no shell runs it, so write sh -c '…' for pipes, redirections and variables" : words;
+  } catch (error) {
+    return messageOf(error);
+  }
+}
