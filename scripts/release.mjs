@@ -1,4 +1,4 @@
-// Packs dist/ and a Node into a tarball and a .deb for each architecture, with checksums. See docs/guides/install.md.
+// Packs dist/, Node and restic into a tarball and a .deb for each architecture, with checksums. See docs/guides/install.md.
 import { createHash } from "node:crypto";
 import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -6,12 +6,15 @@ import process from "node:process";
 import { parseArgs } from "node:util";
 import { packDeb, packTarball } from "./release/archives.mjs";
 import { architectures, readNode } from "./release/node.mjs";
+import { readRestic } from "./release/restic.mjs";
 import { layOutTree, manifest } from "./release/tree.mjs";
 
 const usage = `Usage: npm run release -- [OPTIONS]
 
   --node-amd64 PATH   the Node for amd64: the program, or an unpacked download of nodejs.org
   --node-arm64 PATH   the Node for arm64; the running Node is the default for its own architecture
+  --restic-amd64 PATH the restic for amd64, with its LICENSE beside it; without it, each host needs its own
+  --restic-arm64 PATH the restic for arm64
   --only tarball|deb  makes only this kind of file
   --out FOLDER        where the files go (release)
   --quick             compresses little, for tests
@@ -30,6 +33,7 @@ function readFlags() {
   const { values } = parseArgs({
     options: {
       ...Object.fromEntries(Object.keys(architectures).map((arch) => [`node-${arch}`, { type: "string" }])),
+      ...Object.fromEntries(Object.keys(architectures).map((arch) => [`restic-${arch}`, { type: "string" }])),
       only: { type: "string" },
       out: { type: "string", default: "release" },
       quick: { type: "boolean" },
@@ -46,6 +50,7 @@ function readFlags() {
 function release(flags) {
   if (flags.help) return console.log(usage);
   const nodes = chooseNodes(flags);
+  const restics = new Map(nodes.map(({ arch }) => [arch, chooseRestic(flags, arch)]));
   const out = resolve(flags.out);
   mkdirSync(out, { recursive: true });
   // A failed run leaves the files of an earlier run as they were.
@@ -53,7 +58,7 @@ function release(flags) {
   try {
     const names = nodes.flatMap((node) => {
       const tree = join(work, node.arch, "skep");
-      layOutTree(tree, node);
+      layOutTree(tree, node, restics.get(node.arch));
       const kinds = flags.only === undefined ? Object.keys(packers) : [flags.only];
       return kinds.map((kind) => packers[kind]({ tree, node, folder: work, isQuick: flags.quick }));
     });
@@ -79,6 +84,13 @@ function chooseNodes(flags) {
   });
   if (nodes.length === 0) throw new Error("no Node for Linux was given");
   return nodes;
+}
+
+function chooseRestic(flags, arch) {
+  const path = flags[`restic-${arch}`];
+  if (path !== undefined) return readRestic(path, arch);
+  console.error(`release: the files for ${arch} have no restic, because none was given with --restic-${arch}`);
+  return undefined;
 }
 
 function sha256(path) {

@@ -1,6 +1,6 @@
 // Packs the folder of a release with tar and dpkg-deb. Each function writes one file into `folder`, and returns its name.
 import { execFileSync, spawnSync } from "node:child_process";
-import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import process from "node:process";
 import { manifest, root } from "./tree.mjs";
@@ -41,7 +41,10 @@ export function packDeb({ tree, node, folder, isQuick }) {
     symlinkSync(relative(dirname(path), join(home, file)), place(path));
   for (const unit of ["skep.service", "skep.socket"])
     cpSync(join(tree, "packaging", unit), place(`usr/lib/systemd/system/${unit}`));
-  const licences = ["LICENSE", "NODE-LICENSE", "THIRD-PARTY-NOTICES.txt"].map((file) => readFileSync(join(tree, file)));
+  const restics = existsSync(join(tree, "bin/restic")) ? ["RESTIC-LICENSE"] : [];
+  const licences = ["LICENSE", "NODE-LICENSE", ...restics, "THIRD-PARTY-NOTICES.txt"].map((file) =>
+    readFileSync(join(tree, file)),
+  );
   writeFileSync(place("usr/share/doc/skep/copyright"), licences.join(`\n${"=".repeat(80)}\n`));
 
   const sums = run("sh", ["-c", "find usr -type f | LC_ALL=C sort | xargs md5sum"], stage);

@@ -59,7 +59,7 @@ const dynamicSection = 6;
 const neededTag = 1n;
 
 /** Reads a 64-bit little-endian ELF file; undefined for any other file. */
-function readElf(bytes) {
+export function readElf(bytes) {
   if (bytes.toString("latin1", 0, 6) !== "\x7fELF\x02\x01") return undefined;
   try {
     const sections = Array.from({ length: bytes.readUInt16LE(0x3c) }, (_, index) => {

@@ -1,7 +1,7 @@
 // Lays out the folder `skep`. The tarball and the .deb hold the same folder, and Skep runs from it anywhere.
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { chmodSync, cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
@@ -14,7 +14,7 @@ const programs = ["dist/cli.js", "dist/daemon.js", "dist/names.cjs"];
 const packaging = ["skep.service", "skep.socket", "alerts.yml"].map((name) => `packaging/${name}`);
 const completions = { bash: "skep", zsh: "_skep", fish: "skep.fish" };
 
-export function layOutTree(tree, node) {
+export function layOutTree(tree, node, restic) {
   if (!existsSync(join(root, programs[0]))) throw new Error("Skep is not built: run 'npm run build'");
   const copy = (from, to, filter) => cpSync(from, join(tree, to), { recursive: true, filter });
   for (const path of ["bin", ...programs, "dist/ui", ...packaging, "LICENSE", "README.md"])
@@ -26,6 +26,11 @@ export function layOutTree(tree, node) {
   copy(join(root, "scripts/release/units.sh"), "packaging/units.sh");
   copy(node.program, "bin/node");
   copy(node.licence, "NODE-LICENSE");
+  if (restic !== undefined) {
+    copy(restic.program, "bin/restic");
+    copy(restic.licence, "RESTIC-LICENSE");
+    chmodSync(join(tree, "bin/restic"), 0o755);
+  }
 
   mkdirSync(join(tree, "completions"));
   for (const [shell, name] of Object.entries(completions)) {

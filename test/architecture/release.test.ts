@@ -71,3 +71,22 @@ test.each([
   expect(status).toBe(1);
   expect(readdirSync(home)).not.toContain("out");
 });
+
+const restic = (machine: number, words = "restic stdin-from-command", libraries: readonly string[] = []): Buffer =>
+  Buffer.concat([elf(machine, libraries), Buffer.from(words)]);
+
+test.each([
+  ["another architecture", { restic: restic(arm64) }, "is no Linux program for amd64"],
+  ["an old version", { restic: restic(amd64, "restic") }, "is not restic 0.17 or newer"],
+  ["libraries", { restic: restic(amd64, undefined, ["libc.so.6"]) }, "needs libc.so.6"],
+  ["another program's licence", { restic: restic(amd64) }, "restic's licence is missing"],
+])("a restic with %s makes no release", (name, files, message) => {
+  const home = join(folder, `restic with ${name}`);
+  for (const [path, content] of Object.entries({ ...good, ...files })) {
+    mkdirSync(dirname(join(home, path)), { recursive: true });
+    writeFileSync(join(home, path), content);
+  }
+  const flags = ["--node-amd64", home, "--restic-amd64", home, "--out", join(home, "out")];
+  const { status, stderr } = spawnSync(process.execPath, ["scripts/release.mjs", ...flags], { encoding: "utf8" });
+  expect([status, stderr]).toEqual([1, expect.stringContaining(message)]);
+});
