@@ -115,6 +115,24 @@ export class StorageServer {
     return this.#target("s3", `s3:${bucket}/swarm`, { AWS_ACCESS_KEY_ID: accessKey, AWS_SECRET_ACCESS_KEY: secretKey });
   }
 
+  /** With `full`, the bucket is over its quota. */
+  async limitS3(limit: "full" | "none"): Promise<void> {
+    const lines = [
+      `s3.bucket.quota -name=backups ${limit === "full" ? "-op=set -sizeMB=1" : "-op=remove"}`,
+      "s3.bucket.quota.enforce -apply",
+    ];
+    const shell = [programPath("weed"), "shell", `-master=${address}:9333`];
+    const expected = limit === "full" ? "read only" : "writable";
+    await this.#until("s3", async () => {
+      const { stdout } = await this.exec(shell, {
+        input: `${lines.join("\n")}\n`,
+        env: { HOME: join(this.folder, "home") },
+      });
+      console.log(stdout);
+      return stdout.includes(expected);
+    });
+  }
+
   /** From now on, connections are refused. */
   async stopS3(): Promise<void> {
     await this.#s3?.end("SIGKILL");

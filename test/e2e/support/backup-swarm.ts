@@ -1,0 +1,107 @@
+// A manager, a worker that runs the tasks, and a storage server.
+
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { StorageServer, type Target } from "./bucket.js";
+import { eventually } from "./eventually.js";
+import type { Host } from "./host.js";
+import { type Hosts, startHosts } from "./hosts.js";
+import type { Image } from "./images.js";
+import type { Result } from "./process.js";
+import { startSwarm, untilRunning } from "./swarm.js";
+
+const withinMs = 400_000;
+
+export class BackupSwarm {
+  readonly hosts: Hosts;
+  readonly server: StorageServer;
+  readonly manager: Host;
+  readonly worker: Host;
+
+  private constructor(hosts: Hosts, server: StorageServer) {
+    this.hosts = hosts;
+    this.server = server;
+    this.manager = hosts.host(1);
+    this.worker = hosts.host(2);
+  }
+
+  static async start(images: readonly Image[]): Promise<BackupSwarm> {
+    const hosts = await startHosts(2, { images });
+    try {
+      await startSwarm(hosts, { managers: 1 });
+      const swarm = new BackupSwarm(hosts, await StorageServer.start(hosts));
+      await swarm.skep("swarm update --dispatcher-heartbeat 30s");
+      await swarm.skep("node update --availability pause h1");
+      return swarm;
+    } catch (error) {
+      await hosts.end();
+      throw error;
+    }
+  }
+
+  get recoveryKey(): string {
+    return readFileSync(this.#keyFile, "utf8").trim();
+  }
+
+  /** `last`: arguments with spaces. */
+  skep(line: string, ...last: readonly string[]): Promise<Result> {
+    return this.manager.skep([...line.split(" "), ...last], { timeoutMs: withinMs });
+  }
+
+  /** The error output of a command that must fail. */
+  async failure(line: string): Promise<string> {
+    const { code, stdout, stderr } = await this.manager.skep(line.split(" "), { timeoutMs: withinMs, mayFail: true });
+    if (code === 0) throw new Error(`skep ${line} succeeded:\n${stdout}${stderr}`);
+    return stderr;
+  }
+
+  /** All targets get the same recovery key. */
+  init({ url, envFile }: Pick<Target, "url"> & Partial<Target>): Promise<Result> {
+    const env = envFile === undefined ? [] : ["--env-file", envFile];
+    return this.skep(`backup init ${url} --recovery-key-file ${this.#keyFile}`, ...env);
+  }
+
+  /** Starts a service with a volume of its own name at /data. Returns the id of its container. */
+  async serve(name: string, ...rest: readonly string[]): Promise<string> {
+    const common = `--no-resolve-image --stop-signal KILL --mount src=${name},dst=/data`;
+    await this.skep(`service create -d --name ${name} ${common}`, ...rest);
+    return (await untilRunning(this.hosts, name, 1, withinMs)).containers[0]?.id ?? "";
+  }
+
+  /** The folder of a volume on the worker. */
+  pathOf(volume: string): string {
+    return join(this.worker.folder, "docker/volumes", volume, "_data");
+  }
+
+  /** Restores the latest backup beside the volume, and removes that copy after `look`. */
+  async drill<T>(volume: string, look: (copy: string) => Promise<T> | T): Promise<T> {
+    const copy = `${volume}-drill${++this.#drills}`;
+    await this.skep(`backup restore -q ${volume} --as ${copy} --node h2`);
+    try {
+      return await look(copy);
+    } finally {
+      await this.remove(copy);
+    }
+  }
+
+  async remove(volume: string): Promise<void> {
+    await this.worker.engine.http.ok("DELETE", `/volumes/${volume}`);
+    await this.skep(`volume forget --yes ${volume}`);
+  }
+
+  async stateOf(id: string): Promise<{ Status: string; StartedAt: string }> {
+    const { json } = await this.worker.engine.http.ok("GET", `/containers/${id}/json`);
+    const { Status, StartedAt } = (json as { State: { Status: string; StartedAt: string } }).State;
+    return { Status, StartedAt };
+  }
+
+  async until<T>(what: string, look: () => Promise<T> | T): Promise<NonNullable<T>> {
+    return (await eventually(look, { what, withinMs: 150_000, everyMs: 300 })).value;
+  }
+
+  #drills = 0;
+
+  get #keyFile(): string {
+    return join(this.manager.folder, "recovery-key");
+  }
+}
