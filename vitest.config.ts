@@ -12,7 +12,11 @@ process.env["SKEP_ACME_DIRECTORY"] = "";
 const hangsMs = 300_000;
 
 /** These tests use real sockets, TLS and processes, so they wait on the real clock. */
-const integration = ["test/{daemon,rpc,api/host,worker/proxy/host}/**/*.test.ts", "test/api/{cli,modes}.test.ts"];
+const integration = [
+  "test/{daemon,rpc,api/host,worker/proxy/host}/**/*.test.ts",
+  "test/restic/host.test.ts",
+  "test/api/{cli,modes}.test.ts",
+];
 
 /** These tests simulate long stories or large clusters, which takes most of the processor time. */
 const simulation = [

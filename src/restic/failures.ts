@@ -136,6 +136,6 @@ function shown(text: string, { env, password }: Repository): string {
     .replace(/^Fatal: | returned error, retrying after [^:]*/g, "")
     .replace(/\s*Is there a repository at the following location.*/s, "")
     .trim()
-    .replace(/\p{Cc}+/gu, " ")
+    .replace(/[\p{Cc} ]+/gu, " ")
     .slice(0, detailLengthMax);
 }

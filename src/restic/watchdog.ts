@@ -12,6 +12,8 @@ export interface Patience {
 
 /** @limit Backups: a request that the target keeps failing */
 const retryMsMax = 30_000;
+/** Before the repository is open, no work is lost, and a user may be waiting with a wrong address. */
+const openMsMax = 8_000;
 /** @limit Backups: a target that does not answer */
 const idleMsMax = 90_000;
 /** @limit Backups: a dump that prints nothing, or whose reader takes nothing */
@@ -52,7 +54,8 @@ export class Watchdog {
     }
     const sinceMs = this.#failingSinceMs.get(retried) ?? this.#nowMs;
     this.#failingSinceMs.set(retried, sinceMs);
-    return isLasting(complaint) || this.#nowMs - sinceMs >= this.#patience.retryMs ? "failing" : undefined;
+    const patienceMs = Math.min(this.#patience.retryMs, retried.includes("<config") ? openMsMax : retryMsMax);
+    return isLasting(complaint) || this.#nowMs - sinceMs >= patienceMs ? "failing" : undefined;
   }
 
   /** restic has nothing to do while Skep waits for the other end of a stream. */

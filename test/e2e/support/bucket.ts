@@ -128,7 +128,6 @@ export class StorageServer {
         input: `${lines.join("\n")}\n`,
         env: { HOME: join(this.folder, "home") },
       });
-      console.log(stdout);
       return stdout.includes(expected);
     });
   }

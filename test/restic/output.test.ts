@@ -1,0 +1,81 @@
+// What Skep concludes from restic's output, and from its silence.
+
+import { expect, test } from "vitest";
+import { managerRepository } from "../../src/model/index.js";
+import { failureOf, parseComplaint } from "../../src/restic/failures.js";
+import { parseSnapshots } from "../../src/restic/tags.js";
+import { usualPatience, type Verdict, Watchdog } from "../../src/restic/watchdog.js";
+import { SeededRandom } from "../../src/sim/index.js";
+
+const repository = managerRepository({ url: "s3:s/b", env: { AWS_ACCESS_KEY_ID: "KEYID" } }, "state", "password");
+const retry = (reason: string): string => `Save(<data/1a>) returned error, retrying after 1.2s: ${reason}`;
+
+test.each([
+  [[retry("client.PutObject: Storage backend has reached its minimum free drive threshold.")], "target is full"],
+  [
+    ["Fatal: The Access Key Id KEYID does not exist in our records."],
+    "refuses the keys, or their rights, for s3:s/b/state (The Access Key Id ***",
+  ],
+  [["write /v/a.skep-staging-1/tree.download/tree/f: no space left on device"], "this host's disk"],
+  [[retry("connection refused"), "Fatal: ciphertext verification failed"], "is damaged"],
+  [["Fatal: something\u001b new"], "restic failed on s3:s/b/state: something new"],
+])("%j becomes a clear message", (lines, text) => {
+  expect(failureOf(repository, 1, lines).message).toContain(text);
+});
+
+test("the list of snapshots leaves out foreign and malformed entries", () => {
+  const own = { id: "a".repeat(64), time: "2026-01-01T00:00:00.5Z", tags: ["skep=dump", "generation=3", "label:%=x"] };
+  expect(parseSnapshots(JSON.stringify([own, { ...own, tags: null }]))).toMatchObject([
+    { kind: "dump", generation: 3 },
+  ]);
+  const random = new SeededRandom(39);
+  const values = [
+    null,
+    -1,
+    1e30,
+    "",
+    "--help",
+    [],
+    [7],
+    ["skep=dump", "generation=1e99"],
+    {},
+    { total_bytes_processed: -1 },
+  ];
+  for (let count = 0; count < 500; count++) {
+    const entry = { ...own, [random.pick(["id", "time", "tags", "hostname", "summary"]) ?? ""]: random.pick(values) };
+    for (const snapshot of parseSnapshots(JSON.stringify([entry, random.pick(values)])))
+      expect(snapshot).toMatchObject({ id: own.id, generation: 3, bytes: 0, hostname: expect.any(String) });
+  }
+});
+
+/** The first verdict within these seconds. */
+function watch(watchdog: Watchdog, seconds: number, bytesPerSecond: number): Verdict | undefined {
+  for (let second = 1; second <= seconds; second++) {
+    const verdict = watchdog.tick({ bytes: second * bytesPerSecond, processorMs: second });
+    if (verdict) return verdict;
+  }
+  return undefined;
+}
+
+test("a slow target may take hours, and a silent one may not", () => {
+  expect(watch(new Watchdog(usualPatience), 36_000, 10_000)).toBeUndefined();
+  expect(watch(new Watchdog(usualPatience), 100, 300)).toBe("silent");
+  expect(watch(new Watchdog(usualPatience), 90_000, 10_000)).toBe("long");
+});
+
+test("a dump may print nothing for longer than a target may be silent", () => {
+  const watchdog = new Watchdog(usualPatience);
+  watchdog.waitsForPeer(true);
+  expect([watch(watchdog, 1_700, 0), watch(watchdog, 200, 0)]).toEqual([undefined, "peer"]);
+});
+
+test("a request may fail now and then, but not for half a minute", () => {
+  const watchdog = new Watchdog(usualPatience);
+  const fail = () => watchdog.complained(parseComplaint(retry("500")));
+  fail();
+  watchdog.complained(parseComplaint("Save(<data/1a>) operation successful after 1 retries"));
+  watch(watchdog, 40, 1e6);
+  expect(fail()).toBeUndefined();
+  watch(watchdog, 31, 1e6);
+  expect(fail()).toBe("failing");
+});
