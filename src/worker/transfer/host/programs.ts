@@ -64,7 +64,8 @@ export function start(command: Command, { signal, folders, usesSocket = false }:
   signal.throwIfAborted();
   const child = spawn("sh", shellArguments(command, folders, getPriority()), {
     cwd: "/",
-    env: { PATH: searchPath().join(delimiter), LC_ALL: "C" },
+    // Without TZ, find looks for the time zone's file for each entry, which doubles its time.
+    env: { PATH: searchPath().join(delimiter), LC_ALL: "C", TZ: "UTC0" },
     detached: true,
     stdio: usesSocket ? ["ignore", "ignore", "pipe", "pipe", "pipe"] : ["pipe", "pipe", "pipe", "ignore", "pipe"],
   });
