@@ -101,7 +101,7 @@ export class CertificateIssuer implements ControlLoop {
         untidy.push(name);
         continue;
       }
-      const leftMs = step.kind === "wait" ? step.ms : this.#pacing.waitMs(name, confirmations);
+      const leftMs = step.kind === "wait" ? step.ms : this.#pacing.waitMs(row, confirmations);
       if (leftMs > 0) waitMs = Math.min(waitMs, Math.ceil(leftMs));
       else due.push(row);
     }

@@ -1,6 +1,7 @@
 // The short waits of each name, which a new leader need not know: for the nodes, and between two looks at an order.
 
 import { type Clock, exponentialMs, getOrInsert } from "../../base/index.js";
+import type { SiteCertificate } from "../../gen/skep/v1/certificates.js";
 import type { Outcome } from "./steps.js";
 
 /** Counts the ready nodes with a proxy. */
@@ -42,15 +43,15 @@ export class Pacing {
     for (const name of this.#paces.keys()) if (!names.has(name)) this.#paces.delete(name);
   }
 
-  /** How long a step that is due must still wait. One node that hangs delays it, but does not stop it. */
-  waitMs(name: string, confirmations: (name: string) => Confirmations): number {
+  /** How long a step that is due must still wait. A node that hangs delays a new order, but does not stop it. */
+  waitMs({ id: name, order }: SiteCertificate, confirmations: (name: string) => Confirmations): number {
     const nowMs = this.#clock.monotonic();
     const pace = this.#paceOf(name);
     if (pace.notBeforeMs > nowMs) return pace.notBeforeMs - nowMs;
     pace.dueSinceMs ??= nowMs;
     const isLate = nowMs - pace.dueSinceMs >= confirmationWaitMs;
     const { serving, waiting } = confirmations(name);
-    if (serving > 0 && (waiting === 0 || isLate)) return 0;
+    if (serving > 0 && (waiting === 0 || isLate || order)) return 0;
     return isLate ? 4 * confirmationPollMs : confirmationPollMs;
   }
 

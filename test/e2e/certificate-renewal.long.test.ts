@@ -1,0 +1,53 @@
+import { readFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { expect, test } from "vitest";
+import { needs } from "../support/programs.js";
+import { eventually, startHosts, web } from "./support/index.js";
+import { onRealHosts } from "./support/on-real-hosts.js";
+import { Pebble } from "./support/pebble.js";
+import { leaderOf, setHeartbeat, startSwarm } from "./support/swarm.js";
+
+const renewals = Number(process.env["SKEP_RENEWALS"] ?? 5);
+
+onRealHosts(...needs(["pebble", "haproxy"], "certificates of two minutes"), () => {
+  test("are renewed while each order loses its leader, and no handshake fails", { timeout: 900_000 }, async () => {
+    await using hosts = await startHosts(3, { images: [web("1")] });
+    const h1 = hosts.host(1);
+    const pebble = await Pebble.start(hosts, { lifeSeconds: 120 });
+    await startSwarm(hosts, { managers: 3 });
+    await setHeartbeat(h1, "4s");
+    await h1.skep(["swarm", "update", ...pebble.flags]);
+    await pebble.point("shop.test", hosts.all);
+    await h1.skep(["service", "create", "-d", "--name", "web", "--label", "skep.http=shop.test:80", "web:1"]);
+    const until = (what: string, look: () => unknown, everyMs = 500) =>
+      eventually(look, { what, withinMs: 120_000, everyMs }).catch((error: unknown) => {
+        throw new Error([error, ...hosts.all.map(({ daemon }) => daemon.log(25))].join("\n\n"));
+      });
+    await until("HTTPS works", () => Promise.all(hosts.all.map((host) => pebble.fetch("shop.test", host))));
+
+    const log = join(hosts.run.path, "handshakes.log");
+    const addresses = hosts.all.map(({ address }) => address);
+    const client = [resolve("test/e2e/support/handshakes.mjs"), "shop.test", pebble.rootFile, "900", ...addresses];
+    await pebble.machine.start([process.execPath, ...client], log);
+    const lines = () => readFileSync(log, "utf8").split("\n").slice(0, -1);
+    const serialsAt = (address: string) => new Set(lines().filter((line) => line.startsWith(`${address} ok`))).size;
+
+    for (let round = 1; round <= renewals; round++) {
+      const leader = await leaderOf(hosts, h1);
+      // The leader dies during the validation, or between the signature and the download.
+      const event = round % 2 === 1 ? /Pulled a task/g : /is fully authorized\. Processing finalization/g;
+      await until(`renewal ${round} is under way`, () => (pebble.log.match(event)?.length ?? 0) > round, 20);
+      await leader.killDaemon();
+      const others = hosts.all.filter((host) => host !== leader);
+      await until("a new leader has finished the order", () =>
+        others.every(({ address }) => serialsAt(address) > round),
+      );
+      await leader.startDaemon();
+      await until("the returned node has the certificate", () => serialsAt(leader.address) > round);
+    }
+
+    console.log(`${lines().length} handshakes, ${pebble.orders} orders, ${renewals} killed leaders`);
+    expect(lines().filter((line) => !line.includes(" ok "))).toEqual([]);
+    expect(pebble.orders).toBe(renewals + 1);
+  });
+});
