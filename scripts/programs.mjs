@@ -45,6 +45,7 @@ export const programs = {
   ip: { debian: "iproute2" },
   iperf3: { debian: "iperf3", units: ["iperf3.service"], only: "bench" },
   iptables: { debian: "iptables" },
+  lego: { debian: "lego" },
   libfaketime: { debian: "faketime", find: () => below("/usr/lib", "faketime/libfaketimeMT.so.1") },
   "musl-gcc": { debian: "musl-tools" },
   nft: { debian: "nftables" },

@@ -2,14 +2,15 @@
 
 import "reflect-metadata";
 import { KeyObject, webcrypto } from "node:crypto";
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { SubjectAlternativeNameExtension, X509CertificateGenerator } from "@peculiar/x509";
 import { afterAll, beforeAll, expect, onTestFailed, test } from "vitest";
 import type { ProblemList } from "../../src/docker/index.js";
-import { needs } from "../support/programs.js";
+import { needs, programPath } from "../support/programs.js";
 import { SiteAuthority } from "../support/site-certificates.js";
-import { eventually, type Host, type Hosts, startHosts, web } from "./support/index.js";
+import { layBusybox, layProgram } from "./support/images.js";
+import { eventually, type Host, type Hosts, type Image, startHosts, web } from "./support/index.js";
 import { onRealHosts } from "./support/on-real-hosts.js";
 import { Pebble } from "./support/pebble.js";
 import { serviceContainers, setHeartbeat, startSwarm, untilRunning } from "./support/swarm.js";
@@ -141,6 +142,29 @@ onRealHosts(...needs(["pebble", "haproxy"], "certificates of sites", { timeout: 
     expect([await serviceContainers(hosts, "own"), pebble.orders]).toEqual([containers, before]);
   });
 
+  test(...needs(["lego"], "the guide's job stores a wildcard certificate, and renews it"), async () => {
+    showLogsOnFailure();
+    const file = readFileSync("docs/guides/stacks/wildcard.yaml", "utf8");
+    const image = legoImage(/image: (\S+)/.exec(file)?.[1] ?? "");
+    await Promise.all(hosts.all.map((host) => host.importImage(image)));
+    const deployed = { ...slowly, input: file, env: { API_TOKEN: "change-me" } };
+    await h1.skep(["stack", "deploy", "--resolve-image", "never", "-c", "-", "tls"], deployed);
+    const runJob = async (version: number) => {
+      await h1.skep(["job", "run", "tls_lego"], slowly).catch(async (error: unknown) => {
+        throw new Error(`${String(error)}\n${(await h1.skep(["service", "logs", "tls_lego"])).stdout}`);
+      });
+      const history = async () => (await h1.skep(["secret", "history", "tls_wildcard"])).stdout.trim().split("\n");
+      await expect.poll(history, { timeout: 120_000, interval: 1_000 }).toHaveLength(version + 1);
+    };
+
+    await runJob(1);
+    const labels = ["--label", "skep.http=*.example.com:80", "--label", "skep.http.certificate=tls_wildcard"];
+    await h1.skep(["service", "create", "--name", "any", "--no-resolve-image", ...labels, "web:1"], slowly);
+    await eventually(() => fetchFromAll("a.example.com"), { ...patience, what: "the wildcard works" });
+    await runJob(2);
+    await fetchFromAll("b.example.com");
+  });
+
   // The ACME library has its own copy of the library that signs them, and both copies share a registry.
   test("a leader that has ordered certificates still signs those of nodes", async () => {
     await h1.skep(["swarm", "ca", "--rotate", "--quiet"], slowly);
@@ -203,3 +227,29 @@ require("https")
     response.writeHead(429, { "Retry-After": "11400" }).end(problem))
   .listen(14001);
 `;
+
+/** The real lego. Its wrapper chooses Pebble and Pebble's DNS, and makes every renewal due. */
+function legoImage(name: string): Image {
+  const wrapper = `#!/bin/sh
+export LEGO_CA_CERTIFICATES=/etc/root.crt EXEC_PATH=/bin/set-record EXEC_POLLING_INTERVAL=1 EXEC_SEQUENCE_INTERVAL=1
+echo "$ROOT" | base64 -d > /etc/root.crt
+set -f
+exec /bin/lego --server ${pebble.directory} --dns.resolvers ${pebble.address}:53 --dns.disable-cp \\
+  $(echo "$@" | sed 's/cloudflare/exec/; s/renew$/renew --days 9999 --no-random-sleep/')
+`;
+  const setRecord = `#!/bin/sh
+[ "$1" != present ] || curl -fsS -d "{\\"host\\":\\"$2\\",\\"value\\":\\"$3\\"}" http://${pebble.address}:8055/set-txt
+`;
+  return {
+    name,
+    changes: ['ENTRYPOINT ["/lego"]', `ENV ROOT=${readFileSync(pebble.serverRootFile, "base64")}`],
+    recipe: "lego-1",
+    async fill(root) {
+      await layBusybox(root);
+      await layProgram(root, programPath("lego"), "bin/lego");
+      await layProgram(root, programPath("curl"), "bin/curl");
+      const scripts = { lego: wrapper, "bin/set-record": setRecord, "bin/apk": "#!/bin/sh\n" };
+      for (const [path, text] of Object.entries(scripts)) writeFileSync(join(root, path), text, { mode: 0o755 });
+    },
+  };
+}

@@ -1,5 +1,5 @@
-// Types the README's quick start into shells on three hosts without Node. Only the address and the join token are
-// replaced.
+// Types the README's quick start into shells on three hosts without Node. Only the address, the join token and
+// the authority are replaced.
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -8,14 +8,18 @@ import { needs } from "../support/programs.js";
 import { BareHost } from "./support/bare-host.js";
 import { type Image, startHosts, web } from "./support/index.js";
 import { onRealHosts } from "./support/on-real-hosts.js";
+import { Pebble } from "./support/pebble.js";
 import { testDeb } from "./support/tarball.js";
 
 const quickStart = /^## Quick start$(.+?)^## /ms.exec(readFileSync("README.md", "utf8"))?.[1] ?? "";
 
-onRealHosts(...needs(["systemd", "dpkg-deb"], "the README's quick start"), () => {
+onRealHosts(...needs(["systemd", "dpkg-deb", "haproxy", "pebble"], "the README's quick start"), () => {
   test("works as written", { timeout: 600_000 }, async () => {
     const { deb } = await testDeb();
     await using hosts = await startHosts(3, { images: [] });
+    const pebble = await Pebble.start(hosts);
+    await pebble.point("shop.example.com", hosts.all);
+    pebble.trustOn(hosts.host(1));
     const images = ["nginx:latest", "nginx:1.29", "redis:latest"].map(standIn);
     const all = await Promise.all(hosts.all.map((host) => BareHost.start(hosts, host, images, [deb])));
     const [h1, ...further] = all as [BareHost, ...BareHost[]];
@@ -28,12 +32,14 @@ onRealHosts(...needs(["systemd", "dpkg-deb"], "the README's quick start"), () =>
       expect(output).toContain("0 failures");
     const token = /SWMTKN-\S+/.exec(await h1.type(init))?.[0] ?? "";
     for (const host of further) await host.type(joinLine.replace("SWMTKN-1-…", token));
+    await h1.type(`skep swarm update ${pebble.flags.join(" ")}`);
     const outputs: string[] = [];
     for (const line of others) outputs.push(await h1.type(line));
 
     const outputOf = (command: string) => outputs[others.findIndex((line) => line.startsWith(command))];
     expect(outputOf("skep service create")).toMatch(/verify: Service \S+ converged/);
     expect(outputOf("curl")).toContain("web 1 on");
+    expect(outputOf("curl https://")).toContain("web 1 on");
     expect(outputOf("skep service update")).toContain("verify: Service web converged");
     expect(outputOf("skep service scale")).toContain("verify: Service web converged");
     expect(outputOf("docker")).toMatch(/web .*\/4 +nginx:1\.29/);

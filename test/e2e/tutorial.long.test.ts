@@ -1,5 +1,5 @@
 // Types the tutorial into shells on three hosts without Node, and compares what the page says that they print. Only the
-// addresses and the join token are replaced.
+// addresses, the join token and the authority are replaced.
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -9,17 +9,21 @@ import { BareHost } from "./support/bare-host.js";
 import { eventually, startHosts } from "./support/index.js";
 import { SUBNET } from "./support/network.js";
 import { onRealHosts } from "./support/on-real-hosts.js";
-import { nginxImage, postgresImage, traefikImage } from "./support/stand-ins.js";
+import { Pebble } from "./support/pebble.js";
+import { nginxImage, postgresImage } from "./support/stand-ins.js";
 import { testDeb } from "./support/tarball.js";
 
 const page = readFileSync("docs/learn/tutorial.md", "utf8").replaceAll("10.0.0.", `${SUBNET}.`);
-const programs = ["systemd", "dpkg-deb", "traefik", "nginx", "postgres", "rsync"] as const;
+const programs = ["systemd", "dpkg-deb", "haproxy", "pebble", "nginx", "postgres", "rsync"] as const;
 
 onRealHosts(...needs([...programs], "the tutorial"), () => {
   test("works as written, and prints what the page shows", { timeout: 780_000 }, async () => {
     const { deb } = await testDeb();
     await using hosts = await startHosts(3, { images: [] });
-    const images = [traefikImage(imageOf("traefik")), nginxImage(imageOf("nginx")), postgresImage(imageOf("postgres"))];
+    const pebble = await Pebble.start(hosts);
+    await pebble.point("shop.example.com", hosts.all);
+    pebble.trustOn(hosts.host(1));
+    const images = [nginxImage(imageOf("nginx")), postgresImage(imageOf("postgres"))];
     const all = await Promise.all(hosts.all.map((host) => BareHost.start(hosts, host, images, [deb])));
     writeFileSync(join(hosts.host(1).folder, "compose.yaml"), /```yaml\n(.+?)```/s.exec(page)?.[1] ?? "");
     const [before = [], after = []] = page.split("Switch h3 off.").map(stepsOf);
@@ -35,6 +39,7 @@ onRealHosts(...needs([...programs], "the tutorial"), () => {
       token = /SWMTKN-\S+/.exec(output)?.[0] ?? "";
       // The hosts share one machine. While it is busy, a node must not count as lost.
       await all[0]?.type("skep swarm update --dispatcher-heartbeat 4s");
+      await all[0]?.type(`skep swarm update ${pebble.flags.join(" ")}`);
     }
   });
 });

@@ -91,6 +91,11 @@ export class Pebble {
       await this.#curl(["-d", body, `http://${this.address}:8055/${action}`]);
   }
 
+  /** `curl` on the host trusts its certificates from now on. */
+  trustOn(host: Host): void {
+    writeFileSync(join(host.folder, "home/.curlrc"), `cacert = ${this.rootFile}\n`);
+  }
+
   /** Fetches a page from one host, with a verified certificate. */
   async fetch(name: string, host: Pick<Host, "address">, rootFile = this.rootFile): Promise<string> {
     return this.#curl(["--cacert", rootFile, "--resolve", `${name}:443:${host.address}`, `https://${name}/`]);
