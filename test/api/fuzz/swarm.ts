@@ -24,7 +24,7 @@ import { simPki } from "../../../src/sim/cluster/pki.js";
 import { VirtualClock } from "../../../src/sim/index.js";
 import { newestLevel } from "../../../src/store/index.js";
 import { containerConfig } from "../../../src/worker/container/config.js";
-import { memoryStore } from "../../support/memory.js";
+import { aService, memoryStore, putService } from "../../support/memory.js";
 import { type Orchestration, orchestration } from "../../support/orchestration.js";
 import { FakeNode, swarmOfTwo } from "../fixture.js";
 import type { Known } from "./examples.js";
@@ -73,6 +73,8 @@ export class FuzzedSwarm {
       for (const node of [...tx.table("node").all()]) tx.put("node", capableNode(node));
       const home = [...tx.table("node").all()][0]?.id ?? "";
       for (const id of ["data", "logs"]) tx.put("volume", Volume.fromPartial({ id, home }));
+      const annotations = { name: "site", labels: { "skep.http": "shop.test:80" } };
+      putService(tx, aService({ id: "site", name: "site", spec: { annotations, sites: {} } }));
     });
     const swarm = new FuzzedSwarm(orchestration(memory), control, leading);
     await swarm.advance(100);
@@ -140,6 +142,7 @@ export class FuzzedSwarm {
 
   /** `kind`: the first segment of a path. */
   known(kind: string): Known {
+    if (kind === "sites") return { id: "shop.test", name: "shop.test", version: 1 };
     if (kind === "exec") return { id: this.#lastExecId, name: this.#lastExecId, version: 1 };
     if (kind === "restores") return { id: this.#lastRestoreId, name: this.#lastRestoreId, version: 1 };
     const { store, random } = this.#loops;
