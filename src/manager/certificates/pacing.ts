@@ -12,8 +12,10 @@ export interface Confirmations {
   readonly waiting: number;
 }
 
-/** @limit Sites: wait of an order for the last nodes to serve its name */
-const confirmationWaitMs = 20_000;
+/** @limit Sites: wait of a first order for the last nodes to serve its name */
+const firstConfirmationWaitMs = 2 * 60_000;
+/** A renewal waits less, because a silent node still serves the name. */
+const renewalConfirmationWaitMs = 20_000;
 /** @limit Sites: time for an authority to finish an order */
 const orderTimeoutMs = 10 * 60_000;
 const confirmationPollMs = 250;
@@ -44,12 +46,12 @@ export class Pacing {
   }
 
   /** How long a step that is due must still wait. A node that hangs delays a new order, but does not stop it. */
-  waitMs({ id: name, order }: SiteCertificate, confirmations: (name: string) => Confirmations): number {
+  waitMs({ id: name, issued, order }: SiteCertificate, confirmations: (name: string) => Confirmations): number {
     const nowMs = this.#clock.monotonic();
     const pace = this.#paceOf(name);
     if (pace.notBeforeMs > nowMs) return pace.notBeforeMs - nowMs;
     pace.dueSinceMs ??= nowMs;
-    const isLate = nowMs - pace.dueSinceMs >= confirmationWaitMs;
+    const isLate = nowMs - pace.dueSinceMs >= (issued ? renewalConfirmationWaitMs : firstConfirmationWaitMs);
     const { serving, waiting } = confirmations(name);
     if (serving > 0 && (waiting === 0 || isLate || order)) return 0;
     return isLate ? 4 * confirmationPollMs : confirmationPollMs;

@@ -99,7 +99,7 @@ describe("a new site", () => {
     expect(orders()).toBe(0);
     Object.assign(nodes, { serving: 2, waiting: 1 });
     await addSite("b.test");
-    await pass(15_000);
+    await pass(115_000);
     expect([orders(), orders("b.test")]).toEqual([1, 0]);
     await pass(10_000);
     expect(orders("b.test")).toBe(1);

@@ -6,7 +6,7 @@ import { onAbort } from "../../../base/index.js";
 import { type ChallengeAnswer, challengePath } from "../acme.js";
 
 /** @limit Sites: waiting for DNS, or for port 80, in the check of a name */
-const lookTimeoutMs = 4_000;
+const lookTimeoutMs = 8_000;
 const answerBytesMax = 1024;
 
 export async function resolve(name: string, signal: AbortSignal): Promise<readonly string[] | undefined> {

@@ -11,6 +11,8 @@ import { AuthorityError, type AuthorityProblem } from "../acme.js";
 const authorityTimeoutMs = 30_000;
 /** @limit Sites: an answer of the authority */
 const authorityAnswerBytesMax = 256 * 1024;
+/** The requests of one step share a connection, which then closes by itself. */
+const idleMs = 1_000;
 
 acme.axios.interceptors.request.clear();
 acme.axios.interceptors.response.clear();
@@ -29,7 +31,7 @@ export class Transport {
   readonly #signal: AbortSignal;
 
   constructor(roots: string, signal: AbortSignal) {
-    this.#agent = new Agent(roots === "" ? {} : { ca: roots });
+    this.#agent = new Agent({ keepAlive: true, timeout: idleMs, ...(roots && { ca: roots }) });
     this.#signal = signal;
   }
 
