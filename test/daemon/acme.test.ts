@@ -37,7 +37,8 @@ describe(...needs(["openssl"], "the ACME client"), () => {
         ),
       ),
     );
-    const authority = await acme.authority(await startPebble(httpPort), account.key, signal);
+    const settings = await startPebble(httpPort);
+    const authority = await acme.authority(settings, account.key, signal);
     await expect.poll(() => authority.time()).toBeGreaterThan(0);
     const finish = async (name: string) => {
       const [url, { key }] = [await authority.order(name), acme.newKey()];
@@ -49,7 +50,9 @@ describe(...needs(["openssl"], "the ACME client"), () => {
 
     const { outcome, key, url } = await finish("shop.test");
     expect(outcome).toMatchObject({ status: "issued", bundle: { names: ["shop.test"], key } });
-    expect(await authority.advance(url, "shop.test", key)).toEqual(outcome);
+    // A new leader registers the key again, here without a contact.
+    const successor = await acme.authority({ ...settings, email: "" }, account.key, signal);
+    expect(await successor.advance(url, "shop.test", key)).toEqual(outcome);
     expect(await authority.advance(`${url}x`, "shop.test", key)).toEqual({ status: "gone" });
     expect((await finish("other.test")).outcome).toMatchObject({ fault: "dns" });
     expect(await authority.order("bad_name.test").catch(faultOf)).toMatchObject({ fault: "refused" });

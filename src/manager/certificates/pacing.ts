@@ -50,6 +50,8 @@ export class Pacing {
     const nowMs = this.#clock.monotonic();
     const pace = this.#paceOf(name);
     if (pace.notBeforeMs > nowMs) return pace.notBeforeMs - nowMs;
+    // The proxies outlive their sessions, so a new leader finishes a renewal at once.
+    if (order && issued) return 0;
     pace.dueSinceMs ??= nowMs;
     const isLate = nowMs - pace.dueSinceMs >= (issued ? renewalConfirmationWaitMs : firstConfirmationWaitMs);
     const { serving, waiting } = confirmations(name);

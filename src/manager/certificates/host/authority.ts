@@ -74,7 +74,8 @@ export class AcmeAuthority implements Authority {
   async #register(): Promise<string> {
     const { email } = this.#settings;
     const client = this.#client();
-    await client.createAccount({ termsOfServiceAgreed: true, ...(email && { contact: [`mailto:${email}`] }) });
+    // The library updates an account that exists, and an authority may refuse an update without a list of contacts.
+    await client.createAccount({ termsOfServiceAgreed: true, contact: email ? [`mailto:${email}`] : [] });
     return client.getAccountUrl();
   }
 
