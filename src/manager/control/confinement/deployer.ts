@@ -64,7 +64,7 @@ export class Deployer extends Reach {
   requirePayload(kind: PayloadKind, current: Payload): void {
     const name = payloadName(current);
     this.requireStack(`${kind} ${name}`, stackOf(current.spec));
-    if (this.strongerOwner(usesPayload(kind, name)) !== undefined) this.requirePayloadUsers(kind, name);
+    if (this.strongerOwner(mountsPayload(kind, name)) !== undefined) this.requirePayloadUsers(kind, name);
   }
 
   /** For a new version of a secret or config, or new labels. `current`: the newest stored version. */
@@ -72,9 +72,12 @@ export class Deployer extends Reach {
     this.#requireLabel(kind, payloadName(row), stackOf(row.spec), current && { stack: stackOf(current.spec) });
   }
 
-  /** New content reaches each service that uses the secret or config. */
+  /**
+   * New content reaches each service that mounts the secret or config. A site's certificate reaches no task, and control
+   * checks it, so a job without grants may renew it.
+   */
   requirePayloadUsers(kind: PayloadKind, name: string): void {
-    this.#requireUsers(`${kind} ${name}`, this.usersOf(usesPayload(kind, name)));
+    this.#requireUsers(`${kind} ${name}`, this.usersOf(mountsPayload(kind, name)));
   }
 
   /** For a request that moves, forgets or removes a volume or a bind folder. A grant to mount it does not suffice. */
@@ -174,7 +177,9 @@ export class Deployer extends Reach {
 }
 
 function usesPayload(kind: PayloadKind, name: string): (spec: ServiceSpec) => boolean {
-  return ({ task, sites }) =>
-    (kind === "secret" && sites?.certificate === name) ||
-    referencesOf(task?.container, kind).some((each) => each.name === name);
+  return (spec) => (kind === "secret" && spec.sites?.certificate === name) || mountsPayload(kind, name)(spec);
+}
+
+function mountsPayload(kind: PayloadKind, name: string): (spec: ServiceSpec) => boolean {
+  return ({ task }) => referencesOf(task?.container, kind).some((each) => each.name === name);
 }
