@@ -85,8 +85,7 @@ export class BackupSwarm {
   }
 
   async remove(volume: string): Promise<void> {
-    await this.worker.engine.http.ok("DELETE", `/volumes/${volume}`);
-    await this.skep(`volume forget --yes ${volume}`);
+    await this.skep(`volume rm ${volume}`);
   }
 
   async stateOf(id: string): Promise<{ Status: string; StartedAt: string }> {

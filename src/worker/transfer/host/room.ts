@@ -1,22 +1,20 @@
 // Ends a copy before it fills the disk. The tasks write to the same disk, and may have grown since the copy began.
 
-import { statfs } from "node:fs/promises";
 import { childController, SwarmError } from "../../../base/index.js";
 import { copyReserveBytes, megabytes } from "../../../model/index.js";
 
 const pollMs = 20;
 
-/** Aborts `work` when the disk of `path` has less than the reserve, or would have less soon at the current rate. */
+/** Aborts `work` when the disk has less than the reserve, or would have less soon at the current rate. */
 export async function whileRoomIsLeft(
-  path: string,
+  measureFree: () => Promise<{ readonly bytes: number }>,
   work: (signal: AbortSignal) => Promise<void>,
   signal: AbortSignal,
 ): Promise<void> {
   const bounded = childController(signal);
   let beforeBytes = 0;
   const look = async (): Promise<void> => {
-    const { bavail, bsize } = await statfs(path);
-    const freeBytes = bavail * bsize;
+    const { bytes: freeBytes } = await measureFree();
     const takenBytes = beforeBytes - freeBytes;
     beforeBytes = freeBytes;
     if (takenBytes <= 0 || freeBytes - takenBytes >= copyReserveBytes) return;

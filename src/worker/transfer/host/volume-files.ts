@@ -126,7 +126,7 @@ export class HostVolumeFiles implements VolumeFiles {
         const pass = { folders: { volume, copy, notes: found.notes }, listing, signal: bounded };
         return found.changes ? copyChanges(found.changes, pass) : copyAll(pass);
       };
-      await whileRoomIsLeft(copy, copyWith, signal);
+      await whileRoomIsLeft(() => freeBytesAt(copy), copyWith, signal);
       return found;
     });
     if (isLive) return { size, quiescedMs: Math.round(performance.now() - startedMs) };
@@ -186,7 +186,11 @@ export class HostVolumeFiles implements VolumeFiles {
   ): Promise<void> {
     await rm(committedPath(staging), { force: true });
     await emptyFolder(treePath(staging), signal);
-    const writing = whileRoomIsLeft(staging.mountpoint, (bounded) => write(treePath(staging), bounded), signal);
+    const writing = whileRoomIsLeft(
+      () => freeBytesAt(staging.mountpoint),
+      (bounded) => write(treePath(staging), bounded),
+      signal,
+    );
     await whileFlushing(staging, writing, signal);
   }
 
