@@ -68,7 +68,8 @@ export function readElf(bytes) {
       const content = bytes.subarray(start, start + size);
       return { type: bytes.readUInt32LE(at + 4), link: bytes.readUInt32LE(at + 0x28), content };
     });
-    const dynamic = sections.find(({ type }) => type === dynamicSection);
+    // Section 0 is reserved, and patchelf may leave other bytes there.
+    const dynamic = sections.slice(1).find(({ type }) => type === dynamicSection);
     const strings = dynamic === undefined ? "" : sections[dynamic.link].content.toString("latin1");
     const libraries = [];
     for (let at = 0; at < (dynamic?.content.length ?? 0); at += 16) {
