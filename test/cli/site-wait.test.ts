@@ -36,16 +36,10 @@ test.each([
   ["failed", "certificate"],
   ["failed", "answers"],
   ["degraded", "proxy"],
+  ["degraded", "errors"],
   ["pending", "wait"],
 ] as const)("a site that stays %s because of its %s fails the command, with the remedy", async (state, kind) => {
   const { out, error } = await waited(route("pending", "wait"), route(state, kind));
   expect(out).not.toContain("is served");
   expect(error).toContain(`https://a.test: the ${kind} reason\n    the remedy`);
-});
-
-test("recent errors fail no deploy, because they may be those of the replaced tasks", async () => {
-  expect(await waited(route("degraded", "errors"))).toEqual({
-    out: "https://a.test: the errors reason\n",
-    error: undefined,
-  });
 });

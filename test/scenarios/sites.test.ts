@@ -32,7 +32,7 @@ async function withSite(labels: Record<string, string> = {}, replicas = 2) {
     new SiteJudge(cluster.store, cluster.leading?.control.proxies(), cluster.clock.now()).routesOf(service(name));
   await cluster.eventually("the site is ready", () => routes()[0]?.State === "ready");
   await cluster.eventually("all run", () => cluster.running("web").length === replicas);
-  await cluster.advance(3_000);
+  await cluster.advance(5_000);
   const [first] = hosts;
   if (first === undefined) throw new Error("the cluster has no host");
   return {
@@ -106,6 +106,17 @@ test("after a mistyped port the old tasks keep their requests on the old port", 
   await cluster.advance(100_000);
   expect([served()?.port, backends(port)]).toEqual([port, before]);
   expect(convergenceWithWarnings(cluster.store, service(), cluster.clock.now()).Error).toContain("listens on 3000/tcp");
+});
+
+test("the errors of replaced tasks do not count against a site", async () => {
+  const { cluster, first, service, routes } = await withSite({}, 1);
+  await cluster.do(cluster.user.setImage("web", "app:2"));
+  while (cluster.running("web").some(({ image }) => image === "app:1")) {
+    if (!cluster.tasks("web").some((task) => task.revision === 2 && stateOf(task) === TaskState.RUNNING))
+      first.proxy.count(service().id, false, 20, 20);
+    await cluster.advance(20);
+  }
+  await cluster.throughout("the site is ready", () => routes()[0]?.State === "ready", 10_000);
 });
 
 test("a site whose requests all fail has failed, and so has its redirect, until one request succeeds", async () => {

@@ -44,7 +44,7 @@ export async function waitForSites(wait: SiteWait): Promise<void> {
     await world.sleep(pollMs, signal);
     routes = routesIn(await poll());
   }
-  const broken = routes.filter((route) => isBroken(route, routes));
+  const broken = routes.filter(({ State }) => State !== "ready" && State !== "stopped");
   for (const route of routes.filter((each) => !broken.includes(each))) view.note(readyLine(route));
   if (broken.length === 0) return;
   const lines = broken.flatMap((route) => [
@@ -53,12 +53,6 @@ export async function waitForSites(wait: SiteWait): Promise<void> {
   ]);
   const subject = broken.length === 1 ? "a site does" : "sites do";
   throw new CliError([`the services are deployed, but ${subject} not work:`, ...lines].join("\n"));
-}
-
-/** The recent errors may be those of the tasks that this command has replaced. */
-function isBroken({ State, Fault, ServiceID }: SiteRoute, all: readonly SiteRoute[]): boolean {
-  const cause = Fault?.Kind === "target" ? all.find((each) => each.ServiceID === ServiceID)?.Fault : Fault;
-  return State !== "ready" && State !== "stopped" && cause?.Kind !== "errors";
 }
 
 function readyLine(route: SiteRoute): string {

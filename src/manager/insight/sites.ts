@@ -31,6 +31,9 @@ import { timeText } from "./names.js";
 const failedInARowMax = 3;
 /** @limit Sites: failed requests in 20 s after which a site is degraded, if they are at least half of all */
 const recentErrorsMax = 10;
+const recentMs = 20_000;
+/** For this long after the start of a task, a report may still have the requests of the task that it replaced. */
+const handOverMs = 4_000;
 
 interface Judgement {
   readonly State: SiteRoute["State"];
@@ -114,12 +117,13 @@ export class SiteJudge {
     const requests = this.#proxies?.requests;
     // Errors from before the newest task say nothing about the tasks that run now.
     const newestMs = serving.reduce((most, task) => Math.max(most, statusAtMs(task)), 0);
-    const inARow = requests?.failedInARow(id, newestMs) ?? 0;
+    const inARow = requests?.failedInARow(id, newestMs + handOverMs / 2) ?? 0;
     const remedy = `'skep service logs ${name}', and check that the route's port speaks plain HTTP`;
     if (inARow >= failedInARowMax)
       return fault("failed", "answers", `the last requests to ${name} all got a 5xx or no answer`, remedy);
-    const { errors = 0, requests: all = 0 } = requests?.recentOf(id) ?? {};
-    if (errors < recentErrorsMax || 2 * errors < all) return undefined;
+    const withinMs = Math.min(recentMs, this.#nowMs - newestMs - handOverMs);
+    const { errors = 0, requests: all = 0 } = requests?.recentOf(id, withinMs) ?? {};
+    if (errors === 0 || (errors < all && (errors < recentErrorsMax || 2 * errors < all))) return undefined;
     return fault("degraded", "errors", `most requests to ${name} get a 5xx or no answer`, remedy);
   }
 }

@@ -13,6 +13,7 @@ import { waitForSites } from "../../progress/sites.js";
 import { pollMs, retryDuringOutage } from "../../progress/wait.js";
 import { printHints, warningPrinter } from "../../progress/warnings.js";
 import { humanDuration } from "../../words.js";
+import { routeSuccessors } from "./moved-routes.js";
 import { sendService } from "./send.js";
 import { type ServiceChange } from "./service-change.js";
 
@@ -43,6 +44,7 @@ export class Deployment {
   readonly #options: DeploymentOptions;
   readonly #context: CommandContext;
   readonly #members: ReadonlyMap<string, Member>;
+  readonly #successors: ReadonlyMap<string, readonly string[]>;
   readonly #view: ProgressView;
   readonly #stop = new AbortController();
 
@@ -50,6 +52,7 @@ export class Deployment {
     this.#options = options;
     this.#context = parts;
     this.#members = new Map(options.changes.map((change) => [change.name, { change }]));
+    this.#successors = routeSuccessors(options.detaches ? [] : options.changes);
     const { stdout } = parts.world;
     const isTerminal = stdout.isTerminal && options.changes.length <= redrawnLinesMax;
     this.#view = new ProgressView({ ...stdout, isTerminal, ...(options.isQuiet && { write: () => undefined }) });
@@ -144,7 +147,12 @@ export class Deployment {
       const other = this.#members.get(name);
       return other !== undefined && other.change !== change && !hasFreed(other);
     });
-    return [...this.#dependenciesAt(change, "closed"), ...blockers.map((name) => `a port of ${name}`)];
+    const takers = this.#successors.get(change.name)?.filter((name) => !isDeployed(this.#members.get(name)?.verdict));
+    return [
+      ...this.#dependenciesAt(change, "closed"),
+      ...(takers ?? []),
+      ...blockers.map((name) => `a port of ${name}`),
+    ];
   }
 
   /** The dependencies whose gate has this state. */
