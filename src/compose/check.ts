@@ -13,6 +13,7 @@ import {
   checkPortConflicts,
   checkServiceLimits,
   claimsCollide,
+  httpRoutes,
   type PortHolder,
   routeKey,
   type SiteClaim,
@@ -35,7 +36,6 @@ export function checkStack({ networks, payloads, services }: Stack): void {
     if (spec) withOrigin(origin, () => validatePayload(kind, decodePayloadSpec(kind, jsonReader({ Name, ...spec }))));
   }
   const holders: PortHolder[] = [];
-  const claimed: (SiteClaim & { readonly service: string })[] = [];
   for (const { origin, name, spec } of services) {
     withOrigin(origin, () => {
       const model = toModelSpec(withNamesAsIds(spec));
@@ -46,8 +46,20 @@ export function checkStack({ networks, payloads, services }: Stack): void {
       const ports = model.endpoint?.ports ?? [];
       checkPortConflicts(ports, holders);
       holders.push({ id: origin, name, ports });
-      // Control lets two services of a stack have one route, because a deploy may be moving it.
-      const claims = siteClaimsOf({ ...model, sites: { certificate: "" } });
+    });
+  }
+  checkRoutes(services);
+}
+
+/**
+ * Control lets two services of a stack have one route, because a deploy may be moving it. So only the file shows a slip.
+ * @throws ComposeError
+ */
+export function checkRoutes(services: Stack["services"]): void {
+  const claimed: (SiteClaim & { readonly service: string })[] = [];
+  for (const { origin, name, spec } of services.filter(({ spec }) => spec.Labels?.[httpRoutes.name])) {
+    withOrigin(origin, () => {
+      const claims = siteClaimsOf({ ...toModelSpec(withNamesAsIds(spec)), sites: { certificate: "" } });
       for (const claim of claims) {
         const rival = claimed.find((other) => claimsCollide(claim, other));
         if (rival) throw new SwarmError("InvalidArgument", `${routeKey(claim)} is also a site of ${rival.service}`);

@@ -10,7 +10,7 @@
  *
  * Start at load.ts. schema/ lists the keys with their short forms and merge rules, and convert/ makes the requests.
  */
-export { checkStack } from "./check.js";
+export { checkRoutes, checkStack } from "./check.js";
 export type { Dependency } from "./convert/dependencies.js";
 export type { StackNetwork } from "./convert/networks.js";
 export type { StackPayload } from "./convert/payloads.js";

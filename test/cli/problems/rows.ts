@@ -31,6 +31,9 @@ export interface Scene {
   readonly tx: Transaction;
   readonly nowMs: number;
   readonly managers: Map<string, ManagerStatus>;
+}
+
+export interface SceneWithProxies extends Scene {
   /** The worker's proxy serves every site. */
   readonly proxies: { -readonly [Key in keyof ProxyFacts]: ProxyFacts[Key] };
 }
@@ -40,7 +43,7 @@ export interface Row {
   readonly says: string;
   /** How long the problem takes to appear. */
   readonly afterMs?: number;
-  readonly cause: (scene: Scene) => void;
+  readonly cause: (scene: SceneWithProxies) => void;
 }
 
 export const rows: Record<KindName, Row> = {

@@ -21,7 +21,7 @@ import { workerId } from "../../api/fixture.js";
 import { memoryStore } from "../../support/memory.js";
 import { boardFixture } from "../board/support.js";
 import { skepWith } from "../doctor/support.js";
-import { putTask, putWeb, type Scene } from "./rows.js";
+import { putTask, putWeb, type SceneWithProxies } from "./rows.js";
 
 export const ownStatus = {
   Swarm: {
@@ -40,7 +40,7 @@ export async function healthySwarm() {
   const managers = new Map(control.managerStatuses.all());
   control.managerStatuses.all = () => managers;
   const none = { requests: 0, errors: 0 };
-  const proxies: Scene["proxies"] = {
+  const proxies: SceneWithProxies["proxies"] = {
     proxyNodes: () => [...control.view.table("node").all()].filter(({ id }) => id === workerId),
     faultOf: () => "",
     statesOf: (_, nodes) => nodes.map((node) => ({ node, state: "serving", fault: "" })),
@@ -52,7 +52,7 @@ export async function healthySwarm() {
     },
   };
   control.proxies = () => proxies;
-  const change = (cause: (scene: Scene) => void) =>
+  const change = (cause: (scene: SceneWithProxies) => void) =>
     writer.update((tx) => cause({ tx, managers, proxies, nowMs: clock.now() }));
   await change(({ tx }) => tx.put("cluster", Cluster.fromPartial({ ...tx.cluster, level: newestLevel })));
   await change((scene) => {

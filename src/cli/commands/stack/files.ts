@@ -27,12 +27,13 @@ export interface ReadStack extends Compose.Stack {
 }
 
 export function readStack(given: string | undefined, flags: FileValues, world: World): Promise<ReadStack> {
-  return withProject(given, flags, world, async (project, { convertStack, analyzeTakeover }) => {
+  return withProject(given, flags, world, async (project, { convertStack, checkRoutes, analyzeTakeover }) => {
     const { name } = project;
     if (name === undefined)
       throw new CliError('the stack needs a name: give it as an argument, or as "name" in the file');
     checkStackName(name);
     const stack = await convertStack(project, name);
+    checkRoutes(stack.services);
     return { ...stack, takeover: (present) => analyzeTakeover(project, stack, present) };
   });
 }
