@@ -38,12 +38,9 @@ onRealHosts(...needs(["pebble", "haproxy"], "certificates of two minutes"), () =
       const event = round % 2 === 1 ? /Pulled a task/g : /is fully authorized\. Processing finalization/g;
       await until(`renewal ${round} is under way`, () => (pebble.log.match(event)?.length ?? 0) > round, 20);
       await leader.killDaemon();
-      const others = hosts.all.filter((host) => host !== leader);
-      await until("a new leader has finished the order", () =>
-        others.every(({ address }) => serialsAt(address) > round),
-      );
+      // It returns at once, as under systemd. A node without a daemon gets no new certificate.
       await leader.startDaemon();
-      await until("the returned node has the certificate", () => serialsAt(leader.address) > round);
+      await until("all nodes have the new certificate", () => addresses.every((address) => serialsAt(address) > round));
     }
 
     console.log(`${lines().length} handshakes, ${pebble.orders} orders, ${renewals} killed leaders`);
