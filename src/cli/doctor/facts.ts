@@ -41,6 +41,8 @@ export interface SystemFacts {
   readonly routes: readonly Route[] | undefined;
   /** Ports that a socket holds, such as `2377/tcp`. */
   readonly boundPorts: ReadonlySet<string>;
+  /** The HAProxy of a Skep daemon runs. */
+  readonly hasProxy?: boolean;
   /** The filter table of the default iptables, and that of the other variant. */
   readonly iptables: string | undefined;
   readonly otherIptables: string;

@@ -10,6 +10,7 @@ type Check =
   | "ports"
   | "mtu"
   | "firewall"
+  | "sites"
   | "clock"
   | "disk"
   | "routes"

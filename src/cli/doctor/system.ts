@@ -2,7 +2,7 @@
 import { parseOutput } from "../../base/index.js";
 import type { Disk, Link, Route, SystemFacts } from "./facts.js";
 
-const programNames = "ip bridge nft iptables iptables-restore nsenter conntrack rsync perl apt-get dnf";
+const programNames = "ip bridge nft iptables iptables-restore nsenter conntrack rsync haproxy perl apt-get dnf";
 
 /**
  * Its arguments are the data folder, and other folders whose disks count. The kernel's parts are tried in a network
@@ -26,6 +26,7 @@ part nft-version nft --version
 part conntrack cat /proc/sys/net/netfilter/nf_conntrack_count /proc/sys/net/netfilter/nf_conntrack_max
 part links ip -j -4 addr show
 part routes ip -j -4 route show table main
+part proxy sh -c "cat /proc/[0-9]*/cmdline | tr '\0' '\n' | grep -q '/skep-proxy-[0-9a-f]*/[0-9]*/haproxy.cfg$'"
 echo @@ports
 cat /proc/net/tcp /proc/net/tcp6 2>/dev/null | sed -n 's/^ *[0-9]*: [0-9A-F]*:\(....\) [0-9A-F:]* 0A .*/\1 tcp/p' | sort -u
 cat /proc/net/udp /proc/net/udp6 2>/dev/null | sed -n 's/^ *[0-9]*: [0-9A-F]*:\(....\) .*/\1 udp/p' | sort -u
@@ -95,6 +96,7 @@ export function readSystem({ stdout, folders, startedMs, endedMs }: SystemRun): 
     links: objectsIn<IpLink>(text("links"))?.flatMap(linkOf) ?? [],
     routes: objectsIn<IpRoute>(text("routes"))?.flatMap(routeOf),
     boundPorts: new Set(linesOf(text("ports")).map((line) => `${Number.parseInt(line, 16)}/${line.slice(-3)}`)),
+    hasProxy: parts.has("proxy"),
     iptables: text("iptables"),
     otherIptables: text("other-iptables") ?? "",
     isIptablesLegacy: parts.has("legacy"),

@@ -57,6 +57,7 @@ test("a good host without Skep passes", async () => {
     h1        ports      ok        Free: 2377/tcp, 4789/udp. No other host was probed
     h1        mtu        ok        MTU 1450
     h1        firewall   ok        No forward chain drops Skep's traffic, and no rule names an overlay address
+    h1        sites      ok        No site is served here. Sites need the program haproxy
     h1        clock      ok        No other host was there to compare with
     h1        disk       ok        5 GiB free for /var/lib/skep
     h1        routes     ok        No route clashes with the swarm's addresses

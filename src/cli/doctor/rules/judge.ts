@@ -5,6 +5,7 @@ import { firewall } from "./firewall.js";
 import { clock, disk, engine, kernel, programs } from "./host.js";
 import { mtu, ports } from "./ports.js";
 import { routes } from "./routes.js";
+import { sites } from "./sites.js";
 import { daemon, swarmFindings } from "./swarm.js";
 
 type Rule = (host: Host, context: Context) => readonly Verdict[];
@@ -17,6 +18,7 @@ const rules = {
   ports,
   mtu,
   firewall,
+  sites,
   clock,
   disk,
   routes,

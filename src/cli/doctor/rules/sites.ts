@@ -1,0 +1,46 @@
+// The rules for what sites need from a host. Without sites, a gap is only named, because the swarm may never get one.
+import { proxyPorts } from "../../../model/index.js";
+import type { Host } from "../facts.js";
+import { failure, ok, orOk, type Verdict } from "../finding.js";
+import { openPortText } from "./firewall.js";
+import { installText } from "./host.js";
+import { chainsThatDrop } from "./inbound.js";
+
+export function sites(host: Host): readonly Verdict[] {
+  if (!host.isRoot) return [];
+  // The daemon keeps this table while the node has sites, also when its proxy cannot start.
+  const hasSites = /"name": ?"skep_sites"/.test(host.nft ?? "");
+  const gaps = [...program(host), ...proxyPorts.flatMap((port) => [...taken(host, port), ...closed(host, port)])];
+  if (hasSites) return orOk(gaps, "haproxy is installed, and the host's firewall lets 80/tcp and 443/tcp in");
+  const state =
+    gaps.map(({ Message }) => Message).join(". ") || "haproxy is installed, and 80/tcp and 443/tcp are free";
+  return [ok(`No site is served here. ${state}`)];
+}
+
+function program(host: Host): readonly Verdict[] {
+  if (host.programs.has("haproxy")) return [];
+  return [failure("program-missing", "Sites need the program haproxy", installText(host, "haproxy"))];
+}
+
+function taken({ boundPorts, hasProxy }: Host, port: number): readonly Verdict[] {
+  if (hasProxy || !boundPorts.has(`${port}/tcp`)) return [];
+  const remedy = `Stop the program that 'ss -ltnp sport = ${port}' names, or give the node the label skep.http=off`;
+  return [failure("port-taken", `Sites need port ${port}/tcp, which another program holds`, remedy)];
+}
+
+function closed(host: Host, port: number): readonly Verdict[] {
+  const { iptables = "", nft = "", routes, links, address } = host;
+  const device =
+    routes?.find(({ to }) => to === "0.0.0.0/0")?.device ??
+    links.find(({ addresses }) => addresses.includes(address))?.name;
+  try {
+    const [chain] = chainsThatDrop({ iptables, nft }, { port, device: device ?? "" });
+    if (chain === undefined) return [];
+    return [
+      failure("tcp-blocked", `Sites need port ${port}/tcp, which ${chain} closes`, openPortText(host, `${port}/tcp`)),
+    ];
+  } catch {
+    // The rule for the firewall reports a listing that cannot be read.
+    return [];
+  }
+}

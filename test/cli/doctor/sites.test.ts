@@ -1,0 +1,56 @@
+import { expect, test } from "vitest";
+import type { Host } from "../../../src/cli/doctor/facts.js";
+import { chainsThatDrop } from "../../../src/cli/doctor/rules/inbound.js";
+import { faultsOf, goodHost } from "./support.js";
+
+const withSites = JSON.stringify({ nftables: [{ table: { family: "inet", name: "skep_sites" } }] });
+const packet = { port: 443, device: "eth0" };
+
+test("a gap is a failure only on a node with sites", () => {
+  const gaps: Partial<Host> = {
+    programs: new Set([...goodHost(1).programs].filter((name) => name !== "haproxy")),
+    boundPorts: new Set(["80/tcp"]),
+    iptables: "-A INPUT -p tcp -m tcp --dport 443 -j DROP",
+  };
+  expect(faultsOf([goodHost(1, gaps)])).toEqual([]);
+  expect(faultsOf([goodHost(1, { ...gaps, nft: withSites })])).toEqual([
+    "h1 failure program-missing: Sites need the program haproxy | Run: apt-get install haproxy",
+    expect.stringContaining("port-taken: Sites need port 80/tcp, which another program holds"),
+    expect.stringMatching(/tcp-blocked: Sites need port 443\/tcp, .* iptables -I INPUT -p tcp --dport 443 -j ACCEPT/),
+  ]);
+  expect(faultsOf([goodHost(1, { ...gaps, nft: withSites, hasProxy: true })]).join()).not.toContain("port-taken");
+});
+
+test.for([
+  ["-i lo -j ACCEPT", true],
+  ["-m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT", true],
+  ["-p udp -m udp --dport 443 -j ACCEPT", true],
+  ['-p tcp -m tcp --dport 22 -m comment --comment "-j ACCEPT" -j ACCEPT', true],
+  ["-s 10.0.0.0/8 -j ACCEPT", true],
+  ["! -i eth0 -j ACCEPT", true],
+  ["-j RETURN\n-A INPUT -j ACCEPT", true],
+  ["-j INPUT", true],
+  ["-i eth+ -j ACCEPT", false],
+  ["-p tcp -m multiport --dports 80,400:500 -j ACCEPT", false],
+  ["-s 192.0.2.0/24 -p tcp -m tcp --dport 443 -j ACCEPT", false],
+  ["-m limit --limit 3/min -j DROP\n-A INPUT -j web\n-A web -p tcp -j ACCEPT", false],
+] as const)("iptables with the policy DROP and %s", ([rules, isClosed]) => {
+  const chains = chainsThatDrop({ iptables: `-P INPUT DROP\n-A INPUT ${rules}`, nft: "" }, packet);
+  expect(chains).toEqual(isClosed ? ["the iptables chain INPUT"] : []);
+});
+
+const dport = { payload: { protocol: "tcp", field: "dport" } };
+const accept = { accept: null };
+
+test.for([
+  ["another port", [{ match: { op: "==", left: dport, right: { set: [22, 80] } } }, accept], true],
+  ["a map of states", [{ vmap: { key: { ct: { key: "state" } }, data: { set: [["established", accept]] } } }], true],
+  ["a range", [{ match: { op: "==", left: dport, right: { set: [{ range: [400, 500] }] } } }, accept], false],
+  ["a named set", [{ match: { op: "==", left: dport, right: "@ports" } }, accept], false],
+  ["a map of ports", [{ vmap: { key: dport, data: { set: [[443, accept]] } } }], false],
+] as const)("nft with the policy drop accepts %s", ([, expr, isClosed]) => {
+  const table = { family: "inet", table: "filter" };
+  const chain = { ...table, name: "input", hook: "input", policy: "drop" };
+  const nft = JSON.stringify({ nftables: [{ chain }, { rule: { ...table, chain: "input", expr } }] });
+  expect(chainsThatDrop({ iptables: "", nft }, packet)).toEqual(isClosed ? ["the nft chain inet filter input"] : []);
+});
