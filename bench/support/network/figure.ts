@@ -14,7 +14,7 @@ export function isMissed({ value, atLeast = 0, atMost = Number.POSITIVE_INFINITY
 
 export function figureRow(figure: Figure): readonly string[] {
   const { what, value, unit, atLeast, atMost } = figure;
-  const target = (atLeast && `≥ ${atLeast}`) ?? (atMost && `≤ ${atMost}`);
+  const target = (atLeast && `≥ ${atLeast}`) ?? (atMost !== undefined && `≤ ${atMost}`);
   const verdict = target ? `${target} ${isMissed(figure) ? "MISSED" : "met"}` : "";
   return [what, `${value.toFixed(value < 20 ? 2 : 0)} ${unit}`, verdict];
 }

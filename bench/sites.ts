@@ -1,0 +1,56 @@
+// Measures sites beside Traefik and Caddy as services, a change among many sites, and a steady load.
+//   npm run bench -- sites [--only compare,change,steady] [--rounds 5] [--seconds 4] [--sites 1000] [--steady-seconds 300]
+// Needs root, and haproxy, traefik, caddy, nginx and wrk. Exits 1 when a target is missed. Meant for a quiet machine.
+
+import { parseArgs } from "node:util";
+import { realHosts, startHosts } from "../test/e2e/support/index.js";
+import { has } from "../test/support/programs.js";
+import { figureRow, isMissed } from "./support/network/figure.js";
+import { align } from "./support/report.js";
+import { change, compare, steady } from "./support/sites/measures.js";
+import { images, setUp } from "./support/sites/setting.js";
+
+/** `change` comes last, because it leaves its sites behind. */
+const parts = { compare, steady, change };
+const { values: flags } = parseArgs({
+  options: {
+    only: { type: "string", default: "compare,change" },
+    rounds: { type: "string", default: "5" },
+    seconds: { type: "string", default: "4" },
+    sites: { type: "string", default: "1000" },
+    "steady-seconds": { type: "string", default: "300" },
+  },
+});
+const chosen = flags.only.split(",");
+if (!chosen.every((name) => name in parts)) fail(`--only takes ${Object.keys(parts).join(",")}, not '${flags.only}'`);
+const sizes = {
+  rounds: count("rounds"),
+  seconds: count("seconds"),
+  sites: count("sites"),
+  steadySeconds: count("steady-seconds"),
+};
+const found = realHosts();
+if (!found.ok) fail(`no real hosts: ${found.why}`);
+const missing = ["haproxy", "traefik", "caddy", "nginx", "wrk", "openssl"].filter((program) => !has(program));
+if (missing.length > 0) fail(`${missing.join(", ")} not found. Run: npm run programs -- --bench`);
+
+const hosts = await startHosts(1, { images });
+try {
+  const setting = await setUp(hosts);
+  for (const [, measure] of Object.entries(parts).filter(([name]) => chosen.includes(name))) {
+    const figures = await measure(setting, sizes);
+    console.log(`${align(figures.map(figureRow))}\n`);
+    if (figures.some(isMissed)) process.exitCode = 1;
+  }
+} finally {
+  await hosts.end();
+}
+
+function count(name: Exclude<keyof typeof flags, "only">): number {
+  return /^[1-9]\d*$/.test(flags[name]) ? Number(flags[name]) : fail(`--${name} takes a whole number above 0`);
+}
+
+function fail(message: string): never {
+  console.error(message);
+  process.exit(2);
+}

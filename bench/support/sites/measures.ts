@@ -1,0 +1,124 @@
+// The parts of the benchmark of sites.
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { eventually, type Host } from "../../../test/e2e/support/index.js";
+import { median } from "../cluster.js";
+import type { Figure } from "../network/figure.js";
+import { ports, type Setting, siteName } from "./setting.js";
+
+export interface Sizes {
+  readonly rounds: number;
+  readonly seconds: number;
+  readonly sites: number;
+  readonly steadySeconds: number;
+}
+
+/** Each proxy can take this load, so their delays can be compared. */
+const offeredRate = 1_000;
+const steadyRate = 2_000;
+const caddySteadySeconds = 30;
+/** The client leaves out the requests that were due during a long stall. */
+const rateShareMin = 0.99;
+
+export async function compare({ host, visitor }: Setting, { rounds, seconds }: Sizes): Promise<readonly Figure[]> {
+  const sides = Object.entries(ports).map(([name, port]) => ({
+    name,
+    port,
+    rates: [] as number[],
+    p99s: [] as number[],
+  }));
+  for (let round = 0; round < rounds; round++) {
+    for (const { name, port, rates, p99s } of sides) {
+      const { stdout } = await visitor.machine.run([
+        "wrk",
+        "-t1",
+        "-c64",
+        `-d${seconds}s`,
+        `https://${siteName}:${port}/`,
+      ]);
+      if (/Non-2xx|(connect|read|write) [1-9]/.test(stdout)) throw new Error(`${name}: ${stdout}`);
+      rates.push(Number(/Requests\/sec: +([\d.]+)/.exec(stdout)?.[1]));
+      const posts = await visitor.startPosts(host, siteName, { port, rate: offeredRate, seconds, protocols: "http1" });
+      const { p99Ms, failures } = await posts.report;
+      if (failures.length > 0) throw new Error(`${name}: ${failures.join("\n")}`);
+      p99s.push(p99Ms);
+    }
+  }
+  const rates = sides.map((side) => ({
+    what: `${side.name}: 64 clients`,
+    value: median(side.rates),
+    unit: "requests/s",
+  }));
+  const p99s = sides.map(({ name, p99s: all }) => ({
+    what: `${name}: 99th percentile at ${offeredRate} requests/s`,
+    value: median(all),
+    unit: "ms",
+  }));
+  const rivals = (figures: readonly Figure[]) => figures.slice(1).map(({ value }) => Number(value.toFixed(2)));
+  return [
+    ...rates.map((each, at) => (at === 0 ? { ...each, atLeast: Math.max(...rivals(rates)) } : each)),
+    ...p99s.map((each, at) => (at === 0 ? { ...each, atMost: Math.min(...rivals(p99s)) } : each)),
+  ];
+}
+
+export async function steady({ host, visitor }: Setting, { steadySeconds }: Sizes): Promise<readonly Figure[]> {
+  const figures: Figure[] = [];
+  for (const name of ["Skep", "Caddy"] as const) {
+    const isOurs = name === "Skep";
+    const seconds = isOurs ? steadySeconds : Math.min(steadySeconds, caddySteadySeconds);
+    const posts = { port: ports[name], rate: steadyRate, seconds, protocols: "http1" } as const;
+    const { report } = await visitor.startPosts(host, siteName, posts);
+    let tracked = 0;
+    for (let isOver = false; !isOver; tracked = Math.max(tracked, await trackedMax(host))) {
+      isOver = (await Promise.race([report, sleep(5_000)])) !== undefined;
+    }
+    const { perSecond, failed, p99Ms } = await report;
+    const bar = (target: Partial<Figure>) => (isOurs ? target : {});
+    figures.push(
+      {
+        what: `${name}: ${seconds} s`,
+        value: perSecond,
+        unit: "requests/s",
+        ...bar({ atLeast: steadyRate * rateShareMin }),
+      },
+      { what: `${name}: failed`, value: failed, unit: "requests", ...bar({ atMost: 0 }) },
+      { what: `${name}: 99th percentile`, value: p99Ms, unit: "ms" },
+      { what: `${name}: tracked in one namespace`, value: tracked, unit: "connections", ...bar({ atMost: 29_999 }) },
+    );
+  }
+  return figures;
+}
+
+/** Looks at the host, its balancer and its containers. */
+async function trackedMax(host: Host): Promise<number> {
+  const count = "cat /proc/sys/net/netfilter/nf_conntrack_count";
+  const script = `${count}; for each in /run/netns/* /run/docker/netns/*; do nsenter --net=$each ${count}; done`;
+  return Math.max(...(await host.exec(["sh", "-c", script])).stdout.trim().split("\n").map(Number));
+}
+
+/** Each site has a service without tasks, and a certificate in a secret of its own. */
+export async function change({ host, visitor, bundle }: Setting, { rounds, sites }: Sizes): Promise<readonly Figure[]> {
+  const Data = Buffer.from(bundle).toString("base64");
+  const create = async (Name: string): Promise<void> => {
+    await host.daemon.http.ok("POST", "/secrets/create", { body: { Name, Data } });
+    const Labels = { "skep.http": `${Name}.sites.test:80`, "skep.http.certificate": Name };
+    const spec = { TaskTemplate: { ContainerSpec: { Image: "nginx" } }, Mode: { Replicated: { Replicas: 0 } } };
+    await host.daemon.http.ok("POST", "/services/create", { body: { Name, Labels, ...spec } });
+  };
+  const names = Array.from({ length: sites }, (_, at) => `s${at}`);
+  while (names.length > 0) await Promise.all(names.splice(0, 20).map(create));
+  const times: number[] = [];
+  // The first round also waits for the sites above.
+  for (let round = 0; round <= rounds; round++) {
+    const name = `r${round}.sites.test`;
+    const beganMs = performance.now();
+    await host.skep(["service", "update", "-d", "--label-add", `skep.http.redirect=${name}`, "app"]);
+    await eventually(() => visitor.get(host, `https://${name}/`), { what: name, withinMs: 300_000, everyMs: 100 });
+    if (round > 0) times.push((performance.now() - beganMs) / 1_000);
+  }
+  const served = Number((await host.exec(["sh", "-c", "sort -u /run/skep-proxy-*/*/routes.map | wc -l"])).stdout);
+  return [
+    { what: "routes that the proxy has", value: served, unit: "routes", atLeast: sites },
+    { what: `a change among ${sites} sites`, value: median(times), unit: "s", atMost: 5 },
+  ];
+}

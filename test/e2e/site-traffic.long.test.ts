@@ -1,0 +1,157 @@
+// Traffic through the proxy of real hosts, while services, sites and the daemon change. SKEP_POSTS and SKEP_UPDATES make
+// a shorter run.
+
+import { createHash, X509Certificate } from "node:crypto";
+import { cpSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { chromium } from "playwright-core";
+import { afterAll, beforeAll, expect, onTestFailed, onTestFinished, test } from "vitest";
+import { needs, programPath } from "../support/programs.js";
+import { skepProgram } from "./support/daemon.js";
+import { eventually, type Host, type Hosts, startHosts } from "./support/index.js";
+import { onRealHosts } from "./support/on-real-hosts.js";
+import { proxyPids, siteImage, Visitor } from "./support/site-traffic/index.js";
+import { startSwarm } from "./support/swarm.js";
+
+const postsMin = Number(process.env["SKEP_POSTS"] ?? 50_000);
+const updates = Number(process.env["SKEP_UPDATES"] ?? 10);
+const reloadsPerUpdate = 3;
+const slow = { timeoutMs: 300_000 };
+
+onRealHosts(...needs(["haproxy", "openssl", "chromium"], "traffic to sites"), () => {
+  let hosts: Hosts;
+  let manager: Host;
+  let door: Host;
+  let visitor: Visitor;
+
+  beforeAll(async () => {
+    hosts = await startHosts(2, { images: [siteImage] });
+    [manager, door] = [hosts.host(1), hosts.host(2)];
+    visitor = await Visitor.start(hosts);
+    await startSwarm(hosts);
+    await manager.skep(["swarm", "update", "--dispatcher-heartbeat", "20s"]);
+    await manager.skep(["secret", "create", "tls", "-"], { input: visitor.authority.bundle(["*.sites.test"]) });
+    const create = (name: string, replicas: number, routes: string) => {
+      const labels = ["--label", `skep.http=${routes}`, "--label", "skep.http.certificate=tls"];
+      const update = ["--update-order", "start-first", "--update-monitor", "1s"];
+      const words = ["service", "create", "-d", "--name", name, `--replicas=${replicas}`, ...labels, ...update];
+      return manager.skep([...words, siteImage.name]);
+    };
+    await create("shop", 2, "shop.sites.test:80");
+    await create("chat", 1, "chat.sites.test:80,rpc.sites.test:50051/h2c");
+    await create("other", 0, "other.sites.test:80");
+    for (const name of ["shop", "chat"]) await visitor.untilServed(door, `https://${name}.sites.test/`);
+  }, 400_000);
+
+  afterAll(() => hosts?.end());
+
+  test("updates, reloads and an upgrade lose no POST and cut no stream", { timeout: 1_200_000 }, async () => {
+    onTestFailed(() => console.error(door.daemon.log(40), manager.daemon.log(40)));
+    const page = await openChat();
+    expect(await page.textContent("h1")).toBe("Shop");
+    expect(await page.evaluate("performance.getEntriesByType('navigation')[0].nextHopProtocol")).toBe("h2");
+    await page.evaluate(`new Promise((resolve, reject) => {
+      window.got = [];
+      window.socket = new WebSocket("wss://chat.sites.test/socket");
+      socket.onmessage = ({ data }) => got.push("socket " + data);
+      socket.onerror = reject;
+      socket.onopen = () => (new EventSource("/events").onmessage = ({ data }) => resolve(got.push("event " + data)));
+    })`);
+    const posts = await visitor.startPosts(door, "shop.sites.test", {
+      rate: 500,
+      seconds: 1_100,
+      minimum: postsMin,
+      protocols: "both",
+    });
+    onTestFinished(async () => void (await posts.stop()));
+
+    let changes = 0;
+    const changeOtherSite = async (): Promise<void> => {
+      const name = `r${++changes}.sites.test`;
+      await manager.skep(["service", "update", "-d", "--label-add", `skep.http.redirect=${name}`, "other"]);
+      await visitor.untilServed(door, `https://${name}/`);
+    };
+    for (let update = 1; update <= updates; update++) {
+      const updated = manager.skep(["service", "update", "-q", "--env-add", `VERSION=${update}`, "shop"], slow);
+      const reloaded = (async () => {
+        for (let count = 0; count < reloadsPerUpdate; count++) await changeOtherSite();
+      })();
+      await Promise.all([updated, reloaded]);
+    }
+    const before = await proxyPids(door);
+    await door.killDaemon("SIGTERM");
+    door.daemon.program = nextRelease();
+    await door.startDaemon();
+    await eventually(async () => (await proxyPids(door)).some((pid) => !before.includes(pid)), {
+      what: "the next release reloads the proxy",
+      withinMs: 120_000,
+      everyMs: 500,
+    });
+    await changeOtherSite();
+    const report = await posts.stop();
+    console.info(JSON.stringify({ ...report, updates, changes }));
+
+    expect(report.failures).toEqual([]);
+    expect(report.sent).toBeGreaterThanOrEqual(postsMin);
+    expect(report.tasks).toBeGreaterThan(updates);
+    await page.evaluate('socket.send("last"), fetch("/event/last")');
+    // A stream that was cut would have opened again, with a second "event open".
+    const got = () => page.evaluate("got.toSorted()");
+    await expect.poll(got, { timeout: 60_000 }).toEqual(["event last", "event open", "socket last"]);
+    await page.close();
+    await expect.poll(() => proxyPids(door), { timeout: 120_000, interval: 500 }).toHaveLength(1);
+  });
+
+  test("an upload of 1 GB streams through a small proxy", { timeout: 600_000 }, async () => {
+    const file = join(visitor.folder, "upload");
+    await visitor.machine.run(["truncate", "-s", "1G", file]);
+    const upload = [...visitor.curl(door, "https://chat.sites.test/upload"), "-T", file];
+    expect((await visitor.machine.run(upload, { timeoutMs: 550_000 })).stdout).toMatch(new RegExp(` ${2 ** 30}$`));
+    const { stdout } = await door.exec(["cat", `/proc/${(await proxyPids(door)).at(-1)}/status`]);
+    expect(Number(/VmHWM:\s+(\d+) kB/.exec(stdout)?.[1])).toBeLessThan(100_000);
+  });
+
+  test("a gRPC client gets its answer and its status", async () => {
+    const client = `
+      const grpc = require(${JSON.stringify(resolve("node_modules/@grpc/grpc-js"))});
+      const trust = grpc.credentials.createSsl(require("node:fs").readFileSync(process.argv[1]));
+      const names = { "grpc.ssl_target_name_override": "rpc.sites.test", "grpc.default_authority": "rpc.sites.test" };
+      const client = new grpc.Client("ipv4:${door.address}:443", trust, { ...names, "grpc.enable_http_proxy": 0 });
+      const call = client.makeBidiStreamRequest("/shop.Shop/Echo", Buffer.from, String);
+      call.on("data", (text) => (console.log(text), text === "one" ? call.write("two") : call.end())).write("one");
+      call.on("status", ({ code }) => (console.log("status", code), client.close()));`;
+    const command = [process.execPath, "-e", client, visitor.authority.root.certificateFile];
+    expect((await visitor.machine.run(command)).stdout).toBe("one\ntwo\nstatus 0\n");
+  });
+
+  /** Chromium runs in the visitor's network, and trusts the key of the sites' authority. */
+  async function openChat() {
+    const executablePath = join(visitor.folder, "chromium");
+    const enter = `nsenter --target=${visitor.machine.pid} --net`;
+    writeFileSync(executablePath, `#!/bin/sh\nexec ${enter} ${programPath("chromium")} "$@"\n`, { mode: 0o755 });
+    const { publicKey } = new X509Certificate(visitor.authority.intermediate.certificate);
+    const key = createHash("sha256").update(publicKey.export({ type: "spki", format: "der" }));
+    const args = [
+      `--host-resolver-rules=MAP *.sites.test ${door.address}, MAP * ~NOTFOUND`,
+      `--ignore-certificate-errors-spki-list=${key.digest("base64")}`,
+      ...["--disable-background-networking", "--no-proxy-server", "--disable-gpu"],
+    ];
+    const browser = await chromium.launch({ executablePath, args });
+    onTestFinished(() => browser.close());
+    const page = await browser.newPage();
+    page.setDefaultTimeout(120_000);
+    await page.goto("http://chat.sites.test/page");
+    expect(page.url()).toBe("https://chat.sites.test/page");
+    return page;
+  }
+
+  /** No earlier release has sites. So this is a copy of the checkout that writes another configuration. */
+  function nextRelease(): readonly string[] {
+    const folder = join(door.folder, "next");
+    for (const name of ["bin", "dist", "package.json"]) cpSync(name, join(folder, name), { recursive: true });
+    symlinkSync(resolve("node_modules"), join(folder, "node_modules"));
+    const path = join(folder, "dist/daemon.js");
+    writeFileSync(path, readFileSync(path, "latin1").replace("timeout tunnel 24h", "timeout tunnel 25h"), "latin1");
+    return [...skepProgram.slice(0, -1), join(folder, "bin/skep.js")];
+  }
+});
