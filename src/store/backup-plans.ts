@@ -17,6 +17,7 @@ import {
   isBindFolder,
   isCopyLost,
   isGlobal,
+  isJob,
   isResponsive,
   isVolumeName,
   localDataOf,
@@ -87,7 +88,8 @@ function volumePlan(view: View, id: string, row: Volume | undefined, writers: re
   const service = [...(owner ? [owner] : []), ...writers].find(isLabelled) ?? owner ?? writers[0];
   const spec = service && specOf(view, service);
   const slot = Math.max(1, row?.slot ?? 0);
-  const labels = spec ? lastingLabelsOf(spec) : record.labels;
+  // A job may outlast its service, and must not undo that service's labels.
+  const labels = spec && (!isJob(spec) || isLabelled(service)) ? lastingLabelsOf(spec) : record.labels;
   const obstacle = service && hasDriverOptions(view, service, id, slot) ? driverOptions : obstacleOf(view, row);
   return {
     id,

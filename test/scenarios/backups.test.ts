@@ -2,6 +2,8 @@
 
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { SwarmError, sleep } from "../../src/base/index.js";
+import { TransferResult, TransferStep } from "../../src/gen/skep/v1/transfer.js";
+import { createInsight } from "../../src/manager/insight/index.js";
 import { latestSnapshot, type Restic } from "../../src/model/index.js";
 import { contentOf } from "../../src/sim/cluster/data/files.js";
 import { homeHost, prune } from "../../src/sim/cluster/data/workload.js";
@@ -38,7 +40,6 @@ async function start(options: Partial<SimServiceOptions> = {}, clusterOptions: S
     state: async (name = "data") =>
       new RegExp(`^${name}=(.*)$`, "m").exec((await skep("backup ls --format {{.Name}}={{.State}}")).out)?.[1],
     problems: async () => {
-      const { createInsight } = await import("../../src/manager/insight/index.js");
       const { control } = cluster.leading ?? expect.unreachable();
       const list = createInsight(async () => undefined).problems(control, control.view, {}, cluster.clock.now());
       return list.Problems.map(({ Kind }) => Kind).filter((kind) => kind.startsWith("backup"));
@@ -279,7 +280,7 @@ describe("faults", () => {
 describe("a backup meets", () => {
   const events: Record<string, (w: World) => unknown> = {
     "a drain": ({ cluster }) => cluster.user.setAvailability(homeHost(cluster)?.name ?? "", "DRAIN"),
-    "an update": ({ cluster }) => cluster.user.setImage("db", "nginx:2"),
+    "an update": ({ cluster }) => cluster.user.force("db"),
     "an election": ({ cluster }) => cluster.managers.leader?.manager?.handOver(),
     "the death of the leader": ({ cluster }) => {
       const { leader } = cluster.managers;
@@ -300,12 +301,9 @@ describe("a backup meets", () => {
     const w = await start({ constraints: ["node.role==worker"] }, { managers: 3 });
     const { cluster } = w;
     await w.init();
-    for (const [round, delayMs] of delaysMs.entries()) {
+    for (const delayMs of delaysMs) {
       const confirmed = cluster.data?.writes.confirmed.count ?? 0;
-      cluster.clock.after(
-        delayMs,
-        () => void (name === "an update" ? cluster.user.setImage("db", `nginx:${round}`) : events[name]?.(w)),
-      );
+      cluster.clock.after(delayMs, () => void events[name]?.(w));
       await expectSaved(w);
       await cluster.advance(25_000);
       const last = w.stored().find(({ snapshot }) => snapshot.id === w.record().last?.id) ?? expect.unreachable();
@@ -335,6 +333,61 @@ describe("a backup meets", () => {
   });
 });
 
+describe("a backup beside", () => {
+  test("a canary saves the volume before and after the promotion", async () => {
+    const w = await start({ labels: { "skep.canary": "1", "skep.data.writers": "many" } }, { hasData: false });
+    await w.init();
+    w.cluster.clock.after(350, () => void w.cluster.user.setImage("db", "nginx:2"));
+    await expectSaved(w);
+    await w.cluster.advance(20_000);
+    expect(w.cluster.tasks("db").some(({ isCanary }) => isCanary)).toBe(true);
+    await expectSaved(w);
+    await w.cluster.do(w.cluster.user.steer("promote", "db"));
+    await expectSaved(w);
+    await w.cluster.advance(20_000);
+    expect([w.cluster.running("db").length, await w.state()]).toEqual([1, "ok"]);
+  });
+
+  test("a cron job on the same volume fails no run of the job", async () => {
+    const w = await start({}, { hasData: false });
+    const labels = { "skep.cron": "*/2 * * * * *", "skep.cron.history": "100" };
+    await w.cluster.do(
+      w.cluster.user.create({ name: "tick", mode: "replicated-job", volume: "data", sim: "exit=0@1s", labels }),
+    );
+    await w.init();
+    for (let count = 0; count < 5; count++) await expectSaved(w);
+    const { out } = await w.skep("job history --format {{.State}} tick");
+    expect([/complete/i.test(out), /failed/i.test(out)], out).toEqual([true, false]);
+  });
+});
+
+test("a dump runs in the task of the present spec, and a service without a task gets its files saved", async () => {
+  const w = await start({ labels: { "skep.backup.dump": "dump --all" } });
+  const { transfers } = w.cluster.leading ?? expect.unreachable();
+  const run = transfers.run.bind(transfers);
+  const dumps: unknown[] = [];
+  // Simulated containers run no commands.
+  vi.spyOn(transfers, "run").mockImplementation(async (nodeId, order, ...rest) => {
+    if (order.step !== TransferStep.DUMP) return run(nodeId, order, ...rest);
+    dumps.push(order.dump);
+    return TransferResult.fromPartial({ saved: { id: "dump", bytes: 1 } });
+  });
+  await w.init();
+  await w.cluster.do(w.cluster.user.setImage("db", "nginx:2"));
+  await w.cluster.advance(200);
+  expect((await w.skep("backup run data")).out).toContain("data: saved a dump");
+  const taskIds = w.cluster
+    .tasks("db")
+    .toSorted((a, b) => a.revision - b.revision)
+    .map(({ id }) => id);
+  expect(dumps).toEqual(taskIds.map((taskId) => ({ taskId, argv: ["dump", "--all"] })));
+  expect(w.snapshots()).toEqual([]);
+  await w.cluster.do(w.cluster.user.scale("db", 0));
+  await w.cluster.advance(5_000);
+  await expectSaved(w);
+  expect(w.snapshots().map(({ kind }) => kind)).toEqual(["files"]);
+});
+
 describe("what users see", () => {
   test("backup ls names the data that no backup holds, and plan and explain say what is saved", async () => {
     const w = await start({ labels: { "skep.backup": "0 * * * *", "skep.backup.keep": "90d" } }, { hasData: false });
@@ -362,11 +415,14 @@ Target: ${url}
     );
   });
 
-  test("a removed service's labels still hold for its volume", async () => {
-    const w = await start({ labels: { "skep.backup": "off" } });
+  test("a removed service's labels still hold for its volume, also while a job names it", async () => {
+    const w = await start({ labels: { "skep.backup": "off" } }, { hasData: false });
+    await w.cluster.do(
+      w.cluster.user.create({ name: "job", mode: "replicated-job", volume: "data", sim: "exit=0@1s" }),
+    );
     await w.init();
     await w.cluster.do(w.cluster.user.remove("db"));
     await w.jump(dayMs);
-    expect([w.snapshots(), w.snapshots("state").length]).toEqual([[], 2]);
+    expect([w.snapshots(), w.record().labels, w.snapshots("state").length]).toEqual([[], { "skep.backup": "off" }, 2]);
   });
 });
