@@ -1,11 +1,12 @@
 // Types the tutorial into shells on three hosts without Node, and compares what the page says that they print. Only the
-// addresses, the join token and the authority are replaced.
+// addresses, the join token, the authority and the bucket are replaced.
 
-import { readFileSync, writeFileSync } from "node:fs";
+import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { needs } from "../support/programs.js";
+import { needs, programPath } from "../support/programs.js";
 import { BareHost } from "./support/bare-host.js";
+import { startBucket } from "./support/bucket.js";
 import { eventually, startHosts } from "./support/index.js";
 import { SUBNET } from "./support/network.js";
 import { onRealHosts } from "./support/on-real-hosts.js";
@@ -14,19 +15,26 @@ import { nginxImage, postgresImage } from "./support/stand-ins.js";
 import { testDeb } from "./support/tarball.js";
 
 const page = readFileSync("docs/learn/tutorial.md", "utf8").replaceAll("10.0.0.", `${SUBNET}.`);
-const programs = ["systemd", "dpkg-deb", "haproxy", "pebble", "nginx", "postgres", "rsync"] as const;
+const programs = ["systemd", "dpkg-deb", "haproxy", "pebble", "nginx", "postgres", "rsync", "restic", "weed"] as const;
 
 onRealHosts(...needs([...programs], "the tutorial"), () => {
-  test("works as written, and prints what the page shows", { timeout: 780_000 }, async () => {
+  test("works as written, and prints what the page shows", { timeout: 1_200_000 }, async () => {
     const { deb } = await testDeb();
     await using hosts = await startHosts(3, { images: [] });
     const pebble = await Pebble.start(hosts);
     await pebble.point("shop.example.com", hosts.all);
     pebble.trustOn(hosts.host(1));
     const images = [nginxImage(imageOf("nginx")), postgresImage(imageOf("postgres"))];
-    const all = await Promise.all(hosts.all.map((host) => BareHost.start(hosts, host, images, [deb])));
+    const files = [deb, programPath("restic")];
+    const all = await Promise.all(hosts.all.map((host) => BareHost.start(hosts, host, images, files)));
+    // This package has no restic, so each host gets its own.
+    await Promise.all(all.map((host) => host.type("install restic /usr/local/bin/")));
     writeFileSync(join(hosts.host(1).folder, "compose.yaml"), /```yaml\n(.+?)```/s.exec(page)?.[1] ?? "");
-    const [before = [], after = []] = page.split("Switch h3 off.").map(stepsOf);
+    const bucket = await startBucket(hosts);
+    copyFileSync(bucket.envFile, join(hosts.host(1).folder, "keys.env"));
+    const text = page.replace("s3:https://s3.example.com/shop", bucket.url);
+    expect(text).not.toContain("s3.example.com");
+    const [before = [], after = []] = text.split("Switch h3 off.").map(stepsOf);
     expect([before.length, after.length]).not.toContain(0);
 
     let token = "";
