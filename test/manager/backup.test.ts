@@ -229,6 +229,12 @@ describe("the restored swarm", () => {
     expect([kept?.home, kept?.stale, kept?.isUnverified, kept?.move]).toEqual(["w1", ["m2"], true, undefined]);
   });
 
+  test("makes no backups until a user resumes them", async () => {
+    const cluster = Cluster.fromPartial({ ...memory.store.cluster, backups: { target: "/mnt/backups" } });
+    await memory.writer.update((tx) => tx.put("cluster", cluster));
+    expect((await restored(await backup())).cluster?.backups).toEqual({ ...cluster.backups, isSuspended: true });
+  });
+
   test("continues at a version far above any version written after the backup", async () => {
     expect((await restored(await backup())).version).toBeGreaterThan(memory.store.version + 999_999_999);
   });
