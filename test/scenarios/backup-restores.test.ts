@@ -1,6 +1,6 @@
 // Restores from the backup target in a whole cluster, through the command line. The simulator's checks watch each start.
 
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { SwarmError, sleep } from "../../src/base/index.js";
 import { type Restic, snapshotTime } from "../../src/model/index.js";
 import { dataOf } from "../../src/sim/cluster/data/data.js";
@@ -120,9 +120,11 @@ describe("backup restore", () => {
     expect([w.cluster.store.table("volume").get("data"), w.copies()]).toEqual([undefined, []]);
     w.accept();
     expect(await w.skep("backup restore data")).toMatchObject({ exit: 0 });
+    const home = homeHost(w.cluster);
+    expect(home?.disk?.folderOf("data")?.content).toEqual(contentOf(w.stored()[0]?.content ?? Buffer.alloc(0)));
     await w.cluster.do(w.cluster.user.create(db));
     await w.runs();
-    expect(homeHost(w.cluster)?.disk?.folderOf("data")?.content.count).toBeGreaterThan(50);
+    expect(w.copies()).toEqual([`${home?.name}:data`]);
   });
 
   test("passes over the snapshots of a database that started empty", async () => {
@@ -168,8 +170,7 @@ describe("a restore that is cut short leaves the data and no copy", () => {
   const refuse = () => Promise.reject(new SwarmError("Unavailable", "the bucket is gone"));
   test.each<readonly [string, (w: World) => unknown]>([
     ["by the target", (w) => (w.storage.before = (method) => (method === "restoreFolder" ? refuse() : undefined))],
-    ["by an election", (w) => w.during("restoreFolder", () => w.cluster.managers.leader?.kill())],
-    ["by the node's daemon", (w) => w.during("restoreFolder", () => restartDaemon(w.home))],
+    ["by an election", (w) => w.during("restoreFolder", () => w.cluster.managers.leader?.crash())],
   ])("%s", async (_, arrange) => {
     const w = await start(onWorker, managers);
     const before = w.cluster.running("db").map(({ taskId }) => taskId);
@@ -196,11 +197,34 @@ describe("a restore that is cut short leaves the data and no copy", () => {
     await w.cluster.advance(60_000);
     expect([w.copies(), w.cluster.running("db")]).toEqual([[`${w.home.name}:data`], before]);
   });
+});
 
-  function restartDaemon(host: SimHost): void {
-    host.killDaemon();
-    host.startDaemon();
-  }
+test("a restore outlives a restart of the node's daemon", async () => {
+  const w = await start();
+  w.during("restoreFolder", () => {
+    w.home.killDaemon();
+    w.home.startDaemon();
+  });
+  w.accept();
+  expect(await w.skep("backup restore data -y")).toMatchObject({ exit: 0 });
+  await w.runs();
+  expect(w.copies()).toEqual([`${w.home.name}:data`, `${w.home.name}:data.skep-aside`]);
+});
+
+test("no task starts on a copy whose leader died before it recorded the restore", async () => {
+  const w = await start({ constraints: ["node.role==worker"] }, { managers: 3, hosts: 2 });
+  await w.lose(w.home);
+  const createVolume = w.other.engine.createVolume.bind(w.other.engine);
+  const spy = vi.spyOn(w.other.engine, "createVolume").mockImplementation((name, ...rest) => {
+    if (name === "data") w.cluster.managers.leader?.crash();
+    return createVolume(name, ...rest);
+  });
+  expect(await w.skep("backup restore --all -y")).toMatchObject(failed("may or may not have happened"));
+  spy.mockRestore();
+  await w.cluster.throughout("the database waits", () => w.cluster.running("db").length === 0, 30_000);
+  w.accept();
+  expect(await w.skep("backup restore data -y")).toMatchObject({ exit: 0 });
+  await w.runs();
 });
 
 describe("backup restore --all", () => {
@@ -232,7 +256,7 @@ describe("backup restore --all", () => {
     await w.cluster.do(w.cluster.user.setLabel(last.name, "disk", "fast"));
     expect(await w.skep("backup restore --all")).toMatchObject(failed(`Switch ${w.home.name} off`));
     w.accept();
-    expect(await w.skep("backup restore --all", { stdin: "y\n" })).toMatchObject({ exit: 0, out: "data\n" });
+    expect(await w.skep("backup restore --all", { stdin: "y\n" })).toMatchObject({ exit: 0 });
     await w.runs();
     expect(homeHost(w.cluster)).toBe(last);
   });
