@@ -6,9 +6,11 @@ import type { VolumeNode, VolumeProblem, VolumeRecord } from "./volume.js";
 
 type Facts = Omit<VolumeRecord, "Problems">;
 
-/** The worst problem comes first. */
-export function problemsOfVolume(record: Facts, nowMs?: number): readonly VolumeProblem[] {
-  return [lostHome(record, nowMs), leftBehind(record), failedMove(record)].flatMap((problem) => problem ?? []);
+/** The worst problem comes first. `hasSnapshot`: the backup target has the volume. */
+export function problemsOfVolume(record: Facts, nowMs?: number, hasSnapshot = false): readonly VolumeProblem[] {
+  return [lostHome(record, nowMs, hasSnapshot), leftBehind(record), failedMove(record)].flatMap(
+    (problem) => problem ?? [],
+  );
 }
 
 /** The record with a problem for each anonymous volume that is below it. */
@@ -27,7 +29,7 @@ export function withNestedProblems(record: VolumeRecord, nested: readonly Nested
 
 type ProblemCheck = (record: Facts) => VolumeProblem | undefined;
 
-function lostHome(record: Facts, nowMs: number | undefined): VolumeProblem | undefined {
+function lostHome(record: Facts, nowMs: number | undefined, hasSnapshot: boolean): VolumeProblem | undefined {
   const { Name, Home, Loss, Services } = record;
   if (Home === undefined || (Home.State === "ready" && !Loss) || Services.length === 0) return undefined;
   const [state, ...first] = lossOf(record, Home);
@@ -38,6 +40,7 @@ function lostHome(record: Facts, nowMs: number | undefined): VolumeProblem | und
     Message: `The ${dataName(Name)} of ${Services.join(", ")} ${state}.`,
     WouldHelp: [
       ...first,
+      ...(hasSnapshot ? [`'skep backup restore ${Name}' to restore its latest backup`] : []),
       ...(isBindFolder(Name) ? [] : restores(record, Home, nowMs)),
       isAway ? `${forget} if ${Home.Hostname} is lost for good` : forget,
     ],

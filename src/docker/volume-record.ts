@@ -1,7 +1,8 @@
 // Turns the row of a volume into JSON.
 
 import { millis } from "../base/index.js";
-import { type Node, NodeState } from "../gen/skep/v1/objects.js";
+import type { BackupRecord } from "../gen/skep/v1/backup_record.js";
+import { type Cluster, type Node, NodeState } from "../gen/skep/v1/objects.js";
 import { HomeCopyState, MovePhase, type Volume } from "../gen/skep/v1/volume.js";
 import { isCopyLost } from "../model/index.js";
 import { timeText } from "./json/write.js";
@@ -11,13 +12,20 @@ import { problemsOfVolume } from "./volume-problems.js";
 type Nodes = { get(id: string): Node | undefined };
 type NodeTable = Nodes & { by(index: "hostname", key: string): Iterable<Node> };
 
+interface Tables {
+  readonly cluster: Cluster | undefined;
+  table(name: "node"): NodeTable;
+  table(name: "backup"): { get(id: string): BackupRecord | undefined };
+}
+
 /** With `nowMs`, the remedies give the age of a stale copy instead of its date. */
 export function encodeVolumeRecord(
   row: Volume,
   services: readonly string[],
-  nodes: NodeTable,
+  view: Tables,
   nowMs?: number,
 ): VolumeRecord {
+  const nodes = view.table("node");
   const { id, home, move, failure, warning } = row;
   const abandoned = row.abandoned.flatMap(({ nodeId }) => (nodes.get(nodeId) ? [encodeVolumeNode(nodeId, nodes)] : []));
   const record: Omit<VolumeRecord, "Problems"> = {
@@ -45,7 +53,8 @@ export function encodeVolumeRecord(
     }),
     ...(warning && { Warning: { Message: warning.message, At: timeText(warning.at) } }),
   };
-  return { ...record, Problems: problemsOfVolume(record, nowMs) };
+  const hasSnapshot = view.cluster?.backups !== undefined && view.table("backup").get(id)?.last !== undefined;
+  return { ...record, Problems: problemsOfVolume(record, nowMs, hasSnapshot) };
 }
 
 function encodeLoss(row: Volume, nodes: NodeTable): Pick<VolumeRecord, "Loss" | "Rejoined" | "Stale"> {

@@ -170,7 +170,7 @@ describe("a restore that is cut short leaves the data and no copy", () => {
   const refuse = () => Promise.reject(new SwarmError("Unavailable", "the bucket is gone"));
   test.each<readonly [string, (w: World) => unknown]>([
     ["by the target", (w) => (w.storage.before = (method) => (method === "restoreFolder" ? refuse() : undefined))],
-    ["by an election", (w) => w.during("restoreFolder", () => w.cluster.managers.leader?.crash())],
+    ["by an election", (w) => w.during("restoreFolder", () => w.cluster.managers.leader?.manager?.handOver())],
   ])("%s", async (_, arrange) => {
     const w = await start(onWorker, managers);
     const before = w.cluster.running("db").map(({ taskId }) => taskId);
@@ -211,12 +211,12 @@ test("a restore outlives a restart of the node's daemon", async () => {
   expect(w.copies()).toEqual([`${w.home.name}:data`, `${w.home.name}:data.skep-aside`]);
 });
 
-test("no task starts on a copy whose leader died before it recorded the restore", async () => {
+test("no task starts on a copy whose leader stepped down while the copy got its name", async () => {
   const w = await start({ constraints: ["node.role==worker"] }, { managers: 3, hosts: 2 });
   await w.lose(w.home);
   const createVolume = w.other.engine.createVolume.bind(w.other.engine);
   const spy = vi.spyOn(w.other.engine, "createVolume").mockImplementation((name, ...rest) => {
-    if (name === "data") w.cluster.managers.leader?.crash();
+    if (name === "data") w.cluster.managers.leader?.manager?.handOver();
     return createVolume(name, ...rest);
   });
   expect(await w.skep("backup restore --all -y")).toMatchObject(failed("may or may not have happened"));
@@ -240,6 +240,9 @@ describe("backup restore --all", () => {
   test("fills a new disk of the home without a question", async () => {
     const w = await start();
     await w.wipe(w.home);
+    expect((await w.skep("service explain db")).out).toContain(
+      "'skep backup restore data' to restore its latest backup",
+    );
     w.accept();
     expect(await w.skep("backup restore --all")).toMatchObject({ exit: 0, out: "data\n" });
     await w.runs();

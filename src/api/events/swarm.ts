@@ -72,7 +72,7 @@ function volumeEvent(
   const id = (row ?? previous)?.id ?? "";
   if (row === undefined) return { type: "volume", action: "remove", id, attributes: { name: id }, time: now };
   const factsOf = (volume: Volume) => {
-    const record = encodeVolumeRecord(volume, [], view.table("node"));
+    const record = encodeVolumeRecord(volume, [], view);
     return { node: record.Home?.Hostname ?? "", state: stateOfHome(record), stale: String(volume.stale.length) };
   };
   const [old, facts] = [previous && factsOf(previous), factsOf(row)];

@@ -46,7 +46,7 @@ function records({ control: { view } }: LeaderCall): ApiResponse {
   const namesOf = (id: string) => (users.get(id) ?? []).map(({ service }) => service.name).sort();
   return json(
     [...view.table("volume").all()].map((row) =>
-      withNestedProblems(encodeVolumeRecord(row, namesOf(row.id), view.table("node")), nested),
+      withNestedProblems(encodeVolumeRecord(row, namesOf(row.id), view), nested),
     ),
   );
 }
@@ -111,7 +111,7 @@ async function forget({ id: name, query, control, request }: LeaderCall): Promis
   const options = { force: query.flag("force"), home: query.get("home") };
   const row = requireForgettable(view, name, options);
   const services = (volumeUsers(view).get(name) ?? []).map(({ service }) => service.name).sort();
-  const before = encodeVolumeRecord(row, services, view.table("node"));
+  const before = encodeVolumeRecord(row, services, view);
   if (query.flag("dryRun") || before.Home === undefined) return { ...json(before), logFields: [] };
   await control.volumeRecords.forget(request.id, name, options);
   return { ...json(before), logFields: [{ name, node: before.Home.Hostname }] };

@@ -47,7 +47,7 @@ export function buildSurvey(
     );
     const services = named.map(({ service }) => service.name).sort();
     return {
-      ...withNestedProblems(encodeVolumeRecord(stored ?? Volume.fromPartial({ id: name }), services, nodes), nested),
+      ...withNestedProblems(encodeVolumeRecord(stored ?? Volume.fromPartial({ id: name }), services, view), nested),
       Copies: copies.sort((a, b) => Number(b.Role === "home") - Number(a.Role === "home")),
     };
   });

@@ -30,7 +30,7 @@ export function dataHelp(view: View, { cause, volume }: DataWait, nowMs: number)
     case "down":
     case "removed":
     case "missing":
-      return (row && encodeVolumeRecord(row, ["its service"], view.table("node"), nowMs).Problems[0]?.WouldHelp) ?? [];
+      return (row && encodeVolumeRecord(row, ["its service"], view, nowMs).Problems[0]?.WouldHelp) ?? [];
     case "folder":
       return [`copy or mount ${volume} on a suitable node`, `the label ${dataLabel}=prefer to start without it`];
     case "drained":

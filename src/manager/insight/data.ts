@@ -40,7 +40,7 @@ export function volumeRecords(view: View): readonly VolumeRecord[] {
   const rowless = [...new Set(nested.flatMap(({ ids }) => ids))].filter((id) => !view.table("volume").get(id));
   return [...view.table("volume").all(), ...rowless.map((id) => Volume.fromPartial({ id }))].map((row) => {
     const services = (users.get(row.id) ?? []).map(({ service }) => service.name).sort(compareNatural);
-    return withNestedProblems(encodeVolumeRecord(row, services, view.table("node")), nested);
+    return withNestedProblems(encodeVolumeRecord(row, services, view), nested);
   });
 }
 
@@ -63,7 +63,7 @@ export function explainData(
   if (rows.size === 0) return undefined;
   const { nested } = anonymousVolumesOf(view, service);
   const records = [...rows]
-    .map((row) => withNestedProblems(encodeVolumeRecord(row, [service.name], view.table("node"), nowMs), nested))
+    .map((row) => withNestedProblems(encodeVolumeRecord(row, [service.name], view, nowMs), nested))
     .sort((a, b) => b.Problems.length - a.Problems.length || compareNatural(a.Name, b.Name));
   return {
     Policy: dataPolicyOf(spec, view.cluster),
