@@ -301,7 +301,9 @@ onRealHosts("a swarm with backups", { timeout: 2 * timeoutMs }, () => {
 
       expect(await content()).toBe(saved);
       expect(await skep("service exec shop_db cat /run/secrets/password")).toBe("open sesame");
-      expect(await skep("service logs --raw shop_db")).not.toContain("STARTED EMPTY");
+      // The logs of the lost hosts are missing, so the command fails.
+      const { stdout: log, text } = await attempt("service logs --raw shop_db");
+      expect([text.includes("ready to accept"), log.includes("STARTED EMPTY")]).toEqual([true, false]);
       expect((await hostOf("shop_files")).name).toBe("h4");
       expect(await treeOf(h(4), "shop_files")).toBe(savedTree);
       expect(existsSync(volumePath(h(4), "shop_data"))).toBe(false);

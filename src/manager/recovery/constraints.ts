@@ -22,6 +22,6 @@ export function unmetConstraints(view: View, nodeId: string): readonly UnmetCons
   return [...services.keys()].toSorted().map((text) => ({
     Constraint: text,
     Services: [...new Set(services.get(text))].toSorted(),
-    FormerNodes: formerNodes.get(text)?.toSorted() ?? [],
+    FormerNodes: [...new Set(formerNodes.get(text))].toSorted(),
   }));
 }
