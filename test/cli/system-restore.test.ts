@@ -1,7 +1,7 @@
 // `system restore TARGET` through the real API, with a restic in memory and a node that only reads the state.
 
 import { expect, test } from "vitest";
-import { Api, type RestoreOptions } from "../../src/api/index.js";
+import { Api, type BackupRestores, type RestoreOptions } from "../../src/api/index.js";
 import { systemClock } from "../../src/base/host/index.js";
 import { SwarmError, silentLog, silentMetrics, singleChunk } from "../../src/base/index.js";
 import { runCli } from "../../src/cli/index.js";
@@ -38,7 +38,7 @@ async function restore(flags: string, options: Partial<FakeWorldOptions> & { rea
   let state = "";
   const node = Object.assign(new FakeNode(), {
     state: () => ({ ...new FakeNode().state(), local: "inactive" }),
-    backupRestores: () => ({ unmetConstraints: (id: string) => unmetConstraints(store, id) }),
+    backupRestores: () => ({ unmetConstraints: (id: string) => unmetConstraints(store, id) }) as BackupRestores,
     restore: async (given: RestoreOptions, backup: AsyncIterable<Uint8Array>) => {
       if (options.isLocked && given.unlockKey !== unlockKey)
         throw new SwarmError("FailedPrecondition", "it needs its unlock key", { code: "needs-unlock-key" });
