@@ -1,5 +1,7 @@
 // The keys that the stock CLI rejects or loses: each reaches the spec, or has a warning.
+
 import { expect, test } from "vitest";
+import { checkRoutes } from "../../src/compose/index.js";
 import { load } from "./support.js";
 
 async function convert(keys: string, rest = "") {
@@ -148,4 +150,11 @@ test("a local volume of two services gives a warning only if one of them has sev
   expect(await warningsWith("")).toEqual([]);
   expect(await warningsWith(", scale: 2")).toEqual([warning]);
   expect(await warningsWith(", deploy: {mode: global}")).toEqual([warning]);
+});
+
+test("a name that redirects cannot have a route of another service", async () => {
+  const labels = "skep.http: 'a.test:80', skep.http.redirect: b.test";
+  const other = "  api: {image: a, deploy: {labels: {skep.http: 'b.test/api:80'}}}";
+  const { stack } = await convert(`deploy: {labels: {${labels}}}`, other);
+  expect(() => checkRoutes(stack.services)).toThrow(/b\.test\S* is also a site of demo_/);
 });
