@@ -46,7 +46,7 @@ test("a name that redirects has no port", () => {
 
 test("only plain characters pass, whatever the text is", () => {
   const random = new SeededRandom(7);
-  const pieces = [..."ab1.-/:*, \n\0\"'#%{}\\$_~ü。／℀", "..", "http://", "/h2c", ":80", "xn--"];
+  const pieces = [..."ab1.-/:*, \n\0\"'#%{}\\$_~ü。／℀".split(""), "..", "http://", "/h2c", ":80", "xn--"];
   let accepted = 0;
   for (let round = 0; round < 20_000; round++) {
     let text = "shop.test/api:80";

@@ -141,7 +141,7 @@ async function withCanary(labels: Record<string, string>) {
   };
   return {
     ...site,
-    async serve(seconds: number, canaryErrors: number, perSecond = 5) {
+    serve: async (seconds: number, canaryErrors: number, perSecond = 5) => {
       for (let second = 0; second < seconds && service().updateStatus?.canary; second++) {
         send(false, 9 * perSecond, 0.01);
         send(true, perSecond, canaryErrors);

@@ -18,7 +18,7 @@ export interface Controlled extends MemoryStore {
   readonly control: Control;
   readonly rotated: unknown[];
   /** A new request id. */
-  request(): string;
+  readonly request: () => string;
 }
 
 export async function controlled(): Promise<Controlled> {
