@@ -156,17 +156,15 @@ describe.skipIf(!hasRelease(thirdRelease))(...title, () => {
     await expectNoRemains();
   });
 
-  test.each(["home", "leader"] as const)("restic is killed on the %s", async (victim) => {
+  test.each(["home", "leader"] as const)("restic is killed on the %s, and the run is repeated", async (victim) => {
     const { running, containerId, leader } = await runUntil(victim === "home" ? "uploading" : "copying");
     // The leader saves the state after the volume.
     const host = victim === "home" ? home : leader;
+    const kills = (): number => leader.daemon.log(10_000).split("restic was killed").length;
+    const before = kills();
     process.kill(await until("restic runs", () => resticBelow(host.daemon.pid ?? 0, "backup"), 50), "SIGKILL");
-    await running;
-    await until(
-      "the killed run has failed",
-      async () => (await statuses()).some(({ State }) => State === "failed"),
-      50,
-    );
+    await until("the leader has noted the kill", () => kills() > before);
+    await expectSaved(running);
     await expectSaved(attempt("backup run"));
     expect((await db.expectWhole()).containerId).toBe(containerId);
     await expectNoRemains();
