@@ -4,6 +4,9 @@ import type { Repository } from "../gen/skep/v1/transfer.js";
 import { backupTargetKind, parseBackupTarget } from "../model/index.js";
 import { placeOf } from "./failures.js";
 
+/** ssh writes its errors to this file, because restic may exit before it has passed them on. */
+export const sshLogName = "ssh.log";
+
 export interface Access {
   readonly env: Readonly<Record<string, string>>;
   /** The value of `--option`. Empty: none. */
@@ -39,7 +42,7 @@ export function accessOf(repository: Repository, folder: string): Access {
   ];
   return {
     env,
-    option: `sftp.args=-F /dev/null -i ${folder}/key ${settings.map((each) => `-o${each}`).join(" ")}`,
+    option: `sftp.args=-F /dev/null -E ${folder}/${sshLogName} -i ${folder}/key ${settings.map((each) => `-o${each}`).join(" ")}`,
     files: { key, hosts: `${hostKeys.replace(/^/gm, "target ")}\n` },
   };
 }

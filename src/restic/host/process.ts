@@ -10,7 +10,7 @@ import type { Duplex, Readable } from "node:stream";
 import { systemClock } from "../../base/host/index.js";
 import { atMost, drained, onAbort, SwarmError, usualNiceness, usualPriorityScript } from "../../base/index.js";
 import type { Repository } from "../../gen/skep/v1/transfer.js";
-import { accessOf } from "../access.js";
+import { accessOf, sshLogName } from "../access.js";
 import { failureOf, parseComplaint, ResticFailure } from "../failures.js";
 import { type Patience, tickMs, type Verdict, Watchdog, type Work } from "../watchdog.js";
 
@@ -64,7 +64,7 @@ export async function* runRestic(
   const folder = join(memoryFolder, `skep-restic-${randomUUID()}`);
   const run = new Run(await start(program, invocation, folder), invocation, patience);
   try {
-    yield* run.output();
+    yield* run.output(join(folder, sshLogName));
   } finally {
     if (await run.end()) await rm(folder, { recursive: true, force: true });
   }
@@ -127,7 +127,7 @@ class Run {
     this.#cleanups = [() => clearInterval(timer), onAbort(signal, (reason) => this.#stop(reason))];
   }
 
-  async *output(): AsyncGenerator<Buffer, void, void> {
+  async *output(sshLogPath: string): AsyncGenerator<Buffer, void, void> {
     try {
       for await (const chunk of this.#streams.stdout as Readable) {
         const resume = this.#whileReaderWorks();
@@ -142,7 +142,8 @@ class Run {
     if (code === 0) return;
     if (code === undefined) throw new SwarmError("Aborted", "restic was killed, perhaps for lack of memory");
     await atMost(systemClock, tickMs, this.#complaintsRead);
-    throw failureOf(this.#repository, code, this.#lines);
+    const sshLog = await readFile(sshLogPath, "utf8").catch(() => "");
+    throw failureOf(this.#repository, code, [...(sshLog.slice(-lineLengthMax).match(/.+/g) ?? []), ...this.#lines]);
   }
 
   /** True: restic ended by itself. Otherwise the shell's child cleans up. */
