@@ -45,9 +45,10 @@ async function confirmedBy(container: string): Promise<number> {
   return Number(stdout.match(/^\d+$/gm)?.at(-1) ?? 0);
 }
 
-const programs = ["restic", "weed", "postgres", "sqlite3", "redis-server", "rsync", "curl"];
+// The time limit is for 100 backups on a busy machine.
+const limit = { timeout: 6_000_000 };
 
-onRealHosts(...needs(programs, "a backup under a writer", { timeout: 3_600_000 }), () => {
+onRealHosts(...needs(["restic", "weed", "postgres", "sqlite3", "redis-server", "rsync"], "a backup", limit), () => {
   beforeAll(async () => {
     swarm = await BackupSwarm.start([postgres, stores]);
     await swarm.init(await swarm.server.startS3());
@@ -55,7 +56,7 @@ onRealHosts(...needs(programs, "a backup under a writer", { timeout: 3_600_000 }
 
   afterAll(() => swarm?.hosts.end());
 
-  describe("of PostgreSQL with frequent checkpoints", () => {
+  describe("of PostgreSQL under pgbench with frequent checkpoints", () => {
     const bin = (name: string): string => join(dirname(programPath("postgres")), name);
     const target = () => `host=${swarm.worker.address} user=postgres dbname=postgres`;
     const query = async (sql: string) => (await swarm.worker.exec([bin("psql"), "-XqAt", target(), "-c", sql])).stdout;

@@ -152,6 +152,18 @@ describe(...needs(["restic"], "restic", { timeout: 240_000 }), () => {
       await expect(hasty.snapshots(repository("state", url), signal)).rejects.toThrow("is unreachable");
   });
 
+  test(...needs(["ssh"], "passes on why ssh failed"), async () => {
+    const server = createServer()
+      .on("connection", (socket) => socket.resetAndDestroy())
+      .listen(0, "127.0.0.1");
+    await once(server, "listening");
+    onTestFinished(() => void server.close());
+    sh("ssh-keygen -q -t ed25519 -N '' -f key");
+    const env = { SFTP_PRIVATE_KEY: sh("cat key"), SFTP_HOST_KEY: sh("cat key.pub") };
+    const url = `sftp://nobody@127.0.0.1:${(server.address() as AddressInfo).port}//backups`;
+    await expect(restic.snapshots(repository("state", url, env), signal)).rejects.toThrow("is unreachable");
+  });
+
   test("says that a host has no restic, or one that is too old", async () => {
     const usable = () => new HostRestic({ folders: [folder] }).requireUsable(volume, signal);
     await expect(usable()).rejects.toThrow("restic is not installed");
