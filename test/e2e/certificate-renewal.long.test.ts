@@ -7,27 +7,36 @@ import { onRealHosts } from "./support/on-real-hosts.js";
 import { Pebble } from "./support/pebble.js";
 import { leaderOf, setHeartbeat, startSwarm } from "./support/swarm.js";
 
-const renewals = Number(process.env["SKEP_RENEWALS"] ?? 5);
+const renewals = 5;
+/** A killed daemon must be back within a third of this time. A busy machine needs a longer life. */
+const lifeSeconds = Number(process.env["SKEP_CERTIFICATE_SECONDS"] ?? 120);
+const timeout = (renewals + 3) * lifeSeconds * 1000;
 
-onRealHosts(...needs(["pebble", "haproxy"], "certificates of two minutes"), () => {
-  test("are renewed while each order loses its leader, and no handshake fails", { timeout: 900_000 }, async () => {
+onRealHosts(...needs(["pebble", "haproxy"], `certificates of ${lifeSeconds} s`), () => {
+  test("are renewed while each order loses its leader, and no handshake fails", { timeout }, async () => {
     await using hosts = await startHosts(3, { images: [web("1")] });
     const h1 = hosts.host(1);
-    const pebble = await Pebble.start(hosts, { lifeSeconds: 120 });
+    const pebble = await Pebble.start(hosts, { lifeSeconds });
     await startSwarm(hosts, { managers: 3 });
     await setHeartbeat(h1, "4s");
     await h1.skep(["swarm", "update", ...pebble.flags]);
     await pebble.point("shop.test", hosts.all);
     await h1.skep(["service", "create", "-d", "--name", "web", "--label", "skep.http=shop.test:80", "web:1"]);
     const until = (what: string, look: () => unknown, everyMs = 500) =>
-      eventually(look, { what, withinMs: 120_000, everyMs }).catch((error: unknown) => {
+      eventually(look, { what, withinMs: lifeSeconds * 1000, everyMs }).catch((error: unknown) => {
         throw new Error([error, ...hosts.all.map(({ daemon }) => daemon.log(25))].join("\n\n"));
       });
     await until("HTTPS works", () => Promise.all(hosts.all.map((host) => pebble.fetch("shop.test", host))));
 
     const log = join(hosts.run.path, "handshakes.log");
     const addresses = hosts.all.map(({ address }) => address);
-    const client = [resolve("test/e2e/support/handshakes.mjs"), "shop.test", pebble.rootFile, "900", ...addresses];
+    const client = [
+      resolve("test/e2e/support/handshakes.mjs"),
+      "shop.test",
+      pebble.rootFile,
+      `${timeout / 1000}`,
+      ...addresses,
+    ];
     await pebble.machine.start([process.execPath, ...client], log);
     const lines = () => readFileSync(log, "utf8").split("\n").slice(0, -1);
     const serialsAt = (address: string) => new Set(lines().filter((line) => line.startsWith(`${address} ok`))).size;
