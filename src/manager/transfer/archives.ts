@@ -3,7 +3,7 @@
 // A snapshot is a staging copy on the volume's own node. A restore is PREPARE, UNPACK, COMMIT and
 // INSTALL. Closing the answer ends the work.
 
-import { childController, newId, SwarmError } from "../../base/index.js";
+import { childController, newId, SwarmError, Upload } from "../../base/index.js";
 import { NodeState } from "../../gen/skep/v1/objects.js";
 import {
   type ArchiveEvent,
@@ -22,7 +22,6 @@ import { Backup } from "./backup.js";
 import { type ProgressReporter, streamEvents } from "./events.js";
 import { VolumeLocks } from "./locks.js";
 import { Restore, type RestoreModules, type RestoreOrder } from "./restore.js";
-import { Upload } from "./upload.js";
 import { requireHarmlessRestore, requireWholeBackup } from "./whole-volume.js";
 
 /** @limit Volumes: backups and restores of volumes at once */

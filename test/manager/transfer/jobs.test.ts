@@ -1,13 +1,12 @@
 // The leader's and a node's side of a step together, in virtual time.
 
 import { expect, test } from "vitest";
-import { silentLog, silentMetrics, sleep } from "../../../src/base/index.js";
+import { silentLog, silentMetrics, sleep, Upload } from "../../../src/base/index.js";
 import { EmbeddedEngine } from "../../../src/engine/index.js";
 import { TransferStep } from "../../../src/gen/skep/v1/transfer.js";
 import { NodeCalls } from "../../../src/manager/dispatcher/node-calls.js";
 import { TransferJobs } from "../../../src/manager/transfer/index.js";
 import { Pipes } from "../../../src/manager/transfer/pipes.js";
-import { Upload } from "../../../src/manager/transfer/upload.js";
 import { SeededRandom, VirtualClock } from "../../../src/sim/index.js";
 import type { View } from "../../../src/store/index.js";
 import { memoryVolumeFiles } from "../../../src/worker/index.js";

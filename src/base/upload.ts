@@ -1,7 +1,8 @@
-// The archive that a client sends in pieces. It holds one piece, and takes the next when the node has that one.
+// A file that a client sends in pieces. It holds one piece, and takes the next when its reader has that one.
 
-import { type Clock, SwarmError, Wake } from "../../base/index.js";
-import type { Bytes } from "./pipes.js";
+import type { Clock } from "./clock.js";
+import { SwarmError } from "./errors.js";
+import { Wake } from "./wake.js";
 
 /** A request waits this long for room. It is shorter than the time in which a forwarded request must be answered. */
 const backpressureWaitMs = 10_000;
@@ -53,7 +54,7 @@ export class Upload {
     this.#spaceFreed.notify();
   }
 
-  async *read(onRead: (length: number) => void, signal: AbortSignal): Bytes {
+  async *read(onRead: (length: number) => void, signal: AbortSignal): AsyncIterable<Uint8Array> {
     for (;;) {
       const piece = this.#piece;
       if (piece === undefined) {
@@ -69,6 +70,6 @@ export class Upload {
   }
 
   #offsetError(offset: number): SwarmError {
-    return new SwarmError("InvalidArgument", `invalid offset ${offset}: the restore has ${this.#length} bytes`);
+    return new SwarmError("InvalidArgument", `invalid offset ${offset}: the upload has ${this.#length} bytes`);
   }
 }
