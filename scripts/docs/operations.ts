@@ -48,6 +48,20 @@ interface UnlockKey {
   /** The key that encrypts the backup. */
   "Skep-Unlock-Key"?: string;
 }
+interface ImageName {
+  /** With a tag or a digest. */
+  name: string;
+}
+interface ForStack {
+  /** The stack that owns the image. */
+  stack?: string;
+}
+interface OfBlob extends ForStack, AtOffset {
+  /** Of the unpacked bytes. */
+  digest: string;
+  /** The unpacked bytes, if they are known. More are refused. */
+  size?: number;
+}
 type Input = { query: AtOffset; body: Bytes; answer: { Offset: number } };
 type Rebalance = {
   body: {
@@ -274,6 +288,23 @@ export interface Operations {
   "POST /backups/off": { status: 200 };
   /** Requests backups. They run after the answer. */
   "POST /backups/run": { body: api.BackupRunRequest; answer: api.BackupRequests };
+
+  /** Lists the images that the managers store. */
+  "GET /images": { query: Partial<ImageName>; answer: api.StoredImage[] };
+  /** Gives the digest and the platforms of a stored image, as Docker's `/distribution` does for a registry. */
+  "GET /images/distribution": { query: ImageName; answer: api.DistributionInspect };
+  /** Gives the platforms of the nodes that satisfy the constraints. Refuses a caller that cannot push. */
+  "POST /images/platforms": { query: ForStack; body: { Constraints?: string[] }; answer: { Platforms: string[] } };
+  /** Gives those configs and layers that the caller must upload, by the digests of their unpacked bytes. */
+  "POST /images/missing": { query: ForStack; body: { Digests: string[] }; answer: { Digests: string[] } };
+  /** Sends the next bytes of a config or layer, in gzip. The caller chooses the id. */
+  "POST /uploads/{id}/input": { query: OfBlob; body: Bytes; answer: { Offset: number } };
+  /** Ends an upload. Repeat the request until the answer is true. */
+  "POST /uploads/{id}/close": { query: OfBlob; answer: { Stored: boolean } };
+  /** Makes an image of uploaded configs and layers. Services can use it once the list calls it ready. */
+  "POST /images/create": { query: ForStack; body: api.ImageCreateRequest; status: 201; answer: { ID: string } };
+  /** Removes the stored images that no revision names. */
+  "POST /images/prune": { query: ForStack; answer: { ImagesDeleted: string[] } };
 
   /** Lists the logins to registries, without their credentials. */
   "GET /registries": { answer: api.RegistryLogin[] };

@@ -28,6 +28,7 @@ import { type Control, type ServiceRequest, type StackRequest, type View } from 
 import type {
   ArchiveEvent,
   Execs,
+  ImageIntake,
   LogPart,
   LogSelector,
   NetworkAttacher,
@@ -155,6 +156,8 @@ export interface SwarmNode {
   backupRestores?(): BackupRestores | undefined;
   /** The scheduled backups, while this node leads. */
   backups?(): ScheduledBackups | undefined;
+  /** Uploads of images, while this node leads. */
+  imageIntake?(): ImageIntake | undefined;
   /** Logs of services and tasks, while this node leads. */
   logs(): Logs | undefined;
   /** Commands in the containers of tasks, while this node leads. */

@@ -18,6 +18,7 @@ export type ObjectKind =
   | "stack"
   | "registry"
   | "site"
+  | "image"
   | "credential"
   | "move"
   | "swarm"

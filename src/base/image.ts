@@ -74,3 +74,8 @@ function familiarName(domain: string, path: string): string {
 function withSuffix(name: string, tag: string | undefined, digest: string | undefined): string {
   return name + (tag === undefined ? "" : `:${tag}`) + (digest === undefined ? "" : `@${digest}`);
 }
+
+/** Only SHA-256 names content here. */
+export function isDigest(value: unknown): value is string {
+  return typeof value === "string" && /^sha256:[0-9a-f]{64}$/.test(value);
+}

@@ -36,6 +36,7 @@ export * from "./queue.js";
 export * from "./random.js";
 export * from "./registry-credentials.js";
 export * from "./split-command.js";
+export * from "./stored-image.js";
 export * from "./text.js";
 export * from "./throttled-log.js";
 export * from "./time-merge.js";

@@ -18,6 +18,7 @@ import { parseUnlockKey } from "../manager/ca/index.js";
 import type { Control } from "../manager/control/index.js";
 import type {
   Execs,
+  ImageIntake,
   NetworkAttacher,
   NodeVolumes,
   Quorum,
@@ -144,6 +145,10 @@ export class LocalNode implements SwarmNode {
 
   backupRestores(): BackupRestores | undefined {
     return this.member?.manager?.leading?.recovery;
+  }
+
+  imageIntake(): ImageIntake | undefined {
+    return this.member?.manager?.leading?.imageIntake;
   }
 
   execs(): Execs | undefined {

@@ -6,7 +6,13 @@ import { readFileSync } from "node:fs";
 import type { Server } from "node:http";
 import { credentialHelpers, openDisk, openLog, openMetrics, systemClock, systemRandom } from "../base/host/index.js";
 import { deferred, type Log, messageOf } from "../base/index.js";
-import { DockerEngine, type EmbeddedEngine, type EngineAddress, parseEngineAddress } from "../engine/index.js";
+import {
+  DockerEngine,
+  type EmbeddedEngine,
+  type EngineAddress,
+  parseEngineAddress,
+  type ServeImage,
+} from "../engine/index.js";
 import { httpGet } from "../manager/autoscaler/host/index.js";
 import { accessPki, createPki } from "../manager/ca/host/index.js";
 import { hostAcme } from "../manager/certificates/host/index.js";
@@ -31,6 +37,7 @@ import { type Api, serveApi } from "./api/serve.js";
 import { findApiSocket } from "./api/socket-path.js";
 import { waitForSwarmState } from "./api/startup-wait.js";
 import { type DaemonOptions, parseDaemonFlags, UsageExit } from "./flags.js";
+import { openNodeRegistry } from "./images/index.js";
 import { LocalNode } from "./node.js";
 import { type HealthResult, serveHealth } from "./process/health.js";
 import { type LoopLag, lagMaxMs, watchLoopLag } from "./process/loop-lag.js";
@@ -93,9 +100,9 @@ export async function runDaemon(argv: readonly string[]): Promise<number> {
   }
 }
 
-async function engineAt(address: EngineAddress): Promise<DockerEngine | EmbeddedEngine> {
+async function engineAt(address: EngineAddress, serveImage: ServeImage): Promise<DockerEngine | EmbeddedEngine> {
   const modules = { clock: systemClock, random: systemRandom };
-  if (address.kind !== "embedded") return new DockerEngine({ address }, modules);
+  if (address.kind !== "embedded") return new DockerEngine({ address }, { ...modules, serveImage });
   const { openEngine } = await import("./on-demand/embedded-engine.js");
   return openEngine(address, modules);
 }
@@ -162,7 +169,8 @@ class Daemon {
     const opened: (() => Promise<void> | void)[] = [() => state.close()];
     try {
       await makePrivate(options.dataDir, log);
-      const engine = await engineAt(address);
+      const registry = openNodeRegistry(() => node.member, clock);
+      const engine = await engineAt(address, (...pull) => registry.serve(...pull));
       opened.unshift(() => engine.close());
       const version = SKEP_VERSION;
       const roleSockets = new HostRoleSockets(memoryFolderOf(options), (taskId, name) =>
@@ -234,7 +242,7 @@ class Daemon {
             api.answerTask({ ...task, request: { ...request, closed: () => signal } }),
         },
       );
-      const node = new LocalNode({ state, starter, version, clock, log });
+      const node: LocalNode = new LocalNode({ state, starter, version, clock, log });
       const { promise: ready, resolve: open } = deferred();
       const api: Api = await serveApi(options, {
         restic,

@@ -31,6 +31,7 @@ export { differences } from "./differences.js";
 export * from "./enum-names.js";
 export type { Labels } from "./fields.js";
 export type * from "./host-access.js";
+export type * from "./image.js";
 export type * from "./insight.js";
 export * from "./job.js";
 export { decodeLooseBase64, encodeUrlBase64 } from "./json/base64.js";

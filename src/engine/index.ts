@@ -6,7 +6,7 @@
 export { type EngineAddress, parseEngineAddress, type SocketAddress } from "./address.js";
 export * from "./attached.js";
 export { bounds as engineBounds } from "./bounds.js";
-export { DockerEngine } from "./docker/index.js";
+export { DockerEngine, type ServeImage } from "./docker/index.js";
 export * from "./embedded/index.js";
 export type * from "./engine.js";
 export type { ExecProcess } from "./exec.js";

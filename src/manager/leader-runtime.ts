@@ -11,6 +11,7 @@ import { type Acme, CertificateIssuer } from "./certificates/index.js";
 import { type CallWebhook, Control, LoginRefresher, type ManagerStatuses, VersionReaper } from "./control/index.js";
 import { Dispatcher } from "./dispatcher/index.js";
 import { ExecBroker } from "./exec/index.js";
+import { type AskManager, type Blobs, ImageKeeper, type ImageReplica, Intake } from "./images/index.js";
 import { publicProblems } from "./insight/index.js";
 import { LogBroker } from "./logs/index.js";
 import {
@@ -26,7 +27,7 @@ import { Notifier } from "./notifier/index.js";
 import { Cron, Enforcer, Orchestrator, Reaper } from "./orchestrator/index.js";
 import { Rebalancer } from "./rebalancer/index.js";
 import { Recovery } from "./recovery/index.js";
-import { BackupLoop, type SaveState } from "./scheduled-backups/index.js";
+import { BackupLoop, restoreLostImages, type SaveState } from "./scheduled-backups/index.js";
 import { ServiceMetrics } from "./service-metrics.js";
 import { offerSiteMetrics } from "./site-metrics.js";
 import { AnswerWatcher, TrafficWatcher } from "./traffic/index.js";
@@ -48,6 +49,8 @@ export interface LeaderRuntimeModules extends LoopModules {
   readonly acme?: Acme;
   readonly restic?: Restic | undefined;
   readonly saveState?: SaveState | undefined;
+  readonly imageFiles?: { readonly blobs: Blobs; readonly askManager: AskManager };
+  readonly imageReplica?: ImageReplica | undefined;
   readonly self: KnownManager;
   readonly consensus: Consensus;
   readonly readIndex: () => Promise<unknown>;
@@ -71,6 +74,7 @@ export class LeaderRuntime {
   readonly archives: Archives;
   readonly recovery: Recovery;
   readonly backups: BackupLoop;
+  readonly imageIntake: Intake | undefined;
   readonly usage: UsageCollector;
   readonly #scope: Scope;
   readonly #parts: Readonly<Record<string, { run(signal: AbortSignal): Promise<void> }>>;
@@ -110,7 +114,10 @@ export class LeaderRuntime {
     this.archives = new Archives({ ...modulesOf("mover"), ...archiving, signal: this.#scope.signal });
     this.recovery = new Recovery({ ...modules, ...archiving, archives: this.archives });
     const { locks } = this.archives;
-    this.backups = new BackupLoop({ ...modulesOf("backups"), ...archiving, locks, hooks: this.control.hooks });
+    const backupModules = { ...modulesOf("backups"), ...archiving, locks, hooks: this.control.hooks };
+    this.backups = new BackupLoop(backupModules);
+    const { imageReplica: replica } = modules;
+    this.imageIntake = replica && new Intake({ ...modules, replica, signal: this.#scope.signal });
     const sampling = {
       samples: (signal: AbortSignal) => this.usage.samples(signal),
       sampledSinceMs: (nodeId: string) => this.usage.sampledSinceMs(nodeId),
@@ -152,6 +159,8 @@ export class LeaderRuntime {
       answers: new AnswerWatcher({ ...modulesOf("traffic"), requests: proxies.requests }),
       metrics: new ServiceMetrics(modules),
       siteMetrics: { run: (signal) => offerSiteMetrics({ ...modules, proxies }, signal) },
+      imageRestorer: { run: (signal) => restoreLostImages(backupModules, signal) },
+      ...imageLoops(modulesOf("images")),
     };
   }
 
@@ -164,6 +173,13 @@ export class LeaderRuntime {
   stop(reason: string): Promise<void> {
     return this.#scope.stop(reason);
   }
+}
+
+function imageLoops(modules: LeaderRuntimeModules): { images?: ImageKeeper } {
+  const { imageFiles, imageReplica: replica, self, managerStatuses } = modules;
+  const managers = () => [...managerStatuses.all()].map(([nodeId, status]) => ({ ...status, nodeId }));
+  if (imageFiles === undefined || replica === undefined) return {};
+  return { images: new ImageKeeper({ ...modules, ...imageFiles, replica, nodeId: self.nodeId, managers }) };
 }
 
 function managerPeers(managerStatuses: ManagerStatuses): readonly { readonly nodeId: string; readonly addr: string }[] {

@@ -19,6 +19,7 @@ import { bootstrapSwarm, type NewSwarm } from "./bootstrap.js";
 import type { KeyPair, Pki } from "./ca/index.js";
 import type { Acme } from "./certificates/index.js";
 import type { CallWebhook, Control, ManagerStatuses } from "./control/index.js";
+import { type AskManager, type Blobs, ImageReplica } from "./images/index.js";
 import { exposeData, watchProblems } from "./insight/index.js";
 import { LeaderRuntime } from "./leader-runtime.js";
 import { localControl } from "./local-control.js";
@@ -69,6 +70,8 @@ export interface ManagerModules extends Omit<RaftModules, "stateMachine"> {
   readonly accessPki?: AccessPki;
   readonly askCredentialHelper?: AskCredentialHelper;
   readonly httpGet?: HttpGet;
+  /** Absent: this manager stores no images. */
+  readonly imageFiles?: { readonly blobs: Blobs; readonly askManager: AskManager };
   readonly callWebhook?: CallWebhook;
   readonly acme?: Acme;
   readonly restic?: Restic | undefined;
@@ -89,6 +92,7 @@ const handOverRetryMs = 100;
 
 export class Manager {
   readonly store: Store;
+  readonly images: ImageReplica | undefined;
   readonly #options: ManagerOptions;
   readonly #modules: ManagerModules;
   readonly #raft: RaftMember;
@@ -105,6 +109,7 @@ export class Manager {
   #writer: Writer | undefined;
   /** Earlier leading work that has not ended yet. */
   #previousStopped: Promise<void> = Promise.resolve();
+  #copyingImages: Promise<void> | undefined;
   #restart: Timer | undefined;
   #hasRemovedOthers = false;
   readonly #waiters = new Set<() => void>();
@@ -141,6 +146,7 @@ export class Manager {
     this.#self = { nodeId, raftId, addr };
     exposeData(metrics, () => this.leading && this.store);
     this.#directory = new Directory(this.#self, peers, this.store);
+    this.images = this.#newImageReplica();
     this.#peerActivity = new PeerActivity(clock);
     const seen = { raftId, directory: this.#directory, peerActivity: this.#peerActivity };
     this.#managerStatuses = managerStatusesOf({ ...seen, consensus: this.#raft });
@@ -234,6 +240,9 @@ export class Manager {
       managerStatuses: this.#managerStatuses,
       proxies: () => this.leading?.control.proxies(),
     };
+    this.#copyingImages = this.images?.run(this.#lifetime.signal).catch((error: unknown) => {
+      if (!this.#lifetime.signal.aborted) this.#options.onFatal(asError(error));
+    });
     void watchProblems(
       { ...this.#modules, ...source, isLeading: () => this.leading !== undefined },
       this.#lifetime.signal,
@@ -250,6 +259,7 @@ export class Manager {
     this.#lifetime.abort(new Error("the manager is stopping"));
     await this.#leaderRuntime?.stop("the manager is stopping");
     await this.#raft.stop();
+    await this.#copyingImages;
     await this.#previousStopped;
   }
 
@@ -307,6 +317,12 @@ export class Manager {
     }
   }
 
+  #newImageReplica(): ImageReplica | undefined {
+    const { imageFiles } = this.#modules;
+    const own = { nodeId: this.#self.nodeId, store: this.store, readIndex: () => this.readIndex() };
+    return imageFiles && new ImageReplica({ ...this.#modules, ...imageFiles, ...own, managers: () => this.managers });
+  }
+
   /** not leading → leading. The first leader of a new swarm writes its first rows before anything else. */
   #becomeLeader(term: number): void {
     const writer = this.store.lead(term);
@@ -337,6 +353,7 @@ export class Manager {
         managerStatuses: this.#managerStatuses,
         consensus: this.#raft,
         readIndex: () => this.readIndex(),
+        imageReplica: this.images,
         directory: this.#directory,
         peerActivity: this.#peerActivity,
       },

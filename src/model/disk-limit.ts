@@ -1,6 +1,6 @@
 // The swarm's disk limit: when a node removes old images, and when its disk counts as nearly full.
 
-import { familiarImage, parseImage, rpcError, truncate } from "../base/index.js";
+import { engineNameOf, familiarImage, parseImage, rpcError, truncate } from "../base/index.js";
 import type { DiskSpace } from "../gen/skep/v1/dispatcher.js";
 import { type Node, NodeState } from "../gen/skep/v1/objects.js";
 
@@ -64,7 +64,7 @@ export function diskPressureOf({ status }: Node): string | undefined {
 /** The same text for all spellings of a reference. A digest or an id names the content, whatever its repository is. */
 export function imageKey(reference: string): string {
   if (/^(sha256:)?[0-9a-f]{64}$/.test(reference)) return `sha256:${reference.slice(-64)}`;
-  const image = parseImage(reference);
+  const image = parseImage(engineNameOf(reference));
   if (image === undefined) return reference;
   return image.digest ?? familiarImage({ ...image, tag: image.tag ?? "latest" });
 }

@@ -63,7 +63,7 @@ export { onlyCopiesRefusal, onlyCopiesText } from "./only-copies.js";
 export { endedInOutage, isResponsive } from "./outage.js";
 export { expandPayload, type PayloadSources } from "./payload-template.js";
 export * from "./payloads.js";
-export { isPlatform, normalizeArchitecture, supportsAnyPlatform } from "./platform.js";
+export { buildPlatformOf, isPlatform, normalizeArchitecture, supportsAnyPlatform } from "./platform.js";
 export * from "./policy.js";
 export {
   checkPortConflicts,
@@ -108,6 +108,7 @@ export { dockerSocketPaths } from "./socket-paths.js";
 export { specWarnings } from "./spec-warnings.js";
 export { spreadDescriptors, spreadPath } from "./spread.js";
 export * from "./staging.js";
+export * from "./stored-images.js";
 export * from "./subnet.js";
 export * from "./subnet6.js";
 export type { LogPart, LogSelector, SwarmLine } from "./swarm-logs.js";

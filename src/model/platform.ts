@@ -24,3 +24,16 @@ export function supportsAnyPlatform(node: Platform | undefined, platforms: reado
       (platform.architecture === "" || normalizeArchitecture(platform.architecture) === architecture),
   );
 }
+
+const buildArchitectures: Readonly<Record<string, string>> = {
+  armv6l: "arm/v6",
+  armv7l: "arm/v7",
+  i386: "386",
+  i686: "386",
+};
+
+/** The platform for which to build a node's images, as `linux/arm64`. Undefined: the node has not named it yet. */
+export function buildPlatformOf(node: Platform | undefined): string | undefined {
+  if (!node?.os || !node.architecture) return undefined;
+  return `${node.os}/${buildArchitectures[node.architecture] ?? normalizeArchitecture(node.architecture)}`;
+}

@@ -43,6 +43,7 @@ export { fetchRoot, issueCertificate } from "./services/ca-client.js";
 export { dispatcherBinding } from "./services/dispatcher-binding.js";
 export { openSession, type SessionStream } from "./services/dispatcher-client.js";
 export { type ExecCalls, execBinding } from "./services/exec-binding.js";
+export { askForImage, imagesBinding } from "./services/images.js";
 export { logsBinding } from "./services/logs-binding.js";
 export type { DispatcherCalls, LeaderCalls, LogsCalls, ManagerCalls, MembersCalls } from "./services/manager-calls.js";
 export { membersBinding } from "./services/members-binding.js";

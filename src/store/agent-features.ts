@@ -1,5 +1,6 @@
 // What the agent of each release can do. A node announces its release as the level of the stored format that it reads.
 
+import { isStoredImage } from "../base/index.js";
 import type { Node } from "../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
 import { keepsUnhealthy, probeOf } from "../model/index.js";
@@ -27,6 +28,7 @@ export const firstLevels = {
   backups: 4,
   keepAnonymousVolumes: 4,
   checkMounts: 4,
+  pullStoredImages: 4,
   tellTime: 4,
   probes: 4,
 } as const;
@@ -51,6 +53,11 @@ export interface AgentRequirement {
 /** Parts of a spec that an older agent would ignore, so it gets no task with them. Sorted by level. */
 const requirements: readonly (AgentRequirement & { readonly isUsed: (spec: ServiceSpec) => boolean })[] = [
   { feature: "roleSockets", part: "the label skep.socket", isUsed: ({ task }) => task?.socket !== undefined },
+  {
+    feature: "pullStoredImages",
+    part: "an image that the managers store",
+    isUsed: ({ task }) => isStoredImage(task?.container?.image ?? ""),
+  },
   { feature: "serveSites", part: "the label skep.http", isUsed: ({ sites }) => sites !== undefined },
   { feature: "probes", part: "the label skep.unhealthy", isUsed: ({ task }) => keepsUnhealthy(task?.container) },
   { feature: "probes", part: "the label skep.probe", isUsed: ({ task }) => probeOf(task?.container) !== undefined },

@@ -25,6 +25,7 @@ const codes: Readonly<Record<TableName, TableCode>> = {
   config: TableCode.CONFIG,
   attachment: TableCode.ATTACHMENT,
   login: TableCode.LOGIN,
+  image: TableCode.IMAGE,
   outbox: TableCode.OUTBOX,
   acmeAccount: TableCode.ACME_ACCOUNT,
   certificate: TableCode.CERTIFICATE,

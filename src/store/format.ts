@@ -84,6 +84,7 @@ export const additions = {
   config: 2,
   attachment: 2,
   login: 2,
+  image: 4,
   outbox: 4,
   acmeAccount: 4,
   certificate: 4,

@@ -66,6 +66,7 @@ export {
   slotsWithData,
   slotWithHome,
 } from "./homes.js";
+export { findImage, imageIdOf, revisionsByImage } from "./images.js";
 export {
   autoscaledReplicasAfterRollback,
   networkLackingNodeAddress,

@@ -5,6 +5,7 @@ import type { Credential } from "../gen/skep/v1/access.js";
 import type { AuditPage } from "../gen/skep/v1/audit.js";
 import type { BackupRecord } from "../gen/skep/v1/backup_record.js";
 import type { AcmeAccount, SiteCertificate } from "../gen/skep/v1/certificates.js";
+import type { Image } from "../gen/skep/v1/images.js";
 import type { Login } from "../gen/skep/v1/login.js";
 import type { JournalEntry } from "../gen/skep/v1/move_in.js";
 import type { Outbox } from "../gen/skep/v1/notifications.js";
@@ -38,6 +39,7 @@ export interface Rows {
   config: Payload;
   attachment: Attachment;
   login: Login;
+  image: Image;
   outbox: Outbox;
   acmeAccount: AcmeAccount;
   certificate: SiteCertificate;
@@ -69,6 +71,7 @@ export interface Indexes {
   config: "name";
   attachment: "node";
   login: never;
+  image: "repository";
   outbox: never;
   acmeAccount: never;
   certificate: never;
@@ -130,6 +133,7 @@ export const indexRules: { readonly [T in TableName]: RulesOf<T> } = {
   config: { name: byField((config) => nameKey(payloadName(config))) },
   attachment: { node: byField((attachment) => attachment.nodeId) },
   login: {},
+  image: { repository: byField((image) => image.id.split("@", 1)[0] ?? "") },
   outbox: {},
   acmeAccount: {},
   certificate: {},

@@ -45,6 +45,7 @@ export { MemoryFolder, type PayloadFolder } from "./payloads/folder.js";
 export type { ProbeRequest, ProbeResult } from "./probe/probe.js";
 export { MemoryProxy } from "./proxy/memory.js";
 export type { Proxy } from "./proxy/proxy.js";
+export { Semaphore } from "./semaphore.js";
 export { type Connection, SessionRefused } from "./session.js";
 export { type LocalContent, type LocalState, MemoryState } from "./state.js";
 export type { TaskSummary } from "./task-summary.js";

@@ -60,6 +60,7 @@ function withWrites(tx: Transaction, { action, object }: Declaration, subject: S
     const { table, row } = change;
     if (table === "login" || (table === "backup" && object === "backups")) names.push(row.id);
     else if (table === "service") (object === "service" ? names : services).push(row.name);
+    else if (table === "image") name = row.id;
     else if (table === "network" && object === "network") ({ id, name } = row);
     else if (table === "volume" && row.move) changes.push(`to ${hostnameOf(tx, row.move.to)}`);
     else if (table === "credential" && action === "create" && row.rights) {

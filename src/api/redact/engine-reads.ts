@@ -8,10 +8,12 @@ import { openEngine } from "../ask-engine.js";
 import type { Call } from "../call.js";
 import { withText } from "../collect.js";
 import { describesContainers, withSwarmNetworks } from "../container-networks.js";
+import { Query } from "../decode/query.js";
 import { type ApiResponse, errorResponse, jsonHeaders, jsonText } from "../http.js";
 import type { EngineRoute, LocalRoute } from "../route.js";
 import type { Rule } from "./json-rules.js";
 import { seesHost } from "./sight.js";
+import { refuseImageIdFilters } from "./stored-images.js";
 
 /** The engine decodes a path before it chooses the handler. So a slash or a dot segment could reach another handler. */
 const plainName = /^\w[\w.-]*$/;
@@ -25,6 +27,7 @@ export async function readEngine(
   if (redact === undefined || (call.id !== "" && !plainName.test(call.id)))
     throw missingPermission({ ...route, path: "*", permission: "admin" }, call.rights);
   const path = route.path.replace("{id}", call.id);
+  refuseImageIdFilters(path, new Query(query));
   const answer = await openEngine(call, { method: "GET", path, query, signal: call.request.closed() });
   if (answer.status === 200 && redact === "nothing")
     return { status: 200, headers: jsonHeaders, body: { kind: "stream", stream: answer.body } };

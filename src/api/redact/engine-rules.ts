@@ -8,7 +8,8 @@ import {
   redactHealthTest,
   redactVariable,
 } from "../../model/index.js";
-import { changing, each, fields, hide, keep, only, text, words } from "./json-rules.js";
+import { changing, each, fields, hide, keep, only, type Rule, text, words } from "./json-rules.js";
+import { containerImage, imageEvent, listedContainerImage, listedImage } from "./stored-images.js";
 
 const options = fields(() => hide);
 const networkOptions = fields((name) => (isPublicNetworkOption(name) ? keep : hide));
@@ -17,16 +18,18 @@ const endpoint = changing({ DriverOpts: networkOptions });
 const networkSettings = changing({ Networks: fields(() => endpoint) });
 const mountPoints = each(only("Type Name Source Destination Driver Mode RW Propagation"));
 
-export const listedContainers = each(
-  only("Id Names Image ImageID Created Ports SizeRw SizeRootFs Labels State Status Health", {
-    Command: hide,
-    HostConfig: only("NetworkMode"),
-    NetworkSettings: networkSettings,
-    Mounts: mountPoints,
-  }),
-);
+const listedContainer = only("Id Names Image ImageID Created Ports SizeRw SizeRootFs Labels State Status Health", {
+  Command: hide,
+  HostConfig: only("NetworkMode"),
+  NetworkSettings: networkSettings,
+  Mounts: mountPoints,
+});
 
-export const container = only("Id Created Image Name RestartCount Driver Platform SizeRw SizeRootFs", {
+export const listedContainers = each((json) => listedContainerImage(listedContainer(json)));
+
+export const container: Rule = (json) => containerImage(containerFields(json));
+
+const containerFields = only("Id Created Image Name RestartCount Driver Platform SizeRw SizeRootFs", {
   Path: hide,
   Args: command,
   State: only("Status Running Paused Restarting OOMKilled Dead Pid ExitCode StartedAt FinishedAt", {
@@ -53,9 +56,8 @@ export const container = only("Id Created Image Name RestartCount Driver Platfor
   NetworkSettings: networkSettings,
 });
 
-export const images = each(
-  only("Id ParentId RepoTags RepoDigests Created Size SharedSize VirtualSize Labels Containers"),
-);
+const image = only("Id ParentId RepoTags RepoDigests Created Size SharedSize VirtualSize Labels Containers");
+export const images = each((json) => listedImage(image(json)));
 
 export const volume = only("Name Driver Mountpoint CreatedAt Labels Scope UsageData", { Options: options });
 export const volumes = only("Warnings", { Volumes: each(volume) });
@@ -81,4 +83,5 @@ export function publicAction(action: string): string {
     : action.replace(/:.*/s, `: ${hiddenValue}`);
 }
 
-export const event = changing({ Action: text(publicAction), status: text(publicAction) });
+const actions = changing({ Action: text(publicAction), status: text(publicAction) });
+export const event: Rule = (json) => imageEvent(actions(json));

@@ -13,6 +13,7 @@ import { containerRoutes } from "./containers.js";
 import { distributionRoutes } from "./distribution.js";
 import { execRoutes } from "./exec.js";
 import { historyRoutes } from "./history.js";
+import { imageRoutes } from "./images.js";
 import { insightRoutes } from "./insight.js";
 import { jobRoutes } from "./jobs.js";
 import { labelRoutes } from "./labels.js";
@@ -77,6 +78,7 @@ export const routes: readonly Route[] = [
   ...usageRoutes,
   ...auditRoutes,
   ...backupRoutes,
+  ...imageRoutes,
   ...migrationRoutes,
   ...payloadRoutes,
   ...rotationRoutes,

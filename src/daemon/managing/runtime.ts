@@ -1,17 +1,21 @@
 // One run of this node's manager. It includes the consensus, its loops, the links to other managers, and the port that
 // other nodes call.
 
+import { join } from "node:path";
 import { messageOf, Scope, SwarmError, sleep } from "../../base/index.js";
 import { NodeRole } from "../../gen/skep/v1/specs.js";
 import { RemovedNodes } from "../../manager/ca/index.js";
+import { BlobFolder } from "../../manager/images/host/index.js";
 import { Manager, type ManagerModules, type NewSwarm } from "../../manager/index.js";
 import { atOnce, nextTurn } from "../../raft/host/index.js";
 import {
+  askForImage,
   caBinding,
   dispatcherBinding,
   execBinding,
   type ForwardHandler,
   forwardBinding,
+  imagesBinding,
   joinMembers,
   LeaderLink,
   leaveMembers,
@@ -33,6 +37,7 @@ import type { NodeIdentity } from "../identity/index.js";
 import { AutolockReconciler, type NodeKeys } from "../keys/index.js";
 import { createBackup } from "../storage/backup.js";
 import { type MembershipRecord, withoutForcingFlag, withoutJoiningFlag } from "../storage/membership-record.js";
+import { folders, type State } from "../storage/state.js";
 import { announce, type MembershipStatus } from "./announce.js";
 import { LeaderLinks } from "./leader-links.js";
 import { renewUnrecordedCertificate } from "./unrecorded-certificate.js";
@@ -59,6 +64,7 @@ export interface ManagerRuntimeOptions {
 export interface ManagerRuntimeModules extends Omit<ManagerModules, "transport" | "nextTurn" | "atOnce" | "sealer"> {
   /** The release of this daemon. */
   readonly version: string;
+  readonly state: Pick<State, "dataDir">;
   readonly record: MembershipRecord;
   readonly identity: NodeIdentity;
   /** The keys that encrypt the log and the snapshots. */
@@ -190,7 +196,7 @@ export class ManagerRuntime {
 
   #newManager({ bootstrap, onFatal }: ManagerRuntimeOptions): Manager {
     const { nodeId, advertiseAddr, isJoining = false, isForcing = false, peers = [] } = this.#modules.record.current;
-    const { identity } = this.#modules;
+    const { identity, state, clock } = this.#modules;
     return new Manager(
       {
         nodeId,
@@ -211,6 +217,11 @@ export class ManagerRuntime {
             { nodeId, skepVersion: this.#modules.version, key: undefined },
             { ...this.#modules, manager: this.manager },
           ),
+        imageFiles: {
+          blobs: new BlobFolder(join(state.dataDir, folders.images), this.#modules),
+          askManager: (addr, request, signal) =>
+            askForImage({ addr, credentials: identity.current }, request, { clock, signal }),
+        },
         nextTurn,
         atOnce,
         transport: this.#links,
@@ -248,6 +259,7 @@ export class ManagerRuntime {
   #newServer(): RpcServer {
     const { identity, clock, log, metrics, answer, record } = this.#modules;
     const { manager } = this;
+    const { images } = manager;
     const calls: ManagerCalls = {
       root: () => manager.store.cluster?.rootCa?.certificate ?? identity.current.root,
       leader: () => manager.leading,
@@ -267,6 +279,7 @@ export class ManagerRuntime {
         logsBinding(calls, log),
         execBinding(() => manager.leading?.execs, log),
         pipeBinding(() => manager.leading?.transfers, log),
+        ...(images ? [imagesBinding((nodeId, request) => images.answer(nodeId, request), log)] : []),
         forwardBinding(
           {
             handle: answer,

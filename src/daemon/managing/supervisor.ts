@@ -38,7 +38,7 @@ const diskProbeBytes = 1024 * 1024;
 const diskProbePath = "disk.trial";
 
 export interface ManagerSupervisorModules extends Omit<ManagerRuntimeModules, "keys"> {
-  readonly state: Pick<State, "removeManager">;
+  readonly state: Pick<State, "dataDir" | "removeManager">;
   /** The host:port of managers, the most likely leader first. */
   readonly managers: () => readonly string[];
   /** Contains a manager's keys while the node is one. */

@@ -48,6 +48,8 @@ export const folders = {
   raftKey: "raft.key",
   /** A crash may leave this file behind while the key is written. */
   raftKeyTemp: "raft.key.tmp",
+  /** The layers of the stored images. */
+  images: "images",
   worker: "worker",
 } as const;
 

@@ -1,6 +1,6 @@
 // The client of a real Docker Engine. Each method of `Engine` is one bounded call of Docker's API.
 
-import { type Clock, isKind, SwarmError, sleep, tryParseJson } from "../../base/index.js";
+import { type Clock, engineNameOf, isKind, SwarmError, sleep, storedImageId, tryParseJson } from "../../base/index.js";
 import type { SocketAddress } from "../address.js";
 import type { AttachedContainer } from "../attached.js";
 import { bounds } from "../bounds.js";
@@ -48,9 +48,13 @@ import { parseVolumes } from "./volumes.js";
 
 type Request = Omit<Call, "quick"> & { readonly quick?: boolean };
 
+/** Offers a stored image to the engine while `pull` runs, which gets the value of X-Registry-Auth. */
+export type ServeImage = (id: string, pull: (auth: string) => Promise<void>, signal: AbortSignal) => Promise<void>;
+
 export class DockerEngine implements Engine {
   readonly #address: SocketAddress;
   readonly #clock: Clock;
+  readonly #serveImage: ServeImage | undefined;
   readonly #http: EngineHttp;
   readonly #liveness: Liveness;
   /**
@@ -76,7 +80,11 @@ export class DockerEngine implements Engine {
     },
   };
 
-  constructor(options: { readonly address: SocketAddress }, modules: { readonly clock: Clock }) {
+  constructor(
+    options: { readonly address: SocketAddress },
+    modules: { readonly clock: Clock; readonly serveImage?: ServeImage },
+  ) {
+    this.#serveImage = modules.serveImage;
     this.#address = options.address;
     this.#clock = modules.clock;
     this.#liveness = new Liveness({ ...modules, ping: () => this.ping(new AbortController().signal) });
@@ -101,7 +109,18 @@ export class DockerEngine implements Engine {
     );
   }
 
-  async pull(
+  pull(
+    image: string,
+    registryAuth: string,
+    onProgress: (progress: PullProgress) => void,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const id = storedImageId(image);
+    const pull = (auth: string): Promise<void> => this.#pull(image, auth, onProgress, signal);
+    return id !== undefined && this.#serveImage ? this.#serveImage(id, pull, signal) : pull(registryAuth);
+  }
+
+  async #pull(
     image: string,
     registryAuth: string,
     onProgress: (progress: PullProgress) => void,
@@ -126,7 +145,7 @@ export class DockerEngine implements Engine {
   async logDefaults(name: string, image: string, signal: AbortSignal): Promise<LogConfig> {
     if (this.#logDefaults) return this.#logDefaults;
     const request = { what: "read the default log driver", signal, boundMs: bounds.workMs };
-    const body = { Image: image, Entrypoint: ["true"], HostConfig: { NetworkMode: "none" } };
+    const body = { Image: engineNameOf(image), Entrypoint: ["true"], HostConfig: { NetworkMode: "none" } };
     // A daemon that ended here has left the container.
     await this.remove(name, signal);
     const id = await this.#create("/containers/create", { ...request, query: { name }, body });
@@ -144,7 +163,10 @@ export class DockerEngine implements Engine {
   async create(name: string, config: CreateContainer, signal: AbortSignal): Promise<string> {
     const version = await this.#negotiateVersion(signal);
     rejectUnsupportedOptions(config, version);
-    const joinPlan = planNetworkJoins(withCreatingBinds(config, version), version);
+    const joinPlan = planNetworkJoins(
+      { ...withCreatingBinds(config, version), Image: engineNameOf(config.Image) },
+      version,
+    );
     const request = { what: `create ${name}`, signal, query: { name }, body: joinPlan.config, boundMs: bounds.workMs };
     const id = await this.#create("/containers/create", request);
     for (const [networkId, endpoint] of joinPlan.later) await this.connect(id, networkId, endpoint, signal);

@@ -1,6 +1,6 @@
 // Splits an image reference for the engine's calls. Its syntax is checked elsewhere.
 
-import { splitTag } from "../../base/index.js";
+import { engineNameOf, splitTag } from "../../base/index.js";
 
 /**
  * `fromImage` and `tag` of a pull. Without a tag the engine would pull all tags, so `latest` is added. A digest takes
@@ -14,10 +14,10 @@ export function pullParts(image: string): { readonly fromImage: string; readonly
 /** The name by which the engine finds an image: with a digest it ignores the tag. */
 export function lookupName(image: string): string {
   const { name, digest } = splitReference(image);
-  return digest === undefined ? image : `${name}@${digest}`;
+  return digest === undefined ? engineNameOf(image) : `${name}@${digest}`;
 }
 
 function splitReference(image: string): { name: string; tag: string | undefined; digest: string | undefined } {
-  const [named = "", digest] = image.split("@", 2);
+  const [named = "", digest] = engineNameOf(image).split("@", 2);
   return { ...splitTag(named), digest };
 }

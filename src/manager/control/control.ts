@@ -12,6 +12,7 @@ import { guardedFor } from "./confinement/guard.js";
 import { Credentials, type CredentialsModules } from "./credentials.js";
 import { History } from "./history.js";
 import { RequestHooks } from "./hooks.js";
+import { Images } from "./images.js";
 import { Jobs } from "./jobs.js";
 import { Logins, type LoginsModules } from "./logins/logins.js";
 import type { ManagerStatuses } from "./manager-statuses.js";
@@ -55,6 +56,7 @@ export class Control {
   readonly credentials: Credentials;
   readonly history: History;
   readonly rollouts: Rollouts;
+  readonly images: Images;
   readonly jobs: Jobs;
   readonly logins: Logins;
   readonly migration: MigrationControl;
@@ -82,6 +84,7 @@ export class Control {
     this.certificates = new Certificates(parts);
     this.credentials = new Credentials(parts);
     this.history = new History(parts);
+    this.images = new Images(parts);
     this.jobs = new Jobs(parts);
     this.rollouts = new Rollouts(parts);
     this.logins = new Logins(parts);

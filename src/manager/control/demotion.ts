@@ -4,6 +4,7 @@ import { rpcError, type SwarmError } from "../../base/index.js";
 import type { Node } from "../../gen/skep/v1/objects.js";
 import { isDesiredManager } from "../../model/index.js";
 import { anyManager, type View } from "../../store/index.js";
+import { onlyHolderError } from "./images.js";
 import type { ManagerStatus, ManagerStatuses } from "./manager-statuses.js";
 
 /** Why the manager may not be demoted; undefined when it may. A manager that has no vote yet may always be demoted. */
@@ -17,7 +18,9 @@ export function demotionError(node: Node, view: View, managerStatuses: ManagerSt
   const staying = [...managers].filter(([id]) => id !== node.id && isDesiredManager(view.table("node").get(id)));
   if (staying.every(([, { isLearner }]) => isLearner)) return lastManagerError();
   const voters = [...managers].filter(([id, { isLearner }]) => id !== node.id && !isLearner);
-  if (isQuorate(voters.map(([, status]) => status))) return undefined;
+  // A dead manager's images are out of reach anyway.
+  if (isQuorate(voters.map(([, status]) => status)))
+    return itself.reachability === "reachable" ? onlyHolderError(view, node) : undefined;
   return rpcError("FailedPrecondition", "can't remove member from the raft: this would result in a loss of quorum");
 }
 

@@ -17,12 +17,14 @@
  */
 export type { RowChange, Transaction, View } from "../../store/index.js";
 export {
+  findImage,
   mappedView,
   nameKey,
   nestedVolumes,
   networkLackingNodeAddress,
   predecessorOf,
   revisionId,
+  revisionsByImage,
   scaledSpecOf,
   specOf,
   taskSpecOf,
@@ -37,6 +39,7 @@ export { demotionError } from "./demotion.js";
 export { findNetwork, findNode, findService, findTask } from "./find.js";
 export { type HistoryEntry, historyOf } from "./history.js";
 export type { RequestHooks } from "./hooks.js";
+export { requireRoomForImage } from "./images.js";
 export { defaultIngress } from "./ingress.js";
 export { findScheduledJob } from "./jobs.js";
 export type { LoginRequest } from "./logins/logins.js";

@@ -7,6 +7,7 @@ import { checkServiceLimits, generatedName, validateHealthTest, validateService 
 import { nameKey, type Transaction, type View } from "../../store/index.js";
 import { checkTaskCapacity } from "./capacity.js";
 import { findService } from "./find.js";
+import { withStoredImage } from "./images.js";
 import { withJobState } from "./jobs.js";
 import { withNetworkIds } from "./networks.js";
 import { checkPayloadsExist } from "./payloads/users.js";
@@ -136,7 +137,12 @@ export function createService(tx: Transaction, id: string, asked: ServiceSpec, n
   checkServiceLimits(asked);
   checkTaskCapacity(tx, asked);
   checkPayloadsExist(tx, asked);
-  const spec = withCheckedEndpoint(tx, id, withTaskSocket(tx, withNetworkIds(tx, asked)), millis(now));
+  const spec = withCheckedEndpoint(
+    tx,
+    id,
+    withTaskSocket(tx, withNetworkIds(tx, withStoredImage(tx, asked))),
+    millis(now),
+  );
   putRevision(tx, id, 1, spec);
   const row = { id, name, specVersion: tx.version + 1, revision: 1, lastRevision: 1 };
   tx.put("service", withJobState(tx, Service.fromPartial(row), spec, millis(now)));

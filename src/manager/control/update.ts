@@ -17,6 +17,7 @@ import {
 import { autoscaledReplicasAfterRollback, revisionOf, specOf, type Transaction } from "../../store/index.js";
 import { withRollout } from "./canaries.js";
 import { checkTaskCapacity } from "./capacity.js";
+import { checkRollbackImage, withStoredImage } from "./images.js";
 import { withJobState } from "./jobs.js";
 import { checkNetworksExist, withNetworkIds } from "./networks.js";
 import { withStoredOrder } from "./payloads/order.js";
@@ -54,7 +55,8 @@ export function updateService(
   checkTaskCapacity(tx, asked, current);
   checkPayloadsExist(tx, asked);
   validateHealthTest(asked, current);
-  const completed = withRegistryAuth(tx, service, withNetworkIds(tx, withStoredOrder(asked, current)), options);
+  const resolved = withNetworkIds(tx, withStoredImage(tx, withStoredOrder(asked, current), current));
+  const completed = withRegistryAuth(tx, service, resolved, options);
   const spec = withCheckedEndpoint(tx, id, completed, options.nowMs, current);
   putSpec(tx, withJobState(tx, service, spec, options.nowMs), current, spec);
 }
@@ -103,6 +105,7 @@ function rollBack(tx: Transaction, service: Service, now: WallTime): void {
 export function returnToRevision(tx: Transaction, service: Service, revision: number, now: WallTime): void {
   const { spec } = revisionOf(tx, service.id, revision);
   checkRollbackPayloads(tx, spec);
+  checkRollbackImage(tx, spec, specOf(tx, service));
   checkNetworksExist(tx, spec);
   checkEndpoint(tx, service.id, spec);
   const returned = {

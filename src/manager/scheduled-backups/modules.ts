@@ -1,7 +1,7 @@
 // What the parts of this area get from the leader.
 
 import type { Random } from "../../base/index.js";
-import type { NodeVolumes, Restic } from "../../model/index.js";
+import type { BlobFolders, NodeVolumes, Restic } from "../../model/index.js";
 import type { LoopModules } from "../../store/index.js";
 import type { RequestHooks } from "../control/index.js";
 import type { Copier, TransferJobs, VolumeLocks } from "../transfer/index.js";
@@ -14,6 +14,8 @@ export interface BackupModules extends LoopModules {
   /** Absent: this manager cannot run programs. */
   readonly restic?: Restic | undefined;
   readonly saveState?: SaveState | undefined;
+  /** Absent: this manager stores no images. */
+  readonly imageFiles?: { readonly blobs: BlobFolders } | undefined;
   readonly jobs: TransferJobs;
   readonly copier: Pick<Copier, "checkFreeSpace" | "discard">;
   readonly locks: VolumeLocks;

@@ -2,9 +2,11 @@
 
 import { asError, isKind, SwarmError, wallTime } from "../../base/index.js";
 import type { BackupRecord, LastSnapshot } from "../../gen/skep/v1/backup_record.js";
+import type { Repository } from "../../gen/skep/v1/transfer.js";
 import { type BackupProgress, periodMs, stateId } from "../../model/index.js";
 import { type BackupPlan, backupRecordOf } from "../../store/index.js";
 import { continuesGeneration, type FoundData, type Numbering, nextNumbering } from "./generation.js";
+import { imageSnapshots, saveImages } from "./images.js";
 import type { BackupModules } from "./modules.js";
 import { change, storedText } from "./records.js";
 import { expiredSnapshots } from "./retention.js";
@@ -47,8 +49,11 @@ export async function saveState({ record }: BackupPlan, context: RunContext): Pr
   await target.requireClaim(signal);
   const facts = target.factsOf("state", await beginSnapshot(record, { source: undefined, isEmpty: false }, context));
   progress("uploading");
+  // The state names the snapshot of its images. It is worth saving without them, too.
+  const imageError = await errorOf(context, () => saveImages(target, facts.generation, context, signal));
   const bytes = await context.saveState();
   const saved = await target.restic.saveStream(target.repositoryOf(stateId), bytes, facts, { signal });
+  if (imageError) throw new SwarmError("Unknown", `the state is saved, but its images are not: ${imageError.message}`);
   return { id: saved.id, at: wallTime(facts.timeMs), bytes: saved.bytes, isEmpty: false, pauseMs: 0, isDump: false };
 }
 
@@ -59,12 +64,16 @@ export async function forgetExpired({ id, pattern, keepMs }: BackupPlan, context
   if (check?.failure || pattern === undefined) return;
   progress("pruning");
   const error = await errorOf(context, async () => {
-    const snapshots = await target.restic.snapshots(target.repositoryOf(id), signal);
-    const expired = expiredSnapshots(snapshots, { generation, keepMs, periodMs: periodMs(pattern, clock.now()) });
-    if (expired.length === 0) return;
-    await target.requireClaim(signal);
-    await target.restic.forget(target.repositoryOf(id), expired, signal);
-    log.info("old backups forgotten", { name: id, count: expired.length });
+    const needed = new Set([...store.table("image").all()].map(({ backupSnapshot }) => backupSnapshot));
+    for (const repository of await repositoriesOf(id, context)) {
+      const snapshots = await target.restic.snapshots(repository, signal);
+      const retention = { generation, keepMs, periodMs: periodMs(pattern, clock.now()) };
+      const expired = expiredSnapshots(snapshots, retention).filter((each) => !needed.has(each));
+      if (expired.length === 0) continue;
+      await target.requireClaim(signal);
+      await target.restic.forget(repository, expired, signal);
+      log.info("old backups forgotten", { name: id, count: expired.length });
+    }
   });
   const forgetFailure = textOf(error);
   // @log The new backup is saved. The target may refuse deletions.
@@ -81,7 +90,9 @@ export async function checkRepository(id: string, scope: "all" | "quarter", cont
   const quarter = hasReadAll ? (before?.quarter ?? 0) : ((before?.quarter ?? 0) % quarters) + 1;
   const subset = hasReadAll ? { part: 1, parts: 1 } : { part: quarter, parts: quarters };
   progress("checking");
-  const error = await errorOf(context, () => target.restic.check(target.repositoryOf(id), subset, signal));
+  const error = await errorOf(context, async () => {
+    for (const repository of await repositoriesOf(id, context)) await target.restic.check(repository, subset, signal);
+  });
   // A user may delete the repository of a volume that has left the swarm. The claim shows that the target is there.
   const isRemoved = isKind(error, "NotFound") && id !== stateId && store.table("volume").get(id) === undefined;
   if (isRemoved && !(await errorOf(context, () => target.requireClaim(signal))))
@@ -96,10 +107,18 @@ export async function checkRepository(id: string, scope: "all" | "quarter", cont
   await writer.update((tx) => change(tx, id, () => ({ check })));
 }
 
-async function prune(id: string, { target, signal, progress }: RunContext): Promise<void> {
+async function prune(id: string, context: RunContext): Promise<void> {
+  const { target, signal, progress } = context;
   progress("pruning");
   await target.requireClaim(signal);
-  await target.restic.prune(target.repositoryOf(id), signal);
+  for (const repository of await repositoriesOf(id, context)) await target.restic.prune(repository, signal);
+}
+
+/** The images belong to the state. A swarm without stored images leaves their repository alone. */
+async function repositoriesOf(id: string, { store, target, signal }: RunContext): Promise<readonly Repository[]> {
+  const hasImages =
+    id === stateId && store.table("image").size > 0 && (await imageSnapshots(target, signal)) !== undefined;
+  return [target.repositoryOf(id), ...(hasImages ? [target.images] : [])];
 }
 
 /** Undefined: the work succeeded. It still throws what ends the whole job. */

@@ -6,6 +6,7 @@ import type { Repository } from "../../gen/skep/v1/transfer.js";
 import {
   type BackupSnapshot,
   claimsRepositoryName,
+  imagesRepositoryName,
   managerRepository,
   type Restic,
   repositoryNameOf,
@@ -39,6 +40,10 @@ export class Target {
 
   get claims(): Repository {
     return this.#repository(claimsRepositoryName);
+  }
+
+  get images(): Repository {
+    return this.#repository(imagesRepositoryName);
   }
 
   /** For a snapshot that the leader saves itself. */

@@ -8,6 +8,9 @@ export const stateId = "@state";
 /** Its newest snapshot says which swarm may write to the target. */
 export const claimsRepositoryName = "claims";
 
+/** Its snapshots hold the layers of the stored images. */
+export const imagesRepositoryName = "images";
+
 export function repositoryNameOf(id: string): string {
   return id === stateId ? stateRepositoryName : volumeRepositoryName(id);
 }

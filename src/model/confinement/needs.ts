@@ -1,7 +1,7 @@
 // Finds the parts of a spec that reach a host, and the grant that each part needs. Each field has a decision, so a new
 // field does not compile without a decision.
 
-import { truncate } from "../../base/index.js";
+import { isNameOfStoredImage, isStoredImage, truncate } from "../../base/index.js";
 import type { Network } from "../../gen/skep/v1/objects.js";
 import {
   ApparmorMode,
@@ -174,7 +174,15 @@ function ulimitNeeds({ name, soft, hard }: Ulimit): readonly Need[] {
 
 /** An id, or its start, names any image of a node, also an untagged stage of a build. */
 function imageNeeds(image: string, id: RegExp): readonly Need[] {
-  return needIf(id.test(image), `the image id ${truncate(image, 19)}, in place of a name with a tag,`, undefined);
+  return [
+    ...needIf(id.test(image), `the image id ${truncate(image, 19)}, in place of a name with a tag,`, undefined),
+    // Control decides on a stored image by its row, which an engine's own name for it does not lead to.
+    ...needIf(
+      isNameOfStoredImage(image) && !isStoredImage(image),
+      `the nodes' own name ${truncate(image, 60)} of a stored image`,
+      undefined,
+    ),
+  ];
 }
 
 const containerFields: Decisions<ContainerSpec> = {

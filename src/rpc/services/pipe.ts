@@ -1,5 +1,5 @@
-// Carries the bytes of a volume between a node and the leader, on a connection of their own. Each side sends at most a
-// window of bytes that the other side has not read, so a slow disk or client slows the sender and fills no memory.
+// Carries the bytes of a volume or an image between a node and a manager, on a connection of their own. Each side sends
+// at most a window of bytes that the other side has not read, so a slow disk or client slows the sender and fills no memory.
 
 import { type Clock, invariant, type Log, Queue, SwarmError, Wake } from "../../base/index.js";
 import type { ManagerTarget } from "../connection/credentials.js";
@@ -11,14 +11,14 @@ import { type Binding, defineBinding } from "../server/binding.js";
 
 type Bytes = AsyncIterable<Uint8Array>;
 
-const protocol = "skep-pipe/1";
+const volumeProtocol = "skep-pipe/1";
 const pingMs = 10_000;
 const pongMs = 10_000;
 const windowBytes = 4 * 1024 * 1024;
 const pieceBytesMax = windowBytes / 4;
 /** A tiny piece counts as this many bytes, which bounds the number of waiting pieces. */
 const pieceBytesMin = 1_024;
-/** The first byte of each message after the job's id. `taken` confirms a quarter of the window. */
+/** The first byte of each message after the request. `taken` confirms a quarter of the window. */
 const kinds = { data: 0, end: 1, taken: 2 } as const;
 
 export interface PipeCalls {
@@ -28,12 +28,23 @@ export interface PipeCalls {
 
 /** `leading`: undefined while this manager does not lead. */
 export function pipeBinding(leading: () => PipeCalls | undefined, log: Log): Binding {
+  return pipeBindingOf(volumeProtocol, log, (nodeId, jobId, fromNode) => {
+    const calls = leading();
+    if (calls === undefined) throw new NotTheLeader("");
+    return calls.attach(nodeId, Buffer.from(jobId).toString(), fromNode);
+  });
+}
+
+/** `answer` gets the node's first message, and returns the bytes for the node. */
+export function pipeBindingOf(
+  protocol: string,
+  log: Log,
+  answer: (nodeId: string, request: Uint8Array, fromNode: Bytes) => Bytes,
+): Binding {
   const serve = (connection: FramedConnection, nodeId: string): FramedConnectionEvents => {
     const pipe = new Pipe(connection);
-    const attach = async (jobId: string): Promise<void> => {
-      const calls = leading();
-      if (calls === undefined) throw new NotTheLeader("");
-      await pipe.send(calls.attach(nodeId, jobId, pipe.incoming()));
+    const attach = async (request: Uint8Array): Promise<void> => {
+      await pipe.send(answer(nodeId, request, pipe.incoming()));
     };
     let isAttached = false;
     connection.open();
@@ -42,7 +53,7 @@ export function pipeBinding(leading: () => PipeCalls | undefined, log: Log): Bin
       message: (bytes) => {
         if (isAttached) return pipe.message(bytes);
         isAttached = true;
-        attach(Buffer.from(bytes).toString()).catch((error: unknown) => connection.end(toCallStatus(error, log)));
+        attach(bytes).catch((error: unknown) => connection.end(toCallStatus(error, log)));
       },
     };
   };
@@ -65,15 +76,23 @@ export function pipeBinding(leading: () => PipeCalls | undefined, log: Log): Bin
 export function openPipe(
   target: ManagerTarget,
   { jobId, outgoing }: { readonly jobId: string; readonly outgoing: Bytes },
+  modules: { readonly clock: Clock; readonly signal: AbortSignal },
+): Bytes {
+  return dialPipe({ ...target, protocol: volumeProtocol }, { request: Buffer.from(jobId), outgoing }, modules);
+}
+
+export function dialPipe(
+  target: ManagerTarget & { readonly protocol: string },
+  { request, outgoing }: { readonly request: Uint8Array; readonly outgoing?: Bytes },
   { clock, signal }: { readonly clock: Clock; readonly signal: AbortSignal },
 ): Bytes {
   signal.throwIfAborted();
-  const connection = dialFramed({ ...target, protocol, pingMs, pongMs }, { clock });
+  const connection = dialFramed({ ...target, pingMs, pongMs }, { clock });
   const pipe = new Pipe(connection);
   signal.addEventListener("abort", () => connection.end(), { once: true });
   connection.start({ message: (bytes) => pipe.message(bytes), ended: (error) => pipe.ended(error) });
-  connection.write(Buffer.from(jobId));
-  pipe.send(outgoing).catch((error: unknown) => connection.destroy(error as Error));
+  connection.write(request);
+  if (outgoing) pipe.send(outgoing).catch((error: unknown) => connection.destroy(error as Error));
   return pipe.incoming();
 }
 

@@ -1,6 +1,6 @@
 // The images that Skep has pulled onto this host. A lost or damaged file only means that those images stay.
 
-import { type Disk, familiarImage, isRecord, parseImage, tryParseJson } from "../../base/index.js";
+import { type Disk, engineNameOf, familiarImage, isRecord, parseImage, tryParseJson } from "../../base/index.js";
 import type { StoredImage } from "../../engine/index.js";
 import { imageKey } from "../../model/index.js";
 
@@ -92,7 +92,7 @@ function isOwn({ names }: StoredImage, entry: Entry | undefined): boolean {
 }
 
 function repositoryOf(name: string): string {
-  const image = parseImage(name);
+  const image = parseImage(engineNameOf(name));
   return image ? familiarImage({ ...image, tag: undefined, digest: undefined }) : name;
 }
 

@@ -27,6 +27,7 @@ export interface Context {
 
 /** The content of every secret and the password of every login. No answer may contain it. */
 export const planted = "planted-secret!";
+const configDigest = `sha256:${"c".repeat(64)}`;
 export const unlockKey = `SWMKEY-1-${"A".repeat(43)}`;
 
 const Labels = { a: "b" };
@@ -106,6 +107,11 @@ export const examples: readonly (readonly [RegExp, (context: Context) => Example
       },
     }),
   ],
+  [/\/images\/platforms$/, () => ({ query: { stack: "shop" }, body: { Constraints: ["node.role==worker"] } })],
+  [/\/images\/missing$/, () => ({ query: { stack: "shop" }, body: { Digests: [configDigest] } })],
+  [/\/images\/create$/, () => ({ query: { stack: "shop" }, body: { Name: "web", Tag: "1", Configs: [configDigest] } })],
+  [/\/images(\/distribution)?$/, () => ({ query: { name: "skep.internal/shop/web:1" } })],
+  [/\/uploads\//, () => ({ query: { stack: "shop", digest: configDigest, offset: "0", size: "100" } })],
   [/^POST .*\/rebalance/, () => ({ body: { Services: ["web"] } })],
   [/\/logs$/, () => ({ query: { stdout: "1", stderr: "1", tail: "5", since: "1.5", follow: "0", details: "1" } })],
   [/^GET \/services/, () => ({ query: { status: "1", insertDefaults: "1" }, filters: { ...byName, mode: "global" } })],

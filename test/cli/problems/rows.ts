@@ -3,6 +3,7 @@
 import { wallTime } from "../../../src/base/index.js";
 import { BackupRecord } from "../../../src/gen/skep/v1/backup_record.js";
 import { AcmeAccount, SiteCertificate } from "../../../src/gen/skep/v1/certificates.js";
+import { Image } from "../../../src/gen/skep/v1/images.js";
 import { Login } from "../../../src/gen/skep/v1/login.js";
 import { Outbox } from "../../../src/gen/skep/v1/notifications.js";
 import {
@@ -322,6 +323,14 @@ export const rows: Record<KindName, Row> = {
     says: "Old backups of volume data could not be removed.",
     cause: (scene) => putBackup(scene, "data", { forgetFailure: "forbidden" }),
   },
+  "image-lost": {
+    says: "No manager has the image of service web.",
+    cause: (scene) => putImage(scene, { holders: [] }),
+  },
+  "image-not-copied": {
+    says: "The manager h2 lacks the image of service web: its disk is full.",
+    cause: (scene) => putImage(scene, { holders: ["another"], faults: { [workerId]: "its disk is full" } }),
+  },
   "login-failed": {
     says: "The login for ghcr.io could not be refreshed.",
     cause: ({ tx }) => tx.put("login", Login.fromPartial({ id: "ghcr.io", helper: "pass", failure: "locked" })),
@@ -331,6 +340,12 @@ export const rows: Record<KindName, Row> = {
 function putPlainSite(scene: Scene): void {
   const annotations = { name: "web", labels: { "skep.http": "http://shop.test:3000" } };
   putWeb(scene, { spec: { annotations, sites: { certificate: "" } } });
+}
+
+function putImage(scene: Scene, row: DeepPartial<Image>): void {
+  const id = `skep.internal/web@sha256:${"0".repeat(64)}`;
+  putWeb(scene, { spec: { task: { container: { image: id } } } });
+  scene.tx.put("image", Image.fromPartial({ id, isReady: true, ...row }));
 }
 
 function failedOrder(fault: string): Row {

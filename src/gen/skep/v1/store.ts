@@ -11,6 +11,7 @@ import { Credential } from "./access.js";
 import { AuditPage } from "./audit.js";
 import { BackupRecord } from "./backup_record.js";
 import { AcmeAccount, SiteCertificate } from "./certificates.js";
+import { Image } from "./images.js";
 import { Login } from "./login.js";
 import { JournalEntry } from "./move_in.js";
 import { Outbox } from "./notifications.js";
@@ -52,6 +53,7 @@ export const Table = {
   JOURNAL: 50,
   CREDENTIAL: 60,
   AUDIT: 70,
+  IMAGE: 300,
   BACKUP: 200,
 } as const;
 
@@ -78,6 +80,7 @@ export namespace Table {
   export type JOURNAL = typeof Table.JOURNAL;
   export type CREDENTIAL = typeof Table.CREDENTIAL;
   export type AUDIT = typeof Table.AUDIT;
+  export type IMAGE = typeof Table.IMAGE;
   export type BACKUP = typeof Table.BACKUP;
 }
 
@@ -125,6 +128,7 @@ export interface Row {
     | { readonly $case: "journal"; readonly value: JournalEntry }
     | { readonly $case: "credential"; readonly value: Credential }
     | { readonly $case: "audit"; readonly value: AuditPage }
+    | { readonly $case: "image"; readonly value: Image }
     | { readonly $case: "backup"; readonly value: BackupRecord }
     | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
@@ -419,6 +423,9 @@ export const Row = {
       case "audit":
         AuditPage.encode(message.row.value, writer.uint32(562).fork()).ldelim();
         break;
+      case "image":
+        Image.encode(message.row.value, writer.uint32(2402).fork()).ldelim();
+        break;
       case "backup":
         BackupRecord.encode(message.row.value, writer.uint32(1602).fork()).ldelim();
         break;
@@ -567,6 +574,13 @@ export const Row = {
 
           message.row = { $case: "audit", value: AuditPage.decode(reader, reader.uint32()) };
           continue;
+        case 300:
+          if (tag !== 2402) {
+            break;
+          }
+
+          message.row = { $case: "image", value: Image.decode(reader, reader.uint32()) };
+          continue;
         case 200:
           if (tag !== 1602) {
             break;
@@ -645,6 +659,9 @@ export const Row = {
     }
     if (object.row?.$case === "audit" && object.row?.value !== undefined && object.row?.value !== null) {
       message.row = { $case: "audit", value: AuditPage.fromPartial(object.row.value) };
+    }
+    if (object.row?.$case === "image" && object.row?.value !== undefined && object.row?.value !== null) {
+      message.row = { $case: "image", value: Image.fromPartial(object.row.value) };
     }
     if (object.row?.$case === "backup" && object.row?.value !== undefined && object.row?.value !== null) {
       message.row = { $case: "backup", value: BackupRecord.fromPartial(object.row.value) };

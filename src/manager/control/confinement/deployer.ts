@@ -21,7 +21,7 @@ import {
   stackIn,
   stackOf,
 } from "../../../model/index.js";
-import { revisionOf, specOf } from "../../../store/index.js";
+import { findImage, revisionOf, specOf } from "../../../store/index.js";
 import { currentOf, versionsOf } from "../payloads/versions.js";
 import { nameNeeds, requireOwnName } from "./names.js";
 import { ownerText, Reach } from "./reach.js";
@@ -131,11 +131,19 @@ export class Deployer extends Reach {
   #needsOf(spec: ServiceSpec): readonly Need[] {
     return [
       ...serviceNeeds(spec, this.facts),
+      ...this.#imageNeeds(spec),
       ...this.#networkNeeds(spec),
       ...this.#payloadNeeds(spec),
       ...this.#certificateNeeds(spec),
       ...volumeNeeds(this, spec),
     ];
+  }
+
+  #imageNeeds({ task }: ServiceSpec): readonly Need[] {
+    const image = findImage(this.view, task?.container?.image ?? "");
+    if (image === undefined) return [];
+    const stack = image.stack || undefined;
+    return needIf(!managesStack(this.rights, stack), `the image ${image.id} ${ownerText(stack)}`, undefined);
   }
 
   /** `serviceNeeds` covers the networks of the hosts. */

@@ -20,6 +20,10 @@ const rules: { readonly [T in TableName]?: Rule<Rows[T]> } = {
     const row = before ?? after;
     if (row) deployer.requireNetwork(row, before === undefined);
   },
+  image(deployer, before, after) {
+    const row = before ?? after;
+    if (row) deployer.requireStack(`image ${row.id}`, row.stack || undefined);
+  },
   secret: payloadRule("secret"),
   config: payloadRule("config"),
   // The routes decide, because the nodes remove their copies first. A volume's name is its id, so it cannot change.

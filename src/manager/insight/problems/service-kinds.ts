@@ -30,6 +30,7 @@ import { explain } from "../explain.js";
 import { hostname, slotName } from "../names.js";
 import { waitCauseOf } from "../waits.js";
 import { certificateKinds } from "./certificate-kinds.js";
+import { imageKinds } from "./image-kinds.js";
 import { type Finding, type ProblemKinds, type SwarmFacts, startGraceMs } from "./kind.js";
 import type { ServiceFacts } from "./service-facts.js";
 import { siteKinds } from "./site-kinds.js";
@@ -270,6 +271,7 @@ export const serviceKinds = {
   },
   ...certificateKinds,
   ...siteKinds,
+  ...imageKinds,
 } satisfies ProblemKinds<ServiceFacts>;
 
 /** The task with the oldest fault stands for all. `who`: `web.1 on h2 is` */

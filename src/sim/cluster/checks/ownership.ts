@@ -115,6 +115,22 @@ const owners: Readonly<
       failure: ["control", "logins"],
     },
   },
+  image: {
+    creates: ["control"],
+    deletes: ["control", "images"],
+    fields: {
+      stack: [],
+      platforms: [],
+      manifests: [],
+      blobs: [],
+      tags: ["control"],
+      holders: ["images"],
+      faults: ["control", "images"],
+      isReady: ["images"],
+      backupSnapshot: ["backups"],
+      unusedSince: ["control", "images"],
+    },
+  },
   acmeAccount: {
     creates: ["certificates"],
     deletes: [],

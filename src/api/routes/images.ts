@@ -1,0 +1,140 @@
+// /skep/v1/images: the images that the managers store. Docker has no such calls.
+
+import { isDigest, parseImage, SwarmError, storedRepository } from "../../base/index.js";
+import { NodeAvailability } from "../../gen/skep/v1/specs.js";
+import { findImage, requireRoomForImage } from "../../manager/control/index.js";
+import {
+  type BlobUpload,
+  buildPlatformOf,
+  type ImageIntake,
+  imagePlatformsMax,
+  layerBytesMax,
+  managesStack,
+  parseConstraints,
+  satisfiesAll,
+  type Uploader,
+} from "../../model/index.js";
+import { type DeployerRule, filteredByHandler } from "../access/deployer-rules.js";
+import type { LeaderCall } from "../call.js";
+import { printable, readBody } from "../decode/body.js";
+import { decodeOffset } from "../decode/exec.js";
+import { encodeImages } from "../encode/image.js";
+import { type ApiResponse, jsonText } from "../http.js";
+import { atLeader, type Route } from "../route.js";
+import { invalid } from "../texts.js";
+import { whileLeading } from "../to-leader.js";
+
+/** The layers and configs of all platforms of an image. */
+const digestsMax = 2_000;
+
+const pushes: DeployerRule = {
+  check: (deployer, { query }) => deployer.requireStack("the image", query.get("stack") || undefined),
+};
+
+export const imageRoutes: readonly Route[] = [
+  atLeader("GET", "/skep/v1/images", ["read", "image", "view"], list),
+  atLeader("POST", "/skep/v1/images/platforms", ["plan", "image", "deploy", pushes], platforms),
+  atLeader("POST", "/skep/v1/images/missing", ["plan", "image", "deploy", pushes], missing),
+  atLeader("POST", "/skep/v1/images/create", ["create", "image", "deploy", pushes], create),
+  atLeader("POST", "/skep/v1/images/prune", ["prune", "image", "deploy", filteredByHandler], prune),
+  atLeader("POST", "/skep/v1/uploads/{id}/input", ["stream", "image", "deploy", pushes], input),
+  atLeader("POST", "/skep/v1/uploads/{id}/close", ["stream", "image", "deploy", pushes], close),
+];
+
+function list({ control, query }: LeaderCall): ApiResponse {
+  const name = query.get("name");
+  const images = name === "" ? [...control.view.table("image").all()] : [findImage(control.view, name) ?? []].flat();
+  return json(encodeImages(images, control));
+}
+
+/** It also refuses now what the end of a long build would refuse. */
+function platforms({ control: { view }, request }: LeaderCall): ApiResponse {
+  requireRoomForImage(view);
+  const constraints = parseConstraints(readBody(request, "PlatformsRequest").texts("Constraints"));
+  const all = [...view.table("node").all()];
+  const eligible = all.filter((node) => satisfiesAll(node, constraints));
+  const active = eligible.filter(({ spec }) => spec?.availability !== NodeAvailability.DRAIN);
+  const nodes = [active, eligible].find(({ length }) => length > 0) ?? all;
+  const names = nodes.flatMap(({ description }) => buildPlatformOf(description?.platform) ?? []);
+  return json({ Platforms: [...new Set(names)].sort() });
+}
+
+async function missing(call: LeaderCall): Promise<ApiResponse> {
+  const digests = checkedDigests("Digests", readBody(call.request, "MissingRequest").texts("Digests"), digestsMax);
+  return json({ Digests: await intakeOf(call).missing(uploaderOf(call), digests) });
+}
+
+async function input(call: LeaderCall): Promise<ApiResponse> {
+  const { query, request } = call;
+  const upload = uploadOf(call);
+  return json({
+    Offset: await intakeOf(call).write(uploaderOf(call), upload, decodeOffset(query), request.body, request.closed()),
+  });
+}
+
+async function close(call: LeaderCall): Promise<ApiResponse> {
+  const upload = uploadOf(call);
+  return json({ Stored: await intakeOf(call).finish(uploaderOf(call), upload, decodeOffset(call.query)) });
+}
+
+async function create(call: LeaderCall): Promise<ApiResponse> {
+  const { control, request } = call;
+  const body = readBody(request, "ImageCreateRequest");
+  const uploader = uploaderOf(call);
+  const [name, tag] = [body.text("Name"), body.text("Tag") || "latest"];
+  const repository = storedRepository(uploader.stack, name);
+  if (name === "" || parseImage(repository) === undefined)
+    throw invalid(
+      `invalid Name ${JSON.stringify(printable(name))}: use 1 to 200 letters, digits and the characters ._-/`,
+    );
+  if (parseImage(`${repository}:${tag}`)?.tag !== tag)
+    throw invalid(
+      `invalid Tag ${JSON.stringify(printable(tag))}: use at most 128 letters, digits and the characters ._-`,
+    );
+  const configs = checkedDigests("Configs", body.texts("Configs"), imagePlatformsMax);
+  const image = await intakeOf(call).describe(uploader, repository, [...new Set(configs)]);
+  await control.images.put(request.id, image, tag);
+  return { ...jsonText(JSON.stringify({ ID: image.id }), 201), logFields: [{ name: image.id }] };
+}
+
+async function prune(call: LeaderCall): Promise<ApiResponse> {
+  const { stack, manages } = uploaderOf(call);
+  const ids = await call.control.images.prune(
+    call.request.id,
+    (image) => manages(image.stack) && [image.stack, ""].includes(stack),
+  );
+  return { ...json({ ImagesDeleted: ids }), logFields: ids.map((name) => ({ name })) };
+}
+
+function uploaderOf({ query, rights }: LeaderCall): Uploader {
+  const stack = query.get("stack");
+  if (!/^(?:[a-zA-Z0-9][\w-]{0,62})?$/.test(stack))
+    throw invalid(`invalid stack ${JSON.stringify(printable(stack))}: use at most 63 letters, digits, _ and -`);
+  return { stack, manages: (each) => managesStack(rights, each || undefined) };
+}
+
+function uploadOf({ id, query }: LeaderCall): BlobUpload {
+  if (!/^[\w-]{1,64}$/.test(id)) throw invalid("invalid id of the upload: use at most 64 letters, digits, _ and -");
+  const [digest = ""] = checkedDigests("digest", [query.get("digest")], 1);
+  const size = query.get("size") || String(layerBytesMax);
+  if (!/^\d{1,15}$/.test(size) || Number(size) > layerBytesMax)
+    throw invalid(`invalid size ${printable(size)}: a layer has at most ${layerBytesMax} bytes`);
+  return { id, digest, bytesMax: Number(size) };
+}
+
+function checkedDigests(field: string, digests: readonly string[], max: number): readonly string[] {
+  if (digests.length === 0 || digests.length > max) throw invalid(`invalid ${field}: give 1 to ${max} digests`);
+  if (!digests.every(isDigest)) throw invalid(`invalid ${field}: a digest is sha256: and 64 hexadecimal digits`);
+  return digests;
+}
+
+function intakeOf({ shared, control }: LeaderCall): ImageIntake {
+  const { node } = shared.modules;
+  if (node.imageIntake === undefined) throw new SwarmError("FailedPrecondition", "this manager stores no images");
+  requireRoomForImage(control.view);
+  return whileLeading(node.imageIntake());
+}
+
+function json(value: unknown): ApiResponse {
+  return jsonText(JSON.stringify(value));
+}

@@ -1,0 +1,29 @@
+// Lets this node's engine pull the images that the managers store.
+
+import type { Clock } from "../../base/index.js";
+import { askForImage } from "../../rpc/index.js";
+import type { Member } from "../member.js";
+import { ManagerSource } from "./manager-source.js";
+import { NodeRegistry } from "./node-registry.js";
+
+/** `member`: undefined while this node is in no swarm. */
+export function openNodeRegistry(member: () => Member | undefined, clock: Clock): NodeRegistry {
+  const source = new ManagerSource({
+    addresses() {
+      const { manager, membership, knownManagers } = member() ?? {};
+      const { leader, managers = [] } = knownManagers ?? {};
+      const followers = managers.filter((addr) => addr !== leader);
+      // The nodes spread over the followers, so that a large image does not slow the leader.
+      const first = Math.floor(Math.random() * followers.length);
+      const own = manager && membership ? [membership.advertiseAddr] : [];
+      return [...own, ...followers.slice(first), ...followers.slice(0, first), ...(leader ? [leader] : [])];
+    },
+    async *ask(addr, request, signal) {
+      const { manager, identity, membership } = member() ?? {};
+      if (identity === undefined) throw new Error("this node has left the swarm");
+      if (manager?.images && addr === membership?.advertiseAddr) yield* manager.images.answer(identity.nodeId, request);
+      else yield* askForImage({ addr, credentials: identity.current }, request, { clock, signal });
+    },
+  });
+  return new NodeRegistry(source);
+}

@@ -1,0 +1,132 @@
+// Stores and removes the rows of images, and checks the images that specs name.
+
+import {
+  isStoredImage,
+  listSome,
+  rpcError,
+  SwarmError,
+  storedImageId,
+  truncate,
+  type WallTime,
+  wallTime,
+} from "../../base/index.js";
+import { Image } from "../../gen/skep/v1/images.js";
+import type { Node } from "../../gen/skep/v1/objects.js";
+import { MountType, type ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { isDesiredManager, type NewImage, nodeName } from "../../model/index.js";
+import {
+  findImage,
+  imageIdOf,
+  requireWritable,
+  revisionsByImage,
+  type Transaction,
+  type View,
+} from "../../store/index.js";
+import type { PartModules } from "./write.js";
+
+/** @limit Images: images that the managers store */
+const imagesMax = 10_000;
+/** @limit Images: tags of a stored image; the oldest tag goes first */
+const tagsMax = 20;
+
+export class Images {
+  readonly #modules: PartModules;
+
+  constructor(modules: PartModules) {
+    this.#modules = modules;
+  }
+
+  /** Stores the image unless it exists, and moves the tag to it. */
+  async put(requestId: string, image: NewImage, tag: string): Promise<void> {
+    const now = wallTime(this.#modules.clock.now());
+    await this.#modules.writes.once(requestId, (tx) => {
+      requireRoomForImage(tx, image.id);
+      putImage(tx, image, tag, now);
+      return image.id;
+    });
+  }
+
+  /** Removes the images that match, unless a revision names them. Resolves with their ids. */
+  prune(requestId: string, matches: (image: Image) => boolean): Promise<readonly string[]> {
+    return this.#modules.writes.step((tx) => {
+      const used = revisionsByImage(tx);
+      const ids = [...tx.table("image").all()].flatMap((image) =>
+        matches(image) && !used.has(image.id) ? image.id : [],
+      );
+      for (const id of ids) tx.delete("image", id);
+      return ids;
+    }, requestId);
+  }
+}
+
+export function requireRoomForImage(view: View, id = ""): void {
+  requireWritable(view, "image", "storing an image");
+  if (view.table("image").size < imagesMax || view.table("image").get(id)) return;
+  const text = `the managers store ${imagesMax} images already: remove the unused ones with 'skep image prune'`;
+  throw new SwarmError("FailedPrecondition", text);
+}
+
+function putImage(tx: Transaction, image: NewImage, tag: string, now: WallTime): void {
+  const repository = image.id.split("@", 1)[0] ?? "";
+  const siblings = [...tx.table("image").by("repository", repository)];
+  const foreign = siblings.find(({ stack }) => stack !== image.stack);
+  if (foreign) {
+    const owner = foreign.stack === "" ? "no stack" : `the stack ${foreign.stack}`;
+    throw new SwarmError(
+      "AlreadyExists",
+      `the name ${repository} is in use by images of ${owner}: choose another name`,
+    );
+  }
+  for (const each of siblings.filter(({ id, tags }) => id !== image.id && tags.includes(tag)))
+    tx.put("image", { ...each, tags: each.tags.filter((other) => other !== tag) });
+  const known = tx.table("image").get(image.id);
+  const row = known ?? { ...Image.fromPartial({}), ...image };
+  const tags = [...row.tags.filter((other) => other !== tag), tag].slice(-tagsMax);
+  tx.put("image", { ...row, tags, faults: {}, unusedSince: known && !known.unusedSince ? undefined : now });
+}
+
+/** Adds the digest to the name of a stored image. Refuses an image that no node could pull. */
+export function withStoredImage(view: View, spec: ServiceSpec, current?: ServiceSpec): ServiceSpec {
+  const { task } = spec;
+  if (task?.container === undefined) return spec;
+  const { image: name, mounts } = task.container;
+  const mounted = mounts.find(({ type, source }) => type === MountType.IMAGE && isStoredImage(source));
+  if (mounted) throw rpcError("InvalidArgument", `mount ${mounted.target}: a stored image cannot be mounted`);
+  if (!isStoredImage(name)) return spec;
+  const image = findImage(view, name);
+  if (image === undefined) {
+    const remedy = "deploy its stack from the folder with the sources, or run 'skep image push'";
+    throw rpcError("NotFound", `the managers have no image ${truncate(name, 300)}: ${remedy}`);
+  }
+  if (image.id !== imageIdOf(current)) requirePullable(image);
+  const pinned = storedImageId(name) ? name : `${name}@${image.id.split("@")[1]}`;
+  return { ...spec, task: { ...task, container: { ...task.container, image: pinned } } };
+}
+
+/** A rollback to a lost image would stop tasks that cannot be replaced. */
+export function checkRollbackImage(view: View, spec: ServiceSpec, current: ServiceSpec): void {
+  const id = imageIdOf(spec);
+  const image = id === undefined || id === imageIdOf(current) ? undefined : view.table("image").get(id);
+  if (image) requirePullable(image);
+}
+
+function requirePullable({ id, isReady, holders }: Image): void {
+  if (isReady && holders.length > 0) return;
+  const fault = isReady ? "is on no manager's disk any more" : "has not reached a majority of the managers";
+  throw rpcError("FailedPrecondition", `the image ${id} ${fault}: build or push it again`);
+}
+
+/** Present if the images of revisions would leave the swarm with this manager. */
+export function onlyHolderError(view: View, node: Node): SwarmError | undefined {
+  const stays = (id: string): boolean => id !== node.id && isDesiredManager(view.table("node").get(id));
+  const lost = [...revisionsByImage(view).keys()].filter((id) => {
+    const holders = view.table("image").get(id)?.holders ?? [];
+    return holders.includes(node.id) && !holders.some(stays);
+  });
+  if (lost.length === 0) return undefined;
+  const names = [...new Set(lost.map((id) => id.split("@", 1)[0] ?? ""))];
+  return rpcError(
+    "FailedPrecondition",
+    `${nodeName(node)} is the only manager with images of ${listSome(names, 3)}: wait until 'skep image ls' shows a second copy`,
+  );
+}

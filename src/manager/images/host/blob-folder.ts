@@ -1,0 +1,293 @@
+// A folder with one gzip file for each blob, named `DIGEST.BYTES.CHECKSUM`. The checksum is the hash of the file itself,
+// so a check unpacks nothing.
+
+import { createHash, randomUUID } from "node:crypto";
+import { createReadStream } from "node:fs";
+import { type FileHandle, link, mkdir, open, readdir, rename, rm, stat, statfs } from "node:fs/promises";
+import { join } from "node:path";
+import { pipeline } from "node:stream/promises";
+import { createGunzip } from "node:zlib";
+import {
+  type Clock,
+  type Counter,
+  formatBytes,
+  type Log,
+  type Metrics,
+  readAll,
+  SwarmError,
+} from "../../../base/index.js";
+import type { Blobs, Bytes, StoredBlob } from "../blobs.js";
+
+/** @limit Images: free space that uploads and copies of images leave on a manager's disk */
+const freeBytesMin = 2 * 1024 ** 3;
+const spaceCheckBytes = 8 * 1024 ** 2;
+/** @limit Images: time between two checks of a stored layer */
+const verifiedMs = 24 * 3_600_000;
+const chunkBytes = 256 * 1024;
+const fileName = /^([0-9a-f]{64})\.(\d{1,15})\.([0-9a-f]{64})$/;
+const partialSuffix = ".partial";
+
+interface BlobFile extends StoredBlob {
+  readonly name: string;
+  readonly checksum: string;
+}
+
+export class BlobFolder implements Blobs {
+  readonly #folder: string;
+  readonly #clock: Clock;
+  readonly #log: Log;
+  readonly #damaged: Counter;
+  /** By digest. */
+  readonly #files = new Map<string, BlobFile>();
+  readonly #partial = new Set<string>();
+  /** By the file's name. `stamp` changes with each write to the file. */
+  readonly #checks = new Map<
+    string,
+    { readonly stamp: string; readonly atMs: number; readonly isGood: Promise<boolean> }
+  >();
+  /** Listing, adding and removing take turns, so that a listing never undoes a change. */
+  #turn: Promise<unknown> = Promise.resolve();
+
+  constructor(folder: string, { clock, log, metrics }: { clock: Clock; log: Log; metrics: Metrics }) {
+    this.#folder = folder;
+    this.#clock = clock;
+    this.#log = log;
+    this.#damaged = metrics.counter("skep_image_blobs_damaged_total", "Damaged layers that this manager has removed.");
+  }
+
+  list(): Promise<ReadonlyMap<string, StoredBlob>> {
+    return this.#inTurn(async () => {
+      const names = new Set(await readdir(this.#folder).catch(ifMissing([])));
+      for (const [digest, { name }] of this.#files) if (!names.has(name)) this.#forget(digest);
+      for (const name of names) await this.#note(name);
+      return new Map(this.#files);
+    });
+  }
+
+  async put(digest: string, gzip: Bytes, bytesMax: number): Promise<void> {
+    await this.#withPartial(async (partial) => {
+      const name = await this.#write(partial, digest, gzip, bytesMax);
+      await this.#inTurn(() => this.#install(partial, name, digest));
+    });
+  }
+
+  lend<T>(digests: readonly string[], use: (folder: string) => Promise<T>): Promise<T> {
+    return this.#withSubfolder(async (folder) => {
+      for (const digest of digests) {
+        const { name } = await this.#soundFile(digest);
+        await link(this.#path(name), join(folder, name));
+      }
+      return use(folder);
+    });
+  }
+
+  adopt(digests: readonly string[], bytes: number, fill: (folder: string) => Promise<void>): Promise<void> {
+    return this.#withSubfolder(async (folder) => {
+      await this.#requireSpace(bytes);
+      await fill(folder);
+      const present = await this.list();
+      for (const name of await readdir(folder)) {
+        const [, hash, length] = fileName.exec(name) ?? [];
+        const [digest, path] = [`sha256:${hash}`, join(folder, name)];
+        if (digests.includes(digest) && !present.has(digest)) await this.put(digest, chunksOf(path), Number(length));
+        await rm(path, { recursive: true });
+      }
+    });
+  }
+
+  async verify(digest: string, again = false): Promise<boolean> {
+    if (!this.#files.has(digest)) await this.list();
+    const file = this.#files.get(digest);
+    const stamp = file && (await this.#stampOf(file.name));
+    if (file === undefined || stamp === undefined) return false;
+    const nowMs = this.#clock.monotonic();
+    const known = this.#checks.get(file.name);
+    if (known?.stamp === stamp && !again && nowMs - known.atMs < verifiedMs) return known.isGood;
+    const isGood = this.#check(digest, file);
+    this.#checks.set(file.name, { stamp, atMs: nowMs, isGood });
+    isGood.catch(() => this.#checks.delete(file.name));
+    return isGood;
+  }
+
+  async *read(digest: string): Bytes {
+    yield* chunksOf(this.#path((await this.#soundFile(digest)).name));
+  }
+
+  async readText(digest: string, bytesMax: number): Promise<string> {
+    const tooLong = (): SwarmError => invalid(`the config ${digest} has more than ${bytesMax} bytes`);
+    const bytes = await pipeline(this.read(digest), createGunzip(), (unpacked) => readAll(unpacked, bytesMax, tooLong));
+    return bytes.toString();
+  }
+
+  remove(digest: string): Promise<void> {
+    return this.#inTurn(() => this.#unlink(digest));
+  }
+
+  digestOf(text: string): string {
+    return `sha256:${createHash("sha256").update(text).digest("hex")}`;
+  }
+
+  async #soundFile(digest: string): Promise<BlobFile> {
+    const file = (await this.verify(digest)) ? this.#files.get(digest) : undefined;
+    if (file === undefined) throw new SwarmError("NotFound", "this manager lacks a layer of the image");
+    return file;
+  }
+
+  /** Gives `use` a new name, which is removed afterwards, or else after a crash. */
+  async #withPartial<T>(use: (name: string) => Promise<T>): Promise<T> {
+    await mkdir(this.#folder, { recursive: true, mode: 0o700 });
+    const partial = `${randomUUID()}${partialSuffix}`;
+    this.#partial.add(partial);
+    try {
+      return await use(partial);
+    } finally {
+      await rm(this.#path(partial), { recursive: true, force: true }).finally(() => this.#partial.delete(partial));
+    }
+  }
+
+  /** restic saves a folder by its name, so that name is always the same. */
+  #withSubfolder<T>(use: (folder: string) => Promise<T>): Promise<T> {
+    return this.#withPartial(async (partial) => {
+      const folder = join(this.#path(partial), "layers");
+      await mkdir(folder, { recursive: true, mode: 0o700 });
+      return use(folder);
+    });
+  }
+
+  /** Resolves with the name that the file gets. */
+  async #write(partial: string, digest: string, gzip: Bytes, bytesMax: number): Promise<string> {
+    const [packed, unpacked] = [createHash("sha256"), createHash("sha256")];
+    let bytes = 0;
+    const file = await open(this.#path(partial), "wx", 0o600);
+    try {
+      const stored = this.#copied(gzip, file, (chunk) => packed.update(chunk), bytesMax);
+      await pipeline(stored, createGunzip({ chunkSize: chunkBytes }), async (chunks: AsyncIterable<Buffer>) => {
+        for await (const chunk of chunks) {
+          bytes += chunk.length;
+          if (bytes > bytesMax) throw tooLarge(digest, bytesMax);
+          unpacked.update(chunk);
+        }
+      }).catch((error: NodeJS.ErrnoException) => {
+        throw error.code?.startsWith("Z_") ? invalid(`the layer ${digest} is damaged, or not in gzip`) : error;
+      });
+      if (`sha256:${unpacked.digest("hex")}` !== digest)
+        throw invalid(`the bytes of the layer ${digest} have another hash`);
+      await file.sync();
+    } finally {
+      await file.close();
+    }
+    return `${digest.slice("sha256:".length)}.${bytes}.${packed.digest("hex")}`;
+  }
+
+  /** Passes the chunks on when they are in the file. */
+  async *#copied(chunks: Bytes, file: FileHandle, onChunk: (chunk: Uint8Array) => void, bytesMax: number): Bytes {
+    let [written, checkedUpTo] = [0, 0];
+    for await (const chunk of chunks) {
+      written += chunk.length;
+      // gzip makes random bytes only slightly longer. Far more can only be padding.
+      if (written > bytesMax * 1.2 + chunkBytes) throw invalid("a layer is longer in gzip than its unpacked bytes");
+      if (written > checkedUpTo) {
+        await this.#requireSpace();
+        checkedUpTo = written + spaceCheckBytes;
+      }
+      await file.appendFile(chunk);
+      onChunk(chunk);
+      yield chunk;
+    }
+  }
+
+  async #requireSpace(bytes = 0): Promise<void> {
+    const { bavail, bsize } = await statfs(this.#folder);
+    if (bavail * bsize >= freeBytesMin + bytes) return;
+    const kept = formatBytes(freeBytesMin, Math.round);
+    throw new SwarmError(
+      "FailedPrecondition",
+      `the manager's disk would have less than ${kept} free, which images leave to the swarm's state: free some space, for example with 'skep image prune'`,
+    );
+  }
+
+  async #install(partial: string, name: string, digest: string): Promise<void> {
+    await rename(this.#path(partial), this.#path(name));
+    const folder = await open(this.#folder, "r");
+    await folder.sync().finally(() => folder.close());
+    if (this.#files.get(digest)?.name !== name) await this.#unlink(digest);
+    await this.#note(name);
+    const stamp = (await this.#stampOf(name)) ?? "";
+    this.#checks.set(name, { stamp, atMs: this.#clock.monotonic(), isGood: Promise.resolve(true) });
+  }
+
+  /** Also removes what a crash has left: a partial file, or a second file of a blob. */
+  async #note(name: string): Promise<void> {
+    const [, hash, bytes, checksum] = fileName.exec(name) ?? [];
+    const known = this.#files.get(`sha256:${hash}`);
+    const isLeftOver =
+      checksum === undefined ? name.endsWith(partialSuffix) && !this.#partial.has(name) : known && known.name !== name;
+    if (isLeftOver) return rm(this.#path(name), { recursive: true, force: true });
+    if (checksum === undefined || known) return;
+    const facts = await stat(this.#path(name)).catch(ifMissing(undefined));
+    if (facts) this.#files.set(`sha256:${hash}`, { name, checksum, bytes: Number(bytes), writtenAtMs: facts.mtimeMs });
+  }
+
+  async #check(digest: string, { name, checksum }: BlobFile): Promise<boolean> {
+    const hash = createHash("sha256");
+    try {
+      for await (const chunk of chunksOf(this.#path(name))) hash.update(chunk);
+    } catch (error) {
+      const { code } = error as NodeJS.ErrnoException;
+      if (code === "ENOENT") return false;
+      // Any other error, such as too many open files, says nothing about this file.
+      if (code !== "EIO") throw error;
+    }
+    if (hash.digest("hex") === checksum) return true;
+    this.#damaged.add();
+    // @log The manager fetches the layer from another manager. Check this disk.
+    this.#log.error("damaged layer removed", { file: this.#path(name) });
+    await this.remove(digest);
+    return false;
+  }
+
+  async #unlink(digest: string): Promise<void> {
+    const file = this.#files.get(digest);
+    if (file) await rm(this.#path(file.name), { force: true });
+    this.#forget(digest);
+  }
+
+  #forget(digest: string): void {
+    this.#checks.delete(this.#files.get(digest)?.name ?? "");
+    this.#files.delete(digest);
+  }
+
+  async #stampOf(name: string): Promise<string | undefined> {
+    const facts = await stat(this.#path(name)).catch(ifMissing(undefined));
+    return facts && `${facts.ino} ${facts.size} ${facts.mtimeMs}`;
+  }
+
+  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const done = this.#turn.then(work);
+    this.#turn = done.catch(() => undefined);
+    return done;
+  }
+
+  #path(name: string): string {
+    return join(this.#folder, name);
+  }
+}
+
+async function* chunksOf(path: string): Bytes {
+  yield* createReadStream(path, { highWaterMark: chunkBytes });
+}
+
+function ifMissing<T>(value: T): (error: NodeJS.ErrnoException) => T {
+  return (error) => {
+    if (error.code !== "ENOENT") throw error;
+    return value;
+  };
+}
+
+function tooLarge(digest: string, bytesMax: number): SwarmError {
+  return invalid(`the layer ${digest} unpacks to more than ${bytesMax} bytes`);
+}
+
+function invalid(text: string): SwarmError {
+  return new SwarmError("InvalidArgument", text);
+}

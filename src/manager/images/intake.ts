@@ -1,0 +1,164 @@
+// Takes uploads on the leader. A blob comes in pieces, each a plain request, so any manager and any task's socket can
+// pass them on. An upload ends with its leader, and the client then asks again what is missing.
+
+import { atMost, childController, SwarmError, type Timer, Upload, type World } from "../../base/index.js";
+import type { ImageBlob } from "../../gen/skep/v1/images.js";
+import type { BlobUpload, ImageIntake, NewImage, Uploader } from "../../model/index.js";
+import type { View } from "../../store/index.js";
+import { describeImage, parseConfig } from "./manifests.js";
+import type { ImageReplica } from "./replica.js";
+
+/** @limit Images: uploads of layers at a time, for each stack */
+const uploadsMax = 8;
+/** @limit Images: silence of a client until its upload is dropped */
+const idleMs = 120_000;
+/** Shorter than the time in which a forwarded request must be answered. */
+const answerMs = 10_000;
+/** @limit Images: config of a stored image */
+const configBytesMax = 4 * 1024 * 1024;
+/** The number of uploaded blobs whose stack the leader remembers. */
+const proofsMax = 50_000;
+
+export interface IntakeModules extends Pick<World, "clock"> {
+  readonly store: View;
+  readonly replica: ImageReplica;
+  /** Aborts when this leadership ends. */
+  readonly signal: AbortSignal;
+}
+
+interface OpenUpload {
+  readonly stack: string;
+  readonly pieces: Upload;
+  readonly stop: AbortController;
+  readonly stored: Promise<void>;
+  idle: Timer | undefined;
+}
+
+export class Intake implements ImageIntake {
+  readonly #modules: IntakeModules;
+  readonly #uploads = new Map<string, OpenUpload>();
+  /** `STACK DIGEST` of each finished upload, the oldest first. */
+  readonly #proofs = new Set<string>();
+
+  constructor(modules: IntakeModules) {
+    this.#modules = modules;
+  }
+
+  async missing(uploader: Uploader, digests: readonly string[]): Promise<readonly string[]> {
+    const { replica, clock } = this.#modules;
+    const usable = await this.#usableBlobs(uploader, digests);
+    replica.lease([...usable.keys()]);
+    const present = new Set(usable.keys());
+    const verifyAll = async (): Promise<void> => {
+      for (const digest of usable.keys()) if (!(await replica.blobs.verify(digest))) present.delete(digest);
+    };
+    // A check that takes longer goes on, and the image does not get ready if it fails.
+    await atMost(clock, answerMs, verifyAll());
+    return digests.filter((digest) => !present.has(digest));
+  }
+
+  async write(
+    { stack }: Uploader,
+    upload: BlobUpload,
+    offset: number,
+    bytes: Uint8Array,
+    signal: AbortSignal,
+  ): Promise<number> {
+    const key = keyOf(stack, upload);
+    if (offset === 0 && !this.#uploads.has(key)) this.#open(key, stack, upload);
+    const { pieces, stored } = this.#touch(key);
+    const written = pieces.write(offset, bytes, signal);
+    return Promise.race([stored.then(() => written), written]);
+  }
+
+  async finish({ stack }: Uploader, upload: BlobUpload, length: number): Promise<boolean> {
+    const key = keyOf(stack, upload);
+    const { pieces, stored } = this.#touch(key);
+    pieces.end(length);
+    const ended = stored.then(() => true).finally(() => this.#close(key));
+    return (await atMost(this.#modules.clock, answerMs, ended)) ?? false;
+  }
+
+  async describe(uploader: Uploader, repository: string, digests: readonly string[]): Promise<NewImage> {
+    const { blobs } = this.#modules.replica;
+    const configs = [];
+    for (const digest of digests) {
+      requireBlob(await this.#usableBlobs(uploader, [digest]), digest);
+      configs.push(parseConfig(digest, await blobs.readText(digest, configBytesMax)));
+    }
+    const usable = await this.#usableBlobs(uploader, [...digests, ...configs.flatMap(({ layers }) => layers)]);
+    const blobOf = (digest: string): ImageBlob => requireBlob(usable, digest);
+    return describeImage({ repository, stack: uploader.stack }, configs, blobOf, (text) => blobs.digestOf(text));
+  }
+
+  /** The lengths of those blobs that this manager has and the uploader may use (I4). */
+  async #usableBlobs({ stack, manages }: Uploader, digests: readonly string[]): Promise<ReadonlyMap<string, number>> {
+    const { store, replica } = this.#modules;
+    const files = await replica.blobs.list();
+    const asked = new Set(digests);
+    const own = new Set(digests.filter((digest) => manages("") || this.#proofs.has(`${stack} ${digest}`)));
+    for (const image of own.size < asked.size ? store.table("image").all() : [])
+      for (const { digest } of manages(image.stack) ? image.blobs : []) if (asked.has(digest)) own.add(digest);
+    return new Map([...own].flatMap((digest) => (files.has(digest) ? [[digest, files.get(digest)?.bytes ?? 0]] : [])));
+  }
+
+  #open(key: string, stack: string, { digest, bytesMax }: BlobUpload): void {
+    const { clock, replica, signal } = this.#modules;
+    // A client that was killed leaves its upload open, and must not lock out its own next try.
+    const [oldest, ...others] = [...this.#uploads].filter(([, each]) => each.stack === stack);
+    if (oldest && others.length + 1 >= uploadsMax) this.#close(oldest[0]);
+    const [pieces, stop] = [new Upload(clock), childController(signal)];
+    const stored = replica.blobs
+      .put(
+        digest,
+        pieces.read(() => {}, stop.signal),
+        bytesMax,
+      )
+      .then(() => this.#noteStored(stack, digest));
+    // The client's next request gets the error.
+    stored.catch(() => pieces.close());
+    this.#uploads.set(key, { stack, pieces, stop, stored, idle: undefined });
+  }
+
+  #noteStored(stack: string, digest: string): void {
+    this.#modules.replica.lease([digest]);
+    this.#proofs.add(`${stack} ${digest}`);
+    for (const oldest of this.#proofs) {
+      if (this.#proofs.size <= proofsMax) break;
+      this.#proofs.delete(oldest);
+    }
+  }
+
+  /** Moves the upload to the end, and gives it more time. */
+  #touch(key: string): OpenUpload {
+    const upload = this.#uploads.get(key);
+    if (upload === undefined) throw uploadEnded();
+    this.#uploads.delete(key);
+    this.#uploads.set(key, upload);
+    upload.idle?.cancel();
+    upload.idle = this.#modules.clock.after(idleMs, () => this.#close(key));
+    return upload;
+  }
+
+  #close(key: string): void {
+    const upload = this.#uploads.get(key);
+    this.#uploads.delete(key);
+    upload?.idle?.cancel();
+    upload?.stop.abort(uploadEnded());
+  }
+}
+
+function keyOf(stack: string, { id, digest }: BlobUpload): string {
+  return `${stack} ${id} ${digest}`;
+}
+
+function uploadEnded(): SwarmError {
+  return new SwarmError("Unavailable", "the upload has ended, because it was silent or the leader has changed");
+}
+
+function requireBlob(usable: ReadonlyMap<string, number>, digest: string): ImageBlob {
+  const bytes = usable.get(digest);
+  if (bytes === undefined)
+    throw new SwarmError("NotFound", `the leader lacks the layer or config ${digest}: upload it`);
+  return { digest, bytes };
+}

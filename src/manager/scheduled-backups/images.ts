@@ -1,0 +1,113 @@
+// Saves the stored images that revisions name, and brings back those that no manager has any more. Their rows are part
+// of the state, and each row names the snapshot that has its layers.
+
+import { exponentialMs, groupBy, isKind, messageOf, SwarmError, sleep } from "../../base/index.js";
+import type { Image } from "../../gen/skep/v1/images.js";
+import type { BackupSnapshot } from "../../model/index.js";
+import { revisionsByImage, type View } from "../../store/index.js";
+import type { BackupModules } from "./modules.js";
+import { Target } from "./target.js";
+
+const rowsPerWrite = 50;
+const checkEveryMs = 2_000;
+const retry = { firstMs: 10_000, maxMs: 600_000 };
+
+/** Makes no snapshot while the newest one has all images. */
+export async function saveImages(
+  target: Target,
+  generation: number,
+  modules: BackupModules,
+  signal: AbortSignal,
+): Promise<void> {
+  const { store, writer, imageFiles } = modules;
+  const images = namedImages(store).filter(({ holders }) => holders.length > 0);
+  if (imageFiles === undefined || images.length === 0) return;
+  const snapshots = await imageSnapshots(target, signal);
+  const newest = snapshots?.at(-1);
+  if (images.every(({ backupSnapshot }) => backupSnapshot === newest?.id)) return;
+  if (snapshots === undefined) await target.restic.create(target.images, signal);
+  const facts = target.factsOf("files", {
+    generation: Math.max(generation, newest?.generation ?? 0),
+    number: (newest?.number ?? 0) + 1,
+  });
+  const saved = await imageFiles.blobs.lend(digestsOf(images), (folder) =>
+    target.restic.saveFolder(target.images, folder, facts, { signal }),
+  );
+  for (let at = 0; at < images.length; at += rowsPerWrite) {
+    await writer.update((tx) => {
+      for (const { id } of images.slice(at, at + rowsPerWrite)) {
+        const row = tx.table("image").get(id);
+        if (row) tx.put("image", { ...row, backupSnapshot: saved.id });
+      }
+    });
+  }
+}
+
+/** Undefined: no image was ever saved to this target. */
+export function imageSnapshots(target: Target, signal: AbortSignal): Promise<readonly BackupSnapshot[] | undefined> {
+  return target.restic.snapshots(target.images, signal).catch((error: unknown) => {
+    if (isKind(error, "NotFound")) return undefined;
+    throw error;
+  });
+}
+
+/** It only reads the target, so it also runs in a restored swarm whose backups are suspended. */
+export async function restoreLostImages(modules: BackupModules, signal: AbortSignal): Promise<void> {
+  const { store, clock, log } = modules;
+  for await (const _ of changesOfImages(modules, signal)) {
+    for (let failures = 0; lostImages(store).length > 0; ) {
+      const { backups } = store.cluster ?? {};
+      const errors = backups ? await restoreAll(new Target(backups, modules), modules, signal) : [];
+      signal.throwIfAborted();
+      // @log The leader tries again. A deploy from the sources also brings an image back.
+      for (const error of errors) log.warn("restoring images from the backup failed", { reason: messageOf(error) });
+      failures = errors.length === 0 ? 0 : failures + 1;
+      // The rows need a moment to show the new holder.
+      await sleep(clock, exponentialMs(retry, Math.max(1, failures)), signal);
+    }
+  }
+}
+
+async function* changesOfImages({ store, clock }: BackupModules, signal: AbortSignal): AsyncGenerator<void> {
+  const changes = store.watch({ tables: ["image"] }, signal);
+  yield;
+  for await (const _ of changes) {
+    yield;
+    await sleep(clock, checkEveryMs, signal);
+  }
+}
+
+/** Resolves with the failures. */
+async function restoreAll(
+  target: Target,
+  { store, log, imageFiles }: BackupModules,
+  signal: AbortSignal,
+): Promise<readonly unknown[]> {
+  const errors: unknown[] = [];
+  for (const [id, images] of groupBy(lostImages(store), ({ backupSnapshot }) => backupSnapshot)) {
+    try {
+      const snapshot = (await imageSnapshots(target, signal))?.find((each) => each.id === id);
+      if (snapshot === undefined)
+        throw new SwarmError("NotFound", `the target has no snapshot ${id.slice(0, 8)} of images`);
+      await imageFiles?.blobs.adopt(digestsOf(images), snapshot.bytes, (folder) =>
+        target.restic.restoreFolder(target.images, id, folder, { signal }),
+      );
+      log.info("images restored from the backup", { count: images.length, snapshot: id.slice(0, 8) });
+    } catch (error) {
+      errors.push(error);
+    }
+  }
+  return errors;
+}
+
+function namedImages(view: View): readonly Image[] {
+  return [...revisionsByImage(view).keys()].flatMap((id) => view.table("image").get(id) ?? []);
+}
+
+function lostImages(view: View): readonly Image[] {
+  return namedImages(view).filter(({ holders, backupSnapshot }) => holders.length === 0 && backupSnapshot !== "");
+}
+
+function digestsOf(images: readonly Image[]): readonly string[] {
+  return [...new Set(images.flatMap(({ blobs }) => blobs.map(({ digest }) => digest)))];
+}

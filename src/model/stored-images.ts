@@ -1,0 +1,56 @@
+// What the API and the nodes know about the images that the managers store.
+
+import type { Image } from "../gen/skep/v1/images.js";
+
+/** @limit Images: unpacked size of a stored layer */
+export const layerBytesMax = 32 * 1024 ** 3;
+/** @limit Images: platforms of a stored image */
+export const imagePlatformsMax = 8;
+
+/** The text whose hash is in a stored image's name. base/stored-image.ts says why it is not the index alone. */
+export function imageHashInput(index: string): string {
+  return `skep image\n${index}`;
+}
+
+/** The leader's side of an upload. */
+export interface ImageIntake {
+  /** The blobs that the uploader must send. The others stay until it has created its image. */
+  missing(uploader: Uploader, digests: readonly string[]): Promise<readonly string[]>;
+  /** Takes a piece of a blob in gzip, and resolves with the bytes taken so far. A repeated request adds nothing. */
+  write(
+    uploader: Uploader,
+    upload: BlobUpload,
+    offset: number,
+    bytes: Uint8Array,
+    signal: AbortSignal,
+  ): Promise<number>;
+  /** Resolves with true once the blob is stored, and with false if the caller must ask again. */
+  finish(uploader: Uploader, upload: BlobUpload, length: number): Promise<boolean>;
+  /** The row of an image with these configs. Throws unless the uploader has all of its blobs. */
+  describe(uploader: Uploader, repository: string, configs: readonly string[]): Promise<NewImage>;
+}
+
+export type NewImage = Pick<Image, "id" | "stack" | "platforms" | "manifests" | "blobs">;
+
+export interface Uploader {
+  /** The stack that gets the image; "" for none. */
+  readonly stack: string;
+  /** Whether the caller may read the blobs of a stack. */
+  readonly manages: (stack: string) => boolean;
+}
+
+export interface BlobUpload {
+  /** The client chooses it. */
+  readonly id: string;
+  readonly digest: string;
+  /** Unpacked. */
+  readonly bytesMax: number;
+}
+
+/** A manager's blobs as whole folders, for backups. */
+export interface BlobFolders {
+  /** Calls `use` with a folder that has these blobs, and that nobody changes meanwhile. NotFound: a blob is missing. */
+  lend<T>(digests: readonly string[], use: (folder: string) => Promise<T>): Promise<T>;
+  /** Lets `fill` put at most `bytes` into a folder in the form of `lend`, and keeps the wanted blobs. */
+  adopt(digests: readonly string[], bytes: number, fill: (folder: string) => Promise<void>): Promise<void>;
+}

@@ -1,0 +1,33 @@
+// Finds stored images, and the services that name them.
+
+import { append, isStoredImage, parseImage, storedImageDomain, storedImageId } from "../base/index.js";
+import type { Image } from "../gen/skep/v1/images.js";
+import type { Revision } from "../gen/skep/v1/objects.js";
+import type { ServiceSpec } from "../gen/skep/v1/specs.js";
+import type { View } from "./view.js";
+
+/** By its digest, or else by its tag. */
+export function findImage(view: View, reference: string): Image | undefined {
+  const parts = isStoredImage(reference) ? parseImage(reference) : undefined;
+  if (parts === undefined) return undefined;
+  const repository = `${storedImageDomain}/${parts.path}`;
+  if (parts.digest !== undefined) return view.table("image").get(`${repository}@${parts.digest}`);
+  const tag = parts.tag ?? "latest";
+  return [...view.table("image").by("repository", repository)].find(({ tags }) => tags.includes(tag));
+}
+
+/** The id of the stored image that a spec runs. */
+export function imageIdOf(spec: ServiceSpec | undefined): string | undefined {
+  return storedImageId(spec?.task?.container?.image ?? "");
+}
+
+/** By the image's id. A revision stays while a task, the history or a rollback needs it. */
+export function revisionsByImage(view: View): ReadonlyMap<string, readonly Revision[]> {
+  const users = new Map<string, Revision[]>();
+  if (view.table("image").size === 0) return users;
+  for (const revision of view.table("revision").all()) {
+    const id = imageIdOf(revision.spec);
+    if (id !== undefined) append(users, id, revision);
+  }
+  return users;
+}

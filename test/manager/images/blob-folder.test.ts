@@ -1,0 +1,87 @@
+import { randomBytes } from "node:crypto";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { buffer } from "node:stream/consumers";
+import { gunzipSync, gzipSync } from "node:zlib";
+import fc from "fast-check";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { SwarmError, silentLog, silentMetrics, singleChunk } from "../../../src/base/index.js";
+import { BlobFolder } from "../../../src/manager/images/host/index.js";
+import { parseConfig } from "../../../src/manager/images/manifests.js";
+import { VirtualClock } from "../../../src/sim/index.js";
+import { digestOf } from "../../support/saved-images.js";
+
+const layer = randomBytes(100_000);
+const digest = digestOf(layer);
+let folder: string;
+let clock: VirtualClock;
+let blobs: BlobFolder;
+
+const open = () => new BlobFolder(folder, { clock, log: silentLog, metrics: silentMetrics });
+const put = (bytes: Buffer, bytesMax = layer.length) => blobs.put(digest, singleChunk(bytes), bytesMax);
+
+beforeEach(() => {
+  [folder, clock] = [mkdtempSync(join(tmpdir(), "skep-blobs-")), new VirtualClock()];
+  blobs = open();
+});
+afterEach(() => rmSync(folder, { recursive: true }));
+
+test("a blob is there after a restart, in one file however often it was sent", async () => {
+  await put(gzipSync(layer, { level: 1 }));
+  await put(gzipSync(layer, { level: 0 }));
+  writeFileSync(join(folder, "of-a-crash.partial"), "x");
+  expect(gunzipSync(await buffer(open().read(digest))).equals(layer)).toBe(true);
+  expect(readdirSync(folder)).toHaveLength(1);
+});
+
+test.each([
+  ["other bytes", gzipSync("other"), /have another hash/],
+  ["a cut stream", gzipSync(layer).subarray(0, 50_000), /damaged, or not in gzip/],
+  ["bytes that are not packed", Buffer.from("plain text"), /damaged, or not in gzip/],
+  ["a layer that unpacks beyond its bound", gzipSync(Buffer.alloc(50_000_000)), /unpacks to more than 100000 bytes/],
+  ["padding", Buffer.concat([gzipSync(layer), Buffer.alloc(1_000_000)]), /longer in gzip/],
+])("an upload of %s is refused, and leaves no file", async (_, bytes, fault) => {
+  await expect(put(bytes)).rejects.toThrow(fault);
+  expect(readdirSync(folder)).toEqual([]);
+});
+
+test("damage that changes no time of the file is found a day later, or on request", async () => {
+  for (const again of [true, false]) {
+    await put(gzipSync(layer));
+    const path = join(folder, readdirSync(folder)[0]!);
+    utimesSync(path, 1_000, 1_000);
+    expect(await blobs.verify(digest)).toBe(true);
+    writeFileSync(path, readFileSync(path).fill(0, 500, 510));
+    utimesSync(path, 1_000, 1_000);
+    expect([await blobs.verify(digest), statSync(path).mtimeMs]).toEqual([true, 1_000_000]);
+    if (!again) await clock.advance(24 * 3_600_000);
+    expect([await blobs.verify(digest, again), readdirSync(folder)]).toEqual([false, []]);
+  }
+});
+
+test("any JSON is a config, or is refused with a message", () => {
+  const config = fc.record(
+    {
+      architecture: fc.jsonValue(),
+      os: fc.constantFrom("linux", "ü"),
+      rootfs: fc.oneof(fc.jsonValue(), fc.record({ diff_ids: fc.jsonValue() })),
+    },
+    { requiredKeys: [] },
+  );
+  const property = fc.property(
+    fc.oneof(
+      fc.string(),
+      fc.json(),
+      config.map((each) => JSON.stringify(each)),
+    ),
+    (text) => {
+      try {
+        expect(JSON.stringify(parseConfig(digest, text))).toMatch(/^[ -~]+$/);
+      } catch (error) {
+        expect(error).toBeInstanceOf(SwarmError);
+      }
+    },
+  );
+  fc.assert(property, { seed: 1, numRuns: 500 });
+});

@@ -1,0 +1,38 @@
+import { expect, test } from "vitest";
+import { Image } from "../../../src/gen/skep/v1/images.js";
+import { withHoldings, withUse } from "../../../src/manager/images/rows.js";
+
+const dayMs = 24 * 3_600_000;
+const image = Image.fromPartial({ id: "i" });
+const managers = { all: ["a", "b", "c", "learner"], voters: ["a", "b", "c"] };
+const [has, lacks] = [
+  { imageIds: ["i"], faults: {} },
+  { imageIds: [], faults: { i: "full" } },
+];
+
+test("an image gets ready with a majority of the voters, and stays ready", () => {
+  const one = withHoldings(withHoldings(image, "a", has, managers), "learner", has, managers);
+  const two = withHoldings(one, "b", has, managers);
+  expect([one.isReady, two.isReady]).toEqual([false, true]);
+  expect(withHoldings(two, "b", lacks, managers)).toMatchObject({
+    isReady: true,
+    holders: ["a", "learner"],
+    faults: { b: "full" },
+  });
+});
+
+test("a node that is no manager any more neither holds nor lacks an image", () => {
+  const before = { ...image, holders: ["gone"], faults: { left: "full" } };
+  expect(withHoldings(before, "a", has, managers)).toEqual({ ...image, holders: ["a"] });
+});
+
+test("an image goes a day after its last use, and a new use starts that day again", () => {
+  const unused = withUse(image, false, 5 * dayMs)!;
+  expect([withUse(unused, false, 6 * dayMs - 1), withUse(unused, false, 6 * dayMs)]).toEqual([unused, undefined]);
+  expect(withUse(withUse(unused, true, 9 * dayMs)!, false, 9 * dayMs)).toBeDefined();
+});
+
+test("a time from a clock that was far ahead does not keep an image for years", () => {
+  const corrected = withUse(withUse(image, false, 900 * dayMs)!, false, dayMs)!;
+  expect(withUse(corrected, false, 2 * dayMs)).toBeUndefined();
+});
