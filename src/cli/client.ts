@@ -56,6 +56,11 @@ export class Client {
     return this.options.address;
   }
 
+  /** The address as the user wrote it. */
+  get host(): string {
+    return this.options.host;
+  }
+
   /** A client for the same daemon. Its calls end with this signal, unless they have their own. */
   until(signal: AbortSignal): Client {
     const transport: World["transport"] = (address, request) => this.world.transport(address, { signal, ...request });

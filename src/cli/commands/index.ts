@@ -8,6 +8,7 @@ import { backup } from "./backup/index.js";
 import { completion } from "./completion.js";
 import { daemon } from "./daemon.js";
 import { doctor } from "./doctor.js";
+import { image } from "./images/index.js";
 import { job } from "./job/index.js";
 import { network } from "./network/index.js";
 import { node } from "./node/index.js";
@@ -30,6 +31,7 @@ export const nouns: readonly Noun[] = [
   backup,
   completion,
   config,
+  image,
   job,
   migration,
   network,

@@ -72,17 +72,10 @@ export async function convertContainer(key: string, service: Value, scope: Scope
   });
 }
 
+/** The name that Docker Compose gives the image. A deploy replaces it with the name of the stored image. */
 function builtImage(key: string, service: Value, scope: Scope): string {
-  if (child(service.tree, "build") === undefined) service.refuse('no image specified. Add the key "image".');
-  const project = scope.name.toLowerCase();
-  const image = `${project}-${key.toLowerCase()}`;
-  service
-    .at("build")
-    .ignore(
-      `Skep builds no images. The nodes need the image ${image}, which 'docker compose -p ${project} build' makes`,
-      "unnamed image",
-    );
-  return image;
+  if (child(service.tree, "build") === undefined) service.refuse('no image specified. Add the key "image" or "build".');
+  return `${scope.name}-${key}`.toLowerCase();
 }
 
 /** The name of a service leads only to healthy tasks. A healthcheck can use it only if it is the task's host name. */

@@ -48,6 +48,10 @@ export function convertFileReferences(
 export async function convertPayloads(kind: PayloadKind, scope: Scope): Promise<readonly StackPayload[]> {
   const payloads = new Map<string, StackPayload>();
   for (const [, payload] of scope.root.at(`${kind}s`).entries) {
+    if (scope.buildSecrets.has(payload) && !scope.used.has(payload)) {
+      payload.accept();
+      continue;
+    }
     const head = { kind, name: payloadNameOf(payload), origin: placeText(payload.place) };
     if (isExternal(payload)) {
       if (scope.used.has(payload) && !payloads.has(head.name)) payloads.set(head.name, head);

@@ -12,6 +12,8 @@ export interface Scope {
   readonly inactive: readonly string[];
   /** The top-level networks, secrets and configs that a service uses. */
   readonly used: Set<Value>;
+  /** The top-level secrets that a build uses. They reach the swarm only if a service uses them too. */
+  readonly buildSecrets: Set<Value>;
   readonly templates: TemplateChecker;
 }
 

@@ -27,6 +27,8 @@ export interface StackService {
   /** It refers to networks, secrets and configs by name. */
   readonly spec: ServiceSpec;
   readonly dependencies: readonly Dependency[];
+  /** Set when a build has decided the image, so that no registry is asked. */
+  readonly isPinned?: boolean;
   /** Only for the job of a `pre_start` step: the service that waits for it. */
   readonly precedes?: { readonly service: string; readonly sharesImage: boolean };
 }

@@ -6,6 +6,7 @@ import { placeText } from "../messages.js";
 import { normalize } from "../read/normalize.js";
 import { checkSources } from "../schema/project.js";
 import { child, mapping, withDefaults, withKeys } from "../tree.js";
+import { convertBuilds, type StackBuild } from "./build.js";
 import { type Dependency, stackServicesMax, startOrder } from "./dependencies.js";
 import { warnOfLocalData } from "./locality.js";
 import { serviceNameOf } from "./names.js";
@@ -23,16 +24,30 @@ export interface Stack {
   readonly payloads: readonly StackPayload[];
   /** A service comes after its dependencies. */
   readonly services: readonly StackService[];
+  readonly builds: readonly StackBuild[];
 }
 
 /** Adds a warning for each key that the objects do not carry. @throws ComposeError */
-export async function convertStack({ tree, inactive, reading }: Project, name: string): Promise<Stack> {
+export async function convertStack(
+  { tree, inactive, reading }: Project,
+  name: string,
+  buildsAll = false,
+): Promise<Stack> {
   checkSources(tree);
   // A service may need the default network although its file does not say so.
   const withDefault = withDefaults(child(tree, "networks") ?? mapping(tree.place), { default: {} });
   const root = new Value(normalize(withKeys(tree, { networks: withDefault }), name), tree.place, reading.warnings);
-  const scope: Scope = { name, root, reading, inactive, used: new Set(), templates: new TemplateChecker() };
+  const scope: Scope = {
+    name,
+    root,
+    reading,
+    inactive,
+    used: new Set(),
+    buildSecrets: new Set(),
+    templates: new TemplateChecker(),
+  };
   const services = await convertServices(scope);
+  const builds = convertBuilds(services, buildsAll, scope);
   const networks = convertNetworks(scope);
   const payloads = [...(await convertPayloads("secret", scope)), ...(await convertPayloads("config", scope))];
   if (services.size + payloads.length === 0) {
@@ -51,7 +66,7 @@ export async function convertStack({ tree, inactive, reading }: Project, name: s
   // Loading has applied the name, and the specification gives the version no meaning.
   for (const key of ["name", "version"]) root.at(key);
   root.warnOfUnread();
-  return { name, networks, payloads, services: all };
+  return { name, networks, payloads, services: all, builds };
 }
 
 function withSteps(services: ReadonlyMap<string, StackService>, scope: Scope): readonly StackService[] {

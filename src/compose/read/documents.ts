@@ -2,6 +2,7 @@
 import { checkDepth } from "../budget.js";
 import { placeText, quoted, refuse, suggestion } from "../messages.js";
 import { folderOf, resolvePath } from "../paths.js";
+import { withBuildContexts } from "../schema/build.js";
 import { project, sections } from "../schema/project.js";
 import { service } from "../schema/service.js";
 import { type Context, expand, merge, withoutTags } from "../schema/shape.js";
@@ -75,7 +76,8 @@ export async function mergeDocuments(documents: readonly Tree[], reading: ReadCo
     const complete = await Promise.all(trees.map((tree) => withEnvironment(withoutTags(tree), reading)));
     return withAbsoluteDevices(complete.reduce(stockMerge), reading);
   }
-  const merged = withAbsoluteDevices(withoutTags(trees.reduce((base, over) => merge(project, base, over))), reading);
+  const whole = withoutTags(trees.reduce((base, over) => merge(project, base, over)));
+  const merged = withBuildContexts(withAbsoluteDevices(whole, reading), reading);
   return reading.interpolates ? withEnvironment(merged, reading) : merged;
 }
 

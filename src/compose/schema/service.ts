@@ -3,6 +3,7 @@ import { isAddress } from "../../base/index.js";
 import { placeText, quoted, refuse } from "../messages.js";
 import { resolvePath } from "../paths.js";
 import { entriesOf, list, scalar, scalarText, textAt, toTree } from "../tree.js";
+import { buildShape } from "./build.js";
 import { command } from "./command.js";
 import { deploy, deviceRequests } from "./deploy.js";
 import { mounts } from "./mounts.js";
@@ -69,19 +70,6 @@ const extraHosts = preprocessed(setOf(extraHost), (tree) => {
     );
   return list(tree.place, lines);
 });
-
-const buildLists = {
-  tags: texts,
-  platform: texts,
-  platforms: texts,
-  cache_from: texts,
-  cache_to: texts,
-  extra_hosts: extraHosts,
-};
-const build = orText(
-  struct({ args: pairs, labels: pairs, additional_contexts: pairs, ...buildLists }, { isOpen: true }),
-  (context) => ({ context }),
-);
 
 const device = orText(
   struct({ source: text, target: text, permissions: text }, { required: ["source"] }),
@@ -193,7 +181,7 @@ export const service = struct({
   annotations: ignored("containers get no annotations. Use labels", pairs),
   attach: silentlyIgnored(flag),
   blkio_config: ignored("disk access is not limited"),
-  build: ignored("Skep builds no images. The nodes must have the image, or pull it", build),
+  build: sometimesIgnored("the service runs its image. With --build, Skep builds it", buildShape(extraHosts)),
   cap_add: texts,
   cap_drop: texts,
   cgroup: engineDefault,

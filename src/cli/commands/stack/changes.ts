@@ -119,7 +119,8 @@ async function toCandidate(
   const { name, precedes } = service;
   const present = known.get(name);
   // A step gets the digest of its service. A newer one would migrate the data for a release that does not come.
-  const pinned = await images.pin(service.spec, (precedes?.sharesImage ? known.get(precedes.service) : present)?.Spec);
+  const owner = precedes?.sharesImage ? known.get(precedes.service) : present;
+  const pinned = service.isPinned ? service.spec : await images.pin(service.spec, owner?.Spec);
   const { RunningTasks = 0, DesiredTasks = 0 } = present?.ServiceStatus ?? {};
   const spec = present ? keepEquivalentValues(pinned, present.Spec, RunningTasks >= DesiredTasks) : pinned;
   // The mark alone is no reason for an update.

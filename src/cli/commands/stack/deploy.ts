@@ -4,6 +4,7 @@ import { CliError } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
 import { positiveDuration } from "../../flags/quantities.js";
 import { quietProgress } from "../../flags/shared.js";
+import { buildFlags, withBuiltImages } from "./builds.js";
 import { changeFlags, stackChanges } from "./changes.js";
 import { Deployment } from "./deployment.js";
 import { fileFlags, readStack } from "./files.js";
@@ -23,13 +24,14 @@ export const deploy = verb({
   flags: {
     ...fileFlags,
     ...changeFlags,
+    ...buildFlags,
     detach: toggle("Exit once all services are sent, instead of waiting for them to converge", { short: "d" }),
     quiet: quietProgress,
     timeout: positiveDuration("Fail if the stack does not run after this time", { shown: "5m without progress" }),
   },
   async run({ flags, args: [name], client, world }) {
     const parts = { client, world };
-    const stack = await readStack(name, flags, world);
+    const stack = await withBuiltImages(await readStack(name, flags, world), flags, parts);
     const changes = await stackChanges(stack, flags, parts);
     const refusal = flags.force === true ? undefined : capacityLossError(changes, flags.prune === true);
     if (refusal !== undefined) throw new CliError(refusal);

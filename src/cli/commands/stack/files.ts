@@ -19,7 +19,10 @@ export const fileFlags = {
   profile: words("Switch on the services of a profile"),
 };
 
-type FileValues = FlagValues<typeof fileFlags> & { readonly "skip-interpolation"?: boolean };
+type FileValues = FlagValues<typeof fileFlags> & {
+  readonly "skip-interpolation"?: boolean;
+  readonly build?: boolean | undefined;
+};
 
 export interface ReadStack extends Compose.Stack {
   /** `present`: the services in the swarm, with the names of their networks. */
@@ -32,7 +35,7 @@ export function readStack(given: string | undefined, flags: FileValues, world: W
     if (name === undefined)
       throw new CliError('the stack needs a name: give it as an argument, or as "name" in the file');
     checkStackName(name);
-    const stack = await convertStack(project, name);
+    const stack = await convertStack(project, name, flags.build);
     checkRoutes(stack.services);
     return { ...stack, takeover: (present) => analyzeTakeover(project, stack, present) };
   });

@@ -9,6 +9,7 @@ import { fetchVolumeRecords } from "../node/plan.js";
 import { renderOne } from "../render-one.js";
 import { dataName } from "../service/data-text.js";
 import { planLines } from "../service/plan-text.js";
+import { buildFlags, type PlannedBuild, planBuilds, withPresentImages } from "./builds.js";
 import { changeFlags, type StackChanges, stackChanges } from "./changes.js";
 import { fileFlags, readStack } from "./files.js";
 import { uncheckedImagesError } from "./images.js";
@@ -21,12 +22,14 @@ export const plan = verb({
   about: "Show what 'stack deploy' would do, without doing it",
   args: { min: 0, max: 1 },
   offers: { names: ["stack"] },
-  flags: { ...fileFlags, ...changeFlags, format: inspectFormat },
+  flags: { ...fileFlags, ...changeFlags, ...buildFlags, format: inspectFormat },
   async run({ flags, args: [name], client, world }) {
-    const stack = await readStack(name, flags, world);
+    const read = await readStack(name, flags, world);
+    const builds = await planBuilds(read, flags, { client, world });
+    const stack = await withPresentImages(read, { client, world }, builds.length > 0);
     const changes = await stackChanges(stack, flags, { client, world });
     const records = flags.prune === true && changes.orphans.length > 0 ? await fetchVolumeRecords(client) : [];
-    const Steps = planSteps(changes, flags.prune === true, records);
+    const Steps = [...builds.map(buildStep), ...planSteps(changes, flags.prune === true, records)];
     const Refusal = flags.force === true ? undefined : capacityLossError(changes, flags.prune === true);
     const answer = {
       Name: stack.name,
@@ -53,6 +56,14 @@ interface Step {
   readonly Name: string;
   readonly Notes: readonly string[];
   readonly Plan?: Plan;
+}
+
+function buildStep({ build: { key, service, section }, platforms }: PlannedBuild): Step {
+  const Notes = [
+    `from ${String(section["context"]).replace(/\/\/[^/@]*@/, "//")} for ${platforms.join(", ")}`,
+    `${service} gets new tasks if the image changes, which only the build shows`,
+  ];
+  return { Action: "build", Kind: "image", Name: key, Notes };
 }
 
 function planSteps(

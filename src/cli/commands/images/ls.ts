@@ -1,0 +1,53 @@
+// `skep image ls`
+import { formatBytes } from "../../../base/index.js";
+import type { StoredImage } from "../../../docker/index.js";
+import { noArguments, verb } from "../../command.js";
+import { needsNewerManagers } from "../../errors.js";
+import { toggle } from "../../flags/basic.js";
+import { listFormat } from "../../flags/shared.js";
+import { type Listing, renderListing } from "../../format.js";
+import { humanDuration, parseTimeMs } from "../../words.js";
+
+export const ls = verb({
+  name: "ls",
+  aliases: ["list"],
+  use: "[OPTIONS]",
+  about: "List the stored images",
+  args: noArguments,
+  flags: { format: listFormat, quiet: toggle("Only display the names with their digests", { short: "q" }) },
+  async run({ flags: { format, quiet = false }, client, world }) {
+    const all = await client.get<readonly StoredImage[]>("/skep/v1/images").catch(needsNewerManagers("image ls"));
+    const newestFirst = all.toSorted((a, b) => parseTimeMs(b.CreatedAt) - parseTimeMs(a.CreatedAt));
+    world.stdout.write(renderListing(listing(world.now()), newestFirst, { format, quiet }));
+  },
+});
+
+function listing(nowMs: number): Listing<StoredImage> {
+  return {
+    typeName: "*formatter.imageContext",
+    headers: {
+      Name: "NAME",
+      Repository: "REPOSITORY",
+      Tag: "TAG",
+      ID: "IMAGE ID",
+      CreatedSince: "CREATED",
+      Size: "SIZE",
+      Platforms: "PLATFORMS",
+      Copies: "COPIES",
+      Services: "SERVICES",
+    },
+    table: "{{.Repository}}\t{{.Tag}}\t{{.ID}}\t{{.CreatedSince}}\t{{.Size}}\t{{.Copies}}\t{{.Services}}",
+    quiet: "{{.Name}}",
+    columns: ({ ID, Tags, CreatedAt, Size, Platforms, Copies, Services }) => ({
+      Name: () => ID,
+      Repository: () => ID.split("@", 1)[0] ?? "",
+      Tag: () => Tags.join(",") || "<none>",
+      ID: () => ID.slice(-64, -52),
+      CreatedSince: () => `${humanDuration(nowMs - parseTimeMs(CreatedAt))} ago`,
+      Size: () => formatBytes(Size, (value) => Math.round(value * 10) / 10),
+      Platforms: () => Platforms.map(({ OS, Architecture }) => `${OS}/${Architecture}`).join(","),
+      Copies: () => `${Copies.filter(({ Complete }) => Complete).length}/${Copies.length}`,
+      Services: () => Services.join(","),
+    }),
+  };
+}

@@ -1,0 +1,26 @@
+// `skep image prune`
+import { noArguments, verb } from "../../command.js";
+import { CliError, needsNewerManagers } from "../../errors.js";
+import { text, toggle } from "../../flags/basic.js";
+import { confirm } from "../confirm.js";
+
+const question =
+  "WARNING! This will remove all stored images that no service or kept revision names.\nAre you sure you want to continue?";
+
+export const prune = verb({
+  name: "prune",
+  use: "[OPTIONS]",
+  about: "Remove the stored images that no service or rollback needs, without waiting a day",
+  args: noArguments,
+  flags: {
+    force: toggle("Do not prompt for confirmation", { short: "f" }),
+    stack: text("Only remove the images of this stack"),
+  },
+  async run({ flags: { force = false, stack }, client, world }) {
+    if (!force && !(await confirm(question, world))) throw new CliError("image prune has been cancelled");
+    const { ImagesDeleted } = await client
+      .post<{ ImagesDeleted: string[] }>("/skep/v1/images/prune", { query: { stack } })
+      .catch(needsNewerManagers("image prune"));
+    for (const id of ImagesDeleted) world.stdout.write(`deleted: ${id}\n`);
+  },
+});

@@ -1,0 +1,145 @@
+// Gives the services of a stack their built images: new ones in a deploy, and the present ones in a plan.
+
+import { append, storedRepository } from "../../../base/index.js";
+import type { StackBuild, StackService } from "../../../compose/index.js";
+import type { ServiceSpec, StoredImage } from "../../../docker/index.js";
+import type { CommandContext } from "../../command.js";
+import { CliError, hasCode } from "../../errors.js";
+import { text, toggle } from "../../flags/basic.js";
+import type { FlagValues } from "../../flags/flag.js";
+import type { PushRequest } from "../../images/push.js";
+import type { ReadStack } from "./files.js";
+import { listStackObjects, objectName } from "./members.js";
+import { imageOf, withContainer, withTemplate } from "./specs.js";
+
+export const buildHostFlag = text("Address of the Docker Engine that has or builds the images, as in DOCKER_HOST", {
+  shown: "the local engine",
+});
+
+export const buildFlags = {
+  build: toggle("Also build the services that name an image"),
+  "build-host": buildHostFlag,
+  "no-build": toggle("Build nothing, and keep the images that the services have"),
+};
+
+type BuildValues = FlagValues<typeof buildFlags> & { readonly quiet?: boolean | undefined };
+
+/** The part of a spec that a build decides. */
+interface Built {
+  readonly image: string;
+  readonly platforms: NonNullable<ServiceSpec["TaskTemplate"]["Placement"]>["Platforms"];
+}
+
+export interface PlannedBuild {
+  readonly build: StackBuild;
+  readonly platforms: readonly string[];
+}
+
+/** Refuses what the build or the push would refuse at its start. */
+export async function planBuilds(
+  stack: ReadStack,
+  flags: BuildValues,
+  { client }: CommandContext,
+): Promise<readonly PlannedBuild[]> {
+  if (flags.build && flags["no-build"]) throw new CliError("conflicting options: --build and --no-build", 125);
+  const planned: PlannedBuild[] = [];
+  for (const build of flags["no-build"] ? [] : stack.builds.filter(({ isWanted }) => isWanted)) {
+    if (build.fault) throw new CliError(build.fault);
+    const { Constraints = [] } =
+      stack.services.find(({ name }) => name === build.service)?.spec.TaskTemplate.Placement ?? {};
+    const { Platforms } = await client
+      .post<{ Platforms: string[] }>("/skep/v1/images/platforms", {
+        query: { stack: stack.name },
+        body: { Constraints },
+      })
+      .catch((error: unknown) => {
+        if (!hasCode(error, "unknown-route")) throw error;
+        throw new CliError(
+          `the build of ${build.service} needs a newer Skep on the managers. --no-build deploys without it.`,
+        );
+      });
+    planned.push({ build, platforms: build.platforms.length > 0 ? build.platforms : Platforms });
+  }
+  return planned;
+}
+
+/** Builds and pushes. No service changes before every image has reached the managers. */
+export async function withBuiltImages(
+  stack: ReadStack,
+  flags: BuildValues,
+  context: CommandContext,
+): Promise<ReadStack> {
+  const planned = await planBuilds(stack, flags, context);
+  if (planned.length === 0) return withPresentImages(stack, context);
+  const { bake, DockerCli, Push } = await import("../../images/index.js");
+  const docker = new DockerCli({ buildHost: flags["build-host"], swarmHost: context.client.host }, context.world);
+  const common = {
+    stack: stack.name,
+    all: stack.builds,
+    buildx: await docker.findBuildx(),
+    isQuiet: flags.quiet === true,
+  };
+  const results = new Map<StackBuild, PushRequest["images"][number][]>();
+  for (const platform of new Set(planned.flatMap(({ platforms }) => platforms))) {
+    const targets = planned.flatMap(({ build, platforms }) => (platforms.includes(platform) ? build : []));
+    const images = await bake({ ...common, platform, targets }, docker);
+    for (const [at, image] of images.entries()) append(results, targets[at] as StackBuild, image);
+  }
+  const built = new Map<string, Built>();
+  for (const [{ key, service }, images] of results) {
+    const pushed = await new Push({ ...common, name: key, tag: "latest", images }, docker, context).run();
+    built.set(service, builtFrom(pushed));
+  }
+  return withImages(stack, built);
+}
+
+/** A new service gets the last image that was pushed for it. Without one, it keeps the name that Compose gives it. */
+export async function withPresentImages(
+  stack: ReadStack,
+  { client }: CommandContext,
+  isPlan = false,
+): Promise<ReadStack> {
+  const builds = stack.builds.filter(({ isWanted }) => isWanted);
+  if (builds.length === 0) return stack;
+  const services = await listStackObjects(stack.name, "services", client);
+  const kept = new Map<string, Built>();
+  for (const { key, service } of builds) {
+    const spec = services.find((each) => objectName(each) === service)?.Spec;
+    const query = { name: storedRepository(stack.name, key) };
+    const [last] = spec
+      ? []
+      : await client
+          .get<StoredImage[]>("/skep/v1/images", { query })
+          .catch((error: unknown) => (hasCode(error, "unknown-route") ? [] : Promise.reject(error)));
+    const own = spec ?? (isPlan ? stack.services.find(({ name }) => name === service)?.spec : undefined);
+    if (last?.Ready && last.Stack === stack.name && !isPlan) kept.set(service, builtFrom(last));
+    else if (own) kept.set(service, { image: imageOf(own), platforms: own.TaskTemplate.Placement?.Platforms });
+  }
+  return withImages(stack, kept);
+}
+
+function builtFrom({ ID, Platforms }: StoredImage): Built {
+  return {
+    image: ID.replace("@", ":latest@"),
+    // Nodes name the variants of 32-bit ARM in many ways.
+    platforms: Platforms.map(({ OS, Architecture }) => ({ ...(Architecture !== "arm" && { Architecture }), OS })),
+  };
+}
+
+/** As in Compose, a service that names the image of a build gets that build. `images` is by the name of the service. */
+function withImages(stack: ReadStack, images: ReadonlyMap<string, Built>): ReadStack {
+  const byImage = new Map(
+    stack.services.flatMap(({ name, spec }) => (images.has(name) ? [[imageOf(spec), images.get(name)]] : [])),
+  );
+  const services = stack.services.map((service): StackService => {
+    const { name, precedes, spec } = service;
+    const built = images.get(precedes?.sharesImage ? precedes.service : name) ?? byImage.get(imageOf(spec));
+    if (built === undefined) return service;
+    const { Placement } = spec.TaskTemplate;
+    const placed = withTemplate(spec, {
+      Placement: { ...Placement, Platforms: Placement?.Platforms ?? built.platforms ?? [] },
+    });
+    return { ...service, spec: withContainer(placed, { Image: built.image }), isPinned: true };
+  });
+  return { ...stack, services };
+}

@@ -1,0 +1,98 @@
+// The builds of a stack. Their sections go to buildx as they are.
+import { placeText, quoted, suggestion } from "../messages.js";
+import { child, entriesOf, itemsOf, type Plain, scalarText, type Tree, textAt, toPlain } from "../tree.js";
+import type { Scope } from "./scope.js";
+import type { StackService } from "./service.js";
+
+export interface StackBuild {
+  /** The service's key in the file. */
+  readonly key: string;
+  readonly service: string;
+  /** False: the service names an image, and nobody asked to build that. Another build may still need it. */
+  readonly isWanted: boolean;
+  readonly section: Readonly<Record<string, Plain | undefined>>;
+  /** Empty: those of the nodes. */
+  readonly platforms: readonly string[];
+  /** By their keys in the file. */
+  readonly secrets: ReadonlyMap<string, BuildSecret>;
+  /** Why the section cannot be built, with its file, line and key. It matters only to a deploy that builds. */
+  readonly fault: string | undefined;
+}
+
+/** A value is secret. */
+export type BuildSecret = { readonly file: string } | { readonly value: string };
+
+const buildKeys = [
+  ...["additional_contexts", "args", "cache_from", "cache_to", "context", "dockerfile", "dockerfile_inline"],
+  ...["entitlements", "extra_hosts", "isolation", "labels", "network", "no_cache", "no_cache_filter", "platform"],
+  ...[
+    "platforms",
+    "privileged",
+    "provenance",
+    "pull",
+    "sbom",
+    "secrets",
+    "shm_size",
+    "ssh",
+    "tags",
+    "target",
+    "ulimits",
+  ],
+];
+
+/** `buildsAll`: also the services that name an image. */
+export function convertBuilds(
+  services: ReadonlyMap<string, StackService>,
+  buildsAll: boolean,
+  scope: Scope,
+): readonly StackBuild[] {
+  return [...services].flatMap(([key, { name }]) => {
+    const service = scope.root.at("services").at(key);
+    const build = child(service.tree, "build");
+    if (build === undefined) return [];
+    const isWanted = buildsAll || !textAt(service.tree, "image");
+    if (isWanted) service.at("build").accept();
+    const { platform: _, ...section } = toPlain(build) as StackBuild["section"];
+    const secrets = new Map<string, BuildSecret>();
+    const faults = entriesOf(build).flatMap(([each, { place }]) =>
+      buildKeys.includes(each) || each.startsWith("x-")
+        ? []
+        : `${placeText(place)}: unknown key.${suggestion(each, buildKeys)}`,
+    );
+    for (const use of itemsOf(child(build, "secrets"))) {
+      const source = scalarText(use) ?? textAt(use, "source") ?? "";
+      const secret = secretOf(source, child(child(scope.root.tree, "secrets"), source), scope);
+      if (typeof secret === "string") faults.push(`${placeText(use.place)}: ${secret}`);
+      else secrets.set(source, secret);
+      if (isWanted && typeof secret !== "string") scope.buildSecrets.add(scope.root.at("secrets").at(source));
+    }
+    return {
+      key,
+      service: name,
+      isWanted,
+      section,
+      platforms: platformsOf(build, service.tree),
+      secrets,
+      fault: faults[0],
+    };
+  });
+}
+
+/** A service with a platform runs only there. */
+function platformsOf(build: Tree, service: Tree | undefined): readonly string[] {
+  const own = textAt(service, "platform");
+  if (own) return [own.includes("/") ? own : `linux/${own}`];
+  return itemsOf(child(build, "platforms")).flatMap((each) => scalarText(each) || []);
+}
+
+/** A text says why the secret has no content. buildx would build with an empty secret. */
+function secretOf(key: string, definition: Tree | undefined, { reading }: Scope): BuildSecret | string {
+  if (definition === undefined) return `undefined secret ${quoted(key)}. Add it to the top-level "secrets".`;
+  const [file, variable, content] = ["file", "environment", "content"].map((each) => textAt(definition, each));
+  if (file) return { file };
+  const value = variable ? reading.lookup(variable) : content;
+  if (value !== undefined) return { value };
+  return variable
+    ? `the variable ${variable} of the secret ${quoted(key)} is not set`
+    : `a build cannot read the secret ${quoted(key)} from the swarm. Give it a file or a variable.`;
+}
