@@ -27,6 +27,7 @@ export const programs = {
   dnsperf: { debian: "dnsperf", only: "bench" },
   docker: { debian: "docker.io" },
   "docker-29": { conda: "docker-cli=29", file: "docker" },
+  "docker-buildx": { conda: "docker-buildx", file: "docker-buildx" },
   "docker-compose": { debian: "docker-compose" },
   "docker-compose-2": { conda: "docker-compose=2", file: "docker-compose" },
   "docker-registry": { debian: "docker-registry", units: ["docker-registry.service"] },

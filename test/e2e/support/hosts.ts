@@ -14,9 +14,9 @@ export interface StartHostsOptions {
   readonly isLiveRestore?: boolean;
   /**
    * The major version of Docker Engine, "26" or "28", fetched by scripts/engines.sh. Without it SKEP_ENGINE counts,
-   * otherwise the installed one.
+   * otherwise the installed one. The hosts take turns through a list.
    */
-  readonly engine?: string;
+  readonly engine?: string | readonly string[];
 }
 
 /**
@@ -27,9 +27,10 @@ export async function startHosts(count: number, options: StartHostsOptions = {})
   try {
     const network = await Switch.start(run);
     const { isLiveRestore = false, images = [busybox], engine } = options;
+    const engines = [engine].flat();
     const all = await Promise.all(
       Array.from({ length: count }, (_, index) =>
-        Host.start({ run, network, number: index + 1, isLiveRestore, engine }),
+        Host.start({ run, network, number: index + 1, isLiveRestore, engine: engines[index % engines.length] }),
       ),
     );
     for (const image of images) await Promise.all(all.map((host) => host.importImage(image)));
