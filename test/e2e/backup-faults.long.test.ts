@@ -24,7 +24,9 @@ const volume = "shop_data";
 
 const withDump: Image = {
   ...postgres,
-  recipe: `${postgres.recipe}-dump`,
+  // The container itself changes the ballast, so that the pause stops that too.
+  changes: ['CMD ["/bin/sh", "-c", "while sleep 0.2; do touch -c /data/ballast; done & exec /bin/start"]'],
+  recipe: `${postgres.recipe}-dump-ballast`,
   async fill(root) {
     await postgres.fill(root);
     await layProgram(root, joinPath(dirname(programPath("postgres")), "pg_dump"), "bin/pg_dump");
@@ -111,8 +113,6 @@ describe.skipIf(!hasRelease(thirdRelease))(...title, () => {
     // A large file that keeps changing makes each step long enough to be hit.
     const { stdout } = await home.docker(["volume", "inspect", "-f", "{{.Mountpoint}}", volume], { to: "engine" });
     await home.exec(["sh", "-c", `head -c 50M /dev/zero > ${stdout.trim()}/ballast`]);
-    const touch = `while touch ${stdout.trim()}/ballast && [ ! -e ${home.folder}/still ]; do sleep 0.1; done`;
-    await home.start(["sh", "-c", touch], joinPath(home.folder, "touch.log"));
   }, 3 * withinMs);
   afterAll(() => hosts?.end(), withinMs);
   afterEach(async ({ task }) => {
@@ -240,7 +240,6 @@ describe.skipIf(!hasRelease(thirdRelease))(...title, () => {
   });
 
   test("meets a drain, continues on the new home, and all its snapshots pass the check", async () => {
-    await home.exec(["touch", `${home.folder}/still`]);
     await skep("node update --availability active h3");
     const { running } = await runUntil("copying");
     await skep("node update --availability drain h4");
