@@ -62,6 +62,14 @@ interface OfBlob extends ForStack, AtOffset {
   /** The unpacked bytes, if they are known. More are refused. */
   size?: number;
 }
+type ConfirmedRestore = SnapshotRestore & {
+  /** Confirms that the host of a home that is down or removed is switched off. */
+  homeIsOff?: boolean;
+  /** Sets files under the volume's name aside. */
+  replace?: boolean;
+  /** Refuses unless the nodes say that the data is lost. */
+  ifLost?: boolean;
+};
 type Input = { query: AtOffset; body: Bytes; answer: { Offset: number } };
 type Rebalance = {
   body: {
@@ -393,17 +401,10 @@ export interface Operations {
   /** Lists the snapshots of a volume, or of `@state`. The answer has the frames of a backup. */
   "GET /backups/{id}/snapshots": { answer: Bytes };
   /** Shows the snapshot and the node that a restore would take, in the frames of a backup. */
-  "POST /backups/{id}/plan": { query: SnapshotRestore; answer: Bytes };
+  "POST /backups/{id}/plan": { query: ConfirmedRestore; answer: Bytes };
   /** Restores a volume from the backup target. The answer has the frames of a backup. */
   "POST /backups/{id}/restore": {
-    query: SnapshotRestore & {
-      /** Confirms that the host of a home that is down or removed is switched off. */
-      homeIsOff?: boolean;
-      /** Sets files under the volume's name aside. */
-      replace?: boolean;
-      /** Refuses unless the nodes say that the data is lost. */
-      ifLost?: boolean;
-    };
+    query: ConfirmedRestore;
     answer: Bytes;
   };
   /** Downloads a volume's dump from the backup target, in the frames of a backup. */

@@ -20,6 +20,8 @@ export interface Scalar extends Placed {
   readonly kind: "scalar";
   readonly value: string | number | boolean | null;
   readonly isUnquoted?: boolean;
+  /** For a path that is printed as it was typed. */
+  readonly absolute?: string;
 }
 
 export interface List extends Placed {

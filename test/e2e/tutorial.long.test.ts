@@ -15,42 +15,46 @@ import { nginxImage, postgresImage } from "./support/stand-ins.js";
 import { testDeb } from "./support/tarball.js";
 
 const page = readFileSync("docs/learn/tutorial.md", "utf8").replaceAll("10.0.0.", `${SUBNET}.`);
-const programs = ["systemd", "dpkg-deb", "haproxy", "pebble", "nginx", "postgres", "rsync", "restic", "weed"] as const;
+onRealHosts(
+  ...needs(
+    ["systemd", "dpkg-deb", "haproxy", "pebble", "nginx", "postgres", "rsync", "restic", "weed"],
+    "the tutorial",
+  ),
+  () => {
+    test("works as written, and prints what the page shows", { timeout: 1_200_000 }, async () => {
+      const { deb } = await testDeb();
+      await using hosts = await startHosts(3, { images: [] });
+      const pebble = await Pebble.start(hosts);
+      await pebble.point("shop.example.com", hosts.all);
+      pebble.trustOn(hosts.host(1));
+      const images = [nginxImage(imageOf("nginx")), postgresImage(imageOf("postgres"))];
+      const files = [deb, programPath("restic")];
+      const all = await Promise.all(hosts.all.map((host) => BareHost.start(hosts, host, images, files)));
+      // This package has no restic, so each host gets its own.
+      await Promise.all(all.map((host) => host.type("install restic /usr/local/bin/")));
+      writeFileSync(join(hosts.host(1).folder, "compose.yaml"), /```yaml\n(.+?)```/s.exec(page)?.[1] ?? "");
+      const bucket = await startBucket(hosts);
+      copyFileSync(bucket.envFile, join(hosts.host(1).folder, "keys.env"));
+      const text = page.replace("s3:https://s3.example.com/shop", bucket.url);
+      expect(text).not.toContain("s3.example.com");
+      const [before = [], after = []] = text.split("Switch h3 off.").map(stepsOf);
+      expect([before.length, after.length]).not.toContain(0);
 
-onRealHosts(...needs([...programs], "the tutorial"), () => {
-  test("works as written, and prints what the page shows", { timeout: 1_200_000 }, async () => {
-    const { deb } = await testDeb();
-    await using hosts = await startHosts(3, { images: [] });
-    const pebble = await Pebble.start(hosts);
-    await pebble.point("shop.example.com", hosts.all);
-    pebble.trustOn(hosts.host(1));
-    const images = [nginxImage(imageOf("nginx")), postgresImage(imageOf("postgres"))];
-    const files = [deb, programPath("restic")];
-    const all = await Promise.all(hosts.all.map((host) => BareHost.start(hosts, host, images, files)));
-    // This package has no restic, so each host gets its own.
-    await Promise.all(all.map((host) => host.type("install restic /usr/local/bin/")));
-    writeFileSync(join(hosts.host(1).folder, "compose.yaml"), /```yaml\n(.+?)```/s.exec(page)?.[1] ?? "");
-    const bucket = await startBucket(hosts);
-    copyFileSync(bucket.envFile, join(hosts.host(1).folder, "keys.env"));
-    const text = page.replace("s3:https://s3.example.com/shop", bucket.url);
-    expect(text).not.toContain("s3.example.com");
-    const [before = [], after = []] = text.split("Switch h3 off.").map(stepsOf);
-    expect([before.length, after.length]).not.toContain(0);
-
-    let token = "";
-    for (const step of [...before, ...after]) {
-      if (step === after[0]) await hosts.host(3).powerOff();
-      const targets = all.filter(({ host }) => step.prompt === "all" || step.prompt === host.name);
-      const typed = { ...step, command: step.command.replace("SWMTKN-1-…", token) };
-      const [output = ""] = await Promise.all(targets.map((host) => type(host, typed)));
-      if (!step.command.startsWith("skep swarm init")) continue;
-      token = /SWMTKN-\S+/.exec(output)?.[0] ?? "";
-      // The hosts share one machine. While it is busy, a node must not count as lost.
-      await all[0]?.type("skep swarm update --dispatcher-heartbeat 4s");
-      await all[0]?.type(`skep swarm update ${pebble.flags.join(" ")}`);
-    }
-  });
-});
+      let token = "";
+      for (const step of [...before, ...after]) {
+        if (step === after[0]) await hosts.host(3).powerOff();
+        const targets = all.filter(({ host }) => step.prompt === "all" || step.prompt === host.name);
+        const typed = { ...step, command: step.command.replace("SWMTKN-1-…", token) };
+        const [output = ""] = await Promise.all(targets.map((host) => type(host, typed)));
+        if (!step.command.startsWith("skep swarm init")) continue;
+        token = /SWMTKN-\S+/.exec(output)?.[0] ?? "";
+        // The hosts share one machine. While it is busy, a node must not count as lost.
+        await all[0]?.type("skep swarm update --dispatcher-heartbeat 4s");
+        await all[0]?.type(`skep swarm update ${pebble.flags.join(" ")}`);
+      }
+    });
+  },
+);
 
 interface Step {
   /** A host's name, or `all`. */

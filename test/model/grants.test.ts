@@ -4,6 +4,7 @@ import { type Grant, grantKinds, isGranted, rootGrants, validateGrants } from ".
 import { SeededRandom } from "../../src/sim/random.js";
 
 const contained = [
+  "site=shop.example.com",
   "bind=/srv/shop",
   "bind=/var/log:ro",
   "socket=viewer",

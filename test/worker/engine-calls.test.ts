@@ -17,13 +17,14 @@ const periodic: readonly string[] = ["ping", "info", "list", "events"];
 /** `failures`: the error of the first call of a method. */
 async function counting(failures: Partial<Record<keyof Engine, SwarmError>> = {}) {
   const calls: Record<string, number> = {};
-  const get =
+  const counted =
     (engine: Engine, method: keyof Engine) =>
     (...args: unknown[]): unknown => {
       if (!periodic.includes(method)) calls[method] = (calls[method] ?? 0) + 1;
       if (failures[method] && calls[method] === 1) return Promise.reject(failures[method]);
       return Reflect.apply(engine[method] as () => unknown, engine, args);
     };
+  const get = (engine: Engine, method: keyof Engine) => engine[method] && counted(engine, method);
   const embedded = { pullMs: 10, createMs: 10, startMs: 20 };
   const bench = await Bench.start({ embedded, seenAs: (engine) => new Proxy<Engine>(engine, { get }) });
   const run = async (image: string, state: TaskState = RUNNING): Promise<void> => {

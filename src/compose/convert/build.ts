@@ -1,6 +1,6 @@
 // The builds of a stack. Their sections go to buildx as they are.
 import { placeText, quoted, suggestion } from "../messages.js";
-import { child, entriesOf, itemsOf, type Plain, scalarText, type Tree, textAt, toPlain } from "../tree.js";
+import { child, entriesOf, itemsOf, mapChildren, type Plain, scalarText, type Tree, textAt, toPlain } from "../tree.js";
 import type { Scope } from "./scope.js";
 import type { StackService } from "./service.js";
 
@@ -52,7 +52,7 @@ export function convertBuilds(
     if (build === undefined) return [];
     const isWanted = buildsAll || !textAt(service.tree, "image");
     if (isWanted) service.at("build").accept();
-    const { platform: _, ...section } = toPlain(build) as StackBuild["section"];
+    const { platform: _, ...section } = toPlain(withAbsolutePaths(build)) as StackBuild["section"];
     const secrets = new Map<string, BuildSecret>();
     const faults = entriesOf(build).flatMap(([each, { place }]) =>
       buildKeys.includes(each) || each.startsWith("x-")
@@ -76,6 +76,11 @@ export function convertBuilds(
       fault: faults[0],
     };
   });
+}
+
+function withAbsolutePaths(tree: Tree): Tree {
+  if (tree.kind !== "scalar") return mapChildren(tree, withAbsolutePaths);
+  return { ...tree, value: tree.absolute ?? tree.value };
 }
 
 /** A service with a platform runs only there. */

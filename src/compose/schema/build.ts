@@ -1,4 +1,5 @@
 // The key `build` of a service. Only paths and the lists that merge have a shape, because buildx reads the rest.
+import { resolvePath } from "../paths.js";
 import { child, mapChildren, scalar, scalarText, type Tree, withKeys } from "../tree.js";
 import { type Context, expand, orText, type Shape, struct } from "./shape.js";
 import { pairs, path, texts } from "./values.js";
@@ -9,7 +10,11 @@ const remote = /^(?:[\w+-]+:\/\/|git@|github\.com\/|service:|target:)/;
 const context: Shape = {
   ...path,
   mayBeEmpty: true,
-  expand: (tree, reading) => (remote.test(scalarText(tree) ?? "") ? tree : path.expand(tree, reading)),
+  expand(tree, reading) {
+    const typed = scalarText(tree) ?? "";
+    if (remote.test(typed)) return tree;
+    return { ...scalar(tree.place, typed), absolute: scalarText(path.expand(tree, reading)) ?? typed };
+  },
 };
 
 const namedContexts: Shape = {
@@ -30,14 +35,26 @@ export function buildShape(extraHosts: Shape): Shape {
   return orText(struct(keys, { isOpen: true }), (typed) => ({ context: typed }));
 }
 
-/** A build without a context uses the folder of its own project, also if another project includes it. */
+/**
+ * A build without a context uses the folder of its own project. A path from a file in another folder becomes absolute,
+ * so that the printed project leads to the same place (Y4).
+ */
 export function withBuildContexts(project: Tree, { folder }: Context): Tree {
   const services = child(project, "services");
   if (services === undefined) return project;
+  const rebased = (tree: Tree): Tree =>
+    tree.kind === "scalar" && tree.absolute && tree.absolute !== resolvePath(folder, String(tree.value))
+      ? { ...tree, value: tree.absolute }
+      : tree;
   const completed = mapChildren(services, (service) => {
     const build = child(service, "build");
-    if (build?.kind !== "mapping" || child(build, "context")) return service;
-    return withKeys(service, { build: withKeys(build, { context: scalar(build.place, folder) }) });
+    if (build?.kind !== "mapping") return service;
+    const [given, named] = [child(build, "context"), child(build, "additional_contexts")];
+    const contexts = {
+      context: rebased(given ?? { ...scalar(build.place, "."), absolute: folder }),
+      additional_contexts: named && mapChildren(named, rebased),
+    };
+    return withKeys(service, { build: withKeys(build, contexts) });
   });
   return withKeys(project, { services: completed });
 }

@@ -1,4 +1,4 @@
-// Decides which images a node may read (I4). Pure.
+// Decides which images a node may read (IM4). Pure.
 
 import { isOrBecomesManager } from "../../model/index.js";
 import { imageIdOf, revisionId, type View } from "../../store/index.js";

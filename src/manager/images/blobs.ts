@@ -10,8 +10,8 @@ export interface Blobs extends BlobFolders {
   /** Reads the folder. */
   list(): Promise<ReadonlyMap<string, StoredBlob>>;
   /**
-   * Resolves when the blob survives a power cut (I1). Refuses other bytes than those of the digest, more than `bytesMax`
-   * unpacked bytes, and a nearly full disk (I5).
+   * Resolves when the blob survives a power cut (IM1). Refuses other bytes than those of the digest, more than `bytesMax`
+   * unpacked bytes, and a nearly full disk (IM5).
    */
   put(digest: string, gzip: Bytes, bytesMax: number): Promise<void>;
   /** Whether the file is there and undamaged. Removes a damaged file. Without `again`, a recent result counts. */

@@ -91,7 +91,7 @@ export class Intake implements ImageIntake {
     return describeImage({ repository, stack: uploader.stack }, configs, blobOf, (text) => blobs.digestOf(text));
   }
 
-  /** The lengths of those blobs that this manager has and the uploader may use (I4). */
+  /** The lengths of those blobs that this manager has and the uploader may use (IM4). */
   async #usableBlobs({ stack, manages }: Uploader, digests: readonly string[]): Promise<ReadonlyMap<string, number>> {
     const { store, replica } = this.#modules;
     const files = await replica.blobs.list();

@@ -210,7 +210,7 @@ export class ImageReplica {
     return "no other manager that answers has its layers";
   }
 
-  /** A store that is behind may lack the row of a blob, so nothing goes without a leader (I3). */
+  /** A store that is behind may lack the row of a blob, so nothing goes without a leader (IM3). */
   async #sweep(): Promise<void> {
     const { store, clock, readIndex } = this.#modules;
     for (const [digest, untilMs] of this.#leases) if (untilMs <= clock.monotonic()) this.#leases.delete(digest);
@@ -253,7 +253,7 @@ export class ImageReplica {
   }
 }
 
-/** Viewers read the faults, and must not learn the digest of a blob from a file's name (I4). */
+/** Viewers read the faults, and must not learn the digest of a blob from a file's name (IM4). */
 function withoutHashes(text: string): string {
   return text.replace(/[0-9a-f]{64}/g, "…");
 }

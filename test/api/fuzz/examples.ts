@@ -27,7 +27,7 @@ export interface Context {
 
 /** The content of every secret and the password of every login. No answer may contain it. */
 export const planted = "planted-secret!";
-const configDigest = `sha256:${"c".repeat(64)}`;
+export const configDigest = `sha256:${"c".repeat(64)}`;
 export const unlockKey = `SWMKEY-1-${"A".repeat(43)}`;
 
 const Labels = { a: "b" };

@@ -5,6 +5,7 @@ import { Api, type ApiBody } from "../../../src/api/index.js";
 import { newId, SwarmError, silentLog } from "../../../src/base/index.js";
 import type { SystemStatus } from "../../../src/docker/index.js";
 import { EmbeddedEngine, handleEmbedded } from "../../../src/engine/index.js";
+import { Image } from "../../../src/gen/skep/v1/images.js";
 import { ContainerStatus, Node } from "../../../src/gen/skep/v1/objects.js";
 import { Volume } from "../../../src/gen/skep/v1/volume.js";
 import { settingsFor } from "../../../src/manager/ca/settings.js";
@@ -27,7 +28,8 @@ import { containerConfig } from "../../../src/worker/container/config.js";
 import { aService, memoryStore, putService } from "../../support/memory.js";
 import { type Orchestration, orchestration } from "../../support/orchestration.js";
 import { FakeNode, swarmOfTwo } from "../fixture.js";
-import type { Known } from "./examples.js";
+import { configDigest, type Known } from "./examples.js";
+import { fuzzedIntake } from "./images.js";
 import type { Input } from "./inputs.js";
 
 export interface Reply {
@@ -73,6 +75,7 @@ export class FuzzedSwarm {
       for (const node of [...tx.table("node").all()]) tx.put("node", capableNode(node));
       const home = [...tx.table("node").all()][0]?.id ?? "";
       for (const id of ["data", "logs"]) tx.put("volume", Volume.fromPartial({ id, home }));
+      tx.put("image", Image.fromPartial({ id: `skep.internal/shop/web@${configDigest}`, stack: "shop", tags: ["1"] }));
       const annotations = { name: "site", labels: { "skep.http": "shop.test:80" } };
       putService(tx, aService({ id: "site", name: "site", spec: { annotations, sites: {} } }));
     });
@@ -109,7 +112,9 @@ export class FuzzedSwarm {
       locks: archives.locks,
       restic: new MemoryRestic(),
     });
+    const intake = fuzzedIntake({ ...loops, signal: leading.signal });
     const leaderParts = {
+      imageIntake: () => intake,
       backups: () => backups,
       execs: () => execs,
       usage: () => usage,

@@ -150,7 +150,7 @@ test("an upload holds one piece, takes a repeated piece once, and refuses a gap"
   expect(String((await reader.next()).value)).toBe("ab");
   expect(await write(0, "abcd")).toBe(4);
   await expect(upload.write(5, Buffer.from("x"), never)).rejects.toThrow("invalid offset 5");
-  expect(() => upload.end(3)).toThrow("the restore has 4 bytes");
+  expect(() => upload.end(3)).toThrow("the upload has 4 bytes");
   upload.end(4);
   expect([String((await reader.next()).value), (await reader.next()).done]).toEqual(["cd", true]);
 });
