@@ -47,7 +47,7 @@ export class MemoryRestic implements Restic {
   async requireUsable(): Promise<void> {}
 
   nodePassword(recoveryKey: string, name: string): string {
-    const sum = [...recoveryKey].reduce((hash, letter) => (hash * 31 + letter.charCodeAt(0)) >>> 0, 0);
+    const sum = Buffer.from(recoveryKey).reduce((hash, byte) => (hash * 31 + byte) >>> 0, 0);
     return `${name}-${sum}`;
   }
 

@@ -86,9 +86,11 @@ test.each<[string, RequestListener, string | undefined]>([
   ["hangs up", (_, response) => response.destroy(), "the request failed (ECONNRESET)"],
 ])("a webhook that %s gets one request", async (_, answer, reason) => {
   const seen: string[] = [];
-  const server = createServer(async (request, response) => {
-    seen.push(`${request.method} ${request.url} ${request.headers["content-length"]} ${await request.toArray()}`);
-    answer(request, response);
+  const server = createServer((request, response) => {
+    void request.toArray().then((body) => {
+      seen.push(`${request.method} ${request.url} ${request.headers["content-length"]} ${body.join("")}`);
+      answer(request, response);
+    });
   }).listen(0, "127.0.0.1");
   onTestFinished(() => void server.close());
   await once(server, "listening");

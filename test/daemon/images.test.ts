@@ -12,8 +12,14 @@ import { realWorld } from "../../src/cli/host/world.js";
 import { Push } from "../../src/cli/images/push.js";
 import { ManagerSource } from "../../src/daemon/images/manager-source.js";
 import { NodeRegistry } from "../../src/daemon/images/node-registry.js";
+import type { Member } from "../../src/daemon/member.js";
+import type { Service, StoredImage } from "../../src/docker/index.js";
+import type { Image } from "../../src/gen/skep/v1/images.js";
+import type { Node } from "../../src/gen/skep/v1/objects.js";
 import { onlyHolderError } from "../../src/manager/control/images.js";
+import type { ImageIntake } from "../../src/model/index.js";
 import { askForImage } from "../../src/rpc/index.js";
+import type { View } from "../../src/store/index.js";
 import { freePort, LocalNodes, type TestNode } from "../support/local-nodes.js";
 import { configOf, digestOf, engineWith } from "../support/saved-images.js";
 
@@ -28,20 +34,24 @@ beforeAll(async () => {
   nodes = new LocalNodes();
   managers = [await nodes.start(), await nodes.start(), await nodes.start()];
   worker = await nodes.start();
-  await managers[0]!.init();
-  for (const manager of managers.slice(1)) await manager.join(managers[0]!, "manager");
-  await worker.join(managers[0]!, "worker");
+  const first = managers[0] as TestNode;
+  await first.init();
+  for (const manager of managers.slice(1)) await manager.join(first, "manager");
+  await worker.join(first, "worker");
 });
 afterAll(() => nodes.close());
 
-const leader = (): TestNode => managers.find(({ node }) => node.control())!;
-const follower = (): TestNode => managers.findLast((each) => each !== leader())!;
-const idOf = ({ node }: TestNode): string => node.member!.membership.nodeId;
+const leader = (): TestNode => managers.find(({ node }) => node.control()) as TestNode;
+const follower = (): TestNode => managers.findLast((each) => each !== leader()) as TestNode;
+const memberOf = ({ node }: TestNode) => node.member as Member;
+const idOf = (node: TestNode): string => memberOf(node).membership.nodeId;
+const view = () => leader().node.control()?.view as View;
 const filesOf = ({ folder }: TestNode): string[] =>
   existsSync(join(folder, "images"))
     ? readdirSync(join(folder, "images")).map((name) => join(folder, "images", name))
     : [];
-const fileOf = (node: TestNode, bytes: Buffer) => filesOf(node).find((path) => path.includes(digestOf(bytes).slice(7)));
+const fileOf = (node: TestNode, bytes: Buffer) =>
+  filesOf(node).find((path) => path.includes(digestOf(bytes).slice(7))) ?? "";
 
 function cli() {
   const said: string[] = [];
@@ -62,12 +72,12 @@ async function run(Name: string, Image: string, on = worker): Promise<void> {
   await cli().client.post("/v1.47/services/create", { body: { Name, TaskTemplate } });
 }
 
-const list = () => cli().client.get<any[]>("/skep/v1/images");
+const list = () => cli().client.get<StoredImage[]>("/skep/v1/images");
 const copiesOf = async (id: string) =>
-  (await list()).find(({ ID }) => ID === id).Copies.filter(({ Complete }: any) => Complete).length;
+  (await list()).find(({ ID }) => ID === id)?.Copies.filter(({ Complete }) => Complete).length;
 
 function sourceOf(node: TestNode, asked: TestNode[]): ManagerSource {
-  const credentials = node.node.member!.identity.current;
+  const credentials = memberOf(node).identity.current;
   return new ManagerSource({
     addresses: () => asked.map(({ addr }) => addr),
     ask: (addr, request, until) => askForImage({ addr, credentials }, request, { clock: systemClock, signal: until }),
@@ -84,13 +94,13 @@ test("a push reaches every manager, and later pushes send only what is new", asy
     said: expect.stringContaining("have it already"),
   });
   expect((await push(version("2"))).said).toMatch(/sent 2 parts, \d+ B/);
-  expect((await list()).map(({ Tags }) => Tags).sort()).toEqual([[], ["latest"]]);
+  expect((await list()).map(({ Tags }) => Tags.join()).sort()).toEqual(["", "latest"]);
 });
 
 test("no answer has the digest of a config, a layer or a manifest", async () => {
   const { ID } = await push(version("2"));
   const answers = JSON.stringify([await list(), await cli().client.get(`/v1.47/distribution/${ID}/json`)]);
-  const { manifests, blobs } = leader().node.control()!.view.table("image").get(ID)!;
+  const { manifests, blobs } = view().table("image").get(ID) as Image;
   for (const digest of [...manifests.map(digestOf), ...blobs.map(({ digest }) => digest)])
     expect(answers).not.toContain(digest);
   expect(answers).toContain(`"digest":"${ID.split("@")[1]}"`);
@@ -99,7 +109,7 @@ test("no answer has the digest of a config, a layer or a manifest", async () => 
 test("a service that names a tag gets the digest, and an unknown image is refused", async () => {
   const { ID } = await push(version("2"));
   await run("tagged", "skep.internal/shop/web", follower());
-  expect((await cli().client.get<any>("/v1.47/services/tagged")).Spec.TaskTemplate.ContainerSpec.Image).toBe(ID);
+  expect((await cli().client.get<Service>("/v1.47/services/tagged")).Spec.TaskTemplate.ContainerSpec?.Image).toBe(ID);
   await expect(run("unknown", "skep.internal/shop/api")).rejects.toThrow(
     "the managers have no image skep.internal/shop/api",
   );
@@ -117,8 +127,9 @@ test("a node pulls an image only for its task, and only with the password of tha
   const pull = async (auth: string): Promise<void> => {
     const { username, password } = JSON.parse(Buffer.from(auth, "base64url").toString());
     authorization = `Basic ${btoa(`${username}:${password}`)}`;
-    const index: any = await (await get(`manifests/${ID.slice(-64)}`, { authorization })).json();
-    const manifest: any = await (await get(`manifests/${index.manifests[0].digest}`, { authorization })).json();
+    const read = async (name: string) => JSON.parse(await (await get(`manifests/${name}`, { authorization })).text());
+    const index = await read(ID.slice(-64));
+    const manifest = await read(index.manifests[0].digest);
     const path = `blobs/${manifest.layers[0].digest}`;
     expect(digestOf(Buffer.from(await (await get(path, { authorization })).arrayBuffer()))).toBe(digestOf(base));
     const rest = await get(path, { authorization, range: "bytes=4999990-" });
@@ -136,7 +147,7 @@ test("a node pulls an image only for its task, and only with the password of tha
 test("a damaged layer is served by another manager, and is fetched again", async () => {
   const { ID } = await push(version("3"));
   await expect.poll(() => copiesOf(ID)).toBe(3);
-  const [damaged, path] = [follower(), fileOf(follower(), base)!];
+  const [damaged, path] = [follower(), fileOf(follower(), base)];
   const good = readFileSync(path);
   writeFileSync(path, Buffer.from(good).fill(0, 1_000, 2_000));
   const bytes = await buffer(sourceOf(worker, [damaged, leader()]).blob(ID, digestOf(base), 0, signal));
@@ -145,7 +156,7 @@ test("a damaged layer is served by another manager, and is fetched again", async
 });
 
 test("a deployer cannot use a layer of another stack by its hash, until it has uploaded the layer", async () => {
-  const intake = leader().node.imageIntake()!;
+  const intake = leader().node.imageIntake() as ImageIntake;
   const blog = { stack: "blog", manages: (stack: string) => stack === "blog" };
   const upload = async (bytes: Buffer): Promise<void> => {
     const [packed, blob] = [gzipSync(bytes), { id: "u", digest: digestOf(bytes), bytesMax: bytes.length }];
@@ -163,16 +174,16 @@ test("a deployer cannot use a layer of another stack by its hash, until it has u
 test("a prune keeps what a revision names, and every manager removes the other files", async () => {
   const { ID } = await push(version("unused"));
   await expect.poll(() => copiesOf(ID)).toBe(3);
-  const { ImagesDeleted } = await cli().client.post<any>("/skep/v1/images/prune");
+  const { ImagesDeleted } = await cli().client.post<{ ImagesDeleted: string[] }>("/skep/v1/images/prune");
   expect(ImagesDeleted).toContain(ID);
   expect((await list()).flatMap(({ Services }) => Services).sort()).toEqual(["tagged", "web"]);
   await expect.poll(() => managers.filter((each) => fileOf(each, Buffer.from("unused")))).toEqual([]);
-  expect(managers.map((each) => statSync(fileOf(each, base)!).size > base.length)).toEqual([true, true, true]);
+  expect(managers.map((each) => statSync(fileOf(each, base)).size > base.length)).toEqual([true, true, true]);
 });
 
 test("an image that all managers have lost is refused for a new service, and a push brings it back", async () => {
   const { ID } = await push(version("3"));
-  for (const manager of managers) rmSync(fileOf(manager, Buffer.from("3"))!);
+  for (const manager of managers) rmSync(fileOf(manager, Buffer.from("3")));
   await expect.poll(() => copiesOf(ID), { interval: 500 }).toBe(0);
   await expect(run("late", ID)).rejects.toThrow("is on no manager's disk any more");
   expect((await push(version("3"))).said).toContain("sent 1 part");
@@ -181,15 +192,14 @@ test("an image that all managers have lost is refused for a new service, and a p
 
 test("a manager that is promoted later gets the images, and the only holder is not demoted", async () => {
   const { ID } = await push(version("3"));
-  const control = leader().node.control()!;
-  const holder = control.view.table("node").get(idOf(follower()))!;
-  const refusal = leader().node.member!.manager!.store.dryRun((tx) => {
-    tx.put("image", { ...tx.table("image").get(ID)!, holders: [holder.id] });
+  const holder = view().table("node").get(idOf(follower())) as Node;
+  const refusal = memberOf(leader()).manager?.store.dryRun((tx) => {
+    tx.put("image", { ...(tx.table("image").get(ID) as Image), holders: [holder.id] });
     return onlyHolderError(tx, holder);
   });
   expect(refusal?.message).toMatch(/only manager with images of skep.internal\/shop\/web/);
   const late = await nodes.start();
   await late.join(leader(), "manager");
   await expect.poll(() => copiesOf(ID)).toBe(4);
-  expect(onlyHolderError(control.view, holder)).toBeUndefined();
+  expect(onlyHolderError(view(), holder)).toBeUndefined();
 });

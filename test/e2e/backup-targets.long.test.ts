@@ -119,7 +119,8 @@ onRealHosts(...needs(["restic", "weed", "rclone", "sshd", "rsync", "curl"], "a b
   test("says that the bucket is unreachable or refuses the keys, and the earlier backup stays", async () => {
     await save("before the faults");
     await onWorker("ip route add unreachable 10.30.0.210");
-    const cutOff = await failsToSave().finally(() => onWorker("ip route del unreachable 10.30.0.210"));
+    const cutOff = await failsToSave();
+    await onWorker("ip route del unreachable 10.30.0.210");
     expect(cutOff).toContain("node h2: the backup target is unreachable");
     await swarm.server.stopS3();
     expect(await failsToSave()).toContain("is unreachable");

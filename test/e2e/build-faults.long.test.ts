@@ -5,6 +5,7 @@ import { randomBytes } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join as joinPath } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import type { StoredImage } from "../../src/docker/index.js";
 import { needs } from "../support/programs.js";
 import { startBucket } from "./support/bucket.js";
 import { filesInTasks, Project } from "./support/builds.js";
@@ -101,7 +102,7 @@ onRealHosts(...needs(["docker-buildx", "restic", "weed"], "faults of a deploy th
     await (daemon ? daemon.killDaemon() : cli.end("SIGKILL"));
     await daemon?.startDaemon();
     await eventually(() => !cli.isAlive, { what: "the first deploy ends", withinMs });
-    const images = (await (await leader()).daemon.http.ok("GET", "/skep/v1/images")).json as any[];
+    const images = (await (await leader()).daemon.http.ok("GET", "/skep/v1/images")).json as StoredImage[];
     expect(images.filter(({ Ready, Services }) => !Ready && Services.length > 0)).toEqual([]);
     await shop.skep(deploy);
     expect(await runningVersion()).toBe(version);

@@ -75,7 +75,7 @@ onRealHosts(...needs(["docker-buildx"], "images that a deploy builds", slow), ()
     expect(await taskIds("shop_web")).toBe(tasks);
     const before = await Promise.all(managers.map(receivedBytes));
     const { stderr } = await shop.write({ version: "2" }).skep(["stack", "deploy", "shop"]);
-    const received = (await Promise.all(managers.map(receivedBytes))).map((bytes, at) => bytes - before[at]!);
+    const received = (await Promise.all(managers.map(receivedBytes))).map((bytes, at) => bytes - (before[at] ?? 0));
     console.log(`${/Image web .*sent.*/.exec(stderr)?.[0]}; the managers received ${received.join(", ")} bytes in all`);
     expect(await filesInTasks(managers, "shop_web", "/version")).toEqual(["2", "2", "2"]);
     expect(Math.max(...received)).toBeLessThan(1_000_000);
@@ -176,17 +176,17 @@ ${sleeps}\n`,
       "com.docker.stack.namespace=other",
       "--no-resolve-image",
     ];
-    const [container] = await h1().containers(["com.docker.swarm.service.name=shop_web"]);
+    const [container = { id: "", image: "" }] = await h1().containers(["com.docker.swarm.service.name=shop_web"]);
     expect(await refusal([...create, image])).toMatch(/permission denied: the image .* of the stack shop/);
-    expect(await refusal([...create, container!.image])).toMatch(/permission denied: the nodes' own name/);
+    expect(await refusal([...create, container.image])).toMatch(/permission denied: the nodes' own name/);
     expect(await refusal(["image", "push", "--stack", "shop", busybox.name])).toContain("belongs to the stack shop");
     expect((await other.skep(["image", "prune", "-f"])).stdout).toBe("");
-    const id = (await h1().docker(["inspect", "-f", "{{.Image}}", container!.id], { to: "engine" })).stdout
+    const id = (await h1().docker(["inspect", "-f", "{{.Image}}", container.id], { to: "engine" })).stdout
       .trim()
       .slice(7);
     const reads = [
       ["images", "--no-trunc", "--digests"],
-      ["inspect", container!.id],
+      ["inspect", container.id],
       ["ps", "--no-trunc", "--format", "json"],
     ];
     const seen = (await Promise.all(reads.map((args) => other.docker(args)))).map(({ stdout }) => stdout).join();
@@ -203,10 +203,10 @@ ${sleeps}\n`,
     const count = async () => (await h1().skep(["image", "ls", "-q"])).stdout.match(/blog\/many@/g)?.length;
     const files = () => managers.map(({ daemon }) => readdirSync(joinPath(daemon.dataFolder, "images")).length);
     await eventually(() => new Set(files()).size === 1, { what: "all managers have the same files", withinMs: 60_000 });
-    const [before] = files();
+    const [before = 0] = files();
     await many.skep(["image", "prune", "-f", "--stack", "blog"]);
     expect(await count()).toBe(10);
-    await eventually(() => files().every((left) => left === before! - 40), {
+    await eventually(() => files().every((left) => left === before - 40), {
       what: "the files are gone",
       withinMs: 60_000,
     });
@@ -217,7 +217,7 @@ ${sleeps}\n`,
 
   test("without the builders' images and the leader, new nodes with each kind of engine run the image", async () => {
     const leader = await leaderOf(hosts, h1());
-    const door = managers.find((host) => host !== leader)!;
+    const door = managers.find((host) => host !== leader) as Host;
     await leader.powerOff();
     for (const laptop of laptops) await laptop.docker(["system", "prune", "-af"], { to: "engine", timeoutMs: 300_000 });
     for (const laptop of laptops) {

@@ -107,7 +107,7 @@ describe("the work that starts", () => {
 test("the labels refuse what they cannot keep", () => {
   expect(["off", "@hourly", "0 3 * * *"].filter((text) => backupSchedule.parse(text) === undefined)).toEqual([]);
   expect(["", "no", "* * * * * *", "TZ=UTC 0 3 * *"].filter((text) => backupSchedule.parse(text))).toEqual([]);
-  expect(["90d", "48h", "1d", "90", "9999d"].map(backupKeep.parse)).toEqual([
+  expect(["90d", "48h", "1d", "90", "9999d"].map((text) => backupKeep.parse(text))).toEqual([
     90 * dayMs,
     2 * dayMs,
     undefined,

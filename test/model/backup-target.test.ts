@@ -58,7 +58,7 @@ test.each<[string, Record<string, string>, string]>([
 
 test("a mutated address is refused, or is a target that parses to itself", () => {
   const random = new SeededRandom(39);
-  const letters = [..." /:@.-[]\n\0'\"$%a0é", "local:", "//"];
+  const letters = [..." /:@.-[]\n\0'\"$%a0é".split(""), "local:", "//"];
   for (let count = 0; count < 2_000; count++) {
     const [text, env] = random.pick(good) ?? ["", {}];
     let url = text;

@@ -57,7 +57,7 @@ async function* bytesOf(content: Uint8Array, end: () => unknown = () => {}): Asy
 async function serve(listener: RequestListener): Promise<string> {
   const server = createServer(listener).listen(0, "127.0.0.1");
   await once(server, "listening");
-  onTestFinished(() => void server.close().closeAllConnections());
+  onTestFinished(() => server.close().closeAllConnections());
   return `rest:http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
@@ -157,7 +157,7 @@ describe(...needs(["restic"], "restic", { timeout: 240_000 }), () => {
       .on("connection", (socket) => socket.resetAndDestroy())
       .listen(0, "127.0.0.1");
     await once(server, "listening");
-    onTestFinished(() => void server.close());
+    onTestFinished(() => server.close());
     sh("ssh-keygen -q -t ed25519 -N '' -f key");
     const env = { SFTP_PRIVATE_KEY: sh("cat key"), SFTP_HOST_KEY: sh("cat key.pub") };
     const url = `sftp://nobody@127.0.0.1:${(server.address() as AddressInfo).port}//backups`;

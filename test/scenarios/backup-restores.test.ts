@@ -216,7 +216,7 @@ test("no task starts on a copy whose leader stepped down while the copy got its 
   await w.lose(w.home);
   const createVolume = w.other.engine.createVolume.bind(w.other.engine);
   const spy = vi.spyOn(w.other.engine, "createVolume").mockImplementation((name, ...rest) => {
-    if (name === "data") w.cluster.managers.leader?.manager?.handOver();
+    if (name === "data") void w.cluster.managers.leader?.manager?.handOver();
     return createVolume(name, ...rest);
   });
   expect(await w.skep("backup restore --all -y")).toMatchObject(failed("may or may not have happened"));

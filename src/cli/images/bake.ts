@@ -116,7 +116,9 @@ function withContextsOf(targets: readonly StackBuild[], all: readonly StackBuild
 function contextsOf(section: StackBuild["section"]): Readonly<Record<string, string>> {
   const contexts = section["additional_contexts"];
   return Object.fromEntries(
-    Object.entries(isRecord(contexts) ? contexts : {}).map(([name, source]) => [name, String(source)]),
+    Object.entries(isRecord(contexts) ? contexts : {}).flatMap(([name, source]) =>
+      typeof source === "string" ? [[name, source]] : [],
+    ),
   );
 }
 
@@ -125,7 +127,7 @@ function entitlementsOf({ section: { entitlements, network, privileged } }: Stac
   return [
     ...(Array.isArray(entitlements) ? entitlements.map(String) : []),
     ...(network === "host" ? ["network.host"] : []),
-    ...(String(privileged) === "true" ? ["security.insecure"] : []),
+    ...(privileged === true || privileged === "true" ? ["security.insecure"] : []),
   ];
 }
 

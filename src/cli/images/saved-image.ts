@@ -91,13 +91,12 @@ export class SavedImage {
   #spool(archive: Readable, unwanted: ReadonlySet<string>): Promise<void> {
     const extract = tar.extract();
     return new Promise((resolve, reject) => {
-      extract.on("entry", (header, content, next) => {
+      const take = async (header: tar.Headers, content: Readable, next: () => void): Promise<void> => {
         const isUnwanted = unwanted.has(posix.normalize(header.name).replace(/^blobs\/sha256\//, "sha256:"));
-        this.#add(header, isUnwanted, content).then(
-          () => next(),
-          (error: unknown) => reject(asError(error)),
-        );
-      });
+        await this.#add(header, isUnwanted, content);
+        next();
+      };
+      extract.on("entry", (...entry) => void take(...entry).catch((error: unknown) => reject(asError(error))));
       pipeline(archive, extract, (error) => (error ? reject(error) : resolve()));
     });
   }

@@ -10,6 +10,8 @@ export interface StackBuild {
   readonly service: string;
   /** False: the service names an image, and nobody asked to build that. Another build may still need it. */
   readonly isWanted: boolean;
+  /** A folder, or the address of a repository. */
+  readonly context: string;
   readonly section: Readonly<Record<string, Plain | undefined>>;
   /** Empty: those of the nodes. */
   readonly platforms: readonly string[];
@@ -52,7 +54,8 @@ export function convertBuilds(
     if (build === undefined) return [];
     const isWanted = buildsAll || !textAt(service.tree, "image");
     if (isWanted) service.at("build").accept();
-    const { platform: _, ...section } = toPlain(withAbsolutePaths(build)) as StackBuild["section"];
+    const resolved = withAbsolutePaths(build);
+    const { platform: _, ...section } = toPlain(resolved) as StackBuild["section"];
     const secrets = new Map<string, BuildSecret>();
     const faults = entriesOf(build).flatMap(([each, { place }]) =>
       buildKeys.includes(each) || each.startsWith("x-")
@@ -70,6 +73,7 @@ export function convertBuilds(
       key,
       service: name,
       isWanted,
+      context: textAt(resolved, "context") ?? "",
       section,
       platforms: platformsOf(build, service.tree),
       secrets,

@@ -73,7 +73,7 @@ function jobSpec(Name: string, step: Value, { Labels, TaskTemplate }: ServiceSpe
         Resources: Resources?.Limits ? { Limits: Resources.Limits } : undefined,
         RestartPolicy: { Condition: "none", MaxAttempts: 0 },
         Placement: definedFields({ Constraints: Placement?.Constraints, Platforms: Placement?.Platforms }),
-        Networks: Networks?.map(({ Aliases: _, ...attachment }) => attachment),
+        Networks: Networks?.map(({ Target, DriverOpts }) => definedFields({ Target, DriverOpts })),
         LogDriver,
       }),
     },

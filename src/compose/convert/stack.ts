@@ -7,7 +7,7 @@ import { normalize } from "../read/normalize.js";
 import { checkSources } from "../schema/project.js";
 import { child, mapping, withDefaults, withKeys } from "../tree.js";
 import { convertBuilds, type StackBuild } from "./build.js";
-import { type Dependency, stackServicesMax, startOrder } from "./dependencies.js";
+import { stackServicesMax, startOrder } from "./dependencies.js";
 import { warnOfLocalData } from "./locality.js";
 import { serviceNameOf } from "./names.js";
 import { convertNetworks, mustLeaveBridge, type StackNetwork, serviceNames } from "./networks.js";

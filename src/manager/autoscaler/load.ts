@@ -1,8 +1,8 @@
 // Adds the samples of a service's tasks up to its load. Pure.
 
 import type { UsageSample } from "../../docker/index.js";
-import { type Task, TaskState } from "../../gen/skep/v1/objects.js";
-import { type Autoscaling, isReady, stateOf } from "../../model/index.js";
+import { type Task } from "../../gen/skep/v1/objects.js";
+import { type Autoscaling, isReady } from "../../model/index.js";
 import type { Load } from "./decide.js";
 
 interface Signals {

@@ -14,7 +14,6 @@ export {
   type Authority,
   AuthorityError,
   type ChallengeAnswer,
-  challengePath,
   type OrderProgress,
 } from "./acme.js";
 export { CertificateIssuer } from "./issuer.js";

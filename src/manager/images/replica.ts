@@ -71,10 +71,12 @@ export class ImageReplica {
   async run(signal: AbortSignal): Promise<void> {
     const stop = childController(signal);
     const loops = [this.#follow(stop.signal), this.#reconcile(stop.signal), this.#scrub(stop.signal)];
-    await Promise.race(loops).finally(() => {
+    try {
+      await Promise.race(loops);
+    } finally {
       stop.abort();
-      return Promise.allSettled(loops);
-    });
+      await Promise.allSettled(loops);
+    }
   }
 
   /** Keeps blobs that an upload relies on. */

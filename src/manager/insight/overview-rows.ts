@@ -27,7 +27,6 @@ import {
   shownSlot,
   shownState,
   siteClaimsOf,
-  stateOf,
   stateText,
   statusAtMs,
 } from "../../model/index.js";

@@ -2,9 +2,9 @@
 // failure.
 
 import type { NodeRoom, PlannedRollout } from "../../docker/index.js";
-import { type Service, TaskState } from "../../gen/skep/v1/objects.js";
+import { type Service } from "../../gen/skep/v1/objects.js";
 import { type ServiceSpec, UpdateFailureAction, UpdateOrder } from "../../gen/skep/v1/specs.js";
-import { type EffectiveUpdate, effectiveUpdateConfig, isReady, nodeName, stateOf } from "../../model/index.js";
+import { type EffectiveUpdate, effectiveUpdateConfig, isReady, nodeName } from "../../model/index.js";
 import { type NodeInfo, placementRequest } from "../../scheduler/index.js";
 import { networkIdsOf, type View } from "../../store/index.js";
 import { isRollingBack } from "../orchestrator/index.js";

@@ -3,7 +3,7 @@
 import { getOrInsert, millis } from "../../base/index.js";
 import type { TasksSummary } from "../../docker/index.js";
 import { type Task, TaskState } from "../../gen/skep/v1/objects.js";
-import { isActive, shownState, stateOf } from "../../model/index.js";
+import { isActive, shownState } from "../../model/index.js";
 import { timeText } from "./names.js";
 
 interface WaitCounter {

@@ -1,7 +1,7 @@
 // Compares a service's tasks before a change with those in the draft after it: which stay, come, go or are replaced.
 
 import type { PlannedTasks } from "../../docker/index.js";
-import { NodeState, type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
+import { NodeState, type Service, type Task } from "../../gen/skep/v1/objects.js";
 import { isDirty, isJob, isReady, isTerminal, isWanted, replicasOf, roleOf, stateOf } from "../../model/index.js";
 import { slotKeyOf, specOf, taskSpecOf, type View } from "../../store/index.js";
 import { updateSkips } from "../orchestrator/index.js";

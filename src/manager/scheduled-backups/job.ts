@@ -70,12 +70,13 @@ async function save(work: Work, modules: JobModules): Promise<readonly BackupPla
   }
   const run = new VolumeRun(work, report, modules);
   const ids = work.plans.map(({ id }) => id);
-  await locks.during(ids, () =>
-    run
-      .run()
-      .catch(failAll)
-      .finally(() => run.cleanUp(leadership)),
-  );
+  await locks.during(ids, async () => {
+    try {
+      await run.run().catch(failAll);
+    } finally {
+      await run.cleanUp(leadership);
+    }
+  });
   return saved;
 }
 

@@ -26,7 +26,7 @@ export const backupSchedule = defineLabel<CronPattern | "off">({
     const pattern = text === "off" ? undefined : patternOf(text);
     return typeof pattern === "string" ? undefined : (pattern ?? "off");
   },
-  explain: (text) => `must be ${scheduleValues}, not ${JSON.stringify(text.slice(0, 64))}: ${patternOf(text)}`,
+  explain: (text) => `must be ${scheduleValues}, not ${JSON.stringify(text.slice(0, 64))}: ${faultIn(patternOf(text))}`,
 });
 
 export const backupKeep = defineLabel({
@@ -57,7 +57,7 @@ export const backupDump = defineLabel({
     const words = wordsOf(text);
     return typeof words === "string" ? undefined : words;
   },
-  explain: (text) => `must be a command such as "pg_dumpall -U postgres": ${wordsOf(text)}`,
+  explain: (text) => `must be a command such as "pg_dumpall -U postgres": ${faultIn(wordsOf(text))}`,
 });
 
 export const backupLabels = [backupSchedule, backupKeep, backupDump];
@@ -81,4 +81,9 @@ function wordsOf(text: string): readonly string[] | string {
   } catch (error) {
     return messageOf(error);
   }
+}
+
+/** The parsers return a text in place of their result when they refuse. */
+function faultIn(result: unknown): string {
+  return typeof result === "string" ? result : "";
 }

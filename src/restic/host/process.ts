@@ -122,8 +122,9 @@ class Run {
     const complaints = createInterface({ input: stderr }).on("error", () => undefined);
     complaints.on("line", (line) => this.#complained(line));
     this.#complaintsRead = new Promise((resolve) => complaints.once("close", resolve));
-    if (source) verdict.once("data", () => this.#feed(source).catch((error: unknown) => this.#stop(error)));
-    const timer = setInterval(async () => this.#judge(this.#watchdog.tick(await workOf(child.pid))), tickMs);
+    if (source) verdict.once("data", () => void this.#feed(source).catch((error: unknown) => this.#stop(error)));
+    const watch = async (): Promise<void> => this.#judge(this.#watchdog.tick(await workOf(child.pid)));
+    const timer = setInterval(() => void watch(), tickMs);
     this.#cleanups = [() => clearInterval(timer), onAbort(signal, (reason) => this.#stop(reason))];
   }
 

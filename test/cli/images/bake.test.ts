@@ -4,7 +4,7 @@ import { convertStack, loadProject, Warnings } from "../../../src/compose/index.
 
 async function convert(files: Record<string, string>, { env = {}, buildsAll = false } = {}) {
   const warnings = new Warnings();
-  const read = async (path: string) => (path in files ? Buffer.from(files[path]!) : undefined);
+  const read = async (path: string) => (path in files ? Buffer.from(files[path] ?? "") : undefined);
   const project = await loadProject({ name: "Shop", paths: [], workingFolder: "/src", env }, { read, warnings });
   return { ...(await convertStack(project, "Shop", buildsAll)), warnings: warnings.all };
 }
@@ -49,7 +49,11 @@ test("services whose names buildx would confuse get targets of their own", async
   const { json, names } = await bake(
     "services: { a.b: { build: one }, a_b: { build: two }, default: { build: three } }",
   );
-  expect(names.map((name) => json.services[name].build.context).sort()).toEqual(["/src/one", "/src/three", "/src/two"]);
+  expect(names.map((name) => String(json.services[name].build.context)).sort()).toEqual([
+    "/src/one",
+    "/src/three",
+    "/src/two",
+  ]);
   expect(names.filter((name) => name.includes(".") || name === "default")).toEqual([]);
 });
 

@@ -49,7 +49,7 @@ test.each([
 test("damage that changes no time of the file is found a day later, or on request", async () => {
   for (const again of [true, false]) {
     await put(gzipSync(layer));
-    const path = join(folder, readdirSync(folder)[0]!);
+    const path = join(folder, readdirSync(folder).join());
     utimesSync(path, 1_000, 1_000);
     expect(await blobs.verify(digest)).toBe(true);
     writeFileSync(path, readFileSync(path).fill(0, 500, 510));

@@ -27,12 +27,12 @@ test("a node that is no manager any more neither holds nor lacks an image", () =
 });
 
 test("an image goes a day after its last use, and a new use starts that day again", () => {
-  const unused = withUse(image, false, 5 * dayMs)!;
+  const unused = withUse(image, false, 5 * dayMs) as Image;
   expect([withUse(unused, false, 6 * dayMs - 1), withUse(unused, false, 6 * dayMs)]).toEqual([unused, undefined]);
-  expect(withUse(withUse(unused, true, 9 * dayMs)!, false, 9 * dayMs)).toBeDefined();
+  expect(withUse(withUse(unused, true, 9 * dayMs) as Image, false, 9 * dayMs)).toBeDefined();
 });
 
 test("a time from a clock that was far ahead does not keep an image for years", () => {
-  const corrected = withUse(withUse(image, false, 900 * dayMs)!, false, dayMs)!;
+  const corrected = withUse(withUse(image, false, 900 * dayMs) as Image, false, dayMs) as Image;
   expect(withUse(corrected, false, 2 * dayMs)).toBeUndefined();
 });

@@ -58,9 +58,9 @@ interface Step {
   readonly Plan?: Plan;
 }
 
-function buildStep({ build: { key, service, section }, platforms }: PlannedBuild): Step {
+function buildStep({ build: { key, service, context }, platforms }: PlannedBuild): Step {
   const Notes = [
-    `from ${String(section["context"]).replace(/\/\/[^/@]*@/, "//")} for ${platforms.join(", ")}`,
+    `from ${context.replace(/\/\/[^/@]*@/, "//")} for ${platforms.join(", ")}`,
     `${service} gets new tasks if the image changes, which only the build shows`,
   ];
   return { Action: "build", Kind: "image", Name: key, Notes };

@@ -20,8 +20,8 @@ export interface TargetOptions {
 }
 
 /** A file of that name wins, as it did before there were targets. */
-export async function isBackupTarget(text: string, { exists }: World): Promise<boolean> {
-  if (!(await exists(text))) return /^(s3|sftp|rest|local):/.test(text);
+export async function isBackupTarget(text: string, world: World): Promise<boolean> {
+  if (!(await world.exists(text))) return /^(s3|sftp|rest|local):/.test(text);
   return exists(`${text}/.`);
 }
 

@@ -209,7 +209,11 @@ export class BlobFolder implements Blobs {
   async #install(partial: string, name: string, digest: string): Promise<void> {
     await rename(this.#path(partial), this.#path(name));
     const folder = await open(this.#folder, "r");
-    await folder.sync().finally(() => folder.close());
+    try {
+      await folder.sync();
+    } finally {
+      await folder.close();
+    }
     if (this.#files.get(digest)?.name !== name) await this.#unlink(digest);
     await this.#note(name);
     const stamp = (await this.#stampOf(name)) ?? "";

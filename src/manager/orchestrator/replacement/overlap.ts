@@ -2,7 +2,7 @@
 // task of the current spec runs. A stop-first slot has several only if its order changed during a replacement. The task
 // that got further then stays, and the other is made again when it is due.
 
-import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
+import { type Task } from "../../../gen/skep/v1/objects.js";
 import { isJob, isLive, isReady, readSlot, stateOf } from "../../../model/index.js";
 import { isTaskDirty, isUnreachable, isYounger, mayStay, type ServiceContext } from "../service-context.js";
 import { needsFolder } from "./drain.js";

@@ -1,6 +1,5 @@
 // Scales a service to its number of replicas, with Docker's rules for which slots come and go.
 
-import { TaskState } from "../../../gen/skep/v1/objects.js";
 import {
   hasSlotData,
   isReady,
@@ -8,7 +7,6 @@ import {
   slotsWithRequiredNodes,
   spreadDescriptors,
   spreadPath,
-  stateOf,
 } from "../../../model/index.js";
 import { removeStep, type Step } from "../action.js";
 import { newSlotTask } from "../new-task.js";

@@ -21,7 +21,7 @@ export async function whileRoomIsLeft(
     const text = `the disk of its volumes has no room for the staging copy: only ${megabytes(freeBytes)} were left`;
     bounded.abort(new SwarmError("ResourceExhausted", text));
   };
-  const timer = setInterval(() => look().catch(() => undefined), pollMs);
+  const timer = setInterval(() => void look().catch(() => undefined), pollMs);
   try {
     await work(bounded.signal);
     bounded.signal.throwIfAborted();

@@ -23,7 +23,7 @@ function overHttp1() {
   return new Promise((resolve, reject) => {
     const sent = request(`https://${target}/`, { method: "POST", headers: { host: name }, agent });
     sent.on("error", reject).end(body);
-    sent.on("response", (answer) => read(answer, () => answer.statusCode).then(resolve, reject));
+    sent.on("response", (answer) => void read(answer, () => answer.statusCode).then(resolve, reject));
   });
 }
 
