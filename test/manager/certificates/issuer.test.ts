@@ -205,7 +205,13 @@ describe("after a failure", () => {
     const { authority, pass, elect, retry, orders, state } = await start();
     authority.refusals.set(shop, refusal("rateLimited", 429, 30 * hour));
     await pass(minute);
-    elect: () => { force: true });
+    elect();
+    await pass(29 * hour);
+    await expect(retry()).rejects.toThrow(/limits orders for shop.test, so Skep waits until/);
+    expect([orders(), state().failure?.reason]).toEqual([1, "the authority limits orders: no [2J way"]);
+    await pass(hour);
+    expect(orders()).toBe(2);
+    await retry({ force: true });
     await pass(1_000);
     expect(orders()).toBe(3);
   });
@@ -247,16 +253,32 @@ describe("a new leader", () => {
   test.each([150, 300, 500, 800, 1_100, 1_400])("continues the order after an election at %d ms", async (atMs) => {
     const { pass, elect, orders, state } = await start();
     await pass(atMs);
-    elect: () => {
+    elect();
+    await pass(5_000);
+    expect([orders(), state().status]).toEqual([1, "valid"]);
+  });
+
+  test("of a restored swarm replaces an order that the authority has forgotten", async () => {
     const { authority, pass, elect, orders, state } = await start();
     await pass(300);
     authority.forgetOrders();
-    elect: () => {
+    elect();
+    await pass(5_000);
+    expect([orders(), state().status]).toEqual([2, "valid"]);
+  });
+
+  test.each([365 * day, -365 * day])("renews on time with a clock that is wrong by %d ms", async (offsetMs) => {
     const { authority, ownClock, pass, elect, gapsMin } = await start();
     authority.lifeMs = 9 * hour;
     await pass(5_000);
     ownClock.wallOffsetMs = offsetMs;
-    elect: () => {
+    elect();
+    await pass(13 * hour);
+    expect(gapsMin()).toEqual([360, 360]);
+  });
+});
+
+test("a site that returns reuses its certificate, and an unused certificate goes at its end", async () => {
   const { authority, store, pass, addSite, removeSite, orders, state } = await start();
   authority.lifeMs = 9 * hour;
   await pass(5_000);
