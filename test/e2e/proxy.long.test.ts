@@ -123,7 +123,10 @@ onRealHosts(...needs(programs, "the proxy of a node"), () => {
     await visitor.untilServed(h2, url);
     await sh(h2, "ufw disable");
 
+    // At a boot, the firewall starts before the engine, which then puts its bridges into a zone.
+    await h2.engine.stop();
     await startFirewalld(h2);
+    await h2.startEngine();
     expect(await doctor()).toContain("firewall-cmd --permanent --add-port=443/tcp");
     await sh(h2, "firewall-cmd --permanent --add-port=80/tcp --add-port=443/tcp && firewall-cmd --reload");
     expect(await doctor()).toMatch(/ok +haproxy is installed, and the host's firewall lets/);
