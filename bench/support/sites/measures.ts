@@ -92,7 +92,7 @@ export async function steady({ host, visitor }: Setting, { steadySeconds }: Size
 /** Looks at the host, its balancer and its containers. */
 async function trackedMax(host: Host): Promise<number> {
   const count = "cat /proc/sys/net/netfilter/nf_conntrack_count";
-  const script = `${count}; for each in /run/netns/* /run/docker/netns/*; do nsenter --net=$each ${count}; done`;
+  const script = `for each in /run/netns/* $(lsns -n -t net -o PATH); do nsenter --net=$each ${count} || :; done`;
   return Math.max(...(await host.exec(["sh", "-c", script])).stdout.trim().split("\n").map(Number));
 }
 

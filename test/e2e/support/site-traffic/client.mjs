@@ -12,6 +12,8 @@ const [target, name, rootFile, rate, seconds, minimum, protocols] = process.argv
 const tls = { servername: name, ca: readFileSync(rootFile) };
 /** A slow machine lowers the rate, instead of piling up requests. */
 const openMax = 64;
+/** The first requests wait for their handshakes, so their times are left out. */
+const warmUpMs = 500;
 const agent = new Agent({ ...tls, keepAlive: true, scheduling: "fifo" });
 const body = "order";
 const tasks = new Set();
@@ -65,7 +67,7 @@ while (sent < Number(minimum) || !(isStopped || performance.now() - beganMs > se
     send()
       .catch((error) => failures.push(`${new Date().toISOString()} ${send.name}: ${error.message}`))
       .finally(() => {
-        times.push(performance.now() - sentMs);
+        if (sentMs - beganMs >= warmUpMs) times.push(performance.now() - sentMs);
         open--;
       });
   }
