@@ -140,6 +140,7 @@ ${sleeps}\n`,
     ]);
     for (const name of ["one", "two"]) expect(await filesInTasks(managers, `tools_${name}`, "/name")).toEqual([name]);
     expect((await hosts.host(6).docker(["images"], { to: "engine" })).stdout).toContain("skep.internal/tools/two");
+    expect((await tools.skep(["stack", "plan", "--no-build", "tools"])).stdout).toContain("Nothing would change.");
   });
 
   test("each kind of engine pushes an image that was built elsewhere, and the stock CLI runs it by its tag", async () => {

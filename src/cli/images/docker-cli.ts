@@ -98,12 +98,14 @@ export class DockerCli {
   }
 
   async #output(command: readonly string[]): Promise<{ code: number; stdout: string; stderr: string }> {
-    const child = this.#spawn(command, { env: this.#env, stdio: ["ignore", "pipe", "pipe"], timeout: answerMs });
+    const child = this.#spawn(command, { env: this.#env, stdio: ["ignore", "pipe", "pipe"] });
+    // The option `timeout` would keep this process alive after a program that is not installed.
+    const timer = setTimeout(() => child.kill(), answerMs);
     const [code, stdout, stderr] = await Promise.all([
       exitCodeOf(child, command),
       textOf(child.stdout),
       textOf(child.stderr),
-    ]);
+    ]).finally(() => clearTimeout(timer));
     return {
       code,
       stdout,

@@ -1,6 +1,6 @@
 // Gives the services of a stack their built images: new ones in a deploy, and the present ones in a plan.
 
-import { append, storedRepository } from "../../../base/index.js";
+import { append, isStoredImage, storedRepository } from "../../../base/index.js";
 import type { StackBuild, StackService } from "../../../compose/index.js";
 import type { ServiceSpec, StoredImage } from "../../../docker/index.js";
 import type { CommandContext } from "../../command.js";
@@ -70,7 +70,7 @@ export async function withBuiltImages(
   context: CommandContext,
 ): Promise<ReadStack> {
   const planned = await planBuilds(stack, flags, context);
-  if (planned.length === 0) return withPresentImages(stack, context);
+  if (planned.length === 0) return withPresentImages(stack, flags, context);
   const { bake, DockerCli, Push } = await import("../../images/index.js");
   const docker = new DockerCli({ buildHost: flags["build-host"], swarmHost: context.client.host }, context.world);
   const common = {
@@ -93,18 +93,24 @@ export async function withBuiltImages(
   return withImages(stack, built);
 }
 
-/** A new service gets the last image that was pushed for it. Without one, it keeps the name that Compose gives it. */
+/**
+ * For a plan, and for --no-build. With that flag, a new service gets the last image that was pushed for it, or else the
+ * name that Compose gives it.
+ */
 export async function withPresentImages(
   stack: ReadStack,
+  flags: BuildValues,
   { client }: CommandContext,
-  isPlan = false,
 ): Promise<ReadStack> {
-  const builds = stack.builds.filter(({ isWanted }) => isWanted);
+  const isPlan = flags["no-build"] !== true;
+  const builds = stack.builds.filter(({ isWanted }) => isWanted || !isPlan);
   if (builds.length === 0) return stack;
   const services = await listStackObjects(stack.name, "services", client);
   const kept = new Map<string, Built>();
-  for (const { key, service } of builds) {
+  for (const { key, service, isWanted } of builds) {
     const spec = services.find((each) => objectName(each) === service)?.Spec;
+    // A service that names an image keeps only what --build has given it.
+    if (!isWanted && !(spec && isStoredImage(imageOf(spec)))) continue;
     const query = { name: storedRepository(stack.name, key) };
     const [last] = spec
       ? []

@@ -26,7 +26,7 @@ export const plan = verb({
   async run({ flags, args: [name], client, world }) {
     const read = await readStack(name, flags, world);
     const builds = await planBuilds(read, flags, { client, world });
-    const stack = await withPresentImages(read, { client, world }, builds.length > 0);
+    const stack = await withPresentImages(read, flags, { client, world });
     const changes = await stackChanges(stack, flags, { client, world });
     const records = flags.prune === true && changes.orphans.length > 0 ? await fetchVolumeRecords(client) : [];
     const Steps = [...builds.map(buildStep), ...planSteps(changes, flags.prune === true, records)];
