@@ -43,3 +43,8 @@ function comparePiece(a: string, b: string): number {
   if (left !== right) return left < right ? -1 : 1;
   return a.length - b.length;
 }
+
+/** Takes the user and the password out of each URL in a text. */
+export function withoutLogins(text: string): string {
+  return text.replace(/(?<=:\/\/)[^\s/@]{1,1000}@/g, "");
+}

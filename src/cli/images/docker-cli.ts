@@ -2,9 +2,11 @@
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
+import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { isDigest, isRecord, readAll, truncate, tryParseJson } from "../../base/index.js";
 import { CliError } from "../errors.js";
+import { withoutLogins } from "../words.js";
 import type { World } from "../world.js";
 
 type Env = Readonly<Record<string, string | undefined>>;
@@ -58,7 +60,9 @@ export class DockerCli {
     const { stderr } = this.#world;
     const output = stderr.isTerminal ? 2 : "pipe";
     const child = this.#spawn(command, { env: { ...this.#env, ...env }, stdio: ["ignore", output, output] });
-    for (const stream of [child.stdout, child.stderr]) stream?.on("data", (chunk: Buffer) => stderr.write(chunk));
+    // Outside a terminal the lines go to a log, and buildx prints a repository's address with its password.
+    for (const input of [child.stdout, child.stderr])
+      if (input) createInterface({ input }).on("line", (line) => stderr.write(`${withoutLogins(line)}\n`));
     return (await exitCodeOf(child, command)) === 0;
   }
 

@@ -98,8 +98,10 @@ async function convertServices(scope: Scope): Promise<ReadonlyMap<string, StackS
       continue;
     }
     const name = serviceNameOf(key, scope);
-    if (takenNames.has(name)) service.refuse(`another service also gets the name ${name}. Rename one of the two.`);
-    takenNames.add(name);
+    // A swarm ignores the case of names.
+    if (takenNames.has(name.toLowerCase()))
+      service.refuse(`another service also gets the name ${name}. Rename one of the two.`);
+    takenNames.add(name.toLowerCase());
     const role = { names: [...(names.get(key) ?? [])], mustComplete: jobs.has(name), takenPorts, leavesBridge };
     services.set(key, {
       name,

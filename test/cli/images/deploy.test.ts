@@ -57,3 +57,14 @@ test("a DOCKER_HOST that names the swarm does not build, and --build-host does",
   expect(await engineOf(undefined, "tcp://another")).toBe("at tcp://swarm.");
   expect(await engineOf("ssh://h3", "tcp://swarm")).toBe("at ssh://h3.");
 });
+
+test("the log of a build has no password of a repository", async () => {
+  const world = fakeWorld({ env: { PATH: pathWithDocker("printf 'fetch https://ci:hush@git.test/a.git' >&2") } });
+  await new DockerCli({ buildHost: undefined, swarmHost: "" }, world).show(["docker"], {});
+  expect(world.err()).toBe("fetch https://git.test/a.git\n");
+});
+
+test("two services whose names differ only in case are refused before a build", async () => {
+  const { stack } = await start();
+  expect((await stack("deploy", "build: . }, Web: { build: .")).err).toContain("another service also gets the name");
+});

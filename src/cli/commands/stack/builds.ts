@@ -100,7 +100,7 @@ export async function withBuiltImages(
 export async function withPresentImages(
   stack: ReadStack,
   flags: BuildValues,
-  { client }: CommandContext,
+  { client, world }: CommandContext,
 ): Promise<ReadStack> {
   const isPlan = flags["no-build"] !== true;
   const builds = stack.builds.filter(({ isWanted }) => isWanted || !isPlan);
@@ -120,6 +120,7 @@ export async function withPresentImages(
     const own = spec ?? (isPlan ? stack.services.find(({ name }) => name === service)?.spec : undefined);
     if (last?.Ready && last.Stack === stack.name && !isPlan) kept.set(service, builtFrom(last));
     else if (own) kept.set(service, { image: imageOf(own), platforms: own.TaskTemplate.Placement?.Platforms });
+    else world.stderr.write(`WARNING: ${service} was never built, so the nodes must have its image already\n`);
   }
   return withImages(stack, kept);
 }

@@ -5,6 +5,7 @@ import { type Paint, paintFor } from "../../colour.js";
 import { verb } from "../../command.js";
 import { CliError } from "../../errors.js";
 import { inspectFormat } from "../../flags/shared.js";
+import { withoutLogins } from "../../words.js";
 import { fetchVolumeRecords } from "../node/plan.js";
 import { renderOne } from "../render-one.js";
 import { dataName } from "../service/data-text.js";
@@ -60,7 +61,7 @@ interface Step {
 
 function buildStep({ build: { key, service, context }, platforms }: PlannedBuild): Step {
   const Notes = [
-    `from ${context.replace(/\/\/[^/@]*@/, "//")} for ${platforms.join(", ")}`,
+    `from ${withoutLogins(context)} for ${platforms.join(", ")}`,
     `${service} gets new tasks if the image changes, which only the build shows`,
   ];
   return { Action: "build", Kind: "image", Name: key, Notes };
