@@ -8,6 +8,7 @@ import type { Volume } from "../gen/skep/v1/volume.js";
 import {
   backupDefaults,
   backupDump,
+  backupDumpPath,
   backupKeep,
   backupLabels,
   backupSchedule,
@@ -75,21 +76,23 @@ export function hasUnconfirmedData({ record, row, obstacle }: BackupPlan): boole
   return record.isUnconfirmed || (record.last !== undefined && !!row.copy?.mark && !continuesBackups(record, row));
 }
 
-/** The volume that the service's dump stands for: the first that it writes. */
+/** The volume that the service's dump stands for. */
 export function dumpedVolumeOf(spec: ServiceSpec, serviceId: string, slot: number): string | undefined {
   if (backupDump.of(spec) === undefined) return undefined;
+  const path = backupDumpPath.of(spec);
+  const source = spec.task?.container?.mounts.find(({ target }) => target === path)?.source;
+  if (source !== undefined) return sourceOfSlot(spec, source, { serviceId, slot, node: "", task: "" });
   return localDataOf(spec, serviceId, slot).find(({ id, isWritten }) => isWritten && !isBindFolder(id))?.id;
 }
 
 function volumePlan(view: View, id: string, row: Volume | undefined, writers: readonly Service[]): BackupPlan {
   const record = backupRecordOf(view, id);
-  const isLabelled = (each: Service): boolean => backupLabels.some((label) => label.of(specOf(view, each)));
-  const owner = writers.find(({ name }) => name === row?.service);
-  const service = [...(owner ? [owner] : []), ...writers].find(isLabelled) ?? owner ?? writers[0];
+  const rankOf = (each: Service): number => 2 * labelRank(specOf(view, each)) + Number(each.name === row?.service);
+  const [service] = writers.toSorted((a, b) => rankOf(b) - rankOf(a));
   const spec = service && specOf(view, service);
   const slot = Math.max(1, row?.slot ?? 0);
   // A job may outlast its service, and must not undo that service's labels.
-  const labels = spec && (!isJob(spec) || isLabelled(service)) ? lastingLabelsOf(spec) : record.labels;
+  const labels = spec && (!isJob(spec) || isLabelled(spec)) ? lastingLabelsOf(spec) : record.labels;
   const obstacle = service && hasDriverOptions(view, service, id, slot) ? driverOptions : obstacleOf(view, row);
   return {
     id,
@@ -102,6 +105,17 @@ function volumePlan(view: View, id: string, row: Volume | undefined, writers: re
     dump: spec && dumpedVolumeOf(spec, service.id, slot) === id ? backupDump.of(spec) : undefined,
     obstacle,
   };
+}
+
+/** Of the services that write a volume, the highest decides. So one service's `off` never ends another's backups. */
+function labelRank(spec: ServiceSpec): number {
+  if (!isLabelled(spec)) return isJob(spec) ? 0 : 2;
+  if (backupSchedule.of(spec) === "off") return 1;
+  return backupDump.of(spec) ? 4 : 3;
+}
+
+function isLabelled(spec: ServiceSpec): boolean {
+  return backupLabels.some((label) => label.of(spec) !== undefined);
 }
 
 function lastingLabelsOf(spec: ServiceSpec): Readonly<Record<string, string>> {

@@ -17,7 +17,10 @@ export function raiseGeneration(tx: Transaction, volume: string, nodeId: string)
   if (tx.cluster?.backups === undefined && tx.table("backup").get(volume) === undefined) return;
   const record = backupRecordOf(tx, volume);
   const source = { nodeId, mark: "" };
-  tx.put("backup", { ...record, generation: record.generation + 1, source, isRestored: true, isUnconfirmed: false });
+  // The last snapshot has the data that the restore has rejected, and must not pass for the volume's backup.
+  const requested = record.requested + Number(record.isUnconfirmed);
+  const raised = { generation: record.generation + 1, isRestored: true, isUnconfirmed: false };
+  tx.put("backup", { ...record, ...raised, source, requested });
 }
 
 /** Belongs in the transaction that ends a move. `row` still has the former home. */

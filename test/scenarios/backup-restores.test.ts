@@ -69,6 +69,16 @@ const never = new AbortController().signal;
 const failed = (text: string | RegExp) => ({ exit: 1, err: expect.stringMatching(text) });
 
 describe("backup restore", () => {
+  test("names a job that ran after the snapshot, and keeps its question out of STDOUT", async () => {
+    const w = await start({}, { hasData: false });
+    await w.cluster.do(
+      w.cluster.user.create({ name: "migrate", mode: "replicated-job", volume: "data", sim: "exit=0@1s" }),
+    );
+    await w.cluster.advance(5_000);
+    const { out, err } = await w.skep("backup restore data");
+    expect([out, err]).toEqual(["", expect.stringMatching(/the job migrate ran after this snapshot[^]*\[y\/N\]/)]);
+  });
+
   test("asks first, sets the present data aside, and begins a generation", async () => {
     const w = await start();
     const before = w.cluster.running("db");
@@ -142,6 +152,12 @@ describe("backup restore", () => {
       err: expect.stringContaining("newer snapshots of data are unconfirmed"),
     });
     await w.runs();
+    await w.cluster.advance(60_000);
+    const { snapshot } = w.stored().at(-1) ?? expect.unreachable();
+    expect([snapshot.isUnconfirmed, w.cluster.store.table("backup").get("data")?.last?.id]).toEqual([
+      false,
+      snapshot.id,
+    ]);
   });
 
   test.each([

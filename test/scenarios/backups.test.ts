@@ -9,6 +9,7 @@ import { contentOf } from "../../src/sim/cluster/data/files.js";
 import { homeHost, prune } from "../../src/sim/cluster/data/workload.js";
 import { SimCluster, type SimClusterOptions, type SimServiceOptions } from "../../src/sim/cluster/index.js";
 import { Model } from "../../src/sim/cluster/model.js";
+import { backupPlansOf } from "../../src/store/index.js";
 import { commandLineOf } from "../cli/support/cluster.js";
 
 afterEach(() => {
@@ -413,6 +414,25 @@ Target: ${url}
     expect((await w.skep("service plan --no-resolve-image --backup off db")).out).toContain(
       "Its volumes are not backed up.",
     );
+  });
+
+  test("one service's off does not end the backups of a volume that another service writes", async () => {
+    const w = await start({ labels: { "skep.backup": "off" } }, { hasData: false });
+    await w.cluster.do(w.cluster.user.create({ ...db, name: "second" }));
+    await w.init();
+    expect(w.snapshots()).toHaveLength(1);
+  });
+
+  test("a dump beside several volumes must name its volume, and the others are saved as files", async () => {
+    const w = await start({}, { hasData: false });
+    const mounts = "--mount src=uploads,dst=/u --mount src=rows,dst=/d";
+    const create = `service create -d --no-resolve-image --name app ${mounts} --backup-dump dump`;
+    expect((await w.skep(`${create} app:1`)).err).toContain("needs skep.backup.dump.path");
+    expect((await w.skep(`${create} --backup-dump-path /x app:1`)).err).toContain("that the service writes: /");
+    expect((await w.skep(`${create} --backup-dump-path /d app:1`)).exit).toBe(0);
+    await w.cluster.advance(5_000);
+    const dumped = backupPlansOf(w.cluster.store).flatMap(({ id, dump }) => (dump ? id : []));
+    expect(dumped).toEqual(["rows"]);
   });
 
   test("a removed service's labels still hold for its volume, also while a job names it", async () => {

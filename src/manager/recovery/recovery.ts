@@ -40,6 +40,7 @@ import {
   type TransferJobs,
 } from "../transfer/index.js";
 import { unmetConstraints } from "./constraints.js";
+import { laterJobWarnings } from "./later-jobs.js";
 import { type Loss, lossOf, lossSince } from "./loss.js";
 import { chooseNode, holdersOf, liveHome, obstacleToDownload, obstacleToTasks } from "./node.js";
 import { dumpedVolume, undecidedVolume, unsavedVolume } from "./steps.js";
@@ -189,7 +190,10 @@ export class Recovery {
     const snapshot = chooseSnapshot(snapshots, choice, wordsFor(original));
     const Snapshot = encodeSnapshot(snapshot);
     const skipped = snapshots.slice(snapshots.indexOf(snapshot) + 1).some(({ isUnconfirmed }) => isUnconfirmed);
-    const warnings = skipped && choice.id === undefined && choice.atMs === undefined ? [skippedText(original)] : [];
+    const warnings = [
+      ...(skipped && choice.id === undefined && choice.atMs === undefined ? [skippedText(original)] : []),
+      ...(volume === original ? laterJobWarnings(store, volume, snapshot.timeMs) : []),
+    ];
     if (snapshot.kind === "dump") {
       if (nodeId !== undefined || request.as !== undefined) throw dumpRefusal(original);
       return { snapshot, node: undefined, json: { Snapshot, Warnings: warnings } };

@@ -1,8 +1,9 @@
 // The labels that make exceptions from the nightly backups.
 
-import { messageOf, splitCommand } from "../../base/index.js";
+import { listSome, messageOf, splitCommand } from "../../base/index.js";
+import { type Mount, MountType, type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { type CronPattern, parsePattern } from "../schedule/pattern.js";
-import { defineLabel } from "./label.js";
+import { defineLabel, type SkepLabel } from "./label.js";
 import { parseDurationMs } from "./values.js";
 
 const dayMs = 86_400_000;
@@ -51,16 +52,45 @@ export const backupDump = defineLabel({
   values: 'a command such as "pg_dumpall -U postgres"',
   placeholder: "string",
   default: "the files are saved",
-  help: "Command whose output is backed up instead of the first volume's files",
+  help: "Command whose output is backed up instead of the volume's files",
   modes: ["replicated"],
   parse(text) {
     const words = wordsOf(text);
     return typeof words === "string" ? undefined : words;
   },
   explain: (text) => `must be a command such as "pg_dumpall -U postgres": ${faultIn(wordsOf(text))}`,
+  // A guess could leave the files of another volume in no backup.
+  check: (_, spec): string | undefined =>
+    new Set(writtenVolumes(spec).map(({ source }) => source)).size > 1 && backupDumpPath.textIn(spec) === undefined
+      ? `needs ${backupDumpPath.name}, because the service writes several volumes: give the path of the one that the dump holds`
+      : undefined,
 });
 
-export const backupLabels = [backupSchedule, backupKeep, backupDump];
+export const backupDumpPath: SkepLabel<string> = defineLabel({
+  name: "skep.backup.dump.path",
+  grant: "none",
+  level: 4,
+  values: "the path of a volume in the container",
+  placeholder: "string",
+  default: "the service's only volume",
+  help: "Path of the volume that the dump holds; the other volumes are saved as files",
+  needs: backupDump,
+  parse: (text) => (text.startsWith("/") ? text : undefined),
+  check(path, spec) {
+    const targets = writtenVolumes(spec).map(({ target }) => target);
+    return targets.includes(path)
+      ? undefined
+      : `must be the path of a volume that the service writes: ${listSome(targets, 5)}`;
+  },
+});
+
+export const backupLabels = [backupSchedule, backupKeep, backupDump, backupDumpPath];
+
+function writtenVolumes({ task }: ServiceSpec): readonly Mount[] {
+  return (task?.container?.mounts ?? []).filter(
+    ({ type, source, readOnly }) => type === MountType.VOLUME && source !== "" && !readOnly,
+  );
+}
 
 /** The pattern, or the reason why the text is none. */
 function patternOf(text: string): CronPattern | string {

@@ -50,7 +50,8 @@ export const restore = verb({
     warn(plan.Warnings, world);
     if (plan.Node === undefined) return writeDump(volume, plan, { query: chosen, quiet }, context);
     const question = `WARNING! This stops the tasks of ${volume}, and replaces its data on ${plan.Node.Hostname} with the ${snapshotText(plan.Snapshot, world.now())}. The present data is set aside.\nAre you sure you want to continue?`;
-    if (plan.Replaces && !yes && !(await confirm(question, world)))
+    // A user who expects a dump has redirected STDOUT.
+    if (plan.Replaces && !yes && !(await confirm(question, { ...world, stdout: world.stderr })))
       throw new CliError("Nothing was restored. A script confirms with --yes.");
     await requireHomesOff([plan], yes, world);
     const replace = yes || plan.Replaces;

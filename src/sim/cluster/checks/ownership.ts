@@ -189,7 +189,7 @@ const owners: Readonly<
       number: ["backups"],
       isPrepared: ["backups"],
       nodeKeyId: ["backups"],
-      requested: ["backups"],
+      requested: ["backups", "mover"],
       answered: ["backups"],
       wantsConfirmation: ["backups"],
       wantsCheck: ["backups"],
