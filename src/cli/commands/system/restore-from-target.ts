@@ -22,7 +22,7 @@ export interface TargetOptions {
 /** A file of that name wins, as it did before there were targets. */
 export async function isBackupTarget(text: string, world: World): Promise<boolean> {
   if (!(await world.exists(text))) return /^(s3|sftp|rest|local):/.test(text);
-  return exists(`${text}/.`);
+  return world.exists(`${text}/.`);
 }
 
 /** Reads the keys once. The result sends the request with the given headers. */
