@@ -157,7 +157,7 @@ describe(...needs(["restic"], "restic", { timeout: 240_000 }), () => {
       .on("connection", (socket) => socket.resetAndDestroy())
       .listen(0, "127.0.0.1");
     await once(server, "listening");
-    onTestFinished(() => server.close());
+    onTestFinished(() => void server.close());
     sh("ssh-keygen -q -t ed25519 -N '' -f key");
     const env = { SFTP_PRIVATE_KEY: sh("cat key"), SFTP_HOST_KEY: sh("cat key.pub") };
     const url = `sftp://nobody@127.0.0.1:${(server.address() as AddressInfo).port}//backups`;

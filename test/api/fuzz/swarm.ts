@@ -75,7 +75,10 @@ export class FuzzedSwarm {
       for (const node of [...tx.table("node").all()]) tx.put("node", capableNode(node));
       const home = [...tx.table("node").all()][0]?.id ?? "";
       for (const id of ["data", "logs"]) tx.put("volume", Volume.fromPartial({ id, home }));
-      tx.put("image", Image.fromPartial({ id: `skep.internal/shop/web@${configDigest}`, stack: "shop", tags: ["1"] }));
+      tx.put("image", {
+        ...Image.fromPartial({ id: `skep.internal/shop/web@${configDigest}`, stack: "shop" }),
+        tags: ["1"],
+      });
       const annotations = { name: "site", labels: { "skep.http": "shop.test:80" } };
       putService(tx, aService({ id: "site", name: "site", spec: { annotations, sites: {} } }));
     });

@@ -17,6 +17,8 @@ async function start() {
   return { stack };
 }
 
+const worldWith = (env: Record<string, string>) => fakeWorld({ env, transport: () => expect.unreachable() });
+
 /** A PATH whose only program is this script, named docker. */
 function pathWithDocker(script: string): string {
   const folder = mkdtempSync(join(tmpdir(), "skep-path-"));
@@ -45,21 +47,21 @@ test.each([
   ["no engine", () => pathWithDocker("echo Cannot connect >&2; exit 1"), "needs a Docker Engine: Cannot connect"],
   ["no buildx", () => pathWithDocker('[ "$1" = version ]'), "Install the package docker-buildx-plugin"],
 ])("with %s, the error says what to install or start", async (_, path, text) => {
-  const docker = new DockerCli({ buildHost: undefined, swarmHost: "" }, fakeWorld({ env: { PATH: path() } }));
+  const docker = new DockerCli({ buildHost: undefined, swarmHost: "" }, worldWith({ PATH: path() }));
   await expect(docker.findBuildx()).rejects.toThrow(text);
 });
 
 test("a DOCKER_HOST that names the swarm does not build, and --build-host does", async () => {
   const env = { PATH: pathWithDocker('echo "at $DOCKER_HOST." >&2; exit 1'), DOCKER_HOST: "tcp://swarm" };
   const engineOf = (buildHost: string | undefined, swarmHost: string) =>
-    new DockerCli({ buildHost, swarmHost }, fakeWorld({ env })).inspect(["web"]).catch(messageOf);
+    new DockerCli({ buildHost, swarmHost }, worldWith(env)).inspect(["web"]).catch(messageOf);
   expect(await engineOf(undefined, "tcp://swarm")).toBe("at .");
   expect(await engineOf(undefined, "tcp://another")).toBe("at tcp://swarm.");
   expect(await engineOf("ssh://h3", "tcp://swarm")).toBe("at ssh://h3.");
 });
 
 test("the log of a build has no password of a repository", async () => {
-  const world = fakeWorld({ env: { PATH: pathWithDocker("printf 'fetch https://ci:hush@git.test/a.git' >&2") } });
+  const world = worldWith({ PATH: pathWithDocker("printf 'fetch https://ci:hush@git.test/a.git' >&2") });
   await new DockerCli({ buildHost: undefined, swarmHost: "" }, world).show(["docker"], {});
   expect(world.err()).toBe("fetch https://git.test/a.git\n");
 });
