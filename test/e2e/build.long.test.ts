@@ -205,8 +205,9 @@ ${sleeps}\n`,
     const files = () => managers.map(({ daemon }) => readdirSync(joinPath(daemon.dataFolder, "images")).length);
     await eventually(() => new Set(files()).size === 1, { what: "all managers have the same files", withinMs: 60_000 });
     const [before = 0] = files();
-    await many.skep(["image", "prune", "-f", "--stack", "blog"]);
-    expect(await count()).toBe(10);
+    // The leader deletes an old revision a moment after the deploy.
+    const pruned = () => many.skep(["image", "prune", "-f", "--stack", "blog"]).then(count);
+    await expect.poll(pruned, { timeout: 60_000, interval: 1_000 }).toBe(10);
     await eventually(() => files().every((left) => left === before - 40), {
       what: "the files are gone",
       withinMs: 60_000,

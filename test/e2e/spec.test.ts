@@ -125,6 +125,8 @@ const ofItsOwn = [
     "State.Pid",
     "State.StartedAt",
     "State.Health",
+    // The healthcheck may be running.
+    "ExecIDs",
     "ResolvConfPath",
     "HostnamePath",
   ],
