@@ -1,12 +1,13 @@
-// `skep backup restore --all`. It succeeds only if the leader finds no lost volume afterwards.
+// `skep backup restore --all`. It succeeds only if the leader finds no lost volume afterwards, and no emptied one.
 
-import type { LostVolume } from "../../../docker/index.js";
+import type { BackupList, LostVolume } from "../../../docker/index.js";
 import type { CommandContext } from "../../command.js";
 import { CliError } from "../../errors.js";
 import { warn } from "../volume/words.js";
 import { requireHomesOff, restoreSnapshot } from "./restore-snapshot.js";
 import { snapshotText } from "./snapshot-flags.js";
 import { askTarget } from "./target-request.js";
+import { unconfirmedText } from "./words.js";
 
 export async function restoreAll(
   { quiet, yes }: { readonly quiet: boolean; readonly yes: boolean },
@@ -19,7 +20,8 @@ export async function restoreAll(
       context,
     );
   const lost = await findLost(true);
-  if (lost.length === 0) return world.stderr.write("No volume has lost its data.\n");
+  const replaced = await replacedTexts(lost, context);
+  if (lost.length + replaced.length === 0) return world.stderr.write("No volume has lost its data.\n");
   const planned = lost.flatMap(({ Name, Plan }) => (Plan ? [{ name: Name, plan: Plan }] : []));
   for (const { name, plan } of planned) {
     if (!quiet) world.stderr.write(`${name} is lost, and has the ${snapshotText(plan.Snapshot, world.now())}\n`);
@@ -40,7 +42,17 @@ export async function restoreAll(
     });
   }
   const left = planned.length === 0 ? lost : await findLost(failures.size > 0);
-  if (left.length > 0) throw new CliError(left.map((each) => leftText(each, failures.get(each.Name))).join("\n"));
+  const texts = [...left.map((each) => leftText(each, failures.get(each.Name))), ...replaced];
+  if (texts.length > 0) throw new CliError(texts.join("\n"));
+}
+
+/** A volume with other data than its latest backup is not lost, because only the user knows which data is right. */
+async function replacedTexts(lost: readonly LostVolume[], { client }: CommandContext): Promise<readonly string[]> {
+  const { Backups } = await client.get<BackupList>("/skep/v1/backups");
+  const lostNames = new Set(lost.map(({ Name }) => Name));
+  return Backups.flatMap(({ Name, State }) =>
+    State === "unconfirmed" && !lostNames.has(Name) ? `${Name} is not restored: ${unconfirmedText(Name)}` : [],
+  );
 }
 
 function leftText({ Name, Plan, Message, Steps = [] }: LostVolume, failure: string | undefined): string {
