@@ -1,6 +1,7 @@
 // Reads a chain and its key from one PEM file, in any order, and writes them as a proxy needs them. It only computes.
 
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
+import { createSecureContext } from "node:tls";
 import { decodeLeniently, TextError } from "../base/index.js";
 
 export interface CertificateBundle {
@@ -40,9 +41,10 @@ export function readCertificateBundle(bytes: Uint8Array): NamedBundle {
   const { leaf, key } = pair;
   const chain = chainOf(leaf, certificates);
   for (const certificate of chain) requireStrong(certificate);
+  const pem = { chain: chain.map(String).join(""), key: key.export({ type: "pkcs8", format: "pem" }).toString() };
+  requireServable(pem);
   return {
-    chain: chain.map(String).join(""),
-    key: key.export({ type: "pkcs8", format: "pem" }).toString(),
+    ...pem,
     notBeforeMs: Date.parse(leaf.validFrom),
     notAfterMs: Date.parse(leaf.validTo),
     names: (leaf.subjectAltName ?? "")
@@ -109,6 +111,16 @@ function chainOf(leaf: X509Certificate, certificates: readonly X509Certificate[]
 
 function isSignedBy(certificate: X509Certificate, issuer: X509Certificate): boolean {
   return certificate.issuer === issuer.subject && certificate.verify(issuer.publicKey);
+}
+
+/** OpenSSL parses some certificates that it will not serve, and one of them would fail a proxy's whole configuration. */
+function requireServable({ chain, key }: Pick<CertificateBundle, "chain" | "key">): void {
+  try {
+    // Without `ca`, Node loads its root certificates.
+    createSecureContext({ cert: chain, key, ca: [] });
+  } catch {
+    throw new TextError("TLS cannot use its chain: a certificate is damaged, or has an unknown kind of signature");
+  }
 }
 
 function requireStrong({ publicKey, raw }: X509Certificate): void {

@@ -69,6 +69,11 @@ describe("a planted violation is found", () => {
       says: /imports node:crypto/,
     },
     {
+      title: "node:tls beside the file that may use it",
+      tree: { "store/certificates.ts": 'import "node:tls";' },
+      says: /imports node:tls/,
+    },
+    {
       title: "another package in the file that may use node:crypto",
       tree: { "store/certificate-bundle.ts": 'import "node:fs";' },
       says: /imports node:fs/,

@@ -103,8 +103,10 @@ const purePackages: Readonly<Record<string, readonly string[]>> = {
   tinyqueue: ["base", "sim"],
 };
 
-/** Files that use a package of the outside only to compute, each with that package. */
-const pureUses: Readonly<Record<string, string>> = { "store/certificate-bundle.ts": "node:crypto" };
+/** Files that use packages of the outside only to compute, each with those packages. */
+const pureUses: Readonly<Record<string, readonly string[]>> = {
+  "store/certificate-bundle.ts": ["node:crypto", "node:tls"],
+};
 
 /** Globals that read a clock, wait, draw random values or reach the outside without an import. */
 const OUTSIDE_GLOBALS =
@@ -170,7 +172,7 @@ function touchesOutsideAtTheEdge(file: SourceFile): Violation[] {
   const area = areaOf(file.path);
   const isPure = ({ target }: Import): boolean => {
     const users = purePackages[target] ?? [];
-    if (pureUses[file.path] === target) return true;
+    if (pureUses[file.path]?.includes(target)) return true;
     return users.includes("*") || users.includes(area) || (target === "@grpc/grpc-js" && isService(file.path));
   };
   const packages = file.imports

@@ -1,4 +1,4 @@
-import { createPrivateKey } from "node:crypto";
+import { createPrivateKey, X509Certificate } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -44,6 +44,13 @@ describe(...needs(["openssl"], "own certificates"), () => {
       const rsa = authority.issue(["shop.example.com"], ["-newkey", "rsa:2048"]);
       const old = createPrivateKey(rsa.key).export({ type: "pkcs1", format: "pem" }).toString();
       expect(read(old + rsa.certificate).key).toBe(rsa.key);
+    });
+
+    test("is refused with an unknown kind of signature", () => {
+      const { raw } = new X509Certificate(certificate);
+      const ecdsa = Buffer.from("06082a8648ce3d0403", "hex");
+      raw.writeUInt8(99, raw.lastIndexOf(ecdsa) + ecdsa.length);
+      expect(() => read(`${new X509Certificate(raw)}${key}`)).toThrow(/TLS cannot use its chain/);
     });
 
     const locked = { format: "pem", cipher: "aes-128-cbc", passphrase: "secret" } as const;
