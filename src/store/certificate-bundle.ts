@@ -24,8 +24,11 @@ const pemBlocksMax = 16;
 const bundleBytesMax = 64 * 1024;
 const rsaBitsMin = 2048;
 const curves = ["prime256v1", "secp384r1", "secp521r1"];
-/** The object ids of signatures with MD5 or SHA-1, as DER. OpenSSL refuses to serve them. */
-const weakSignatures = ["06092a864886f70d010104", "06092a864886f70d010105", "06072a8648ce3d0401"];
+/** The object ids of RSA-PSS, and of RSA and ECDSA with SHA-256, SHA-384 or SHA-512, as DER. */
+const strongSignatures = [
+  ...["0a", "0b", "0c", "0d"].map((last) => `06092a864886f70d0101${last}`),
+  ...["02", "03", "04"].map((last) => `06082a8648ce3d0403${last}`),
+];
 
 /** @throws TextError with a sentence about "it", which never quotes the file */
 export function readCertificateBundle(bytes: Uint8Array): NamedBundle {
@@ -119,7 +122,7 @@ function requireServable({ chain, key }: Pick<CertificateBundle, "chain" | "key"
     // Without `ca`, Node loads its root certificates.
     createSecureContext({ cert: chain, key, ca: [] });
   } catch {
-    throw new TextError("TLS cannot use its chain: a certificate is damaged, or has an unknown kind of signature");
+    throw new TextError("TLS cannot use its chain: one of its certificates is damaged");
   }
 }
 
@@ -128,6 +131,7 @@ function requireStrong({ publicKey, raw }: X509Certificate): void {
   const isStrong = publicKey.asymmetricKeyType === "rsa" ? modulusLength >= rsaBitsMin : curves.includes(namedCurve);
   if (!isStrong)
     throw new TextError(`browsers refuse a key of its chain: use RSA with at least ${rsaBitsMin} bits, P-256 or P-384`);
-  if (weakSignatures.some((id) => raw.includes(id, 0, "hex")))
+  // A certificate names its kind of signature twice.
+  if (!strongSignatures.some((id) => raw.indexOf(id, 0, "hex") !== raw.lastIndexOf(id, undefined, "hex")))
     throw new TextError("browsers refuse a signature of its chain: use SHA-256 instead of SHA-1 or MD5");
 }

@@ -50,7 +50,7 @@ describe(...needs(["openssl"], "own certificates"), () => {
       const { raw } = new X509Certificate(certificate);
       const ecdsa = Buffer.from("06082a8648ce3d0403", "hex");
       raw.writeUInt8(99, raw.lastIndexOf(ecdsa) + ecdsa.length);
-      expect(() => read(new X509Certificate(raw).toString() + key)).toThrow(/TLS cannot use its chain/);
+      expect(() => read(new X509Certificate(raw).toString() + key)).toThrow(/browsers refuse a signature/);
     });
 
     const locked = { format: "pem", cipher: "aes-128-cbc", passphrase: "secret" } as const;
