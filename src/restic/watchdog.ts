@@ -1,4 +1,4 @@
-// Decides when to give up on restic. By itself, restic repeats a request for 15 minutes and waits for ever on a silent
+// Decides when to give up on restic. By itself, restic repeats a request for 15 minutes and waits forever on a silent
 // server. Time is counted in ticks, so a stall of the daemon is not restic's.
 
 import { type Complaint, isLasting } from "./failures.js";

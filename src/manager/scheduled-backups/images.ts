@@ -1,4 +1,4 @@
-// Saves the stored images that revisions name, and brings back those that no manager has any more. Their rows are part
+// Saves the stored images that revisions name, and restores those that every manager has lost. Their rows are part
 // of the state, and each row names the snapshot that has its layers.
 
 import { exponentialMs, groupBy, isKind, messageOf, SwarmError, sleep } from "../../base/index.js";
