@@ -286,7 +286,11 @@ export interface NodeStatus {
     | ClockSkew
     | undefined;
   /** Present while a disk is nearly full. The node then ranks last for new tasks. */
-  readonly diskPressure?: DiskPressure | undefined;
+  readonly diskPressure?:
+    | DiskPressure
+    | undefined;
+  /** DOWN, and it fell silent together with most other nodes. Its tasks are replaced at a slow pace. */
+  readonly isMassFailure?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -581,7 +585,11 @@ export interface TaskOutage {
     | Timestamp
     | undefined;
   /** The task gets no replacement, because its job runs at most once. */
-  readonly isLost?: boolean | undefined;
+  readonly isLost?:
+    | boolean
+    | undefined;
+  /** The task has got no replacement yet, because its node is part of a mass failure. */
+  readonly isDeferred?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -2013,6 +2021,7 @@ function createBaseNodeStatus(): NodeStatus {
     hasLeft: undefined,
     clockSkew: undefined,
     diskPressure: undefined,
+    isMassFailure: undefined,
   };
 }
 
@@ -2041,6 +2050,9 @@ export const NodeStatus = {
     }
     if (message.diskPressure !== undefined) {
       DiskPressure.encode(message.diskPressure, writer.uint32(1762).fork()).ldelim();
+    }
+    if (message.isMassFailure !== undefined) {
+      writer.uint32(2640).bool(message.isMassFailure);
     }
     writeUnknown(message, writer);
     return writer;
@@ -2109,6 +2121,13 @@ export const NodeStatus = {
 
           message.diskPressure = DiskPressure.decode(reader, reader.uint32());
           continue;
+        case 330:
+          if (tag !== 2640) {
+            break;
+          }
+
+          message.isMassFailure = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2138,6 +2157,7 @@ export const NodeStatus = {
     message.diskPressure = (object.diskPressure !== undefined && object.diskPressure !== null)
       ? DiskPressure.fromPartial(object.diskPressure)
       : undefined;
+    message.isMassFailure = object.isMassFailure ?? undefined;
     return message;
   },
 };
@@ -4161,7 +4181,7 @@ export const TaskReplacement = {
 };
 
 function createBaseTaskOutage(): TaskOutage {
-  return { startedAt: undefined, endedAt: undefined, isLost: undefined };
+  return { startedAt: undefined, endedAt: undefined, isLost: undefined, isDeferred: undefined };
 }
 
 export const TaskOutage = {
@@ -4174,6 +4194,9 @@ export const TaskOutage = {
     }
     if (message.isLost !== undefined) {
       writer.uint32(24).bool(message.isLost);
+    }
+    if (message.isDeferred !== undefined) {
+      writer.uint32(2640).bool(message.isDeferred);
     }
     writeUnknown(message, writer);
     return writer;
@@ -4207,6 +4230,13 @@ export const TaskOutage = {
 
           message.isLost = reader.bool();
           continue;
+        case 330:
+          if (tag !== 2640) {
+            break;
+          }
+
+          message.isDeferred = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4229,6 +4259,7 @@ export const TaskOutage = {
       ? Timestamp.fromPartial(object.endedAt)
       : undefined;
     message.isLost = object.isLost ?? undefined;
+    message.isDeferred = object.isDeferred ?? undefined;
     return message;
   },
 };
