@@ -27,12 +27,12 @@ const loads = [
 
 /** A path, the path to compare it with, and the lowest ratio for each load. */
 const ratios = [
-  ["overlay", "Docker's overlay", [0.95, 0.95]],
+  ["overlay", "Docker's overlay", [1, 1]],
   ["virtual address", "overlay", [0.9, 0.6]],
   ["outbound", "outbound from a plain bridge", [0.8, 0.8]],
   ["host port", "plain published port", []],
-  ["mesh, task on the asked node", "plain published port", [0.75, 0.75]],
-  ["mesh, task on another node", "plain published port", []],
+  ["mesh, task on the asked node", "plain published port", [0.7, 0.7]],
+  ["mesh, task on another node", "plain published port", [0.5, 0.5]],
 ] as const;
 
 export async function measureTraffic(rounds: number): Promise<readonly Figure[]> {

@@ -5,6 +5,7 @@ import { parseOutput } from "../../base/index.js";
 
 export interface Device {
   readonly ifname: string;
+  readonly ifindex?: number;
   readonly mtu: number;
   readonly flags: readonly string[];
   readonly master?: string;

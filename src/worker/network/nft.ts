@@ -36,6 +36,7 @@ export function elementsText(verb: "add" | "delete", set: string, elements: Iter
 
 /** One entry in the output of `nft -j list`. */
 export interface Listed {
+  readonly table?: { readonly name: string };
   readonly chain?: { readonly table: string; readonly name: string };
   readonly set?: ListedSet;
   readonly map?: ListedSet;
@@ -43,6 +44,7 @@ export interface Listed {
 }
 
 interface ListedSet {
+  readonly table: string;
   readonly name: string;
   readonly elem?: readonly unknown[];
 }

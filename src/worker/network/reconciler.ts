@@ -3,6 +3,7 @@
 import { backoffMs, deferred, messageOf, ProblemLog, sleep, Wake, type World } from "../../base/index.js";
 import type { Engine } from "../../engine/index.js";
 import { Bridges } from "./bridges.js";
+import { FastPath } from "./fast-path/fast-path.js";
 import { withBridgesInUse, withGateways } from "./gateway/wanted.js";
 import { FirewallMonitor } from "./host-firewall/monitor.js";
 import { type Publisher, withHostPorts } from "./host-ports/wanted.js";
@@ -52,6 +53,8 @@ export class Reconciler {
   readonly #modules: ReconcilerModules;
   readonly #tables: KernelTables;
   readonly #changeOver: ChangeOver;
+  /** Absent: the kernel is simulated. */
+  readonly #fastPath: FastPath | undefined;
   readonly #wake = new Wake();
   readonly #failureLog: ProblemLog;
   /** Whether a manager waits for the next round. */
@@ -67,6 +70,8 @@ export class Reconciler {
     this.#modules = modules;
     this.bridges = new Bridges(modules);
     this.#changeOver = new ChangeOver(modules, this.bridges);
+    const call = modules.kernel?.call?.bind(modules.kernel);
+    this.#fastPath = call && new FastPath({ ...modules, call });
     this.progress = new Progress(modules.clock);
     this.#tables = new KernelTables({ ...modules, faultChanged: () => this.#warn() });
     const texts = {
@@ -87,6 +92,7 @@ export class Reconciler {
   /** Starts a sweep, because another program may have changed something. */
   invalidate(): void {
     this.#invalidateCaches();
+    this.#fastPath?.invalidate();
     this.schedule();
   }
 
@@ -127,6 +133,7 @@ export class Reconciler {
     const onReload = (): void => {
       this.#tables.invalidate();
       this.#wake.notify();
+      this.#fastPath?.invalidate();
       monitor?.reloaded();
     };
     const call = this.#modules.kernel?.call?.bind(this.#modules.kernel);
@@ -138,6 +145,7 @@ export class Reconciler {
         watchNetworks(this.#modules, () => engine.createdNetworks?.(signal) ?? [], onCreated, signal),
       this.uplinkReady.then(() => watchFirewall(this.#modules, onReload, signal)),
       this.uplinkReady.then(() => monitor?.run(signal)),
+      this.#fastPath?.run(signal),
     ]);
   }
 
@@ -149,6 +157,7 @@ export class Reconciler {
     for (let tries = 1; !(await this.#queueRound(signal)) && tries < removalTries; tries += 1) {
       await sleep(this.#modules.clock, retry.firstMs, signal);
     }
+    await this.#fastPath?.update();
   }
 
   /** Starts a round after a change, after a failure, and when a sweep is due. */
@@ -287,6 +296,7 @@ export class Reconciler {
     const routed = bridged.filter((network) => !isLegacy(network));
     const known = withGateways(this.#withAllowedPorts(wantedTables(bridged, local()), have), routed);
     const heads = routed.map(({ head }) => head);
+    this.#fastPath?.want(routed, known, local());
     const all = withHostPorts(
       this.#isConfirmed ? known : withUnknown(known, have),
       have,

@@ -1,0 +1,121 @@
+// Keeps the fast path's tables current. It runs beside the reconciler, and nothing waits for it: the bridges carry all
+// frames that the fast path does not take.
+
+import { type Gauge, messageOf, ProblemLog, sleep, Wake, type World } from "../../../base/index.js";
+import { type Batch, nft } from "../batch.js";
+import { isSameSet } from "../collections.js";
+import { type Device, parseList } from "../iproute.js";
+import type { Tables } from "../kernel.js";
+import { parseListed } from "../nft.js";
+import type { KnownNetwork } from "../rows.js";
+import { setNames } from "./rules.js";
+import { type FastNetworks, fastNetworks, fastPathChange, listPorts, listTables } from "./tables.js";
+
+/** Time between two reads of the kernel. It finds the containers that the engine restarted by itself. */
+const sweepMs = 20_000;
+/** Changes that come within this time are programmed together, after the tasks that caused them have started. */
+const gatherMs = 500;
+/** A container may end between the read and the change, and older kernels then refuse the whole change. */
+const triesMax = 3;
+
+export interface FastPathModules extends Omit<World, "random"> {
+  /** Returns the output of a program. Rejects if the program fails. */
+  readonly call: (batch: Batch) => Promise<string | undefined>;
+}
+
+export class FastPath {
+  readonly #modules: FastPathModules;
+  readonly #wake = new Wake();
+  readonly #trouble: ProblemLog;
+  readonly #ports: Gauge;
+  /** Undefined: the reconciler has not read the kernel yet. */
+  #wanted: FastNetworks | undefined;
+  /** The states of this node's endpoints. When a state changes, a container has come or gone. */
+  #states: ReadonlySet<string> = new Set();
+  /** Whether the kernel is known to have no table. */
+  #isEmpty = false;
+  #last: Promise<void> = Promise.resolve();
+
+  constructor(modules: FastPathModules) {
+    this.#modules = modules;
+    const texts = {
+      // @log The kernel or nft lacks `fwd`, or a command failed. All traffic still flows, with more processor time.
+      // Skep retries within 20 s.
+      failureMessage: "the fast path of overlay networks is not available",
+      recoveryMessage: "the fast path of overlay networks is available again",
+    };
+    this.#trouble = new ProblemLog(texts, modules.log);
+    // @metric Each network has two devices, and one for each container. With 0, all frames pass the bridges.
+    this.#ports = modules.metrics.gauge("skep_worker_fast_path_devices", "Network devices that use the fast path.");
+  }
+
+  /** Takes the tables that the reconciler is about to program. A change that concerns only the tasks of other nodes causes no work. */
+  want(networks: readonly KnownNetwork[], tables: Tables, local: string): void {
+    const wanted = fastNetworks(networks, tables, local);
+    const states = new Set(
+      networks.flatMap(({ index }) => [...index.on(local)].map(({ ip, state }) => `${ip} ${state}`)),
+    );
+    const isKnown = this.#wanted && isSame(this.#wanted, wanted) && isSameSet(this.#states, states);
+    [this.#wanted, this.#states] = [wanted, states];
+    if (!isKnown) this.#wake.notify();
+  }
+
+  /** Another program may have changed rules or devices. */
+  invalidate(): void {
+    this.#wake.notify();
+  }
+
+  /** Runs until the signal is aborted. Aborting removes nothing. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { clock } = this.#modules;
+    for (;;) {
+      await this.#wake.waitAtMost(clock, sweepMs, signal);
+      await sleep(clock, gatherMs, signal);
+      await this.update();
+    }
+  }
+
+  /** Makes the kernel match the latest tables. Never rejects. */
+  update(): Promise<void> {
+    this.#last = this.#last.then(() => this.#update());
+    return this.#last;
+  }
+
+  async #update(): Promise<void> {
+    const wanted = this.#wanted;
+    if (!wanted || (wanted.size === 0 && this.#isEmpty)) return;
+    let failure: unknown;
+    for (let tries = 0; tries < triesMax; tries += 1) {
+      try {
+        await this.#apply(wanted);
+        return this.#trouble.recovered();
+      } catch (error) {
+        failure = error;
+      }
+    }
+    this.#trouble.failed({ error: messageOf(failure) });
+    // Tables that cannot follow the rows go, so the bridges decide alone.
+    await this.#apply(new Map()).catch(() => undefined);
+  }
+
+  async #apply(wanted: FastNetworks): Promise<void> {
+    const { call } = this.#modules;
+    this.#isEmpty = false;
+    const [tables = "", links = ""] = await Promise.all([call(listTables), call(listPorts)]);
+    const { text, ports } = fastPathChange(parseListed(tables), parseList<Device>(links), wanted);
+    if (text !== "") await call(nft(text));
+    this.#ports.set(ports);
+    this.#isEmpty = wanted.size === 0;
+  }
+}
+
+function isSame(a: FastNetworks, b: FastNetworks): boolean {
+  return (
+    a.size === b.size &&
+    [...a].every(([vni, { ingressSubnet, sets }]) => {
+      const other = b.get(vni);
+      if (!other || other.ingressSubnet !== ingressSubnet) return false;
+      return setNames.every((name) => isSameSet(sets[name], other.sets[name]));
+    })
+  );
+}
