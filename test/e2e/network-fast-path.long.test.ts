@@ -207,14 +207,14 @@ describe.skipIf(!hasRelease(thirdRelease))(`the fast path after a downgrade to $
     };
     const ips = ["10.0.1.101", "10.0.1.102"] as const;
     const client = await run(h2, "client", "10.0.1.100");
-    await Promise.all([run(h1, "a", ips[0]), run(h2, "b", ips[1]), ...hosts.all.map(countBridged)]);
+    await Promise.all([run(h1, "far", ips[0]), run(h2, "near", ips[1]), ...hosts.all.map(countBridged)]);
     await untilFast(client, ips[1]);
     await using _ = await busy(...ips.map((ip) => [client, ip] as const));
     await h2.killDaemon();
     h2.daemon.program = old;
     await h2.startDaemon();
-    await Promise.all([docker(h1, "rm -f a"), docker(h2, "rm -f b")]);
-    await Promise.all([run(h2, "c", ips[0]), run(h1, "d", ips[1])]);
+    await Promise.all([docker(h1, "rm -f far"), docker(h2, "rm -f near")]);
+    await Promise.all([run(h2, "came", ips[0]), run(h1, "went", ips[1])]);
     for (const ip of ips) await soon(async () => expect(await answers(client, ip)).toBe(pings));
     expect(await shell(h2, "nft list tables netdev")).toContain("skep-fast");
   }, 240_000);

@@ -1,10 +1,12 @@
-// The balancer's rules in a real kernel. Each test has an empty network namespace.
+// The rules of the balancer and of the fast path in a real kernel. Each test has an empty network namespace.
 
 import { expect, test } from "vitest";
 import { SeededRandom } from "../../src/sim/random.js";
 import { balancerOf } from "../../src/worker/network/balancer/listings.js";
 import { balanceText } from "../../src/worker/network/balancer/rules.js";
 import type { BalancerRules } from "../../src/worker/network/balancer/tables.js";
+import { fastPathChange, listPorts, listTables } from "../../src/worker/network/fast-path/tables.js";
+import { parseList } from "../../src/worker/network/iproute.js";
 import { parseListed } from "../../src/worker/network/nft.js";
 import { run } from "./support/index.js";
 import { onRealHosts } from "./support/on-real-hosts.js";
@@ -44,6 +46,46 @@ onRealHosts("the balancer's rules", () => {
       ["tcp/2", ["10.0.1.14:80"]],
     ]);
     expect((await listedAfterEach([balanceText(undefined, rules), alteration])).map(read)).toEqual([rules, undefined]);
+  });
+});
+
+onRealHosts("the fast path's rules", () => {
+  const sets = { own: new Set(["02:42:0a:00:01:02"]), balancers: new Set(["10.0.1.2"]), relayed: new Set<string>() };
+  const wanted = new Map([
+    [1, { ingressSubnet: "10.0.1.0/24", sets }],
+    [2, { ingressSubnet: undefined, sets }],
+  ]);
+  const port = (name: string, vni: number) => `ip link add ${name} master skn${vni} type veth`;
+  const devices = [
+    "ip link add skn1 type bridge",
+    "ip link add skn2 type bridge",
+    port("skl1", 1),
+    port("veth0000001", 2),
+  ];
+
+  test.each([
+    ["ip link del veth0000001", 1],
+    [`ip link del veth0000001; ${port("veth0000001", 1)}`, 2],
+    [`${port("veth0000002", 2)}; ${port("foreign", 2)}`, 3],
+    ["nft flush chain netdev skep-fast-1 c_peer", 2],
+    ["nft add element netdev skep-fast-1 balancers { 10.0.1.9 }", 2],
+    ["nft add table netdev skep-fast-3", 2],
+  ])("are complete again one change after: %s", async (damage, ports) => {
+    // Each step repeats the earlier steps in a new namespace, whose devices get the same indexes.
+    const steps = [...devices];
+    const change = async () => {
+      const input = [...steps, ...[listTables, listPorts].map(({ command }) => command.join(" "))].join("\n");
+      const [tables = "", links = ""] = (await run(["unshare", "--net", "sh", "-e"], { input })).stdout.split("\n");
+      const result = fastPathChange(parseListed(tables), parseList(links), wanted);
+      steps.push(`nft -f - <<'END'\n${result.text}\nEND`);
+      return result;
+    };
+    await change();
+    steps.push(damage);
+    const repair = await change();
+    // Older kernels remove a chain with its device.
+    if (ports > 1) expect(repair.text).not.toBe("");
+    expect(await change()).toEqual({ text: "", ports });
   });
 });
 

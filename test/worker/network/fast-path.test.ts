@@ -1,0 +1,62 @@
+// When a node changes the tables of its fast path. test/e2e/network-rules.test.ts gives the changes to a real kernel.
+
+import { expect, test } from "vitest";
+import { silentLog, silentMetrics } from "../../../src/base/index.js";
+import { VirtualClock } from "../../../src/sim/index.js";
+import { FastPath } from "../../../src/worker/network/fast-path/fast-path.js";
+import { NetworkRows } from "../../../src/worker/network/rows.js";
+import { wantedTables } from "../../../src/worker/network/tables.js";
+import { aBalancerRow, aHead, aRow, own } from "./support.js";
+
+async function start() {
+  const clock = new VirtualClock();
+  const network = new NetworkRows("n", aHead());
+  const node = { clock, refusals: 0, written: [] as string[], warnings: [] as string[], put };
+  const fastPath = new FastPath({
+    clock,
+    log: { ...silentLog, warn: (message) => node.warnings.push(message) },
+    metrics: silentMetrics,
+    async call({ input }) {
+      if (input === undefined) return "";
+      node.refusals -= 1;
+      if (node.refusals >= 0) throw new Error("No such file or directory");
+      node.written.push(input);
+      return "";
+    },
+  });
+  async function put(...rows: readonly Buffer[]): Promise<void> {
+    node.written = [];
+    for (const row of rows) network.put(row);
+    fastPath.want([network], wantedTables([network], own), own);
+    await clock.advance(1_000);
+  }
+  void fastPath.run(new AbortController().signal);
+  await put(aBalancerRow("10.0.1.2", own));
+  return node;
+}
+
+test("the tasks of other nodes cause no change, and stand in no table", async () => {
+  const node = await start();
+  await node.put(...Array.from({ length: 200 }, (_, at) => aRow(`10.0.1.${20 + at}`, "10.30.0.2")));
+  expect(node.written).toEqual([]);
+  await node.put(aRow("10.0.1.11", own));
+  expect(node.written.join().match(/02:42:0a[\w:]+/g)).toEqual(["02:42:0a:00:01:02", "02:42:0a:00:01:0b"]);
+});
+
+test("a change that fails once is repeated without a warning", async () => {
+  const node = await start();
+  node.refusals = 1;
+  await node.put(aRow("10.0.1.11", own));
+  expect([node.written.length, node.warnings]).toEqual([1, []]);
+});
+
+test("a kernel that refuses the rules gives one warning, and is asked again", async () => {
+  const node = await start();
+  node.refusals = Number.POSITIVE_INFINITY;
+  await node.put(aRow("10.0.1.11", own));
+  await node.clock.advance(60_000);
+  expect(node.warnings).toEqual(["the fast path of overlay networks is not available"]);
+  node.refusals = 0;
+  await node.clock.advance(21_000);
+  expect(node.written).not.toEqual([]);
+});
