@@ -30,6 +30,7 @@
  *   proxy address      a task's address that the balancer answers for, because no container has it
  *   firewall rules     Skep's rules on the host, for VXLAN and published ports (firewall.ts)
  *   ingress isolation  the rule that keeps the tasks of the ingress network apart
+ *   fast path          nft chains that forward frames past a bridge; no traffic depends on them (fast-path/)
  *   peer               another host with endpoints in a network of this node
  *   remote endpoint    an address on a peer
  *
