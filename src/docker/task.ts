@@ -38,6 +38,8 @@ export interface ContainerStatus {
 /** Why a stranded task waits; undefined for any other task. */
 export function strandedText(row: TaskRow): string | undefined {
   if (roleOf(row) !== "stranded") return undefined;
+  if (row.outage?.isDeferred)
+    return "node went down with most others: the task may still run, and its replacement waits";
   return row.outage?.isLost
     ? "node is down: the task is lost until the node reports, and is not started again"
     : "node is down: the task is kept if the node returns before a replacement runs";

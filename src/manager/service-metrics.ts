@@ -4,7 +4,15 @@
 import type { Clock, Collect, Log, Metrics } from "../base/index.js";
 import { type Service, UpdateState } from "../gen/skep/v1/objects.js";
 import { dockerConflictsOf } from "../migration/model/index.js";
-import { addedNotes, isActive, isUnhealthy, keepsUnhealthy, networkWarnings, nodeName } from "../model/index.js";
+import {
+  addedNotes,
+  isActive,
+  isDeferred,
+  isUnhealthy,
+  keepsUnhealthy,
+  networkWarnings,
+  nodeName,
+} from "../model/index.js";
 import { type LoopModules, type Store, specOf, type View } from "../store/index.js";
 import { countTasks } from "./control/index.js";
 import { convergenceOf } from "./insight/index.js";
@@ -52,6 +60,15 @@ export class ServiceMetrics {
         const tasks = [...view.table("task").by("service", service.id)];
         const count = tasks.filter((task) => isActive(task) && isUnhealthy(task)).length;
         return count > 0 || keepsUnhealthy(specOf(view, service).task?.container) ? [[count]] : [];
+      }),
+    );
+    // @metric {service, mode} Only while the service has such tasks.
+    metrics.collected(
+      "skep_service_tasks_deferred",
+      "Tasks of a service whose replacement waits, because most nodes fell silent. They do not count as running.",
+      each((service) => {
+        const count = [...view.table("task").by("service", service.id)].filter(isDeferred).length;
+        return count > 0 ? [[count]] : [];
       }),
     );
     // @metric {service, mode, state} The state is `none`, `updating`, `paused`, `completed`, `rollback_started`,

@@ -6,6 +6,7 @@ import { type Service, type Task } from "../../gen/skep/v1/objects.js";
 import {
   type Autoscaling,
   autoscalingOf,
+  isDeferred,
   isRunning,
   isUpdating,
   isWanted,
@@ -187,6 +188,7 @@ export class Autoscaler implements ControlLoop {
       replicas: replicasOf(specOf(store, service)) ?? 0,
       update: updateOf(service),
       isWarmingUp: running.some((task) => samples.has(task.id) && isYoung(task)),
+      hasDeferredTasks: wanted.some(isDeferred),
       room: placed.length < wanted.length ? 0 : Number.POSITIVE_INFINITY,
       load: loadOf(policy, placed, samples, { queryResult: result?.value, requestRate, isYoung }),
       queryFailure: result?.failure,

@@ -26,6 +26,8 @@ export interface Observation {
   readonly update: "none" | "open" | "failed";
   /** Whether a sample is skipped, because its task is young. */
   readonly isWarmingUp: boolean;
+  /** Whether replacements wait after a mass failure. The load of the silent tasks is then unknown. */
+  readonly hasDeferredTasks?: boolean;
   /** How many more tasks would find a node. */
   readonly room: number;
   readonly load: Load | undefined;
@@ -50,6 +52,10 @@ export interface Decision {
 
 export function decide(policy: Autoscaling, before: History | undefined, seen: Observation): Decision {
   const { nowMs, replicas, load } = seen;
+  if (seen.hasDeferredTasks) {
+    const note = noteOf("waiting", "nodes-silent", "Autoscaling holds still, because most nodes fell silent.");
+    return { replicas, note, history: { sinceMs: nowMs, peaks: [] } };
+  }
   const isOverloaded = load !== undefined && load.needed > replicas * (1 + autoscaleTolerance);
   if (seen.update !== "none") {
     const note = noteOf("waiting", "updating", "No replica is removed until the update has ended.");

@@ -3,12 +3,21 @@
 import { millis } from "../../base/index.js";
 import type { ExplainedWait, WaitStage } from "../../docker/index.js";
 import { type Node, type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
-import { isActive, nodeName, predecessorWait, stateOf, stateText, waitReasonOf } from "../../model/index.js";
+import {
+  isActive,
+  isDeferred,
+  nodeName,
+  predecessorWait,
+  stateOf,
+  stateText,
+  waitReasonOf,
+} from "../../model/index.js";
 import { firstFilterFailure, nodeInfoOf, placementRequestOfTask } from "../../scheduler/index.js";
 import { ingressOf, networkLackingNodeAddress, predecessorOf, taskSpecOf, type View } from "../../store/index.js";
 import { isRollingBack } from "../orchestrator/index.js";
 import { dataHelp, dataWaitIn, isUnfit } from "./data-help.js";
 import { placementHints } from "./help.js";
+import { deferredReason, replaceNowHint } from "./mass-failure.js";
 import { bySlot, hostname, slotName, timeText } from "./names.js";
 import { type EvaluatedNode, evaluateNodes, explainNode, rejectionsByFilter } from "./nodes.js";
 
@@ -62,7 +71,22 @@ export function waitsOf(view: View, service: Service, tasks: readonly Task[], no
     return wait;
   });
   const leftOut = groups.slice(waitsMax).reduce((sum, group) => sum + group.tasks.length, 0);
-  return { waits, leftOut, hints, blocked };
+  const deferred = tasks.filter(isDeferred).sort(bySlot);
+  if (deferred[0] === undefined) return { waits, leftOut, hints, blocked };
+  return {
+    waits: [deferredWait(view, service, deferred), ...waits],
+    leftOut,
+    hints: [...hints, replaceNowHint(hostname(view, deferred[0].nodeId))],
+    blocked,
+  };
+}
+
+/** The replacements have no rows yet, so one wait stands for all of them. */
+function deferredWait(view: View, service: Service, tasks: readonly Task[]): ExplainedWait {
+  const sinceMs = tasks.reduce((first, { outage }) => Math.min(first, millis(outage?.startedAt)), Infinity);
+  const group = { stage: "restart", reason: deferredReason, untilMs: undefined, sinceMs, tasks } as const;
+  const { Node: _, ...wait } = explainGroup(view, service, group);
+  return { ...wait, State: "new" };
 }
 
 function groupByCause(view: View, tasks: readonly Task[]): readonly Group[] {

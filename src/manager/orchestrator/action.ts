@@ -79,6 +79,13 @@ export function stopStepWithReason(reason: string | undefined, task: Task): Step
   return stopStep(task).map((action) => (action.kind === "desire" ? { ...action, reason } : action));
 }
 
+/** Notes that a stranded task no longer waits for the start of its replacement. */
+export function undeferStep({ id, outage }: Task): Step {
+  if (outage === undefined) return [];
+  const { isDeferred: _, ...rest } = outage;
+  return [{ kind: "outage", taskId: id, outage: rest }];
+}
+
 /** The tasks of a slot as they will be after a step. */
 export function tasksAfter(slot: readonly Task[], step: Step): readonly Task[] {
   return step.reduce<readonly Task[]>((tasks, action) => {

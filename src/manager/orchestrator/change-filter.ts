@@ -8,6 +8,7 @@ import {
   deepEqual,
   hasDiskFault,
   hasLocalMounts,
+  isDeferred,
   isGlobal,
   isResponsive,
   isTerminal,
@@ -164,6 +165,8 @@ function mattersToService(service: Service, row: Task | undefined, previous: Tas
     return task !== undefined && task.slot > 0 && task.jobIteration === undefined && isWanted(task);
   // The service may have changed while the task was stranded.
   if (previous !== undefined && roleOf(previous) === "stranded" && roleOf(row) === "replica") return true;
+  // The service may have lost its last task.
+  if (previous !== undefined && isDeferred(row) && !isDeferred(previous)) return true;
   const hasChanged =
     previous === undefined ||
     stateOf(row) !== stateOf(previous) ||

@@ -5,6 +5,7 @@ import { newId, type Random, type Timer, Wake } from "../../base/index.js";
 import type { Task } from "../../gen/skep/v1/objects.js";
 import { type ControlLoop, type LoopModules, type RowChange, runControlLoop } from "../../store/index.js";
 import { ChangeFilter } from "./change-filter.js";
+import { MassFailureLog } from "./mass-failure-log.js";
 import { type ReconcileResult, reconcile } from "./reconcile.js";
 import { SlotCaches, type SlotCachesOptions } from "./slot-caches.js";
 import { StopWaits } from "./stop-wait.js";
@@ -34,6 +35,7 @@ export class Orchestrator implements ControlLoop {
   readonly #changeFilter: ChangeFilter;
   readonly #stopWaits: StopWaits;
   readonly #caches: SlotCaches;
+  readonly #massFailureLog: MassFailureLog;
   #queue = new WorkQueue();
 
   constructor(options: SlotCachesOptions, modules: OrchestratorModules) {
@@ -41,6 +43,7 @@ export class Orchestrator implements ControlLoop {
     this.#changeFilter = new ChangeFilter(modules.store);
     this.#stopWaits = new StopWaits(modules.clock);
     this.#caches = new SlotCaches(options);
+    this.#massFailureLog = new MassFailureLog(modules.clock, modules.log);
   }
 
   /** Runs while leading: rejects with the signal's reason, or with NotLeader. */
@@ -63,6 +66,7 @@ export class Orchestrator implements ControlLoop {
   onChanges(changes: readonly RowChange[]): void {
     this.#changeFilter.enqueue(this.#queue, changes);
     this.#stopWaits.note(changes);
+    this.#massFailureLog.note(changes);
     this.#caches.catchUp();
     if (!this.#queue.isEmpty) this.wakeup.notify();
   }

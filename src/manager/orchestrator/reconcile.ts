@@ -7,6 +7,7 @@ import { applyStep, removeStep, type Step } from "./action.js";
 import { decideCanaries } from "./canary/canaries.js";
 import { awaitsUpdate, reconcileAllNodes, reconcileNode } from "./global/nodes.js";
 import { runJob } from "./jobs/replicated.js";
+import { lastReturnMs, pace } from "./replacement/pace.js";
 import { scale } from "./replicated/scale.js";
 import { supervise } from "./restart/supervise.js";
 import { type ReconcileInputs, type ServiceContext, serviceContextOf } from "./service-context.js";
@@ -74,8 +75,9 @@ class Reconciliation implements ReconcileResult {
    * Services with slots that are left for the next reconcile. Scaling and updates of these services wait for it, too.
    */
   readonly #withDeferredSlots = new Set<string>();
-  /** Services that got no new slots, because there are too many tasks in the swarm. */
-  readonly #awaitingCapacity = new Set<string>();
+  /** When to scale a service again: the swarm is full, or replacements are deferred. */
+  readonly #rescaleAfterMs = new Map<string, number>();
+  #lastReturnMs: number | undefined;
   #rowsRead = 0;
 
   constructor(tx: Transaction, inputs: ReconcileInputs, caches: SlotCaches) {
@@ -173,11 +175,21 @@ class Reconciliation implements ReconcileResult {
     if (isGlobal(context.spec)) this.#rowsRead += this.#tx.table("node").size;
     const { size } = this.#tx.table("task");
     const cache = this.#cache(context);
-    if (size >= tasksMax && !hasAllReplicas(context, cache)) {
-      this.#awaitingCapacity.add(id);
-      this.serviceRequeues.set(id, fullRetryMs);
-    }
-    return this.#apply(scaleSteps(context, cache, size < tasksMax));
+    if (size >= tasksMax && !hasAllReplicas(context, cache)) this.#rescaleAfter(id, fullRetryMs);
+    const before = this.written;
+    if (!this.#apply(scaleSteps(context, cache, size < tasksMax))) return false;
+    if (!cache.hasDeferred) return true;
+    const { live } = (this.written > before ? this.#cache(context) : cache).slots();
+    this.#lastReturnMs ??= lastReturnMs(context.nodes());
+    const { steps, requeueAfterMs } = pace(context, live, this.#lastReturnMs);
+    if (requeueAfterMs !== undefined) this.#rescaleAfter(id, requeueAfterMs);
+    return this.#apply(steps);
+  }
+
+  #rescaleAfter(id: string, afterMs: number): void {
+    const earliestMs = Math.min(afterMs, this.#rescaleAfterMs.get(id) ?? afterMs);
+    this.#rescaleAfterMs.set(id, earliestMs);
+    this.serviceRequeues.set(id, earliestMs);
   }
 
   /**
@@ -194,9 +206,10 @@ class Reconciliation implements ReconcileResult {
         canary && service.updateStatus
           ? decideCanaries(canary, service.updateStatus, cache.slots().live)
           : update(context, cache.slotProgress());
+      const rescaleMs = this.#rescaleAfterMs.get(id);
       this.serviceRequeues.set(
         id,
-        this.#awaitingCapacity.has(id) ? Math.min(requeueAfterMs ?? fullRetryMs, fullRetryMs) : requeueAfterMs,
+        rescaleMs === undefined ? requeueAfterMs : Math.min(requeueAfterMs ?? rescaleMs, rescaleMs),
       );
       const before = this.written;
       if (!this.#apply(steps)) return false;

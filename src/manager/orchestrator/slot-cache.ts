@@ -3,7 +3,7 @@
 
 import { millis } from "../../base/index.js";
 import type { Task } from "../../gen/skep/v1/objects.js";
-import { isJob } from "../../model/index.js";
+import { isDeferred, isJob } from "../../model/index.js";
 import { slotKeyOf, type View } from "../../store/index.js";
 import { mayUpdate } from "./global/nodes.js";
 import { bySlot, bySlotId, type DeadSlot, type Slot, type Slots, slotOfTasks } from "./replicated/slots.js";
@@ -42,6 +42,8 @@ export class SlotCache {
   /** The maximum number of slots whose state may still be unknown. */
   #unpreparedMax = 0;
   readonly #stale = new Map<string, SlotRef>();
+  /** The keys of the slots with a deferred task. */
+  readonly #deferred = new Set<string>();
   #fingerprint = "";
   #context: ServiceContext;
   /** Tasks of all slots. */
@@ -91,6 +93,10 @@ export class SlotCache {
     return { prepared, isDone: true };
   }
 
+  get hasDeferred(): boolean {
+    return this.#deferred.size > 0;
+  }
+
   scan(): SlotScan {
     return { cache: this, slots: [...this.#entries.values()], at: 0 };
   }
@@ -129,6 +135,8 @@ export class SlotCache {
     const key = slotKeyOf(ref);
     const known = this.#entries.get(key);
     this.size += tasks.length - (known?.tasks.length ?? 0);
+    if (tasks.some(isDeferred)) this.#deferred.add(key);
+    else this.#deferred.delete(key);
     if (known === undefined || tasks.length === 0) this.#sorted = undefined;
     if (tasks.length === 0) {
       if (known) known.tasks = tasks;

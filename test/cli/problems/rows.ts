@@ -48,6 +48,14 @@ export interface Row {
 }
 
 export const rows: Record<KindName, Row> = {
+  "most-nodes-silent": {
+    says: "2 of 3 nodes fell silent together: h2, h3.",
+    cause(scene) {
+      const status = { state: NodeState.DOWN, since: wallTime(scene.nowMs), isMassFailure: true };
+      changeWorker(scene, { status });
+      scene.tx.put("node", Node.fromPartial({ id: "third", description: { hostname: "h3" }, status }));
+    },
+  },
   "two-managers": {
     says: "Two managers are worse than one",
     cause: ({ managers }) =>

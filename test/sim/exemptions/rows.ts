@@ -51,8 +51,8 @@ export class World {
     return this.#put("cluster", { ...cluster, level, spec });
   }
 
-  node(id: string, options: NodeOptions = {}) {
-    return this.#put("node", Node.fromPartial(aNode({ id, ...options })));
+  node(id: string, options: NodeOptions = {}, fields: DeepPartial<Node> = {}) {
+    return this.#put("node", Node.fromPartial({ ...aNode({ id, ...options }), ...fields } as never));
   }
 
   /** Makes the service, or gives it a new revision. Its id is its name. */

@@ -6,6 +6,7 @@ import type { Login } from "../../../gen/skep/v1/login.js";
 import { type Cluster, NodeState } from "../../../gen/skep/v1/objects.js";
 import { migrationConflicts, migrationText } from "../../../migration/insight/index.js";
 import { unchosenRiskText } from "../data.js";
+import { massFailureKinds } from "../mass-failure.js";
 import { swarmBackupKinds, volumeBackupKinds } from "./backup-kinds.js";
 import type { Finding, ProblemKinds } from "./kind.js";
 import { webhookProblemKinds } from "./webhook-kinds.js";
@@ -52,6 +53,7 @@ export const registryKinds = {
 } satisfies ProblemKinds<Login>;
 
 export const swarmKinds = {
+  ...massFailureKinds,
   "two-managers": {
     about: "The swarm has two managers, so it stops when either fails.",
     find: (_, { managers }) =>

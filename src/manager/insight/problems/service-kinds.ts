@@ -7,6 +7,7 @@ import {
   type HealthFault,
   healthPrefixes,
   isActive,
+  isDeferred,
   isGlobal,
   isJob,
   isLive,
@@ -299,6 +300,7 @@ function countText(facts: ServiceFacts): string {
     waiting: waiting.length,
     failing: failures.length - restarted + facts.failuresLeftOut,
     restarted,
+    "on silent nodes": facts.tasks.filter(isDeferred).length,
   });
   const tasks = isJob(spec)
     ? plural(running, "task")

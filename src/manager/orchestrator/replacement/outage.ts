@@ -1,13 +1,24 @@
 // Decides what happens to the tasks of a node that fell silent. Replacements start at once. But stopping a
 // healthy container cannot be undone, so the old task stays wanted until its replacement runs. If the node returns
 // first, the replacement goes. A job that runs at most once gets no replacement, and its task counts as lost.
+// In a mass failure the replacement is deferred, and pace.ts starts it.
 
 import { millis } from "../../../base/index.js";
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
-import { isAttempt, isJob, isResponsive, isWanted, roleOf, stateOf } from "../../../model/index.js";
-import { removeStep, type Step, stopStep } from "../action.js";
+import {
+  isAttempt,
+  isDeferred,
+  isInMassFailure,
+  isJob,
+  isResponsive,
+  isWanted,
+  roleOf,
+  stateOf,
+} from "../../../model/index.js";
+import { removeStep, type Step, stopStep, undeferStep } from "../action.js";
 import { mayOutlastOutage } from "../new-task.js";
 import {
+  isDraining,
   isFromEarlierIteration,
   isLastAttempt,
   isTaskDirty,
@@ -29,7 +40,17 @@ export function judgeOutage(context: ServiceContext, task: Task, slot: readonly 
   if (others.some((other) => mayOutlastOutage(context, other) && isFurther(other, task))) return replace;
   const isLost = isLastAttempt(context, task);
   const outage = { startedAt: context.now, endedAt: undefined, ...(isLost && { isLost }) };
-  if (!isStranded) return { kind: "begin", step: [{ kind: "outage", taskId: task.id, outage }] };
+  const node = context.node(task.nodeId);
+  if (!isStranded) {
+    const defers = isInMassFailure(node) && task.slot > 0 && !isLost && others.length === 0;
+    if (!defers) return { kind: "begin", step: [{ kind: "outage", taskId: task.id, outage }] };
+    return { kind: "wait", step: [{ kind: "outage", taskId: task.id, outage: { ...outage, isDeferred: true } }] };
+  }
+  if (isDeferred(task)) {
+    // A user has given up the node or its data, or a promoted canary has come into the slot.
+    const isDue = isDraining(node) || hasLostHome(context, task) || others.length > 0;
+    return isDue ? { kind: "begin", step: undeferStep(task) } : wait;
+  }
   // The replacement failed for good. The job counts the slot as over, and gives its place to another slot.
   return !isLost && others.length === 0 && task.slot > 0 && isJob(context.spec) ? stop(task) : wait;
 }
@@ -38,6 +59,8 @@ export function judgeOutage(context: ServiceContext, task: Task, slot: readonly 
 export function endOutage(context: ServiceContext, slot: readonly Task[]): Step {
   const task = slot.find((each) => hasNodeReturned(context, each));
   if (task?.outage === undefined) return [];
+  // Such a task gets its replacement first, and stops in the next reconcile.
+  if (isDeferred(task) && hasLostHome(context, task)) return [];
   const end: Step = [{ kind: "outage", taskId: task.id, outage: { ...task.outage, endedAt: context.now } }];
   const others = slot.filter(
     (other) => other.id !== task.id && isWanted(other) && !isFromEarlierIteration(context, other),

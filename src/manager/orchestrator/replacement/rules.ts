@@ -1,6 +1,7 @@
 // How one task replaces another: the whole story.
 //
-// 1. A cause arises. The updater picks a slot (`beginUpdate`, `beginCanary`), or a rule claims a task and says "begin".
+// 1. A cause arises. The updater picks a slot (`beginUpdate`, `beginCanary`), pace.ts picks one (`beginDeferred`), or
+//    a rule claims a task and says "begin".
 // 2. The orchestrator makes the new task, the candidate, and stores on it which task it replaces and why.
 // 3. At each change in the slot, the first rule that claims a task judges it. So a cause can take over from a cause
 //    further down: if the old task of an update loses its node, the outage decides from then on.
@@ -20,7 +21,7 @@ import {
   roleOf,
   stateOf,
 } from "../../../model/index.js";
-import { type Decision, type Step, stopStep, stopStepWithReason, tasksAfter } from "../action.js";
+import { type Decision, type Step, stopStep, stopStepWithReason, tasksAfter, undeferStep } from "../action.js";
 import { hasSuccessor, newSlotTask } from "../new-task.js";
 import type { Slot } from "../replicated/slots.js";
 import { freshRecord, recordAfterReplacement } from "../restart/policy.js";
@@ -109,6 +110,12 @@ export function beginUpdate(context: ServiceContext, slot: Slot): Step {
 export function beginCanary(context: ServiceContext, slot: Slot): Step {
   const of = slot.replica[0]?.id ?? "";
   return create(newSlotTask(context, slot, [], freshRecord(of)), of, "canary");
+}
+
+/** Makes the candidate for a slot whose only wanted task is deferred. */
+export function beginDeferred(context: ServiceContext, { replica, tasks }: Slot): Step {
+  const others = tasks.filter((task) => roleOf(task) !== "canary");
+  return replica.flatMap((task) => [...undeferStep(task), ...begin(context, "outage", task, others)]);
 }
 
 /**

@@ -12,7 +12,7 @@ import { removeStep, type Step } from "../action.js";
 import { newSlotTask } from "../new-task.js";
 import type { ServiceContext } from "../service-context.js";
 import { numberedSlot } from "../slot-ref.js";
-import type { Slot, Slots } from "./slots.js";
+import { deferredIn, type Slot, type Slots } from "./slots.js";
 import { surplusBySpread } from "./spread.js";
 
 /**
@@ -31,7 +31,11 @@ function slotsToRemove(context: ServiceContext, live: readonly Slot[], replicas:
   if (replicas > 0 && hasSlotData(context.spec)) return live.slice(replicas);
   const atHome = replicas > 0 ? context.keptSlot() : undefined;
   const others = live.filter(({ slot }) => slot !== atHome);
-  return leastNeeded(context, others, replicas - (live.length - others.length));
+  // Slots on silent nodes go first, because nobody knows whether their tasks run.
+  const silent = others.filter(deferredIn).slice(replicas - live.length);
+  const known = others.filter((slot) => !deferredIn(slot));
+  if (silent.length === live.length - replicas) return silent;
+  return [...silent, ...leastNeeded(context, known, replicas - (live.length - others.length))];
 }
 
 /**

@@ -4,6 +4,7 @@ import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import {
   endedByItself,
   endedInOutage,
+  isDeferred,
   isWanted,
   mayRestart,
   roleOf,
@@ -21,7 +22,7 @@ import { type SlotId, type SlotRef, slotOf } from "../slot-ref.js";
 
 /** A slot that counts as a replica. In a global service it is the slot of a node. */
 export interface Slot extends SlotId {
-  /** The tasks that make it count: its wanted tasks, or the one that finished for good. */
+  /** The tasks that make it count: its wanted tasks, its deferred task, or the one that finished for good. */
   readonly replica: readonly Task[];
   /** All its tasks, with its history and its canary. */
   readonly tasks: readonly Task[];
@@ -59,6 +60,11 @@ export function slotOfTasks(
   return replica.length > 0 ? { slot, nodeId, replica, tasks } : undefined;
 }
 
+/** The stranded task of a slot that has no replacement yet, because of a mass failure. */
+export function deferredIn({ replica: [task] }: Slot): Task | undefined {
+  return task && isDeferred(task) ? task : undefined;
+}
+
 /** The tasks of one service, grouped by slot. */
 export function bySlot(tasks: Iterable<Task>): Iterable<{ readonly ref: SlotRef; readonly tasks: readonly Task[] }> {
   const slots = new Map<number | string, { readonly ref: SlotRef; readonly tasks: Task[] }>();
@@ -85,6 +91,9 @@ function replicaOf(context: ServiceContext, members: readonly Task[]): readonly 
   // Caches keep the result, and a filtered array reserves room for 17 tasks.
   if (wanted.length === members.length) return members;
   if (wanted.length > 0) return wanted;
+  // Scaling must not fill a slot whose replacement is deferred.
+  const deferred = members.find((task) => isDeferred(task) && !isFromEarlierIteration(context, task));
+  if (deferred) return [deferred];
   if (isRollingBack(context.service)) return [];
   // Tasks that are to be removed do not count. Otherwise scaling up again would find the slot finished.
   const youngest = tasks

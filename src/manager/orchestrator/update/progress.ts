@@ -4,7 +4,7 @@ import { millis } from "../../../base/index.js";
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { effectiveUpdateConfig, isReady, isWanted, readSlot, stateOf, statusAtMs } from "../../../model/index.js";
 import { unaddressedIn } from "../replacement/addresses.js";
-import type { Slot } from "../replicated/slots.js";
+import { deferredIn, type Slot } from "../replicated/slots.js";
 import { isCreatedByUpdate, isRollingBack, isTaskDirty, remainingMs, type ServiceContext } from "../service-context.js";
 import { isOverdue, progressDeadlineMs } from "./deadline.js";
 
@@ -17,8 +17,13 @@ export interface UpdateProgress {
    * The slots that take up `parallelism`: slots under way, and changed slots that are waiting out the update's delay.
    */
   readonly busy: number;
-  /** Changed slots in which nothing runs although it should. They delay only the slots of `todoUp` (R-413). */
+  /**
+   * Changed slots in which nothing runs although it should, and slots whose task is deferred. They delay only the slots
+   * of `todoUp` (R-413).
+   */
   readonly down: number;
+  /** Slots to change whose task is deferred. Its replacement gets the current spec, or the update waits for its node. */
+  readonly deferred: number;
   /** Slots not changed yet, with those under way. */
   readonly remaining: number;
   /** Milliseconds until the first busy slot is free by time alone; 0 if there is none. */
@@ -56,11 +61,17 @@ export function updateProgressOf(context: ServiceContext, slots: readonly SlotPr
   const { delayMs, monitorMs } = effectiveUpdateConfig(context.spec, isRollingBack(context.service));
   const todoDown: Slot[] = [];
   const todoUp: Slot[] = [];
-  let [busy, down, remaining, nextFreeInMs, monitorLeftMs] = [0, 0, 0, 0, 0];
+  let [busy, down, deferred, remaining, nextFreeInMs, monitorLeftMs] = [0, 0, 0, 0, 0, 0];
   const noteDelay = (ms: number): void => {
     if (ms > 0) nextFreeInMs = nextFreeInMs > 0 ? Math.min(nextFreeInMs, ms) : ms;
   };
   for (const { slot, phase } of slots) {
+    if (deferredIn(slot)) {
+      down += 1;
+      if (phase.kind === "todo") deferred += 1;
+      if (phase.kind !== "done") remaining += 1;
+      continue;
+    }
     if (phase.kind !== "done") {
       remaining += 1;
       if (phase.kind === "busy") busy += 1;
@@ -77,7 +88,7 @@ export function updateProgressOf(context: ServiceContext, slots: readonly SlotPr
     if (atMs !== undefined)
       monitorLeftMs = Math.max(monitorLeftMs, remainingMs(atMs + monitorMs, context.nowMs, monitorMs));
   }
-  return { todoDown, todoUp, busy, down, remaining, nextFreeInMs, monitorLeftMs };
+  return { todoDown, todoUp, busy, down, deferred, remaining, nextFreeInMs, monitorLeftMs };
 }
 
 function phaseOf(context: ServiceContext, slot: Slot): Phase {

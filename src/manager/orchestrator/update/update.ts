@@ -61,8 +61,8 @@ function backdate(context: ServiceContext): Step | undefined {
   return [{ kind: "updateStatus", serviceId: context.service.id, status: { ...status, startedAt: context.now } }];
 }
 
-function pendingSlotCount({ todoDown, todoUp }: UpdateProgress): number {
-  return todoDown.length + todoUp.length;
+function pendingSlotCount({ todoDown, todoUp, deferred }: UpdateProgress): number {
+  return todoDown.length + todoUp.length + deferred;
 }
 
 function start(context: ServiceContext, progress: UpdateProgress): Step {

@@ -17,6 +17,7 @@ import { homeViolations } from "./homes.js";
 import { NetworkCheck, stopsWithoutAddress } from "./network.js";
 import { prematureStops } from "./outages.js";
 import { foreignWrites } from "./ownership.js";
+import { hastyReplacements } from "./pace.js";
 import { doublePorts, misplacements } from "./placement.js";
 import { nodesMarkedDown, unjustifiedStops } from "./reasons.js";
 import { RestCheck } from "./rest.js";
@@ -64,6 +65,7 @@ export class Checks {
     for (const what of brokenAffinities(changes, view)) this.add("hard affinity holds at placement", what);
     for (const what of homeViolations(part, changes, view)) this.add("no task starts away from its home unasked", what);
     for (const what of prematureStops(changes, view)) this.add("a short outage restarts nothing", what);
+    for (const what of hastyReplacements(changes, view)) this.add("a mass failure is paced", what);
     for (const what of stopsWithoutAddress(changes, view)) this.add("an update waits for addresses", what);
     for (const what of runViolations(changes, view))
       this.add("every due run starts exactly once or is recorded as missed", what);

@@ -42,7 +42,7 @@ function hasOtherReason({ serviceId, nodeId, revision }: Task, view: View): bool
 }
 
 /** The user gave up the data on the task's node, and the task's policy allows no other copy. */
-function isOnStaleCopy(task: Task, view: View): boolean {
+export function isOnStaleCopy(task: Task, view: View): boolean {
   const { policy, data } = dataUserOf(view, task);
   const rows = data.flatMap(({ id }) => view.table("volume").get(id) ?? []);
   return rows.some(({ stale, warning }) => stale.includes(task.nodeId) && (policy !== "prefer" || !warning));

@@ -1,0 +1,52 @@
+// The words for a mass failure: the problem of the swarm, and the wait of each service.
+
+import { listSome, millis } from "../../base/index.js";
+import { type Cluster, type Node, NodeState } from "../../gen/skep/v1/objects.js";
+import { deferralMs, isInMassFailure, nodeName } from "../../model/index.js";
+import { compareNatural } from "./names.js";
+import type { ProblemKinds } from "./problems/kind.js";
+
+const namedMax = 5;
+/**
+ * By then the largest service has all its replacements. The nodes that are still down keep their own problems.
+ * @limit Logs and boards: time for which the silence of most nodes is a problem of the swarm
+ */
+const lastsMs = 3_600_000;
+
+const paceText = `each service gets one task at once, and after ${deferralMs / 60_000} minutes its tasks double every minute`;
+
+export const deferredReason = `most nodes fell silent together, so the old tasks may still run; ${paceText}`;
+
+/** A drain can be undone, and a removal cannot. */
+export function replaceNowHint(node: string): string {
+  return `'skep node update --availability drain ${node}' for each node that is really off, to replace its tasks at once`;
+}
+
+export const massFailureKinds = {
+  "most-nodes-silent": {
+    about: "Most nodes fell silent together, so Skep replaces their tasks slowly.",
+    find(_, { view, nowMs }) {
+      const nodes = [...view.table("node").all()];
+      const silent = nodes.filter((node) => isInMassFailure(node) && Math.abs(nowMs - sinceMs(node)) < lastsMs);
+      // Nodes that were down before do not count.
+      const answering = nodes.filter(({ status }) => status?.state === NodeState.READY).length;
+      if (silent.length <= answering) return undefined;
+      const names = silent.map(nodeName).sort(compareNatural);
+      return {
+        severity: "failure",
+        message:
+          `${silent.length} of ${silent.length + answering} nodes fell silent together: ${listSome(names, namedMax)}. ` +
+          `The fault may be the managers', and the tasks may still run. So Skep replaces them slowly: ${paceText}.`,
+        remedies: [
+          "check the load of the managers, and that the nodes reach their port 2377/tcp",
+          replaceNowHint(names[0] ?? ""),
+        ],
+        sinceMs: silent.reduce((first, node) => Math.min(first, sinceMs(node)), Number.POSITIVE_INFINITY),
+      };
+    },
+  },
+} satisfies ProblemKinds<Cluster>;
+
+function sinceMs({ status }: Node): number {
+  return millis(status?.since);
+}
