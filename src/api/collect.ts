@@ -1,8 +1,8 @@
 // Reads a whole body as text, for answers that this node uses itself.
 
-import { type Clock, readAll, SwarmError, within } from "../base/index.js";
+import { readAll, SwarmError, within } from "../base/index.js";
 import type { ApiBody } from "./http.js";
-import type { EngineHttp, EngineRequest, EngineResponse } from "./modules.js";
+import type { ApiModules, EngineHttp, EngineRequest, EngineResponse } from "./modules.js";
 
 /** Far more than any `/info`. */
 const collectedBytesMax = 16 * 1024 * 1024;
@@ -33,14 +33,26 @@ export async function withText({ status, body }: EngineResponse): Promise<Engine
 
 /** Reads the JSON at a path of the engine, within a time limit. `send` makes the request. */
 export function readEngineJson<T>(
-  clock: Clock,
+  modules: EngineTiming,
   limitMs: number,
   path: string,
   send: (request: EngineRequest) => Promise<EngineText>,
 ): Promise<T> {
-  return within(clock, limitMs, async (signal) => {
+  return withinEngineLimit(modules, limitMs, async (signal) => {
     const { status, text } = await send({ method: "GET", path, query: "", signal });
     if (status !== 200) throw new SwarmError("Unavailable", `the engine answered ${status} to ${path}`);
     return JSON.parse(text) as T;
   });
+}
+
+type EngineTiming = Pick<ApiModules, "clock" | "engineSlackMs">;
+
+/** Bounds a wait for the engine by `limitMs` and the node's slack. */
+export function withinEngineLimit<T>(
+  { clock, engineSlackMs }: EngineTiming,
+  limitMs: number,
+  work: (signal: AbortSignal) => Promise<T>,
+  signal?: AbortSignal,
+): Promise<T> {
+  return within(clock, limitMs + (engineSlackMs?.() ?? 0), work, signal);
 }

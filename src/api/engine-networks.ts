@@ -6,6 +6,7 @@ import { type Network, vxlanIdsOption } from "../docker/index.js";
 import { nodeLocalLabel } from "../model/index.js";
 import { requestEngine } from "./ask-engine.js";
 import type { Call } from "./call.js";
+import { withinEngineLimit } from "./collect.js";
 import { type ApiResponse, errorResponse, jsonHeaders, textBody } from "./http.js";
 import { isOfDockerSwarm, overlayIdOf, overlayLabel, swarmIdOf, withoutIdSuffix } from "./swarm-ids.js";
 
@@ -97,9 +98,8 @@ export async function fetchFromEngine<T>(
   query: string,
   limitMs = engineTimeoutMs,
 ): Promise<EngineResult<T>> {
-  const { clock } = call.shared.modules;
-  return within(
-    clock,
+  return withinEngineLimit(
+    call.shared.modules,
     limitMs,
     async (signal) => {
       const { status, text } = await requestEngine(call, { method, path, query, signal });

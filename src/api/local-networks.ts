@@ -95,7 +95,7 @@ interface EngineLookup {
 async function lookUpInEngine({ modules }: SharedState, id: string): Promise<EngineLookup> {
   try {
     const send = (request: EngineRequest) => fetchText(modules.engine, request);
-    const network = await readEngineJson<Network>(modules.clock, engineTimeoutMs, `/networks/${id}`, send);
+    const network = await readEngineJson<Network>(modules, engineTimeoutMs, `/networks/${id}`, send);
     return isOfDockerSwarm(network) ? {} : { name: network.Name, swarmId: swarmIdOf(network) };
   } catch {
     return {};

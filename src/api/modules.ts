@@ -54,6 +54,8 @@ export interface ApiOptions {
 export interface ApiModules {
   readonly node: SwarmNode;
   readonly engine: EngineHttp;
+  /** Extra time for the engine's answers on a slow node. Absent: none. */
+  readonly engineSlackMs?: () => number;
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics: Metrics;

@@ -75,6 +75,6 @@ export class NetworkAliases {
 
   #list(): Promise<readonly Network[]> {
     const { clock, engine } = this.#modules;
-    return readEngineJson(clock, engineTimeoutMs, "/networks", (request) => fetchText(engine, request));
+    return readEngineJson({ clock }, engineTimeoutMs, "/networks", (request) => fetchText(engine, request));
   }
 }

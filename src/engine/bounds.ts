@@ -1,7 +1,10 @@
 // How long an engine's calls may take, in milliseconds. The real and the embedded engine share these bounds.
 
 export const bounds = {
-  /** For answers that need no work: ping, info, version, inspect, list. After this time the engine counts as silent. */
+  /**
+   * For answers that need no work: ping, info, version, inspect, list. After this time and its `slackMs`, the engine
+   * counts as silent.
+   */
   answerMs: 5_000,
   /** During a longer call the engine is pinged this often. A ping without an answer ends the call. */
   livenessPeriodMs: 5_000,

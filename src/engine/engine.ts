@@ -309,6 +309,8 @@ export interface LogOptions {
 export type Outage = "none" | "stopped" | "crashed";
 
 export interface Engine {
+  /** Extra time for each answer and each stop. The worker sets it from the swarm's heartbeat period. */
+  slackMs: number;
   /** Absent: images take no room. */
   readonly imageStore?: ImageStore;
   /** The cheapest call. Fails with Unavailable within a bound when the engine is silent. */

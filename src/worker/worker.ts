@@ -1,11 +1,11 @@
 // Puts the worker of one node together: agent, tasks, engine watch and reporter.
 
-import type { World } from "../base/index.js";
+import { millis, type World } from "../base/index.js";
 import type { Engine } from "../engine/index.js";
 import { GoodbyeReason, type MigrationState, type SessionState } from "../gen/skep/v1/dispatcher.js";
 import type { NodeDescription } from "../gen/skep/v1/objects.js";
 import { DockerSwarmGuard } from "../migration/worker/index.js";
-import type { NetworkAttacher, Restic } from "../model/index.js";
+import { type NetworkAttacher, type Restic, slackMsOf } from "../model/index.js";
 import { Agent } from "./agent.js";
 import { AnonymousKeeper } from "./anonymous/keeper.js";
 import type { ApiSocket } from "./container/api-socket.js";
@@ -241,6 +241,7 @@ export class Worker {
       diskReport: () => this.#diskWatch.report,
       networks: this.#networks,
       stateChanged: (state) => {
+        modules.engine.slackMs = slackMsOf(millis(state.heartbeatPeriod));
         this.#reporter.setLevel(state.level ?? 0);
         this.#imageCollector?.setLimit(state.diskLimit);
         this.#networks.setLegacyBridges(modules.releaseCan?.(state.level ?? 0, "gatewayBridges") === false);

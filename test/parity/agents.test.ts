@@ -52,8 +52,8 @@ class FakeLeader {
     this.say({ $case: "statuses", value: { number } });
   }
 
-  welcome(): void {
-    const state = SessionState.fromPartial({});
+  welcome(periodSeconds = 0): void {
+    const state = SessionState.fromPartial({ heartbeatPeriod: { seconds: periodSeconds } });
     this.say({ $case: "welcome", value: { sessionId: "x", clusterId: "cluster1", state } });
   }
 
@@ -251,6 +251,21 @@ test("R-1009 a silent engine fails no task, and the task shows its true state wh
   await bench.until(FAILED, "t2");
   expect(bench.told.slice(told)).toEqual(["t2 FAILED started task: non-zero exit (5)"]);
   expect(bench.containers("running")).toEqual(["web.1.t1"]);
+});
+
+test.each([
+  [1, true],
+  [5, false],
+])("R-1009 with a heartbeat of %i s, an engine that answers after 12 s is reported: %s", async (period, isReported) => {
+  const { clock, engine, found } = anAgent();
+  const leader = await found(1);
+  leader.welcome(period);
+  await clock.settle();
+  engine.freeze();
+  await clock.advance(17_000);
+  engine.recover();
+  await clock.advance(10_000);
+  expect(leader.heard.some((each) => each.$case === "engine" && each.value.silentFor !== undefined)).toBe(isReported);
 });
 
 // R-1015: A restarted daemon resumes from its stored statuses and adopts its containers. It starts nothing new without

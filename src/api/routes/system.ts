@@ -176,7 +176,7 @@ function clusterPart({ view }: Control, rights: Rights): ClusterPart {
 /** The engine's own answer; undefined if it does not come in time. */
 async function engineJson(call: Call, path: string): Promise<Readonly<Record<string, unknown>> | undefined> {
   try {
-    return await readEngineJson(call.shared.modules.clock, sectionTimeoutMs, path, (get) => requestEngine(call, get));
+    return await readEngineJson(call.shared.modules, sectionTimeoutMs, path, (get) => requestEngine(call, get));
   } catch {
     return undefined;
   }

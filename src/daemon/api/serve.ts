@@ -13,7 +13,7 @@ import { loadManager } from "../load-manager.js";
 import type { LocalNode } from "../node.js";
 import { makeSocketFolder } from "../storage/permissions.js";
 import { clearSocketPath } from "./sockets.js";
-import { systemStatus } from "./status.js";
+import { apiSlackMs, systemStatus } from "./status.js";
 import { readTlsFiles } from "./tls-files.js";
 
 export interface ApiParts {
@@ -52,6 +52,7 @@ export async function serveApi(options: DaemonOptions, parts: ApiParts): Promise
       opened: ready,
       defaultAdvertiseAddr: options.defaultAdvertiseAddr,
       engine: await apiEngine(options.engine, address, engine),
+      engineSlackMs: () => apiSlackMs(engine),
       removeOnPurpose: (name, remove, signal) => removeOnPurpose(name, remove, { engine, marks }, signal),
       newId: () => newId(systemRandom),
       insight: async () => (await loadManager()).createInsight(() => new Promise(nextTurn)),

@@ -14,6 +14,11 @@ import { leftoverWarnings, noSessionText } from "./warnings.js";
 
 /** How long the engine may take to answer. */
 const engineTimeoutMs = 1_000;
+/**
+ * Clients take a daemon that is silent for much longer as frozen.
+ * @limit Requests: extra wait for the engine under a long `--dispatcher-heartbeat`
+ */
+const apiSlackMaxMs = 10_000;
 
 export interface StatusModules {
   readonly name: string;
@@ -26,7 +31,7 @@ export interface StatusModules {
 }
 
 export async function systemStatus(modules: StatusModules): Promise<SystemStatus> {
-  const [engine, workerWarnings] = await Promise.all([engineStatus(modules), containerWarnings(modules.member())]);
+  const [engine, workerWarnings] = await Promise.all([engineStatus(modules), containerWarnings(modules)]);
   const member = modules.member();
   const manager = member?.manager;
   const view = manager?.store;
@@ -70,6 +75,15 @@ function memberStatus({ membership, knownManagers }: Member): NonNullable<System
   };
 }
 
+/** The part of the engine's slack for which a client waits. */
+export function apiSlackMs({ slackMs }: Engine): number {
+  return Math.min(apiSlackMaxMs, slackMs);
+}
+
+function engineDeadline(engine: Engine): AbortSignal {
+  return AbortSignal.timeout(engineTimeoutMs + Math.ceil(apiSlackMs(engine)));
+}
+
 async function engineStatus({ engine, clock }: StatusModules): Promise<{
   readonly Version?: string;
   readonly AnswerMs?: number;
@@ -77,7 +91,7 @@ async function engineStatus({ engine, clock }: StatusModules): Promise<{
 }> {
   const startedMs = clock.monotonic();
   try {
-    const { version } = await engine.info(AbortSignal.timeout(engineTimeoutMs));
+    const { version } = await engine.info(engineDeadline(engine));
     return { Version: version, AnswerMs: Math.round(clock.monotonic() - startedMs) };
   } catch (error) {
     return { Error: messageOf(error) };
@@ -138,12 +152,10 @@ function warnings({ state, member, engineAddress }: StatusModules, engineError: 
   ];
 }
 
-async function containerWarnings(member: Member | undefined): Promise<readonly string[]> {
+async function containerWarnings(modules: StatusModules): Promise<readonly string[]> {
+  const member = modules.member();
   if (member === undefined) return [];
   const leftovers = [...member.dockerConflicts, ...leftoverWarnings(member.leftovers), ...member.networkWarnings];
   if (member.isConnected) return leftovers;
-  return [
-    noSessionText(await member.taskSummary(AbortSignal.timeout(engineTimeoutMs)).catch(() => undefined)),
-    ...leftovers,
-  ];
+  return [noSessionText(await member.taskSummary(engineDeadline(modules.engine)).catch(() => undefined)), ...leftovers];
 }

@@ -52,6 +52,7 @@ type Request = Omit<Call, "quick"> & { readonly quick?: boolean };
 export type ServeImage = (id: string, pull: (auth: string) => Promise<void>, signal: AbortSignal) => Promise<void>;
 
 export class DockerEngine implements Engine {
+  slackMs = 0;
   readonly #address: SocketAddress;
   readonly #clock: Clock;
   readonly #serveImage: ServeImage | undefined;
@@ -191,7 +192,8 @@ export class DockerEngine implements Engine {
   async stop(id: string, graceSeconds: number | undefined, signal: AbortSignal): Promise<void> {
     // Without `graceSeconds` the container's own grace period applies, which may have any length. Then only the
     // liveness check bounds the call.
-    const bound = graceSeconds === undefined ? {} : { boundMs: graceSeconds * 1000 + bounds.stopMarginMs };
+    const bound =
+      graceSeconds === undefined ? {} : { boundMs: graceSeconds * 1000 + bounds.stopMarginMs + this.slackMs };
     const request = { what: `stop ${id}`, signal, query: { t: graceSeconds }, ...bound };
     await this.#send("POST", path`/containers/${id}/stop`, request);
   }
@@ -432,7 +434,7 @@ export class DockerEngine implements Engine {
   }
 
   async #send(method: string, to: string, request: Request): Promise<EngineResponse> {
-    const call = { quick: false, ...(request.quick ? { boundMs: bounds.answerMs } : {}), ...request };
+    const call = { quick: false, ...(request.quick ? { boundMs: bounds.answerMs + this.slackMs } : {}), ...request };
     try {
       return await this.#http.send(method, await this.#versioned(to, call.signal), call);
     } catch (error) {
@@ -468,7 +470,7 @@ export class DockerEngine implements Engine {
 
   /** The engine's API version. */
   async #ping(signal: AbortSignal): Promise<string> {
-    const call = { what: "ping", signal, boundMs: bounds.answerMs, quick: true };
+    const call = { what: "ping", signal, boundMs: bounds.answerMs + this.slackMs, quick: true };
     return String((await this.#http.send("GET", "/_ping", call)).headers["api-version"] ?? "");
   }
 }

@@ -3,7 +3,7 @@
 // failures.
 
 import { type Clock, type Random, SwarmError } from "../../base/index.js";
-import { stopGraceDefaultSeconds } from "../bounds.js";
+import { bounds, stopGraceDefaultSeconds } from "../bounds.js";
 import type {
   Container,
   ContainerEvent,
@@ -43,6 +43,7 @@ import { signalNumber } from "./signals.js";
 import { NamedVolumes } from "./volumes.js";
 
 export class EmbeddedEngine implements Engine {
+  slackMs = 0;
   readonly id: string;
   readonly options: EmbeddedOptions;
   readonly clock: Clock;
@@ -62,7 +63,7 @@ export class EmbeddedEngine implements Engine {
     this.options = options;
     this.clock = modules.clock;
     this.#random = modules.random;
-    this.#process = new EngineProcess(modules.clock);
+    this.#process = new EngineProcess(modules.clock, () => bounds.answerMs + this.slackMs);
     this.#containerTable = new ContainerTable({ clock: modules.clock, isRecording: () => !this.#process.isCrashed });
     this.id = this.#hexId();
   }

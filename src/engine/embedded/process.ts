@@ -2,7 +2,6 @@
 // wait of a call belongs to one run of the engine. So a crash ends the wait, as a broken connection would.
 
 import { type Clock, SwarmError } from "../../base/index.js";
-import { bounds } from "../bounds.js";
 
 /** Starts a wait and calls `resolve` at its end. Returns a function that cancels it. */
 export type WaitStarter<T> = (resolve: (value: T) => void) => () => void;
@@ -18,13 +17,15 @@ export interface EngineRun {
 
 export class EngineProcess {
   readonly #clock: Clock;
+  readonly #answerMs: () => number;
   #mode: "up" | "frozen" | "crashed" = "up";
   #generation = 0;
   readonly #crashWaiters = new Set<(error: Error) => void>();
   readonly #thawWaiters = new Set<() => void>();
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, answerMs: () => number) {
     this.#clock = clock;
+    this.#answerMs = answerMs;
   }
 
   get isCrashed(): boolean {
@@ -64,12 +65,12 @@ export class EngineProcess {
     this.#throwIfCrashed(generation);
     if (this.#mode !== "frozen") return;
     const answered = await this.#wait<boolean>(generation, (resolve) => this.#onThaw(resolve), signal);
-    if (!answered) throw new SwarmError("Unavailable", `the embedded engine did not answer in ${bounds.answerMs} ms`);
+    if (!answered) throw new SwarmError("Unavailable", `the embedded engine did not answer in ${this.#answerMs()} ms`);
   }
 
   #onThaw(resolve: (answered: boolean) => void): () => void {
     const thaw = (): void => resolve(true);
-    const timer = this.#clock.after(bounds.answerMs, () => resolve(false));
+    const timer = this.#clock.after(this.#answerMs(), () => resolve(false));
     this.#thawWaiters.add(thaw);
     return () => {
       timer.cancel();

@@ -51,14 +51,16 @@ export class Liveness {
     const { status } = node;
     if (this.#nodes.has(node.id) || status?.state !== NodeState.READY) return;
     const graceMs = graceBeats * periodMs + newLeaderMs;
-    const presence = isRestarting(status) ? restartingFromStatus(status, now, graceMs) : expected(now.ms, graceMs);
+    const presence = isRestarting(status)
+      ? restartingFromStatus(status, now, graceMs, periodMs)
+      : expected(now.ms, graceMs);
     this.#nodes.set(node.id, presence);
   }
 
   /** any → present, with what the agent says of its engine. */
   open(nodeId: string, nowMs: number, periodMs: number, engine: EngineHealth | undefined): void {
     if (this.#nodes.get(nodeId)?.kind === "expected") this.#lastArrivalMs = nowMs;
-    this.#nodes.set(nodeId, present(nowMs, graceBeats * periodMs, engineOutage(engine, nowMs)));
+    this.#nodes.set(nodeId, present(nowMs, graceBeats * periodMs, engineOutage(engine, nowMs, periodMs)));
   }
 
   /** Returns how long the node was silent. Undefined: the node counts as gone, so its beat does not count. */
@@ -76,9 +78,10 @@ export class Liveness {
     this.#nodes.set(nodeId, present(nowMs, graceOf(before), before.engine));
   }
 
-  engine(nodeId: string, nowMs: number, health: EngineHealth): void {
+  engine(nodeId: string, nowMs: number, health: EngineHealth, periodMs: number): void {
     const before = this.#nodes.get(nodeId);
-    if (before?.kind === "present") this.#nodes.set(nodeId, { ...before, engine: engineOutage(health, nowMs) });
+    if (before?.kind === "present")
+      this.#nodes.set(nodeId, { ...before, engine: engineOutage(health, nowMs, periodMs) });
   }
 
   /** `fault` is empty if the node can use its disks. Returns whether that is news. */
@@ -88,8 +91,8 @@ export class Liveness {
     return true;
   }
 
-  restart(nodeId: string, nowMs: number, wallMs: number): void {
-    this.#nodes.set(nodeId, restartAnnounced(nowMs, wallMs));
+  restart(nodeId: string, nowMs: number, wallMs: number, periodMs: number): void {
+    this.#nodes.set(nodeId, restartAnnounced(nowMs, wallMs, periodMs));
   }
 
   refuse(nodeId: string, nowMs: number, isReady: boolean): void {

@@ -3,7 +3,7 @@
 import { millis, truncate, type WallTime } from "../../base/index.js";
 import type { EngineHealth } from "../../gen/skep/v1/dispatcher.js";
 import { NodeState, type NodeStatus } from "../../gen/skep/v1/objects.js";
-import { diskFaultPrefix } from "../../model/index.js";
+import { diskFaultPrefix, slackMsOf } from "../../model/index.js";
 import { tooOldText } from "../../store/index.js";
 
 /**
@@ -20,7 +20,6 @@ export const engineGraceMs = 15_000;
 /** Docker's text for a node that fell silent. */
 export const heartbeatFailure = "heartbeat failure";
 const leftMessage = "node is shutting down or leaving the swarm";
-const restartOverdue = `daemon did not come back within ${restartGraceMs / 1000} s of its restart`;
 const restartingPrefix = "daemon restarting since ";
 const faultLengthMax = 1_000;
 
@@ -41,7 +40,7 @@ export type Presence =
       readonly dueMs: number;
       readonly hasExtendedGrace: boolean;
     }
-  | { readonly kind: "restarting"; readonly dueMs: number; readonly since: string }
+  | { readonly kind: "restarting"; readonly dueMs: number; readonly since: string; readonly limitMs: number }
   /** The node keeps asking for a session, but its release is too old. */
   | { readonly kind: "refused"; readonly dueMs: number }
   /** `isSilent`: the node fell silent without notice. `hasLeft`: it said that it shuts down or leaves. */
@@ -77,8 +76,9 @@ export function expected(nowMs: number, graceMs: number): Presence {
 }
 
 /** present → restarting, because the daemon announced it. */
-export function restartAnnounced(nowMs: number, wallMs: number): Presence {
-  return { kind: "restarting", dueMs: nowMs + restartGraceMs, since: new Date(wallMs).toISOString() };
+export function restartAnnounced(nowMs: number, wallMs: number, periodMs: number): Presence {
+  const limitMs = restartGraceMs + slackMsOf(periodMs);
+  return { kind: "restarting", dueMs: nowMs + limitMs, since: new Date(wallMs).toISOString(), limitMs };
 }
 
 /** The same, if it was announced to an earlier leader; `status` is what that leader stored. */
@@ -86,10 +86,12 @@ export function restartingFromStatus(
   status: NodeStatus,
   now: { ms: number; wallMs: number },
   graceMs: number,
+  periodMs: number,
 ): Presence {
-  const leftMs = millis(status.since) + restartGraceMs - now.wallMs;
-  const dueMs = now.ms + Math.min(restartGraceMs, Math.max(graceMs, leftMs));
-  return { kind: "restarting", dueMs, since: status.message.slice(restartingPrefix.length) };
+  const limitMs = restartGraceMs + slackMsOf(periodMs);
+  const leftMs = millis(status.since) + limitMs - now.wallMs;
+  const dueMs = now.ms + Math.min(limitMs, Math.max(graceMs, leftMs));
+  return { kind: "restarting", dueMs, since: status.message.slice(restartingPrefix.length), limitMs };
 }
 
 /** any → refused, with the time of a restart for its upgrade. A node that was not READY is lost instead. */
@@ -109,8 +111,10 @@ export function lost(presence: Presence): Presence {
     case "present":
     case "expected":
       return { kind: "lost", lastBeatMs: presence.lastBeatMs, message: heartbeatFailure, isSilent: true };
-    case "restarting":
-      return { kind: "lost", lastBeatMs: presence.dueMs, message: restartOverdue, isSilent: false };
+    case "restarting": {
+      const message = `daemon did not come back within ${Math.round(presence.limitMs / 1000)} s of its restart`;
+      return { kind: "lost", lastBeatMs: presence.dueMs, message, isSilent: false };
+    }
     case "refused":
       return { kind: "lost", lastBeatMs: presence.dueMs, message: tooOldText, isSilent: false };
     case "lost":
@@ -121,10 +125,14 @@ export function lost(presence: Presence): Presence {
 }
 
 /** The engine's silence that an agent reported, on this leader's clock; undefined if the engine answers. */
-export function engineOutage(health: EngineHealth | undefined, nowMs: number): EngineOutage | undefined {
+export function engineOutage(
+  health: EngineHealth | undefined,
+  nowMs: number,
+  periodMs: number,
+): EngineOutage | undefined {
   if (health?.silentFor === undefined) return undefined;
   const silentMs = Math.max(0, millis(health.silentFor));
-  return { downAtMs: nowMs + Math.max(0, engineGraceMs - silentMs), error: health.error };
+  return { downAtMs: nowMs + Math.max(0, engineGraceMs + slackMsOf(periodMs) - silentMs), error: health.error };
 }
 
 /** Whether a stored status says that the daemon is restarting. */

@@ -265,7 +265,12 @@ export class Sessions {
         if (releaseRefusal(message.value)) return session.refuse(tooOld);
         return this.#storeNode(session, { description: message.value });
       case "engine":
-        this.#modules.liveness.engine(session.nodeId, this.#modules.clock.monotonic(), message.value);
+        this.#modules.liveness.engine(
+          session.nodeId,
+          this.#modules.clock.monotonic(),
+          message.value,
+          heartbeatPeriodMs(this.#modules.store),
+        );
         return this.#storeNode(session, {});
       case "sites":
         session.sites.reported(message.value);
@@ -320,7 +325,7 @@ export class Sessions {
     const { liveness, clock, rows } = this.#modules;
     const nowMs = clock.monotonic();
     if (reason === GoodbyeReason.LEAVE) liveness.leave(session.nodeId, nowMs);
-    else liveness.restart(session.nodeId, nowMs, clock.now());
+    else liveness.restart(session.nodeId, nowMs, clock.now(), heartbeatPeriodMs(this.#modules.store));
     await rows.write(session.nodeId);
     session.finish();
   }

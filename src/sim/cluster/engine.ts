@@ -14,6 +14,12 @@ export function engineSeenBy(program: SimProgram, engine: Engine, onCall: OnEngi
       return fn();
     });
   return {
+    get slackMs() {
+      return engine.slackMs;
+    },
+    set slackMs(ms) {
+      engine.slackMs = ms;
+    },
     ping: (signal) => program.call(() => engine.ping(signal)),
     info: (signal) => program.call(() => engine.info(signal)),
     hasImage: (image, signal) => program.call(() => engine.hasImage(image, signal)),

@@ -135,6 +135,15 @@ describe("a silent engine", () => {
     });
   });
 
+  test.each(["info", "ping"] as const)("has its slack on top for %s", async (call) => {
+    fake.client.slackMs = 12_000;
+    fake.answers[call === "info" ? "GET /info" : "GET /_ping"] = silence;
+    const failed = failure(fake.client[call](signal));
+    await fake.received(call === "info" ? 2 : 1);
+    await fake.clock.advance(17_000);
+    expect((await failed).message).toContain("did not answer in 17000 ms");
+  });
+
   test("ends a long call as soon as a ping goes unanswered", async () => {
     fake.answers["POST /containers/x1/stop"] = silence;
     const failed = failure(fake.client.stop("x1", 600, signal));

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { wallTime } from "../../../src/base/index.js";
-import { NodeState } from "../../../src/gen/skep/v1/objects.js";
+import { NodeState, type NodeStatus } from "../../../src/gen/skep/v1/objects.js";
 import { Liveness } from "../../../src/manager/dispatcher/liveness.js";
 import { aNode } from "../../support/memory.js";
 
@@ -74,7 +74,7 @@ describe("a silent node", () => {
 describe("a stall of the leader", () => {
   test("postpones every deadline", () => {
     const liveness = liveNodes("a");
-    liveness.engine("a", 0, { silentFor: wallTime(0), error: "no answer" });
+    liveness.engine("a", 0, { silentFor: wallTime(0), error: "no answer" }, periodMs);
     liveness.shift(20_000);
     expect(liveness.judge(22_999).changed).toEqual([]);
     expect(liveness.judge(23_000).changed).toEqual(["a"]);
@@ -219,7 +219,7 @@ describe("a new leader", () => {
 describe("an engine that does not answer", () => {
   test("suspends its node, which is lost after 15 s despite its heartbeats", () => {
     const liveness = liveNodes("a");
-    liveness.engine("a", 1_000, { silentFor: wallTime(4_000), error: "connection refused" });
+    liveness.engine("a", 1_000, { silentFor: wallTime(4_000), error: "connection refused" }, periodMs);
     beatAll(liveness, 11_999, "a");
     const message = "engine does not answer: connection refused";
     expect(liveness.verdict("a", 11_999)).toEqual({ state: NodeState.READY, message, suspended: true });
@@ -231,16 +231,44 @@ describe("an engine that does not answer", () => {
 
   test("makes its node READY when it is back", () => {
     const liveness = liveNodes("a");
-    liveness.engine("a", 0, { silentFor: wallTime(60_000), error: "gone" });
-    liveness.engine("a", 1, { silentFor: undefined, error: "" });
+    liveness.engine("a", 0, { silentFor: wallTime(60_000), error: "gone" }, periodMs);
+    liveness.engine("a", 1, { silentFor: undefined, error: "" }, periodMs);
     expect(liveness.verdict("a", 1)).toEqual({ state: NodeState.READY, message: "", suspended: false });
   });
 });
 
+test.each([
+  [100, 15_000, 30_000],
+  [5_000, 27_000, 42_000],
+  [3_600_000, 135_000, 150_000],
+])(
+  "with a period of %i ms, an engine may be silent for %i ms and a restart may take %i ms",
+  (ms, engineMs, restartMs) => {
+    const liveness = new Liveness();
+    const silent = { silentFor: wallTime(0), error: "no answer" };
+    liveness.open("opened", 0, ms, silent);
+    liveness.open("reported", 0, ms, undefined);
+    liveness.engine("reported", 0, silent, ms);
+    for (const id of ["opened", "reported"]) {
+      const states = [engineMs - 1, engineMs].map((nowMs) => liveness.verdict(id, nowMs)?.state);
+      expect(states).toEqual([NodeState.READY, NodeState.DOWN]);
+      liveness.forget(id);
+    }
+    liveness.restart("a", 0, 0, ms);
+    const status = { ...liveness.verdict("a", 0), addr: "", since: wallTime(0) } as NodeStatus;
+    const next = new Liveness();
+    next.expect({ ...aNode({ id: "a" }), status }, { ms: 0, wallMs: 0 }, ms);
+    for (const leader of [liveness, next]) {
+      expect([restartMs - 1, restartMs].map((nowMs) => leader.judge(nowMs).changed)).toEqual([[], ["a"]]);
+      expect(leader.verdict("a", restartMs)?.message).toContain(`within ${restartMs / 1000} s`);
+    }
+  },
+);
+
 describe("a goodbye", () => {
   test("of a daemon that restarts keeps the node for 30 s", () => {
     const liveness = liveNodes("a");
-    liveness.restart("a", 1_000, Date.UTC(2026, 0, 1));
+    liveness.restart("a", 1_000, Date.UTC(2026, 0, 1), periodMs);
     expect(liveness.verdict("a", 1_000)).toEqual({
       state: NodeState.READY,
       message: "daemon restarting since 2026-01-01T00:00:00.000Z",
