@@ -1,5 +1,6 @@
 // The parts of the benchmark of sites.
 
+import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { eventually, type Host } from "../../../test/e2e/support/index.js";
 import { median } from "../cluster.js";
@@ -20,45 +21,59 @@ const caddySteadySeconds = 30;
 /** The client leaves out the requests that were due during a long stall. */
 const rateShareMin = 0.99;
 
-export async function compare({ host, visitor }: Setting, { rounds, seconds }: Sizes): Promise<readonly Figure[]> {
+/** The answer of paced.lua. */
+interface Delays {
+  readonly answered: number;
+  readonly failed: number;
+  readonly p50Ms: number;
+  readonly p99Ms: number;
+}
+
+export async function compare(setting: Setting, { rounds, seconds }: Sizes): Promise<readonly Figure[]> {
   const sides = Object.entries(ports).map(([name, port]) => ({
     name,
     port,
     rates: [] as number[],
-    p99s: [] as number[],
+    delays: [] as Delays[],
   }));
   for (let round = 0; round < rounds; round++) {
-    for (const { name, port, rates, p99s } of sides) {
-      const { stdout } = await visitor.machine.run([
-        "wrk",
-        "-t1",
-        "-c64",
-        `-d${seconds}s`,
-        `https://${siteName}:${port}/`,
-      ]);
-      if (/Non-2xx|(connect|read|write) [1-9]/.test(stdout)) throw new Error(`${name}: ${stdout}`);
-      rates.push(Number(/Requests\/sec: +([\d.]+)/.exec(stdout)?.[1]));
-      const posts = await visitor.startPosts(host, siteName, { port, rate: offeredRate, seconds, protocols: "http1" });
-      const { p99Ms, failures } = await posts.report;
-      if (failures.length > 0) throw new Error(`${name}: ${failures.join("\n")}`);
-      p99s.push(p99Ms);
+    for (const { port, rates, delays } of sides) {
+      rates.push(await highestRate(setting, port, seconds));
+      delays.push(await delaysOf(setting, port, seconds));
     }
   }
-  const rates = sides.map((side) => ({
-    what: `${side.name}: 64 clients`,
-    value: median(side.rates),
-    unit: "requests/s",
-  }));
-  const p99s = sides.map(({ name, p99s: all }) => ({
-    what: `${name}: 99th percentile at ${offeredRate} requests/s`,
-    value: median(all),
-    unit: "ms",
-  }));
-  const rivals = (figures: readonly Figure[]) => figures.slice(1).map(({ value }) => Number(value.toFixed(2)));
+  const figures = (what: string, unit: string, of: (side: (typeof sides)[number]) => readonly number[]) =>
+    sides.map((side) => ({ what: `${side.name}: ${what}`, value: median(of(side)), unit }));
+  const load = `at ${offeredRate} requests/s`;
+  const rates = figures("64 clients", "requests/s", (side) => side.rates);
+  const p50s = figures(`median ${load}`, "ms", ({ delays }) => delays.map(({ p50Ms }) => p50Ms));
+  const p99s = figures(`99th percentile ${load}`, "ms", ({ delays }) => delays.map(({ p99Ms }) => p99Ms));
+  const rivals = (all: readonly Figure[]) =>
+    all.filter(({ what }) => /^(Traefik|Caddy):/.test(what)).map(({ value }) => Number(value.toFixed(2)));
   return [
     ...rates.map((each, at) => (at === 0 ? { ...each, atLeast: Math.max(...rivals(rates)) } : each)),
+    ...p50s,
     ...p99s.map((each, at) => (at === 0 ? { ...each, atMost: Math.min(...rivals(p99s)) } : each)),
   ];
+}
+
+function wrk(port: number, seconds: number): readonly string[] {
+  return ["wrk", "-t1", "-c64", `-d${seconds}s`, `https://${siteName}:${port}/`];
+}
+
+async function highestRate({ visitor }: Setting, port: number, seconds: number): Promise<number> {
+  const { stdout } = await visitor.machine.run(wrk(port, seconds));
+  if (/Non-2xx|(connect|read|write) [1-9]/.test(stdout)) throw new Error(`port ${port}: ${stdout}`);
+  return Number(/Requests\/sec: +([\d.]+)/.exec(stdout)?.[1]);
+}
+
+/** A client in Node cannot measure this: in its first seconds it is slower than any of the proxies. */
+async function delaysOf({ visitor }: Setting, port: number, seconds: number): Promise<Delays> {
+  const script = ["-s", resolve("bench/support/sites/paced.lua"), "--", String(offeredRate)];
+  const { stdout } = await visitor.machine.run([...wrk(port, seconds + 1), ...script]);
+  const delays = JSON.parse(stdout.slice(stdout.indexOf("{"))) as Delays;
+  if (delays.failed > 0 || delays.answered < offeredRate * seconds * 0.9) throw new Error(`port ${port}: ${stdout}`);
+  return delays;
 }
 
 export async function steady({ host, visitor }: Setting, { steadySeconds }: Sizes): Promise<readonly Figure[]> {

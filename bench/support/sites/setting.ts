@@ -1,5 +1,5 @@
-// One host with one application behind three proxies. All end TLS with the same certificate. Traefik and Caddy have host
-// ports, which spares them the routing mesh.
+// One host with one application behind three proxies, and without any. All end TLS with the same certificate. All but
+// Skep have host ports, which spares them the routing mesh.
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -11,7 +11,7 @@ import { startSwarm } from "../../../test/e2e/support/swarm.js";
 import { programPath } from "../../../test/support/programs.js";
 
 export const siteName = "app.sites.test";
-export const ports = { Skep: 443, Traefik: 8443, Caddy: 9443 };
+export const ports = { Skep: 443, Traefik: 8443, Caddy: 9443, "no proxy": 7443 };
 
 export interface Setting {
   readonly host: Host;
@@ -37,6 +37,12 @@ const pem = "/run/secrets/tls";
 
 /** The answer is what client.mjs expects. */
 const nginxConfig = 'server { listen 80 backlog=4096; keepalive_requests 1000000; return 200 "app 5"; }';
+
+/** The same application ends TLS itself. No proxy can be faster than that. */
+const directConfig = nginxConfig.replace(
+  "80 backlog=4096;",
+  `443 ssl backlog=4096; ssl_certificate ${pem}; ssl_certificate_key ${pem};`,
+);
 
 const traefikConfig = JSON.stringify({
   http: {
@@ -81,6 +87,7 @@ export async function setUp(hosts: Hosts): Promise<Setting> {
     create("app", "/etc/nginx/conf.d/app.conf", nginxConfig, ["--replicas=2", ...labels, "nginx"]),
     create("traefik", "/sites.yaml", traefikConfig, [...door(ports.Traefik), "traefik", ...traefikFlags]),
     create("caddy", "/Caddyfile", caddyConfig, [...door(ports.Caddy), "caddy"]),
+    create("direct", "/etc/nginx/conf.d/app.conf", directConfig, [...door(ports["no proxy"]), "nginx"]),
   ]);
   // wrk takes the name for TLS from its URL.
   const names = join(visitor.folder, "hosts");

@@ -12,8 +12,8 @@ const [target, name, rootFile, rate, seconds, minimum, protocols] = process.argv
 const tls = { servername: name, ca: readFileSync(rootFile) };
 /** A slow machine lowers the rate, instead of piling up requests. */
 const openMax = 64;
-/** The first requests wait for their handshakes, so their times are left out. */
-const warmUpMs = 500;
+/** The first requests wait for their handshakes and for Node's compiler, so their times are left out. */
+const warmUpMs = 5_000;
 const agent = new Agent({ ...tls, keepAlive: true, scheduling: "fifo" });
 const body = "order";
 const tasks = new Set();
