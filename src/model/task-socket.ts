@@ -33,6 +33,19 @@ export const socketRole = defineLabel({
   },
 });
 
+export const socketCertificate = defineLabel({
+  name: "skep.socket.certificate",
+  grant: (name) => ({ what: "a socket that replaces a certificate", grant: `certificate=${name}` }),
+  values: "the name of a secret",
+  placeholder: "string",
+  parse: (text) => (/^[a-zA-Z0-9][\w.-]{0,254}$/.test(text) ? text : undefined),
+  default: "the socket replaces no certificate of a site",
+  help: "Let the tasks' socket replace this secret while sites use it as their certificate",
+  needs: socketRole,
+  level: 4,
+  check: (_, spec) => (socketRole.of(spec) === "deployer" ? undefined : `needs ${socketRole.name}=deployer`),
+});
+
 /** The socket that the label asks for. Undefined: the tasks get only their mounts. */
 export function requestedSocket(spec: ServiceSpec): TaskSocket | undefined {
   const role = socketRole.of(spec);
@@ -45,8 +58,9 @@ export function requestedSocket(spec: ServiceSpec): TaskSocket | undefined {
 export function socketRights({ deploysStack }: TaskSocket, current: ServiceSpec): Rights {
   const now = current.task?.socket;
   const stillDeploys = now ? now.deploysStack === deploysStack : socketRole.of(current) === "admin";
+  const certificate = socketCertificate.of(current);
   return deploysStack !== "" && stillDeploys
-    ? { role: AccessRole.DEPLOYER, stacks: [deploysStack], grants: [] }
+    ? { role: AccessRole.DEPLOYER, stacks: [deploysStack], grants: certificate ? [`certificate=${certificate}`] : [] }
     : viewerRights;
 }
 

@@ -5,6 +5,7 @@ import { SeededRandom } from "../../src/sim/random.js";
 
 const contained = [
   "site=shop.example.com",
+  "certificate=tls_wildcard",
   "bind=/srv/shop",
   "bind=/var/log:ro",
   "socket=viewer",

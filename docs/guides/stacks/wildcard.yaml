@@ -23,6 +23,7 @@ services:
       labels:
         skep.cron: 17 4 * * *
         skep.socket: deployer
+        skep.socket.certificate: tls_wildcard
 secrets:
   dns-token: { environment: API_TOKEN }
 volumes:

@@ -89,6 +89,12 @@ const kinds = {
     accepts: (value) => value === "*" || siteName(value) === value,
     isRoot: never,
   },
+  certificate: {
+    usage: "certificate=NAME",
+    help: "Replace this secret of your own while it is the certificate of sites of others",
+    accepts: isName,
+    isRoot: never,
+  },
   network: { usage: "network=NAME", help: "Join a network of others", accepts: isName, isRoot: never },
   volume: { usage: "volume=NAME", help: "Mount a volume of others", accepts: isName, isRoot: never },
   secret: { usage: "secret=NAME", help: "Use a secret of others", accepts: isName, isRoot: never },

@@ -5,7 +5,7 @@ import { dataPolicy } from "../data.js";
 import { drainTime } from "../drain.js";
 import { dataWriters } from "../one-writer.js";
 import { probeTarget, unhealthyAction } from "../probe.js";
-import { socketRole } from "../task-socket.js";
+import { socketCertificate, socketRole } from "../task-socket.js";
 import { autoscaleLabels } from "./autoscale.js";
 import { backupLabels } from "./backup.js";
 import { canaryCount, canaryPromoteAfter, canaryTraffic, canaryWeight } from "./canary.js";
@@ -23,6 +23,7 @@ export const skepLabels: readonly SkepLabel<unknown>[] = [
   probeTarget,
   unhealthyAction,
   socketRole,
+  socketCertificate,
   canaryCount,
   canaryPromoteAfter,
   canaryTraffic,

@@ -94,6 +94,16 @@ test.each([
   expect(rights()).toEqual({ role, stacks: role === AccessRole.DEPLOYER ? ["shop"] : [], grants: [] });
 });
 
+test("a socket may replace a certificate only while its service has the label", async () => {
+  const spec = specWith("deployer");
+  const labels = { ...spec.annotations?.labels, "skep.socket.certificate": "shop_tls" };
+  await create({ ...spec, annotations: { name: "web", labels } });
+  await startTask();
+  expect(rights()).toMatchObject({ grants: ["certificate=shop_tls"] });
+  await update(spec);
+  expect(rights()).toMatchObject({ grants: [] });
+});
+
 test.each([
   [TaskState.SHUTDOWN, TaskState.RUNNING],
   [TaskState.RUNNING, TaskState.FAILED],

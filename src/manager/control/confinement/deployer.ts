@@ -20,8 +20,10 @@ import {
   stableRevisionOf,
   stackIn,
   stackOf,
+  unmetNeeds,
 } from "../../../model/index.js";
-import { findImage, revisionOf, specOf } from "../../../store/index.js";
+import { findImage, revisionOf, type ServiceClaim, specOf } from "../../../store/index.js";
+import { certificateUsers } from "../payloads/certificate-users.js";
 import { currentOf, versionsOf } from "../payloads/versions.js";
 import { nameNeeds, requireOwnName } from "./names.js";
 import { ownerText, Reach } from "./reach.js";
@@ -72,12 +74,19 @@ export class Deployer extends Reach {
     this.#requireLabel(kind, payloadName(row), stackOf(row.spec), current && { stack: stackOf(current.spec) });
   }
 
-  /**
-   * New content reaches each service that mounts the secret or config. A site's certificate reaches no task, and control
-   * checks it, so a job without grants may renew it.
-   */
+  /** New content reaches each service that mounts the secret or config. */
   requirePayloadUsers(kind: PayloadKind, name: string): void {
     this.#requireUsers(`${kind} ${name}`, this.usersOf(mountsPayload(kind, name)));
+  }
+
+  /** Whoever replaces a certificate has the key of its sites, and can end their HTTPS. */
+  requireCertificateUsers(secret: string): void {
+    const isOfOthers = ({ service, stack }: ServiceClaim): boolean =>
+      !managesStack(this.rights, stack) ||
+      unmetNeeds(this.#needsOf(specOf(this.view, service)), this.rights).length > 0;
+    const user = certificateUsers(this.view, { kind: "secret", name: secret }).find(isOfOthers)?.service.name;
+    const what = `a change of the secret ${secret}, which is the certificate of service ${user},`;
+    requireGrants(needIf(user !== undefined, what, `certificate=${secret}`), this.rights);
   }
 
   /** For a request that moves, forgets or removes a volume or a bind folder. A grant to mount it does not suffice. */

@@ -85,6 +85,8 @@ function payloadRule(kind: PayloadKind): Rule<Payload> {
         "needs-role-admin",
       );
     // Only the labels of a stored version change, unless it gets a new number.
-    if (current && before?.number !== after?.number) deployer.requirePayloadUsers(kind, name);
+    if (before?.number === after?.number) return;
+    if (current) deployer.requirePayloadUsers(kind, name);
+    if (kind === "secret") deployer.requireCertificateUsers(name);
   };
 }
