@@ -122,7 +122,7 @@ export function acceptBatches(udpPort: number): readonly Batch[] {
 
 export const removeFirewall: readonly Batch[] = [
   nft(noTableText("ip skep")),
-  leaveZone,
+  ...leaveZone,
   ...Object.values(jumps).map((jump) => optional(iptables(`-D ${jump}`))),
   ...[inputChain, forwardChain].flatMap((chain) => [iptables(`-F ${chain}`), iptables(`-X ${chain}`)]).map(optional),
 ];

@@ -1,8 +1,11 @@
-// firewalld rejects forwarded packets from a device that is in no zone. So the uplink joins the zone in which the engine
-// puts its bridges. The change is not permanent.
+// firewalld rejects forwarded packets from a device that is in no zone. So the uplink and the overlay bridges join the
+// zone in which the engine puts its bridges. An engine that started before firewalld may put none there. The change is
+// not permanent.
 
 import type { Batch } from "../batch.js";
 import { uplinkName } from "../uplink.js";
+
+const devices = [uplinkName, "skn+"];
 
 /** firewall-cmd starts slowly, so it runs only where firewalld has made its folder. */
 const isAbsent: Batch = { command: ["test", "!", "-d", "/run/firewalld"] };
@@ -11,9 +14,12 @@ function firewallCmd(...words: readonly string[]): Batch {
   return { command: ["firewall-cmd", ...words], unless: isAbsent, mayFail: true };
 }
 
-/** firewalld refuses a device that has another zone, so the user's choice stays. Not every engine makes its zone. */
-export const joinZone: readonly Batch[] = ["docker", "trusted"].map((zone) =>
-  firewallCmd(`--zone=${zone}`, `--add-interface=${uplinkName}`),
+/**
+ * For each device, the calls to try until one succeeds. firewalld refuses a device that has another zone, so the user's
+ * choice stays. Not every engine makes its zone.
+ */
+export const joinZone: readonly (readonly Batch[])[] = devices.map((device) =>
+  ["docker", "trusted"].map((zone) => firewallCmd(`--zone=${zone}`, `--add-interface=${device}`)),
 );
 
-export const leaveZone: Batch = firewallCmd(`--remove-interface=${uplinkName}`);
+export const leaveZone: readonly Batch[] = devices.map((device) => firewallCmd(`--remove-interface=${device}`));

@@ -89,7 +89,7 @@ export class FirewallMonitor {
       await call({ command: [`${program}-restore`, "-w", "5", "--noflush"], input });
       log.info("moved SKEP-FORWARD before the firewall's last rule", { program });
     }
-    for (const batch of joinZone) if ((await call(batch)) !== undefined) break;
+    for (const tries of joinZone) for (const batch of tries) if ((await call(batch)) !== undefined) break;
   }
 
   async #closedChains(): Promise<(kind: Traffic) => readonly string[]> {
