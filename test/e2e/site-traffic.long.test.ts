@@ -18,17 +18,26 @@ const updates = Number(process.env["SKEP_UPDATES"] ?? 10);
 const reloadsPerUpdate = 3;
 const slow = { timeoutMs: 300_000 };
 
-onRealHosts(...needs(["haproxy", "openssl", "chromium"], "traffic to sites"), () => {
+/** Prints the counters of the newest HAProxy process. */
+const showStat = `const { readdirSync } = require("node:fs");
+const root = "/run/" + readdirSync("/run").find((name) => name.startsWith("skep-proxy-"));
+const newest = Math.max(...readdirSync(root).map(Number).filter(Boolean));
+const socket = require("node:net").connect(root + "/" + newest + "/control.sock").on("error", () => {});
+socket.pipe(process.stdout);
+socket.write("show stat\\n");`;
+
+onRealHosts(...needs(["haproxy", "openssl", "chromium", "wrk"], "traffic to sites"), () => {
   let hosts: Hosts;
   let manager: Host;
   let door: Host;
   let visitor: Visitor;
+  let changes = 0;
 
   beforeAll(async () => {
-    hosts = await startHosts(2, { images: [siteImage] });
+    hosts = await startHosts(3, { images: [siteImage] });
     [manager, door] = [hosts.host(1), hosts.host(2)];
     visitor = await Visitor.start(hosts);
-    await startSwarm(hosts);
+    await startSwarm(hosts, { managers: 3 });
     await manager.skep(["swarm", "update", "--dispatcher-heartbeat", "20s"]);
     await manager.skep(["secret", "create", "tls", "-"], { input: visitor.authority.bundle(["*.sites.test"]) });
     const create = (name: string, replicas: number, routes: string) => {
@@ -65,12 +74,6 @@ onRealHosts(...needs(["haproxy", "openssl", "chromium"], "traffic to sites"), ()
     });
     onTestFinished(async () => void (await posts.stop()));
 
-    let changes = 0;
-    const changeOtherSite = async (): Promise<void> => {
-      const name = `r${++changes}.sites.test`;
-      await manager.skep(["service", "update", "-d", "--label-add", `skep.http.redirect=${name}`, "other"]);
-      await visitor.untilServed(door, `https://${name}/`);
-    };
     for (let update = 1; update <= updates; update++) {
       const updated = manager.skep(["service", "update", "-q", "--env-add", `VERSION=${update}`, "shop"], slow);
       const reloaded = (async () => {
@@ -102,6 +105,37 @@ onRealHosts(...needs(["haproxy", "openssl", "chromium"], "traffic to sites"), ()
     await expect.poll(() => proxyPids(door), { timeout: 120_000, interval: 500 }).toHaveLength(1);
   });
 
+  // Above 200 requests a second the proxy reuses its connections. Only wrk sends that many on a busy machine.
+  test("updates and reloads lose no POST while the proxy reuses its connections", { timeout: 600_000 }, async () => {
+    const [names, log] = [join(visitor.folder, "hosts"), join(visitor.folder, "wrk.log")];
+    writeFileSync(names, `${door.address} shop.sites.test\n`);
+    await visitor.machine.run(["mount", "--bind", names, "/etc/hosts"]);
+    const paced = ["-s", resolve("bench/support/sites/paced.lua"), "--", "600"];
+    const words = [programPath("wrk"), "-t1", "-c32", "-d600s", "--timeout", "60s", "https://shop.sites.test/"];
+    const client = await visitor.machine.start([...words, ...paced], log);
+    onTestFinished(async () => void (await client.end("SIGKILL")));
+    const reuses = async (): Promise<number> => {
+      const { stdout } = await door.exec([process.execPath, "-e", showStat]);
+      const [head = [], ...rows] = stdout.split("\n").map((line) => line.split(","));
+      const reused = rows.filter(([, server]) => server === "reused");
+      return reused.reduce((all, row) => all + Number(row[head.indexOf("reuse")]), 0);
+    };
+    // Each reload resets the counter.
+    const untilReused = () => expect.poll(reuses, { timeout: 60_000, interval: 500 }).toBeGreaterThan(100);
+    for (let update = 1; update <= Math.min(updates, 3); update++) {
+      await untilReused();
+      await Promise.all([
+        manager.skep(["service", "update", "-q", "--env-add", `REUSE=${update}`, "shop"], slow),
+        changeOtherSite().then(untilReused).then(changeOtherSite),
+      ]);
+    }
+    await untilReused();
+    await client.end("SIGINT");
+    const output = readFileSync(log, "utf8");
+    console.info(output);
+    expect(JSON.parse(output.slice(output.indexOf("{")))).toMatchObject({ failed: 0 });
+  });
+
   test("an upload of 1 GB streams through a small proxy", { timeout: 600_000 }, async () => {
     const file = join(visitor.folder, "upload");
     await visitor.machine.run(["truncate", "-s", "1G", file]);
@@ -123,6 +157,12 @@ onRealHosts(...needs(["haproxy", "openssl", "chromium"], "traffic to sites"), ()
     const command = [process.execPath, "-e", client, visitor.authority.root.certificateFile];
     expect((await visitor.machine.run(command)).stdout).toBe("one\ntwo\nstatus 0\n");
   });
+
+  async function changeOtherSite(): Promise<void> {
+    const name = `r${++changes}.sites.test`;
+    await manager.skep(["service", "update", "-d", "--label-add", `skep.http.redirect=${name}`, "other"]);
+    await visitor.untilServed(door, `https://${name}/`);
+  }
 
   /** Chromium runs in the visitor's network, and trusts the key of the sites' authority. */
   async function openChat() {
