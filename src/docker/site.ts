@@ -18,15 +18,29 @@ export interface SiteRoute {
   readonly Fault?: SiteFault;
   /** Absent: the route has no TLS. */
   readonly Certificate?: SiteCertificate;
-  /** The nodes that serve the route as it is now, and those that should. */
+  /** The nodes that serve the route as it is now, and those that should, also if they are down. */
   readonly Nodes: { readonly Serving: number; readonly Wanted: number };
   /** Of all routes of the service, in the last 20 s. Absent: no proxy has reported. */
   readonly Requests?: { readonly PerSecond: number; readonly ErrorShare: number };
 }
 
 export interface SiteFault {
-  /** `answers`: the last requests all failed. `errors`: most of the recent requests failed. */
-  readonly Kind: "conflict" | "no-proxy" | "proxy" | "certificate" | "tasks" | "answers" | "errors" | "target" | "wait";
+  /**
+   * `answers`: the last requests all failed. `errors`: most of the recent requests failed. `unreachable`: a proxy cannot
+   * connect to the tasks. `unconfirmed`: the route works, but some nodes are down, suspended or unable to serve it.
+   */
+  readonly Kind:
+    | "conflict"
+    | "no-proxy"
+    | "proxy"
+    | "certificate"
+    | "tasks"
+    | "unreachable"
+    | "unconfirmed"
+    | "answers"
+    | "errors"
+    | "target"
+    | "wait";
   /** It follows the URL and a colon. */
   readonly Reason: string;
   /** Absent: the fault ends by itself. */

@@ -6,9 +6,18 @@ export interface ProxyFacts {
   readonly requests: RequestFacts;
   /** The nodes that should serve sites now. */
   proxyNodes(): readonly Node[];
+  /** The other nodes at which clients may arrive. */
+  absentNodes(): readonly AbsentProxy[];
   /** Why the node's proxy serves no site, or not the newest change. Empty: it has reported no fault. */
   faultOf(nodeId: string): string;
-  statesOf(name: string, nodes: readonly Node[]): readonly ProxyState[];
+  /** With a `path`, the states have the `reach` of that route. */
+  statesOf(name: string, nodes: readonly Node[], path?: string): readonly ProxyState[];
+}
+
+export interface AbsentProxy {
+  readonly node: Node;
+  /** `silent`: the node is down or suspended, and its proxy may still serve old routes. */
+  readonly cause: "silent" | "unable";
 }
 
 /** One node's part in one site. */
@@ -18,6 +27,8 @@ export interface ProxyState {
   readonly state: "serving" | "stale" | "waiting" | "failed";
   /** With the remedy. Empty unless the state is `failed`. */
   readonly fault: string;
+  /** Whether the node has not connected to a task yet, or cannot do so. Absent: it connects. */
+  readonly reach?: "unreached" | "unreachable" | undefined;
 }
 
 export interface RequestFacts {

@@ -213,6 +213,8 @@ export class Worker {
       ...modules,
       firewall: call && new SiteFirewall({ ...modules, call, warnings: this.#warnings }),
       ingress: () => (modules.kernel ? this.#networks.ingress : "ready"),
+      hasTasks: (port) => !modules.kernel || this.#networks.hasTasksAt(port),
+      warnings: this.#warnings,
       report: (report) => this.#agent.reportSites(report),
     });
     this.#logs = new LogReaders(options, modules);

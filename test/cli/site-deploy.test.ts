@@ -53,3 +53,43 @@ test("a deploy whose certificate the authority refuses prints the reason, and ex
   expect([exit, err]).toEqual([1, expect.stringMatching(/https:\/\/a.test: it has no certificate: .*block list/)]);
   expect(out.match(/\S+ is served/g)).toEqual(["https://b.test is served"]);
 });
+
+test.each(["powerOff", "pauseDaemon", "stopDaemon"] as const)(
+  "after %s a deploy succeeds, and it and site ls name the node that did not confirm",
+  async (stroke) => {
+    const { cluster, skep, deploy } = await start();
+    const web = (name: string) =>
+      `web: {image: a, deploy: {labels: {skep.http: "${name}:80", skep.http.redirect: www.${name}}}}`;
+    await deploy(web("a.test"));
+    const busy = Object.keys(cluster.spread("shop_web"));
+    const host = cluster.hosts.findLast(({ name }) => !busy.includes(name));
+    await cluster.do(Promise.resolve(host?.[stroke]()));
+    const [all, reason] = [cluster.hosts.length, `${host?.name} did not confirm it, and may serve old routes or none`];
+    const { exit, out } = await deploy(web("b.test"));
+    expect([exit, out]).toEqual([
+      0,
+      expect.stringContaining(`by shop_web on only ${all - 1} of ${all} nodes: ${reason}\n`),
+    ]);
+    expect(out).toContain(`redirects to https://b.test on only ${all - 1} of ${all} nodes`);
+    expect((await skep("site ls")).out).toMatch(new RegExp(`degraded +${all - 1}/${all} .*${reason}`));
+    await skep(`node update --label-add skep.http=off ${host?.name}`);
+    expect((await skep("site ls --format {{.State}}")).out).toBe("ready\nready\n");
+  },
+);
+
+test("the first deploy fails if a proxy cannot connect to the tasks, and the site recovers by itself", async () => {
+  const { cluster, skep, deploy } = await start();
+  const [host] = cluster.hosts;
+  if (host === undefined) throw new Error("the cluster has no host");
+  host.proxy.connections = "lost";
+  const reason = `the proxy on ${host.name} cannot connect to the tasks of shop_web`;
+  expect(await deploy(routed("web", "http://a.test:80"))).toMatchObject({
+    exit: 1,
+    err: expect.stringContaining(reason),
+  });
+  expect((await skep("site ls")).out).toMatch(new RegExp(`degraded +${cluster.hosts.length - 1}/.*${reason}`));
+  expect(host.networkWarnings).toEqual([expect.stringContaining("the tasks of a.test get no answer")]);
+  host.proxy.connections = "connected";
+  await cluster.advance(2_000);
+  expect([(await skep("site ls --format {{.State}}")).out, host.networkWarnings]).toEqual(["ready\n", []]);
+});

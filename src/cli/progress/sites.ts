@@ -10,7 +10,8 @@ const pollMs = 500;
 /** A shorter wait is not worth a line. */
 const tellAfterMs = 2_000;
 /**
- * A program that the deploy has removed may still hold the proxy's ports while it stops.
+ * A program that the deploy has removed may still hold the proxy's ports while it stops, and a node may still adapt to
+ * its firewall.
  * @limit Sites: a command's wait for a proxy that reports a fault
  */
 const proxyFaultWaitMs = 30_000;
@@ -34,7 +35,8 @@ export async function waitForSites(wait: SiteWait): Promise<void> {
   const [startMs, told] = [world.monotonic(), new Set<string>()];
   let routes = routesIn(wait.verdicts);
   const isOpen = ({ State, Fault }: SiteRoute): boolean =>
-    State === "pending" || (Fault?.Kind === "proxy" && world.monotonic() - startMs < proxyFaultWaitMs);
+    State === "pending" ||
+    ((Fault?.Kind === "proxy" || Fault?.Kind === "unreachable") && world.monotonic() - startMs < proxyFaultWaitMs);
   while (routes.some(isOpen) && world.monotonic() - startMs < withinMs) {
     const waiting = world.monotonic() - startMs < tellAfterMs ? [] : routes.filter(isOpen);
     for (const line of waiting.map(faultLine).filter((each) => !told.has(each))) {
@@ -44,7 +46,10 @@ export async function waitForSites(wait: SiteWait): Promise<void> {
     await world.sleep(pollMs, signal);
     routes = routesIn(await poll());
   }
-  const broken = routes.filter(({ State }) => State !== "ready" && State !== "stopped");
+  // A swarm must stay usable while a host is off.
+  const broken = routes.filter(
+    ({ State, Fault }) => State !== "ready" && State !== "stopped" && Fault?.Kind !== "unconfirmed",
+  );
   for (const route of routes.filter((each) => !broken.includes(each))) view.note(readyLine(route));
   if (broken.length === 0) return;
   const lines = broken.flatMap((route) => [
@@ -56,9 +61,10 @@ export async function waitForSites(wait: SiteWait): Promise<void> {
 }
 
 function readyLine(route: SiteRoute): string {
-  const { URL, RedirectTo, ServiceName, Fault } = route;
-  if (Fault) return faultLine(route);
-  return RedirectTo ? `${URL} redirects to ${RedirectTo}` : `${URL} is served by ${ServiceName}`;
+  const { URL, RedirectTo, ServiceName, Nodes, Fault } = route;
+  const line = RedirectTo ? `${URL} redirects to ${RedirectTo}` : `${URL} is served by ${ServiceName}`;
+  if (Fault?.Kind !== "unconfirmed") return Fault ? faultLine(route) : line;
+  return `${line} on only ${Nodes.Serving} of ${Nodes.Wanted} nodes: ${escapeControls(Fault.Reason)}`;
 }
 
 function faultLine({ URL, Fault }: SiteRoute): string {

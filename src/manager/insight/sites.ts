@@ -2,8 +2,9 @@
 
 import { listSome, plural } from "../../base/index.js";
 import type { SiteFault, SiteRoute } from "../../docker/index.js";
-import type { Node, Service } from "../../gen/skep/v1/objects.js";
+import type { Node, Service, Task } from "../../gen/skep/v1/objects.js";
 import {
+  type AbsentProxy,
   type CertificateState,
   isWanted,
   nodeName,
@@ -34,6 +35,8 @@ const recentErrorsMax = 10;
 const recentMs = 20_000;
 /** For this long after the start of a task, a report may still have the requests of the task that it replaced. */
 const handOverMs = 4_000;
+/** For this long after the start of a service's first task, a node may not know the task yet. */
+const spreadMs = 10_000;
 
 interface Judgement {
   readonly State: SiteRoute["State"];
@@ -47,6 +50,7 @@ export class SiteJudge {
   readonly #nowMs: number;
   #sites: ReadonlyMap<string, Site> | undefined;
   #nodes: readonly Node[] | undefined;
+  #absent: readonly AbsentProxy[] | undefined;
 
   /** Without `proxies` no route is ready, because only the leader hears from the nodes. */
   constructor(view: View, proxies: ProxyFacts | undefined, nowMs: number) {
@@ -71,15 +75,20 @@ export class SiteJudge {
   #route(site: Site, claim: ServiceClaim, first: SiteRoute | undefined): SiteRoute {
     const { name, path, service, port, redirectTo, isPlain } = claim;
     this.#nodes ??= this.#proxies?.proxyNodes();
-    const states = this.#nodes && this.#proxies?.statesOf(name, this.#nodes);
+    this.#absent ??= this.#proxies?.absentNodes() ?? [];
+    const states = this.#nodes && this.#proxies?.statesOf(name, this.#nodes, path);
     const certificate = isPlain ? undefined : certificateStateOf(this.#view, site, this.#nowMs);
     const judgements = [
       conflictOf(site, claim),
       certificate && certificateJudgement(certificate),
       proxyJudgement(states),
-      redirectTo === undefined ? this.#serviceJudgement(service) : targetJudgement(first),
+      ...(redirectTo === undefined ? this.#serviceJudgements(service, states ?? []) : [targetJudgement(first)]),
+      absenceJudgement(this.#absent),
     ].filter((each) => each !== undefined);
     const worst = byUrgency.flatMap((state) => judgements.filter(({ State }) => State === state))[0];
+    // Without tasks, no node can connect.
+    const isServing = ({ state, reach }: ProxyState): boolean =>
+      state === "serving" && (reach === undefined || worst?.Fault?.Kind === "tasks");
     const recent = redirectTo === undefined ? this.#proxies?.requests.recentOf(service.id) : undefined;
     return {
       Name: name,
@@ -97,23 +106,28 @@ export class SiteJudge {
           ...(site.secret !== undefined && { Secret: site.secret }),
         },
       }),
-      Nodes: { Serving: states?.filter(({ state }) => state === "serving").length ?? 0, Wanted: states?.length ?? 0 },
+      Nodes: { Serving: states?.filter(isServing).length ?? 0, Wanted: (states?.length ?? 0) + this.#absent.length },
       ...(recent && {
         Requests: { PerSecond: recent.perSecond, ErrorShare: recent.errors / Math.max(1, recent.requests) },
       }),
     };
   }
 
-  #serviceJudgement(service: Service): Judgement | undefined {
+  #serviceJudgements(service: Service, states: readonly ProxyState[]): readonly (Judgement | undefined)[] {
     const view = this.#view;
     const { id, name } = service;
     if (replicasOf(specOf(view, service)) === 0)
-      return fault("stopped", "tasks", `${name} has 0 replicas`, `'skep service scale ${name}=1'`);
+      return [fault("stopped", "tasks", `${name} has 0 replicas`, `'skep service scale ${name}=1'`)];
     const serving = [...view.table("task").by("service", id)].filter(
       (task) => isWanted(task) && isTaskRunning(view, task) && taskSpecOf(view, task).sites !== undefined,
     );
     if (serving.length === 0)
-      return fault("failed", "tasks", `no task of ${name} serves it`, `'skep service explain ${name}'`);
+      return [fault("failed", "tasks", `no task of ${name} serves it`, `'skep service explain ${name}'`)];
+    const isNew = serving.every((task) => this.#nowMs - statusAtMs(task) < spreadMs);
+    return [reachJudgement(name, states, isNew), this.#answerJudgement(service, serving)];
+  }
+
+  #answerJudgement({ id, name }: Service, serving: readonly Task[]): Judgement | undefined {
     const requests = this.#proxies?.requests;
     // Errors from before the newest task say nothing about the tasks that run now.
     const newestMs = serving.reduce((most, task) => Math.max(most, statusAtMs(task)), 0);
@@ -156,7 +170,6 @@ function proxyJudgement(states: readonly ProxyState[] | undefined): Judgement | 
     const remedy = "a node needs Skep 0.4 and overlay networks, and must not have the label skep.http=off";
     return fault("failed", "no-proxy", "no node can run the proxy", remedy);
   }
-  const namesOf = (some: readonly ProxyState[]) => listSome(some.map(({ node }) => nodeName(node)).sort(), 3);
   const waiting = states.filter(({ state }) => state === "waiting" || state === "stale");
   if (waiting.length > 0) return fault("pending", "wait", `waits for the proxy on ${namesOf(waiting)}`);
   const failed = states.filter(({ state }) => state === "failed");
@@ -166,11 +179,42 @@ function proxyJudgement(states: readonly ProxyState[] | undefined): Judgement | 
   return fault(state, "proxy", reason, proxyOffRemedy(failed[0].node));
 }
 
+function reachJudgement(service: string, states: readonly ProxyState[], isNew: boolean): Judgement | undefined {
+  const cut = isNew ? [] : states.filter(({ reach }) => reach === "unreachable");
+  if (cut[0] !== undefined) {
+    const reason = `the proxy on ${namesOf(cut)} cannot connect to the tasks of ${service}`;
+    const remedy = `'skep doctor' on ${nodeName(cut[0].node)}, and 'skep service explain ${service}'`;
+    return fault(cut.length === states.length ? "failed" : "degraded", "unreachable", reason, remedy);
+  }
+  const waiting = states.filter(({ reach }) => reach !== undefined);
+  if (waiting.length === 0) return undefined;
+  return fault("pending", "wait", `waits for the proxy on ${namesOf(waiting)} to reach ${service}`);
+}
+
+function absenceJudgement(absent: readonly AbsentProxy[]): Judgement | undefined {
+  const [silent, unable] = [
+    absent.filter(({ cause }) => cause === "silent"),
+    absent.filter(({ cause }) => cause === "unable"),
+  ];
+  const node = (silent[0] ?? unable[0])?.node;
+  if (node === undefined) return undefined;
+  const reasons = [
+    silent.length > 0 && `${namesOf(silent)} did not confirm it, and may serve old routes or none`,
+    unable.length > 0 && `${namesOf(unable)} cannot run the proxy, which needs Skep 0.4 and overlay networks`,
+  ];
+  const remedy = `'skep node ls' says what is wrong with ${nodeName(node)}; ${proxyOffRemedy(node)}`;
+  return fault("degraded", "unconfirmed", reasons.filter(Boolean).join("; "), remedy);
+}
+
+function namesOf(some: readonly { readonly node: Node }[]): string {
+  return listSome(some.map(({ node }) => nodeName(node)).sort(), 3);
+}
+
 export function proxyOffRemedy(node: Node): string {
   return `if no site's name points at ${nodeName(node)}: 'skep node update --label-add skep.http=off ${nodeName(node)}'`;
 }
 
 function targetJudgement(target: SiteRoute | undefined): Judgement | undefined {
-  if (target === undefined || target.State === "ready") return undefined;
+  if (target === undefined || target.State === "ready" || target.Fault?.Kind === "unconfirmed") return undefined;
   return fault(target.State, "target", `it redirects to ${target.URL}, which is not ready`, target.Fault?.Remedy);
 }

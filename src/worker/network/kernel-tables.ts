@@ -78,6 +78,11 @@ export class KernelTables {
     return this.#interfaces.has(vni);
   }
 
+  /** Whether the balancer has backends for this frontend, as far as the daemon knows. */
+  hasFrontend(frontend: string): boolean {
+    return this.#assumed?.balancer.rules?.frontends.has(frontend) ?? false;
+  }
+
   /** The kernel's error, if it refuses the changes of this network. */
   errorOf(vni: number): string | undefined {
     return this.#failed?.vnis.has(vni) ? this.#failed.reason : undefined;

@@ -114,6 +114,11 @@ export class Networks {
     return network && this.#reconciler.hasInterface(network) ? "ready" : "pending";
   }
 
+  /** Whether the balancer leads connections to this TCP port to a task. */
+  hasTasksAt(port: number): boolean {
+    return this.#reconciler.hasFrontend(`tcp/${port}`);
+  }
+
   /** Loads the node's saved networks. Call it before `run`. */
   recall(networks: readonly LocalNetwork[]): void {
     this.#set.load(networks);

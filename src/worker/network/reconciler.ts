@@ -120,6 +120,10 @@ export class Reconciler {
     return this.#tables.hasInterface(head.vni);
   }
 
+  hasFrontend(frontend: string): boolean {
+    return this.#tables.hasFrontend(frontend);
+  }
+
   /** Runs until the signal is aborted. */
   async run(signal: AbortSignal): Promise<void> {
     const { engine } = this.#modules;

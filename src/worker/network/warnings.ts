@@ -14,7 +14,7 @@ const shownMax = 10;
 const lengthMax = 400;
 
 /** `bridge` is about a network that works, so its texts are only notices. */
-type Kind = "firewall" | "bridge" | "kernel" | "names" | "path" | "port" | "sites";
+type Kind = "firewall" | "bridge" | "kernel" | "names" | "path" | "port" | "proxy" | "sites";
 
 interface WarningsModules {
   readonly log: Log;
@@ -32,13 +32,14 @@ export class Warnings {
     names: [],
     path: [],
     port: [],
+    proxy: [],
     sites: [],
   };
 
   constructor(modules: WarningsModules) {
     this.#modules = modules;
     const help = "Faults of the overlay networks of this node.";
-    // @metric The kind is `firewall`, `kernel`, `names`, `path`, `port`, `sites`, or `bridge` for notices.
+    // @metric The kind is `firewall`, `kernel`, `names`, `path`, `port`, `proxy`, `sites`, or `bridge` for notices.
     this.#count = modules.metrics.gauge("skep_worker_network_warnings", help, ["kind"]);
   }
 

@@ -1,7 +1,7 @@
 // The proxy of simulated hosts and embedded engines. It opens no port.
 
 import type { SiteRequests } from "../../gen/skep/v1/sites.js";
-import type { Proxy, SiteFaults, SiteSet } from "./proxy.js";
+import type { ConnectOutcome, Proxy, SiteFaults, SiteSet } from "./proxy.js";
 import { checkedSites } from "./site-checks.js";
 
 export class MemoryProxy implements Proxy {
@@ -9,6 +9,8 @@ export class MemoryProxy implements Proxy {
   served: SiteSet | undefined;
   /** While it is set, the proxy takes no sites. */
   fault: string | undefined;
+  /** What becomes of connections to the tasks. */
+  connections: ConnectOutcome = "connected";
   readonly #requests: SiteRequests[] = [];
 
   /** Stands for requests that were answered. */
@@ -28,6 +30,10 @@ export class MemoryProxy implements Proxy {
 
   async takeRequests(): Promise<readonly SiteRequests[]> {
     return this.#requests.splice(0);
+  }
+
+  async connect(): Promise<ConnectOutcome> {
+    return this.connections;
   }
 
   async stop(): Promise<void> {

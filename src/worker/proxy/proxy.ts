@@ -14,6 +14,9 @@ export const noSites: SiteSet = { sites: [], certificates: [] };
 /** Why single sites are not served, by name. */
 export type SiteFaults = Readonly<Record<string, string>>;
 
+/** `lost`: no answer came, or the host has refused to send. */
+export type ConnectOutcome = "connected" | "refused" | "lost";
+
 /** It outlives the daemon, but not the machine. Calls do not overlap. */
 export interface Proxy {
   /** The sites that an earlier daemon has left. Never rejects. */
@@ -25,6 +28,8 @@ export interface Proxy {
   serve(set: SiteSet, signal: AbortSignal): Promise<SiteFaults>;
   /** The requests since the last call. It also ends a process that hangs. Never rejects. */
   takeRequests(): Promise<readonly SiteRequests[]>;
+  /** Opens a connection to a hidden port as the proxy does, and closes it. May overlap other calls. Never rejects. */
+  connect(port: number): Promise<ConnectOutcome>;
   /** Ends the proxy, and forgets its sites and keys. */
   stop(): Promise<void>;
   /** Until the signal is aborted, `onEnd` is called when the proxy ends by itself. Aborting leaves the proxy running. */

@@ -6,6 +6,7 @@ import { deepEqual } from "../../model/index.js";
 import type { IngressState } from "../network/index.js";
 import type { SiteFirewall } from "./firewall.js";
 import { noSites, type Proxy, type SiteFaults, type SiteSet } from "./proxy.js";
+import { Reach, type ReachModules } from "./reach.js";
 import { summed } from "./requests.js";
 
 /** Time between two reports of requests. */
@@ -21,7 +22,7 @@ const ingressPollMs = 100;
 const siteFaultsMax = 100;
 const faultLengthMax = 400;
 
-export interface SitesModules extends Omit<World, "metrics"> {
+export interface SitesModules extends Omit<World, "metrics">, Pick<ReachModules, "hasTasks" | "warnings"> {
   /** Absent: the engine is on another host. */
   readonly proxy?: Proxy | undefined;
   /** Absent: the host has no real firewall. */
@@ -35,6 +36,7 @@ export class Sites {
   readonly #modules: SitesModules;
   readonly #wake = new Wake();
   readonly #faultLog: ProblemLog;
+  readonly #reach: Reach;
   /** The parts of a change whose last message has not come yet. */
   #parts: SiteChange[] = [];
   #set = noSites;
@@ -60,6 +62,11 @@ export class Sites {
       recoveryMessage: "sites are served again",
     };
     this.#faultLog = new ProblemLog(texts, modules.log);
+    this.#reach = new Reach({
+      ...modules,
+      connect: async (port) => (await modules.proxy?.connect(port)) ?? "refused",
+      changed: () => this.#wake.notify(),
+    });
   }
 
   get hasAny(): boolean {
@@ -92,6 +99,10 @@ export class Sites {
 
   /** Runs until the signal is aborted. The proxy keeps running. */
   async run(signal: AbortSignal): Promise<void> {
+    await Promise.all([this.#loop(signal), this.#reach.run(signal)]);
+  }
+
+  async #loop(signal: AbortSignal): Promise<void> {
     const { clock, proxy } = this.#modules;
     proxy?.watch(() => this.#wake.notify(), signal);
     if (!this.hasAny) await this.#wake.wait(signal);
@@ -127,6 +138,7 @@ export class Sites {
     const ingress = set.sites.length > 0 ? this.#ingress() : "ready";
     if (this.#fault === "" && ingress === "ready") session.applied = number;
     const fault = this.#fault || (typeof ingress === "object" ? ingress.fault : "");
+    this.#reach.follow(this.#isStarted ? set : noSites);
     if (fault === "") this.#faultLog.recovered();
     else this.#faultLog.failed({ fault });
     this.#report(fault);
@@ -179,6 +191,7 @@ export class Sites {
       applied: this.#session.applied,
       fault: fault.slice(0, faultLengthMax),
       siteFaults: Object.fromEntries(siteFaults.map(([name, text]) => [name, text.slice(0, faultLengthMax)])),
+      ...this.#reach.report,
     };
     if (!counts && deepEqual(state, this.#reported)) return;
     this.#reported = state;

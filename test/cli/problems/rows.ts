@@ -280,6 +280,16 @@ export const rows: Record<KindName, Row> = {
       scene.proxies.proxyNodes = () => [];
     },
   },
+  "site-unreachable": {
+    says: "http://shop.test does not work: the proxy on h2 cannot connect to the tasks of web.",
+    afterMs: 10_000,
+    cause(scene) {
+      putPlainSite(scene);
+      putTask(scene, { task: { status: { state: TaskState.RUNNING, appliedAt: wallTime(scene.nowMs) } } });
+      scene.proxies.statesOf = (_, nodes) =>
+        nodes.map((node) => ({ node, state: "serving", fault: "", reach: "unreachable" }));
+    },
+  },
   "site-errors": {
     says: "http://shop.test does not work: the last requests to web all got a 5xx or no answer.",
     cause(scene) {

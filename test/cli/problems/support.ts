@@ -42,6 +42,7 @@ export async function healthySwarm() {
   const none = { requests: 0, errors: 0 };
   const proxies: SceneWithProxies["proxies"] = {
     proxyNodes: () => [...control.view.table("node").all()].filter(({ id }) => id === workerId),
+    absentNodes: () => [],
     faultOf: () => "",
     statesOf: (_, nodes) => nodes.map((node) => ({ node, state: "serving", fault: "" })),
     requests: {

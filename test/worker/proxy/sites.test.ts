@@ -18,6 +18,8 @@ async function start(proxy = new MemoryProxy()) {
     random: new SeededRandom(1),
     log: silentLog,
     proxy,
+    hasTasks: () => true,
+    warnings: { set: () => undefined },
     ingress: () => node.ingress,
     report: (report) => reports.push(report),
   });
@@ -78,7 +80,7 @@ test("each request is reported once, with the time that the report covers", asyn
   expect(reports.flatMap(({ requests }) => requests)).toEqual([
     { serviceId: "web", isCanary: false, requests: 7, errors: 1 },
   ]);
-  expect(reports.map(({ periodMs }) => periodMs)).toEqual([0, 2_000, 2_000, 2_000, 2_000, 2_000]);
+  expect(reports.map(({ periodMs }) => periodMs)).toEqual([0, 0, 2_000, 2_000, 2_000, 2_000, 2_000]);
 });
 
 test("the next daemon keeps the sites without a leader, and drops them when the node leaves", async () => {

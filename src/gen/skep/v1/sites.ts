@@ -94,6 +94,10 @@ export interface SiteReport {
   readonly requests: readonly SiteRequests[];
   /** The time that `requests` cover. 0: this report has no counts. */
   readonly periodMs: number;
+  /** The hidden ports through which the node has not connected to a task yet. */
+  readonly unreachedPorts: readonly number[];
+  /** The hidden ports through which it has not been able to connect for a while, or for which it knows no task. */
+  readonly unreachablePorts: readonly number[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -608,7 +612,15 @@ export const ProxySettings = {
 };
 
 function createBaseSiteReport(): SiteReport {
-  return { applied: 0, fault: "", siteFaults: {}, requests: [], periodMs: 0 };
+  return {
+    applied: 0,
+    fault: "",
+    siteFaults: {},
+    requests: [],
+    periodMs: 0,
+    unreachedPorts: [],
+    unreachablePorts: [],
+  };
 }
 
 export const SiteReport = {
@@ -628,6 +640,16 @@ export const SiteReport = {
     if (message.periodMs !== 0) {
       writer.uint32(40).uint32(message.periodMs);
     }
+    writer.uint32(50).fork();
+    for (const v of message.unreachedPorts) {
+      writer.uint32(v);
+    }
+    writer.ldelim();
+    writer.uint32(58).fork();
+    for (const v of message.unreachablePorts) {
+      writer.uint32(v);
+    }
+    writer.ldelim();
     writeUnknown(message, writer);
     return writer;
   },
@@ -677,6 +699,40 @@ export const SiteReport = {
 
           message.periodMs = reader.uint32();
           continue;
+        case 6:
+          if (tag === 48) {
+            message.unreachedPorts.push(reader.uint32());
+
+            continue;
+          }
+
+          if (tag === 50) {
+            const end2 = reader.uint32() + reader.pos;
+            while (reader.pos < end2) {
+              message.unreachedPorts.push(reader.uint32());
+            }
+
+            continue;
+          }
+
+          break;
+        case 7:
+          if (tag === 56) {
+            message.unreachablePorts.push(reader.uint32());
+
+            continue;
+          }
+
+          if (tag === 58) {
+            const end2 = reader.uint32() + reader.pos;
+            while (reader.pos < end2) {
+              message.unreachablePorts.push(reader.uint32());
+            }
+
+            continue;
+          }
+
+          break;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -705,6 +761,8 @@ export const SiteReport = {
     );
     message.requests = object.requests?.map((e) => SiteRequests.fromPartial(e)) || [];
     message.periodMs = object.periodMs ?? 0;
+    message.unreachedPorts = object.unreachedPorts?.map((e) => e) || [];
+    message.unreachablePorts = object.unreachablePorts?.map((e) => e) || [];
     return message;
   },
 };

@@ -4,6 +4,7 @@
 import type { Clock } from "../../../base/index.js";
 import { type Node, NodeState, type Service } from "../../../gen/skep/v1/objects.js";
 import {
+  type AbsentProxy,
   deepEqual,
   isProxyOff,
   networkUnsupportedReason,
@@ -50,19 +51,26 @@ export class SiteFeed implements ProxyFacts {
   }
 
   proxyNodes(): readonly Node[] {
-    const isUp = ({ status }: Node): boolean => status?.state !== NodeState.DOWN && !status?.suspended;
     return [...this.#view.table("node").all()].filter((node) => isUp(node) && runsProxy(this.#view, node));
+  }
+
+  absentNodes(): readonly AbsentProxy[] {
+    return [...this.#view.table("node").all()].flatMap((node): AbsentProxy | [] => {
+      if (runsProxy(this.#view, node)) return isUp(node) ? [] : { node, cause: "silent" };
+      return isProxyOff(node) || node.status?.state !== NodeState.READY ? [] : { node, cause: "unable" };
+    });
   }
 
   faultOf(nodeId: string): string {
     return this.#setOf(nodeId)?.report?.fault ?? "";
   }
 
-  statesOf(name: string, nodes = this.proxyNodes()): readonly ProxyState[] {
+  statesOf(name: string, nodes = this.proxyNodes(), path?: string): readonly ProxyState[] {
     const config = this.#current();
     const site = config.sites.get(name);
     return nodes.map((node) => {
-      const { served, report } = this.#setOf(node.id) ?? {};
+      const set = this.#setOf(node.id);
+      const { served, report } = set ?? {};
       const siteFault = report && Object.hasOwn(report.siteFaults, name) ? report.siteFaults[name] : undefined;
       const fault = report?.fault || siteFault;
       if (fault) return { node, state: "failed", fault };
@@ -71,7 +79,8 @@ export class SiteFeed implements ProxyFacts {
         return { node, state: "waiting", fault: "" };
       const { certificateId: id } = site;
       const isNewest = deepEqual(has, site) && deepEqual(served.certificates.get(id), config.certificates.get(id));
-      return { node, state: isNewest ? "serving" : "stale", fault: "" };
+      const route = has.routes.find((each) => each.path === path);
+      return { node, state: isNewest ? "serving" : "stale", fault: "", reach: route && set?.reachOf(route.port) };
     });
   }
 
@@ -107,6 +116,10 @@ export class SiteFeed implements ProxyFacts {
     };
     return !deepEqual(parts(row), parts(previous));
   }
+}
+
+function isUp({ status }: Node): boolean {
+  return status?.state !== NodeState.DOWN && !status?.suspended;
 }
 
 function runsProxy(view: View, node: Node): boolean {

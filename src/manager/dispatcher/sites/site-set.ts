@@ -2,6 +2,7 @@
 // Synchronous; it does not touch the stream.
 
 import { ProxySite, type SiteChange, type SiteReport } from "../../../gen/skep/v1/sites.js";
+import type { ProxyState } from "../../../model/index.js";
 import { emptyConfig, type ProxyConfig } from "./proxy-config.js";
 
 /** As for assignments, a message has at most 64 kB, including its frame. */
@@ -18,6 +19,7 @@ export class SiteSet {
   #unconfirmed: readonly { readonly number: number; readonly config: ProxyConfig }[] = [];
   #served: ProxyConfig | undefined;
   #report: SiteReport | undefined;
+  #reach = new Map<number, ProxyState["reach"]>();
 
   constructor(hasSites: boolean) {
     this.#sent = hasSites ? undefined : emptyConfig;
@@ -32,8 +34,15 @@ export class SiteSet {
     return this.#report;
   }
 
+  reachOf(hiddenPort: number): ProxyState["reach"] {
+    return this.#reach.get(hiddenPort);
+  }
+
   reported(report: SiteReport): void {
-    this.#report = { ...report, requests: [] };
+    this.#report = { ...report, requests: [], unreachedPorts: [], unreachablePorts: [] };
+    this.#reach = new Map();
+    for (const port of report.unreachedPorts) this.#reach.set(port, "unreached");
+    for (const port of report.unreachablePorts) this.#reach.set(port, "unreachable");
     const settled = this.#unconfirmed.filter(({ number }) => number <= report.applied);
     this.#unconfirmed = this.#unconfirmed.slice(settled.length);
     this.#served = settled.at(-1)?.config ?? this.#served;

@@ -14,6 +14,10 @@ export const siteKinds = {
     about: "A route gets no request, because another service has it, or because no node can run the proxy.",
     find: (facts, swarm) => siteFindings(facts, swarm, ["conflict", "no-proxy"]),
   },
+  "site-unreachable": {
+    about: "The proxy of a node cannot connect to the running tasks of a site.",
+    find: (facts, swarm) => siteFindings(facts, swarm, ["unreachable"]),
+  },
   "site-errors": {
     about: "The last requests to a site, or most of its recent requests, got a 5xx or no answer.",
     // The counts are those of the whole service.

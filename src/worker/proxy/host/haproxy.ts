@@ -4,12 +4,13 @@
 import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { mkdir, readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
+import { connect } from "node:net";
 import { join } from "node:path";
 import { type Log, onAbort } from "../../../base/index.js";
 import { type ProxyCertificate, SiteChange, type SiteRequests } from "../../../gen/skep/v1/sites.js";
 import { balancerAddress, uplinkAddress } from "../../network/uplink.js";
 import { controlFile, type ProxyAddresses, type ProxyFacts, proxyFiles } from "../config.js";
-import { noSites, type Proxy, type SiteFaults, type SiteSet } from "../proxy.js";
+import { type ConnectOutcome, noSites, type Proxy, type SiteFaults, type SiteSet } from "../proxy.js";
 import { alertOf, refusedOf, takenPortText } from "../refusals.js";
 import { checkedSites } from "../site-checks.js";
 import { numberOf, Processes } from "./processes.js";
@@ -18,6 +19,8 @@ import { check, findProgram, type Program, programFolders, start } from "./progr
 /** Later releases must read these files, and find the processes as program.ts does. */
 const sitesFile = "sites";
 const digestFile = "digest";
+/** As long as HAProxy waits for one connection. */
+const connectMs = 2_000;
 
 export interface HaproxyOptions {
   /** The folder's path, which may not exist. */
@@ -73,6 +76,15 @@ export class Haproxy implements Proxy {
 
   async takeRequests(): Promise<readonly SiteRequests[]> {
     return (await this.#processes?.takeRequests()) ?? [];
+  }
+
+  connect(port: number): Promise<ConnectOutcome> {
+    const { balancer = balancerAddress, source = uplinkAddress } = this.#options.addresses ?? {};
+    const socket = connect({ host: balancer, port, localAddress: source, timeout: connectMs }).unref();
+    return new Promise<ConnectOutcome>((resolve) => {
+      socket.on("connect", () => resolve("connected")).on("timeout", () => resolve("lost"));
+      socket.on("error", ({ code }: NodeJS.ErrnoException) => resolve(code === "ECONNREFUSED" ? "refused" : "lost"));
+    }).finally(() => socket.destroy());
   }
 
   async stop(): Promise<void> {

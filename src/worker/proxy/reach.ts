@@ -1,0 +1,140 @@
+// Checks that the proxy can reach the tasks of each site, by connecting to the hidden ports as the proxy does. The
+// connections carry no request.
+
+import { type Clock, listSome, sleep, Wake } from "../../base/index.js";
+import type { SiteReport } from "../../gen/skep/v1/sites.js";
+import { uplinkName } from "../network/uplink.js";
+import type { Warnings } from "../network/warnings.js";
+import type { ConnectOutcome, SiteSet } from "./proxy.js";
+
+const tickMs = 250;
+/** @limit Sites: time between two connections with which a node checks a route, at up to 100 routes */
+const recheckMs = 20_000;
+/** With more ports, the checks keep this distance on average. */
+const gapMs = 200;
+const retryMs = 500;
+/** @limit Sites: time without a connection to a route's tasks, after which a node reports a fault */
+const faultMs = 10_000;
+/** After a failure, a check opens this many connections. So one bad task among good ones is no fault. */
+const retryConnections = 3;
+const openChecksMax = 16;
+
+export interface ReachModules {
+  readonly clock: Clock;
+  /** Never rejects. */
+  readonly connect: (port: number) => Promise<ConnectOutcome>;
+  /** Whether the node's balancer has a task for the hidden port. */
+  readonly hasTasks: (port: number) => boolean;
+  readonly warnings: Pick<Warnings, "set">;
+  /** Called when `report` may have changed. */
+  readonly changed: () => void;
+}
+
+interface PortState {
+  /** Of the first site with this port. */
+  name: string;
+  verdict: "unreached" | "reached" | "unreachable";
+  /** `empty`: the balancer has no task. */
+  last: ConnectOutcome | "empty" | undefined;
+  failingSinceMs: number | undefined;
+  /** Infinite during a check. */
+  dueMs: number;
+}
+
+export class Reach {
+  readonly #modules: ReachModules;
+  readonly #wake = new Wake();
+  #set: SiteSet | undefined;
+  #ports = new Map<number, PortState>();
+  #openChecks = 0;
+  #isChanged = false;
+
+  constructor(modules: ReachModules) {
+    this.#modules = modules;
+  }
+
+  get report(): Pick<SiteReport, "unreachedPorts" | "unreachablePorts"> {
+    const portsThatAre = (wanted: PortState["verdict"]): number[] =>
+      [...this.#ports].flatMap(([port, { verdict }]) => (verdict === wanted ? port : []));
+    return { unreachedPorts: portsThatAre("unreached"), unreachablePorts: portsThatAre("unreachable") };
+  }
+
+  follow(set: SiteSet): void {
+    if (set === this.#set) return;
+    const before = this.#ports;
+    [this.#set, this.#ports] = [set, new Map()];
+    for (const { name, routes } of set.sites) {
+      for (const { port } of routes.filter((each) => !this.#ports.has(each.port))) {
+        const fresh = { verdict: "unreached", last: undefined, failingSinceMs: undefined, dueMs: 0 } as const;
+        this.#ports.set(port, Object.assign(before.get(port) ?? { ...fresh }, { name }));
+      }
+    }
+    this.#warn();
+    this.#wake.notify();
+  }
+
+  /** Runs until the signal is aborted. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { clock, changed } = this.#modules;
+    for (;;) {
+      while (this.#ports.size === 0) await this.#wake.wait(signal);
+      this.#startChecks();
+      await sleep(clock, tickMs, signal);
+      if (!this.#isChanged) continue;
+      this.#isChanged = false;
+      this.#warn();
+      changed();
+    }
+  }
+
+  #startChecks(): void {
+    const { clock, hasTasks } = this.#modules;
+    const due: [number, PortState][] = [];
+    for (const [port, state] of this.#ports) {
+      if (!hasTasks(port)) this.#note(state, "empty");
+      else if (state.dueMs <= clock.monotonic()) due.push([port, state]);
+    }
+    due.sort(([, a], [, b]) => a.dueMs - b.dueMs);
+    for (const [port, state] of due.slice(0, openChecksMax - this.#openChecks)) void this.#check(port, state);
+  }
+
+  async #check(port: number, state: PortState): Promise<void> {
+    const { clock, connect } = this.#modules;
+    if (state.last === "empty") {
+      // The new tasks get the whole time.
+      state.failingSinceMs = undefined;
+      if (state.verdict === "unreachable") this.#judge(state, "unreached");
+    }
+    const length = state.failingSinceMs === undefined ? 1 : retryConnections;
+    state.dueMs = Number.POSITIVE_INFINITY;
+    this.#openChecks += 1;
+    const outcomes = await Promise.all(Array.from({ length }, () => connect(port)));
+    this.#openChecks -= 1;
+    const best = (["connected", "refused"] as const).find((each) => outcomes.includes(each)) ?? "lost";
+    this.#note(state, best);
+    state.dueMs = clock.monotonic() + (best === "connected" ? Math.max(recheckMs, this.#ports.size * gapMs) : retryMs);
+  }
+
+  #note(state: PortState, outcome: ConnectOutcome | "empty"): void {
+    const nowMs = this.#modules.clock.monotonic();
+    this.#isChanged ||= state.verdict === "unreachable" && state.last !== outcome;
+    state.last = outcome;
+    if (outcome === "empty" && Number.isFinite(state.dueMs)) state.dueMs = 0;
+    state.failingSinceMs = outcome === "connected" ? undefined : (state.failingSinceMs ?? nowMs);
+    if (state.failingSinceMs === undefined) this.#judge(state, "reached");
+    else if (nowMs - state.failingSinceMs >= faultMs) this.#judge(state, "unreachable");
+  }
+
+  #judge(state: PortState, verdict: PortState["verdict"]): void {
+    this.#isChanged ||= state.verdict !== verdict;
+    state.verdict = verdict;
+  }
+
+  /** A refusal comes from a task, so it is no fault of this node. */
+  #warn(): void {
+    const lost = [...this.#ports.values()].filter(({ verdict, last }) => verdict === "unreachable" && last === "lost");
+    const names = listSome([...new Set(lost.map(({ name }) => name))], 3);
+    const text = `the proxy's connections to the tasks of ${names} get no answer: check that the host's firewall lets packets out through ${uplinkName}, and from skn* to skn*`;
+    this.#modules.warnings.set("proxy", lost.length > 0 ? [text] : []);
+  }
+}
