@@ -93,7 +93,7 @@ export const programs = {
   weed: { conda: "seaweedfs=4", file: "weed" },
   wg: { debian: "wireguard-tools" },
   "wireguard-go": { debian: "wireguard-go" },
-  wrk: { debian: "wrk", only: "bench" },
+  wrk: { debian: "wrk" },
   zsh: { debian: "zsh" },
 };
 
