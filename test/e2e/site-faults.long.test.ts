@@ -61,6 +61,7 @@ onRealHosts(
     });
 
     test("a deploy names a frozen node, whose proxy keeps the old route", async () => {
+      expect(await route("b.test")).toMatchObject({ code: 0 });
       process.kill(Number(h2.daemon.pid), "SIGSTOP");
       const text = expect.stringContaining(
         "http://c.test is served by web on only 1 of 2 nodes: h2 did not confirm it",

@@ -410,6 +410,7 @@ export class SimHost {
         proxy: {
           recall: () => this.proxy.recall(),
           serve: (set) => program.call(() => this.proxy.serve(set)),
+          connect: () => this.proxy.connect(),
           takeRequests: () => program.call(() => this.proxy.takeRequests()),
           stop: () => program.call(() => this.proxy.stop()),
           watch: () => {},

@@ -80,7 +80,8 @@ test("each request is reported once, with the time that the report covers", asyn
   expect(reports.flatMap(({ requests }) => requests)).toEqual([
     { serviceId: "web", isCanary: false, requests: 7, errors: 1 },
   ]);
-  expect(reports.map(({ periodMs }) => periodMs)).toEqual([0, 0, 2_000, 2_000, 2_000, 2_000, 2_000]);
+  // The second report says that the tasks are reached, and the first period ends 2 s after it.
+  expect(reports.map(({ periodMs }) => periodMs)).toEqual([0, 0, 2_350, 2_000, 2_000, 2_000, 2_000]);
 });
 
 test("the next daemon keeps the sites without a leader, and drops them when the node leaves", async () => {
