@@ -183,7 +183,7 @@ function reachJudgement(service: string, states: readonly ProxyState[], isNew: b
   const cut = isNew ? [] : states.filter(({ reach }) => reach === "unreachable");
   if (cut[0] !== undefined) {
     const reason = `the proxy on ${namesOf(cut)} cannot connect to the tasks of ${service}`;
-    const remedy = `'skep doctor' on ${nodeName(cut[0].node)}, and 'skep service explain ${service}'`;
+    const remedy = `'skep doctor' on ${nodeName(cut[0].node)}, and 'skep service logs ${service}'`;
     return fault(cut.length === states.length ? "failed" : "degraded", "unreachable", reason, remedy);
   }
   const waiting = states.filter(({ reach }) => reach !== undefined);
