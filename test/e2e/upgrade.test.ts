@@ -76,6 +76,8 @@ describe.skipIf(!hasRelease(secondRelease))(
     const isOld = ({ skep }: ManagerHost): boolean => skep.program === old;
 
     beforeAll(async () => {
+      // A build blocks this process. Under the load, that would count as a silence of the swarm.
+      releasedProgram(thirdRelease);
       old = releasedProgram(secondRelease);
       all = await startManagers("skep", 5, { program: old });
       await all.form(3);
