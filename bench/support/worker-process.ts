@@ -125,7 +125,7 @@ class Workers {
         metrics: silentMetrics,
         connect: (signal, patience) => connector.connect(signal, patience),
         daemonFacts: () => ({ name, skepVersion: "bench", level, ...(tlsInfo && { tlsInfo }) }),
-        stateChanged: ({ managers }) => connector.setManagers(managers),
+        stateChanged: (state) => connector.follow(state),
         leaderIs: (leader) => connector.leaderIs(leader),
         removed: (message) => console.error(`${name}: ${message}`),
       },

@@ -328,7 +328,7 @@ export class Member {
     // @log This node was upgraded past the releases that run beside 0.1. Containers keep running. Follow `reason`.
     if (reason && !tooOldManagersIn(this.#state)) this.#modules.log.error("the managers are too old", { reason });
     this.#state = state;
-    this.#modules.connector.setManagers(state.managers);
+    this.#modules.connector.follow(state);
     this.#roots.follow(state);
     this.#connected.resolve();
     this.#roleRenewal.reconcile();

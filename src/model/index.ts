@@ -40,7 +40,7 @@ export { deepEqual, isDirty, replacesAllTasks } from "./equal.js";
 export * from "./exec.js";
 export type * from "./forwarded.js";
 export { crashesEngine, validateHealthTest } from "./health.js";
-export { heartbeatMsOf, slackMsOf } from "./heartbeat.js";
+export { heartbeatMsOf, reconnectSpreadMsOf, slackMsOf } from "./heartbeat.js";
 export * from "./home-copy.js";
 export * from "./labels/index.js";
 export { loginAuthFor, loginId, loginServer } from "./login.js";

@@ -86,6 +86,7 @@ export class Agent {
   #sentDisks: DiskReport | undefined;
   #isStopped = false;
   readonly #disconnectLog: ProblemLog;
+  readonly #retry = new ReconnectPolicy();
 
   constructor(options: AgentOptions, modules: AgentModules) {
     this.#options = options;
@@ -109,13 +110,12 @@ export class Agent {
    */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, random } = this.#modules;
-    const retry = new ReconnectPolicy();
     while (!this.#isStopped) {
       this.#acceptedAtMs = undefined;
-      const error = await this.#runSession(retry.timeoutFactor, signal);
+      const error = await this.#runSession(signal);
       signal.throwIfAborted();
       const livedMs = this.#acceptedAtMs === undefined ? 0 : clock.monotonic() - this.#acceptedAtMs;
-      const waitMs = retry.after(this.#handleSessionError(error), livedMs, random);
+      const waitMs = this.#retry.after(this.#handleSessionError(error), livedMs, random);
       this.#disconnectLog.failed({ error: messageOf(error), retryMs: Math.round(waitMs) });
       await sleep(clock, waitMs, signal);
     }
@@ -180,14 +180,15 @@ export class Agent {
   }
 
   /** Runs one session. Resolves with the reason for its end. */
-  async #runSession(timeoutFactor: number, signal: AbortSignal): Promise<unknown> {
+  async #runSession(signal: AbortSignal): Promise<unknown> {
     const { reporter, logs } = this.#modules;
+    const { timeoutFactor, spreadMs } = this.#retry;
     this.#sessionEnded = new Wake();
     try {
       const connection = await this.#modules.connect(signal, timeoutFactor);
       const session = this.#makeSession(connection);
       this.#session = session;
-      return await session.run({ $case: "open", value: this.#openMessage() }, { timeoutFactor, signal });
+      return await session.run({ $case: "open", value: this.#openMessage() }, { timeoutFactor, spreadMs, signal });
     } catch (error) {
       return error;
     } finally {
@@ -223,7 +224,10 @@ export class Agent {
       attachmentsRefused: (refusals) => this.#modules.attachments.refused(refusals),
       assigned,
       acknowledged: (number) => reporter.acknowledge(number),
-      stateChanged,
+      stateChanged: (state) => {
+        this.#retry.spreadMs = state.reconnectSpreadMs ?? 0;
+        stateChanged(state);
+      },
       onRequest: (request) =>
         handleRequest(this.#modules.handlers, request, {
           answer: (answer) => session.send(answer),

@@ -6,8 +6,10 @@
 // lasted.
 // But once a manager has accepted a node, it counts the node as lost after three missed beats. So such an agent must be
 // back before that.
+//
+// In a large swarm the waits grow by the reconnect spread, and the leader's patience grows with them.
 
-import { backoffMs, type Random } from "../base/index.js";
+import { type BackoffOptions, backoffMs, type Random } from "../base/index.js";
 
 /**
  * A new leader gives a node 5 s before its tasks are replaced. The wait and the handshake have to fit into that time.
@@ -29,10 +31,15 @@ const keptFailures = 3;
 /** After a failed try the next one waits this many times as long for an answer. */
 const timeoutFactorMax = 2;
 
+/** A second try waits this share of the reconnect spread, and later ones up to this multiple of it. */
+const spreadShares = { first: 0.25, leaderlessMax: 1, failureMax: 4 };
+
 /** "redirected": to another manager; "leaderless": the manager knows no leader; "failed": everything else. */
 export type SessionEnd = "redirected" | "leaderless" | "failed";
 
 export class ReconnectPolicy {
+  /** The time over which this swarm's nodes spread their reconnects, as the last leader said. */
+  spreadMs = 0;
   #redirects = 0;
   #leaderless = 0;
   #failures = 0;
@@ -49,16 +56,18 @@ export class ReconnectPolicy {
   after(end: SessionEnd, livedMs: number, random: Random): number {
     if (livedMs >= stableSessionMs) this.#reset();
     else if (livedMs > 0) this.#failures = Math.min(this.#failures, keptFailures);
+    // The leader may still be there after a good session, and it does not wait long.
+    const spreadMs = livedMs >= stableSessionMs ? 0 : this.spreadMs;
     switch (end) {
       case "redirected":
         this.#redirects += 1;
         return this.#redirects <= redirectsMax ? 0 : this.after("failed", 0, random);
       case "leaderless":
         this.#leaderless += 1;
-        return backoffMs(leaderlessBackoff, this.#leaderless, random);
+        return backoffMs(withSpread(leaderlessBackoff, spreadMs, spreadShares.leaderlessMax), this.#leaderless, random);
       case "failed":
         this.#failures += 1;
-        return backoffMs(failureBackoff, this.#failures, random);
+        return backoffMs(withSpread(failureBackoff, spreadMs, spreadShares.failureMax), this.#failures, random);
       default:
         return end satisfies never;
     }
@@ -69,4 +78,12 @@ export class ReconnectPolicy {
     this.#leaderless = 0;
     this.#failures = 0;
   }
+}
+
+function withSpread(backoff: BackoffOptions, spreadMs: number, share: number): BackoffOptions {
+  return {
+    ...backoff,
+    firstMs: backoff.firstMs + spreadShares.first * spreadMs,
+    maxMs: backoff.maxMs + share * spreadMs,
+  };
 }

@@ -74,6 +74,14 @@ export interface SessionEvents {
   readonly onLogSubscriptions: (wanted: LogSubscriptions) => void;
 }
 
+interface RunOptions {
+  /** The welcome may take this many times its bound. */
+  readonly timeoutFactor: number;
+  /** The swarm's reconnect spread, which that bound includes. */
+  readonly spreadMs?: number;
+  readonly signal: AbortSignal;
+}
+
 /** A manager refused the session. */
 export class SessionRefused extends SwarmError {
   readonly refusal: Refusal;
@@ -121,16 +129,11 @@ export class AgentSession {
     this.send({ $case: "heartbeat", value: { number: this.#heartbeatNumber, wallMs: this.#clock.now() } });
   }
 
-  /**
-   * Runs the session, and always rejects with the reason. The welcome may take `timeoutFactor` times its bound.
-   */
-  async run(
-    open: AgentMessageBody,
-    { timeoutFactor, signal }: { readonly timeoutFactor: number; readonly signal: AbortSignal },
-  ): Promise<never> {
+  /** Runs the session, and always rejects with the reason. */
+  async run(open: AgentMessageBody, { timeoutFactor, spreadMs = 0, signal }: RunOptions): Promise<never> {
     const unlisten = onAbort(signal, () => this.#failure.reject(signal.reason));
     try {
-      const timeoutMs = timeoutFactor * welcomeTimeoutMs;
+      const timeoutMs = timeoutFactor * (welcomeTimeoutMs + spreadMs);
       this.#timer = this.#clock.after(timeoutMs, () =>
         this.#failure.reject(timeoutError("the manager did not accept the session", timeoutMs)),
       );

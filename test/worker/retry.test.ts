@@ -8,8 +8,9 @@ const earliest = { ...latest, next: () => 0 };
 /** The end of a session, perhaps with the time since its welcome. */
 type End = SessionEnd | readonly [SessionEnd, number];
 
-function waitsAfter(ends: readonly End[], random = latest): number[] {
+function waitsAfter(ends: readonly End[], random = latest, spreadMs = 0): number[] {
   const retry = new ReconnectPolicy();
+  retry.spreadMs = spreadMs;
   return ends.map((end) => {
     const [how, livedMs] = typeof end === "string" ? ([end, 0] as const) : end;
     return Math.round(retry.after(how, livedMs, random));
@@ -57,6 +58,16 @@ const table: readonly { title: string; ends: readonly End[]; waits: readonly num
 describe("an agent that reconnects", () => {
   test.each(table)("$title", ({ ends, waits }) => {
     expect(waitsAfter(ends)).toEqual(waits);
+  });
+
+  test("in a large swarm tries at once after a good session, and then slows down to four spreads", () => {
+    const ends: End[] = [["failed", 5_000], "failed", "failed", "failed", "failed", "failed"];
+    expect(waitsAfter(ends, latest, 10_000)).toEqual([100, 5_200, 10_400, 20_800, 41_600, 43_000]);
+  });
+
+  test("in a large swarm waits at most one spread more for an election", () => {
+    const ends = Array.from({ length: 6 }, () => "leaderless" as const);
+    expect(waitsAfter(ends, latest, 10_000)).toEqual([2_600, 3_900, 5_850, 8_775, 13_000, 13_000]);
   });
 
   test("adds jitter over half of each delay", () => {

@@ -2,7 +2,7 @@
 // in turn.
 
 import { type Clock, Queue, type Random, SwarmError } from "../../base/index.js";
-import { type AgentMessage, type ManagerPeer, RefusalKind } from "../../gen/skep/v1/dispatcher.js";
+import { type AgentMessage, type ManagerPeer, RefusalKind, type SessionState } from "../../gen/skep/v1/dispatcher.js";
 import {
   type Credentials,
   type DispatcherCalls,
@@ -22,6 +22,10 @@ const managersMax = 32;
 const localQueueMax = 10_000;
 /** If a manager has not answered by then, the next one is dialled, too: its machine may be gone. */
 const hedgeDelayMs = 250;
+/** In a large swarm, that delay grows by this share of the reconnect spread. */
+const hedgeSpreadShare = 0.1;
+/** The waits within a dial double with each dial that brought no session, up to this many times. */
+const doublingsMax = 3;
 
 interface LocalLeader {
   readonly dispatcher: DispatcherCalls;
@@ -51,6 +55,9 @@ export class Connector {
   #leader: string | undefined;
   /** The manager of the last session. */
   #last: string | undefined;
+  #spreadMs = 0;
+  /** The dials since a leader last sent its state. */
+  #dials = 0;
 
   constructor(managers: readonly string[], modules: ConnectorModules) {
     this.#managers = managers;
@@ -71,6 +78,13 @@ export class Connector {
   leaderIs(addr: string): void {
     this.#leader = addr === "" ? undefined : addr;
     if (this.#last !== undefined && addr === "") this.#moveToEnd(this.#last);
+  }
+
+  /** The leader sent its state. */
+  follow({ managers, reconnectSpreadMs = 0 }: Pick<SessionState, "managers" | "reconnectSpreadMs">): void {
+    this.#spreadMs = reconnectSpreadMs;
+    this.#dials = 0;
+    this.setManagers(managers);
   }
 
   /**
@@ -117,17 +131,24 @@ export class Connector {
 
   async #dial(signal: AbortSignal, delayFactor: number): Promise<Connection> {
     const { clock, credentials, open = openSession } = this.#modules;
-    const addrs = this.#candidates();
+    const spreadMs = this.#spreadMs * 2 ** Math.min(this.#dials, doublingsMax);
+    const { addrs, holdMs } = this.#nextDial();
+    this.#dials += 1;
     if (addrs.length === 0) throw new SwarmError("Unavailable", "no other manager of the swarm is known");
     let isLeaderless = false;
     const redirect = new AbortController();
     try {
       const { addr, opened } = await hedgedDial(addrs, {
         clock,
-        hedgeDelayMs: delayFactor * hedgeDelayMs,
+        hedgeDelayMs: delayFactor * hedgeDelayMs + hedgeSpreadShare * spreadMs,
+        spreadMs,
+        holdMs,
         signal: AbortSignal.any([signal, redirect.signal]),
         open: (each, until) =>
-          open({ addr: each, credentials: credentials() }, { clock, signal: until, currentCredentials: credentials }),
+          open(
+            { addr: each, credentials: credentials() },
+            { clock, signal: until, currentCredentials: credentials, extraMs: spreadMs },
+          ),
         failed: (each, error) => {
           isLeaderless ||= error instanceof NotTheLeader && error.leaderAddr === "";
           return this.#onDialFailed(each, error);
@@ -137,6 +158,7 @@ export class Connector {
       return watchWelcome(opened, {
         clock,
         signal,
+        spreadMs,
         addr,
         others: this.#candidates().filter((each) => each !== addr),
         leaderAt: (other, until) => this.#leaderAt(other, until),
@@ -145,6 +167,17 @@ export class Connector {
     } catch (error) {
       throw isLeaderless && !signal.aborted ? noLeaderError() : error;
     }
+  }
+
+  /**
+   * When a session ends in a large swarm, its manager is dialled at once, because only this node may have lost it. If
+   * that manager is gone, all nodes have lost it. So each asks the others at a random moment within the spread.
+   */
+  #nextDial(): { readonly addrs: readonly string[]; readonly holdMs: number } {
+    const { own, random } = this.#modules;
+    const isSpread = this.#dials === 0 && this.#spreadMs > 0 && own().addr === "";
+    if (!isSpread || this.#last === undefined) return { addrs: this.#candidates(), holdMs: 0 };
+    return { addrs: [...new Set([this.#last, ...this.#candidates()])], holdMs: random.next() * this.#spreadMs };
   }
 
   /** The leader according to the manager at `addr`; "" if it knows none, or does not answer. */

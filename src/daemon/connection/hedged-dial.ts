@@ -4,8 +4,10 @@
 // An address that fails may name the right one. That is dialled next, and a dial to it that is under way continues,
 // because it may have to accept many others first. A frozen process accepts a connection too, and never answers. So
 // while a dial is under way, the rest are asked again from time to time: another leader may have been elected.
+//
+// Each dial that reaches a manager costs it a handshake. So a large swarm asks less often, and not all nodes at once.
 
-import type { Clock, Timer } from "../../base/index.js";
+import { type Clock, onAbort, type Timer } from "../../base/index.js";
 
 /**
  * The target of a redirect gets this many times the usual wait before the others are asked again. The wait then doubles
@@ -29,6 +31,10 @@ export interface HedgedDialOptions<Opened extends Closable> {
   readonly clock: Clock;
   /** After this time without an answer the next address is dialled, too. */
   readonly hedgeDelayMs: number;
+  /** The swarm's reconnect spread. It is added to the longest wait before another address is asked. */
+  readonly spreadMs?: number;
+  /** Until then, only the first address is dialled, even if it fails. */
+  readonly holdMs?: number;
   /** Aborting it also ends the opened connection. */
   readonly signal: AbortSignal;
   /** It must have a bound of its own. */
@@ -53,7 +59,7 @@ export function hedgedDial<Opened extends Closable>(
   addrs: readonly string[],
   options: HedgedDialOptions<Opened>,
 ): Promise<HedgedDialResult<Opened>> {
-  return new Promise((resolve, reject) => new HedgedDialer(addrs, options, resolve, reject).next());
+  return new Promise((resolve, reject) => new HedgedDialer(addrs, options, resolve, reject).start());
 }
 
 class HedgedDialer<Opened extends Closable> {
@@ -69,6 +75,8 @@ class HedgedDialer<Opened extends Closable> {
   #redirects = 0;
   #retryRounds = 0;
   #hedgeTimer: Timer | undefined;
+  /** Present while only the first address may be dialled. `isDue`: the next dial waits for its end. */
+  #hold: { readonly cancel: () => void; isDue: boolean } | undefined;
   #isDone = false;
 
   constructor(
@@ -83,8 +91,28 @@ class HedgedDialer<Opened extends Closable> {
     this.#reject = reject;
   }
 
+  start(): void {
+    const { clock, signal, holdMs = 0 } = this.#options;
+    this.#next();
+    if (holdMs === 0 || signal.aborted) return;
+    const timer = clock.after(holdMs, () => this.#endHold());
+    const unlisten = onAbort(signal, () => this.#endHold());
+    const cancel = (): void => {
+      timer.cancel();
+      unlisten();
+    };
+    this.#hold = { cancel, isDue: false };
+  }
+
+  #endHold(): void {
+    const hold = this.#hold;
+    this.#hold = undefined;
+    hold?.cancel();
+    if (hold?.isDue) this.#next();
+  }
+
   /** Dials the next address, if any is left. */
-  next(): void {
+  #next(): void {
     const [addr] = this.#remaining;
     if (addr !== undefined) this.#dial(addr);
   }
@@ -92,6 +120,11 @@ class HedgedDialer<Opened extends Closable> {
   #dial(addr: string): void {
     const { signal, open } = this.#options;
     this.#remaining = this.#remaining.filter((each) => each !== addr);
+    if (this.#hold) {
+      this.#hold.isDue = true;
+      this.#remaining = [addr, ...this.#remaining];
+      return;
+    }
     const own = new AbortController();
     this.#inFlight.set(addr, own);
     this.#armHedgeTimer();
@@ -113,7 +146,7 @@ class HedgedDialer<Opened extends Closable> {
     this.#failed = [...this.#failed, addr];
     const redirectAddr = this.#options.failed(addr, error);
     if (redirectAddr && this.#followRedirect(redirectAddr)) return;
-    if (this.#remaining.length > 0) return this.next();
+    if (this.#remaining.length > 0) return this.#next();
     const isWorthWaiting = this.#inFlight.size > 0 && (redirectAddr !== "" || this.#isDialingRedirect);
     if (isWorthWaiting) return this.#armHedgeTimer(true);
     this.#end();
@@ -137,10 +170,11 @@ class HedgedDialer<Opened extends Closable> {
 
   /** `isLong`: a dial under way is the best hope, so the others are left alone for longer. */
   #armHedgeTimer(isLong = this.#isDialingRedirect): void {
-    const { clock, hedgeDelayMs } = this.#options;
+    const { clock, hedgeDelayMs, spreadMs = 0 } = this.#options;
     const times = isLong ? redirectDelayFactor * 2 ** this.#retryRounds : 1;
     this.#hedgeTimer?.cancel();
-    this.#hedgeTimer = clock.after(Math.min(times * hedgeDelayMs, hedgeDelayMaxMs), () => this.#onHedgeTimeout());
+    const delayMs = Math.min(times * hedgeDelayMs, hedgeDelayMaxMs + spreadMs);
+    this.#hedgeTimer = clock.after(delayMs, () => this.#onHedgeTimeout());
   }
 
   #onHedgeTimeout(): void {
@@ -149,11 +183,12 @@ class HedgedDialer<Opened extends Closable> {
       this.#remaining = this.#failed;
       this.#failed = [];
     }
-    this.next();
+    this.#next();
   }
 
   #end(winner?: string): void {
     this.#isDone = true;
+    this.#hold?.cancel();
     this.#hedgeTimer?.cancel();
     for (const [addr, dial] of this.#inFlight)
       if (addr !== winner) dial.abort(new Error("another manager answered first"));

@@ -11,6 +11,8 @@ const pollIntervalMs = 1_500;
 
 interface WelcomeWatch {
   readonly clock: Clock;
+  /** The swarm's reconnect spread, which is added to the time between two questions. */
+  readonly spreadMs: number;
   /** The manager of the connection. */
   readonly addr: string;
   /** The managers that are asked, one after the other. */
@@ -42,11 +44,11 @@ export function watchWelcome(connection: Connection, watch: WelcomeWatch): Conne
 
 /** Rejects with the signal's reason. */
 async function pollOtherManagers(
-  { clock, addr, others, leaderAt, end }: WelcomeWatch,
+  { clock, spreadMs, addr, others, leaderAt, end }: WelcomeWatch,
   signal: AbortSignal,
 ): Promise<never> {
   for (let at = 0; ; at += 1) {
-    await sleep(clock, pollIntervalMs, signal);
+    await sleep(clock, pollIntervalMs + spreadMs, signal);
     void leaderAt(others[at % others.length] ?? "", signal).then((leaderAddr) => {
       if (signal.aborted || leaderAddr === "" || leaderAddr === addr) return;
       end(new SessionRefused({ kind: RefusalKind.NOT_LEADER, message: "another manager leads now", leaderAddr }));

@@ -21,7 +21,7 @@ import { NodeCalls } from "./node-calls.js";
 import { NodeRows } from "./node-rows.js";
 import { findNodesToOrphan, orphanBatch } from "./orphans.js";
 import { revisionToPull } from "./pre-pulls.js";
-import { heartbeatPeriodMs, SessionStates } from "./session-state.js";
+import { heartbeatPeriodMs, reconnectSpreadMs, SessionStates } from "./session-state.js";
 import { Sessions } from "./sessions.js";
 import { SiteFeed } from "./sites/feed.js";
 import { StatusReports } from "./status-reports.js";
@@ -55,7 +55,7 @@ export class Dispatcher {
   readonly sites: SiteFeed;
   readonly #modules: DispatcherModules;
   readonly #wakeup = new Wake();
-  readonly #liveness = new Liveness();
+  readonly #liveness = new Liveness(() => reconnectSpreadMs(this.#modules.store));
   readonly #rows: NodeRows;
   readonly #reports: StatusReports;
   readonly #states: SessionStates;

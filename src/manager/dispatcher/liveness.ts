@@ -31,7 +31,9 @@ const arrivalGraceMs = 3_000;
  */
 const massFailureGraceMs = 15_000;
 /** A new leader may need this long for each node: its handshake, its tasks and their statuses. */
-const reconnectPerNodeMs = 40;
+const reconnectPerNodeMs = 100;
+/** A node waits for one reconnect spread before it looks for a leader, and for another one if that try fails. */
+const spreadsPerReconnect = 2;
 /** With fewer nodes than this, silence of most of them is not treated as one event. */
 const massFailureNodesMin = 4;
 
@@ -45,22 +47,35 @@ export class Liveness {
   #lastArrivalMs = Number.NEGATIVE_INFINITY;
   /** No node is lost before this time, because the agents are looking for this leader again. */
   #reconnectedMs = Number.NEGATIVE_INFINITY;
+  readonly #spreadMs: () => number;
+
+  /** `spreadMs` gives the time over which the nodes of this swarm spread their reconnects. */
+  constructor(spreadMs: () => number = () => 0) {
+    this.#spreadMs = spreadMs;
+  }
 
   /** For a new leader: the status in the node's row is trusted until the node's grace is over. */
   expect(node: Node, now: { readonly ms: number; readonly wallMs: number }, periodMs: number): void {
     const { status } = node;
     if (this.#nodes.has(node.id) || status?.state !== NodeState.READY) return;
-    const graceMs = graceBeats * periodMs + newLeaderMs;
+    const graceMs = this.#reconnectGraceMs(periodMs);
     const presence = isRestarting(status)
       ? restartingFromStatus(status, now, graceMs, periodMs)
       : expected(now.ms, graceMs);
     this.#nodes.set(node.id, presence);
   }
 
-  /** any → present, with what the agent says of its engine. */
+  /**
+   * any → present, with what the agent says of its engine. A node that was too slow for its last session has longer for
+   * its first heartbeat. Otherwise it could lose one session after the other, each at the cost of a handshake.
+   */
   open(nodeId: string, nowMs: number, periodMs: number, engine: EngineHealth | undefined): void {
-    if (this.#nodes.get(nodeId)?.kind === "expected") this.#lastArrivalMs = nowMs;
-    this.#nodes.set(nodeId, present(nowMs, graceBeats * periodMs, engineOutage(engine, nowMs, periodMs)));
+    const before = this.#nodes.get(nodeId);
+    if (before?.kind === "expected") this.#lastArrivalMs = nowMs;
+    const usualMs = graceBeats * periodMs;
+    const wasSilent = before?.kind === "lost" && before.isSilent;
+    const graceMs = wasSilent ? this.#longGraceMs(usualMs) : usualMs + this.#spreadMs();
+    this.#nodes.set(nodeId, present(nowMs, graceMs, engineOutage(engine, nowMs, periodMs)));
   }
 
   /** Returns how long the node was silent. Undefined: the node counts as gone, so its beat does not count. */
@@ -129,7 +144,7 @@ export class Liveness {
    * old heartbeats, which are read only now, do not shorten it.
    */
   awaitReconnects(nowMs: number, stallMs: number, periodMs: number): void {
-    if (stallMs >= (graceBeats - 1) * periodMs) this.#reconnectedMs = nowMs + graceBeats * periodMs + newLeaderMs;
+    if (stallMs >= (graceBeats - 1) * periodMs) this.#reconnectedMs = nowMs + this.#reconnectGraceMs(periodMs);
   }
 
   /**
@@ -160,12 +175,23 @@ export class Liveness {
     return this.#nodes.get(nodeId)?.kind === "lost";
   }
 
+  /** The time in which a node notices that its leader is gone, and finds the next one. */
+  #reconnectGraceMs(periodMs: number): number {
+    return graceBeats * periodMs + newLeaderMs + spreadsPerReconnect * this.#spreadMs();
+  }
+
+  /** The grace of a node whose silence is probably the fault of an overload or of this leader. */
+  #longGraceMs(usualMs: number): number {
+    return Math.max(massFailureGraceMs, 2 * usualMs) + spreadsPerReconnect * this.#spreadMs();
+  }
+
   /** While nodes still come to a new leader one after the other, the waiting ones are not lost. */
   #dueMs(presence: Exclude<Presence, { readonly kind: "lost" }>): number {
     const dueMs = Math.max(presence.dueMs, this.#reconnectedMs);
     if (presence.kind !== "expected") return dueMs;
     const longestMs = Math.max(massFailureGraceMs, this.#nodes.size * reconnectPerNodeMs);
-    return Math.max(dueMs, Math.min(this.#lastArrivalMs + arrivalGraceMs, presence.lastBeatMs + longestMs));
+    const afterArrivalMs = this.#lastArrivalMs + arrivalGraceMs + this.#spreadMs();
+    return Math.max(dueMs, Math.min(afterArrivalMs, presence.lastBeatMs + longestMs));
   }
 
   /**
@@ -194,11 +220,11 @@ export class Liveness {
     return first;
   }
 
-  /** Gives silent nodes the longer grace, `massFailureGraceMs`, until their next beat. */
+  /** Gives silent nodes the long grace until their next beat. */
   #extendGrace(nowMs: number): void {
     for (const [nodeId, presence] of this.#nodes) {
       if (!isHeartbeating(presence) || presence.hasExtendedGrace || !isSilent(presence, nowMs)) continue;
-      const dueMs = presence.lastBeatMs + Math.max(massFailureGraceMs, 2 * graceOf(presence));
+      const dueMs = presence.lastBeatMs + this.#longGraceMs(graceOf(presence));
       this.#nodes.set(nodeId, { ...presence, dueMs, hasExtendedGrace: true });
     }
   }

@@ -4,7 +4,7 @@
 import { type WallTime, wallTime } from "../../base/index.js";
 import type { ManagerPeer, SessionState } from "../../gen/skep/v1/dispatcher.js";
 import { stateForNodes } from "../../migration/model/index.js";
-import { deepEqual, heartbeatMsOf, trustedRoots } from "../../model/index.js";
+import { deepEqual, heartbeatMsOf, reconnectSpreadMsOf, trustedRoots } from "../../model/index.js";
 import { newestLevel, onlyCopiesOn, type View } from "../../store/index.js";
 
 /** The mean time between two renewals after a new root. So the leader has time for heartbeats in a large swarm. */
@@ -13,6 +13,11 @@ const renewalGapMs = 50;
 /** The time between two heartbeats. */
 export function heartbeatPeriodMs(view: View): number {
   return heartbeatMsOf(view.cluster?.spec, view.table("node").size);
+}
+
+/** The time over which the nodes come to a new leader. */
+export function reconnectSpreadMs(view: View): number {
+  return reconnectSpreadMsOf(view.table("node").size);
 }
 
 type Shared = Omit<SessionState, "node" | "onlyCopies">;
@@ -53,12 +58,14 @@ export class SessionStates {
 function sharedState(view: View, managers: readonly ManagerPeer[]): Shared {
   const { cluster } = view;
   const heartbeatPeriod: WallTime = wallTime(heartbeatPeriodMs(view));
+  const spreadMs = reconnectSpreadMs(view);
   return {
     managers,
     rootCa: cluster?.rootCa ? trustedRoots(cluster.rootCa) : "",
     ...(cluster?.rootCa?.rotation && { renewalSpreadMs: view.table("node").size * renewalGapMs }),
     certificateGeneration: cluster?.spec?.ca?.forceRotate ?? 0,
     heartbeatPeriod,
+    ...(spreadMs > 0 && { reconnectSpreadMs: spreadMs }),
     ...(cluster?.spec?.diskLimit && { diskLimit: cluster.spec.diskLimit }),
     moveIn: cluster?.moveIn && stateForNodes(view.table("service").all()),
     level: cluster?.level || newestLevel,

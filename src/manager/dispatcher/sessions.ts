@@ -41,8 +41,8 @@ import { heartbeatPeriodMs, type SessionStates } from "./session-state.js";
 import type { SiteFeed } from "./sites/feed.js";
 import type { StatusReports } from "./status-reports.js";
 
-/** The first message of an agent must come within this time. */
-const openTimeoutMs = 5_000;
+/** The first message of an agent must come within this time. It is long, so that a slow agent keeps its handshake. */
+const openTimeoutMs = 30_000;
 /**
  * The maximum number of open streams, including those that have not identified themselves.
  * @limit Nodes: connected nodes; docs/reference/benchmarks.md#size gives the size that is known to recover
@@ -217,13 +217,13 @@ export class Sessions {
 
   /** First stores what the agent says of its node, then counts the node as present. Its grace begins again then. */
   async #welcome(session: Session, peer: SessionPeer, open: AgentOpen): Promise<void> {
-    const { rows, liveness, clock, store } = this.#modules;
+    const { rows, liveness, clock } = this.#modules;
     const addr =
       open.advertiseAddr === "" ? peer.address : (splitHostPort(open.advertiseAddr, 0)?.host ?? open.advertiseAddr);
     try {
       const isNode = await rows.write(session.nodeId, { description: open.description, addr });
       if (!isNode) this.endRemoved(session.nodeId);
-      if (!session.isOver) liveness.beat(session.nodeId, clock.monotonic(), heartbeatPeriodMs(store));
+      if (!session.isOver) liveness.recordActivity(session.nodeId, clock.monotonic());
     } catch (error) {
       if (error instanceof NotLeader) session.refuse(notLeading);
       else throw error;

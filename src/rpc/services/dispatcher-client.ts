@@ -47,6 +47,8 @@ interface SessionModules {
   readonly signal: AbortSignal;
   /** The credentials for later streams. A session may outlive its certificate and its root. */
   readonly currentCredentials?: () => Credentials;
+  /** The manager has this much more time to accept. */
+  readonly extraMs?: number;
 }
 
 type Stream = ClientDuplexStream<AgentMessage, ManagerMessage>;
@@ -57,7 +59,7 @@ type Stream = ClientDuplexStream<AgentMessage, ManagerMessage>;
  */
 export async function openSession(
   { addr, credentials }: ManagerTarget,
-  { clock, signal, currentCredentials = () => credentials }: SessionModules,
+  { clock, signal, currentCredentials = () => credentials, extraMs = 0 }: SessionModules,
 ): Promise<SessionStream> {
   signal.throwIfAborted();
   const client = clientTo(DispatcherClient, addr, { as: credentials });
@@ -79,8 +81,9 @@ export async function openSession(
   try {
     // The manager's first sign: it accepted the call.
     const accepted = new Promise((resolve) => stream.once("metadata", resolve));
-    const timeout = () => new SwarmError("Unavailable", `${addr} did not answer within ${openMs / 1000} s`);
-    await orTimeout(clock, openMs, orAborted(accepted, abortController.signal), timeout);
+    const withinMs = openMs + extraMs;
+    const timeout = () => new SwarmError("Unavailable", `${addr} did not answer within ${withinMs / 1000} s`);
+    await orTimeout(clock, withinMs, orAborted(accepted, abortController.signal), timeout);
   } catch (error) {
     end(error);
     if (error instanceof NodeRemoved) return removedSession(error);

@@ -42,7 +42,7 @@ function aConnector(
     await connector.connect(new AbortController().signal, 1).catch((error: unknown) => failures.push(error));
     return [...dialled];
   };
-  return { connector, connect, down, following, failures, remembered };
+  return { clock, dialled, connector, connect, down, following, failures, remembered };
 }
 
 describe("an agent looks for its leader", () => {
@@ -120,6 +120,38 @@ describe("an agent looks for its leader", () => {
     });
     const count = (order: string): number => first.filter((each) => each === order).length;
     for (const order of ["abc", "bca", "cab"]) expect(count(order)).toBeGreaterThan(70);
+  });
+});
+
+describe("in a large swarm, an agent whose session ended", () => {
+  const managers = ["a", "b", "c"].map((addr) => ({ nodeId: addr, addr }));
+  const halfway = { next: () => 0.5, bytes: () => new Uint8Array() };
+
+  async function afterASession(own?: { addr: string; leaderAddr: string }) {
+    const agent = aConnector(["c", "a", "b"], own, halfway);
+    (await agent.connector.connect(new AbortController().signal, 1)).close();
+    agent.connector.follow({ managers, reconnectSpreadMs: 10_000 });
+    return agent;
+  }
+
+  test("returns to its leader at once", async () => {
+    expect(await (await afterASession()).connect()).toEqual(["c"]);
+  });
+
+  test("asks the other managers at a random moment within the spread, if its leader is gone", async () => {
+    const { clock, dialled, connect, down } = await afterASession();
+    down.add("c");
+    const connecting = connect();
+    await clock.advance(4_999);
+    expect(dialled).toEqual(["c"]);
+    await clock.advance(1);
+    expect(await connecting).toEqual(["c", "a"]);
+  });
+
+  test("does not wait if its node is a manager", async () => {
+    const { connect, down } = await afterASession({ addr: "b", leaderAddr: "" });
+    down.add("c");
+    expect(await connect()).toEqual(["c", "a"]);
   });
 });
 

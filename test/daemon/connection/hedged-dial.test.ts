@@ -14,7 +14,7 @@ class Refusal extends Error {
 /** What an address does when it is dialled: it opens or refuses after some time, or never answers. */
 type Answer = { readonly opensMs: number } | { readonly refusesMs: number; readonly names?: string } | "silent";
 
-function dialling(answers: Readonly<Record<string, Answer | readonly Answer[]>>) {
+function dialling(answers: Readonly<Record<string, Answer | readonly Answer[]>>, holdMs = 0) {
   const clock = new VirtualClock();
   const dialled: string[] = [];
   const failures: string[] = [];
@@ -36,6 +36,7 @@ function dialling(answers: Readonly<Record<string, Answer | readonly Answer[]>>)
   const result = hedgedDial(Object.keys(answers), {
     clock,
     hedgeDelayMs: 250,
+    holdMs,
     signal: signal.signal,
     open,
     failed: (addr, error) => {
@@ -178,5 +179,20 @@ describe("a manager named by a redirect", () => {
     await clock.advance(300);
     expect(await caught).toBe("b refused");
     expect(dropped).toEqual(["a"]);
+  });
+});
+
+describe("a dial that holds the other managers back for 4 s", () => {
+  const [b, c] = [{ opensMs: 5 }, { opensMs: 5 }];
+  test.each<{ title: string; a: Answer; dials: string[] }>([
+    { title: "uses the first manager at once", a: { opensMs: 900 }, dials: ["a@0"] },
+    { title: "waits after a refusal", a: { refusesMs: 1 }, dials: ["a@0", "b@4000"] },
+    { title: "waits after silence", a: "silent", dials: ["a@0", "b@4000"] },
+    { title: "follows a redirect only then", a: { refusesMs: 1, names: "c" }, dials: ["a@0", "c@4000"] },
+  ])("$title", async ({ a, dials }) => {
+    const { result, clock, dialled } = dialling({ a, b, c }, 4_000);
+    await clock.finish(result, 5_000, "the dial");
+    expect(dialled).toEqual(dials);
+    expect(clock.pending).toBe(0);
   });
 });

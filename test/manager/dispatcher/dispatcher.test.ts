@@ -280,7 +280,7 @@ describe("a session", () => {
     const wrong = dispatcher.session(peer, says, new AbortController().signal).next();
     await expect(wrong).rejects.toThrow("a session must begin with the agent's list of tasks");
     const waiting = dispatcher.session(peer, new Queue("silence", 1), new AbortController().signal).next();
-    await expect(clock.finish(waiting, 6_000)).rejects.toThrow("the agent sent nothing for 5 s");
+    await expect(clock.finish(waiting, 31_000)).rejects.toThrow("the agent sent nothing for 30 s");
     await leader.stop();
   });
 });

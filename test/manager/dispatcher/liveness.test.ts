@@ -54,6 +54,15 @@ describe("a silent node", () => {
     expect(liveness.verdict("a", 3_002)).toEqual({ state: NodeState.READY, message: "", suspended: false });
   });
 
+  test("that comes back has 15 s for its first heartbeat, and three periods after it", () => {
+    const liveness = liveNodes("slow", "dead");
+    liveness.judge(3_000);
+    for (const nodeId of ["slow", "dead"]) liveness.open(nodeId, 4_000, periodMs, undefined);
+    expect(lostAt(liveness, every(250, 4_000, 12_000))).toEqual({});
+    beatAll(liveness, 12_000, "slow");
+    expect(lostAt(liveness, every(250, 12_000, 30_000))).toEqual({ slow: 15_000, dead: 19_000 });
+  });
+
   test("is lost three periods after its last message of any kind", () => {
     const liveness = liveNodes("a");
     beatAll(liveness, 700, "a");
@@ -216,6 +225,30 @@ describe("a new leader", () => {
   });
 });
 
+describe("in a swarm with a reconnect spread of 10 s", () => {
+  const aLargeSwarm = (): Liveness => new Liveness(() => 10_000);
+
+  test("a new leader waits two spreads longer", () => {
+    const liveness = aLargeSwarm();
+    liveness.expect(aNode({ id: "a" }), { ms: 0, wallMs: 0 }, periodMs);
+    expect(lostAt(liveness, every(250, 0, 60_000))).toEqual({ a: 25_000 });
+  });
+
+  test("a new session has one spread more for its first heartbeat, and none for the next", () => {
+    const liveness = aLargeSwarm();
+    for (const nodeId of ["a", "b"]) liveness.open(nodeId, 0, periodMs, undefined);
+    beatAll(liveness, 0, "b");
+    expect(lostAt(liveness, every(250, 0, 60_000))).toEqual({ a: 13_000, b: 3_000 });
+  });
+
+  test("nodes that fall silent together have two spreads more", () => {
+    const [liveness, nodeIds] = [aLargeSwarm(), ["a", "b", "c", "d"]];
+    for (const nodeId of nodeIds) liveness.open(nodeId, 0, periodMs, undefined);
+    beatAll(liveness, 0, ...nodeIds);
+    expect(Object.values(lostAt(liveness, every(250, 0, 60_000)))).toEqual(nodeIds.map(() => 35_000));
+  });
+});
+
 describe("an engine that does not answer", () => {
   test("suspends its node, which is lost after 15 s despite its heartbeats", () => {
     const liveness = liveNodes("a");
@@ -292,12 +325,12 @@ describe("a goodbye", () => {
 
 test.each([
   [100, 15_000],
-  [1_000, 40_000],
+  [1_000, 100_000],
 ])("while %i nodes return one by one, a new leader waits at most %i ms for the last node", (count, longestMs) => {
   const liveness = new Liveness();
   for (let at = 0; at < count; at++) liveness.expect(aNode({ id: `n${at}` }), { ms: 0, wallMs: 0 }, periodMs);
-  const lostMs = every(1_000, 1_000, 60_000).find((nowMs, at) => {
-    liveness.open(`n${at}`, nowMs, 60_000, undefined);
+  const lostMs = every(1_000, 1_000, 120_000).find((nowMs, at) => {
+    liveness.open(`n${at}`, nowMs, 120_000, undefined);
     liveness.judge(nowMs);
     return liveness.isLost(`n${count - 1}`);
   });

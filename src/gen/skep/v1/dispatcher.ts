@@ -337,7 +337,11 @@ export interface SessionState {
   /** The volumes and folders whose home this node is. */
   readonly onlyCopies: readonly string[];
   /** As in the cluster's spec. */
-  readonly diskLimit?: string | undefined;
+  readonly diskLimit?:
+    | string
+    | undefined;
+  /** A node that loses its leader looks for the next one at a random moment within this time. Absent: at once. */
+  readonly reconnectSpreadMs?: number | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -2679,6 +2683,7 @@ function createBaseSessionState(): SessionState {
     moveIn: undefined,
     onlyCopies: [],
     diskLimit: undefined,
+    reconnectSpreadMs: undefined,
   };
 }
 
@@ -2713,6 +2718,9 @@ export const SessionState = {
     }
     if (message.diskLimit !== undefined) {
       writer.uint32(1762).string(message.diskLimit);
+    }
+    if (message.reconnectSpreadMs !== undefined) {
+      writer.uint32(256).uint32(message.reconnectSpreadMs);
     }
     writeUnknown(message, writer);
     return writer;
@@ -2795,6 +2803,13 @@ export const SessionState = {
 
           message.diskLimit = reader.string();
           continue;
+        case 32:
+          if (tag !== 256) {
+            break;
+          }
+
+          message.reconnectSpreadMs = reader.uint32();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2824,6 +2839,7 @@ export const SessionState = {
       : undefined;
     message.onlyCopies = object.onlyCopies?.map((e) => e) || [];
     message.diskLimit = object.diskLimit ?? undefined;
+    message.reconnectSpreadMs = object.reconnectSpreadMs ?? undefined;
     return message;
   },
 };
