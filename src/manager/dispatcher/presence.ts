@@ -50,6 +50,8 @@ export type Presence =
       readonly message: string;
       readonly isSilent: boolean;
       readonly hasLeft?: true;
+      /** The node fell silent together with most others. */
+      readonly isMassFailure?: true;
     };
 
 export interface EngineOutage {
@@ -63,6 +65,7 @@ export interface NodeVerdict {
   readonly message: string;
   readonly suspended: boolean;
   readonly hasLeft?: true;
+  readonly isMassFailure?: true;
 }
 
 /** any → present. */
@@ -110,7 +113,13 @@ export function lost(presence: Presence): Presence {
   switch (presence.kind) {
     case "present":
     case "expected":
-      return { kind: "lost", lastBeatMs: presence.lastBeatMs, message: heartbeatFailure, isSilent: true };
+      return {
+        kind: "lost",
+        lastBeatMs: presence.lastBeatMs,
+        message: heartbeatFailure,
+        isSilent: true,
+        ...(presence.hasExtendedGrace && { isMassFailure: true }),
+      };
     case "restarting": {
       const message = `daemon did not come back within ${Math.round(presence.limitMs / 1000)} s of its restart`;
       return { kind: "lost", lastBeatMs: presence.dueMs, message, isSilent: false };
@@ -157,6 +166,7 @@ export function verdictOf(presence: Presence, nowMs: number): NodeVerdict | unde
         message: presence.message,
         suspended: false,
         ...(presence.hasLeft && { hasLeft: true }),
+        ...(presence.isMassFailure && { isMassFailure: true }),
       };
     default:
       return presence satisfies never;
