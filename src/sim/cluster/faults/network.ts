@@ -6,12 +6,15 @@ import type { SimCluster } from "../cluster.js";
 import type { Fault, Faults } from "./fault.js";
 
 const slowRate = 4;
+/** The leader gives most nodes 15 s when they fall silent together, and then defers replacements for two minutes. */
+const massFailureMs = { down: 16_000, paced: 140_000 };
 
 export const networkFaults: Faults = {
   partition: [3, partition],
   "one-way partition": [3, oneWay],
   "leader alone": [2, isolateLeader],
   "slow leader alone": [2, isolateSlowLeader],
+  "managers alone": [2, isolateManagers],
   "broken connections": [2, brokenConnections],
   replay: [2, replay],
 };
@@ -50,6 +53,15 @@ function isolateSlowLeader(cluster: SimCluster): ReturnType<Fault> {
     alone.end?.();
   };
   return { what: `${alone.what}, and its clock takes ${slowRate} ms for one`, end };
+}
+
+/** The managers hear each other, but none of the workers, until these are Down. */
+function isolateManagers(cluster: SimCluster, random: SeededRandom): ReturnType<Fault> {
+  const names = machineNames(cluster);
+  const managers = cluster.managers.all.map(({ name }) => name);
+  if (names.length < 4 || names.length <= 2 * managers.length) return undefined;
+  const alone = cut(cluster, managers, names, "both", "the managers reach no worker");
+  return alone && { ...alone, extraMs: random.chance(0.15) ? massFailureMs.paced : massFailureMs.down };
 }
 
 /** Breaks connections between managers that both live on. */
