@@ -212,7 +212,7 @@ describe("R-205 a slot that is scaled away", () => {
 // R-207†: Unfinished tasks of a Down or removed node get replacements at once, regardless of the restart policy. A task
 // of a silent node is stranded until its replacement runs. It also stops if its volume was forgotten or restored
 // elsewhere meanwhile. The replacement has the desired state ready until it has a node. A slot has at most one stranded
-// task. The API shows its desired state as shutdown.
+// task. The API shows its desired state as shutdown. If most nodes fell silent together, the replacements are paced.
 // A returning node stops its replaced tasks and gets tasks back only in a rebalance. It keeps each stranded
 // task, whose replacement is removed.† Scaling down removes a stranded task with its slot. An update or a drain reaches
 // it after the return.†
