@@ -2,6 +2,7 @@ import { describe, expect, test } from "vitest";
 import {
   Handshakes,
   handshakeSlotsMax,
+  handshakeSlotsMin,
   handshakesPerAddressMax,
   type PendingConnection,
   waitingMax,
@@ -15,12 +16,14 @@ interface Named extends PendingConnection {
 
 function aHandshakeQueue() {
   const clock = new VirtualClock();
+  /** `stalledMs` passes without a timer, as in a busy event loop. */
+  const loop = { stalledMs: 0 };
   const begun: string[] = [];
   const refused: string[] = [];
   const handshakes: Handshakes<Named> = new Handshakes<Named>(
     { helloTimeoutMs: 5_000 },
     {
-      clock,
+      clock: { now: () => 0, monotonic: () => clock.monotonic() + loop.stalledMs, after: clock.after.bind(clock) },
       begin: ({ name }) => begun.push(name),
       refuse: (connection, why) => {
         refused.push(`${connection.name} ${why}`);
@@ -41,7 +44,7 @@ function aHandshakeQueue() {
   };
   const comeMany = (count: number, prefix: string, address?: string): Named[] =>
     Array.from({ length: count }, (_, at) => come(`${prefix}${at}`, address));
-  return { clock, handshakes, begun, refused, register, come, comeMany };
+  return { clock, loop, handshakes, begun, refused, register, come, comeMany };
 }
 
 describe("handshakes", () => {
@@ -70,6 +73,27 @@ describe("handshakes", () => {
     expect(begun).toHaveLength(handshakeSlotsMax);
     await clock.advance(1);
     expect(begun).toHaveLength(2 * handshakeSlotsMax);
+  });
+
+  test("start in smaller numbers while the event loop is late, and in full numbers once it is not", async () => {
+    const { clock, loop, handshakes, begun, comeMany } = aHandshakeQueue();
+    const connections = comeMany(500, "n");
+    const finishBegun = (): number => {
+      const count = begun.length;
+      for (const connection of connections.slice(0, count)) handshakes.unregister(connection);
+      return begun.length - count;
+    };
+    const rounds: number[] = [];
+    for (const stallMs of [0, 300, 300, 300, 300, 0, 0]) {
+      loop.stalledMs += stallMs;
+      await clock.advance(100);
+      rounds.push(finishBegun());
+    }
+    expect(rounds).toEqual([32, 16, 8, handshakeSlotsMin, handshakeSlotsMin, 8, 12]);
+    await clock.advance(500);
+    expect(finishBegun()).toBe(handshakeSlotsMax);
+    for (const connection of connections) handshakes.unregister(connection);
+    expect(clock.pending).toBe(0);
   });
 
   test("start only for a client that has sent its ClientHello", async () => {

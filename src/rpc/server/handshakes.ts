@@ -2,6 +2,7 @@
 // nodes come at once, only a few are served at a time, so that the event loop stays free. The others wait, accepted but
 // not answered, and cost nothing if they give up. Addresses take turns, so that many peers at one address do not hold
 // up the others. Managers take turns with all other peers, so that they can elect a leader however many agents wait.
+// Open sessions come before new ones: while the event loop is late, fewer handshakes begin.
 
 import type { Clock, Timer } from "../../base/index.js";
 import { AddressFairQueue } from "./address-queue.js";
@@ -27,6 +28,10 @@ export const handshakesPerAddressMax = 100;
  */
 export const handshakeSlotsMax = 32;
 const handshakeSlotMs = 1_000;
+/** The slots are halved down to this number while the event loop is late, and grow by as many while it is not. */
+export const handshakeSlotsMin = 4;
+/** While there are handshakes, a timer of this length measures the event loop. It may be late by as much. */
+const loopCheckMs = 100;
 
 /** A connection that wants a handshake. */
 export interface PendingConnection {
@@ -66,6 +71,8 @@ export class Handshakes<G extends PendingConnection> {
   readonly #pendingCount = new ConnectionCounter();
   readonly #activeCount = new ConnectionCounter();
   readonly #slots = new Set<G>();
+  #slotsMax = handshakeSlotsMax;
+  #loopCheck: Timer | undefined;
 
   constructor(options: HandshakesOptions, modules: HandshakesModules<G>) {
     this.#options = options;
@@ -101,6 +108,7 @@ export class Handshakes<G extends PendingConnection> {
     if (stage === undefined) return;
     stage.timer.cancel();
     this.#stages.delete(connection);
+    if (this.#stages.size === 0) this.#stopLoopCheck();
     if (stage.kind !== "begun") return this.#dequeue(connection);
     this.#activeCount.add(connection.address, -1);
     this.#slots.delete(connection);
@@ -108,7 +116,7 @@ export class Handshakes<G extends PendingConnection> {
   }
 
   #startQueued(): void {
-    while (this.#slots.size < handshakeSlotsMax && this.#activeCount.all < handshakesMax) {
+    while (this.#slots.size < this.#slotsMax && this.#activeCount.all < handshakesMax) {
       const connection = this.#next();
       if (connection === undefined) return;
       this.#begin(connection);
@@ -123,7 +131,26 @@ export class Handshakes<G extends PendingConnection> {
     this.#setStage("begun", connection, handshakeSlotMs, () => {
       if (this.#slots.delete(connection)) this.#startQueued();
     });
+    this.#checkLoop();
     this.#modules.begin(connection);
+  }
+
+  #checkLoop(): void {
+    const { clock } = this.#modules;
+    const dueMs = clock.monotonic() + loopCheckMs;
+    this.#loopCheck ??= clock.after(loopCheckMs, () => {
+      const isLate = clock.monotonic() - dueMs > loopCheckMs;
+      const slots = isLate ? Math.floor(this.#slotsMax / 2) : this.#slotsMax + handshakeSlotsMin;
+      this.#slotsMax = Math.min(handshakeSlotsMax, Math.max(handshakeSlotsMin, slots));
+      this.#loopCheck = undefined;
+      this.#checkLoop();
+      this.#startQueued();
+    });
+  }
+
+  #stopLoopCheck(): void {
+    this.#loopCheck?.cancel();
+    this.#loopCheck = undefined;
   }
 
   #setStage(kind: Stage["kind"], connection: G, afterMs: number, then: () => void): void {
