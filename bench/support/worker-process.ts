@@ -12,8 +12,9 @@ import { EmbeddedEngine } from "../../src/engine/embedded/index.js";
 import type { TlsInfo } from "../../src/gen/skep/v1/objects.js";
 import { NodeAvailability } from "../../src/gen/skep/v1/specs.js";
 import { createPki } from "../../src/manager/ca/host/index.js";
-import type { Credentials } from "../../src/rpc/index.js";
+import { type Credentials, openSession } from "../../src/rpc/index.js";
 import { MemoryState, Worker } from "../../src/worker/index.js";
+import { Semaphore } from "../../src/worker/semaphore.js";
 import { eventually } from "../../test/e2e/support/eventually.js";
 import { answerAsChild, Child } from "./child.js";
 import { quickJoin } from "./quick-join.js";
@@ -29,6 +30,11 @@ const joinTriesMax = 5;
 const level = 2;
 /** How many simulated nodes open their session at once. */
 const connectingMax = 20;
+/**
+ * How many nodes of a process dial at once. It is twice what a manager takes at once, so the managers still have queues.
+ * Real nodes have a processor each. Here, a thousand handshakes in one turn would delay every node by seconds.
+ */
+const dialsMax = 64;
 const world = { clock: systemClock, random: systemRandom, log: silentLog };
 
 interface Start {
@@ -44,6 +50,7 @@ interface Start {
 
 class Workers {
   readonly #nodes: { readonly worker: Worker | SimulatedWorker; readonly engine: EmbeddedEngine }[] = [];
+  readonly #dials = new Semaphore(() => dialsMax);
 
   /** Resolves when all nodes have joined. Their sessions follow. */
   async start(options: Start): Promise<void> {
@@ -114,6 +121,7 @@ class Workers {
       local: () => undefined,
       own: () => ({ addr: "", leaderAddr: "" }),
       changed: () => undefined,
+      open: (target, modules) => this.#dials.run(0, () => openSession(target, modules), modules.signal),
     });
     const { nodeId, clusterId } = credentials;
     const worker = new (isSimulated ? SimulatedWorker : Worker)(
