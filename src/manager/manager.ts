@@ -244,7 +244,7 @@ export class Manager {
       if (!this.#lifetime.signal.aborted) this.#options.onFatal(asError(error));
     });
     void watchProblems(
-      { ...this.#modules, ...source, isLeading: () => this.leading !== undefined },
+      { ...this.#modules, ...source, turns: this.store.turns, isLeading: () => this.leading !== undefined },
       this.#lifetime.signal,
     );
   }

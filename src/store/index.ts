@@ -94,5 +94,6 @@ export {
 } from "./schema.js";
 export { claimsOfRevision, type ServiceClaim, type Site, sitesOf } from "./sites.js";
 export { Store, type Writer } from "./store.js";
+export { Turns } from "./turns.js";
 export type { View } from "./view.js";
 export type { Batch, Reader, RowChange } from "./watch.js";

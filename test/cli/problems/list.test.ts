@@ -197,3 +197,29 @@ test("a board judges the rows of an earlier release itself", async () => {
     { title: expect.stringContaining("web: 0 of 1 task running, 1 failing.") },
   ]);
 });
+
+test("from 10,000 tasks on, readers cause no scan, and a scan in the background finds a new problem", async () => {
+  const { change, list, control, clock } = await healthySwarm();
+  for (let service = 0; service < 20; service++) {
+    await change(({ tx }) => {
+      putService(tx, aService({ id: `big${service}` }));
+      for (let slot = 1; slot <= 500; slot++) tx.put("task", aTask({ serviceId: `big${service}`, slot }));
+    });
+  }
+  await clock.advance(15_000);
+  await change(({ tx }) => {
+    putService(tx, aService({ id: "stuck", constraints: ["node.labels.disk==ssd"] }));
+    const wait = { stage: WaitStage.SCHEDULER, reason: "no suitable node" };
+    tx.put("task", aTask({ serviceId: "stuck", state: "PENDING", task: { wait } }));
+  });
+  let scans = 0;
+  const table = control.view.table.bind(control.view);
+  control.view.table = (name) => {
+    if (name === "login") scans += 1;
+    return table(name);
+  };
+  await clock.advance(10_000);
+  expect([(await list({ service: "stuck" })).Problems.length, scans]).toEqual([0, 0]);
+  await clock.advance(5_000);
+  expect([(await list({ service: "stuck" })).Problems.length, scans]).toEqual([1, 1]);
+});

@@ -16,7 +16,7 @@ import { displayJson } from "../../../src/cli/ui/display-json.js";
 import type { Explanation, ProblemList, SystemStatus } from "../../../src/docker/index.js";
 import { Cluster } from "../../../src/gen/skep/v1/objects.js";
 import { watchProblems } from "../../../src/manager/insight/index.js";
-import { newestLevel } from "../../../src/store/index.js";
+import { newestLevel, Turns } from "../../../src/store/index.js";
 import { workerId } from "../../api/fixture.js";
 import { memoryStore } from "../../support/memory.js";
 import { boardFixture } from "../board/support.js";
@@ -67,7 +67,10 @@ export async function healthySwarm() {
   const over = new AbortController();
   onTestFinished(() => over.abort());
   const source = { view: control.view, managerStatuses: control.managerStatuses, proxies: () => proxies };
-  void watchProblems({ ...source, clock, metrics, log: silentLog, isLeading: () => true }, over.signal);
+  void watchProblems(
+    { ...source, turns: new Turns({}, { clock }), clock, metrics, log: silentLog, isLeading: () => true },
+    over.signal,
+  );
 
   const list = (query = {}) => client.get<ProblemList>("/skep/v1/problems", { query });
   async function views() {

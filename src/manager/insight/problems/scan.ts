@@ -28,21 +28,25 @@ export const problemKinds = {
 export const kindNames = Object.values(problemKinds).flatMap((kinds) => Object.keys(kinds));
 
 export function scan(swarm: SwarmFacts): readonly Found[] {
-  const { view } = swarm;
+  return [...scanSteps(() => swarm)].flat();
+}
+
+/** Gives the problems of one object at each step. Rows may change between two steps, so each step asks for the facts. */
+export function* scanSteps(facts: () => SwarmFacts): Generator<readonly Found[], void> {
+  const { view } = facts();
   const { cluster } = view;
-  return [
-    ...(cluster ? ask(swarmKinds, cluster, { Type: "swarm", ID: cluster.id, Name: "swarm" }, swarm) : []),
-    ...[...view.table("node").all()].flatMap((node) =>
-      ask(nodeKinds, node, { Type: "node", ID: node.id, Name: nodeName(node) }, swarm),
-    ),
-    ...[...view.table("service").all()].flatMap((service) => scanService(service, swarm)),
-    ...volumeRecords(view).flatMap((record) =>
-      ask(volumeKinds, record, { Type: "volume", ID: record.Name, Name: record.Name }, swarm),
-    ),
-    ...[...view.table("login").all()].flatMap((login) =>
-      ask(registryKinds, login, { Type: "registry", ID: login.id, Name: login.id }, swarm),
-    ),
-  ];
+  if (cluster) yield ask(swarmKinds, cluster, { Type: "swarm", ID: cluster.id, Name: "swarm" }, facts());
+  for (const node of view.table("node").all())
+    yield ask(nodeKinds, node, { Type: "node", ID: node.id, Name: nodeName(node) }, facts());
+  for (const { id } of view.table("service").all()) {
+    // A snapshot may have replaced the whole table meanwhile.
+    const service = view.table("service").get(id);
+    if (service) yield scanService(service, facts());
+  }
+  for (const record of volumeRecords(view))
+    yield ask(volumeKinds, record, { Type: "volume", ID: record.Name, Name: record.Name }, facts());
+  for (const login of view.table("login").all())
+    yield ask(registryKinds, login, { Type: "registry", ID: login.id, Name: login.id }, facts());
 }
 
 export function scanService(service: Service, swarm: SwarmFacts): readonly Found[] {

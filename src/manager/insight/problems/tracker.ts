@@ -1,13 +1,15 @@
 // Keeps the list of problems of one store, and the start of each problem. Nothing is written. Every manager keeps the
 // starts by itself, so a new leader knows them too.
+//
+// A scan of 100,000 tasks takes seconds. So a large swarm is scanned in turns, and its readers get the last scan.
 
-import { getOrInsert, truncate } from "../../../base/index.js";
+import { type Clock, getOrInsert, truncate } from "../../../base/index.js";
 import type { Problem } from "../../../docker/index.js";
-import type { View } from "../../../store/index.js";
+import type { Turns, View } from "../../../store/index.js";
 import type { Control } from "../../control/index.js";
 import { compareNatural, timeText } from "../names.js";
 import type { SwarmFacts } from "./kind.js";
-import { type Found, problemKinds, scan, scanService } from "./scan.js";
+import { type Found, problemKinds, scan, scanService, scanSteps } from "./scan.js";
 
 /** Time alone can begin or end a problem, so a scan of an unchanged store is repeated after this time. */
 const rescanMs = 1_000;
@@ -16,6 +18,10 @@ const rescanMs = 1_000;
  * @limit Logs and boards: age of the list of problems, for each 1,000 tasks and services
  */
 const reuseMs = 200;
+/** @limit Logs and boards: tasks and services above which problems are found only in the background */
+const backgroundRowsMin = 10_000;
+/** An object of a scan counts as this many steps of a turn, so that the turn reads the clock after each. */
+const stepsPerObject = 16;
 /** @limit Logs and boards: problems that get remedies from a trial placement */
 const hintedMax = 20;
 /** @limit Logs and boards: characters in the message of a problem */
@@ -38,11 +44,14 @@ interface Scan {
   readonly startsMs: ReadonlyMap<string, number>;
   /** The list for each reader's view. */
   readonly lists: WeakMap<View, readonly Problem[]>;
+  plainList?: readonly Problem[];
 }
 
 class ProblemTracker {
   readonly #source: ProblemSource;
   #last: Scan | undefined;
+  /** Whether scans in the background keep the list fresh. After one has failed, readers scan, and so see its error. */
+  #isFollowed = false;
 
   constructor(source: ProblemSource) {
     this.#source = source;
@@ -61,11 +70,13 @@ class ProblemTracker {
     });
   }
 
-  /** As `list`, but without the remedies that are costly to find. */
+  /** As `list`, but without the remedies that are costly to find. All callers must pass views that show the same. */
   plainList(nowMs: number, visible: View): readonly Problem[] {
     const current = this.#current(nowMs);
-    const found = asSeenIn(visible, current).toSorted(byUrgency);
-    return found.map((each) => encode(each, [], current.startsMs.get(each.id) ?? nowMs));
+    current.plainList ??= asSeenIn(visible, current)
+      .toSorted(byUrgency)
+      .map((each) => encode(each, [], current.startsMs.get(each.id) ?? nowMs));
+    return current.plainList;
   }
 
   /** The kind of each problem. */
@@ -73,21 +84,59 @@ class ProblemTracker {
     return this.#current(nowMs).found.map(({ kind }) => kind);
   }
 
-  /** Notes the starts and ends. A healthy swarm at rest costs nothing, because what time alone begins has a stored start. */
-  observe(nowMs: number): void {
-    if (this.#last?.found.length !== 0 || this.#last.state !== this.#state()) this.#current(nowMs);
+  /** Notes the starts and ends. A small healthy swarm at rest costs nothing, because its readers scan by themselves. */
+  async observe(clock: Clock, turns: Turns, signal: AbortSignal): Promise<void> {
+    if (this.#rows >= backgroundRowsMin) await this.#scanInTurns(clock, turns, signal);
+    else if (this.#last?.found.length !== 0 || this.#last.state !== this.#state()) this.#current(clock.now());
+  }
+
+  async #scanInTurns(clock: Clock, turns: Turns, signal: AbortSignal): Promise<void> {
+    const state = this.#state();
+    if (this.#reusable(clock.now(), state)) return;
+    this.#isFollowed = true;
+    const swarm = this.#facts(clock.now());
+    const facts = (): SwarmFacts => ({ ...swarm, nowMs: clock.now() });
+    const found: (readonly Found[])[] = [];
+    try {
+      let turn = await turns.next(signal);
+      for (const step of scanSteps(facts)) {
+        found.push(step);
+        if (turn.isOver(stepsPerObject)) turn = await turns.next(signal);
+      }
+    } catch (error) {
+      this.#isFollowed = false;
+      throw error;
+    }
+    this.#keep(facts(), state, found.flat());
   }
 
   #current(nowMs: number): Scan {
+    if (this.#last && this.#isFollowed && this.#rows >= backgroundRowsMin) return this.#last;
+    const state = this.#state();
+    const reusable = this.#reusable(nowMs, state);
+    if (reusable) return reusable;
+    const swarm = this.#facts(nowMs);
+    return this.#keep(swarm, state, scan(swarm));
+  }
+
+  #reusable(nowMs: number, state: string): Scan | undefined {
+    const last = this.#last;
+    const validMs = Math.max(Math.floor(this.#rows / 1_000) * reuseMs, last?.state === state ? rescanMs : 0);
+    return last && Math.abs(nowMs - last.swarm.nowMs) < validMs ? last : undefined;
+  }
+
+  get #rows(): number {
+    const { view } = this.#source;
+    return view.table("task").size + view.table("service").size;
+  }
+
+  #facts(nowMs: number): SwarmFacts {
     const { view, managerStatuses } = this.#source;
-    const [last, state] = [this.#last, this.#state()];
-    const validMs = Math.max(
-      Math.floor((view.table("task").size + view.table("service").size) / 1_000) * reuseMs,
-      last?.state === state ? rescanMs : 0,
-    );
-    if (last !== undefined && Math.abs(nowMs - last.swarm.nowMs) < validMs) return last;
-    const swarm = { view, managers: managerStatuses.all(), nowMs, proxies: this.#source.proxies?.() };
-    const found = scan(swarm);
+    return { view, managers: managerStatuses.all(), nowMs, proxies: this.#source.proxies?.() };
+  }
+
+  #keep(swarm: SwarmFacts, state: string, found: readonly Found[]): Scan {
+    const [{ nowMs }, last] = [swarm, this.#last];
     // A clock that was set back must not leave a start in the future.
     const startOf = ({ id, sinceMs }: Found): number => Math.min(last?.startsMs.get(id) ?? (sinceMs || nowMs), nowMs);
     const startsMs = new Map(found.map((each) => [each.id, startOf(each)]));

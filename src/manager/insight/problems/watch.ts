@@ -1,6 +1,7 @@
 // Follows the problems on every manager, and offers their numbers to Prometheus on the leader.
 
 import { type Clock, type Log, type Metrics, sleep } from "../../../base/index.js";
+import type { Turns } from "../../../store/index.js";
 import { kindNames } from "./scan.js";
 import { type ProblemSource, trackerOf } from "./tracker.js";
 
@@ -11,12 +12,13 @@ export interface ProblemWatchModules extends ProblemSource {
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics: Metrics;
+  readonly turns: Turns;
   readonly isLeading: () => boolean;
 }
 
 /** Resolves when the signal aborts. */
 export async function watchProblems(modules: ProblemWatchModules, signal: AbortSignal): Promise<void> {
-  const { clock, log, metrics, isLeading } = modules;
+  const { clock, log, metrics, turns, isLeading } = modules;
   const tracker = trackerOf(modules);
   // @metric {kind} On the leader, for each [kind](problems.md).
   metrics.collected("skep_problems", "Problems of this kind in the swarm.", () => {
@@ -28,8 +30,9 @@ export async function watchProblems(modules: ProblemWatchModules, signal: AbortS
     await sleep(clock, observeEveryMs, signal).catch(() => undefined);
     if (signal.aborted) return;
     try {
-      tracker.observe(clock.now());
+      await tracker.observe(clock, turns, signal);
     } catch (error) {
+      if (signal.aborted) return;
       // @log This is a bug. The manager keeps working, and the views say that the problems are unknown.
       log.error("the scan for problems failed", { error });
     }
