@@ -12,6 +12,7 @@ import { bridgeName, type Change, portName } from "./kernel.js";
 import { parkingPlan } from "./legacy/parking.js";
 import { setSysctls } from "./sysctls.js";
 import { tunnelName } from "./tunnel/tables.js";
+import { hostMac } from "./uplink.js";
 import { vxlanWords } from "./vxlan-settings.js";
 
 type Of<K extends Change["kind"]> = Extract<Change, { readonly kind: K }>;
@@ -72,7 +73,7 @@ function portLines({ vni, port }: Of<"add port">): readonly string[] {
   const name = portName(vni);
   const words = vxlanWords(vni, port);
   return [
-    `link add ${name} mtu ${port.mtu} type ${words} nolearning proxy`,
+    `link add ${name} address ${hostMac} mtu ${port.mtu} type ${words} nolearning proxy`,
     `link set ${name} alias "${words}"`,
     `link set ${name} master ${bridgeName(vni)} up`,
     `link set ${name} type bridge_slave learning off`,

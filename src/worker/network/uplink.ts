@@ -12,3 +12,9 @@ export const uplinkPrefix = 30;
 export const uplinkSubnet = `169.254.202.0/${uplinkPrefix}`;
 /** The port of the name server. Containers ask port 53 of their gateway, and the firewall redirects that. */
 export const namePort = 5300;
+
+/**
+ * The MAC address of the uplink and of the VXLAN devices. udev replaces an address that the kernel chose, a moment after
+ * the device appears, and the kernel then deletes the device's neighbours. udev keeps an address that was given.
+ */
+export const hostMac = "fe:53:4b:45:50:01";

@@ -166,7 +166,7 @@ describe("command lines", () => {
     expect(firewall).toContain("peers { 10.30.0.2 }");
     expect(rest.slice(0, 3)).toEqual([
       [
-        "link add skx4097 mtu 1450 type vxlan id 4097 dstport 4789 local 10.30.0.1 nolearning proxy",
+        "link add skx4097 address fe:53:4b:45:50:01 mtu 1450 type vxlan id 4097 dstport 4789 local 10.30.0.1 nolearning proxy",
         'link set skx4097 alias "vxlan id 4097 dstport 4789 local 10.30.0.1"',
         "link set skx4097 master skn4097 up",
         "link set skx4097 type bridge_slave learning off",

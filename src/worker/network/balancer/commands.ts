@@ -11,6 +11,7 @@ import {
   balancerAddress,
   balancerNamespace,
   balancerUplink,
+  hostMac,
   uplinkAddress,
   uplinkName,
   uplinkPrefix,
@@ -27,7 +28,7 @@ const addNamespace: Batch = { command: ["ip", "netns", "add", balancerNamespace]
 /** The default route comes last, so it shows that the uplink is complete. */
 const addUplink: Plan = [
   ...lines("ip", [
-    `link add ${uplinkName} mtu ${uplinkMtu} type veth peer name ${balancerUplink} netns ${balancerNamespace}`,
+    `link add ${uplinkName} address ${hostMac} mtu ${uplinkMtu} type veth peer name ${balancerUplink} netns ${balancerNamespace}`,
     `addr add ${uplinkAddress}/${uplinkPrefix} dev ${uplinkName}`,
     `link set ${uplinkName} up`,
   ]),
