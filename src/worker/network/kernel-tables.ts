@@ -2,6 +2,7 @@
 // have to read them.
 
 import { type Counter, type Gauge, messageOf, type Timer, type World } from "../../base/index.js";
+import type { Engine } from "../../engine/index.js";
 import { changesBetween } from "./difference.js";
 import type { Kernel, Tables } from "./kernel.js";
 
@@ -9,10 +10,13 @@ import type { Kernel, Tables } from "./kernel.js";
 const triesMax = 2;
 /** Failures that last this long are a fault. So is a call that takes this long. */
 const faultMs = 7_000;
-/** It is also a fault if each read for this long finds something to repair. Three sweeps take longer. */
+/** It is also a fault if this many reads in a row find something to repair, for this long. Three sweeps take longer. */
+const repeatedReads = 3;
 const repeatedMs = 35_000;
 
 interface KernelTablesModules extends Omit<World, "random"> {
+  /** On a slow node the kernel's programs get the same extra time as the engine. */
+  readonly engine: Pick<Engine, "slackMs">;
   /** Called when `fault` has changed. */
   readonly faultChanged: () => void;
 }
@@ -32,10 +36,11 @@ export class KernelTables {
   #faultTimer: Timer | undefined;
   #isFaulty = false;
   /** The latest reads in a row that led to repairs. */
-  #repairing: { readonly sinceMs: number; readonly kinds: string } | undefined;
+  #repairing: { readonly sinceMs: number; readonly reads: number; readonly kinds: string } | undefined;
   #interfaces: Tables["balancer"]["interfaces"] = new Map();
   #detached: readonly string[] = [];
   #readAtMs = Number.NEGATIVE_INFINITY;
+  #readTookMs = 0;
   #failed: { readonly vnis: ReadonlySet<number>; readonly reason: string } | undefined;
 
   constructor(modules: KernelTablesModules) {
@@ -52,6 +57,11 @@ export class KernelTables {
     return this.#readAtMs;
   }
 
+  /** How long the latest successful read took. */
+  get readTookMs(): number {
+    return this.#readTookMs;
+  }
+
   get hasUplink(): boolean {
     return this.#applied?.hasUplink ?? false;
   }
@@ -59,7 +69,8 @@ export class KernelTables {
   /** A sentence for users, if reading or changing the kernel has not worked for a while. */
   get fault(): string | undefined {
     if (this.#isFaulty) return this.#error ?? "a command that reads or changes the kernel does not end";
-    if (!this.#repairing || this.#readAtMs - this.#repairing.sinceMs < repeatedMs) return undefined;
+    if (!this.#repairing || this.#repairing.reads < repeatedReads) return undefined;
+    if (this.#readAtMs - this.#repairing.sinceMs < repeatedMs) return undefined;
     return `the network settings of the kernel need repairs again and again: ${this.#repairing.kinds}`;
   }
 
@@ -101,7 +112,8 @@ export class KernelTables {
   /** After a failure it reads the tables again, and makes the missing changes. Calls must not overlap. */
   async reconcile(kernel: Kernel, wanted: (have: Tables) => Tables): Promise<void> {
     const before = this.#error;
-    this.#faultTimer ??= this.#modules.clock.after(faultMs, () => this.#setFaulty(true));
+    const { clock, engine } = this.#modules;
+    this.#faultTimer ??= clock.after(faultMs + engine.slackMs, () => this.#setFaulty(true));
     try {
       await this.#reconcile(kernel, wanted);
     } finally {
@@ -164,6 +176,7 @@ export class KernelTables {
     this.#isCurrent = true;
     this.#readAtMs = this.#modules.clock.monotonic();
     const [have, flows] = await Promise.all([kernel.read(), kernel.countFlows?.()]);
+    this.#readTookMs = this.#modules.clock.monotonic() - this.#readAtMs;
     this.#detached = have.detached ?? [];
     this.#flows.set(flows?.count ?? 0);
     this.#flowsMax.set(flows?.max ?? 0);
@@ -172,7 +185,8 @@ export class KernelTables {
     if (repairs.length > 0) {
       this.#repairs.add();
       const kinds = [...new Set(repairs.map(({ kind }) => kind))].join(", ");
-      this.#repairing = { sinceMs: this.#repairing?.sinceMs ?? this.#readAtMs, kinds };
+      const { sinceMs = this.#readAtMs, reads = 0 } = this.#repairing ?? {};
+      this.#repairing = { sinceMs, reads: reads + 1, kinds };
       this.#modules.log.info("repairing overlay networks that another program changed", {
         changes: repairs.length,
         kinds,

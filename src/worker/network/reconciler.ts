@@ -3,6 +3,7 @@
 import { backoffMs, deferred, messageOf, ProblemLog, sleep, Wake, type World } from "../../base/index.js";
 import type { Engine } from "../../engine/index.js";
 import { Bridges } from "./bridges.js";
+import { checkPeriodMs } from "./check-period.js";
 import { FastPath } from "./fast-path/fast-path.js";
 import { withBridgesInUse, withGateways } from "./gateway/wanted.js";
 import { FirewallMonitor } from "./host-firewall/monitor.js";
@@ -330,6 +331,7 @@ export class Reconciler {
   get #untilSweepMs(): number {
     const { networks, clock } = this.#modules;
     const hasAny = networks.size > 0 || this.bridges.hasAny;
-    return hasAny ? this.#tables.readAtMs + sweepMs - clock.monotonic() : sweepMs;
+    const { readAtMs, readTookMs } = this.#tables;
+    return hasAny ? readAtMs + checkPeriodMs(sweepMs, readTookMs) - clock.monotonic() : sweepMs;
   }
 }

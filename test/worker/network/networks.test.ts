@@ -1,7 +1,7 @@
 // The networks of a node with an embedded engine and a kernel in memory: changes by the leader and by other programs.
 
 import { describe, expect, test, vi } from "vitest";
-import { SwarmError, silentLog, silentMetrics } from "../../../src/base/index.js";
+import { SwarmError, silentLog, silentMetrics, sleep } from "../../../src/base/index.js";
 import { EmbeddedEngine } from "../../../src/engine/index.js";
 import type { NetworkPart } from "../../../src/gen/skep/v1/dispatcher.js";
 import { SeededRandom, VirtualClock } from "../../../src/sim/index.js";
@@ -393,6 +393,21 @@ describe("failures", () => {
       warnings.push(node.warnings.join());
     }
     expect(warnings).toEqual(["", "", expect.stringContaining("again and again: set firewall"), ""]);
+  });
+
+  test("a slow node spends a tenth of its time on sweeps, and under a long heartbeat it does not warn", async () => {
+    const node = await Node.start();
+    node.engine.slackMs = 12_000;
+    await node.tell(aWhole("n1", aHead(), rows));
+    const tables = await node.kernel.read();
+    const warnings: string[] = [];
+    const read = vi.spyOn(node.kernel, "read").mockImplementation(async () => {
+      await sleep(node.clock, 10_000, signal);
+      warnings.push(...node.warnings);
+      return tables;
+    });
+    await node.clock.advance(300_000);
+    expect([read.mock.calls.length, warnings]).toEqual([3, []]);
   });
 
   test("a command that hangs is a warning", async () => {

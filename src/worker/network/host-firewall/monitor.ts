@@ -3,6 +3,7 @@
 
 import { type Clock, closedNftChains, type Log, messageOf, sleep, Wake } from "../../../base/index.js";
 import { type Batch, optional } from "../batch.js";
+import { checkPeriodMs } from "../check-period.js";
 import { iptables, jumps } from "../firewall.js";
 import type { Warnings } from "../warnings.js";
 import { closedIptablesChain, movedJump } from "./chains.js";
@@ -48,11 +49,13 @@ export class FirewallMonitor {
   async run(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#modules;
     for (;;) {
+      const startedMs = clock.monotonic();
       // The reconciler reports programs that fail.
       await this.#check().catch((error: unknown) =>
         log.debug("cannot check the firewall", { error: messageOf(error) }),
       );
-      await this.#wake.waitAtMost(clock, checkMs - repairMs, signal);
+      const periodMs = checkPeriodMs(checkMs, clock.monotonic() - startedMs);
+      await this.#wake.waitAtMost(clock, periodMs - repairMs, signal);
       await sleep(clock, repairMs, signal);
     }
   }
