@@ -17,6 +17,8 @@ const repeatedMs = 35_000;
 interface KernelTablesModules extends Omit<World, "random"> {
   /** On a slow node the kernel's programs get the same extra time as the engine. */
   readonly engine: Pick<Engine, "slackMs">;
+  /** Whether the engine may also be in a Docker swarm. */
+  readonly isEngineShared?: () => boolean;
   /** Called when `fault` has changed. */
   readonly faultChanged: () => void;
 }
@@ -39,6 +41,7 @@ export class KernelTables {
   #repairing: { readonly sinceMs: number; readonly reads: number; readonly kinds: string } | undefined;
   #interfaces: Tables["balancer"]["interfaces"] = new Map();
   #detached: readonly string[] = [];
+  #unbridged: readonly string[] = [];
   #readAtMs = Number.NEGATIVE_INFINITY;
   #readTookMs = 0;
   #failed: { readonly vnis: ReadonlySet<number>; readonly reason: string } | undefined;
@@ -74,7 +77,7 @@ export class KernelTables {
     return `the network settings of the kernel need repairs again and again: ${this.#repairing.kinds}`;
   }
 
-  /** The containers' devices that had no bridge at the latest read. */
+  /** The containers' devices that had no bridge at the latest read. Beside Docker's swarm, two reads count. */
   get detached(): readonly string[] {
     return this.#detached;
   }
@@ -177,7 +180,10 @@ export class KernelTables {
     this.#readAtMs = this.#modules.clock.monotonic();
     const [have, flows] = await Promise.all([kernel.read(), kernel.countFlows?.()]);
     this.#readTookMs = this.#modules.clock.monotonic() - this.#readAtMs;
-    this.#detached = have.detached ?? [];
+    // Docker's overlay driver leaves a new container's device without a bridge for a moment.
+    const isLasting = (name: string): boolean => !this.#modules.isEngineShared?.() || this.#unbridged.includes(name);
+    this.#detached = (have.detached ?? []).filter(isLasting);
+    this.#unbridged = have.detached ?? [];
     this.#flows.set(flows?.count ?? 0);
     this.#flowsMax.set(flows?.max ?? 0);
     // The device of a bridge is made before its network has tables.

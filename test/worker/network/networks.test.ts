@@ -25,6 +25,7 @@ class Node {
   networks: Networks;
   #life = new AbortController();
   warnings: readonly string[] = [];
+  isEngineShared = false;
   #number = 0;
 
   constructor() {
@@ -37,6 +38,7 @@ class Node {
       engine: this.engine,
       kernel: this.kernel,
       names: undefined,
+      isEngineShared: () => this.isEngineShared,
       journal: new Journal({
         state: this.state,
         clock: this.clock,
@@ -409,6 +411,26 @@ describe("failures", () => {
     await node.clock.advance(300_000);
     expect([read.mock.calls.length, warnings]).toEqual([3, []]);
   });
+
+  test.each([
+    [false, [1, 0, 1, 1]],
+    [true, [0, 0, 0, 1]],
+  ])(
+    "a device without a bridge is a warning, beside Docker's swarm (%s) only if it stays",
+    async (isShared, counts) => {
+      const node = await Node.start();
+      node.isEngineShared = isShared;
+      await node.tell(aWhole("n1", aHead(), rows));
+      const tables = await node.kernel.read();
+      const seen: number[] = [];
+      for (const detached of [["veth1"], [], ["veth2"], ["veth2"]]) {
+        vi.spyOn(node.kernel, "read").mockResolvedValue({ ...tables, detached });
+        await node.clock.advance(20_100);
+        seen.push(node.warnings.length);
+      }
+      expect(seen).toEqual(counts);
+    },
+  );
 
   test("a command that hangs is a warning", async () => {
     const node = await Node.start();
