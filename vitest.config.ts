@@ -30,7 +30,7 @@ const alone = ["test/e2e/{demo,failover,hosts,pack,systemd}.test.ts"];
 
 /** Only `npm run test:long` runs these tests on real hosts. */
 const long = ["test/e2e/**/*.long.test.ts"];
-const longAlone = ["test/e2e/{compose,demo,passthrough,ui}.long.test.ts"];
+const longAlone = ["test/e2e/{compose,demo,machine,passthrough,ui}.long.test.ts"];
 
 const onHosts = { testTimeout: 180_000, hookTimeout: 180_000 };
 const sideBySide = { ...onHosts, maxWorkers: 2, sequence: { groupOrder: 1 } };

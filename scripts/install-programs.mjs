@@ -1,5 +1,5 @@
 // Installs the missing programs of programs.mjs: Debian's packages with apt-get, and conda-forge's into .cache/programs.
-//   npm run programs [-- --bench]       --bench adds the programs that only benchmarks need
+//   npm run programs [-- --bench --machine]      the flags add the programs of benchmarks and of the emulated machine
 // Tests start their own servers. So the servers in Debian's packages do not start, now or at the next boot.
 import { spawnSync } from "node:child_process";
 import { existsSync, rmSync, writeFileSync } from "node:fs";
@@ -9,11 +9,11 @@ import { condaFolder, missingPrograms, programs, whichAll } from "./programs.mjs
 
 process.chdir(fileURLToPath(new URL("..", import.meta.url)));
 const flags = process.argv.slice(2);
-if (flags.some((flag) => !["--bench", "--debian"].includes(flag))) {
-  console.error("usage: npm run programs [-- --bench]");
+if (flags.some((flag) => !["--bench", "--machine", "--debian"].includes(flag))) {
+  console.error("usage: npm run programs [-- --bench --machine]");
   process.exit(2);
 }
-const wanted = { withBench: flags.includes("--bench") };
+const wanted = flags.map((flag) => flag.slice(2));
 const missing = missingPrograms(wanted);
 const from = (source) => missing.filter((name) => programs[name][source] !== undefined);
 

@@ -9,7 +9,7 @@ import process from "node:process";
  * - `debian` names a package, and `units` the servers that this package would start at each boot.
  * - `conda` names a package of conda-forge, and `file` the program in it.
  * - `find` returns the path of a program that PATH does not lead to.
- * - `only: "bench"` marks a program that no test needs.
+ * - `only` names a group that is installed only on request: `bench` for benchmarks, `machine` for the emulated machine.
  */
 export const programs = {
   "ansible-playbook": { debian: "ansible" },
@@ -48,6 +48,8 @@ export const programs = {
   iptables: { debian: "iptables" },
   lego: { debian: "lego" },
   libfaketime: { debian: "faketime", find: () => below("/usr/lib", "faketime/libfaketimeMT.so.1") },
+  "mkfs.ext4": { debian: "e2fsprogs", only: "machine" },
+  mmdebstrap: { debian: "mmdebstrap", only: "machine" },
   "musl-gcc": { debian: "musl-tools" },
   nft: { debian: "nftables" },
   nginx: { debian: "nginx", units: ["nginx.service"] },
@@ -69,6 +71,8 @@ export const programs = {
     debian: "python3-docker",
     find: () => ["/usr/bin/python3"].find((python) => succeeds(python, "-c", importsDocker)),
   },
+  "qemu-img": { debian: "qemu-utils", only: "machine" },
+  "qemu-system-x86_64": { debian: "qemu-system-x86", only: "machine" },
   rclone: { conda: "rclone=1", file: "rclone" },
   "redis-server": { debian: "redis-server", units: ["redis-server.service"] },
   restic: { conda: "restic=0.18", file: "restic" },
@@ -106,10 +110,10 @@ export function findProgram(name) {
   return find === undefined ? whichAll(name)[0] : find();
 }
 
-/** The names of the programs that tests need and that are not installed. */
-export function missingPrograms({ withBench = false } = {}) {
+/** The names of the programs that tests or these groups need, and that are not installed. */
+export function missingPrograms(groups = []) {
   return Object.keys(programs).filter(
-    (name) => (withBench || programs[name].only === undefined) && findProgram(name) === undefined,
+    (name) => [undefined, ...groups].includes(programs[name].only) && findProgram(name) === undefined,
   );
 }
 

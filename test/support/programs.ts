@@ -28,7 +28,8 @@ export function has(name: string): boolean {
 /** Throws if the program is not installed, so call this inside a test that `needs` the program. */
 export function programPath(name: string): string {
   const path = find(name);
-  if (path === undefined) throw new Error(`${name} is not installed. Run: ${installCommand}`);
+  const flag = programs[name]?.only ? ` -- --${programs[name].only}` : "";
+  if (path === undefined) throw new Error(`${name} is not installed. Run: ${installCommand}${flag}`);
   return path;
 }
 

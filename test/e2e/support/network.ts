@@ -1,6 +1,6 @@
 // A switch with a cable to each host. It has its own network namespace, so that no firewall of this machine interferes.
 
-import { Namespaces } from "./namespaces.js";
+import { Namespaces, type Resident } from "./namespaces.js";
 import { run } from "./process.js";
 import type { RunFolder } from "./run-folder.js";
 
@@ -28,6 +28,18 @@ export class Switch {
       this.#ip(`link set ${port} master sw0 up`),
       host.run(["ip", "-batch", "-"], { input: `addr add ${SUBNET}.${number}/24 dev eth0\nlink set eth0 up\n` }),
     ]);
+  }
+
+  /** Adds the tap device `pNUMBER`, for an emulator that `startBeside` runs. */
+  async addTap(number: number): Promise<string> {
+    await this.#ip(`tuntap add p${number} mode tap`);
+    await this.#ip(`link set p${number} master sw0 up`);
+    return `p${number}`;
+  }
+
+  /** Starts a program that sees the switch's devices, and ends with the switch. */
+  startBeside(command: readonly string[], logPath: string): Promise<Resident> {
+    return this.#namespaces.start(command, logPath);
   }
 
   /** Cuts off host `number`: nothing gets from it or to it. Its own link stays up. */

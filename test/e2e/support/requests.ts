@@ -16,11 +16,11 @@ export interface Requests {
 }
 
 /** `target` is HOST:PORT, and answers with one line. */
-export async function startRequests(from: Host, target: string): Promise<Requests> {
+export async function startRequests(from: Host, target: string, pauseSeconds = 0.03): Promise<Requests> {
   const log = join(from.folder, "requests.log");
   writeFileSync(log, "");
   const request = 'answer=$(timeout 20 busybox wget -Y off -qO- "http://$0/" 2>&1) || answer="FAILED $answer"';
-  const loop = `for _ in $(seq ${requestsMax}); do ${request}; echo $answer; sleep 0.03; done`;
+  const loop = `for _ in $(seq ${requestsMax}); do ${request}; echo $answer; sleep ${pauseSeconds}; done`;
   const client = await from.start(["sh", "-c", loop, target], log);
   const lines = (): readonly string[] => readFileSync(log, "utf8").split("\n").slice(0, -1);
   return {
