@@ -264,12 +264,11 @@ describe("findings", () => {
     expect(textsOf(parts, "differs")).toContainEqual(expect.stringContaining(text));
   });
 
-  test("a group with an ingress port is told that its switch is unproven", () => {
-    const withPort = (name: string, PublishMode: string) =>
-      service(name, { row: { Endpoint: { Ports: [{ PublishMode }] } } });
-    expect(textsOf({ services: [withPort("a", "ingress"), withPort("b", "host")] }, "warns")).toEqual([
-      expect.stringMatching(/^group a: .* unproven/),
-    ]);
+  test("only a group with a UDP ingress port is told that its switch is unproven", () => {
+    const withPort = (name: string, PublishMode: string, Protocol = "udp") =>
+      service(name, { row: { Endpoint: { Ports: [{ PublishMode, Protocol }] } } });
+    const services = [withPort("a", "ingress"), withPort("b", "host"), withPort("c", "ingress", "tcp")];
+    expect(textsOf({ services }, "warns")).toEqual([expect.stringMatching(/^group a: .* unproven/)]);
   });
 
   test("a finding blocks only its own group", () => {

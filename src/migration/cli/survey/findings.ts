@@ -137,10 +137,12 @@ function* besideDockerFindings({ plan, swarm, hosts }: Survey): Generator<Findin
     }
   }
   const routed = new Set(
-    plan.services.filter(({ ports }) => ports.some(({ PublishMode }) => PublishMode !== "host")).map(({ id }) => id),
+    plan.services
+      .filter(({ ports }) => ports.some(({ PublishMode, Protocol }) => PublishMode !== "host" && Protocol === "udp"))
+      .map(({ id }) => id),
   );
   for (const { name: group } of plan.groups.filter(({ serviceIds }) => serviceIds.some((id) => routed.has(id)))) {
-    const text = `group ${group}: the switch from Docker's own ingress (IPVS) is unproven, so watch its ports`;
+    const text = `group ${group}: the switch of a UDP port from Docker's own ingress (IPVS) is unproven, so watch that port`;
     yield { level: "warns", group, text };
   }
   if (swarm.cluster.DataPathPort === migrationPorts.dataPath)
