@@ -49,6 +49,8 @@ export interface SystemFacts {
   readonly isIptablesLegacy: boolean;
   /** The output of `nft -j -t list ruleset`. */
   readonly nft: string | undefined;
+  /** The firewall's files that hold tables of the fast path. */
+  readonly savedFastPaths: readonly string[];
   /** Skep's firewall lets only these peers send to this UDP port. */
   readonly guard: { readonly port: number; readonly peers: readonly string[] } | undefined;
   /** The host's clock is ahead of the caller's by a time between these two. */

@@ -40,6 +40,7 @@ if [ "$(id -u)" = 0 ]; then
     part other-iptables iptables-nft -S
   fi
   part nft nft -j -t list ruleset
+  part saved-fast-path sh -c "grep -Rls '^table netdev skep-fast-' /etc/nftables.conf /etc/nftables /etc/nftables.d /etc/sysconfig/nftables.conf; true"
   part guard nft list chain ip skep c_guard
   part peers nft list set ip skep peers
   if has ip && has unshare; then
@@ -101,6 +102,7 @@ export function readSystem({ stdout, folders, startedMs, endedMs }: SystemRun): 
     otherIptables: text("other-iptables") ?? "",
     isIptablesLegacy: parts.has("legacy"),
     nft: text("nft"),
+    savedFastPaths: linesOf(text("saved-fast-path")),
     guard: guardedPort === undefined ? undefined : { port: Number(guardedPort), peers },
     // `date` drops the fraction of a second.
     clockAheadMs: [end * 1_000 - endedMs, (start + 1) * 1_000 - startedMs],

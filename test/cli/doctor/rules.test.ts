@@ -63,6 +63,7 @@ describe("one host", () => {
     ["Docker's ports beside others", { boundPorts: new Set(["2377/tcp"]), tcpPort: 2378 }, undefined],
     ["Skep's own ports", { boundPorts: new Set(["2377/tcp", "4789/udp"]), skep: skepWith() }, undefined],
     ["both kinds of iptables", { otherIptables: "-P FORWARD DROP" }, /failure iptables-variants: iptables-legacy/],
+    ["a saved fast path", { savedFastPaths: ["/etc/nftables.conf"] }, /failure saved-fast-path: .etc.nftables.conf/],
     ["an unreadable ruleset", { nft: "{ nonsense" }, /warning not-checked: The rules of nft/],
     ["no listing of iptables", { iptables: undefined }, /warning not-checked: The rules of iptables/],
     ["no time server", { isClockSynchronized: false }, /warning clock-unsynchronized.*set-ntp/],

@@ -35,6 +35,7 @@ export function goodHost(number: number, changes: Partial<Host> = {}): Host {
     otherIptables: "",
     isIptablesLegacy: false,
     nft: '{"nftables": []}',
+    savedFastPaths: [],
     guard: undefined,
     clockAheadMs: [-300, 900],
     isClockSynchronized: true,

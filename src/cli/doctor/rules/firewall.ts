@@ -23,8 +23,14 @@ export function firewall(host: Host, context: Context): readonly Verdict[] {
     const remedy = `Use one variant for the engine and your rules, then run: iptables-${other} -P FORWARD ACCEPT`;
     problems.push(failure("iptables-variants", message, remedy));
   }
-  problems.push(...overlayRules(rules, host, context));
+  problems.push(...host.savedFastPaths.map(savedFastPath), ...overlayRules(rules, host, context));
   return orOk(problems, "No forward chain drops Skep's traffic, and no rule names an overlay address");
+}
+
+/** nft loads a file as a whole, and these tables name devices that are gone after a boot. */
+function savedFastPath(file: string): Verdict {
+  const message = `${file} holds Skep's own tables, so the whole firewall may fail to load at the next boot`;
+  return failure("saved-fast-path", message, "Delete each 'table netdev skep-fast-…' from that file");
 }
 
 function unread(command: string): Verdict {
