@@ -51,16 +51,18 @@ export function requestedSocket(spec: ServiceSpec): TaskSocket | undefined {
   const role = socketRole.of(spec);
   if (role === undefined || role === "admin") return undefined;
   // A deployer without a stack would control all stacks. An earlier release stored such a label unchecked.
-  return { deploysStack: role === "deployer" ? (stackOf(spec) ?? "") : "" };
+  const deploysStack = role === "deployer" ? (stackOf(spec) ?? "") : "";
+  const certificate = deploysStack === "" ? undefined : socketCertificate.of(spec);
+  return { deploysStack, ...(certificate !== undefined && { certificate }) };
 }
 
 /** The rights of a task with this socket. They shrink at once when the service's `current` spec gives less. */
-export function socketRights({ deploysStack }: TaskSocket, current: ServiceSpec): Rights {
+export function socketRights({ deploysStack, certificate }: TaskSocket, current: ServiceSpec): Rights {
   const now = current.task?.socket;
   const stillDeploys = now ? now.deploysStack === deploysStack : socketRole.of(current) === "admin";
-  const certificate = socketCertificate.of(current);
+  const grants = certificate !== undefined && certificate === now?.certificate ? [`certificate=${certificate}`] : [];
   return deploysStack !== "" && stillDeploys
-    ? { role: AccessRole.DEPLOYER, stacks: [deploysStack], grants: certificate ? [`certificate=${certificate}`] : [] }
+    ? { role: AccessRole.DEPLOYER, stacks: [deploysStack], grants }
     : viewerRights;
 }
 

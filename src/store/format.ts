@@ -60,6 +60,7 @@ export const additions = {
   "revision.spec.task.container.secrets": 2,
   "revision.spec.task.container.configs": 2,
   "revision.spec.task.socket": 3,
+  "revision.spec.task.socket.certificate": 4,
   "revision.spec.endpoint.ports.hostIp": 2,
   "revision.spec.showsTopLevelNetworks": 3,
   "revision.author": 3,

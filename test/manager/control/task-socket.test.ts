@@ -94,14 +94,30 @@ test.each([
   expect(rights()).toEqual({ role, stacks: role === AccessRole.DEPLOYER ? ["shop"] : [], grants: [] });
 });
 
-test("a socket may replace a certificate only while its service has the label", async () => {
+function renewing(secret: string): ServiceSpec {
   const spec = specWith("deployer");
-  const labels = { ...spec.annotations?.labels, "skep.socket.certificate": "shop_tls" };
-  await create({ ...spec, annotations: { name: "web", labels } });
+  const labels = { ...spec.annotations?.labels, "skep.socket.certificate": secret };
+  return { ...spec, annotations: { name: "web", labels } };
+}
+
+test("a socket may replace a certificate only while its service has the label", async () => {
+  await create(renewing("shop_tls"));
   await startTask();
   expect(rights()).toMatchObject({ grants: ["certificate=shop_tls"] });
-  await update(spec);
+  await update(specWith("deployer"));
   expect(rights()).toMatchObject({ grants: [] });
+});
+
+test.each([
+  ["no certificate", specWith("deployer")],
+  ["another certificate", renewing("shop_old")],
+])("a task that was made for %s does not gain its service's new one, and is replaced", async (_, spec) => {
+  await create(spec);
+  await startTask();
+  const before = stored();
+  await update(renewing("shop_tls"));
+  expect(rights()).toMatchObject({ role: AccessRole.DEPLOYER, grants: [] });
+  expect(replacesAllTasks(before, stored())).toBe(true);
 });
 
 test.each([

@@ -244,6 +244,8 @@ export interface TaskSpec {
 export interface TaskSocket {
   /** The socket has the role deployer for this stack. Empty: it has the role viewer. */
   readonly deploysStack: string;
+  /** The socket has the grant to replace this secret while sites use it as their certificate. */
+  readonly certificate?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1854,13 +1856,16 @@ export const TaskSpec = {
 };
 
 function createBaseTaskSocket(): TaskSocket {
-  return { deploysStack: "" };
+  return { deploysStack: "", certificate: undefined };
 }
 
 export const TaskSocket = {
   encode(message: TaskSocket, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
     if (message.deploysStack !== "") {
       writer.uint32(10).string(message.deploysStack);
+    }
+    if (message.certificate !== undefined) {
+      writer.uint32(2562).string(message.certificate);
     }
     writeUnknown(message, writer);
     return writer;
@@ -1880,6 +1885,13 @@ export const TaskSocket = {
 
           message.deploysStack = reader.string();
           continue;
+        case 320:
+          if (tag !== 2562) {
+            break;
+          }
+
+          message.certificate = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1896,6 +1908,7 @@ export const TaskSocket = {
     const message = createBaseTaskSocket() as any;
     copyUnknown(object, message);
     message.deploysStack = object.deploysStack ?? "";
+    message.certificate = object.certificate ?? undefined;
     return message;
   },
 };
