@@ -15,7 +15,6 @@ import { hasRelease, releasedProgram, thirdRelease } from "./support/release.js"
 import { join as joinSwarm, setHeartbeat, startSwarm } from "./support/swarm.js";
 
 const service = "service create -d --no-resolve-image --stop-grace-period 0s";
-const tunnelPrograms = ["wireguard-go", "wg", "tcpdump"] as const;
 /** The pings of one measurement. */
 const pings = 300;
 
@@ -29,7 +28,7 @@ onRealHosts("the fast path", () => {
   beforeAll(async () => {
     hosts = await startHosts(2, { images: [web("1")] });
     [h1, h2] = [hosts.host(1), hosts.host(2)];
-    if (tunnelPrograms.every(has)) await Promise.all(hosts.all.map(startWireGuard));
+    if (has("wireguard-go") && has("wg")) await Promise.all(hosts.all.map(startWireGuard));
     await Promise.all(hosts.all.map(startDaemon));
     await h1.skep(["swarm", "init", "--advertise-addr", h1.address]);
     await setHeartbeat(h1, "4s");
@@ -113,7 +112,7 @@ onRealHosts("the fast path", () => {
     expect(await answers(open[0], h2.address)).toBeGreaterThan(0);
   });
 
-  describe(...needs(tunnelPrograms, "in an encrypted network"), () => {
+  describe(...needs(["wireguard-go", "wg", "tcpdump"], "in an encrypted network"), () => {
     test("shows nothing on the wire, and takes no plain frame", async () => {
       await docker(h1, "network create -d overlay -o encrypted --subnet 10.0.3.0/24 safe");
       const safe = await pair("safe", "--network safe");
