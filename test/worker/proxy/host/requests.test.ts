@@ -5,10 +5,11 @@ import { connect, createServer } from "node:http2";
 import type { Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { describe, expect, onTestFinished, test } from "vitest";
+import { findProgram, programFolders } from "../../../../src/worker/proxy/host/program.js";
 import { summed } from "../../../../src/worker/proxy/requests.js";
 import { needs } from "../../../support/programs.js";
 import { route, site } from "../support.js";
-import { type Answer, freePorts, listen, startProxy, startTask } from "./support.js";
+import { type Answer, freePorts, listen, never, startProxy, startTask } from "./support.js";
 
 const seen = ({ headers }: Answer) => JSON.parse(String(headers["seen"])) as Record<string, string>;
 const outcome = ({ status, body, headers }: Answer) => (status === 200 ? body : (headers.location ?? status));
@@ -28,6 +29,8 @@ describe(...needs(["haproxy", "openssl"], "the proxy"), () => {
       site("www.test", [], { redirectTo: "https://shop.test" }),
       site("tls.test", [route(web.port, { isPlain: false })]),
     ]);
+    // HAProxy 3 refuses a malformed name before any rule sees it.
+    const malformed = (await findProgram(programFolders(), never)).majorVersion >= 3 ? 400 : 404;
     const expected = {
       "shop.test /": "web",
       "SHOP.Test.:8080 /api": "api",
@@ -44,8 +47,8 @@ describe(...needs(["haproxy", "openssl"], "the proxy"), () => {
       "shop.test /api/..;/admin": 400,
       "shop.test /api/..\\admin": 400,
       "shop.test /api/..": 400,
-      "shop.test/api /": 404,
-      "shop.test,a.shop.test /": 404,
+      "shop.test/api /": malformed,
+      "shop.test,a.shop.test /": malformed,
       "a.shop.test /": "v2",
       "*.shop.test /": 404,
       "a.b.shop.test /": 404,
