@@ -83,6 +83,7 @@ export class Processes {
     await this.#count(before);
     await signalProcess(before.pid, this.#root, "SIGUSR1");
     this.#old.push(before);
+    await this.#stopsListening(before);
     await this.#bound();
   }
 
@@ -143,6 +144,15 @@ export class Processes {
     await this.#ended(each, stopMs);
     await rm(each.folder, { recursive: true, force: true }).catch(() => undefined);
     this.#old = this.#old.filter((other) => other !== each);
+  }
+
+  /** Until a process has handled its signal, it may take a connection and serve the old routes on it. */
+  async #stopsListening({ control }: Process): Promise<void> {
+    for (let ms = 0; ms < stopMs; ms += pollMs) {
+      const info = await control?.ask("show info").catch(() => undefined);
+      if (info === undefined || infoOf(info, "Stopping") !== 0) return;
+      await sleep(pollMs);
+    }
   }
 
   async #ended({ pid }: Process, limitMs: number): Promise<void> {

@@ -3,7 +3,7 @@
 import { once } from "node:events";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { createServer } from "node:net";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { deferred } from "../../../../src/base/index.js";
 import { noSites } from "../../../../src/worker/proxy/proxy.js";
 import { summed } from "../../../../src/worker/proxy/requests.js";
@@ -82,6 +82,22 @@ describe(...needs(["haproxy", "openssl"], "the proxy's processes"), () => {
     await once(other.close(), "close");
     await serve(sites);
     expect((await get("a.test")).status).toBe(308);
+  });
+
+  test("after a change, no new connection gets the old routes, also if the old process is slow to stop", async () => {
+    const [{ serve, get }, { port }] = [await startProxy(), await startTask("a")];
+    await serve([site("old.test", [route(port)])]);
+    const kill = process.kill.bind(process);
+    let isSignalled = false;
+    const slowKill = vi.spyOn(process, "kill").mockImplementationOnce((pid, name) => {
+      setTimeout(() => (isSignalled = kill(pid, name)), 300);
+      return true;
+    });
+    onTestFinished(() => slowKill.mockRestore());
+    await serve([site("new.test", [route(port)])]);
+    expect(isSignalled).toBe(true);
+    const answers = await Promise.all(Array.from({ length: 20 }, () => get("new.test")));
+    expect(answers.map(({ status }) => status)).toEqual(Array(20).fill(200));
   });
 
   test("a missing program is a fault with its remedy", async () => {
