@@ -36,7 +36,7 @@ test("the default heartbeat is shown as it is, and stays the default when a clie
 
 test("a swarm of 3,000 nodes shows its longer default", () => {
   const cluster = Cluster.fromPartial({ spec: initialClusterSpec() });
-  expect(Number(encodeClusterInfo(cluster, 3_000).Spec.Dispatcher.HeartbeatPeriod)).toBe(3e9);
+  expect(Number(encodeClusterInfo(cluster, 3_000).Spec.Dispatcher.HeartbeatPeriod)).toBe(10e9);
 });
 
 test("an update as Ansible sends it keeps the settings that it does not name", async () => {

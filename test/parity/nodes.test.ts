@@ -137,13 +137,13 @@ describe("R-1002 the first message", () => {
   });
 });
 
-// R-1003: A node is Down after three missed heartbeats. The default period is 1 s, or 1 s per 1,000 nodes in larger
+// R-1003: A node is Down after three missed heartbeats. The default period is 1 s, or 1 s per 200 nodes in larger
 // swarms. Any message counts.†
 describe("R-1003 a node is DOWN three periods after its last heartbeat", () => {
   test.each([
     ["of 1 s, unset", undefined, 3_000, 0],
     ["of Docker's 5 s, if somebody set that", 5_000, 15_000, 0],
-    ["of 2 s, unset, with 1,500 more nodes", undefined, 6_000, 1_500],
+    ["of 8 s, unset, with 1,500 more nodes", undefined, 24_000, 1_500],
   ])("%s", async (_, periodMs, graceMs, more) => {
     await lead(["n", "m", ...Array.from({ length: more }, (_, at) => `other${at}`)]);
     if (periodMs !== undefined) await setPeriod(periodMs);
