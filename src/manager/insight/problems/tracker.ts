@@ -94,20 +94,22 @@ class ProblemTracker {
     const state = this.#state();
     if (this.#reusable(clock.now(), state)) return;
     this.#isFollowed = true;
-    const swarm = this.#facts(clock.now());
-    const facts = (): SwarmFacts => ({ ...swarm, nowMs: clock.now() });
     const found: (readonly Found[])[] = [];
+    let turn = await turns.next(signal);
+    // The steps of one turn share their facts, because the kinds keep costly results by them.
+    let swarm = this.#facts(clock.now());
     try {
-      let turn = await turns.next(signal);
-      for (const step of scanSteps(facts)) {
+      for (const step of scanSteps(() => swarm)) {
         found.push(step);
-        if (turn.isOver(stepsPerObject)) turn = await turns.next(signal);
+        if (!turn.isOver(stepsPerObject)) continue;
+        turn = await turns.next(signal);
+        swarm = this.#facts(clock.now());
       }
     } catch (error) {
       this.#isFollowed = false;
       throw error;
     }
-    this.#keep(facts(), state, found.flat());
+    this.#keep(swarm, state, found.flat());
   }
 
   #current(nowMs: number): Scan {
