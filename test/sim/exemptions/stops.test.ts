@@ -61,6 +61,18 @@ edges("healthy tasks stay", {
       return stopsHealthy(w, "web2", check);
     },
   ],
+  "an update does not wait for a slot whose node is down, but for one whose node is ready": [
+    /2 slots stopped/,
+    async (w, bug) => {
+      const check = new HealthyCheck();
+      await w.service("web", { replicas: 2 });
+      for (const slot of [1, 2]) await w.task(`web${slot}`, { slot });
+      await w.task("web3", { nodeId: "n2", ...state("PENDING") });
+      await stopsHealthy(w, "web1", check);
+      if (!bug) await w.node("n2", down);
+      return stopsHealthy(w, "web2", check);
+    },
+  ],
   "a rollback has its own order, but not once it has ended": [
     /before its replacement ran/,
     async (w, bug) => {

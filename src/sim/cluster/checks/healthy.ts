@@ -58,7 +58,7 @@ export class HealthyCheck {
     // A write that a crash lost is made again, so a task may come twice.
     const taskIds = [
       ...new Set([
-        ...(earlier?.update === update ? earlier.taskIds.filter((id) => isOnItsWay(view.table("task").get(id))) : []),
+        ...(earlier?.update === update ? earlier.taskIds.filter((id) => isOnItsWay(id, view)) : []),
         ...replaced.map((task) => slotOf(task, view).find(isWanted)?.id ?? task.id),
       ]),
     ];
@@ -111,7 +111,10 @@ function isHealthy(task: Task): boolean {
   return isWanted(task) && isReady(task) && !task.isCanary && !isSilent(task);
 }
 
-function isOnItsWay(task: Task | undefined): boolean {
+/** A task on a node that is down is not, also in the moment before the orchestrator marks or stops it. */
+function isOnItsWay(taskId: string, view: View): boolean {
+  const task = view.table("task").get(taskId);
   if (task === undefined || !isWanted(task) || isSilent(task) || task.restart?.overdueAt) return false;
+  if (view.table("node").get(task.nodeId)?.status?.state === NodeState.DOWN) return false;
   return (task.status?.state ?? TaskState.NEW) < TaskState.RUNNING;
 }
