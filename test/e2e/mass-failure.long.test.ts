@@ -1,6 +1,7 @@
 // A manager that is cut off from all its workers starts one task of a service, and the workers keep the other containers.
 
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { eventually } from "./support/eventually.js";
 import { type Hosts, startHosts, web } from "./support/index.js";
 import { onRealHosts } from "./support/on-real-hosts.js";
 import { serviceContainers, startSwarm, untilRunning } from "./support/swarm.js";
@@ -21,7 +22,7 @@ onRealHosts("a manager that is cut off from its three workers", { timeout: 4 * w
     const flags = ["--detach", "--no-resolve-image", "--replicas", "6", "--stop-grace-period", "1s"];
     await skep("service", "create", "--name", "web", ...flags, "web:1");
     await untilRunning(hosts, "web", 6, withinMs);
-    await expect.poll(replicas, poll).toBe("6/6");
+    await eventually(async () => (await replicas()) === "6/6", { what: "the leader knows that all run", withinMs });
     await skep("node", "update", "--availability", "active", "h1");
   }, 4 * withinMs);
   afterAll(() => hosts?.end());

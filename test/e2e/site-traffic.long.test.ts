@@ -102,7 +102,7 @@ onRealHosts(...needs(["haproxy", "openssl", "chromium", "wrk"], "traffic to site
     const got = () => page.evaluate("got.toSorted()");
     await expect.poll(got, { timeout: 60_000 }).toEqual(["event last", "event open", "socket last"]);
     await page.close();
-    onTestFailed(async () => console.error((await door.run(["ss", "-tnop"])).stdout));
+    onTestFailed(async () => console.error((await door.exec(["ss", "-tnop"])).stdout));
     await expect.poll(() => proxyPids(door), { timeout: 120_000, interval: 500 }).toHaveLength(1);
   });
 
