@@ -16,7 +16,7 @@ import { beginDeferred } from "./rules.js";
  */
 const returnPauseMs = 30_000;
 /**
- * A node that keeps coming and going must not block them for ever.
+ * The pauses end at this age of the outage. Otherwise a node that often fails and returns would stop all replacements.
  * @limit Nodes: age of an outage until which a node's return pauses deferred replacements
  */
 const pausedMaxMs = 10 * 60_000;
