@@ -5,7 +5,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { skepProgram } from "./support/daemon.js";
 import { type Host, type Hosts, startHosts } from "./support/index.js";
 import { type LoadReport, loadImage } from "./support/load/image.js";
-import { inside, type Place, placeOf } from "./support/overlay.js";
+import { containerProcesses, inside, type Place, placeOf } from "./support/overlay.js";
 import { docker, page, soon, taskOn } from "./support/plain-containers.js";
 import { hasRelease, releasedProgram, secondRelease } from "./support/release.js";
 import { nodeStates, startSwarm } from "./support/swarm.js";
@@ -40,7 +40,7 @@ describe.skipIf(!hasRelease(secondRelease))(`overlay networks of ${secondRelease
     await docker(h1, `${service} client --constraint node.hostname==h1 --network back ${command}`);
     client = await placeOf(h1, await taskOn(h1, "client"));
     await soon(report);
-    before = await processes();
+    before = await containerProcesses(hosts);
   }, timeout);
   afterEach(({ task }) => {
     if (task.result?.state === "fail") for (const host of hosts.all) console.error(host.name, host.daemon.log(15));
@@ -65,7 +65,7 @@ describe.skipIf(!hasRelease(secondRelease))(`overlay networks of ${secondRelease
     for (const host of hosts.all) await install(host, skepProgram);
     for (const host of [h1, h2]) await soon(async () => expect(await legacyOn(host)).toEqual(["10.0.1.1"]));
     expect(await legacyOn(h3)).toHaveLength(2);
-    expect(await processes()).toEqual(before);
+    expect(await containerProcesses(hosts)).toEqual(before);
     await expectNoLoss("the upgrade");
   });
 
@@ -101,17 +101,6 @@ async function install(host: Host, program: readonly string[]): Promise<void> {
 /** The gateways that are addresses of the host. */
 async function legacyOn(host: Host): Promise<readonly string[]> {
   return [...(await sh(host, "ip -o -4 addr")).matchAll(/ skn\d+ +inet ([\d.]+)/g)].map(([, ip = ""]) => ip);
-}
-
-/** The id and the process of each running container. */
-async function processes(): Promise<readonly string[]> {
-  const places = await Promise.all(
-    hosts.all.map(async (host) => Promise.all((await host.containers()).map(({ id }) => placeOf(host, id)))),
-  );
-  return places
-    .flat()
-    .map(({ id, pid }) => `${id} ${pid}`)
-    .toSorted();
 }
 
 async function report(): Promise<LoadReport> {

@@ -10,7 +10,7 @@ import { type LoadClient, startLoad } from "./support/load/client.js";
 import { loadImage } from "./support/load/image.js";
 import { nameServerPid, setResolvConf, startUpstreams } from "./support/names/index.js";
 import { type Repeater, repeatImage, startRepeaters } from "./support/names/repeat.js";
-import { placeOf } from "./support/overlay.js";
+import { containerProcesses } from "./support/overlay.js";
 import { docker, page, soon, taskOn } from "./support/plain-containers.js";
 import { hasRelease, releasedProgram, thirdRelease } from "./support/release.js";
 import { leaderOf, managerStates, nodeStates, startSwarm } from "./support/swarm.js";
@@ -62,7 +62,7 @@ describe.skipIf(!hasRelease(thirdRelease))(title, options, () => {
     await expectNoLoss("the start");
     const doors = hosts.all.map(({ name, daemon }) => ({ name, http: daemon.http }));
     writes = await WriteLoad.start(doors, { perSecond: 1, registers: 2 });
-    before = await processes();
+    before = await containerProcesses(hosts);
   }, timeout);
   afterEach(({ task }) => {
     if (task.result?.state !== "fail") return;
@@ -88,7 +88,7 @@ describe.skipIf(!hasRelease(thirdRelease))(title, options, () => {
     const account = await writes?.account({ name: h1.name, http: h1.daemon.http });
     expect(account).toMatchObject({ lost: [], belied: [] });
     expect(account?.acknowledged).toBeGreaterThan(0);
-    expect(await processes()).toEqual(before);
+    expect(await containerProcesses(hosts)).toEqual(before);
   });
 
   test("the old tasks reach a new service, and still lose nothing", async () => {
@@ -145,15 +145,4 @@ async function expectNoLoss(after: string): Promise<void> {
   console.info(`after ${after}: ${all.reduce((sum, { rounds }) => sum + rounds, 0)} rounds of ${targets.join(" ")}`);
   expect(all.flatMap(({ host, lost }) => lost.map((line) => `${host} ${line}`))).toEqual([]);
   expect((await load.reportWithoutFailures(after)).repeated).toBe(0);
-}
-
-/** The id and the process of each running container. */
-async function processes(): Promise<readonly string[]> {
-  const places = await Promise.all(
-    hosts.all.map(async (host) => Promise.all((await host.containers()).map(({ id }) => placeOf(host, id)))),
-  );
-  return places
-    .flat()
-    .map(({ id, pid }) => `${id} ${pid}`)
-    .toSorted();
 }

@@ -83,3 +83,14 @@ export async function untilClean(host: Host): Promise<void> {
     { what: `nothing of overlay networks is on ${host.name}`, withinMs: waitMs, everyMs: 500 },
   );
 }
+
+/** The id and the process of each running container. */
+export async function containerProcesses(hosts: { readonly all: readonly Host[] }): Promise<readonly string[]> {
+  const places = await Promise.all(
+    hosts.all.map(async (host) => Promise.all((await host.containers()).map(({ id }) => placeOf(host, id)))),
+  );
+  return places
+    .flat()
+    .map(({ id, pid }) => `${id} ${pid}`)
+    .toSorted();
+}
