@@ -120,6 +120,23 @@ test("R-218 an update whose task waits on a node that is then paused goes on els
   await ended(o);
 });
 
+test("R-413 an update waits for the task that a node got before its pause", async () => {
+  const o = await halfLabelled();
+  const options = { name: "web", spec: { mode: { $case: "global", value: {} } } } as const;
+  await o.writer.update((tx) => putService(tx, aService({ id: "web", ...options })));
+  await o.clock.advance(1_000);
+  o.agents.behaviorOf = () => ({ startMs: 5_000, stopMs: 2_000 });
+  await o.writer.update((tx) => putRevision(tx, "web", aServiceSpec({ ...options, image: "nginx:2" })));
+  await o.clock.advance(1_000);
+  await setAvailability(o, "n1", NodeAvailability.PAUSE, 0);
+  for (let seconds = 0; seconds < 60; seconds++) {
+    await o.clock.advance(1_000);
+    expect(o.agents.running.size).toBeGreaterThanOrEqual(3);
+  }
+  expect(tasksOf(o, "web").filter((task) => stateOf(task) === TaskState.RUNNING && task.revision === 2).length).toBe(4);
+  await ended(o);
+});
+
 test("R-225 a job starts again when the host of its stopping old run is down", async () => {
   const o = await halfLabelled();
   const mode = { $case: "replicatedJob", value: { totalCompletions: 1, maxConcurrent: 1 } } as const;

@@ -5,7 +5,7 @@ import { millis } from "../../base/index.js";
 import type { Task } from "../../gen/skep/v1/objects.js";
 import { isDeferred, isJob } from "../../model/index.js";
 import { slotKeyOf, type View } from "../../store/index.js";
-import { mayUpdate } from "./global/nodes.js";
+import { isStartingOnPausedNode, mayUpdate } from "./global/nodes.js";
 import { bySlot, bySlotId, type DeadSlot, type Slot, type Slots, slotOfTasks } from "./replicated/slots.js";
 import { iterationOf, type ServiceContext } from "./service-context.js";
 import type { SlotRef } from "./slot-ref.js";
@@ -31,7 +31,7 @@ export interface SlotScan {
 interface SlotFacts {
   /** Undefined if the slot has no wanted task and none that finished for good. */
   readonly live: Slot | undefined;
-  /** The slot's state in the update. Undefined for a dead slot, and where an update may not change it. */
+  /** The slot's state in the update. Undefined for a dead slot, and where an update neither changes nor awaits it. */
   readonly progress: SlotProgress | undefined;
 }
 
@@ -156,8 +156,10 @@ export class SlotCache {
 
 function factsOf(context: ServiceContext, { ref, tasks }: Entry): SlotFacts {
   const live = slotOfTasks(context, ref, tasks);
-  const isLeftOut = live === undefined || isJob(context.spec) || !mayUpdate(context, live);
-  return { live, progress: isLeftOut ? undefined : slotProgressOf(context, live) };
+  if (live === undefined || isJob(context.spec)) return { live, progress: undefined };
+  const progress = slotProgressOf(context, live);
+  const counts = mayUpdate(context, live) || (progress.phase.kind === "busy" && isStartingOnPausedNode(context, live));
+  return { live, progress: counts ? progress : undefined };
 }
 
 /** The facts that the states of all slots depend on, besides their tasks and nodes. */

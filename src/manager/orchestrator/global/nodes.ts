@@ -3,12 +3,13 @@
 
 import type { Node, Task } from "../../../gen/skep/v1/objects.js";
 import { TaskState } from "../../../gen/skep/v1/objects.js";
+import { NodeAvailability } from "../../../gen/skep/v1/specs.js";
 import { hasDiskFault, isGlobal, isJob, isOnNode, isWanted, stateOf } from "../../../model/index.js";
 import { removeStep, type Step, stopStep } from "../action.js";
 import { newSlotTask } from "../new-task.js";
 import { beginUpdate } from "../replacement/rules.js";
 import { type Slot, type Slots, slotsOf } from "../replicated/slots.js";
-import { hasUpdate, isTaskDirty, type ServiceContext } from "../service-context.js";
+import { hasUpdate, isLost, isTaskDirty, type ServiceContext } from "../service-context.js";
 import type { SlotRef } from "../slot-ref.js";
 import { nodeEligibility } from "./place.js";
 
@@ -45,6 +46,13 @@ export function mayUpdate(context: ServiceContext, { nodeId }: Pick<Slot, "nodeI
   if (!isGlobal(context.spec)) return true;
   const node = context.node(nodeId);
   return node !== undefined && nodeEligibility(context, node) === "wanted" && !hasDiskFault(node);
+}
+
+/** A task that the node got before its pause still starts. One that it did not get waits, and no update waits for it. */
+export function isStartingOnPausedNode(context: ServiceContext, { nodeId, replica }: Slot): boolean {
+  const node = context.node(nodeId);
+  if (node?.spec?.availability !== NodeAvailability.PAUSE || isLost(node) || hasDiskFault(node)) return false;
+  return replica.some((task) => isWanted(task) && isOnNode(task) && stateOf(task) < TaskState.RUNNING);
 }
 
 /**
