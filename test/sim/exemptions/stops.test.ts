@@ -2,6 +2,7 @@
 
 import { wallTime } from "../../../src/base/index.js";
 import { TaskState, UpdateState } from "../../../src/gen/skep/v1/objects.js";
+import { NodeAvailability } from "../../../src/gen/skep/v1/specs.js";
 import { Checks } from "../../../src/sim/cluster/checks/checks.js";
 import { backwardTransitions } from "../../../src/sim/cluster/checks/forward.js";
 import { HealthyCheck } from "../../../src/sim/cluster/checks/healthy.js";
@@ -70,6 +71,18 @@ edges("healthy tasks stay", {
       await w.task("web3", { nodeId: "n2", ...state("PENDING") });
       await stopsHealthy(w, "web1", check);
       if (!bug) await w.node("n2", down);
+      return stopsHealthy(w, "web2", check);
+    },
+  ],
+  "an update does not wait for a task that a paused node lacks, but for one that it starts": [
+    /2 slots stopped/,
+    async (w, bug) => {
+      const check = new HealthyCheck();
+      await w.service("web", { replicas: 2 });
+      for (const slot of [1, 2]) await w.task(`web${slot}`, { slot });
+      await w.task("web3", { nodeId: "n2", ...state(bug ? "ASSIGNED" : "PENDING") });
+      await stopsHealthy(w, "web1", check);
+      await w.node("n2", { availability: NodeAvailability.PAUSE });
       return stopsHealthy(w, "web2", check);
     },
   ],

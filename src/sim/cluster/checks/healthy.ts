@@ -111,10 +111,16 @@ function isHealthy(task: Task): boolean {
   return isWanted(task) && isReady(task) && !task.isCanary && !isSilent(task);
 }
 
-/** A task on a node that is down is not, also in the moment before the orchestrator marks or stops it. */
+/**
+ * A task on a node that is down is not, also in the moment before the orchestrator marks or stops it. Nor is a task that
+ * waits for a node which a user has paused.
+ */
 function isOnItsWay(taskId: string, view: View): boolean {
   const task = view.table("task").get(taskId);
   if (task === undefined || !isWanted(task) || isSilent(task) || task.restart?.overdueAt) return false;
-  if (view.table("node").get(task.nodeId)?.status?.state === NodeState.DOWN) return false;
-  return (task.status?.state ?? TaskState.NEW) < TaskState.RUNNING;
+  const node = view.table("node").get(task.nodeId);
+  const state = task.status?.state ?? TaskState.NEW;
+  if (node?.status?.state === NodeState.DOWN) return false;
+  if (node?.spec?.availability === NodeAvailability.PAUSE && state < TaskState.ASSIGNED) return false;
+  return state < TaskState.RUNNING;
 }
