@@ -56,21 +56,28 @@ export class ReconnectPolicy {
   after(end: SessionEnd, livedMs: number, random: Random): number {
     if (livedMs >= stableSessionMs) this.#reset();
     else if (livedMs > 0) this.#failures = Math.min(this.#failures, keptFailures);
-    // The leader may still be there after a good session, and it does not wait long.
-    const spreadMs = livedMs >= stableSessionMs ? 0 : this.spreadMs;
     switch (end) {
       case "redirected":
         this.#redirects += 1;
         return this.#redirects <= redirectsMax ? 0 : this.after("failed", 0, random);
       case "leaderless":
         this.#leaderless += 1;
-        return backoffMs(withSpread(leaderlessBackoff, spreadMs, spreadShares.leaderlessMax), this.#leaderless, random);
+        return this.#waitMs(leaderlessBackoff, spreadShares.leaderlessMax, this.#leaderless, livedMs, random);
       case "failed":
         this.#failures += 1;
-        return backoffMs(withSpread(failureBackoff, spreadMs, spreadShares.failureMax), this.#failures, random);
+        return this.#waitMs(failureBackoff, spreadShares.failureMax, this.#failures, livedMs, random);
       default:
         return end satisfies never;
     }
+  }
+
+  #waitMs(backoff: BackoffOptions, maxShare: number, tries: number, livedMs: number, random: Random): number {
+    const firstSpreadMs = spreadShares.first * this.spreadMs;
+    // After a session the leader may still be there, and it waits for only three beats.
+    if (livedMs >= stableSessionMs) return backoffMs(backoff, tries, random);
+    if (livedMs > 0) return backoffMs(backoff, tries, random) + random.next() * firstSpreadMs;
+    const [firstMs, maxMs] = [backoff.firstMs + firstSpreadMs, backoff.maxMs + maxShare * this.spreadMs];
+    return backoffMs({ ...backoff, firstMs, maxMs }, tries, random);
   }
 
   #reset(): void {
@@ -78,12 +85,4 @@ export class ReconnectPolicy {
     this.#leaderless = 0;
     this.#failures = 0;
   }
-}
-
-function withSpread(backoff: BackoffOptions, spreadMs: number, share: number): BackoffOptions {
-  return {
-    ...backoff,
-    firstMs: backoff.firstMs + spreadShares.first * spreadMs,
-    maxMs: backoff.maxMs + share * spreadMs,
-  };
 }

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { heartbeatMsOf, reconnectSpreadMsOf } from "../../src/model/index.js";
 import { ReconnectPolicy, type SessionEnd } from "../../src/worker/retry.js";
 
 /** Random numbers that give the longest waits. */
@@ -64,6 +65,15 @@ describe("an agent that reconnects", () => {
     const ends: End[] = [["failed", 5_000], "failed", "failed", "failed", "failed", "failed"];
     expect(waitsAfter(ends, latest, 10_000)).toEqual([100, 5_200, 10_400, 20_800, 41_600, 43_000]);
   });
+
+  test.each([3, 100, 299, 499, 1_000, 2_000, 5_000, 10_000])(
+    "among %i nodes is back before three heartbeats, when a short session follows many failures",
+    (nodes) => {
+      const ends: End[] = [...Array.from({ length: 8 }, () => "failed" as const), ["failed", 400]];
+      const waitMs = waitsAfter(ends, latest, reconnectSpreadMsOf(nodes)).at(-1);
+      expect(waitMs).toBeLessThan(3 * heartbeatMsOf(undefined, nodes));
+    },
+  );
 
   test("in a large swarm waits at most one spread more for an election", () => {
     const ends = Array.from({ length: 6 }, () => "leaderless" as const);
