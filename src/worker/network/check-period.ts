@@ -6,7 +6,20 @@ const shareMax = 0.1;
 /** @limit Networks: time between two checks of the kernel on a slow node */
 const periodMaxMs = 120_000;
 
-/** The time until the next check, if the last one took `tookMs`. */
-export function checkPeriodMs(usualMs: number, tookMs: number): number {
-  return Math.max(usualMs, Math.min(periodMaxMs, tookMs / shareMax));
+export class CheckPeriod {
+  readonly #usualMs: number;
+  #tookMs: readonly [last: number, before: number] = [0, 0];
+
+  constructor(usualMs: number) {
+    this.#usualMs = usualMs;
+  }
+
+  /** The time until the next check. One slow check does not count, because the daemon may have been frozen. */
+  get ms(): number {
+    return Math.max(this.#usualMs, Math.min(periodMaxMs, Math.min(...this.#tookMs) / shareMax));
+  }
+
+  record(tookMs: number): void {
+    this.#tookMs = [tookMs, this.#tookMs[0]];
+  }
 }

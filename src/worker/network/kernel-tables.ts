@@ -3,9 +3,12 @@
 
 import { type Counter, type Gauge, messageOf, type Timer, type World } from "../../base/index.js";
 import type { Engine } from "../../engine/index.js";
+import { CheckPeriod } from "./check-period.js";
 import { changesBetween } from "./difference.js";
 import type { Kernel, Tables } from "./kernel.js";
 
+/** Time between two sweeps. A sweep is a round that reads the engine and the kernel again. */
+export const sweepMs = 20_000;
 /** In one round the kernel may fail this often before it counts as refusing. */
 const triesMax = 2;
 /** Failures that last this long are a fault. So is a call that takes this long. */
@@ -43,7 +46,7 @@ export class KernelTables {
   #detached: readonly string[] = [];
   #unbridged: readonly string[] = [];
   #readAtMs = Number.NEGATIVE_INFINITY;
-  #readTookMs = 0;
+  readonly #sweepPeriod = new CheckPeriod(sweepMs);
   #failed: { readonly vnis: ReadonlySet<number>; readonly reason: string } | undefined;
 
   constructor(modules: KernelTablesModules) {
@@ -56,13 +59,9 @@ export class KernelTables {
     this.#flowsMax = metrics.gauge("skep_worker_balancer_flows_max", "The most connections that the balancer tracks.");
   }
 
-  get readAtMs(): number {
-    return this.#readAtMs;
-  }
-
-  /** How long the latest successful read took. */
-  get readTookMs(): number {
-    return this.#readTookMs;
+  /** When the kernel is due to be read again. */
+  get sweepAtMs(): number {
+    return this.#readAtMs + this.#sweepPeriod.ms;
   }
 
   get hasUplink(): boolean {
@@ -179,7 +178,7 @@ export class KernelTables {
     this.#isCurrent = true;
     this.#readAtMs = this.#modules.clock.monotonic();
     const [have, flows] = await Promise.all([kernel.read(), kernel.countFlows?.()]);
-    this.#readTookMs = this.#modules.clock.monotonic() - this.#readAtMs;
+    this.#sweepPeriod.record(this.#modules.clock.monotonic() - this.#readAtMs);
     // Docker's overlay driver leaves a new container's device without a bridge for a moment.
     const isLasting = (name: string): boolean => !this.#modules.isEngineShared?.() || this.#unbridged.includes(name);
     this.#detached = (have.detached ?? []).filter(isLasting);

@@ -3,13 +3,12 @@
 import { backoffMs, deferred, messageOf, ProblemLog, sleep, Wake, type World } from "../../base/index.js";
 import type { Engine } from "../../engine/index.js";
 import { Bridges } from "./bridges.js";
-import { checkPeriodMs } from "./check-period.js";
 import { FastPath } from "./fast-path/fast-path.js";
 import { withBridgesInUse, withGateways } from "./gateway/wanted.js";
 import { FirewallMonitor } from "./host-firewall/monitor.js";
 import { type Publisher, withHostPorts } from "./host-ports/wanted.js";
 import { bridgeName, type Kernel, type Tables } from "./kernel.js";
-import { KernelTables } from "./kernel-tables.js";
+import { KernelTables, sweepMs } from "./kernel-tables.js";
 import { ChangeOver } from "./legacy/change-over.js";
 import type { PortListeners } from "./port-listeners.js";
 import { Progress } from "./progress.js";
@@ -18,8 +17,6 @@ import { wantedTables, withUnknown } from "./tables.js";
 import type { Warnings } from "./warnings.js";
 import { watchFirewall, watchNetworks } from "./watchers.js";
 
-/** Time between two sweeps. A sweep is a round that reads the engine and the kernel again. */
-const sweepMs = 20_000;
 /** Changes that come within this time are programmed together. */
 const gatherMs = 20;
 /** Time between two tries after a failure, such as a silent engine, or a bridge that still has a container. */
@@ -331,7 +328,6 @@ export class Reconciler {
   get #untilSweepMs(): number {
     const { networks, clock } = this.#modules;
     const hasAny = networks.size > 0 || this.bridges.hasAny;
-    const { readAtMs, readTookMs } = this.#tables;
-    return hasAny ? readAtMs + checkPeriodMs(sweepMs, readTookMs) - clock.monotonic() : sweepMs;
+    return hasAny ? this.#tables.sweepAtMs - clock.monotonic() : sweepMs;
   }
 }

@@ -409,7 +409,18 @@ describe("failures", () => {
       return tables;
     });
     await node.clock.advance(300_000);
-    expect([read.mock.calls.length, warnings]).toEqual([3, []]);
+    // They begin after 20, 40, 140 and 240 s.
+    expect([read.mock.calls.length, warnings]).toEqual([4, []]);
+  });
+
+  test("a daemon that froze during one sweep keeps the usual pace", async () => {
+    const node = await Node.start();
+    await node.tell(aWhole("n1", aHead(), rows));
+    const tables = await node.kernel.read();
+    const read = vi.spyOn(node.kernel, "read").mockResolvedValue(tables);
+    read.mockImplementationOnce(() => sleep(node.clock, 15_000, signal).then(() => tables));
+    await node.clock.advance(90_000);
+    expect(read).toHaveBeenCalledTimes(4);
   });
 
   test.each([

@@ -3,7 +3,7 @@
 
 import { type Gauge, messageOf, ProblemLog, sleep, Wake, type World } from "../../../base/index.js";
 import { type Batch, nft } from "../batch.js";
-import { checkPeriodMs } from "../check-period.js";
+import { CheckPeriod } from "../check-period.js";
 import { isSameSet } from "../collections.js";
 import { type Device, parseList } from "../iproute.js";
 import type { Tables } from "../kernel.js";
@@ -69,12 +69,12 @@ export class FastPath {
   /** Runs until the signal is aborted. Aborting removes nothing. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock } = this.#modules;
-    for (let tookMs = 0; ; ) {
-      await this.#wake.waitAtMost(clock, checkPeriodMs(sweepMs, tookMs), signal);
+    for (const period = new CheckPeriod(sweepMs); ; ) {
+      await this.#wake.waitAtMost(clock, period.ms, signal);
       await sleep(clock, gatherMs, signal);
       const startedMs = clock.monotonic();
       await this.update();
-      tookMs = clock.monotonic() - startedMs;
+      period.record(clock.monotonic() - startedMs);
     }
   }
 

@@ -3,7 +3,7 @@
 
 import { type Clock, closedNftChains, type Log, messageOf, sleep, Wake } from "../../../base/index.js";
 import { type Batch, optional } from "../batch.js";
-import { checkPeriodMs } from "../check-period.js";
+import { CheckPeriod } from "../check-period.js";
 import { iptables, jumps } from "../firewall.js";
 import type { Warnings } from "../warnings.js";
 import { closedIptablesChain, movedJump } from "./chains.js";
@@ -48,14 +48,14 @@ export class FirewallMonitor {
   /** Runs until the signal is aborted. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#modules;
-    for (;;) {
+    for (const period = new CheckPeriod(checkMs); ; ) {
       const startedMs = clock.monotonic();
       // The reconciler reports programs that fail.
       await this.#check().catch((error: unknown) =>
         log.debug("cannot check the firewall", { error: messageOf(error) }),
       );
-      const periodMs = checkPeriodMs(checkMs, clock.monotonic() - startedMs);
-      await this.#wake.waitAtMost(clock, periodMs - repairMs, signal);
+      period.record(clock.monotonic() - startedMs);
+      await this.#wake.waitAtMost(clock, period.ms - repairMs, signal);
       await sleep(clock, repairMs, signal);
     }
   }
