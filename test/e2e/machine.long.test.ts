@@ -196,12 +196,15 @@ onRealHosts(
         expect(await state()).toBe(containers);
       });
 
-      test("tells the leader of a reboot, and then serves again with its data", async () => {
+      test("tells the leader of a reboot, and then serves again with its data and its saved firewall", async () => {
         const before = await bootId();
+        await vm.type("nft add table inet own; nft list ruleset > /etc/nftables.conf; systemctl enable nftables");
+        expect(await vm.type("cat /etc/nftables.conf")).toContain("chain p_veth");
         await vm.shutDownForReboot();
         expect(await skep("node inspect -f {{.Status.Message}} vm")).toContain("shutting down");
         await vm.powerOn();
         expect(await bootId()).not.toBe(before);
+        expect(await vm.type("nft list tables"), await vm.type("journalctl -b -u nftables")).toContain("inet own");
         await untilMeshWorks();
         await expect.poll(() => skep("service ls --format {{.Replicas}}"), patiently).toBe("1/1\n2/2\n");
         expect(await vm.type(`cd ${data}; ${describeFiles}`)).toBe(files);

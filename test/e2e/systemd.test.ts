@@ -1,7 +1,7 @@
 // Runs packaging/skep.service under a real systemd: it reports when it is ready, and containers outlive every stop of
 // the daemon.
 
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { needs } from "../support/programs.js";
 import { eventually, type Host, type Hosts, run, startHosts } from "./support/index.js";
@@ -120,6 +120,39 @@ onRealHosts(...needs(["systemd"], "under systemd"), () => {
         { what: `it is ready for the ${time}th time`, withinMs: 10_000 },
       );
     }
+  });
+
+  test("a ruleset that was saved with the fast path loads after its devices are gone", async () => {
+    const shell = async (line: string) => {
+      const { code, stdout, stderr } = await systemd.run(["sh", "-ec", line]);
+      if (code !== 0) throw new Error(`${line}: ${stderr}`);
+      return stdout;
+    };
+    const saved = `${host.folder}/nftables.conf`;
+    await systemd.skep("network", "create", "-d", "overlay", "net");
+    const flags = "--name saved --network net --update-monitor 100ms --stop-signal KILL";
+    await systemd.skep("service", "create", ...flags.split(" "), "busybox", "sleep", "1000");
+    await expect.poll(() => shell("nft list ruleset netdev"), { timeout: 30_000 }).toMatch(/chain p_veth/);
+    await shell(`nft add table inet own; { echo flush ruleset; nft list ruleset; } > ${saved}`);
+    await systemd.skep("service", "rm", "saved");
+    await expect.poll(() => shell("ip -o link show type veth"), { timeout: 30_000 }).not.toMatch(/ veth\w+@.* skn/);
+    await systemd.systemctl("stop", "skep.socket", "skep.service");
+    await shell(
+      `mount --bind ${saved} /etc/nftables.conf; cp /lib/systemd/system/nftables.service /etc/systemd/system`,
+    );
+    const links = await shell("ip -br link");
+
+    // A boot leaves no rule and no device. A newer kernel takes a chain without its device, but no such entry of a map.
+    const device = /chain p_(veth\w+)_/.exec(readFileSync(saved, "utf8"))?.[1];
+    const entry = `table netdev skep-fast-1 { map local { type ether_addr : iface_index; elements = { 2:0:0:0:0:1 : "${device}" }; }; }`;
+    await shell(`echo '${entry}' >> ${saved}; nft flush ruleset`);
+    await expect(shell("nft -f /etc/nftables.conf")).rejects.toThrow(device);
+    await systemd.systemctl("start", "nftables.service");
+    const tables = await shell("nft list tables");
+    expect(tables).toContain("table inet own");
+    expect(tables).not.toContain("skep-fast");
+    expect(await shell("ip -br link")).toBe(links);
+    await systemd.systemctl("start", "skep.service");
   });
 
   test("a machine that goes down has its tasks replaced at once", async () => {

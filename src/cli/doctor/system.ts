@@ -40,7 +40,8 @@ if [ "$(id -u)" = 0 ]; then
     part other-iptables iptables-nft -S
   fi
   part nft nft -j -t list ruleset
-  part saved-fast-path sh -c "grep -Rls '^table netdev skep-fast-' /etc/nftables.conf /etc/nftables /etc/nftables.d /etc/sysconfig/nftables.conf; true"
+  [ -e /etc/systemd/system/nftables.service.d/skep.conf ] && briefly systemctl -q is-enabled nftables 2>/dev/null ||
+    part saved-fast-path sh -c "grep -Rls '^table netdev skep-fast-' /etc/nftables.conf /etc/nftables /etc/nftables.d /etc/sysconfig/nftables.conf; true"
   part guard nft list chain ip skep c_guard
   part peers nft list set ip skep peers
   if has ip && has unshare; then

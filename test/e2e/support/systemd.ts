@@ -31,8 +31,9 @@ export class Systemd {
    * Starts systemd with packaging/skep.service unchanged, except that its program is this checkout's. `cgroup`:
    * systemd's own.
    */
-  static start(host: Host, cgroup: string): Promise<Systemd> {
-    return Systemd.#boot(host, cgroup, layUnits(host, true));
+  static async start(host: Host, cgroup: string): Promise<Systemd> {
+    await host.exec(["mount", "-t", "tmpfs", "tmpfs", adminUnits]);
+    return Systemd.#boot(host, cgroup, `${layUnits(host, true)}:${adminUnits}`);
   }
 
   /** Starts systemd on a host without Skep. The host gets folders of its own, so that a test can install there. */
@@ -124,7 +125,8 @@ exec unshare --pid --fork --kill-child --mount --cgroup --mount-proc sh -ec '
 ' sh $1 $3
 `;
 
-const unitFolders = ["/etc/systemd/system", "/usr/local/lib/systemd/system", "/usr/lib/systemd/system"];
+const adminUnits = "/etc/systemd/system";
+const unitFolders = [adminUnits, "/usr/local/lib/systemd/system", "/usr/lib/systemd/system"];
 
 /** $1 is the host's folder. The machine's own units and its own installation of Skep disappear. */
 const ownFolders = `
@@ -138,11 +140,12 @@ for folder in ${unitFolders.join(" ")}; do mkdir -p $folder; mount -t tmpfs tmpf
 
 function layUnits(host: Host, hasSkep: boolean): string {
   const units = join(host.folder, "units");
-  mkdirSync(join(units, "skep.service.d"), { recursive: true });
+  for (const name of ["skep.service.d", "nftables.service.d"]) mkdirSync(join(units, name), { recursive: true });
   for (const name of targets) place(units, `${name}.target`, "[Unit]\nDefaultDependencies=no\n");
   place(units, "docker.service", "[Unit]\nDefaultDependencies=no\n[Service]\nType=oneshot\nExecStart=true\n");
   const log = `append:${logFile(host)}`;
-  place(units, "skep.service.d/log.conf", `[Service]\nStandardOutput=${log}\nStandardError=${log}\n`);
+  for (const name of ["skep", "nftables"])
+    place(units, `${name}.service.d/log.conf`, `[Service]\nStandardOutput=${log}\nStandardError=${log}\n`);
   if (!hasSkep) return units;
   place(units, "skep.service", readFileSync(unitFile, "utf8"));
   place(units, "skep.socket", readFileSync(socketFile, "utf8"));

@@ -4,11 +4,12 @@ import { expect, test } from "vitest";
 import { silentLog, silentMetrics } from "../../../src/base/index.js";
 import { VirtualClock } from "../../../src/sim/index.js";
 import { FastPath } from "../../../src/worker/network/fast-path/fast-path.js";
+import { protectSavedRulesets } from "../../../src/worker/network/fast-path/saved-ruleset.js";
 import { NetworkRows } from "../../../src/worker/network/rows.js";
 import { wantedTables } from "../../../src/worker/network/tables.js";
 import { aBalancerRow, aHead, aRow, own } from "./support.js";
 
-async function start() {
+async function start(isProtected = true) {
   const clock = new VirtualClock();
   const network = new NetworkRows("n", aHead());
   const node = { clock, refusals: 0, written: [] as string[], warnings: [] as string[], put };
@@ -16,7 +17,9 @@ async function start() {
     clock,
     log: { ...silentLog, warn: (message) => node.warnings.push(message) },
     metrics: silentMetrics,
-    async call({ input }) {
+    async call(batch) {
+      const { input } = batch;
+      if (batch === protectSavedRulesets) return isProtected ? "" : Promise.reject(new Error("Read-only file system"));
       if (input === undefined) return "";
       node.refusals -= 1;
       if (node.refusals >= 0) throw new Error("No such file or directory");
@@ -48,6 +51,12 @@ test("a change that fails once is repeated without a warning", async () => {
   node.refusals = 1;
   await node.put(aRow("10.0.1.11", own));
   expect([node.written.length, node.warnings]).toEqual([1, []]);
+});
+
+test("a host that could not load a saved ruleset gets no table", async () => {
+  const node = await start(false);
+  await node.put(aRow("10.0.1.11", own));
+  expect([node.written, node.warnings]).toEqual([[], ["the fast path of overlay networks is not available"]]);
 });
 
 test("a kernel that refuses the rules gives one warning, and is asked again", async () => {

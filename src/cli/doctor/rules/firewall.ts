@@ -27,10 +27,14 @@ export function firewall(host: Host, context: Context): readonly Verdict[] {
   return orOk(problems, "No forward chain drops Skep's traffic, and no rule names an overlay address");
 }
 
-/** nft loads a file as a whole, and these tables name devices that are gone after a boot. */
+/** These tables name devices that are gone after a boot. Only nftables.service with Skep's drop-in can load them. */
 function savedFastPath(file: string): Verdict {
   const message = `${file} holds Skep's own tables, so the whole firewall may fail to load at the next boot`;
-  return failure("saved-fast-path", message, "Delete each 'table netdev skep-fast-…' from that file");
+  return failure(
+    "saved-fast-path",
+    message,
+    "Load it with nftables.service, or delete each 'table netdev skep-fast-…'",
+  );
 }
 
 function unread(command: string): Verdict {

@@ -10,6 +10,7 @@ import type { Tables } from "../kernel.js";
 import { parseListed } from "../nft.js";
 import type { KnownNetwork } from "../rows.js";
 import { setNames } from "./rules.js";
+import { protectSavedRulesets } from "./saved-ruleset.js";
 import { type FastNetworks, fastNetworks, fastPathChange, listPorts, listTables } from "./tables.js";
 
 /** Time between two reads of the kernel. It finds the containers that the engine restarted by itself. */
@@ -35,13 +36,14 @@ export class FastPath {
   #states: ReadonlySet<string> = new Set();
   /** Whether the kernel is known to have no table. */
   #isEmpty = false;
+  #isProtected = false;
   #last: Promise<void> = Promise.resolve();
 
   constructor(modules: FastPathModules) {
     this.#modules = modules;
     const texts = {
-      // @log The kernel or nft lacks `fwd`, or a command failed. All traffic still flows, with more processor time.
-      // Skep retries within 20 s.
+      // @log The kernel or nft lacks `fwd`, the drop-in of `nftables.service` cannot be written, or a command failed. All
+      // traffic still flows, with more processor time. Skep retries within 20 s.
       failureMessage: "the fast path of overlay networks is not available",
       recoveryMessage: "the fast path of overlay networks is available again",
     };
@@ -104,6 +106,10 @@ export class FastPath {
   async #apply(wanted: FastNetworks): Promise<void> {
     const { call } = this.#modules;
     this.#isEmpty = false;
+    if (wanted.size > 0 && !this.#isProtected) {
+      await call(protectSavedRulesets);
+      this.#isProtected = true;
+    }
     const [tables = "", links = ""] = await Promise.all([call(listTables), call(listPorts)]);
     const { text, ports } = fastPathChange(parseListed(tables), parseList<Device>(links), wanted);
     if (text !== "") await call(nft(text));

@@ -10,7 +10,7 @@ import type { KnownNetwork } from "../rows.js";
 import { chainFor, chainsOf, declarations, setNames } from "./rules.js";
 
 /** The hyphen keeps the firewall watch from taking the removal of a port's chain for a reload. */
-const tablePrefix = "skep-fast-";
+export const tablePrefix = "skep-fast-";
 /** Marks the rules. When their text changes, the mark must change, too. */
 const ruleMark = "skep fast 1";
 
