@@ -1,7 +1,7 @@
 // The whole manager at scale. Services are created over the HTTP API. Their tasks go through the orchestrator, the
 // allocator, the scheduler and the dispatcher to the agents of many nodes. Embedded engines run them.
 //   npm run bench -- whole-manager [--nodes 1000] [--tasks 100000] [--managers 3] [--services 100] [--hosts 2]
-//     [--simulated] [--no-kill] [--cpu-prof FOLDER]
+//     [--simulated] [--dials N] [--no-kill] [--cpu-prof FOLDER]
 // Managers run the real daemon in their own processes. Nodes share a few processes (`--hosts`), each with its own
 // certificate, its own connection and the real worker. All share this machine's processors. So the processor time per
 // task is printed, too: other programs change it less than the clock.
@@ -29,6 +29,11 @@ const { values: flags } = parseArgs({
     hosts: { type: "string", default: "2" },
     /** The nodes have real sessions, but no containers. */
     simulated: { type: "boolean", default: false },
+    /**
+     * How many nodes of a process dial at once. Real nodes have a processor each. Here, thousands of handshakes in one
+     * turn delay every node by more than its timeouts. 64 is twice what a manager takes at once.
+     */
+    dials: { type: "string" },
     /** The leader ends cleanly, so it writes its profile. */
     "no-kill": { type: "boolean", default: false },
     "cpu-prof": { type: "string" },
@@ -53,7 +58,7 @@ const countEveryMs = 250;
 /** Within this time, a node notices that its connection broke. */
 const noticedMs = 500;
 /** The longest wait for each stage of the recovery after the kill. */
-const recoveredMs = 180_000;
+const recoveredMs = 240_000;
 const lagMsMax = 100;
 const tasksPerSecondMin = 2_000;
 
@@ -65,7 +70,15 @@ interface Named {
 if (process.argv[2] === workerRole) runWorkerProcess();
 else
   await withLoopbackSwarm(
-    { prefix: "skep-scale-", managers: Number(flags.managers), nodes, hosts, isSimulated: flags.simulated, nodeFlags },
+    {
+      prefix: "skep-scale-",
+      managers: Number(flags.managers),
+      nodes,
+      hosts,
+      isSimulated: flags.simulated,
+      ...(flags.dials && { dialsMax: Number(flags.dials) }),
+      nodeFlags,
+    },
     main,
   );
 

@@ -23,6 +23,8 @@ export interface LoopbackSwarmOptions {
   readonly hosts: number;
   /** Whether the nodes only report their tasks as running. */
   readonly isSimulated?: boolean;
+  /** How many nodes of a process dial at once; all when absent. */
+  readonly dialsMax?: number;
   /**
    * Arguments of node for the process with this name. "m1" and so on are managers; "workers-1" and so on hold nodes.
    */
@@ -72,7 +74,7 @@ async function joinAll(
   folder: string,
   leader: LoopbackManager,
   workers: Workers,
-  { nodes, hosts, isSimulated = false }: LoopbackSwarmOptions,
+  { nodes, hosts, isSimulated = false, dialsMax = Number.MAX_SAFE_INTEGER }: LoopbackSwarmOptions,
 ): Promise<void> {
   const startedMs = performance.now();
   const token = (await joinTokens(leader)).Worker;
@@ -86,6 +88,7 @@ async function joinAll(
         token,
         subnet: at + 1,
         isSimulated,
+        dialsMax,
       }),
     ),
   );

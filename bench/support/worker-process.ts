@@ -30,11 +30,6 @@ const joinTriesMax = 5;
 const level = 2;
 /** How many simulated nodes open their session at once. */
 const connectingMax = 20;
-/**
- * How many nodes of a process dial at once. It is twice what a manager takes at once, so the managers still have queues.
- * Real nodes have a processor each. Here, a thousand handshakes in one turn would delay every node by seconds.
- */
-const dialsMax = 64;
 const world = { clock: systemClock, random: systemRandom, log: silentLog };
 
 interface Start {
@@ -46,14 +41,17 @@ interface Start {
   /** The nodes connect from 127.`subnet`.0.0/16, because an unknown address may call only so often. */
   readonly subnet: number;
   readonly isSimulated: boolean;
+  readonly dialsMax: number;
 }
 
 class Workers {
   readonly #nodes: { readonly worker: Worker | SimulatedWorker; readonly engine: EmbeddedEngine }[] = [];
-  readonly #dials = new Semaphore(() => dialsMax);
+  #dialsMax = 0;
+  readonly #dials = new Semaphore(() => this.#dialsMax);
 
   /** Resolves when all nodes have joined. Their sessions follow. */
   async start(options: Start): Promise<void> {
+    this.#dialsMax = options.dialsMax;
     const door = await doorTo(options.addr, options.subnet);
     if (options.isSimulated) return this.#simulate(door, options);
     const names = [...options.names];
