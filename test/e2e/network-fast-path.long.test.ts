@@ -33,7 +33,7 @@ onRealHosts("the fast path", () => {
     await h1.skep(["swarm", "init", "--advertise-addr", h1.address]);
     await setHeartbeat(h1, "4s");
     await joinSwarm(h2, h1, "worker");
-    await docker(h1, "network create -d overlay --attachable --subnet 10.0.1.0/24 open");
+    await docker(h1, "network create -d overlay --attachable --subnet 10.0.1.0/24 --ipv6 --subnet fd00:1::/64 open");
     await docker(h1, "network create -d overlay --internal --subnet 10.0.2.0/24 closed");
     open = await pair("open", "--network open -p 8001:80");
     closed = await pair("closed", "--network closed");
@@ -53,6 +53,11 @@ onRealHosts("the fast path", () => {
     await untilFast(open[0], vip);
     // Three networks have a VXLAN port, a balancer and a task each.
     await soon(async () => expect(await metrics(h1)).toMatch(/^skep_worker_fast_path_devices 9$/m));
+  });
+
+  test("carries IPv6 between tasks", async () => {
+    const address = /fd00:1:[\w:]+/.exec(await inside(open[1], "ip -6 addr show"))?.[0] ?? "";
+    await untilFast(open[0], address);
   });
 
   test.each([
@@ -245,7 +250,7 @@ async function vniOf({ host, mac }: Place): Promise<number> {
 /** Counts the pings and the TCP segments that a bridge of this host forwards. The pings of `busy` are too small. */
 function countBridged(host: Host): Promise<string> {
   const chain =
-    "chain c { type filter hook forward priority -300; ip protocol { icmp, tcp } ip length > 36 counter name n; }";
+    "chain c { type filter hook forward priority -300; ip protocol { icmp, tcp } ip length > 36 counter name n; icmpv6 type { echo-request, echo-reply } counter name n; }";
   return shell(
     host,
     `nft 'table bridge watch; delete table bridge watch; table bridge watch { counter n {}; ${chain}; }'`,

@@ -42,8 +42,6 @@ describe.skipIf(!hasRelease(thirdRelease))(title, options, () => {
       setResolvConf(host, `nameserver ${h1.address}\n`);
     }
     await startSwarm(hosts, { managers: 3 });
-    // On an overloaded machine a node would otherwise go Down, and its tasks would rightly get no requests.
-    await h1.skep(["swarm", "update", "--dispatcher-heartbeat", "20s"]);
     await docker(h1, "network create -d overlay back");
     await docker(h1, `${service} web --mode global --network back -p 8001:80 ${image.name}`);
     await docker(

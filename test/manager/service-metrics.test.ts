@@ -4,8 +4,14 @@ import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { openMetrics, systemClock } from "../../src/base/host/index.js";
-import { silentLog } from "../../src/base/index.js";
-import { NodeDescription, OverlayAbility, UpdateState, UpdateStatus } from "../../src/gen/skep/v1/objects.js";
+import { silentLog, wallTime } from "../../src/base/index.js";
+import {
+  NodeDescription,
+  OverlayAbility,
+  type Task,
+  UpdateState,
+  UpdateStatus,
+} from "../../src/gen/skep/v1/objects.js";
 import { findService } from "../../src/manager/control/index.js";
 import { ServiceMetrics } from "../../src/manager/service-metrics.js";
 import { withNote } from "../../src/model/index.js";
@@ -61,6 +67,19 @@ test("a service has its desired and running tasks, and a task on a node that is 
     'skep_service_update_state{service="agent",mode="global",state="none"} 1',
     'skep_service_update_state{service="web",mode="replicated",state="none"} 1',
   ]);
+});
+
+test("a deferred task has a series while its node is silent", async () => {
+  const { series, writer } = await leading();
+  const deferred = async (outage: Partial<NonNullable<Task["outage"]>>) => {
+    const task = aTask({ id: "t", serviceId: "web", slot: 3, nodeId: "h2", state: "RUNNING", task: { outage } });
+    await writer.update((tx) => tx.put("task", task));
+    return (await series()).filter((line) => line.includes("deferred"));
+  };
+  expect(await deferred({ isDeferred: true })).toEqual([
+    'skep_service_tasks_deferred{service="web",mode="replicated"} 1',
+  ]);
+  expect(await deferred({ isDeferred: true, endedAt: wallTime(1) })).toEqual([]);
 });
 
 test("the series follow the update, and end with their service and with the leadership", async () => {
