@@ -1,12 +1,15 @@
 // Nodes whose hosts have a firewall of their own: h1 has ufw, h2 firewalld and h3 iptables-legacy. h4 is outside.
 
+import { setTimeout as delay } from "node:timers/promises";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { sweepMs } from "../../src/worker/network/kernel-tables.js";
 import { needs } from "../support/programs.js";
 import { sh, startFirewalld, startUfw, useIptablesLegacy } from "./support/firewalls.js";
 import { type Host, type Hosts, startHosts, web } from "./support/index.js";
 import { firewallWarnings, published, startWebSwarm, untilAllWorks } from "./support/neighbours.js";
+import { metrics, startDaemon } from "./support/network-health.js";
 import { onRealHosts } from "./support/on-real-hosts.js";
-import { soon } from "./support/plain-containers.js";
+import { docker, soon, taskOn } from "./support/plain-containers.js";
 
 onRealHosts("hosts with a firewall", () => {
   describe(...needs(["ufw", "firewalld", "dbus-daemon", "curl"], "in which only the ports of a swarm are open"), () => {
@@ -85,6 +88,71 @@ onRealHosts("hosts with a firewall", () => {
       });
     }, 120_000);
   });
+});
+
+onRealHosts("a host that loads a saved nft ruleset, which iptables cannot list", () => {
+  let hosts: Hosts;
+  let [h1, h2, outside] = [] as unknown as [Host, Host, Host];
+
+  beforeAll(async () => {
+    hosts = await startHosts(3, { images: [web("1")] });
+    [h1, h2, outside] = [hosts.host(1), hosts.host(2), hosts.host(3)];
+    await startWebSwarm([h1, h2], outside);
+    await docker(h1, "network create -d overlay --ipv6 six");
+    await docker(h1, "service create -d --no-resolve-image --name six --mode global --network six web:1");
+    await taskOn(h2, "six");
+  }, 120_000);
+  afterEach(async ({ task }) => {
+    if (task.result?.state === "fail") console.error(h2.daemon.log(12), await sh(h2, "nft list table ip filter"));
+  });
+  afterAll(() => hosts?.end());
+
+  test("gets Skep's rules back, before its own last rule, and then rests", async () => {
+    await h2.killDaemon("SIGTERM");
+    const own = (family: string) => `add rule ${family} filter FORWARD ct state established accept
+      add rule ${family} filter FORWARD drop`;
+    await sh(
+      h2,
+      `for program in iptables ip6tables; do $program -D FORWARD -j SKEP-FORWARD; done; iptables -F SKEP-INPUT
+      saved=$(nft list ruleset); nft -f - <<END
+      flush ruleset
+      $saved
+      add rule ip filter INPUT ct state established accept
+      ${own("ip")}
+      ${own("ip6")}
+END`,
+    );
+    for (const program of ["iptables", "ip6tables"])
+      await expect(sh(h2, `${program} -S`)).rejects.toThrow("incompatible");
+    await startDaemon(h2);
+    await untilAllWorks(h2, h1, outside);
+    expect(await sh(h2, "iptables -S SKEP-INPUT")).toContain("--dport 4789");
+    for (const family of ["ip", "ip6"]) {
+      const forward = () => sh(h2, `nft list chain ${family} filter FORWARD`);
+      await soon(async () =>
+        expect((await forward()).match(/SKEP-FORWARD|\tdrop/g)).toEqual(["SKEP-FORWARD", "\tdrop"]),
+      );
+    }
+    const repairs = async () => /^skep_worker_network_repairs_total (\d+)$/m.exec(await metrics(h2))?.[1];
+    const before = Number((await repairs()) ?? 0);
+    await sh(h2, "nft flush chain ip filter SKEP-FORWARD");
+    await soon(async () => expect(await repairs()).toBe(String(before + 1)));
+    await untilAllWorks(h2, h1, outside);
+    await delay(sweepMs + 2_000);
+    expect(await repairs()).toBe(String(before + 1));
+    expect((await sh(h2, "nft list table ip filter")).match(/jump SKEP-\w+/g)).toHaveLength(2);
+  }, 180_000);
+
+  test("warns about a chain of its own that drops everything", async () => {
+    await sh(
+      h2,
+      "nft 'add chain ip filter mine; add rule ip filter mine drop; insert rule ip filter FORWARD jump mine'",
+    );
+    await soon(async () => {
+      await published(outside, h2);
+      expect((await firewallWarnings(h1, h2)).join()).toContain("skep0 in the iptables chain mine");
+    });
+  }, 120_000);
 });
 
 /** Replaces the whole filter table, as netfilter-persistent does. The rules are those of many distributions. */

@@ -14,6 +14,13 @@ export interface Batch {
   readonly exists?: Batch;
 }
 
+export interface Result {
+  /** -1: the program did not start or did not end. */
+  readonly code: number;
+  readonly stdout: string;
+  readonly stderr: string;
+}
+
 /** A step starts when the step before it has ended. */
 export type Plan = readonly (Batch | { readonly branches: readonly Plan[] })[];
 

@@ -4,10 +4,59 @@ import { describe, expect, test } from "vitest";
 import { closedNftChains } from "../../../src/base/index.js";
 import { closedIptablesChain, movedJump } from "../../../src/worker/network/host-firewall/chains.js";
 import { lostTraffic } from "../../../src/worker/network/host-firewall/losses.js";
+import { despiteNativeRules } from "../../../src/worker/network/host-firewall/native-rules.js";
 
 const ours = "-A FORWARD -j SKEP-FORWARD";
 const client = "-A FORWARD -s 192.0.2.7/32 -j DROP";
 const reject = "-A FORWARD -j REJECT --reject-with icmp-host-prohibited";
+
+describe("a filter table with a rule of nft's own", () => {
+  const [counter, ifEstablished] = [{ counter: {} }, { match: { left: { ct: { key: "state" } } } }];
+  const jump = [counter, { jump: { target: "SKEP-FORWARD" } }];
+  const ownRule = "-A SKEP-FORWARD -i skep0 -j ACCEPT\n";
+
+  /** Runs iptables on a host whose chain FORWARD has these rules. Their handles count from 10. */
+  function iptables(words: string, rules: readonly (readonly object[])[], stderr = "table `filter' is incompatible") {
+    const nftables = [
+      { chain: { name: "FORWARD", policy: "drop" } },
+      { chain: { name: "SKEP-FORWARD" } },
+      { rule: { chain: "SKEP-FORWARD", expr: [{ accept: null }] } },
+      ...rules.map((expr, at) => ({ rule: { chain: "FORWARD", handle: 10 + at, expr } })),
+    ];
+    return despiteNativeRules({ command: ["iptables", "-w", "5", ...words.split(" ")] }, async ({ command }) => {
+      const line = command.join(" ");
+      if (line === "iptables -S SKEP-FORWARD") return { code: 0, stdout: ownRule, stderr: "" };
+      if (line.startsWith("iptables")) return { code: 3, stdout: "", stderr };
+      return { code: 0, stdout: line.startsWith("nft -j") ? JSON.stringify({ nftables }) : line, stderr: "" };
+    });
+  }
+
+  test("is listed with its policy, its jumps and Skep's chains", async () => {
+    expect((await iptables("-S", [jump])).stdout).toBe(`-P FORWARD DROP\n${ours}\n${ownRule}`);
+  });
+
+  test.each([
+    ["a drop", [{ log: null }, { drop: null }], "2"],
+    ["a reject of iptables", [counter, { xt: { name: "REJECT" } }], "2"],
+    ["a drop with a condition", [ifEstablished, { drop: null }], undefined],
+    ["a rule that only counts", [counter], undefined],
+  ])("shows whether the jump must move before %s", async (_, rule, place) => {
+    const { stdout } = await iptables("-S FORWARD", [[ifEstablished, { accept: null }], rule, jump]);
+    expect(movedJump(stdout)?.match(/-I FORWARD (\d)/)?.[1]).toBe(place);
+  });
+
+  test("has a jump checked and deleted, but not a user's jump with a condition", async () => {
+    const users = [ifEstablished, ...jump];
+    expect((await iptables("-C FORWARD -j SKEP-FORWARD", [users])).code).toBe(1);
+    expect((await iptables("-C FORWARD -j SKEP-FORWARD", [users, jump])).code).toBe(0);
+    expect((await iptables("-D FORWARD -j SKEP-FORWARD", [users, jump])).stdout).toMatch(/FORWARD handle 11$/);
+  });
+
+  test("keeps any other failure of iptables", async () => {
+    expect((await iptables("-S", [jump], "Permission denied")).code).toBe(3);
+    expect((await iptables("-A FORWARD -j SKEP-FORWARD", [jump])).code).toBe(3);
+  });
+});
 
 describe("the jump to SKEP-FORWARD", () => {
   test.each([

@@ -89,10 +89,20 @@ export class FirewallMonitor {
     for (const program of ["iptables", "ip6tables"]) {
       const input = movedJump((await call(optional({ command: [program, "-w", "5", "-S", "FORWARD"] }))) ?? "");
       if (input === undefined) continue;
-      await call({ command: [`${program}-restore`, "-w", "5", "--noflush"], input });
-      log.info("moved SKEP-FORWARD before the firewall's last rule", { program });
+      if (await this.#change(program, input))
+        log.info("moved SKEP-FORWARD before the firewall's last rule", { program });
     }
     for (const tries of joinZone) for (const batch of tries) if ((await call(batch)) !== undefined) break;
+  }
+
+  /** iptables-restore refuses a chain with rules of nft's own. Single calls can still change it. */
+  async #change(program: string, input: string): Promise<boolean> {
+    const succeeds = async (batch: Batch) => (await this.#modules.call(optional(batch))) !== undefined;
+    if (await succeeds({ command: [`${program}-restore`, "-w", "5", "--noflush"], input })) return true;
+    for (const line of input.match(/^-.*/gm) ?? []) {
+      if (!(await succeeds({ command: [program, "-w", "5", ...line.split(" ")] }))) return false;
+    }
+    return true;
   }
 
   async #closedChains(): Promise<(kind: Traffic) => readonly string[]> {

@@ -2,7 +2,8 @@
 
 import { execFile } from "node:child_process";
 import { SwarmError } from "../../../base/index.js";
-import type { Batch } from "../batch.js";
+import type { Batch, Result } from "../batch.js";
+import { despiteNativeRules } from "../host-firewall/native-rules.js";
 
 /**
  * The longest call of a program. Ten thousand endpoints take a second, so after this time the kernel is considered
@@ -10,13 +11,6 @@ import type { Batch } from "../batch.js";
  */
 const commandMs = 30_000;
 const outputBytesMax = 256 * 1024 * 1024;
-
-interface Result {
-  /** -1: the program did not start or did not end. */
-  readonly code: number;
-  readonly stdout: string;
-  readonly stderr: string;
-}
 
 /**
  * "" when an optional command finds nothing to list. Rejects if the program could not run, because the state is then
@@ -35,10 +29,11 @@ export async function output(batch: Batch): Promise<string> {
  * Never rejects: a program that is missing or does not end counts as failed. With `after`, the program starts at once,
  * and gets its input when `after` has settled.
  */
-export function execute(
-  { command: [program, ...arguments_], input = "" }: Batch,
-  after?: Promise<unknown>,
-): Promise<Result> {
+export function execute(batch: Batch, after?: Promise<unknown>): Promise<Result> {
+  return despiteNativeRules(batch, (each) => run(each, after));
+}
+
+function run({ command: [program, ...arguments_], input = "" }: Batch, after?: Promise<unknown>): Promise<Result> {
   return new Promise((resolve) => {
     const options = { timeout: commandMs, killSignal: "SIGKILL", maxBuffer: outputBytesMax } as const;
     const child = execFile(program, arguments_, options, (error, stdout, stderr) => {
