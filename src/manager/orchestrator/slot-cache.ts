@@ -5,11 +5,11 @@ import { millis } from "../../base/index.js";
 import type { Task } from "../../gen/skep/v1/objects.js";
 import { isDeferred, isJob } from "../../model/index.js";
 import { slotKeyOf, type View } from "../../store/index.js";
-import { isStartingOnPausedNode, mayUpdate } from "./global/nodes.js";
+import { mayUpdate } from "./global/nodes.js";
 import { bySlot, bySlotId, type DeadSlot, type Slot, type Slots, slotOfTasks } from "./replicated/slots.js";
 import { iterationOf, type ServiceContext } from "./service-context.js";
 import type { SlotRef } from "./slot-ref.js";
-import { type SlotProgress, slotProgressOf } from "./update/progress.js";
+import { type SlotProgress, skippedProgressOf, slotProgressOf } from "./update/progress.js";
 
 interface Entry {
   readonly ref: SlotRef;
@@ -157,9 +157,10 @@ export class SlotCache {
 function factsOf(context: ServiceContext, { ref, tasks }: Entry): SlotFacts {
   const live = slotOfTasks(context, ref, tasks);
   if (live === undefined || isJob(context.spec)) return { live, progress: undefined };
-  const progress = slotProgressOf(context, live);
-  const counts = mayUpdate(context, live) || (progress.phase.kind === "busy" && isStartingOnPausedNode(context, live));
-  return { live, progress: counts ? progress : undefined };
+  return {
+    live,
+    progress: mayUpdate(context, live) ? slotProgressOf(context, live) : skippedProgressOf(context, live),
+  };
 }
 
 /** The facts that the states of all slots depend on, besides their tasks and nodes. */

@@ -2,7 +2,16 @@
 
 import { millis } from "../../../base/index.js";
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
-import { effectiveUpdateConfig, isReady, isWanted, readSlot, stateOf, statusAtMs } from "../../../model/index.js";
+import {
+  effectiveUpdateConfig,
+  isInMassFailure,
+  isReady,
+  isWanted,
+  readSlot,
+  stateOf,
+  statusAtMs,
+} from "../../../model/index.js";
+import { isStartingOnPausedNode } from "../global/nodes.js";
 import { unaddressedIn } from "../replacement/addresses.js";
 import { deferredIn, type Slot } from "../replicated/slots.js";
 import { isCreatedByUpdate, isRollingBack, isTaskDirty, remainingMs, type ServiceContext } from "../service-context.js";
@@ -54,6 +63,18 @@ type Phase =
 
 export function slotProgressOf(context: ServiceContext, slot: Slot): SlotProgress {
   return { slot, phase: phaseOf(context, slot) };
+}
+
+/**
+ * For a slot of a global service that the update may not change. Undefined: the update does not wait for it either. After
+ * a mass failure it counts as down, so that the few tasks that answer keep running.
+ */
+export function skippedProgressOf(context: ServiceContext, slot: Slot): SlotProgress | undefined {
+  const node = context.node(slot.nodeId);
+  if (isInMassFailure(node))
+    return { slot, phase: { kind: "done", atMs: undefined, downSinceMs: millis(node?.status?.since) } };
+  const progress = slotProgressOf(context, slot);
+  return progress.phase.kind === "busy" && isStartingOnPausedNode(context, slot) ? progress : undefined;
 }
 
 /** `slots`: all slots, in order. */
