@@ -44,7 +44,7 @@ export { heartbeatMsOf, reconnectSpreadMsOf, slackMsOf } from "./heartbeat.js";
 export * from "./home-copy.js";
 export * from "./labels/index.js";
 export { loginAuthFor, loginId, loginServer } from "./login.js";
-export { deferralMs, doublingMs, isDeferred, isInMassFailure } from "./mass-failure.js";
+export { deferralMs, doublingMs, fellSilentWithMost, isDeferred, isInMassFailure } from "./mass-failure.js";
 export { validateMount } from "./mounts.js";
 export { generatedName, validateName } from "./names.js";
 export { networkDigest, networkRowHash, networkRowKey } from "./network-rows.js";

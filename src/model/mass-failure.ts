@@ -16,10 +16,14 @@ export const deferralMs = 2 * 60_000;
  */
 export const doublingMs = 60_000;
 
-/** Whether the node fell silent with most others, and is still down. A drain says that nobody waits for it. */
+/** Whether the node fell silent with most others, and is still down. */
+export function fellSilentWithMost(node: Node | undefined): boolean {
+  return node?.status?.state === NodeState.DOWN && node.status.isMassFailure === true;
+}
+
+/** Whether replacements wait for such a node. A drain says that nobody waits for it. */
 export function isInMassFailure(node: Node | undefined): boolean {
-  const isSilent = node?.status?.state === NodeState.DOWN && node.status.isMassFailure === true;
-  return isSilent && node.spec?.availability !== NodeAvailability.DRAIN;
+  return fellSilentWithMost(node) && node?.spec?.availability !== NodeAvailability.DRAIN;
 }
 
 /** Whether the task is stranded, and its replacement waits for its turn. */

@@ -209,6 +209,37 @@ describe("R-207 while replacements are deferred", () => {
     },
   );
 
+  test.each([
+    ["return", 0],
+    ["stay away for ten minutes", 9 * minute],
+  ])("the update of a global service stops no task until the nodes %s", async (_, awayMs) => {
+    const { cluster, skep, cut, heal } = await start([{ name: "agent", mode: "global", image: "agent:1" }]);
+    const onManager = () => cluster.running("agent").find(({ host }) => host === "m1")?.image;
+    await cluster.eventually("the manager has a task", () => onManager() !== undefined);
+    await cut();
+    await cluster.do(cluster.user.setImage("agent", "agent:2"));
+    await cluster.advance(minute);
+    expect(onManager()).toBe("agent:1");
+    expect((await skep("service explain agent")).out).toContain("blocked: most nodes fell silent");
+    await (awayMs > 0 ? cluster.advance(awayMs) : heal());
+    await cluster.eventually("the update reaches it", () => onManager() === "agent:2", minute);
+  });
+
+  test("the problems stay during an update, and after a drain of one silent node", async () => {
+    const { cluster, skep, workers, cut, problems } = await start([{ ...web, replicas: 12 }]);
+    await cut(workers.slice(1));
+    await cluster.do(cluster.user.setImage("web", "web:2"));
+    await cluster.do(cluster.user.setAvailability("w2", "DRAIN"));
+    await cluster.advance(minute);
+    expect(
+      problems()
+        .find(({ Kind }) => Kind === "most-nodes-silent")
+        ?.Remedies.join(),
+    ).toContain("drain w3");
+    expect(problems().find(({ Kind }) => Kind === "replicas-missing")?.Message).toContain("6 on silent nodes");
+    expect((await skep("service explain web")).out).toContain("blocked: most nodes fell silent");
+  });
+
   test("an update ends too if the nodes stay away", async () => {
     const { cluster, workers, cut } = await start([web]);
     await cut();

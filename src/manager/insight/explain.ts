@@ -25,6 +25,7 @@ import { failuresOf } from "./failures.js";
 import { hintsMax, typoHints } from "./help.js";
 import { lackingNodes } from "./lacking.js";
 import { loginHints } from "./login-hints.js";
+import { silenceBlocking } from "./mass-failure.js";
 import { modeName, timeText } from "./names.js";
 import { explainNetworkWarnings } from "./network-warnings.js";
 import { explainNotes } from "./notes.js";
@@ -45,7 +46,7 @@ export function explain(view: View, input: string, nowMs: number): Explanation {
   const data = explainData(view, service, tasks, nowMs);
   const dataHints = data?.Volumes.flatMap(({ Problems }) => Problems.flatMap(({ WouldHelp }) => WouldHelp)) ?? [];
   const clientAddress = explainClientAddress(view, spec, tasks);
-  const update = explainUpdate(service, spec, blocked);
+  const update = explainUpdate(service, spec, blocked ?? silenceBlocking(view, tasks, nowMs));
   const { failures, leftOut: failuresLeftOut } = failuresOf(view, service, groupBy(tasks, slotKeyOf).values(), nowMs);
   const { State, Reason } = convergenceOf(view, service, nowMs);
   const Move = explainMigration(view, service);

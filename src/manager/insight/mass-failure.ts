@@ -1,8 +1,10 @@
 // The words for a mass failure: the problem of the swarm, and the wait of each service.
 
 import { listSome, millis } from "../../base/index.js";
-import { type Cluster, type Node, NodeState } from "../../gen/skep/v1/objects.js";
-import { deferralMs, isInMassFailure, nodeName } from "../../model/index.js";
+import { type Cluster, type Node, NodeState, type Task } from "../../gen/skep/v1/objects.js";
+import { deferralMs, fellSilentWithMost, isDeferred, isInMassFailure, isWanted, nodeName } from "../../model/index.js";
+import type { View } from "../../store/index.js";
+import { progressDeadlineMs } from "../orchestrator/index.js";
 import { compareNatural } from "./names.js";
 import type { ProblemKinds } from "./problems/kind.js";
 
@@ -22,15 +24,27 @@ export function replaceNowHint(node: string): string {
   return `'skep node update --availability drain ${node}' for each node that is really off, to replace its tasks at once`;
 }
 
+/** Why the service's update stops no running task now; undefined if silent nodes do not delay it. */
+export function silenceBlocking(view: View, tasks: readonly Task[], nowMs: number): string | undefined {
+  const delays = (task: Task): boolean => {
+    if (task.slot > 0 || !isWanted(task)) return isDeferred(task);
+    const node = view.table("node").get(task.nodeId);
+    return node !== undefined && isInMassFailure(node) && nowMs - sinceMs(node) < progressDeadlineMs;
+  };
+  return tasks.some(delays) ? "most nodes fell silent together, so it stops no running task yet" : undefined;
+}
+
 export const massFailureKinds = {
   "most-nodes-silent": {
     about: "Most nodes fell silent together, so Skep replaces their tasks slowly.",
     find(_, { view, nowMs }) {
       const nodes = [...view.table("node").all()];
-      const silent = nodes.filter((node) => isInMassFailure(node) && Math.abs(nowMs - sinceMs(node)) < lastsMs);
+      const silent = nodes.filter((node) => fellSilentWithMost(node) && Math.abs(nowMs - sinceMs(node)) < lastsMs);
+      // A drain ends only the wait for that node.
+      const [awaited] = silent.filter(isInMassFailure).map(nodeName).sort(compareNatural);
       // Nodes that were down before do not count.
       const answering = nodes.filter(({ status }) => status?.state === NodeState.READY).length;
-      if (silent.length <= answering) return undefined;
+      if (awaited === undefined || silent.length <= answering) return undefined;
       const names = silent.map(nodeName).sort(compareNatural);
       return {
         severity: "failure",
@@ -39,7 +53,7 @@ export const massFailureKinds = {
           `The fault may be the managers', and the tasks may still run. So Skep replaces them slowly: ${paceText}.`,
         remedies: [
           "check the load of the managers, and that the nodes reach their port 2377/tcp",
-          replaceNowHint(names[0] ?? ""),
+          replaceNowHint(awaited),
         ],
         sinceMs: silent.reduce((first, node) => Math.min(first, sinceMs(node)), Number.POSITIVE_INFINITY),
       };

@@ -25,4 +25,5 @@ export { Orchestrator } from "./orchestrator.js";
 export { Reaper } from "./reaper/reaper.js";
 export { Cron } from "./schedule/cron.js";
 export { hasUpdate, isRollingBack, isUpdating } from "./service-context.js";
+export { progressDeadlineMs } from "./update/deadline.js";
 export { diskWaits } from "./update/disks.js";

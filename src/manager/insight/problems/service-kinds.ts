@@ -131,7 +131,8 @@ export const serviceKinds = {
       const { State, Reason, Error } = facts.verdict;
       const isShort = Reason === "tasks-missing" || (State === "failed" && Reason === "tasks-ended");
       const sinceMs = changedAtMs(facts, swarm);
-      if ((!isShort && State !== "stalled") || Math.abs(swarm.nowMs - sinceMs) < refillMs) return undefined;
+      const isWaiting = State === "stalled" || facts.tasks.some(isDeferred);
+      if ((!isShort && !isWaiting) || Math.abs(swarm.nowMs - sinceMs) < refillMs) return undefined;
       const isUnplaced = isGlobal(spec) && facts.verdict.Total === 0;
       return {
         severity: isUnplaced ? "warning" : severityOf(facts),
