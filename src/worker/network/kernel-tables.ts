@@ -36,6 +36,8 @@ export class KernelTables {
   /** As `#applied`, but `forget` keeps them. They stand in for a kernel that cannot be read. */
   #assumed: Tables | undefined;
   #isCurrent = false;
+  /** Whether the latest read failed, and no tables could stand in. */
+  #isUnknown = false;
   /** What went wrong in the latest round. */
   #error: string | undefined;
   #faultTimer: Timer | undefined;
@@ -101,6 +103,11 @@ export class KernelTables {
     return this.#failed?.vnis.has(vni) ? this.#failed.reason : undefined;
   }
 
+  /** The error, if the kernel has got no change for a while because its tables are unknown. */
+  get unknownError(): string | undefined {
+    return this.#isFaulty && this.#isUnknown ? this.#error : undefined;
+  }
+
   /** Makes the next round read the kernel. */
   invalidate(): void {
     this.#isCurrent = false;
@@ -163,10 +170,12 @@ export class KernelTables {
     try {
       const have = await this.#read(kernel);
       this.#interfaces = have.balancer.interfaces;
+      this.#isUnknown = false;
       return { have };
     } catch (error) {
       this.#isCurrent = false;
       this.#error = `cannot read the network settings of the kernel: ${messageOf(error)}`;
+      this.#isUnknown = !this.#assumed;
       if (!this.#assumed) throw error;
       return { have: this.#assumed, readError: this.#error };
     }

@@ -298,7 +298,7 @@ export class Networks {
     const network = this.rows.get(networkId);
     if (!network) throw new SwarmError("NotFound", `network ${networkId} not found`);
     const { name } = network.head;
-    const error = this.#reconciler.errorOf(network);
+    const error = this.#reconciler.errorOf(network) ?? this.#reconciler.error;
     if (error !== undefined) throw new SwarmError("Unknown", `network ${name} cannot be set up: ${error}`);
     const bridge = this.#reconciler.bridges.idOf(networkId);
     if (bridge === undefined) throw new SwarmError("Unavailable", `network ${name} has no bridge yet`);

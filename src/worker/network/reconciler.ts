@@ -113,6 +113,11 @@ export class Reconciler {
     return this.bridges.errorOf(id) ?? this.#tables.errorOf(head.vni);
   }
 
+  /** The error, while no network gets its changes. */
+  get error(): string | undefined {
+    return this.#tables.unknownError;
+  }
+
   /** Whether the balancer is in this network. */
   hasInterface({ head }: NetworkRows): boolean {
     return this.#tables.hasInterface(head.vni);

@@ -368,9 +368,22 @@ describe("failures", () => {
     expect(node.warnings).toEqual(["cannot read the network settings of the kernel: ip: ended by SIGSEGV"]);
     expect(await node.tell(aWhole("n1", aHead(), [...rows, aRow("10.0.1.13", "10.30.0.3")]))).toBe(true);
     expect(Object.keys(node.remote)).toEqual(["10.0.1.12", "10.0.1.13"]);
+    expect(await node.networks.joining(place, signal)).toMatchObject({ places: [{}] });
     read.mockRestore();
     await node.clock.advance(15_000);
     expect(node.warnings).toEqual([]);
+  });
+
+  test("a task hears why, if the kernel gets no changes because it was never read", async () => {
+    const node = await Node.start();
+    await node.tell(aWhole("n1", aHead(), rows));
+    const read = vi.spyOn(node.kernel, "read").mockRejectedValue(new Error("ip: ended by SIGSEGV"));
+    await node.restart();
+    await node.clock.advance(8_000);
+    await expect(node.networks.joining(place, signal)).rejects.toThrow(/network web cannot be set up: .*SIGSEGV/);
+    read.mockRestore();
+    await node.clock.advance(15_000);
+    expect(await node.networks.joining(place, signal)).toMatchObject({ places: [{}] });
   });
 
   test("a kernel that refuses a change is a warning only when that lasts", async () => {
