@@ -3,6 +3,7 @@
 
 import { existsSync, readFileSync } from "node:fs";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { protectSavedRulesets } from "../../src/worker/network/fast-path/saved-ruleset.js";
 import { needs } from "../support/programs.js";
 import { eventually, type Host, type Hosts, run, startHosts } from "./support/index.js";
 import { onRealHosts } from "./support/on-real-hosts.js";
@@ -153,6 +154,14 @@ onRealHosts(...needs(["systemd"], "under systemd"), () => {
     expect(tables).not.toContain("skep-fast");
     expect(await shell("ip -br link")).toBe(links);
     await systemd.systemctl("start", "skep.service");
+  });
+
+  test("a host whose other init system loads saved rulesets gets no fast path", async () => {
+    const { command, input = "" } = protectSavedRulesets;
+    const other = hosts.host(2);
+    await other.exec(command, { input });
+    await other.exec(["sh", "-ec", "mount -t tmpfs tmpfs /etc/init.d; touch /etc/init.d/nftables"]);
+    await expect(other.exec(command, { input })).rejects.toThrow("/etc/init.d/nftables could not load");
   });
 
   test("a machine that goes down has its tasks replaced at once", async () => {

@@ -34,10 +34,12 @@ text=$(cat <<'END'
 ${dropIn}END
 )
 [ "$text" != "$(cat $file 2>/dev/null)" ] || exit 0
+umask 022
 mkdir -p $(dirname $file)
 printf '%s\\n' "$text" > $file.new
 sync $file.new
 mv $file.new $file
+sync $(dirname $file)
 systemctl daemon-reload
 `;
 
