@@ -53,10 +53,11 @@ function lineOf({ chain, rule }: Listed): string {
 
 function verdictOf(statements: readonly Statement[]): string | undefined {
   const isPassive = (each: Statement): boolean => "counter" in each || "log" in each || each.xt?.name === "comment";
-  const [only, ...others] = statements.filter((each) => !isPassive(each));
-  if (only === undefined || others.length > 0) return undefined;
-  if (only.jump) return `-j ${only.jump.target}`;
-  if (only.goto) return `-g ${only.goto.target}`;
-  const word = only.xt?.name ?? Object.keys(only).join().toUpperCase();
+  // A condition would come before the verdict.
+  const first = statements.find((each) => !isPassive(each));
+  if (first === undefined) return undefined;
+  if (first.jump) return `-j ${first.jump.target}`;
+  if (first.goto) return `-g ${first.goto.target}`;
+  const word = first.xt?.name ?? Object.keys(first).join().toUpperCase();
   return /^(ACCEPT|DROP|REJECT|RETURN)$/.test(word) ? `-j ${word}` : undefined;
 }
