@@ -148,6 +148,27 @@ describe("in a large swarm, an agent whose session ended", () => {
     expect(await connecting).toEqual(["c", "a"]);
   });
 
+  test("gives the managers twice the time after each dial without a session, up to eight spreads", async () => {
+    const extras: (number | undefined)[] = [];
+    const connector = new Connector(["a"], {
+      clock: new VirtualClock(),
+      random: halfway,
+      credentials: () => credentials,
+      local: () => undefined,
+      own: () => ({ addr: "", leaderAddr: "" }),
+      changed: () => {},
+      open: async (_, { extraMs }) => {
+        extras.push(extraMs);
+        throw new Error("it did not answer");
+      },
+    });
+    for (const dials of [5, 1]) {
+      connector.follow({ managers: [], reconnectSpreadMs: 1_000 });
+      for (let at = 0; at < dials; at++) await connector.connect(new AbortController().signal, 1).catch(() => {});
+    }
+    expect(extras).toEqual([1_000, 2_000, 4_000, 8_000, 8_000, 1_000]);
+  });
+
   test("does not wait if its node is a manager", async () => {
     const { connect, down } = await afterASession({ addr: "b", leaderAddr: "" });
     down.add("c");

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { hedgedDial } from "../../../src/daemon/connection/hedged-dial.js";
+import { type HedgedDialOptions, hedgedDial } from "../../../src/daemon/connection/hedged-dial.js";
 import { VirtualClock } from "../../../src/sim/index.js";
 
 class Refusal extends Error {
@@ -14,7 +14,10 @@ class Refusal extends Error {
 /** What an address does when it is dialled: it opens or refuses after some time, or never answers. */
 type Answer = { readonly opensMs: number } | { readonly refusesMs: number; readonly names?: string } | "silent";
 
-function dialling(answers: Readonly<Record<string, Answer | readonly Answer[]>>, holdMs = 0) {
+function dialling(
+  answers: Readonly<Record<string, Answer | readonly Answer[]>>,
+  options: Partial<Pick<HedgedDialOptions<never>, "hedgeDelayMs" | "holdMs" | "spreadMs">> = {},
+) {
   const clock = new VirtualClock();
   const dialled: string[] = [];
   const failures: string[] = [];
@@ -36,7 +39,7 @@ function dialling(answers: Readonly<Record<string, Answer | readonly Answer[]>>,
   const result = hedgedDial(Object.keys(answers), {
     clock,
     hedgeDelayMs: 250,
-    holdMs,
+    ...options,
     signal: signal.signal,
     open,
     failed: (addr, error) => {
@@ -190,9 +193,18 @@ describe("a dial that holds the other managers back for 4 s", () => {
     { title: "waits after silence", a: "silent", dials: ["a@0", "b@4000"] },
     { title: "follows a redirect only then", a: { refusesMs: 1, names: "c" }, dials: ["a@0", "c@4000"] },
   ])("$title", async ({ a, dials }) => {
-    const { result, clock, dialled } = dialling({ a, b, c }, 4_000);
+    const { result, clock, dialled } = dialling({ a, b, c }, { holdMs: 4_000 });
     await clock.finish(result, 5_000, "the dial");
     expect(dialled).toEqual(dials);
     expect(clock.pending).toBe(0);
   });
+});
+
+test.each([
+  [0, "b@3000"],
+  [10_000, "b@13000"],
+])("the longest wait for a silent manager grows by a spread of %i ms", async (spreadMs, dial) => {
+  const { result, clock, dialled } = dialling({ a: "silent", b: { opensMs: 5 } }, { hedgeDelayMs: 60_000, spreadMs });
+  await clock.finish(result, 20_000, "the dial");
+  expect(dialled).toEqual(["a@0", dial]);
 });

@@ -379,6 +379,8 @@ describe("failures", () => {
     await node.tell(aWhole("n1", aHead(), rows));
     const read = vi.spyOn(node.kernel, "read").mockRejectedValue(new Error("ip: ended by SIGSEGV"));
     await node.restart();
+    // One failed read may be a busy lock.
+    expect(await node.networks.joining(place, signal)).toMatchObject({ places: [{}] });
     await node.clock.advance(8_000);
     await expect(node.networks.joining(place, signal)).rejects.toThrow(/network web cannot be set up: .*SIGSEGV/);
     read.mockRestore();
