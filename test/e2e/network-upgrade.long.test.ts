@@ -8,7 +8,7 @@ import { type LoadReport, loadImage } from "./support/load/image.js";
 import { containerProcesses, inside, type Place, placeOf } from "./support/overlay.js";
 import { docker, page, soon, taskOn } from "./support/plain-containers.js";
 import { hasRelease, releasedProgram, secondRelease } from "./support/release.js";
-import { nodeStates, startSwarm } from "./support/swarm.js";
+import { replaceDaemon, startSwarm } from "./support/swarm.js";
 
 const timeout = 240_000;
 const service = "service create -d --no-resolve-image --stop-grace-period 0s --name";
@@ -48,13 +48,13 @@ describe.skipIf(!hasRelease(secondRelease))(`overlay networks of ${secondRelease
   afterAll(() => hosts?.end());
 
   test("a node under an old manager makes legacy bridges, so it can be downgraded", async () => {
-    await install(h2, skepProgram);
+    await replaceDaemon(hosts, h2, skepProgram, h1);
     await docker(h1, "network create -d overlay --subnet 10.0.2.0/24 meanwhile");
     await docker(h1, `${service} brief --constraint node.hostname==h2 --network meanwhile ${loadImage.name}`);
     const brief = await taskOn(h2, "brief");
     await soon(() => page(h2, brief, "brief"));
     expect(await legacyOn(h2)).toHaveLength(3);
-    await install(h2, old);
+    await replaceDaemon(hosts, h2, old, h1);
     await soon(async () => expect(await sh(h2, "ps -eo state=,comm=")).not.toMatch(/[^Z] skep-names/));
     for (const target of ["brief", `${h3.address}:8002`]) await soon(() => page(h2, brief, target));
     await docker(h1, "service rm brief");
@@ -62,7 +62,7 @@ describe.skipIf(!hasRelease(secondRelease))(`overlay networks of ${secondRelease
   });
 
   test("no container restarts, no request is lost, and idle ingress bridges are replaced", async () => {
-    for (const host of hosts.all) await install(host, skepProgram);
+    for (const host of hosts.all) await replaceDaemon(hosts, host, skepProgram, h1);
     for (const host of [h1, h2]) await soon(async () => expect(await legacyOn(host)).toEqual(["10.0.1.1"]));
     expect(await legacyOn(h3)).toHaveLength(2);
     expect(await containerProcesses(hosts)).toEqual(before);
@@ -87,16 +87,6 @@ describe.skipIf(!hasRelease(secondRelease))(`overlay networks of ${secondRelease
 });
 
 const wget = "timeout 10 busybox wget -Y off -qO-";
-
-async function install(host: Host, program: readonly string[]): Promise<void> {
-  await host.killDaemon("SIGTERM");
-  host.daemon.program = program;
-  await host.startDaemon();
-  await soon(async () => {
-    expect((await host.skep(["system", "status"], { mayFail: true })).stdout).not.toContain("no session");
-    expect(Object.values(await nodeStates(h1))).toEqual(hosts.all.map(() => "Ready Active"));
-  });
-}
 
 /** The gateways that are addresses of the host. */
 async function legacyOn(host: Host): Promise<readonly string[]> {

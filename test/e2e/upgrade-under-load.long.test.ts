@@ -13,7 +13,7 @@ import { type Repeater, repeatImage, startRepeaters } from "./support/names/repe
 import { containerProcesses } from "./support/overlay.js";
 import { docker, page, soon, taskOn } from "./support/plain-containers.js";
 import { hasRelease, releasedProgram, thirdRelease } from "./support/release.js";
-import { leaderOf, managerStates, nodeStates, startSwarm } from "./support/swarm.js";
+import { leaderOf, managerStates, replaceDaemon, startSwarm } from "./support/swarm.js";
 import { WriteLoad } from "./support/write-load.js";
 
 const timeout = 300_000;
@@ -106,15 +106,11 @@ describe.skipIf(!hasRelease(thirdRelease))(title, options, () => {
   });
 });
 
-/** Restarts the daemon as the package does, and waits as the manual says. The old name server must end, too. */
+/** Waits as the manual says. The old name server must end, too. */
 async function upgrade(host: Host): Promise<void> {
   const oldNames = await nameServerPid(host);
-  await host.killDaemon("SIGTERM");
-  host.daemon.program = skepProgram;
-  await host.startDaemon();
+  await replaceDaemon(hosts, host, skepProgram);
   await soon(async () => {
-    expect((await host.skep(["system", "status"], { mayFail: true })).stdout).not.toContain("no session");
-    expect(Object.values(await nodeStates(host))).toEqual(hosts.all.map(() => "Ready Active"));
     expect(Object.values(await managerStates(host)).sort()).toEqual(["Leader", "Reachable", "Reachable"]);
   });
   await soon(async () => {

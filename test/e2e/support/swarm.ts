@@ -96,6 +96,24 @@ export async function allContainers(hosts: Hosts): Promise<readonly string[]> {
   return perHost.flat();
 }
 
+/** Restarts the daemon with this program, as the package does, and waits until `manager` shows all nodes as ready. */
+export async function replaceDaemon(
+  hosts: Hosts,
+  host: Host,
+  program: readonly string[],
+  manager = host,
+): Promise<void> {
+  await host.killDaemon("SIGTERM");
+  host.daemon.program = program;
+  await host.startDaemon();
+  const isBack = async (): Promise<boolean> => {
+    const { stdout } = await host.skep(["system", "status"], { mayFail: true });
+    const ready = Object.values(await nodeStates(manager)).filter((state) => state === "Ready Active");
+    return !stdout.includes("no session") && ready.length === hosts.all.length;
+  };
+  await eventually(isBack, { what: `${host.name} has a session, and all are ready`, withinMs: 60_000, everyMs: 300 });
+}
+
 /** The status and availability of each node in `node ls`, by host name. */
 export async function nodeStates(manager: Host): Promise<Readonly<Record<string, string>>> {
   const { stdout } = await manager.skep(["node", "ls", "--format", "{{.Hostname}} {{.Status}} {{.Availability}}"]);
