@@ -39,6 +39,11 @@ const { values: flags } = parseArgs({
     "cpu-prof": { type: "string" },
   },
 });
+for (const name of ["nodes", "tasks", "managers", "services", "hosts", "dials"] as const) {
+  if (/^[1-9]\d*$/.test(flags[name] ?? "1")) continue;
+  console.error(`--${name} takes a whole number above 0, not '${flags[name]}'`);
+  process.exit(2);
+}
 const [nodes, tasks, services] = [Number(flags.nodes), Number(flags.tasks), Number(flags.services)];
 const hosts = Math.min(Number(flags.hosts), nodes);
 const replicas = Math.floor(tasks / services);
