@@ -45,7 +45,7 @@ import type { StatusReports } from "./status-reports.js";
 const openTimeoutMs = 30_000;
 /**
  * The maximum number of open streams, including those that have not identified themselves.
- * @limit Nodes: connected nodes; at most 5,000 with 1,000,000 tasks are known to recover from a killed leader
+ * @limit Nodes: connected nodes; 5,000 simulated nodes with 1,000,000 tasks recovered from a killed leader, if 64 dialled at once
  */
 export const sessionsMax = 10_000;
 
