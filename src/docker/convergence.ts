@@ -4,7 +4,7 @@
 import { sortableMs } from "../base/index.js";
 import type { UpdateStatus } from "./service.js";
 import type { ServiceSpec } from "./service-spec.js";
-import type { SiteRoute } from "./site.js";
+import type { SiteRoute } from "./sites.js";
 import type { TaskState } from "./task.js";
 
 /**

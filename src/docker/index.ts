@@ -14,8 +14,8 @@ export { skepLabels } from "../model/index.js";
 export type * from "./access.js";
 export * from "./api-version.js";
 export type * from "./audit.js";
-export * from "./backup-restore.js";
-export type * from "./backups.js";
+export type * from "./backups/backups.js";
+export * from "./backups/restore.js";
 export * from "./capabilities.js";
 export {
   preserveClusterFields,
@@ -31,9 +31,9 @@ export { differences } from "./differences.js";
 export * from "./enum-names.js";
 export type { Labels } from "./fields.js";
 export type * from "./host-access.js";
-export type * from "./image.js";
+export type * from "./images.js";
 export type * from "./insight.js";
-export * from "./job.js";
+export * from "./jobs.js";
 export { decodeLooseBase64, encodeUrlBase64 } from "./json/base64.js";
 export { objectAt, printJson, withFields } from "./json/edit.js";
 export { type Json, JsonNumber, JsonObject, parseJson } from "./json/parse.js";
@@ -52,21 +52,21 @@ export {
   type PayloadVersion,
   type Rotation,
 } from "./payload.js";
-export type * from "./problem.js";
+export type * from "./problems.js";
 export type * from "./rebalance.js";
 export type { ConfigReference, FileTarget, SecretReference } from "./references.js";
 export * from "./service.js";
 export * from "./service-spec.js";
 export { type Shape, shapeOf } from "./shapes.js";
-export type * from "./site.js";
+export type * from "./sites.js";
 export * from "./stack.js";
 export type * from "./status.js";
 export type * from "./system.js";
 export * from "./task.js";
 export * from "./task-spec.js";
 export type * from "./usage.js";
-export * from "./volume.js";
-export * from "./volume-archive.js";
-export * from "./volume-move.js";
-export { withNestedProblems } from "./volume-problems.js";
-export * from "./volume-record.js";
+export * from "./volumes/archive.js";
+export * from "./volumes/move.js";
+export { withNestedProblems } from "./volumes/problems.js";
+export * from "./volumes/record.js";
+export * from "./volumes/volume.js";

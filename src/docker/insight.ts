@@ -2,11 +2,11 @@
 
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
 import type { Verdict } from "./convergence.js";
-import type { ScheduledJob } from "./job.js";
-import type { Problem } from "./problem.js";
-import { type SiteRoute } from "./site.js";
+import type { ScheduledJob } from "./jobs.js";
+import type { Problem } from "./problems.js";
+import { type SiteRoute } from "./sites.js";
 import type { TaskState } from "./task.js";
-import type { VolumeRecord } from "./volume.js";
+import type { VolumeRecord } from "./volumes/volume.js";
 
 export type ServiceModeName = "replicated" | "global" | "replicated-job" | "global-job";
 

@@ -3,11 +3,11 @@
 import type { Labels } from "./fields.js";
 import type { Explanation, PlacedTasks, PlannedData, ServiceModeName } from "./insight.js";
 import type { NodeAvailability, NodeRole, NodeState, Reachability } from "./node.js";
-import type { Problem, ProblemSeverity } from "./problem.js";
+import type { Problem, ProblemSeverity } from "./problems.js";
 import type { UpdateStatus } from "./service.js";
 import type { PortConfig } from "./service-spec.js";
 import type { TaskState } from "./task.js";
-import type { VolumeRecord } from "./volume.js";
+import type { VolumeRecord } from "./volumes/volume.js";
 
 /**
  * One line of JSON. The stream consists of batches, and `At` ends a batch. The first batch has all rows, and later

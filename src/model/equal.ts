@@ -3,10 +3,10 @@
 import { parseImage } from "../base/index.js";
 import { type Network, type Node, type Task, TaskState } from "../gen/skep/v1/objects.js";
 import { EndpointMode, type Mount, PublishMode, type ServiceSpec } from "../gen/skep/v1/specs.js";
-import { parseConstraints, satisfiesAll } from "./constraints.js";
-import { effectiveRestartPolicy } from "./policy.js";
-import { routedPortsOf } from "./sites.js";
-import { stateOf } from "./task.js";
+import { parseConstraints, satisfiesAll } from "./placement/constraints.js";
+import { effectiveRestartPolicy } from "./services/policy.js";
+import { routedPortsOf } from "./sites/sites.js";
+import { stateOf } from "./tasks/task.js";
 
 /**
  * Whether two values have the same content: primitives, arrays, byte arrays and plain objects. An absent field equals

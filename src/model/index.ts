@@ -1,10 +1,14 @@
 /**
  * Functions over the generated types, which are the model: the states of a task, the meaning of a policy, whether a
  * node fits, names. Must stay true: all functions are pure, and each rule of the swarm is in one place here. Start at
- * task.ts.
+ * tasks/task.ts.
  */
 
 export { ipv4Text, isAddress, parseIpv4 } from "../base/index.js";
+export * from "./access/confinement/index.js";
+export * from "./access/credentials.js";
+export * from "./access/redact.js";
+export * from "./access/redact-errors.js";
 export {
   adminRights,
   hasPermission,
@@ -13,59 +17,28 @@ export {
   type Permission,
   roleName,
   roleNamed,
-} from "./access.js";
-export { type Allowance, allowances, allowancesOf, notAllowed } from "./allowances.js";
-export * from "./anonymous-volumes.js";
-export * from "./archive-head.js";
-export * from "./attachments.js";
-export * from "./attempts.js";
-export * from "./autoscale.js";
-export * from "./backup-target.js";
+} from "./access/roles.js";
+export { SocketLoad, taskRequestsMax } from "./access/socket-load.js";
+export { dockerSocketPaths } from "./access/socket-paths.js";
+export * from "./access/task-socket.js";
 export * from "./backups/index.js";
-export * from "./canary.js";
+export * from "./backups/restic.js";
+export * from "./backups/target.js";
 export * from "./certificates.js";
-export * from "./client-address.js";
-export * from "./cluster-defaults.js";
-export * from "./confinement/index.js";
-export * from "./constraints.js";
-export * from "./credentials.js";
-export * from "./data.js";
-export * from "./defaults.js";
-export * from "./disk-limit.js";
-export { drainingSuffix, drainMsOf, requestedDrainMs } from "./drain.js";
+export * from "./cluster/defaults.js";
+export type * from "./cluster/forwarded.js";
+export { loginAuthFor, loginId, loginServer } from "./cluster/login.js";
+export type { Quorum, QuorumManager } from "./cluster/quorum.js";
+export { certificatesIn, trustedRoots } from "./cluster/roots.js";
+export * from "./cluster/webhooks.js";
 export * from "./duration.js";
-export { engineCrashedTwiceError, hasCrashedEngine } from "./engine-crashes.js";
-export { type EngineRequirement, engineRequirementOf, isEngineTooOld } from "./engine-needs.js";
 export { deepEqual, isDirty, replacesAllTasks } from "./equal.js";
-export * from "./exec.js";
-export type * from "./forwarded.js";
-export { crashesEngine, validateHealthTest } from "./health.js";
-export { heartbeatMsOf, reconnectSpreadMsOf, slackMsOf } from "./heartbeat.js";
-export * from "./home-copy.js";
+export * from "./images.js";
+export * from "./jobs/attempts.js";
+export * from "./jobs/schedule/index.js";
 export * from "./labels/index.js";
-export { loginAuthFor, loginId, loginServer } from "./login.js";
-export { deferralMs, doublingMs, fellSilentWithMost, isDeferred, isInMassFailure } from "./mass-failure.js";
-export { validateMount } from "./mounts.js";
-export { generatedName, validateName } from "./names.js";
-export { networkDigest, networkRowHash, networkRowKey } from "./network-rows.js";
-export {
-  conflictingPortIn,
-  networkWarnings,
-  noKernelText,
-  notProbedText,
-  overlayFault,
-  portConflictWarning,
-} from "./network-warnings.js";
-export { clockSkewMinMs, diskFaultOf, diskFaultPrefix, hasDiskFault } from "./node-faults.js";
-export * from "./node-requests.js";
-export * from "./notes.js";
-export { dataWriters, singleWriterDataOf } from "./one-writer.js";
-export { onlyCopiesRefusal, onlyCopiesText } from "./only-copies.js";
-export { endedInOutage, isResponsive } from "./outage.js";
-export { expandPayload, type PayloadSources } from "./payload-template.js";
-export * from "./payloads.js";
-export { buildPlatformOf, isPlatform, normalizeArchitecture, supportsAnyPlatform } from "./platform.js";
-export * from "./policy.js";
+export * from "./networks/attachments.js";
+export * from "./networks/client-address.js";
 export {
   checkPortConflicts,
   dynamicPorts,
@@ -73,7 +46,56 @@ export {
   type PortHolder,
   portKey,
   usesMesh,
-} from "./port-conflicts.js";
+} from "./networks/port-conflicts.js";
+export { networkDigest, networkRowHash, networkRowKey } from "./networks/rows.js";
+export * from "./networks/subnet.js";
+export * from "./networks/subnet6.js";
+export * from "./networks/underlay.js";
+export {
+  conflictingPortIn,
+  networkWarnings,
+  noKernelText,
+  notProbedText,
+  overlayFault,
+  portConflictWarning,
+} from "./networks/warnings.js";
+export { type Allowance, allowances, allowancesOf, notAllowed } from "./nodes/allowances.js";
+export * from "./nodes/disk-limit.js";
+export { type EngineRequirement, engineRequirementOf, isEngineTooOld } from "./nodes/engine-needs.js";
+export { clockSkewMinMs, diskFaultOf, diskFaultPrefix, hasDiskFault } from "./nodes/faults.js";
+export { heartbeatMsOf, reconnectSpreadMsOf, slackMsOf } from "./nodes/heartbeat.js";
+export { deferralMs, doublingMs, fellSilentWithMost, isDeferred, isInMassFailure } from "./nodes/mass-failure.js";
+export { withRemovedNode } from "./nodes/removed.js";
+export * from "./nodes/requests.js";
+export * from "./nodes/roles.js";
+export type { SessionPeer } from "./nodes/session-peer.js";
+export { usagePeriodMs, usageTasksMax } from "./nodes/usage.js";
+export * from "./payloads/payloads.js";
+export { expandPayload, type PayloadSources } from "./payloads/template.js";
+export * from "./placement/constraints.js";
+export { buildPlatformOf, isPlatform, normalizeArchitecture, supportsAnyPlatform } from "./placement/platform.js";
+export * from "./placement/resources.js";
+export { spreadDescriptors, spreadPath } from "./placement/spread.js";
+export * from "./replacement.js";
+export * from "./services/autoscale.js";
+export * from "./services/canary.js";
+export * from "./services/defaults.js";
+export { generatedName, validateName } from "./services/names.js";
+export * from "./services/notes.js";
+export * from "./services/policy.js";
+export { specWarnings } from "./services/spec-warnings.js";
+export * from "./services/staging.js";
+export type * from "./sites/proxy-facts.js";
+export * from "./sites/routes.js";
+export * from "./sites/sites.js";
+export { misplacedTraefikLabels, pinnedConnectionsHint } from "./sites/traefik.js";
+export { drainingSuffix, drainMsOf, requestedDrainMs } from "./tasks/connection-draining.js";
+export { engineCrashedTwiceError, hasCrashedEngine } from "./tasks/engine-crashes.js";
+export * from "./tasks/exec.js";
+export { crashesEngine, validateHealthTest } from "./tasks/health.js";
+export type { LogPart, LogSelector, SwarmLine } from "./tasks/logs.js";
+export * from "./tasks/names.js";
+export { endedInOutage, isResponsive } from "./tasks/outage.js";
 export {
   type HealthFault,
   healthFaultIn,
@@ -82,44 +104,17 @@ export {
   type Probe,
   type ProbeTarget,
   probeOf,
-} from "./probe.js";
-export type * from "./proxy-facts.js";
-export type { Quorum, QuorumManager } from "./quorum.js";
-export * from "./redact.js";
-export * from "./redact-errors.js";
-export { withRemovedNode } from "./removed.js";
-export * from "./replacement.js";
-export * from "./resources.js";
+} from "./tasks/probe.js";
 export {
   backoffMaxMs,
   mayRestart,
   ranPastBackoffReset,
   recordAfterDeploy,
   restartRecordAfterExit,
-} from "./restarts.js";
-export * from "./restic.js";
-export * from "./roles.js";
-export { certificatesIn, trustedRoots } from "./roots.js";
-export * from "./routes.js";
-export * from "./schedule/index.js";
-export type { SessionPeer } from "./session-peer.js";
-export * from "./sites.js";
-export { SocketLoad, taskRequestsMax } from "./socket-load.js";
-export { dockerSocketPaths } from "./socket-paths.js";
-export { specWarnings } from "./spec-warnings.js";
-export { spreadDescriptors, spreadPath } from "./spread.js";
-export * from "./staging.js";
-export * from "./stored-images.js";
-export * from "./subnet.js";
-export * from "./subnet6.js";
-export type { LogPart, LogSelector, SwarmLine } from "./swarm-logs.js";
-export * from "./task.js";
-export * from "./task-names.js";
-export * from "./task-socket.js";
-export { expandContainer, expandSource, type TemplateFacts } from "./templates.js";
-export { misplacedTraefikLabels, pinnedConnectionsHint } from "./traefik.js";
-export * from "./underlay.js";
-export { usagePeriodMs, usageTasksMax } from "./usage.js";
+} from "./tasks/restarts.js";
+export * from "./tasks/task.js";
+export { expandContainer, expandSource, type TemplateFacts } from "./tasks/templates.js";
+export * from "./tasks/wait-reason.js";
 export * from "./validation/attached-networks.js";
 export { clusterName, validateCluster } from "./validation/cluster.js";
 export { splitSecurityOption } from "./validation/host-access.js";
@@ -136,10 +131,15 @@ export { ipv6MtuMin } from "./validation/network-ipv6.js";
 export { validatePayload } from "./validation/payload.js";
 export { validateService } from "./validation/service.js";
 export { TemplateChecker } from "./validation/start.js";
-export * from "./volume-archives.js";
-export * from "./volume-copier.js";
-export * from "./volume-copies.js";
-export type { VolumeMoves } from "./volume-moves.js";
-export type * from "./volumes.js";
-export * from "./wait-reason.js";
-export * from "./webhooks.js";
+export * from "./volumes/anonymous.js";
+export * from "./volumes/archive-head.js";
+export * from "./volumes/archives.js";
+export * from "./volumes/copier.js";
+export * from "./volumes/copies.js";
+export * from "./volumes/data.js";
+export * from "./volumes/home-copy.js";
+export { validateMount } from "./volumes/mounts.js";
+export type { VolumeMoves } from "./volumes/moves.js";
+export { dataWriters, singleWriterDataOf } from "./volumes/one-writer.js";
+export { onlyCopiesRefusal, onlyCopiesText } from "./volumes/only-copies.js";
+export type * from "./volumes/volumes.js";

@@ -2,7 +2,7 @@
 // in manager/orchestrator/replacement/rules.ts.
 
 import { type Task, TaskState } from "../gen/skep/v1/objects.js";
-import { isOnNode, isReady, isWanted } from "./task.js";
+import { isOnNode, isReady, isWanted } from "./tasks/task.js";
 
 export type ReplacementCause = "canary" | "outage" | "move" | "drain" | "rebalance" | "addresses" | "update";
 

@@ -12,6 +12,7 @@
  * Start at store.ts; draft.ts holds transactions, watch.ts tells loops what was committed, schema.ts lists the tables.
  */
 
+export { confinementOf } from "./access.js";
 export { addressCapacity, usesAtLeastAddresses } from "./addresses.js";
 export {
   type AgentFeature,
@@ -23,15 +24,9 @@ export {
   releaseCan,
   tooOldText,
 } from "./agent-features.js";
-export {
-  anonymousVolumesOf,
-  nestedVolumes,
-  rowsWithAnonymousPaths,
-  runningAnonymousPaths,
-} from "./anonymous-volumes.js";
-export { type BackupPlan, backupPlansOf, dumpedVolumeOf, hasUnconfirmedData } from "./backup-plans.js";
-export { backupRecordOf, passSourceOn, raiseGeneration } from "./backups.js";
-export { type CertificateBundle, coversName, type NamedBundle, readCertificateBundle } from "./certificate-bundle.js";
+export { backupRecordOf, passSourceOn, raiseGeneration } from "./backups/backups.js";
+export { type BackupPlan, backupPlansOf, dumpedVolumeOf, hasUnconfirmedData } from "./backups/plans.js";
+export { type CertificateBundle, coversName, type NamedBundle, readCertificateBundle } from "./certificates/bundle.js";
 export {
   acmeAccountId,
   acmeThumbprintOf,
@@ -39,8 +34,7 @@ export {
   certificateFor,
   certificateStateOf,
   checkOwnCertificate,
-} from "./certificates.js";
-export { confinementOf } from "./confinement.js";
+} from "./certificates/certificates.js";
 export { type ControlLoop, type LoopModules, runControlLoop, type WriterModules } from "./control-loop.js";
 export type { Transaction } from "./draft.js";
 export { ChangeTooLarge } from "./entry.js";
@@ -55,17 +49,6 @@ export {
   requireLevel,
   requireWritable,
 } from "./format.js";
-export {
-  boundVolumesOf,
-  type DataUser,
-  dataUserForSpec,
-  dataUserOf,
-  isBoundToHome,
-  isSingleWriterSlot,
-  onlyCopiesOn,
-  slotsWithData,
-  slotWithHome,
-} from "./homes.js";
 export { findImage, imageIdOf, revisionsByImage } from "./images.js";
 export {
   autoscaledReplicasAfterRollback,
@@ -80,7 +63,6 @@ export {
 export { isLeadershipLost, NotLeader, type ReplicatedLog, UnknownOutcome } from "./log.js";
 export { mappedView } from "./mapped-view.js";
 export { ingressOf, isMeshUsed, networkIdsOf, portHolders, publisherOfPort } from "./mesh.js";
-export { homedVolumesOf, switchingVolumeOf, volumesToMove } from "./moves.js";
 export {
   type AnyRow,
   anyManager,
@@ -96,4 +78,22 @@ export { claimsOfRevision, type ServiceClaim, type Site, sitesOf } from "./sites
 export { Store, type Writer } from "./store.js";
 export { Turns } from "./turns.js";
 export type { View } from "./view.js";
+export {
+  anonymousVolumesOf,
+  nestedVolumes,
+  rowsWithAnonymousPaths,
+  runningAnonymousPaths,
+} from "./volumes/anonymous.js";
+export {
+  boundVolumesOf,
+  type DataUser,
+  dataUserForSpec,
+  dataUserOf,
+  isBoundToHome,
+  isSingleWriterSlot,
+  onlyCopiesOn,
+  slotsWithData,
+  slotWithHome,
+} from "./volumes/homes.js";
+export { homedVolumesOf, switchingVolumeOf, volumesToMove } from "./volumes/moves.js";
 export type { Batch, Reader, RowChange } from "./watch.js";

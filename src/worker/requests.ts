@@ -1,4 +1,4 @@
-// The handler for each request of the leader. model/node-requests.ts lists the requests.
+// The handler for each request of the leader. model/nodes/requests.ts lists the requests.
 
 import {
   type AnswerOf,

@@ -105,7 +105,7 @@ const purePackages: Readonly<Record<string, readonly string[]>> = {
 
 /** Files that use packages of the outside only to compute, each with those packages. */
 const pureUses: Readonly<Record<string, readonly string[]>> = {
-  "store/certificate-bundle.ts": ["node:crypto", "node:tls"],
+  "store/certificates/bundle.ts": ["node:crypto", "node:tls"],
 };
 
 /** Globals that read a clock, wait, draw random values or reach the outside without an import. */
@@ -211,8 +211,8 @@ function keepsMigrationOut({ path, imports, code }: SourceFile): Violation[] {
       ({ target, isOurs }) => isOurs && target.startsWith("migration/") && target !== `migration/${part}/index.ts`,
     )
     .map(({ target }) => `${path} imports ${target}: the migration plugs in only at the files of migrationEntries`);
-  const read = part !== undefined || path === "model/staging.ts" ? null : MIGRATION_FIELDS.exec(code);
-  return read === null ? entered : [...entered, `${path} reads ${read[0]}: the core asks model/staging.ts`];
+  const read = part !== undefined || path === "model/services/staging.ts" ? null : MIGRATION_FIELDS.exec(code);
+  return read === null ? entered : [...entered, `${path} reads ${read[0]}: the core asks model/services/staging.ts`];
 }
 
 function isService(path: string): boolean {

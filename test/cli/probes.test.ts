@@ -4,7 +4,7 @@ import { liveState } from "../../src/cli/board/health.js";
 import { findService } from "../../src/manager/control/index.js";
 import { taskOverview } from "../../src/manager/insight/overview-rows.js";
 import { publicError } from "../../src/model/index.js";
-import { probeTarget } from "../../src/model/probe.js";
+import { probeTarget } from "../../src/model/tasks/probe.js";
 import { SimCluster } from "../../src/sim/cluster/index.js";
 import { SeededRandom } from "../../src/sim/index.js";
 import { agentRequirementOf, releaseCan, specOf } from "../../src/store/index.js";

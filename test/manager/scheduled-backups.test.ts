@@ -10,7 +10,7 @@ import { decide } from "../../src/manager/scheduled-backups/due.js";
 import { nextNumbering } from "../../src/manager/scheduled-backups/generation.js";
 import { expiredSnapshots } from "../../src/manager/scheduled-backups/retention.js";
 import { backupDump, backupKeep, backupSchedule, nextRunMs, stateId } from "../../src/model/index.js";
-import { parsePattern } from "../../src/model/schedule/pattern.js";
+import { parsePattern } from "../../src/model/jobs/schedule/pattern.js";
 import type { BackupPlan } from "../../src/store/index.js";
 
 const [hourMs, dayMs] = [3_600_000, 86_400_000];

@@ -10,7 +10,7 @@
  *
  * Start at move.ts (the steps of one move). mover.ts is the loop that begins moves. group.ts finds the volumes that
  * move together and target.ts chooses their node; both are pure. The orchestrator stops the tasks, and the scheduler
- * delays their replacements, by the rules in store/moves.ts.
+ * delays their replacements, by the rules in store/volumes/moves.ts.
  */
 export { askForMoves, type MoveFacts, noFacts } from "./facts.js";
 export { type Group, isLive, moveGroupOf } from "./group.js";

@@ -1,7 +1,7 @@
 // Chooses the snapshot for a restore.
 
 import { SwarmError } from "../../base/index.js";
-import type { BackupSnapshot } from "../restic.js";
+import type { BackupSnapshot } from "./restic.js";
 
 /** Without a field: the latest snapshot. */
 export interface SnapshotChoice {

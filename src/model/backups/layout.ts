@@ -1,6 +1,6 @@
 // The names of records and repositories. Users read the repositories with plain restic, so the names never change.
 
-import { type BackupSnapshot, stateRepositoryName, volumeRepositoryName } from "../restic.js";
+import { type BackupSnapshot, stateRepositoryName, volumeRepositoryName } from "./restic.js";
 
 /** The id of the state's record. No volume can have this name. */
 export const stateId = "@state";

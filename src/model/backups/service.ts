@@ -1,6 +1,6 @@
 // The interface through which the API reaches the leader's scheduled backups.
 
-import type { BackupTarget } from "../backup-target.js";
+import type { BackupTarget } from "./target.js";
 
 export interface ScheduledBackups {
   /** Writes nothing. */

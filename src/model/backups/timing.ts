@@ -3,8 +3,8 @@
 
 import { millis, type WallTime } from "../../base/index.js";
 import type { BackupRecord } from "../../gen/skep/v1/backup_record.js";
-import { dueAfter } from "../schedule/due-times.js";
-import type { CronPattern } from "../schedule/pattern.js";
+import { dueAfter } from "../jobs/schedule/due-times.js";
+import type { CronPattern } from "../jobs/schedule/pattern.js";
 
 const hourMs = 3_600_000;
 /** The clocks of two leaders may differ by this much without a spare run. */

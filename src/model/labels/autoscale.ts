@@ -2,9 +2,9 @@
 
 import { parseBytes } from "../../base/index.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { dataName, localDataOf, withReplicas } from "../data.js";
-import { replicasOf } from "../policy.js";
+import { replicasOf } from "../services/policy.js";
 import { replicasMax } from "../validation/limits.js";
+import { dataName, localDataOf, withReplicas } from "../volumes/data.js";
 import { httpRoutes } from "./http.js";
 import { defineLabel, type SkepLabel } from "./label.js";
 import { durationMs, wholeNumber } from "./values.js";

@@ -2,7 +2,7 @@
 
 import { listSome, messageOf, splitCommand } from "../../base/index.js";
 import { type Mount, MountType, type ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { type CronPattern, parsePattern } from "../schedule/pattern.js";
+import { type CronPattern, parsePattern } from "../jobs/schedule/pattern.js";
 import { defineLabel, type SkepLabel } from "./label.js";
 import { parseDurationMs } from "./values.js";
 

@@ -1,9 +1,9 @@
 // The labels of canary updates.
 
 import { PublishMode, type ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { dataName } from "../data.js";
-import { dataWriters, singleWriterDataOf } from "../one-writer.js";
-import { isGlobal, replicasOf } from "../policy.js";
+import { isGlobal, replicasOf } from "../services/policy.js";
+import { dataName } from "../volumes/data.js";
+import { dataWriters, singleWriterDataOf } from "../volumes/one-writer.js";
 import { httpRoutes } from "./http.js";
 import { defineLabel } from "./label.js";
 import { durationMs, oneOfWords, wholeNumber } from "./values.js";

@@ -1,7 +1,7 @@
 // The labels of a scheduled job.
 
-import { isTimeZone } from "../schedule/due-times.js";
-import { parsePattern } from "../schedule/pattern.js";
+import { isTimeZone } from "../jobs/schedule/due-times.js";
+import { parsePattern } from "../jobs/schedule/pattern.js";
 import { defineLabel } from "./label.js";
 import { durationMs, oneOfWords, wholeNumber } from "./values.js";
 

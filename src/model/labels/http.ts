@@ -1,8 +1,8 @@
 // The labels `skep.http.*`, which give a service its sites.
 
 import { EndpointMode, type ServiceSpec } from "../../gen/skep/v1/specs.js";
-import type { Need } from "../confinement/need.js";
-import { isWildcard, parseRoutes, parseSiteNames, type Route } from "../routes.js";
+import type { Need } from "../access/confinement/need.js";
+import { isWildcard, parseRoutes, parseSiteNames, type Route } from "../sites/routes.js";
 import { defineLabel, type SkepLabel } from "./label.js";
 
 const listOf = <T>(parsed: readonly T[] | string) => (typeof parsed === "string" ? undefined : parsed);

@@ -1,11 +1,11 @@
 // All `skep.` labels that users set. Errors, warnings, grants, flags and the reference follow from this table.
 
-import { clientAddress } from "../client-address.js";
-import { dataPolicy } from "../data.js";
-import { drainTime } from "../drain.js";
-import { dataWriters } from "../one-writer.js";
-import { probeTarget, unhealthyAction } from "../probe.js";
-import { socketCertificate, socketRole } from "../task-socket.js";
+import { socketCertificate, socketRole } from "../access/task-socket.js";
+import { clientAddress } from "../networks/client-address.js";
+import { drainTime } from "../tasks/connection-draining.js";
+import { probeTarget, unhealthyAction } from "../tasks/probe.js";
+import { dataPolicy } from "../volumes/data.js";
+import { dataWriters } from "../volumes/one-writer.js";
 import { autoscaleLabels } from "./autoscale.js";
 import { backupLabels } from "./backup.js";
 import { canaryCount, canaryPromoteAfter, canaryTraffic, canaryWeight } from "./canary.js";

@@ -2,7 +2,7 @@
 
 import { readIssuer, rpcError } from "../../base/index.js";
 import type { AcmeConfig } from "../../gen/skep/v1/specs.js";
-import { certificatesIn } from "../roots.js";
+import { certificatesIn } from "../cluster/roots.js";
 
 /** @limit Sites: characters in `--acme-directory` or `--acme-email` */
 const acmeTextLengthMax = 254;

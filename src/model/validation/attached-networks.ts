@@ -2,8 +2,8 @@
 
 import { rpcError, SwarmError } from "../../base/index.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { ingressPortsOf } from "../port-conflicts.js";
-import { type Subnet, subnetText } from "../subnet.js";
+import { ingressPortsOf } from "../networks/port-conflicts.js";
+import { type Subnet, subnetText } from "../networks/subnet.js";
 
 interface AttachedNetwork {
   readonly name: string;

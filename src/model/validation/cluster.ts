@@ -2,10 +2,10 @@
 
 import { isAddress, millis, parseCidr, rpcError, SwarmError } from "../../base/index.js";
 import type { CaConfig, ClusterSpec } from "../../gen/skep/v1/specs.js";
-import { validateDataPolicy } from "../data.js";
-import { validateDiskLimit } from "../disk-limit.js";
 import { isNegative, nanosecondsOf } from "../duration.js";
 import { rebalanceMode } from "../labels/placement.js";
+import { validateDiskLimit } from "../nodes/disk-limit.js";
+import { validateDataPolicy } from "../volumes/data.js";
 import { validateAcme } from "./acme.js";
 
 /** The only name that a cluster may have. */

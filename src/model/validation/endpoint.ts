@@ -2,7 +2,7 @@
 
 import { groupBy, isAddress, rpcError } from "../../base/index.js";
 import { EndpointMode, type EndpointSpec, type PortConfig, PublishMode } from "../../gen/skep/v1/specs.js";
-import { portKey } from "../port-conflicts.js";
+import { portKey } from "../networks/port-conflicts.js";
 
 const portMax = 65_535;
 

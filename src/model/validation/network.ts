@@ -3,10 +3,10 @@
 
 import { isAddress, parseIpv4, rpcError, SwarmError, truncate } from "../../base/index.js";
 import type { IpamConfig, NetworkSpec } from "../../gen/skep/v1/specs.js";
-import { validateName } from "../names.js";
-import { isInSubnet, parseSubnet, type Subnet, subnetLast, subnetsOverlap, subnetText } from "../subnet.js";
-import { ipv6Config, isIpv6Config, parseSubnet6 } from "../subnet6.js";
-import { encryptionBytes, vxlanBytes } from "../underlay.js";
+import { isInSubnet, parseSubnet, type Subnet, subnetLast, subnetsOverlap, subnetText } from "../networks/subnet.js";
+import { ipv6Config, isIpv6Config, parseSubnet6 } from "../networks/subnet6.js";
+import { encryptionBytes, vxlanBytes } from "../networks/underlay.js";
+import { validateName } from "../services/names.js";
 import { ipv6MtuMin, ipv6Problem } from "./network-ipv6.js";
 
 /** A label on the networks that every swarm has. */

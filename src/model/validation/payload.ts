@@ -2,7 +2,7 @@
 
 import { rpcError } from "../../base/index.js";
 import type { ContainerSpec, FileTarget, PayloadSpec } from "../../gen/skep/v1/specs.js";
-import { type PayloadKind, payloadUses, targetPath } from "../payloads.js";
+import { type PayloadKind, payloadUses, targetPath } from "../payloads/payloads.js";
 
 /**
  * The data must be shorter than this.

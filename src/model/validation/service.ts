@@ -3,8 +3,8 @@
 import { rpcError } from "../../base/index.js";
 import type { ServiceSpec, UpdateConfig } from "../../gen/skep/v1/specs.js";
 import { isNegative } from "../duration.js";
-import { validateName } from "../names.js";
-import { isJob } from "../policy.js";
+import { validateName } from "../services/names.js";
+import { isJob } from "../services/policy.js";
 import { validateContainer } from "./container.js";
 import { validateEndpoint } from "./endpoint.js";
 import { validateStart } from "./start.js";

@@ -4,9 +4,9 @@
 import { isAddress, messageOf, rpcError } from "../../base/index.js";
 import type { ContainerSpec, ServiceSpec, Ulimit } from "../../gen/skep/v1/specs.js";
 import { Budget } from "../../gotemplate/index.js";
-import { validateMount } from "../mounts.js";
-import { isSignal } from "../signals.js";
-import { expandContainer, type TemplateFacts, templateExpander } from "../templates.js";
+import { isSignal } from "../tasks/signals.js";
+import { expandContainer, type TemplateFacts, templateExpander } from "../tasks/templates.js";
+import { validateMount } from "../volumes/mounts.js";
 
 /**
  * The maximum work for all templates of a container together. It takes less than half a second, and a thousand

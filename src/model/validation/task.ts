@@ -2,8 +2,8 @@
 
 import { messageOf, rpcError } from "../../base/index.js";
 import type { GenericResource, ResourceRequirements, RestartPolicy, TaskSpec } from "../../gen/skep/v1/specs.js";
-import { parseConstraints } from "../constraints.js";
 import { isNegative } from "../duration.js";
+import { parseConstraints } from "../placement/constraints.js";
 
 /** The smallest nano-CPUs and bytes that the kernel can enforce. */
 const nanoCpusMin = 1_000_000;

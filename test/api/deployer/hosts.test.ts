@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { Node } from "../../../src/gen/skep/v1/objects.js";
 import { ServiceSpec } from "../../../src/gen/skep/v1/specs.js";
-import { decidedFields } from "../../../src/model/confinement/needs.js";
+import { decidedFields } from "../../../src/model/access/confinement/needs.js";
 import { revisionOf } from "../../../src/store/index.js";
 import { workerId } from "../fixture.js";
 import { accepted, inStack, privileged, refused, service, twoStacks, volume } from "./swarm.js";

@@ -153,7 +153,7 @@ export interface DiskSpace {
 /** A node asks this before it removes images. Older leaders do not answer, so nothing is removed. */
 export interface ImageQuestion {
   readonly number: number;
-  /** As `imageKey` (src/model/disk-limit.ts) makes them. */
+  /** As `imageKey` (src/model/nodes/disk-limit.ts) makes them. */
   readonly keys: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
@@ -572,7 +572,7 @@ export interface NetworkPart {
   /** The node takes no part in this network any more. */
   readonly gone: boolean;
   /**
-   * The sum, modulo 2^48, of `networkRowHash` (src/model/network-rows.ts) of each row's bytes, after this part. If an
+   * The sum, modulo 2^48, of `networkRowHash` (src/model/networks/rows.ts) of each row's bytes, after this part. If an
    * agent computes another sum, it ends the session, and then gets the whole network.
    */
   readonly digest: number;

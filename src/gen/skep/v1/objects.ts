@@ -423,7 +423,7 @@ export interface RequestedStep {
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
-/** What a feature did last with a service, or why it does not act. See src/model/notes.ts. */
+/** What a feature did last with a service, or why it does not act. See src/model/services/notes.ts. */
 export interface ServiceNote {
   readonly feature: string;
   /** "action", "waiting" or "warning". */

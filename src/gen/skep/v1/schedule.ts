@@ -30,7 +30,7 @@ export interface JobSchedule {
 
 /** One run, or a row of due times that started no run. */
 export interface JobRun {
-  /** A RunState of src/model/schedule/runs.ts. */
+  /** A RunState of src/model/jobs/schedule/runs.ts. */
   readonly state: string;
   /** The job's iteration, which the run's tasks have too. Absent: the run has not started. */
   readonly number?:

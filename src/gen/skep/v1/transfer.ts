@@ -180,7 +180,7 @@ export interface NewSnapshot {
   readonly timeMs: number;
   readonly generation: number;
   readonly hostname: string;
-  /** As in `SnapshotFacts` of model/restic.ts. */
+  /** As in `SnapshotFacts` of model/backups/restic.ts. */
   readonly number: number;
   readonly isUnconfirmed: boolean;
   readonly writer: string;

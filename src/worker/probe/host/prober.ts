@@ -105,7 +105,7 @@ function startFault({ code, message }: NodeJS.ErrnoException): string {
   return code === "ENOENT" ? "perl is not installed" : `the helper for probes did not start: ${message}`;
 }
 
-/** model/redact-errors.ts lists the reasons of failures, so that viewers can read them. */
+/** model/access/redact-errors.ts lists the reasons of failures, so that viewers can read them. */
 function resultOf(word: string, detail: string, { port, timeoutMs }: ProbeRequest): ProbeResult {
   if (word === "passed") return { kind: "passed" };
   const faults: Readonly<Record<string, string>> = {

@@ -1,0 +1,101 @@
+// /skep/v1/backups, the scheduled backups of the state and the volumes. Docker has no such calls.
+
+import type { BackupProgress, SetupStep, TargetProbe } from "../../model/index.js";
+
+export interface BackupList {
+  /** The leader's time. */
+  readonly At: string;
+  /** `suspended`: the swarm was restored, or another swarm has taken its target over. */
+  readonly State: "on" | "off" | "suspended";
+  /** Only for an admin. */
+  readonly Target?: string;
+  readonly Backups: readonly BackupStatus[];
+  /** The data that no backup holds. Absent in an answer about named volumes. */
+  readonly Unsaved?: readonly UnsavedData[];
+}
+
+export interface BackupStatus {
+  /** A volume, or `@state`. */
+  readonly Name: string;
+  /** The hostname of the volume's home. */
+  readonly Node?: string;
+  /** The service whose labels count. */
+  readonly Service?: string;
+  /**
+   * `unconfirmed`: the volume has other data than its latest backup. `kept`: no further backup is due. `none`: there
+   * is no backup yet.
+   */
+  readonly State: "ok" | "none" | "failed" | "late" | "unconfirmed" | "check failed" | "kept";
+  /** A cron pattern in UTC, or `off`. */
+  readonly Schedule: string;
+  readonly KeepDays: number;
+  readonly Generation: number;
+  readonly Last?: {
+    readonly ID: string;
+    readonly At: string;
+    readonly Size: number;
+    /** Nanoseconds. */
+    readonly Pause: number;
+    readonly Dump: boolean;
+  };
+  readonly NextRunAt?: string;
+  /** Absent: no check has run yet. */
+  readonly CheckedAt?: string;
+  /** Why the last run failed. Errors are hidden from a caller that does not manage the service. */
+  readonly Error?: string;
+  /** Why the last check failed. */
+  readonly CheckError?: string;
+  /** Why old backups were not removed. */
+  readonly CleanupError?: string;
+  /** Why no run can start now. */
+  readonly Obstacle?: string;
+  /** The number of the last request whose run has ended. */
+  readonly Answered: number;
+  readonly Progress?: {
+    readonly Step: BackupProgress["step"];
+    readonly DoneBytes: number;
+    readonly TotalBytes: number;
+  };
+}
+
+export interface UnsavedData {
+  /** A volume, a bind folder, or the path of an anonymous volume in its container. */
+  readonly Name: string;
+  readonly Services: readonly string[];
+  readonly Reason: string;
+}
+
+export interface BackupSetup {
+  readonly Target: string;
+  readonly Env?: Readonly<Record<string, string>>;
+  /** Absent: the stored key. */
+  readonly RecoveryKey?: string;
+  /** Another swarm may lose the target. */
+  readonly TakeOver?: boolean;
+}
+
+export interface BackupTargetUse {
+  /** `locked`: it needs another recovery key. `taken`: it has the state of another swarm, or of an earlier time. */
+  readonly Use: TargetProbe["use"];
+  /** The swarm has a stored recovery key. */
+  readonly HasKey: boolean;
+  readonly LastWrite?: { readonly At: string; readonly Hostname: string };
+}
+
+/** The step repeats while it lasts. The last line has the result or the error. */
+export type BackupSetupLine =
+  | { readonly Step: SetupStep }
+  | { readonly Error: string }
+  | { readonly Result: Partial<BackupTargetUse> };
+
+export interface BackupRunRequest {
+  /** Empty: the state, and each volume with a schedule. */
+  readonly Volumes?: readonly string[];
+  /** The volumes' present data becomes their latest backup. */
+  readonly Accept?: boolean;
+  /** Reads all data of the repositories afterwards. */
+  readonly Check?: boolean;
+}
+
+/** A run has ended when its `Answered` has reached this number. */
+export type BackupRequests = readonly { readonly Name: string; readonly Number: number }[];

@@ -1,0 +1,72 @@
+// The results of the routes that read the backup target. They come in the frames of docker/volumes/archive.ts.
+
+import type { BackupSnapshot } from "../../model/index.js";
+import type { VolumeNode } from "../volumes/volume.js";
+
+export interface SnapshotInfo {
+  readonly ID: string;
+  readonly Time: string;
+  /** `files`, `dump` or `state`. */
+  readonly Kind: string;
+  readonly Generation: number;
+  /** The length of its files. */
+  readonly Size: number;
+  readonly Hostname: string;
+  /** Unknown data had taken the volume's name, so the snapshot is restored only by its id. */
+  readonly Unconfirmed: boolean;
+}
+
+export interface SnapshotList {
+  /** Oldest first. */
+  readonly Snapshots: readonly SnapshotInfo[];
+  /** The id of the snapshot that a restore takes by default. */
+  readonly Latest?: string;
+}
+
+export interface RestorePlan {
+  readonly Snapshot: SnapshotInfo;
+  /** Absent: the snapshot is a dump. */
+  readonly Node?: VolumeNode;
+  /** The swarm has data under the name, which the snapshot replaces. */
+  readonly Replaces?: boolean;
+  /** The name of a home that may only be cut off. */
+  readonly SilentHome?: string;
+  readonly Warnings: readonly string[];
+}
+
+export interface LostVolume {
+  readonly Name: string;
+  /** Absent: Skep cannot restore the volume by itself. */
+  readonly Plan?: RestorePlan;
+  /** Without a plan: why not. */
+  readonly Message?: string;
+  /** Without a plan: what a user does, in this order. */
+  readonly Steps?: readonly string[];
+}
+
+export interface RestoredSwarm {
+  readonly NodeID: string;
+  readonly Snapshot: SnapshotInfo;
+  readonly UnmetConstraints: readonly UnmetConstraint[];
+}
+
+/** What services ask of a node, and the restored manager lacks. */
+export interface UnmetConstraint {
+  /** `node.labels.disk==ssd` */
+  readonly Constraint: string;
+  readonly Services: readonly string[];
+  /** The names of the nodes that met it. */
+  readonly FormerNodes: readonly string[];
+}
+
+export function encodeSnapshot(snapshot: BackupSnapshot): SnapshotInfo {
+  return {
+    ID: snapshot.id,
+    Time: new Date(snapshot.timeMs).toISOString(),
+    Kind: snapshot.kind,
+    Generation: snapshot.generation,
+    Size: snapshot.bytes,
+    Hostname: snapshot.hostname,
+    Unconfirmed: snapshot.isUnconfirmed,
+  };
+}

@@ -1,0 +1,93 @@
+// Says what is wrong with a volume, and what would help.
+
+import { humanDuration } from "../../base/index.js";
+import { dataName, isBindFolder, type NestedVolume, nestedRemedy, nestedText } from "../../model/index.js";
+import type { VolumeNode, VolumeProblem, VolumeRecord } from "./volume.js";
+
+type Facts = Omit<VolumeRecord, "Problems">;
+
+/** The worst problem comes first. `hasSnapshot`: the backup target has the volume. */
+export function problemsOfVolume(record: Facts, nowMs?: number, hasSnapshot = false): readonly VolumeProblem[] {
+  return [lostHome(record, nowMs, hasSnapshot), leftBehind(record), failedMove(record)].flatMap(
+    (problem) => problem ?? [],
+  );
+}
+
+/** The record with a problem for each anonymous volume that is below it. */
+export function withNestedProblems(record: VolumeRecord, nested: readonly NestedVolume[]): VolumeRecord {
+  const added = nested
+    .filter(({ ids }) => ids.includes(record.Name))
+    .map(
+      (each): VolumeProblem => ({
+        Kind: "anonymous volume",
+        Message: `${nestedText(each)}.`,
+        WouldHelp: [nestedRemedy(each)],
+      }),
+    );
+  return added.length === 0 ? record : { ...record, Problems: [...record.Problems, ...added] };
+}
+
+type ProblemCheck = (record: Facts) => VolumeProblem | undefined;
+
+function lostHome(record: Facts, nowMs: number | undefined, hasSnapshot: boolean): VolumeProblem | undefined {
+  const { Name, Home, Loss, Services } = record;
+  if (Home === undefined || (Home.State === "ready" && !Loss) || Services.length === 0) return undefined;
+  const [state, ...first] = lossOf(record, Home);
+  const forget = `'skep volume forget ${Name}' to start empty`;
+  const isAway = Home.State === "down" && !record.Rejoined;
+  return {
+    Kind: "lost home",
+    Message: `The ${dataName(Name)} of ${Services.join(", ")} ${state}.`,
+    WouldHelp: [
+      ...first,
+      ...(hasSnapshot ? [`'skep backup restore ${Name}' to restore its latest backup`] : []),
+      ...(isBindFolder(Name) ? [] : restores(record, Home, nowMs)),
+      isAway ? `${forget} if ${Home.Hostname} is lost for good` : forget,
+    ],
+  };
+}
+
+/** The state of the data, and the remedies that lose none of it. */
+function lossOf({ Name, Loss, Rejoined }: Facts, { Hostname, State }: VolumeNode): readonly [string, ...string[]] {
+  const putBack = isBindFolder(Name) ? [`put the folder back on ${Hostname}`] : [];
+  if (Rejoined) return [`was on ${Hostname}, which has joined again without it`, ...putBack];
+  if (State === "down") return [`is on ${Hostname}, which is down`, `bring ${Hostname} back`];
+  if (State === "removed") return [`is on ${Hostname}, which has left the swarm`, `join ${Hostname} again`];
+  if (Loss === "missing") return [`is missing on ${Hostname}`, ...putBack];
+  const accept = `'skep volume dismiss ${Name}' if you have put the data there yourself`;
+  return [`was replaced on ${Hostname} by another of that name`, accept];
+}
+
+const staleShownMax = 3;
+
+function restores({ Name, Stale = [] }: Facts, home: VolumeNode, nowMs: number | undefined): readonly string[] {
+  const node = home.State === "ready" ? "" : " --node NODE";
+  const older = Stale.slice(0, staleShownMax).map(({ Node, LastWrite }) => {
+    const age =
+      nowMs === undefined ? `at ${LastWrite}` : `${humanDuration(nowMs - Date.parse(LastWrite)).toLowerCase()} ago`;
+    const backup = `'skep volume backup ${Name} --node ${Node.Hostname} -o FILE'`;
+    return `${backup} and restore that file, to use the stale copy that was last written ${age}`;
+  });
+  return [`'skep volume restore ${Name} -i FILE${node}' to restore a backup`, ...older];
+}
+
+const leftBehind: ProblemCheck = ({ Name, Warning }) =>
+  Warning && {
+    Kind: "left behind",
+    Message: `${Warning.Message}.`,
+    WouldHelp: [`'skep volume inspect ${Name}' to compare the copies`, `'skep volume dismiss ${Name}' to accept it`],
+  };
+
+const failedMove: ProblemCheck = ({ Name, Home, Failure }) => {
+  if (Failure === undefined) return undefined;
+  const { To, Count, Message, Requested } = Failure;
+  const what = To ? `The move of ${dataName(Name)} to ${To.Hostname} failed` : `The ${dataName(Name)} cannot move`;
+  const stays = Home ? ` The data stays on ${Home.Hostname}.` : "";
+  return {
+    Kind: "failed move",
+    Message: `${what}${To && Count > 1 ? ` ${Count} times` : ""}: ${Message}.${stays}`,
+    WouldHelp: Requested
+      ? [`'skep volume move ${Name} NODE' to try again`, `'skep volume dismiss ${Name}' to accept it`]
+      : ["remove the cause, and Skep tries again", "undo the drain or the constraint"],
+  };
+};

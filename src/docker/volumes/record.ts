@@ -1,0 +1,85 @@
+// Turns the row of a volume into JSON.
+
+import { millis } from "../../base/index.js";
+import type { BackupRecord } from "../../gen/skep/v1/backup_record.js";
+import { type Cluster, type Node, NodeState } from "../../gen/skep/v1/objects.js";
+import { HomeCopyState, MovePhase, type Volume } from "../../gen/skep/v1/volume.js";
+import { isCopyLost } from "../../model/index.js";
+import { timeText } from "../json/write.js";
+import { problemsOfVolume } from "./problems.js";
+import type { VolumeNode, VolumeRecord } from "./volume.js";
+
+type Nodes = { get(id: string): Node | undefined };
+type NodeTable = Nodes & { by(index: "hostname", key: string): Iterable<Node> };
+
+interface Tables {
+  readonly cluster: Cluster | undefined;
+  table(name: "node"): NodeTable;
+  table(name: "backup"): { get(id: string): BackupRecord | undefined };
+}
+
+/** With `nowMs`, the remedies give the age of a stale copy instead of its date. */
+export function encodeVolumeRecord(
+  row: Volume,
+  services: readonly string[],
+  view: Tables,
+  nowMs?: number,
+): VolumeRecord {
+  const nodes = view.table("node");
+  const { id, home, move, failure, warning } = row;
+  const abandoned = row.abandoned.flatMap(({ nodeId }) => (nodes.get(nodeId) ? [encodeVolumeNode(nodeId, nodes)] : []));
+  const record: Omit<VolumeRecord, "Problems"> = {
+    Name: id,
+    ...(home !== "" && { Home: encodeVolumeNode(home, nodes, row.hostname) }),
+    ...encodeLoss(row, nodes),
+    ...(abandoned.length > 0 && { Abandoned: abandoned }),
+    Services: services,
+    ...(move && {
+      Move: {
+        To: encodeVolumeNode(move.to, nodes),
+        Phase: move.phase === MovePhase.SWITCHING ? "switching" : "copying",
+        Requested: move.isRequested,
+        StartedAt: timeText(move.startedAt),
+      },
+    }),
+    ...(failure && {
+      Failure: {
+        ...(failure.to !== "" && { To: encodeVolumeNode(failure.to, nodes) }),
+        Message: failure.message,
+        At: timeText(failure.at),
+        Count: failure.count,
+        Requested: failure.isRequested,
+      },
+    }),
+    ...(warning && { Warning: { Message: warning.message, At: timeText(warning.at) } }),
+  };
+  const hasSnapshot = view.cluster?.backups !== undefined && view.table("backup").get(id)?.last !== undefined;
+  return { ...record, Problems: problemsOfVolume(record, nowMs, hasSnapshot) };
+}
+
+function encodeLoss(row: Volume, nodes: NodeTable): Pick<VolumeRecord, "Loss" | "Rejoined" | "Stale"> {
+  const home = nodes.get(row.home);
+  const isUp = home !== undefined && home.status?.state !== NodeState.DOWN;
+  if (row.home === "" || (isUp && !isCopyLost(row))) return {};
+  const sinceMs = millis((home ?? row).meta?.createdAt);
+  const [rejoined] = [...nodes.by("hostname", home?.description?.hostname ?? row.hostname)].filter(
+    (node) => !isUp && node.status?.state === NodeState.READY && millis(node.meta?.createdAt) > sinceMs,
+  );
+  const stale = row.staleWrites
+    .filter(({ nodeId, at }) => at !== undefined && row.stale.includes(nodeId) && nodes.get(nodeId))
+    .toSorted((a, b) => millis(b.at) - millis(a.at))
+    .map(({ nodeId, at }) => ({ Node: encodeVolumeNode(nodeId, nodes), LastWrite: timeText(at) }));
+  return {
+    ...(isCopyLost(row) && { Loss: row.copy?.state === HomeCopyState.REPLACED ? "replaced" : "missing" }),
+    ...(rejoined && { Rejoined: encodeVolumeNode(rejoined.id, nodes) }),
+    ...(stale.length > 0 && { Stale: stale }),
+  };
+}
+
+/** `lastName`: the hostname of a node that was removed. */
+export function encodeVolumeNode(id: string, nodes: Nodes, lastName = ""): VolumeNode {
+  const node = nodes.get(id);
+  if (node === undefined) return { ID: id, Hostname: lastName || id, State: "removed" };
+  const State = node.status?.state === NodeState.DOWN ? "down" : "ready";
+  return { ID: id, Hostname: node.description?.hostname || id, State };
+}

@@ -1,0 +1,49 @@
+// Chooses the mounts of a deployer's service that their node must check. The request cannot settle them: a node may be
+// down, and a volume or a submount may appear later.
+
+import type { Confinement } from "../../../gen/skep/v1/objects.js";
+import { type Mount, MountType, type ServiceSpec, type TaskSpec } from "../../../gen/skep/v1/specs.js";
+import { dockerSocketPaths } from "../socket-paths.js";
+import { isGranted } from "./grants.js";
+import { patternOf } from "./name-pattern.js";
+import { isPlainVolume, sourceNeeds } from "./needs.js";
+
+export type CheckedMounts = Pick<Confinement, "volumes" | "readOnlyBinds">;
+
+/** The sources in the spec that need a check with these grants. */
+export function mountsToCheck(spec: ServiceSpec, grants: readonly string[]): CheckedMounts {
+  const mounts = spec.task?.container?.mounts ?? [];
+  const isUnknownVolume = ({ type, source, volume }: Mount): boolean => {
+    if (type !== MountType.VOLUME || source === "" || isGranted(grants, "volume-options")) return false;
+    // Only an admin or the holder of a grant can have written options.
+    if (!isPlainVolume(volume?.driver?.name ?? "", volume?.driver?.options ?? {})) return false;
+    const { head, isExact } = patternOf(source, spec);
+    return !(isExact && isGranted(grants, `volume=${head}`));
+  };
+  const mustStayReadOnly = (mount: Mount): boolean =>
+    mount.type === MountType.BIND &&
+    mount.readOnly &&
+    !dockerSocketPaths.includes(mount.source) &&
+    sourceNeeds({ ...mount, readOnly: false }).some(({ grant }) => !grant || !isGranted(grants, grant));
+  const sources = (some: readonly Mount[]): readonly string[] => [...new Set(some.map(({ source }) => source))];
+  return { volumes: sources(mounts.filter(isUnknownVolume)), readOnlyBinds: sources(mounts.filter(mustStayReadOnly)) };
+}
+
+/** The part of a service's confinement that concerns one spec. Undefined: its tasks need no check. */
+export function confinementOfSpec(
+  confinement: Confinement | undefined,
+  spec: ServiceSpec,
+  grants: readonly string[] = [],
+): Confinement | undefined {
+  if (confinement === undefined) return undefined;
+  const open = mountsToCheck(spec, grants);
+  const volumes = open.volumes.filter((source) => confinement.volumes.includes(source));
+  const readOnlyBinds = open.readOnlyBinds.filter((source) => confinement.readOnlyBinds.includes(source));
+  return volumes.length + readOnlyBinds.length === 0 ? undefined : { ...confinement, volumes, readOnlyBinds };
+}
+
+/** An engine takes a name such as `db` for the start of an image's id, unless the name has a tag. */
+export function withTaggedImage(task: TaskSpec | undefined): TaskSpec | undefined {
+  if (task?.container === undefined || !/^[0-9a-f]{1,3}$/.test(task.container.image)) return task;
+  return { ...task, container: { ...task.container, image: `${task.container.image}:latest` } };
+}

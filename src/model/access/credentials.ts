@@ -1,0 +1,105 @@
+// What a new credential may be, and the cryptography that it needs.
+
+import { goQuote, isAddress, listSome, SwarmError, truncate } from "../../base/index.js";
+import { AccessRole, type Rights } from "../../gen/skep/v1/access.js";
+import type { AccessCa } from "../../gen/skep/v1/objects.js";
+import { validateGrants } from "./confinement/grants.js";
+import { managesStack, roleName } from "./roles.js";
+
+export interface CredentialRequest {
+  readonly name: string;
+  readonly rights: Rights;
+  readonly validMs: number;
+  /** PEM. The private key never leaves the client. */
+  readonly publicKey: string;
+  /** The names and addresses under which the client reaches managers, beyond their own. */
+  readonly serverNames: readonly string[];
+}
+
+export interface AccessPki {
+  createAuthority(nowMs: number): Promise<AccessCa>;
+  /** Throws InvalidArgument if the text is not an accepted public key. */
+  keyHash(publicKey: string): string;
+  /** Resolves with the client's certificate as PEM. */
+  issue(
+    authority: AccessCa,
+    publicKey: string,
+    subject: { readonly id: string; readonly name: string; readonly nowMs: number; readonly expiresAtMs: number },
+  ): Promise<string>;
+}
+
+const dayMs = 24 * 3_600_000;
+/** @limit Access: validity of a credential without `--expires` */
+export const credentialValidDefaultMs = 90 * 24 * 3_600_000;
+const validMinMs = 1_000;
+/** @limit Access: longest validity of a credential */
+const credentialValidMaxMs = 3_650 * 24 * 3_600_000;
+/** @limit Access: stacks of one credential */
+const credentialStacksMax = 100;
+
+const credentialName = /^[a-zA-Z0-9][\w.@-]{0,62}$/;
+const stackName = /^[a-zA-Z0-9][\w.-]{0,62}$/;
+const hostName = /^(?=.{1,253}$)\w([\w-]{0,61}\w)?(\.\w([\w-]{0,61}\w)?)*$/;
+
+export function validateCredential({ name, rights, validMs, serverNames }: CredentialRequest): void {
+  if (!credentialName.test(name))
+    throw invalid("Name must start with a letter or digit, and have at most 63 letters, digits and . _ - @");
+  if (!(validMs >= validMinMs && validMs <= credentialValidMaxMs))
+    throw invalid(`a credential must expire after 1s to ${credentialValidMaxMs / dayMs}d`);
+  validateRights(rights);
+  const wrong = serverNames.find((each) => !isServerName(each));
+  if (wrong !== undefined) throw invalid(`${goQuote(wrong)} is not a host name or an IP address`);
+}
+
+/** Whether a certificate can hold the text as the name of its server. */
+export function isServerName(text: string): boolean {
+  return isAddress(text) ? !text.includes("%") : hostName.test(text) && !/^[\d.]+$/.test(text);
+}
+
+export interface RightsChange {
+  readonly addGrants: readonly string[];
+  readonly removeGrants: readonly string[];
+  readonly addStacks: readonly string[];
+  readonly removeStacks: readonly string[];
+}
+
+/** Refuses the removal of a right that the credential lacks, because a typing error would leave the real right in place. */
+export function changedRights(rights: Rights, change: RightsChange): Rights {
+  const changed = (noun: string, had: readonly string[], add: readonly string[], remove: readonly string[]) => {
+    const unknown = remove.find((each) => !had.includes(each));
+    if (unknown !== undefined)
+      throw invalid(
+        `the credential has no ${noun} ${goQuote(truncate(unknown, 80))}: it has ${listSome(had, 10) || "none"}`,
+      );
+    const both = remove.find((each) => add.includes(each));
+    if (both !== undefined) throw invalid(`the ${noun} ${goQuote(both)} is both added and removed`);
+    return [...new Set([...had.filter((each) => !remove.includes(each)), ...add])];
+  };
+  const grants = changed("grant", rights.grants, change.addGrants, change.removeGrants);
+  const stacks = changed("stack", rights.stacks, change.addStacks, change.removeStacks);
+  if (stacks.length === 0 && rights.stacks.length > 0)
+    throw invalid("a deployer without stacks manages all stacks: keep one stack, or revoke the credential");
+  const after = { ...rights, grants, stacks };
+  validateRights(after);
+  return after;
+}
+
+/** Whether a credential has lost a grant or a stack. */
+export function hasLostRights(before: Rights, after: Rights): boolean {
+  const losesStack =
+    before.stacks.length === 0 ? after.stacks.length > 0 : before.stacks.some((stack) => !managesStack(after, stack));
+  return losesStack || before.grants.some((grant) => !after.grants.includes(grant));
+}
+
+function validateRights({ role, stacks, grants }: Rights): void {
+  if (role !== AccessRole.DEPLOYER && stacks.length + grants.length > 0)
+    throw invalid(`only a deployer has stacks and grants, and this credential has the role ${roleName(role)}`);
+  if (stacks.length > credentialStacksMax) throw invalid(`a credential has at most ${credentialStacksMax} stacks`);
+  const wrong = stacks.find((each) => !stackName.test(each));
+  if (wrong !== undefined) throw invalid(`${goQuote(wrong)} is not the name of a stack`);
+  validateGrants(grants);
+}
+
+function invalid(message: string): SwarmError {
+  return new SwarmError("InvalidArgument", message);
+}

@@ -1,0 +1,114 @@
+// Copies of rows without the values that may be secret, for callers that do not manage them. Names, labels and images
+// stay. Commands and healthchecks are hidden too, because stack files put passwords into them.
+
+import type { Cluster, Network, Payload } from "../../gen/skep/v1/objects.js";
+import type { ContainerSpec, LogDriver, Mount, ServiceSpec } from "../../gen/skep/v1/specs.js";
+
+/** Stands for any hidden value, so it tells neither the length nor whether two values are equal. */
+export const hiddenValue = "[hidden by role]";
+
+type Options = Readonly<Record<string, string>>;
+
+export function redactSpec(spec: ServiceSpec): ServiceSpec {
+  const { task } = spec;
+  if (task === undefined) return spec;
+  return {
+    ...spec,
+    task: {
+      ...task,
+      container: task.container && redactContainer(task.container),
+      logDriver: redactDriver(task.logDriver),
+      networks: task.networks.map((each) => ({ ...each, driverOptions: redactNetworkOptions(each.driverOptions) })),
+    },
+  };
+}
+
+function redactContainer(container: ContainerSpec): ContainerSpec {
+  const { healthcheck, privileges } = container;
+  const credentials = privileges?.credentialSpec;
+  return {
+    ...container,
+    command: redactCommand(container.command),
+    args: redactCommand(container.args),
+    env: container.env.map(redactVariable),
+    healthcheck: healthcheck && { ...healthcheck, test: redactHealthTest(healthcheck.test) },
+    mounts: container.mounts.map(redactMount),
+    privileges: privileges && {
+      ...privileges,
+      credentialSpec: credentials && {
+        ...credentials,
+        file: credentials.file && hiddenValue,
+        registry: credentials.registry && hiddenValue,
+      },
+    },
+    registryAuth: "",
+  };
+}
+
+export function redactCommand(words: readonly string[]): string[] {
+  return words.length === 0 ? [] : [hiddenValue];
+}
+
+/** An entry without `=` is only a name. */
+export function redactVariable(entry: string): string {
+  const at = entry.indexOf("=");
+  return at < 0 ? entry : `${entry.slice(0, at)}=${hiddenValue}`;
+}
+
+export function redactHealthTest(test: readonly string[]): string[] {
+  const [kind = "", ...words] = test;
+  return ["NONE", "CMD", "CMD-SHELL"].includes(kind) ? [kind, ...redactCommand(words)] : redactCommand(test);
+}
+
+function redactMount(mount: Mount): Mount {
+  return { ...mount, volume: mount.volume && { ...mount.volume, driver: redactDriver(mount.volume.driver) } };
+}
+
+function redactDriver(driver: LogDriver | undefined): LogDriver | undefined {
+  return driver && { ...driver, options: redactOptions(driver.options) };
+}
+
+export function redactOptions(options: Options): Options {
+  return Object.fromEntries(Object.keys(options).map((name) => [name, hiddenValue]));
+}
+
+/** Docker's own options are settings such as the MTU. A plugin's options may hold its password. */
+export function isPublicNetworkOption(name: string): boolean {
+  return name === "encrypted" || name.startsWith("com.docker.network.");
+}
+
+export function redactNetworkOptions(options: Options): Options {
+  return Object.fromEntries(
+    Object.entries(options).map(([name, value]) => [name, isPublicNetworkOption(name) ? value : hiddenValue]),
+  );
+}
+
+export function redactNetwork(network: Network): Network {
+  const { spec } = network;
+  if (spec === undefined) return network;
+  const driverOptions = redactNetworkOptions(spec.driverOptions);
+  return { ...network, spec: { ...spec, driverOptions, ipamOptions: redactNetworkOptions(spec.ipamOptions) } };
+}
+
+export function redactPayload(payload: Payload): Payload {
+  const { spec } = payload;
+  const data = Buffer.from(hiddenValue);
+  return { ...payload, spec: spec && { ...spec, data, templating: redactDriver(spec.templating) } };
+}
+
+export function redactCluster(cluster: Cluster): Cluster {
+  const { spec, rootCa } = cluster;
+  return {
+    ...cluster,
+    rootCa: rootCa && { ...rootCa, joinTokens: { worker: hiddenValue, manager: hiddenValue } },
+    spec: spec && {
+      ...spec,
+      taskDefaults: { logDriver: redactDriver(spec.taskDefaults?.logDriver) },
+      ...(spec.acme?.directory && { acme: { ...spec.acme, directory: hiddenValue } }),
+      ca: spec.ca && {
+        ...spec.ca,
+        externalCas: spec.ca.externalCas.map((ca) => ({ ...ca, url: hiddenValue, options: redactOptions(ca.options) })),
+      },
+    },
+  };
+}

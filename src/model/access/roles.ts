@@ -1,0 +1,50 @@
+// Roles, and the permissions that each role has.
+
+import { AccessRole, type Rights } from "../../gen/skep/v1/access.js";
+
+/**
+ * The right that a request needs. `view` reads state. `logs` reads the output of tasks, and `exec` runs commands in
+ * them. `deploy` changes services, secrets, configs, networks and volumes. `admin` covers nodes, keys, tokens, files of
+ * hosts and the engine.
+ */
+export type Permission = "view" | "logs" | "exec" | "deploy" | "admin";
+
+export const adminRights: Rights = { role: AccessRole.ADMIN, stacks: [], grants: [] };
+
+/** Each role has the permissions of the roles before it. */
+const roles = [
+  { role: AccessRole.VIEWER, name: "viewer" },
+  { role: AccessRole.DEPLOYER, name: "deployer" },
+  { role: AccessRole.ADMIN, name: "admin" },
+] as const;
+
+export const lowestRoleWith: Readonly<Record<Permission, AccessRole>> = {
+  view: AccessRole.VIEWER,
+  logs: AccessRole.DEPLOYER,
+  exec: AccessRole.DEPLOYER,
+  deploy: AccessRole.DEPLOYER,
+  admin: AccessRole.ADMIN,
+};
+
+/** A role that this release does not know permits nothing. */
+export function hasPermission({ role }: Rights, permission: Permission): boolean {
+  return rankOf(role) >= rankOf(lowestRoleWith[permission]);
+}
+
+/** Whether the caller sees and controls the objects of a stack. `undefined` stands for objects outside of stacks. */
+export function managesStack({ role, stacks }: Rights, stack: string | undefined): boolean {
+  if (role !== AccessRole.DEPLOYER) return role === AccessRole.ADMIN;
+  return stacks.length === 0 || (stack !== undefined && stacks.includes(stack));
+}
+
+export function roleName(role: AccessRole): string {
+  return roles[rankOf(role)]?.name ?? "none";
+}
+
+export function roleNamed(name: string): AccessRole | undefined {
+  return roles.find((each) => each.name === name)?.role;
+}
+
+function rankOf(role: AccessRole): number {
+  return roles.findIndex((each) => each.role === role);
+}

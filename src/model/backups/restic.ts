@@ -1,0 +1,111 @@
+// The interface to restic, which stores the backups. `src/restic` implements it.
+//
+// The state and each volume have a repository of their own. The recovery key opens all of them, and stays on managers.
+// A node gets a second password, which opens only one volume's repository.
+
+import type { Repository, UploadedSnapshot } from "../../gen/skep/v1/transfer.js";
+import type { BackupTarget } from "./target.js";
+
+/** Each method ends with its signal or when the target stalls. It throws a SwarmError that names the remedy. */
+export interface Restic {
+  /**
+   * Throws unless this host has the programs for the target, and mounts the target's folder. Uses no network.
+   * With the `name` of a volume's repository, that folder must hold the state's repository.
+   */
+  requireUsable(target: BackupTarget & { readonly name?: string }, signal: AbortSignal): Promise<void>;
+  /** The password that nodes get for a repository. It tells nothing about the recovery key or other passwords. */
+  nodePassword(recoveryKey: string, name: string): string;
+  /**
+   * Makes a repository unless it exists, and adds the nodes' password to a volume's repository. It can be repeated.
+   * The state's repository must be the first of a target.
+   * @param repository has the recovery key as its password
+   */
+  create(repository: Repository, signal: AbortSignal): Promise<CreatedRepository>;
+  /** Skep's snapshots, sorted by `bySnapshotOrder`. Writes nothing. @throws NotFound without a repository */
+  snapshots(repository: Repository, signal: AbortSignal): Promise<readonly BackupSnapshot[]>;
+  /** Saves a folder that nobody changes. A failure leaves no snapshot. */
+  saveFolder(repository: Repository, path: string, facts: SnapshotFacts, call: ResticCall): Promise<UploadedSnapshot>;
+  /** Saves bytes as one file. A source that throws or is empty leaves no snapshot. */
+  saveStream(
+    repository: Repository,
+    source: AsyncIterable<Uint8Array>,
+    facts: SnapshotFacts,
+    call: ResticCall,
+  ): Promise<UploadedSnapshot>;
+  /** Replaces the empty folder `path` with a saved folder. Writes nothing to the target. */
+  restoreFolder(repository: Repository, snapshotId: string, path: string, call: ResticCall): Promise<void>;
+  /** The bytes of `saveStream`. Throws at the end unless they were complete. Writes nothing. */
+  readStream(repository: Repository, snapshotId: string, signal: AbortSignal): AsyncIterable<Uint8Array>;
+  /** Fails while a snapshot is being saved. */
+  forget(repository: Repository, snapshotIds: readonly string[], signal: AbortSignal): Promise<void>;
+  /** Frees the space of forgotten snapshots. No snapshot can be saved meanwhile. */
+  prune(repository: Repository, signal: AbortSignal): Promise<void>;
+  /** Checks the structure, and reads part `part` (from 1) of the data. Must not run beside `forget` or `prune`. */
+  check(repository: Repository, subset: { part: number; parts: number }, signal: AbortSignal): Promise<void>;
+}
+
+export interface ResticCall {
+  readonly signal: AbortSignal;
+  /** `totalBytes` is 0 for a stream. */
+  readonly onProgress?: ((progress: { doneBytes: number; totalBytes: number }) => void) | undefined;
+}
+
+export interface CreatedRepository {
+  readonly isNew: boolean;
+  /** `Repository.keyId` for the nodes' password. Empty unless the repository is a volume's. */
+  readonly nodeKeyId: string;
+}
+
+/** What a snapshot's time, host and tags say. */
+export interface SnapshotFacts {
+  readonly kind: "files" | "dump" | "state" | "claim";
+  /** By the leader's clock. */
+  readonly timeMs: number;
+  readonly hostname: string;
+  readonly generation: number;
+  /** Counts the snapshots of a repository, so that their order needs no clock. */
+  readonly number: number;
+  /** Nobody has confirmed that the data continues the earlier snapshots. */
+  readonly isUnconfirmed: boolean;
+  /** The id of whoever ordered the snapshot, or "". */
+  readonly writer: string;
+  /** The labels of the engine's volume. */
+  readonly labels: Readonly<Record<string, string>>;
+  /** As in `TransferResult`. */
+  readonly idMapping: string;
+}
+
+export interface BackupSnapshot extends SnapshotFacts {
+  readonly id: string;
+  /** The length of its files. */
+  readonly bytes: number;
+}
+
+export function bySnapshotOrder(a: SnapshotFacts, b: SnapshotFacts): number {
+  return a.generation - b.generation || a.number - b.number || a.timeMs - b.timeMs;
+}
+
+export function isVolumeRepository(name: string): boolean {
+  return name.startsWith(volumeRepositoryName(""));
+}
+
+export const stateRepositoryName = "state";
+
+/** A REST server allows only two levels of folders, so the names are flat. */
+export function volumeRepositoryName(volume: string): string {
+  return `volume-${volume}`;
+}
+
+/** Opens a repository with the recovery key. The result must never go to a node. */
+export function managerRepository({ url, env }: BackupTarget, name: string, recoveryKey: string): Repository {
+  return { url, env: { ...env }, name, password: recoveryKey, keyId: "" };
+}
+
+/** What a node gets in an order. `keyId` is from `Restic.create`, and may be empty or outdated. */
+export function nodeRepository(
+  restic: Pick<Restic, "nodePassword">,
+  { url, env, name, password: recoveryKey }: Repository,
+  keyId = "",
+): Repository {
+  return { url, env, name, password: restic.nodePassword(recoveryKey, name), keyId };
+}

@@ -1,0 +1,99 @@
+// The two webhooks of a swarm: the secrets that hold their URLs, and the body of a message.
+
+import { millis, plural, truncate } from "../../base/index.js";
+import type { Alert } from "../../gen/skep/v1/notifications.js";
+import type { ClusterSpec } from "../../gen/skep/v1/specs.js";
+
+/** `notify` gets the problems. `monitor` gets a request each minute. */
+export const webhookKinds = ["notify", "monitor"] as const;
+export type WebhookKind = (typeof webhookKinds)[number];
+
+/** The id of the only row of the table `outbox`. */
+export const outboxId = "outbox";
+
+/** @limit Notifications: bytes in the URL of a webhook */
+const urlBytesMax = 4_096;
+/**
+ * Discord refuses more than 2,000.
+ * @limit Notifications: characters in the text of a message
+ */
+const textMax = 1_900;
+const lineMax = 700;
+
+export function webhookSecretOf(spec: ClusterSpec | undefined, kind: WebhookKind): string | undefined {
+  return kind === "notify" ? spec?.notifySecret : spec?.monitorSecret;
+}
+
+/** The webhook whose URL is in the secret with this name. */
+export function webhookUsing(spec: ClusterSpec | undefined, secret: string): WebhookKind | undefined {
+  return webhookKinds.find((kind) => webhookSecretOf(spec, kind) === secret);
+}
+
+/** Accepts a byte order mark, quotes and line ends around the URL. Undefined: the data is no HTTP URL. */
+export function webhookUrlIn(data: Uint8Array): string | undefined {
+  if (data.length > urlBytesMax) return undefined;
+  const isUtf16 = data[0] === 0xff && data[1] === 0xfe;
+  const text = Buffer.from(data)
+    .toString(isUtf16 ? "utf16le" : "utf8")
+    .trim()
+    .replace(/^(["'])(.*)\1$/, "$2");
+  return /^https?:\/\/[^\s\p{Cc}]+$/iu.test(text) ? URL.parse(text)?.href : undefined;
+}
+
+/** The JSON for at least one alert. Slack and Mattermost show `text`, and Discord shows `content`. */
+export function webhookBody(swarmId: string, alerts: readonly Alert[]): string {
+  const sorted = alerts.toSorted((a, b) => rank(a) - rank(b));
+  const problems = sorted.map(({ id, kind, severity, message, since, hasEnded }) => ({
+    id,
+    state: hasEnded ? "resolved" : "open",
+    since: new Date(millis(since)).toISOString(),
+    kind,
+    severity,
+    message,
+  }));
+  const text = textOf(swarmId, sorted);
+  const { id, state, since } = problems[0] ?? {};
+  return JSON.stringify({
+    text,
+    id,
+    state,
+    since,
+    swarm: swarmId,
+    problems,
+    content: text,
+    allowed_mentions: { parse: [] },
+  });
+}
+
+function rank({ hasEnded, severity }: Alert): number {
+  return hasEnded ? 2 : Number(severity !== "failure");
+}
+
+function textOf(swarmId: string, alerts: readonly Alert[]): string {
+  const ended = alerts.filter(({ hasEnded }) => hasEnded).length;
+  const counts = [
+    ...(alerts.length > ended ? [plural(alerts.length - ended, "new problem")] : []),
+    ...(ended > 0 ? [`${plural(ended, "problem")} resolved`] : []),
+  ];
+  let text = `Skep swarm ${swarmId.slice(0, 12)}: ${counts.join(", ")}`;
+  for (const [at, alert] of alerts.entries()) {
+    const line = truncate(asChatText(lineOf(alert)), lineMax);
+    if (text.length + line.length >= textMax) return `${text}\n${alerts.length - at} more: see 'skep system status'`;
+    text += `\n${line}`;
+  }
+  return text;
+}
+
+function lineOf({ hasEnded, severity, message, remedy }: Alert): string {
+  if (hasEnded) return `Resolved: ${message}`;
+  return `${severity === "failure" ? "Failure" : "Warning"}: ${message}${remedy && ` Try: ${remedy}`}`;
+}
+
+/** Users' text mentions nobody, hides no link and begins no line. A zero-width space breaks the chat's syntax. */
+function asChatText(text: string): string {
+  return text
+    .replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]+/gu, " ")
+    .replaceAll("<", "‹")
+    .replaceAll(">", "›")
+    .replace(/@(?!sha256:)|\](?=\()|&(?=#?\w+;)/g, "$&\u200b");
+}

@@ -1,0 +1,28 @@
+// The warnings that a node reports about its overlay networks.
+
+import { type Node, NodeState } from "../../gen/skep/v1/objects.js";
+
+/** The last report of a node that is down no longer counts. */
+export function networkWarnings({ description, status }: Node): readonly string[] {
+  return (status?.state !== NodeState.DOWN && description?.overlay?.warnings?.texts) || [];
+}
+
+export const notProbedText = "that was not tried yet";
+export const noKernelText = "its engine is no Docker Engine";
+
+/** Why a node lacks overlay networks although it should have them. The embedded engine has none by design. */
+export function overlayFault({ description }: Node): string | undefined {
+  const missing = description?.overlay?.missing ?? "";
+  return ["", notProbedText, noKernelText].includes(missing) ? undefined : missing;
+}
+
+/** `port`: such as `5000/tcp`. Releases before 0.4 took the program's clients, and their text lacks the last clause. */
+export function portConflictWarning(port: string, address: string): string {
+  return `published port ${port} on ${address} is held by another program, which keeps its clients`;
+}
+
+/** The port of a `portConflictWarning`. Undefined: the warning is about something else. */
+export function conflictingPortIn(warning: string): string | undefined {
+  const [, port = "", address = ""] = /^published port (\d+\/(?:tcp|udp)) on (\S+) /.exec(warning) ?? [];
+  return warning === portConflictWarning(port, address) ? port : undefined;
+}

@@ -1,0 +1,38 @@
+// The kinds of host access that a node must allow before it runs a task with them. A new node allows none.
+
+import type { Node } from "../../gen/skep/v1/objects.js";
+import type { DeviceRequest, HostAccess, ServiceSpec } from "../../gen/skep/v1/specs.js";
+
+export const allowances = ["privileged", "devices", "gpus", "security-opt", "pid", "ipc"] as const;
+export type Allowance = (typeof allowances)[number];
+
+const isNeeded: Readonly<Record<Allowance, (access: HostAccess) => boolean>> = {
+  privileged: ({ privileged }) => privileged,
+  devices: ({ devices, deviceRules, deviceRequests }) =>
+    devices.length > 0 || deviceRules.length > 0 || !deviceRequests.every(isForGpus),
+  gpus: ({ deviceRequests }) => deviceRequests.some(isForGpus),
+  "security-opt": ({ securityOptions }) => !securityOptions.every(onlyRestricts),
+  pid: ({ pidMode }) => pidMode === "host",
+  ipc: ({ ipcMode }) => ipcMode === "host",
+};
+
+/** The allowances that the tasks of this spec need. */
+export function allowancesOf(spec: ServiceSpec): readonly Allowance[] {
+  const access = spec.task?.container?.hostAccess;
+  return access === undefined ? [] : allowances.filter((allowance) => isNeeded[allowance](access));
+}
+
+/** The needed allowances that the node does not give. */
+export function notAllowed(node: Node, needed: readonly Allowance[]): readonly Allowance[] {
+  return needed.filter((allowance) => !node.spec?.allow?.kinds.includes(allowance));
+}
+
+/** The driver `cdi` gives any device by its name, whatever capabilities the request lists. */
+function isForGpus({ driver, capabilities }: DeviceRequest): boolean {
+  if (driver !== "") return driver === "nvidia" || driver === "amd";
+  return capabilities.every(({ all }) => all.includes("gpu"));
+}
+
+function onlyRestricts(option: string): boolean {
+  return /^no-new-privileges([=:]true)?$/.test(option);
+}

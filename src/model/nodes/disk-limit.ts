@@ -1,0 +1,78 @@
+// The swarm's disk limit: when a node removes old images, and when its disk counts as nearly full.
+
+import { engineNameOf, familiarImage, parseImage, rpcError, truncate } from "../../base/index.js";
+import type { DiskSpace } from "../../gen/skep/v1/dispatcher.js";
+import { type Node, NodeState } from "../../gen/skep/v1/objects.js";
+
+/** @limit Nodes: percent of a disk above which old images are removed, unless `--disk-limit` is set */
+const defaultPercent = 80;
+/** @limit Nodes: lowest `--disk-limit`, in percent */
+const percentMin = 20;
+/** @limit Nodes: highest `--disk-limit`, in percent */
+const percentMax = 95;
+/** @limit Images: names of images in one question of a node to the leader */
+export const askedImageKeysMax = 500;
+
+/** Percent of a disk's space, or of its inodes. */
+export interface DiskBounds {
+  readonly removeAbove: number;
+  readonly removeDownTo: number;
+  readonly pressureAbove: number;
+  readonly pressureEndsBelow: number;
+}
+
+/** Undefined: the limit is off. */
+export function diskBounds(limit: string | undefined): DiskBounds | undefined {
+  const percent = limit === undefined ? defaultPercent : percentIn(limit);
+  if (percent === undefined) return undefined;
+  const rest = 100 - percent;
+  return {
+    removeAbove: percent,
+    removeDownTo: percent - 10,
+    pressureAbove: percent + rest / 2,
+    pressureEndsBelow: percent + rest / 4,
+  };
+}
+
+export function validateDiskLimit(limit: string | undefined): void {
+  if (limit === undefined || limit === "off" || percentIn(limit) !== undefined) return;
+  const asked = JSON.stringify(truncate(limit, 64));
+  throw rpcError("InvalidArgument", `DiskLimit must be off, or from ${percentMin}% to ${percentMax}%, not ${asked}`);
+}
+
+function percentIn(limit: string): number | undefined {
+  const percent = Number(/^(\d\d)%$/.exec(limit)?.[1]);
+  return percent >= percentMin && percent <= percentMax ? percent : undefined;
+}
+
+/** The used percent of the space or of the inodes, whichever is higher. */
+export function diskUse({ totalBytes, freeBytes, usedInodesShare = 0 }: DiskSpace) {
+  const space = totalBytes > 0 ? (100 * (totalBytes - freeBytes)) / totalBytes : 0;
+  const inodes = 100 * usedInodesShare;
+  return inodes > space ? ({ percent: inodes, of: "inodes" } as const) : ({ percent: space, of: "space" } as const);
+}
+
+export function diskFolderText({ use, path }: Pick<DiskSpace, "use" | "path">): string {
+  return `${use === "skep" ? "Skep's" : "the engine's"} folder ${path}`.trimEnd();
+}
+
+/** Why the node ranks last. Undefined: it has room, or it is down and reports nothing. */
+export function diskPressureOf({ status }: Node): string | undefined {
+  return status?.state === NodeState.READY ? status.diskPressure?.message : undefined;
+}
+
+/** The same text for all spellings of a reference. A digest or an id names the content, whatever its repository is. */
+export function imageKey(reference: string): string {
+  if (/^(sha256:)?[0-9a-f]{64}$/.test(reference)) return `sha256:${reference.slice(-64)}`;
+  const image = parseImage(engineNameOf(reference));
+  if (image === undefined) return reference;
+  return image.digest ?? familiarImage({ ...image, tag: image.tag ?? "latest" });
+}
+
+/** Tests whether a key is among the wanted keys. An engine accepts a shortened id. */
+export function imageMatcher(wanted: ReadonlySet<string>): (key: string) => boolean {
+  const shortIds = [...wanted].flatMap(
+    (key) => /^(?:sha256:([0-9a-f]{4,63})|([0-9a-f]{4,63}):latest)$/.exec(key)?.slice(1).join("") ?? [],
+  );
+  return (key) => wanted.has(key) || shortIds.some((id) => key.startsWith(`sha256:${id}`));
+}

@@ -1,0 +1,32 @@
+// A mass failure: most nodes fell silent together. The fault is then probably the managers', and the containers still
+// run. So the replacements of their tasks are deferred, and manager/orchestrator/replacement/pace.ts starts them slowly.
+
+import { type Node, NodeState, type Task } from "../../gen/skep/v1/objects.js";
+import { NodeAvailability } from "../../gen/skep/v1/specs.js";
+import { roleOf } from "../replacement.js";
+
+/**
+ * For this long, only a service without any other task gets a replacement.
+ * @limit Nodes: wait of replacements after most nodes fell silent
+ */
+export const deferralMs = 2 * 60_000;
+/**
+ * After the first wait, the tasks of a service at most double in this time.
+ * @limit Nodes: time in which a service's tasks double after most nodes fell silent
+ */
+export const doublingMs = 60_000;
+
+/** Whether the node fell silent with most others, and is still down. */
+export function fellSilentWithMost(node: Node | undefined): boolean {
+  return node?.status?.state === NodeState.DOWN && node.status.isMassFailure === true;
+}
+
+/** Whether replacements wait for such a node. A drain says that nobody waits for it. */
+export function isInMassFailure(node: Node | undefined): boolean {
+  return fellSilentWithMost(node) && node?.spec?.availability !== NodeAvailability.DRAIN;
+}
+
+/** Whether the task is stranded, and its replacement waits for its turn. */
+export function isDeferred(task: Task): boolean {
+  return task.outage?.isDeferred === true && roleOf(task) === "stranded";
+}

@@ -1,0 +1,11 @@
+// The node at the other end of an agent's session.
+
+import type { NodeRole } from "../../gen/skep/v1/specs.js";
+
+/** The node at the other end of a session, according to its certificate. */
+export interface SessionPeer {
+  readonly nodeId: string;
+  readonly role: NodeRole;
+  /** IP address the session comes from. */
+  readonly address: string;
+}

@@ -1,0 +1,36 @@
+// The number of replicas of an autoscaled service. Its revisions keep the number that it was created with.
+
+import { plural } from "../../base/index.js";
+import type { Service } from "../../gen/skep/v1/objects.js";
+import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { autoscalingOf } from "../labels/autoscale.js";
+import { withReplicas } from "../volumes/data.js";
+import { replicasOf } from "./policy.js";
+
+/** The last result for each stored spec. Caches compare specs by identity. */
+const scaledSpecs = new WeakMap<ServiceSpec, ServiceSpec>();
+
+/** The stored spec with the autoscaler's count, within the spec's bounds. The same object for other services. */
+export function withAutoscaledReplicas(stored: ServiceSpec, { autoscaledReplicas }: Service): ServiceSpec {
+  const policy = autoscalingOf(stored);
+  if (policy === undefined) return stored;
+  const replicas = Math.min(policy.max, Math.max(policy.min, autoscaledReplicas ?? replicasOf(stored) ?? 1));
+  const last = scaledSpecs.get(stored) ?? stored;
+  if (replicasOf(last) === replicas) return last;
+  const scaled = withReplicas(stored, replicas);
+  scaledSpecs.set(stored, scaled);
+  return scaled;
+}
+
+/** While a service scales automatically, an update does not change the stored number of replicas. */
+export function keepingStoredReplicas(asked: ServiceSpec, stored: ServiceSpec): ServiceSpec {
+  return autoscalingOf(asked) && autoscalingOf(stored) ? withReplicas(asked, replicasOf(stored) ?? 1) : asked;
+}
+
+/** For an update that asks for another number of replicas than the autoscaler has set. */
+export function ignoredReplicasWarning(asked: ServiceSpec, updated: ServiceSpec): string | undefined {
+  const [policy, replicas = 0] = [autoscalingOf(updated), replicasOf(updated)];
+  if (policy === undefined || replicasOf(asked) === replicas) return undefined;
+  const range = `between ${policy.min} and ${policy.max}`;
+  return `${updated.annotations?.name} has ${plural(replicas, "replica")}, because it scales automatically ${range}.`;
+}

@@ -1,0 +1,95 @@
+// The restart and update settings of a service, with Docker's defaults filled in.
+
+import { millis, type WallTime } from "../../base/index.js";
+import { type Service, UpdateState, type UpdateStatus } from "../../gen/skep/v1/objects.js";
+import {
+  RestartCondition,
+  type RestartPolicy,
+  type ServiceSpec,
+  UpdateFailureAction,
+  UpdateOrder,
+} from "../../gen/skep/v1/specs.js";
+import { singleWriterDataOf } from "../volumes/one-writer.js";
+
+export const defaultRestartDelayMs = 5_000;
+export const defaultMonitorMs = 5_000;
+
+/** A restart policy without missing values. */
+export interface EffectiveRestart {
+  readonly condition: RestartCondition;
+  readonly delayMs: number;
+  /** 0: without limit. */
+  readonly maxAttempts: number;
+  /** 0: attempts are counted forever. */
+  readonly windowMs: number;
+}
+
+/** Without a policy a task is always restarted, 5 s after it ended. */
+export function effectiveRestartPolicy(policy: RestartPolicy | undefined): EffectiveRestart {
+  return {
+    condition: policy?.condition ?? RestartCondition.ANY,
+    delayMs: policy?.delay === undefined ? defaultRestartDelayMs : millis(policy.delay),
+    maxAttempts: policy?.maxAttempts ?? 0,
+    windowMs: millis(policy?.window),
+  };
+}
+
+/** The policy for a service's tasks. In jobs `any` means `on-failure`, because a completed task is done (R-222). */
+export function serviceRestartPolicy(spec: ServiceSpec): EffectiveRestart {
+  const policy = effectiveRestartPolicy(spec.task?.restart);
+  const condition = isJob(spec) && policy.condition === RestartCondition.ANY ? RestartCondition.ON_FAILURE : undefined;
+  return condition === undefined ? policy : { ...policy, condition };
+}
+
+/** Update settings without missing values. */
+export interface EffectiveUpdate {
+  /** 0: all slots at once. */
+  readonly parallelism: number;
+  readonly delayMs: number;
+  readonly monitorMs: number;
+  readonly maxFailureRatio: number;
+  readonly failureAction: UpdateFailureAction;
+  readonly order: UpdateOrder;
+}
+
+/**
+ * The settings of an update or, while rolling back, those of a rollback. Both have the same defaults.
+ * A task with an only copy is replaced stop-first, whatever the spec says.
+ */
+export function effectiveUpdateConfig(spec: ServiceSpec, rollingBack: boolean): EffectiveUpdate {
+  const config = rollingBack ? spec.rollback : spec.update;
+  return {
+    parallelism: config?.parallelism ?? 1,
+    delayMs: millis(config?.delay),
+    monitorMs: config?.monitor === undefined ? defaultMonitorMs : millis(config.monitor),
+    maxFailureRatio: config?.maxFailureRatio ?? 0,
+    failureAction: config?.failureAction ?? UpdateFailureAction.PAUSE,
+    order: (singleWriterDataOf(spec) === undefined ? config?.order : undefined) ?? UpdateOrder.STOP_FIRST,
+  };
+}
+
+/** The replicas of a replicated service; undefined for the other modes. */
+export function replicasOf(spec: ServiceSpec): number | undefined {
+  return spec.mode?.$case === "replicated" ? spec.mode.value.replicas : undefined;
+}
+
+/** Whether the service's tasks end by themselves, once for each execution. */
+export function isJob({ mode }: ServiceSpec): boolean {
+  return mode?.$case === "replicatedJob" || mode?.$case === "globalJob";
+}
+
+/** Whether the service has one task on each node, so that the node is the slot. */
+export function isGlobal({ mode }: ServiceSpec): boolean {
+  return mode?.$case === "global" || mode?.$case === "globalJob";
+}
+
+/** Whether an update or a rollback is under way, neither paused nor completed. */
+export function isUpdating(service: Service): boolean {
+  const state = service.updateStatus?.state;
+  return state === UpdateState.UPDATING || state === UpdateState.ROLLBACK_STARTED;
+}
+
+/** The status of an update or rollback that begins now. */
+export function newUpdateStatus(state: UpdateState, startedAt: WallTime, message: string): UpdateStatus {
+  return { state, startedAt, completedAt: undefined, message, total: 0, done: 0, failed: 0 };
+}

@@ -1,0 +1,59 @@
+// Warnings about a valid spec with labels that have no effect, or with settings that its data overrules.
+// A create, an update and their plans show them.
+
+import { type ServiceSpec, UpdateOrder } from "../../gen/skep/v1/specs.js";
+import { labelWarnings } from "../labels/index.js";
+import { misplacedTraefikLabels, traefikWarning } from "../sites/traefik.js";
+import { dataName, localDataOf, withReplicas } from "../volumes/data.js";
+import { dataWriters, singleWriterDataOf } from "../volumes/one-writer.js";
+import { canaryWarning } from "./canary.js";
+import { isJob, replicasOf } from "./policy.js";
+
+export interface SpecHistory {
+  /** The spec that this one replaces. */
+  readonly before?: ServiceSpec | undefined;
+  readonly hasHome?: (dataId: string) => boolean;
+}
+
+export function specWarnings(spec: ServiceSpec, history: SpecHistory = {}): readonly string[] {
+  return [
+    ...labelWarnings(spec),
+    traefikWarning(spec),
+    misplacedTraefikLabels(spec),
+    stopFirstWarning(spec),
+    separateDataWarning(spec, history),
+    otherDataWarning(spec, history),
+    canaryWarning(spec),
+  ].filter((warning) => warning !== undefined);
+}
+
+function stopFirstWarning(spec: ServiceSpec): string | undefined {
+  const asksStartFirst = [spec.update, spec.rollback].some((config) => config?.order === UpdateOrder.START_FIRST);
+  const data = asksStartFirst && !isJob(spec) ? singleWriterDataOf(spec) : undefined;
+  if (data === undefined) return undefined;
+  return `The tasks of ${spec.annotations?.name} are replaced stop-first, because with start-first two of them would write to the ${dataName(data)} at once. The label ${dataWriters.name}=many allows that.`;
+}
+
+/** The replicas of a service that grows do not get the data of the first. One that begins with several has none to miss. */
+function separateDataWarning(spec: ServiceSpec, { before, hasHome }: SpecHistory): string | undefined {
+  const grows = (replicasOf(spec) ?? 0) > Math.max(1, (before && replicasOf(before)) ?? 0);
+  if (!grows || dataWriters.of(spec) === "many") return undefined;
+  const wasAlone = before !== undefined && replicasOf(before) === 1;
+  const shared = localDataOf(withReplicas(spec, 2), "", 1).filter(({ isOwn }) => !isOwn);
+  const data = localDataOf(withReplicas(spec, 1), "", 1).find(
+    ({ id, isOnlyCopy }) => isOnlyCopy && shared.some((each) => each.id === id) && (wasAlone || hasHome?.(id)),
+  );
+  if (data === undefined) return undefined;
+  return `The replicas of ${spec.annotations?.name} do not share the ${dataName(data.id)}: a replica on another node starts without its data, and replicas on one node write to the same files. Put {{.Task.Slot}} into its name to give each replica its own, or accept this with the label ${dataWriters.name}=many.`;
+}
+
+/** A mistyped name gives the task a new volume, and nothing else would tell. */
+function otherDataWarning(spec: ServiceSpec, { before, hasHome }: SpecHistory): string | undefined {
+  const idsOf = (each: ServiceSpec | undefined) =>
+    (each ? localDataOf(each, "", 1) : []).filter(({ isOnlyCopy }) => isOnlyCopy).map(({ id }) => id);
+  const [old, next] = [idsOf(before), idsOf(spec)];
+  const left = old.find((id) => !next.includes(id) && hasHome?.(id));
+  const fresh = next.find((id) => !old.includes(id) && !hasHome?.(id));
+  if (left === undefined || fresh === undefined) return undefined;
+  return `${spec.annotations?.name} gets the ${dataName(fresh)} in place of the ${dataName(left)}, and may start empty. The old data stays, and a rollback returns to it.`;
+}

@@ -1,0 +1,57 @@
+// What only the leader knows of the proxies, because nodes report it and nothing stores it.
+
+import type { Node } from "../../gen/skep/v1/objects.js";
+
+export interface ProxyFacts {
+  readonly requests: RequestFacts;
+  /** The nodes that should serve sites now. */
+  proxyNodes(): readonly Node[];
+  /** The other nodes at which clients may arrive. */
+  absentNodes(): readonly AbsentProxy[];
+  /** Why the node's proxy serves no site, or not the newest change. Empty: it has reported no fault. */
+  faultOf(nodeId: string): string;
+  /** With a `path`, the states have the `reach` of that route. */
+  statesOf(name: string, nodes: readonly Node[], path?: string): readonly ProxyState[];
+}
+
+export interface AbsentProxy {
+  readonly node: Node;
+  /** `silent`: the node is down or suspended, and its proxy may still serve old routes. */
+  readonly cause: "silent" | "unable";
+}
+
+/** One node's part in one site. */
+export interface ProxyState {
+  readonly node: Node;
+  /** `stale`: the proxy answers for the name, but lacks the site's newest change. */
+  readonly state: "serving" | "stale" | "waiting" | "failed";
+  /** With the remedy. Empty unless the state is `failed`. */
+  readonly fault: string;
+  /** Whether the node has not connected to a task yet, or cannot do so. Absent: it connects. */
+  readonly reach?: "unreached" | "unreachable" | undefined;
+}
+
+export interface RequestFacts {
+  /** Since this manager leads. The counts only grow. */
+  totalOf(serviceId: string): SideCounts;
+  /** Undefined: no proxy has reported in that time. */
+  recentOf(serviceId: string, withinMs?: number): RecentRequests | undefined;
+  /** The requests since the last one that succeeded, as far as they came after this wall time. */
+  failedInARow(serviceId: string, sinceMs: number): number;
+  isCounting(nodeId: string, withinMs: number): boolean;
+}
+
+export interface RequestCount {
+  readonly requests: number;
+  /** The requests that got a 5xx, or no answer. */
+  readonly errors: number;
+}
+
+export interface SideCounts {
+  readonly stable: RequestCount;
+  readonly canary: RequestCount;
+}
+
+export interface RecentRequests extends RequestCount {
+  readonly perSecond: number;
+}

@@ -1,0 +1,58 @@
+// The sites of one spec. An earlier release stored any label unchecked, so labels count only beside `spec.sites`, which
+// control sets after its checks.
+
+import type { Node } from "../../gen/skep/v1/objects.js";
+import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { httpRedirects, httpRoutes } from "../labels/http.js";
+import { type Route, routeUrl } from "./routes.js";
+
+/** The proxy binds these TCP ports on every node. */
+export const proxyPorts: readonly number[] = [80, 443];
+
+/**
+ * The balancer's ports for routes, which no host opens. They lie above the kernel's ephemeral ports.
+ * @limit Sites: routed container ports in a swarm; with `skep.canary` each counts twice
+ */
+export const hiddenPortCount = 4_500;
+export const firstHiddenPort = 61_000;
+
+/** A route, or a whole name that redirects. */
+export interface SiteClaim extends Route {
+  /** The origin to which requests are sent on. Absent: the claim is a route. */
+  readonly redirectTo?: string;
+}
+
+const known = new WeakMap<ServiceSpec, readonly SiteClaim[]>();
+
+/** The routes in the label's order, and then the redirects. */
+export function siteClaimsOf(spec: ServiceSpec): readonly SiteClaim[] {
+  if (spec.sites === undefined) return [];
+  let claims = known.get(spec);
+  if (claims === undefined) known.set(spec, (claims = read(spec)));
+  return claims;
+}
+
+/** Whether two claims ask for the same requests. A redirect takes all paths of its name. */
+export function claimsCollide(a: SiteClaim, b: SiteClaim): boolean {
+  return a.name === b.name && (a.path === b.path || a.redirectTo !== undefined || b.redirectTo !== undefined);
+}
+
+/** The container's ports that have a route, sorted. */
+export function routedPortsOf(spec: ServiceSpec): readonly number[] {
+  return [...new Set(siteClaimsOf(spec).map(({ port }) => port))].sort((a, b) => a - b);
+}
+
+/** The node label that keeps the proxy and its keys off a node, with the value `off`. */
+export const proxyNodeLabel = "skep.http";
+
+export function isProxyOff(node: Node): boolean {
+  return node.spec?.annotations?.labels[proxyNodeLabel] === "off";
+}
+
+function read(spec: ServiceSpec): readonly SiteClaim[] {
+  const routes = httpRoutes.of(spec) ?? [];
+  const [first] = routes;
+  if (first === undefined) return [];
+  const redirectTo = routeUrl({ ...first, path: "" });
+  return [...routes, ...(httpRedirects.of(spec) ?? []).map((name) => ({ ...first, name, path: "", redirectTo }))];
+}

@@ -1,0 +1,45 @@
+// How long a task that should stop may finish its connections before it gets the stop signal.
+
+import { millis } from "../../base/index.js";
+import type { ContainerSpec, ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { defineLabel } from "../labels/label.js";
+import { parseDurationMs } from "../labels/values.js";
+import { defaultStopGracePeriod } from "../services/defaults.js";
+
+const drainDefaultMs = 2_000;
+
+export const drainTime = defineLabel({
+  name: "skep.drain",
+  grant: "none",
+  on: "container",
+  values: "a duration from 0s to the stop grace period",
+  placeholder: "duration",
+  default: `${drainDefaultMs / 1000}s`,
+  help: "Time for a task to finish its connections before the stop signal",
+  level: 2,
+  parse: parseDurationMs,
+  explain: (_, spec) => rangeFault(spec),
+  check: (ms, spec) => (ms <= graceMsOf(spec.task?.container) ? undefined : rangeFault(spec)),
+});
+
+/** The time is never longer than the stop grace period. */
+export function drainMsOf(container: ContainerSpec | undefined): number {
+  return Math.min(requestedDrainMs(container) ?? drainDefaultMs, graceMsOf(container));
+}
+
+/** Undefined: the container has no such label, or the label is not a duration. */
+export function requestedDrainMs(container: ContainerSpec | undefined): number | undefined {
+  const text = container?.labels[drainTime.name];
+  return text === undefined ? undefined : drainTime.parse(text);
+}
+
+function rangeFault({ task }: ServiceSpec): string {
+  return `must be a duration from 0s to the stop grace period (${graceMsOf(task?.container) / 1000}s)`;
+}
+
+function graceMsOf(container: ContainerSpec | undefined): number {
+  return millis(container?.stopGracePeriod ?? defaultStopGracePeriod);
+}
+
+/** Ends the status message of a draining task in every release. */
+export const drainingSuffix = " finishing";

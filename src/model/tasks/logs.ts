@@ -1,0 +1,23 @@
+// The logs of a swarm, read from all its nodes: the request and the answer.
+
+import type { LogLine } from "../../gen/skep/v1/logs.js";
+
+export type LogSelector =
+  | { readonly kind: "service"; readonly id: string }
+  | { readonly kind: "task"; readonly id: string };
+
+export type LogPart =
+  | { readonly kind: "lines"; readonly lines: readonly SwarmLine[] }
+  /** The last part: which lines are missing, and why. */
+  | { readonly kind: "incomplete"; readonly text: string };
+
+export interface SwarmLine {
+  readonly timestamp: string;
+  readonly nodeId: string;
+  readonly serviceId: string;
+  readonly taskId: string;
+  /** A line or, while following, a text about lines that are missing from here on. */
+  readonly content:
+    | { readonly $case: "line"; readonly line: LogLine }
+    | { readonly $case: "warning"; readonly text: string };
+}

@@ -1,0 +1,95 @@
+// The labels that check a task's health from outside its container, and that keep an unhealthy task.
+
+import { millis } from "../../base/index.js";
+import type { ContainerSpec } from "../../gen/skep/v1/specs.js";
+import { defineLabel } from "../labels/label.js";
+import { oneOfWords } from "../labels/values.js";
+
+export interface ProbeTarget {
+  readonly port: number;
+  /** Absent: the probe only connects. */
+  readonly path?: string;
+}
+
+export interface Probe extends ProbeTarget {
+  readonly intervalMs: number;
+  readonly timeoutMs: number;
+  readonly retries: number;
+  readonly startPeriodMs: number;
+  /** The time between two probes until the first one passes. */
+  readonly startIntervalMs: number;
+}
+
+/** @limit Services: characters in the path of a probe */
+const pathLengthMax = 1_024;
+/** @limit Services: shortest interval and timeout of a probe */
+const probeMsMin = 100;
+/** @limit Services: longest interval and timeout of a probe */
+const probeMsMax = 24 * 60 * 60_000;
+/** The engine's defaults for a healthcheck. */
+const defaults = { intervalMs: 30_000, timeoutMs: 30_000, retries: 3 };
+const startIntervalDefaultMs = 1_000;
+
+export const probeTarget = defineLabel<ProbeTarget>({
+  name: "skep.probe",
+  // The probe reaches only what the container itself reaches.
+  grant: "none",
+  on: "container",
+  level: 4,
+  modes: ["replicated", "global"],
+  values: "http://:PORT/PATH or tcp://:PORT, without a host",
+  placeholder: "string",
+  default: "the healthcheck's command",
+  help: "Check the health from outside the container (http://:PORT/PATH or tcp://:PORT)",
+  parse(text) {
+    const [, scheme, digits, path] = /^(http|tcp):\/\/:([1-9]\d{0,4})(\/[!"$-~]*)?$/.exec(text) ?? [];
+    const port = Number(digits);
+    if (!(port <= 65_535) || (path?.length ?? 0) > pathLengthMax) return undefined;
+    if (scheme === "http") return { port, path: path ?? "/" };
+    return path === undefined ? { port } : undefined;
+  },
+  check(_, { task }) {
+    const [kind = "NONE"] = task?.container?.healthcheck?.test ?? [];
+    return kind === "NONE" ? undefined : "takes the place of the healthcheck's command: remove one of the two";
+  },
+});
+
+export const unhealthyAction = defineLabel({
+  name: "skep.unhealthy",
+  grant: "none",
+  on: "container",
+  level: 4,
+  modes: ["replicated", "global"],
+  ...oneOfWords(["replace", "keep"] as const),
+  default: "replace",
+  help: 'Action for an unhealthy task, which gets no traffic in either case ("replace", "keep")',
+});
+
+export function probeOf(container: ContainerSpec | undefined): Probe | undefined {
+  const target = probeTarget.parse(container?.labels[probeTarget.name] ?? "");
+  if (target === undefined) return undefined;
+  const check = container?.healthcheck;
+  const bounded = (ms: number): number => Math.min(probeMsMax, Math.max(probeMsMin, Math.round(ms)));
+  const intervalMs = bounded(millis(check?.interval) || defaults.intervalMs);
+  return {
+    ...target,
+    intervalMs,
+    timeoutMs: bounded(millis(check?.timeout) || defaults.timeoutMs),
+    retries: check?.retries || defaults.retries,
+    startPeriodMs: millis(check?.startPeriod),
+    startIntervalMs: bounded(millis(check?.startInterval) || Math.min(intervalMs, startIntervalDefaultMs)),
+  };
+}
+
+export function keepsUnhealthy(container: ContainerSpec | undefined): boolean {
+  return container?.labels[unhealthyAction.name] === "keep";
+}
+
+/** The error of a task with `container.health` begins with these words. Docker's JSON has no other place for it. */
+export const healthPrefixes = { unhealthy: "unhealthy: ", unknown: "health unknown: " } as const;
+
+export type HealthFault = keyof typeof healthPrefixes;
+
+export function healthFaultIn(error: string | undefined): HealthFault | undefined {
+  return (["unhealthy", "unknown"] as const).find((fault) => error?.startsWith(healthPrefixes[fault]));
+}

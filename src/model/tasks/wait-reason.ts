@@ -1,0 +1,111 @@
+// Finds out what delays a task that has a node: the node, the restart delay, or the task it replaces. This is
+// computed on demand, and is not stored.
+
+import { millis, wallTime } from "../../base/index.js";
+import { type Network, type Node, NodeState, type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
+import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { defaultStopGracePeriod } from "../services/defaults.js";
+import { isStaged, stagedText } from "../services/staging.js";
+import { requestedDrainMs } from "./connection-draining.js";
+import { createdAtMs, isOnNode, isWanted, stateOf } from "./task.js";
+
+/** The extra time that a replacement waits, after the drain time and the stop grace period of the old task. */
+const stopWaitMaxMs = 60_000;
+
+/** The total wait for a task made from this spec. Docker waits a minute, however long the grace period is. */
+export function stopTimeoutMs(taskSpec: ServiceSpec | undefined): number {
+  const container = taskSpec?.task?.container;
+  return (
+    stopWaitMaxMs + (requestedDrainMs(container) ?? 0) + millis(container?.stopGracePeriod ?? defaultStopGracePeriod)
+  );
+}
+
+export interface WaitReason {
+  readonly stage: "node" | "restart" | "predecessor" | "move";
+  readonly reason: string;
+  /** Wall time at which the task may start in any case; undefined if it is unknown. */
+  readonly untilMs: number | undefined;
+}
+
+/** The replaced task, with its spec and its node, as far as they are known. */
+export interface Predecessor {
+  readonly task: Task;
+  readonly taskSpec?: ServiceSpec | undefined;
+  readonly node: Node | undefined;
+}
+
+/**
+ * For a wanted task between ASSIGNED and RUNNING. `full`: the network in which its node has no address, but needs one.
+ */
+export function waitReasonOf(
+  task: Task,
+  node: Node | undefined,
+  predecessor: Predecessor | undefined,
+  full?: Network,
+  service?: Service,
+): WaitReason {
+  const reason =
+    nodeReason(task, node) ??
+    (full && `network ${full.name} has no free address for its node (${full.allocation?.subnet ?? "no subnet"})`);
+  if (reason !== undefined) return { stage: "node", reason, untilMs: undefined };
+  const isDelayed = stateOf(task) === TaskState.READY && task.desiredState < TaskState.RUNNING;
+  if (isDelayed && isStaged(service)) return { stage: "move", reason: stagedText, untilMs: undefined };
+  return (isDelayed ? waitAtReady(task, predecessor) : undefined) ?? waitForNode(task);
+}
+
+/** Why the task's node cannot start it; undefined when it can. */
+function nodeReason(task: Task, node: Node | undefined): string | undefined {
+  if (node === undefined) return `its node ${task.nodeId} is gone`;
+  const { state, suspended, message } = node.status ?? { state: NodeState.UNKNOWN, suspended: false, message: "" };
+  if (state !== NodeState.READY) return `its node ${nodeName(node)} is not ready: ${message || "no reason given"}`;
+  if (suspended) return `its node ${nodeName(node)} starts nothing new: ${message}`;
+  return undefined;
+}
+
+/**
+ * For a task that waits until the one it replaces has stopped, with or without a node of its own. Undefined: it does
+ * not wait for that.
+ */
+export function predecessorWait(task: Task, predecessor: Predecessor | undefined): WaitReason | undefined {
+  if (task.desiredState !== TaskState.READY || predecessor === undefined || !isStopping(predecessor)) return undefined;
+  const at = predecessor.node === undefined ? "" : ` on ${nodeName(predecessor.node)}`;
+  return {
+    stage: "predecessor",
+    reason: `the task it replaces, ${predecessor.task.id}${at}, is stopping`,
+    untilMs: Math.max(createdAtMs(task) + stopTimeoutMs(predecessor.taskSpec), millis(task.restart?.notBefore)),
+  };
+}
+
+function waitAtReady(task: Task, predecessor: Predecessor | undefined): WaitReason {
+  const delay = predecessorWait(task, predecessor);
+  if (delay !== undefined) return delay;
+  const notBefore = task.restart?.notBefore;
+  if (notBefore === undefined)
+    return { stage: "restart", reason: "it is delayed until it may start", untilMs: undefined };
+  return {
+    stage: "restart",
+    reason: `its restart delay lasts until ${timeText(millis(notBefore))}`,
+    untilMs: millis(notBefore),
+  };
+}
+
+/** The task's node is working on it. */
+function waitForNode(task: Task): WaitReason {
+  const message = task.status?.message ?? "";
+  const isUnreported = stateOf(task) === TaskState.ASSIGNED || message === "";
+  return { stage: "node", reason: isUnreported ? "no word of it from its node yet" : message, untilMs: undefined };
+}
+
+function isStopping({ task, node }: Predecessor): boolean {
+  return !isWanted(task) && isOnNode(task) && node?.status?.state !== NodeState.DOWN;
+}
+
+/** The name that users see for a node: its hostname, otherwise its id. */
+export function nodeName(node: Node): string {
+  return node.description?.hostname || node.id;
+}
+
+/** The time to the second, without the year. */
+function timeText(ms: number): string {
+  return new Date(wallTime(ms).seconds * 1000).toISOString().slice(11, 19);
+}

@@ -1,0 +1,63 @@
+// The interface through which the API backs up and restores volumes.
+
+import type { CopyProgress } from "./copier.js";
+
+/** @limit Volumes: the pause of a volume's writers for a backup; a longer copy stops them instead */
+export const pauseMsMax = 10_000;
+
+/** The status message of a task whose container a backup keeps from running. Its state stays as it was. */
+export function backupMessage(volume: string, wasRunning: boolean): string {
+  return `${wasRunning ? "stopped" : "waiting"} for the backup of volume ${volume}`;
+}
+
+export function isBackupMessage(message: string | undefined): message is string {
+  return /^(stopped|waiting) for the backup of volume /.test(message ?? "");
+}
+
+/** `snapshot`: the tasks pause for the last pass of a copy. `stop`: they stop for the whole backup. `live`: they run. */
+export const backupModes = ["snapshot", "stop", "live"] as const;
+export type BackupMode = (typeof backupModes)[number];
+
+export interface ArchiveRequest {
+  readonly volume: string;
+  /** Undefined: the volume's home. */
+  readonly nodeId: string | undefined;
+  /** A restore on another node: the user has said that the home's host is off. */
+  readonly isHomeOff?: boolean;
+}
+
+export interface ArchiveProgress extends CopyProgress {
+  readonly step: "preparing" | "copying" | "stopping" | "sending" | "receiving" | "flushing" | "asking" | "downloading";
+}
+
+export interface ArchiveResult {
+  readonly nodeId: string;
+  /** A restore: the new name of the previous data. */
+  readonly aside?: string;
+  /** A backup: how the volume's writers were kept still. Absent: none ran, or the backup was live. */
+  readonly quiesced?: { readonly how: "paused" | "stopped"; readonly durationMs: number };
+  /** The archive is whole, but a writer does not run again. A warning has the reason. */
+  readonly isWriterDown?: boolean;
+  readonly warnings: readonly string[];
+}
+
+/** The result is the last event. A progress event comes at least once a second. */
+export type ArchiveEvent<Result = ArchiveResult> =
+  | { readonly $case: "bytes"; readonly value: Uint8Array }
+  | { readonly $case: "progress"; readonly value: ArchiveProgress }
+  | { readonly $case: "result"; readonly value: Result };
+
+/** The work begins when the events are read, and ends with the signal. The events throw when it fails. */
+export interface VolumeArchives {
+  backup(request: ArchiveRequest, mode: BackupMode, signal: AbortSignal): Promise<AsyncIterable<ArchiveEvent>>;
+  /** `totalBytes`: the archive's length; 0 if unknown. `write` and `end` take the archive under the returned id. */
+  restore(
+    request: ArchiveRequest,
+    totalBytes: number,
+    signal: AbortSignal,
+  ): { readonly id: string; readonly events: AsyncIterable<ArchiveEvent> };
+  /** Offers the bytes from `offset` on. Resolves with the count of all bytes taken, which stays while the node is busy. */
+  write(id: string, offset: number, bytes: Uint8Array, signal: AbortSignal): Promise<number>;
+  /** Refuses unless exactly `length` bytes were taken. */
+  end(id: string, length: number): void;
+}

@@ -1,0 +1,153 @@
+// The local data of a task: which mounts stay on one node, and which of them are a slot's only copy.
+
+import { rpcError } from "../../base/index.js";
+import type { Cluster } from "../../gen/skep/v1/objects.js";
+import { type Mount, MountType, type ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { defineLabel } from "../labels/label.js";
+import { oneOfWords } from "../labels/values.js";
+import { expandSource } from "../tasks/templates.js";
+
+/** The service label that says what happens when a task cannot stay with its data. */
+export const dataLabel = "skep.data";
+export const dataPolicies = ["follow", "pin", "prefer"] as const;
+export type DataPolicy = (typeof dataPolicies)[number];
+
+export const dataPolicy = defineLabel({
+  name: dataLabel,
+  grant: "none",
+  flag: "data-policy",
+  ...oneOfWords(dataPolicies),
+  default: "the swarm's data policy",
+  help: 'Action when a task cannot stay with its data ("follow", "pin", "prefer")',
+});
+
+/** The default of a swarm that an earlier release made. Its tasks fail over as they did before. */
+export const upgradedDataPolicy = "prefer";
+
+export function dataPolicyOf(spec: ServiceSpec, cluster: Cluster | undefined): DataPolicy {
+  return dataPolicy.of(spec) ?? asPolicy(cluster?.spec?.dataPolicy) ?? upgradedDataPolicy;
+}
+
+/** Whether somebody has accepted that the service starts without its data. An upgrade's default is no such choice. */
+export function hasChosenPrefer(spec: ServiceSpec, cluster: Cluster | undefined): boolean {
+  return (dataPolicy.of(spec) ?? cluster?.spec?.dataPolicy) === "prefer";
+}
+
+/** `field`: the swarm's setting, for the error. */
+export function validateDataPolicy(field: string, text: string | undefined): void {
+  if (text === undefined || asPolicy(text) !== undefined) return;
+  throw rpcError("InvalidArgument", `${field} must be follow, pin or prefer, not ${JSON.stringify(text.slice(0, 64))}`);
+}
+
+function asPolicy(text: string | undefined): DataPolicy | undefined {
+  return dataPolicies.find((policy) => policy === text);
+}
+
+export interface LocalData {
+  /** The id of its row in the table `volume`: the volume's name, or the bind folder's path. */
+  readonly id: string;
+  /** True: no other slot of the service names it. */
+  readonly isOwn: boolean;
+  readonly isWritten: boolean;
+  /** True: the slot writes it and no other slot of the service names it, so it gets a home. */
+  readonly isOnlyCopy: boolean;
+  /** The folder that the engine creates if a node lacks it, or that the volume's options bind. */
+  readonly folder: string | undefined;
+}
+
+/** The named local volumes and the bind folders of one slot, without those whose name differs by node or by task. */
+export function localDataOf(spec: ServiceSpec, serviceId: string, slot: number): readonly LocalData[] {
+  const mounts = spec.task?.container?.mounts.filter(isLocalMount) ?? [];
+  const found = new Map<string, LocalData>();
+  for (const mount of mounts) {
+    const sourceIn = (number: number, instance: string): string | undefined =>
+      sourceOfSlot(spec, mount.source, { serviceId, slot: number, node: instance, task: instance });
+    const id = sourceIn(slot, "a");
+    if (!id || id !== sourceIn(slot, "b")) continue;
+    const isOwn = hasOneSlot(spec) || (slot > 0 && id !== sourceIn(slot + 1, "a"));
+    const isCreatedOnNode = mount.type === MountType.VOLUME || mount.bind?.createMountpoint === true;
+    const isWritten = !mount.readOnly || (found.get(id)?.isWritten ?? false);
+    const isOnlyCopy = (isOwn && isCreatedOnNode && !mount.readOnly) || (found.get(id)?.isOnlyCopy ?? false);
+    const ownFolder = isCreatedOnNode && isBindFolder(id) && holdsData(id) ? id : undefined;
+    const folder = ownFolder ?? boundFolderOf(mount.volume?.driver?.options ?? {}) ?? found.get(id)?.folder;
+    found.set(id, { id, isOwn, isWritten, isOnlyCopy, folder });
+  }
+  return [...found.values()];
+}
+
+/** A mount's source in one slot. `node` and `task` stand for all that a template can say of them. */
+export function sourceOfSlot(
+  spec: ServiceSpec,
+  source: string,
+  {
+    serviceId,
+    slot,
+    node,
+    task,
+  }: { readonly serviceId: string; readonly slot: number; readonly node: string; readonly task: string },
+): string | undefined {
+  return expandSource(source, {
+    service: { id: serviceId, name: spec.annotations?.name ?? "", labels: spec.annotations?.labels ?? {} },
+    node: { id: node, hostname: node, architecture: "", os: "" },
+    task: { id: task, name: task, slot: slot > 0 ? String(slot) : node },
+  });
+}
+
+/** Whether each slot writes data that has the slot in its name. */
+export function hasSlotData(spec: ServiceSpec): boolean {
+  return localDataOf(withReplicas(spec, 2), "", 1).some(({ isOnlyCopy }) => isOnlyCopy);
+}
+
+export function withReplicas(spec: ServiceSpec, replicas: number): ServiceSpec {
+  return { ...spec, mode: { $case: "replicated", value: { replicas } } };
+}
+
+export function hasLocalMounts(spec: ServiceSpec): boolean {
+  return spec.task?.container?.mounts.some(isLocalMount) ?? false;
+}
+
+/** `volume db`, or `folder /srv/db`. */
+export function dataName(id: string): string {
+  return `${isBindFolder(id) ? "folder" : "volume"} ${id}`;
+}
+
+/** Sockets, devices, the kernel's files and the time zone are made for many users, and hold no data. */
+export function holdsData(source: string): boolean {
+  return (
+    source !== "" && !/^\/(dev|proc|sys|run|var\/run)(\/|$)|^\/.*\.sock$|^\/etc\/(localtime|timezone)$/.test(source)
+  );
+}
+
+/** Bind folders are never copied. */
+export function isBindFolder(id: string): boolean {
+  return id.startsWith("/");
+}
+
+/** Whether the mount keeps data on the node's own disk, under a name. */
+export function isLocalMount({ type, source, volume }: Mount): boolean {
+  if (type === MountType.BIND) return true;
+  if (type !== MountType.VOLUME || source === "") return false;
+  const { name = "", options = {} } = volume?.driver ?? {};
+  return isLocalVolume(name, options);
+}
+
+/** Whether a volume with this driver and these options keeps its data on the node's own disk. */
+export function isLocalVolume(driver: string, options: Readonly<Record<string, string>>): boolean {
+  return (driver === "" || driver === "local") && !isRemoteOrTmpfs(options);
+}
+
+/** The folder of the host that a volume with these options binds. */
+export function boundFolderOf({ device = "", o = "" }: Readonly<Record<string, string>>): string | undefined {
+  return /(^|,)r?bind(,|$)/.test(o) && isBindFolder(device) ? device : undefined;
+}
+
+/** The local driver can also mount a network file system, or memory. */
+function isRemoteOrTmpfs({ type = "", o = "" }: Readonly<Record<string, string>>): boolean {
+  return /^(nfs4?|cifs|smb3?|ceph|glusterfs|lustre|davfs|9p|fuse\..+|tmpfs)$/.test(type) || /(^|,)addr=/.test(o);
+}
+
+export function hasOneSlot({ mode }: ServiceSpec): boolean {
+  if (mode === undefined) return true;
+  if (mode.$case === "replicated") return mode.value.replicas <= 1;
+  return mode.$case === "replicatedJob" && mode.value.totalCompletions <= 1;
+}

@@ -1,0 +1,180 @@
+// Joins the state and each volume with the labels that rule its backups. The loop and all views decide by these plans.
+
+import { append, getOrInsert } from "../../base/index.js";
+import type { BackupRecord } from "../../gen/skep/v1/backup_record.js";
+import { NodeState, type Service } from "../../gen/skep/v1/objects.js";
+import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
+import type { Volume } from "../../gen/skep/v1/volume.js";
+import {
+  backupDefaults,
+  backupDump,
+  backupDumpPath,
+  backupKeep,
+  backupLabels,
+  backupSchedule,
+  type CronPattern,
+  continuesBackups,
+  hasLocalMounts,
+  isBindFolder,
+  isCopyLost,
+  isGlobal,
+  isJob,
+  isResponsive,
+  isVolumeName,
+  localDataOf,
+  lossText,
+  mayStartEmpty,
+  nodeName,
+  sourceOfSlot,
+  stateId,
+} from "../../model/index.js";
+import { agentCan } from "../agent-features.js";
+import { specOf } from "../joins.js";
+import type { View } from "../view.js";
+import { backupRecordOf } from "./backups.js";
+
+export interface BackupPlan {
+  readonly id: string;
+  readonly record: BackupRecord;
+  /** Undefined: the state, or a volume that has left the swarm. */
+  readonly row: Volume | undefined;
+  /** The service whose labels count. */
+  readonly service: Service | undefined;
+  /** As `BackupRecord.labels`. */
+  readonly labels: Readonly<Record<string, string>>;
+  /** Undefined: no run is ever due. */
+  readonly pattern: CronPattern | undefined;
+  readonly keepMs: number;
+  readonly dump: readonly string[] | undefined;
+  readonly obstacle: BackupObstacle | undefined;
+}
+
+export interface BackupObstacle {
+  /** `brief`: a run waits for its end. `fault`: the backup becomes late. `nothing`: there is nothing that Skep could save. */
+  readonly kind: "brief" | "fault" | "nothing";
+  /** It follows "because". */
+  readonly text: string;
+}
+
+/** The state comes last. It reads every service. */
+export function backupPlansOf(view: View): readonly BackupPlan[] {
+  const writersOf = writersIn(view);
+  const rows = [...view.table("volume").all()].filter(({ id }) => !isBindFolder(id));
+  const left = [...view.table("backup").all()].filter(({ id }) => id !== stateId && !view.table("volume").get(id));
+  const volumes = [
+    ...rows.map((row) => volumePlan(view, row.id, row, writersOf(row))),
+    ...left.map(({ id }) => volumePlan(view, id, undefined, [])),
+  ];
+  const keepMs = volumes.reduce((most, plan) => Math.max(most, plan.keepMs), backupDefaults.keepMs);
+  const state = { id: stateId, record: backupRecordOf(view, stateId), row: undefined, service: undefined, labels: {} };
+  return [...volumes, { ...state, pattern: patternOf({}), keepMs, dump: undefined, obstacle: undefined }];
+}
+
+/** Whether the volume has other data than its latest backup, and no user has confirmed that. */
+export function hasUnconfirmedData({ record, row, obstacle }: BackupPlan): boolean {
+  if (row === undefined || obstacle?.kind === "nothing" || isCopyLost(row) || row.isUnverified) return false;
+  return record.isUnconfirmed || (record.last !== undefined && !!row.copy?.mark && !continuesBackups(record, row));
+}
+
+/** The volume that the service's dump stands for. */
+export function dumpedVolumeOf(spec: ServiceSpec, serviceId: string, slot: number): string | undefined {
+  if (backupDump.of(spec) === undefined) return undefined;
+  const path = backupDumpPath.of(spec);
+  const source = spec.task?.container?.mounts.find(({ target }) => target === path)?.source;
+  if (source !== undefined) return sourceOfSlot(spec, source, { serviceId, slot, node: "", task: "" });
+  return localDataOf(spec, serviceId, slot).find(({ id, isWritten }) => isWritten && !isBindFolder(id))?.id;
+}
+
+function volumePlan(view: View, id: string, row: Volume | undefined, writers: readonly Service[]): BackupPlan {
+  const record = backupRecordOf(view, id);
+  const rankOf = (each: Service): number => 2 * labelRank(specOf(view, each)) + Number(each.name === row?.service);
+  const [service] = writers.toSorted((a, b) => rankOf(b) - rankOf(a));
+  const spec = service && specOf(view, service);
+  const slot = Math.max(1, row?.slot ?? 0);
+  // A job may outlast its service, and must not undo that service's labels.
+  const labels = spec && (!isJob(spec) || isLabelled(spec)) ? lastingLabelsOf(spec) : record.labels;
+  const obstacle = service && hasDriverOptions(view, service, id, slot) ? driverOptions : obstacleOf(view, row);
+  return {
+    id,
+    record,
+    row,
+    service,
+    labels,
+    pattern: obstacle?.kind === "nothing" ? undefined : patternOf(labels),
+    keepMs: backupKeep.parse(labels[backupKeep.name] ?? "") ?? backupDefaults.keepMs,
+    dump: spec && dumpedVolumeOf(spec, service.id, slot) === id ? backupDump.of(spec) : undefined,
+    obstacle,
+  };
+}
+
+/** Of the services that write a volume, the highest decides. So one service's `off` never ends another's backups. */
+function labelRank(spec: ServiceSpec): number {
+  if (!isLabelled(spec)) return isJob(spec) ? 0 : 2;
+  if (backupSchedule.of(spec) === "off") return 1;
+  return backupDump.of(spec) ? 4 : 3;
+}
+
+function isLabelled(spec: ServiceSpec): boolean {
+  return backupLabels.some((label) => label.of(spec) !== undefined);
+}
+
+function lastingLabelsOf(spec: ServiceSpec): Readonly<Record<string, string>> {
+  const valid = [backupSchedule, backupKeep].filter((label) => label.of(spec) !== undefined);
+  return Object.fromEntries(valid.map((label) => [label.name, label.textIn(spec) ?? ""]));
+}
+
+function patternOf(labels: Readonly<Record<string, string>>): CronPattern | undefined {
+  const schedule = backupSchedule.parse(labels[backupSchedule.name] ?? backupDefaults.schedule);
+  return schedule === "off" ? undefined : schedule;
+}
+
+const driverOptions: BackupObstacle = { kind: "nothing", text: "it has driver options" };
+
+function hasDriverOptions(view: View, service: Service, id: string, slot: number): boolean {
+  const spec = specOf(view, service);
+  return (spec.task?.container?.mounts ?? []).some(
+    ({ source, volume }) =>
+      Object.keys(volume?.driver?.options ?? {}).length > 0 &&
+      sourceOfSlot(spec, source, { serviceId: service.id, slot, node: "", task: "" }) === id,
+  );
+}
+
+function obstacleOf(view: View, row: Volume | undefined): BackupObstacle | undefined {
+  if (!row?.home) return { kind: "nothing", text: "it has no home" };
+  if (row.copy?.isAbsent || !isVolumeName(row.id)) return { kind: "nothing", text: "its home has no such volume" };
+  const home = view.table("node").get(row.home);
+  const name = home ? nodeName(home) : row.hostname || row.home;
+  if (home === undefined) return { kind: "fault", text: `its home ${name} has left the swarm` };
+  if (home.status?.state === NodeState.DOWN) return { kind: "fault", text: `its home ${name} is down` };
+  if (isCopyLost(row)) return { kind: "fault", text: `it ${lossText(row, name)}` };
+  if (!agentCan(home, "backups")) return { kind: "fault", text: `its home ${name} runs an older Skep` };
+  if (row.isUnverified) return { kind: "fault", text: "the nodes have not said which copy is the newest" };
+  if (!isResponsive(home)) return { kind: "brief", text: `its home ${name} does not answer` };
+  if (row.move) return { kind: "brief", text: "it is being moved or restored" };
+  return mayStartEmpty(row) && !row.copy?.mark && isAwaitingTask(view, row)
+    ? { kind: "nothing", text: "no task has used it yet" }
+    : undefined;
+}
+
+/** The engine makes the volume with the first container. */
+function isAwaitingTask(view: View, { home, service }: Volume): boolean {
+  const tasks = [...view.table("task").by("node", home)].filter(
+    ({ serviceId }) => view.table("service").get(serviceId)?.name === service,
+  );
+  return tasks.length > 0 && tasks.every(({ status }) => !status?.container?.containerId);
+}
+
+/** Finds the services that write a row's volume. It reads the services once for each slot. */
+function writersIn(view: View): (row: Volume) => readonly Service[] {
+  const bySlot = new Map<number, ReadonlyMap<string, readonly Service[]>>();
+  const read = (slot: number): ReadonlyMap<string, readonly Service[]> => {
+    const writers = new Map<string, Service[]>();
+    for (const service of view.table("service").all()) {
+      const spec = specOf(view, service);
+      if (!hasLocalMounts(spec) || isGlobal(spec)) continue;
+      for (const { id, isWritten } of localDataOf(spec, service.id, slot)) if (isWritten) append(writers, id, service);
+    }
+    return writers;
+  };
+  return ({ id, slot }) => getOrInsert(bySlot, Math.max(1, slot), () => read(Math.max(1, slot))).get(id) ?? [];
+}

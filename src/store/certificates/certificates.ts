@@ -1,0 +1,114 @@
+// The certificate of a site: from the secret that its service names, or else from the leader's order.
+
+import { listSome, millis, rpcError, TextError } from "../../base/index.js";
+import type { Payload } from "../../gen/skep/v1/objects.js";
+import {
+  type CertificateState,
+  certificateFaults,
+  certificateRemedy,
+  payloadName,
+  validityAt,
+} from "../../model/index.js";
+import { nameKey } from "../schema.js";
+import type { View } from "../view.js";
+import { type CertificateBundle, coversName, type NamedBundle, readCertificateBundle } from "./bundle.js";
+
+export interface CertifiedName {
+  readonly name: string;
+  /** The name of the secret with an own certificate. Absent or empty: the leader orders one. */
+  readonly secret?: string | undefined;
+}
+
+export const acmeAccountId = "account";
+
+/** A new certificate may start this much after the leader's time. */
+const clockSkewMaxMs = 5 * 60_000;
+
+/** What nodes serve for the name, also after its end. It follows the tables `certificate` and `secret`. */
+export function certificateFor(view: View, { name, secret }: CertifiedName): CertificateBundle | undefined {
+  if (secret) {
+    const bundle = ownBundle(view, secret, [name]);
+    return typeof bundle === "string" ? undefined : bundle;
+  }
+  const issued = view.table("certificate").get(name)?.issued;
+  if (issued === undefined) return undefined;
+  const { chain, key, notBefore, notAfter } = issued;
+  return { chain, key, notBeforeMs: millis(notBefore), notAfterMs: millis(notAfter) };
+}
+
+/** Has no key, so every role may see it. */
+export function certificateStateOf(view: View, site: CertifiedName, nowMs: number): CertificateState {
+  const bundle = certificateFor(view, site);
+  const failure = site.secret ? secretFailure(view, site.name, site.secret) : orderFailure(view, site.name);
+  if (bundle === undefined) return failure ? { status: "failed", failure } : { status: "pending" };
+  return { status: validityAt(bundle, nowMs), notAfterMs: bundle.notAfterMs, ...(failure && { failure }) };
+}
+
+/** Empty until the first site needs an order. */
+export function acmeThumbprintOf(view: View): string {
+  return view.table("acmeAccount").get(acmeAccountId)?.thumbprint ?? "";
+}
+
+/**
+ * Throws unless the secret's current version serves all these names. Without `nowMs` a certificate may have ended, so
+ * that its end blocks no other change of its service.
+ */
+export function checkOwnCertificate(view: View, secret: string, names: readonly string[], nowMs?: number): void {
+  const bundle = ownBundle(view, secret, names);
+  const fault = typeof bundle === "string" ? bundle : nowMs === undefined ? undefined : timeFault(bundle, nowMs);
+  if (fault) throw rpcError("InvalidArgument", `secret ${secret} cannot be the certificate of a site: ${fault}`);
+}
+
+function timeFault({ notBeforeMs, notAfterMs }: CertificateBundle, nowMs: number): string | undefined {
+  const iso = (ms: number) => new Date(ms).toISOString().replace(/\.\d+Z/, "Z");
+  if (nowMs >= notAfterMs) return `it expired at ${iso(notAfterMs)}, and now is ${iso(nowMs)}`;
+  if (notBeforeMs > nowMs + clockSkewMaxMs) return `it is valid from ${iso(notBeforeMs)}, and now is ${iso(nowMs)}`;
+  return undefined;
+}
+
+function secretFailure(view: View, name: string, secret: string): CertificateState["failure"] {
+  const bundle = ownBundle(view, secret, [name]);
+  if (typeof bundle !== "string") return undefined;
+  return { fault: "secret", reason: `secret ${secret}: ${bundle}`, remedy: certificateRemedy("secret", name, secret) };
+}
+
+function orderFailure(view: View, name: string): CertificateState["failure"] {
+  const failure = view.table("certificate").get(name)?.failure;
+  const generation = view.table("acmeAccount").get(acmeAccountId)?.generation;
+  if (failure === undefined || failure.generation !== generation) return undefined;
+  const fault = certificateFaults.find((each) => each === failure.fault) ?? "refused";
+  const nextAttemptMs = millis(failure.at) + failure.waitMs;
+  return { fault, reason: failure.message, remedy: certificateRemedy(fault, name), nextAttemptMs };
+}
+
+/** The bundle, or why there is none for these names. */
+function ownBundle(view: View, secret: string, names: readonly string[]): NamedBundle | string {
+  const [current] = [...view.table("secret").by("name", nameKey(secret))].sort((a, b) => b.number - a.number);
+  if (current === undefined || payloadName(current) !== secret) return "it does not exist";
+  const bundle = bundleIn(current);
+  if (typeof bundle === "string") return bundle;
+  const missing = names.filter((name) => !coversName(bundle, name));
+  if (missing.length === 0) return bundle;
+  const covered =
+    bundle.names.length === 0 ? "has no DNS name in subjectAltName" : `is for ${listSome(bundle.names, 5)}`;
+  return `it does not cover ${listSome(missing, 5)}: the certificate ${covered}`;
+}
+
+/** Rows never change, so each is parsed once. */
+const bundles = new WeakMap<Payload, NamedBundle | string>();
+
+function bundleIn(row: Payload): NamedBundle | string {
+  const bundle = bundles.get(row) ?? parse(row);
+  bundles.set(row, bundle);
+  return bundle;
+}
+
+function parse({ spec }: Payload): NamedBundle | string {
+  if (spec?.templating?.name) return "it is a template";
+  try {
+    return readCertificateBundle(spec?.data ?? new Uint8Array());
+  } catch (error) {
+    if (error instanceof TextError) return error.message;
+    throw error;
+  }
+}

@@ -1,0 +1,129 @@
+// Joins a service with the anonymous volumes that its tasks have reported. The row of a named volume remembers the
+// paths below it, because a scale to 0 deletes the tasks.
+
+import { type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
+import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
+import type { Volume } from "../../gen/skep/v1/volume.js";
+import {
+  anonymousPathsOf,
+  deepEqual,
+  isOnNode,
+  localDataOf,
+  mountAt,
+  type NestedVolume,
+  namedMountAbove,
+  nodeName,
+  sourceOfSlot,
+  stateOf,
+  withoutMounted,
+} from "../../model/index.js";
+import { agentCan } from "../agent-features.js";
+import { specOf, taskSpecOf } from "../joins.js";
+import type { View } from "../view.js";
+
+export interface ServiceAnonymousVolumes {
+  readonly nested: readonly NestedVolume[];
+  /** The paths of those that are below no named mount. */
+  readonly others: readonly string[];
+}
+
+/** `spec`: the service's spec, or the spec that a change would give it. */
+export function anonymousVolumesOf(
+  view: View,
+  service: Service,
+  spec = specOf(view, service),
+): ServiceAnonymousVolumes {
+  const tasks = [...view.table("task").by("service", service.id)];
+  const nested: NestedVolume[] = [];
+  const others: string[] = [];
+  for (const path of anonymousPathsOf(spec, imagePathsOf(view, service, spec, tasks))) {
+    const mount = namedMountAbove(spec, path);
+    if (mount === undefined) {
+      others.push(path);
+      continue;
+    }
+    const { source, target } = mount;
+    const ids = new Set(slotsOf(view, service, tasks).map((slot) => idOf(spec, source, service.id, slot)));
+    nested.push({ service: service.name, path, source, target, ids: [...ids], olderNodes: olderNodesOf(view, tasks) });
+  }
+  return { nested, others };
+}
+
+export function runningAnonymousPaths(view: View, service: Service): readonly string[] {
+  const running = [...view.table("task").by("service", service.id)].filter(
+    (task) => stateOf(task) === TaskState.RUNNING,
+  );
+  return [...new Set(running.flatMap(reportedPaths))];
+}
+
+/** It reads every service. */
+export function nestedVolumes(view: View): readonly NestedVolume[] {
+  return [...view.table("service").all()].flatMap((service) => {
+    const spec = specOf(view, service);
+    return hasNamedMount(spec) ? anonymousVolumesOf(view, service, spec).nested : [];
+  });
+}
+
+/** The rows that a task's new status changes. */
+export function rowsWithAnonymousPaths(view: View, task: Task): readonly Volume[] {
+  if (stateOf(task) < TaskState.RUNNING || view.table("volume").size === 0) return [];
+  const spec = taskSpecOf(view, task);
+  const service = view.table("service").get(task.serviceId)?.name;
+  if (service === undefined || !hasNamedMount(spec)) return [];
+  const reported = reportedPaths(task);
+  // A task that failed early reports no paths, although its image has some.
+  if (reported.length === 0 && stateOf(task) !== TaskState.RUNNING) return [];
+  return localDataOf(spec, task.serviceId, task.slot).flatMap(({ id }) => {
+    const row = view.table("volume").get(id);
+    if (row === undefined) return [];
+    const own = reported.flatMap((path) => {
+      const source = namedMountAbove(spec, path)?.source;
+      if (source === undefined || idOf(spec, source, task.serviceId, task.slot) !== id) return [];
+      return { service, path, isFromImage: mountAt(spec, path) === undefined };
+    });
+    const isOwn = (each: { service: string }): boolean => each.service === service;
+    if (deepEqual(own, row.anonymous.filter(isOwn))) return [];
+    return { ...row, anonymous: [...row.anonymous.filter((each) => !isOwn(each)), ...own].slice(-rememberedMax) };
+  });
+}
+
+/** @limit Volumes: anonymous volumes that are remembered below one volume */
+const rememberedMax = 32;
+
+/** The tasks that run know best. Without one, the ended tasks of the same image and the rows tell. */
+function imagePathsOf(view: View, service: Service, spec: ServiceSpec, tasks: readonly Task[]): readonly string[] {
+  const pathsOf = (task: Task): readonly string[] =>
+    reportedPaths(task).length === 0 ? [] : withoutMounted(taskSpecOf(view, task), reportedPaths(task));
+  const running = tasks.filter((task) => stateOf(task) === TaskState.RUNNING);
+  if (running.length > 0) return running.flatMap(pathsOf);
+  const hasImage = (task: Task): boolean =>
+    taskSpecOf(view, task).task?.container?.image === spec.task?.container?.image;
+  const remembered = (hasNamedMount(spec) ? [...view.table("volume").all()] : [])
+    .flatMap(({ anonymous }) => anonymous)
+    .filter((each) => each.service === service.name && each.isFromImage);
+  return [...tasks.filter(hasImage).flatMap(pathsOf), ...remembered.map(({ path }) => path)];
+}
+
+function reportedPaths({ status }: Task): readonly string[] {
+  return status?.container?.anonymousVolumes?.paths ?? [];
+}
+
+function hasNamedMount({ task }: ServiceSpec): boolean {
+  return task?.container?.mounts.some(({ source, readOnly }) => source !== "" && !readOnly) ?? false;
+}
+
+function slotsOf(view: View, { name }: Service, tasks: readonly Task[]): readonly number[] {
+  const rows = [...view.table("volume").all()].filter(({ service }) => service === name);
+  return [...new Set([1, ...[...tasks, ...rows].map(({ slot }) => Math.max(1, slot))])];
+}
+
+/** A source that differs by node or by task stands for itself. */
+function idOf(spec: ServiceSpec, source: string, serviceId: string, slot: number): string {
+  const [a, b] = ["a", "b"].map((each) => sourceOfSlot(spec, source, { serviceId, slot, node: each, task: each }));
+  return a && a === b ? a : source;
+}
+
+function olderNodesOf(view: View, tasks: readonly Task[]): readonly string[] {
+  const nodes = new Set(tasks.filter(isOnNode).flatMap(({ nodeId }) => view.table("node").get(nodeId) ?? []));
+  return [...nodes].filter((node) => !agentCan(node, "keepAnonymousVolumes")).map(nodeName);
+}

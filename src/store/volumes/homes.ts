@@ -1,0 +1,112 @@
+// Joins a task with the rows that say where its data is.
+
+import type { Service, Task } from "../../gen/skep/v1/objects.js";
+import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
+import type { Volume } from "../../gen/skep/v1/volume.js";
+import {
+  type DataPolicy,
+  dataPolicyOf,
+  dataWriters,
+  hasLocalMounts,
+  hasSlotData,
+  isCopyLost,
+  isGlobal,
+  isJob,
+  isWanted,
+  type LocalData,
+  localDataOf,
+} from "../../model/index.js";
+import { specOf, taskSpecOf } from "../joins.js";
+import { slotKey } from "../schema.js";
+import type { View } from "../view.js";
+
+/** The rows whose home the task must run on. Empty: the task may run anywhere. */
+export function boundVolumesOf(view: View, task: Task): readonly Volume[] {
+  if (!hasLocalMounts(taskSpecOf(view, task))) return [];
+  const user = dataUserOf(view, task);
+  return user.data.flatMap((data) => {
+    const row = view.table("volume").get(data.id);
+    return row !== undefined && isBoundToHome(view, user, data, row) ? [row] : [];
+  });
+}
+
+/** A slot, with the local data that it names. */
+export interface DataUser {
+  readonly serviceId: string;
+  readonly serviceName: string;
+  readonly slot: number;
+  /** The service's current spec. */
+  readonly spec: ServiceSpec;
+  readonly policy: DataPolicy;
+  readonly data: readonly LocalData[];
+}
+
+/** The mounts are the task's. The policy and the number of replicas are the service's, since they change no task. */
+export function dataUserOf(view: View, task: Task): DataUser {
+  const taskSpec = taskSpecOf(view, task);
+  const service = view.table("service").get(task.serviceId);
+  return dataUserForSpec(view, task, service === undefined ? taskSpec : specOf(view, service), taskSpec);
+}
+
+/** The same for a task that need not exist. */
+export function dataUserForSpec(
+  view: View,
+  { serviceId, slot }: Pick<Task, "serviceId" | "slot">,
+  spec: ServiceSpec,
+  taskSpec = spec,
+): DataUser {
+  const data = localDataOf(taskSpec === spec ? taskSpec : { ...taskSpec, mode: spec.mode }, serviceId, slot);
+  const policy = dataPolicyOf(spec, view.cluster);
+  return { serviceId, serviceName: spec.annotations?.name ?? "", slot, spec, policy, data };
+}
+
+/**
+ * Whether the slot belongs on the row's home. A global service has a copy on each node. A service that was scaled up
+ * leaves the data to one slot, because two databases on one volume destroy it.
+ */
+export function isBoundToHome(view: View, user: DataUser, data: LocalData, row: Volume): boolean {
+  if (isGlobal(user.spec)) return false;
+  if (data.isOwn || !data.isWritten || isJob(user.spec) || row.service !== user.serviceName) return true;
+  return user.slot === owningSlot(view, user.serviceId, row);
+}
+
+/** The slot of a replicated service that has the data which all its slots name. Undefined: no slot has a home. */
+export function slotWithHome(view: View, service: Service): number | undefined {
+  for (const { id } of localDataOf(specOf(view, service), service.id, 1)) {
+    const row = view.table("volume").get(id);
+    if (row?.service === service.name) return owningSlot(view, service.id, row);
+  }
+  return undefined;
+}
+
+/** Whether the slot kept a home when its service was scaled up. Its tasks never overlap, as when it was alone. */
+export function isSingleWriterSlot(view: View, service: Service, slot: number): boolean {
+  const spec = specOf(view, service);
+  return slot > 0 && hasLocalMounts(spec) && dataWriters.of(spec) !== "many" && writesHome(view, service, slot);
+}
+
+function writesHome(view: View, service: Service, slot: number): boolean {
+  return localDataOf(specOf(view, service), service.id, slot).some(({ id, isWritten }) => {
+    const row = view.table("volume").get(id);
+    return isWritten && row?.service === service.name && owningSlot(view, service.id, row) === slot;
+  });
+}
+
+/** The slots that may have data although they have no task. */
+export function slotsWithData(view: View, service: Service): readonly number[] {
+  const rows = hasSlotData(specOf(view, service)) ? [...view.table("volume").all()] : [];
+  return [...new Set([1, ...rows.flatMap((row) => (row.service === service.name && row.slot > 0 ? row.slot : []))])];
+}
+
+/** The data that the swarm would lose with the node. */
+export function onlyCopiesOn(view: View, nodeId: string): readonly string[] {
+  const rows = [...view.table("volume").by("home", nodeId)];
+  return rows.flatMap((row) => (isCopyLost(row) || row.copy?.isAbsent ? [] : row.id)).sort();
+}
+
+/** The row's slot, or the first slot if the service no longer has that slot. */
+function owningSlot(view: View, serviceId: string, { slot }: Volume): number {
+  if (slot <= 1) return 1;
+  for (const task of view.table("task").by("slot", slotKey(serviceId, slot, ""))) if (isWanted(task)) return slot;
+  return 1;
+}
