@@ -6,8 +6,9 @@
  * writes through the handle of its term, so nothing from an old term is ever written. Start at manager.ts (runs
  * always), then leader-runtime.ts (runs while leading).
  */
-export { makeBackup, type NewDigest, type ReadBackup, readBackup, restoredSnapshot } from "./backup/index.js";
+
 export type { NewSwarm } from "./bootstrap.js";
 export type { LeaderRuntime } from "./leader-runtime.js";
 export { Manager, type ManagerModules, type ManagerOptions } from "./manager.js";
 export type { KnownManager } from "./members/index.js";
+export { makeBackup, type NewDigest, type ReadBackup, readBackup, restoredSnapshot } from "./state-file/index.js";

@@ -6,6 +6,8 @@ import { Scheduler } from "../scheduler/index.js";
 import { type LoopModules, type Writer } from "../store/index.js";
 import { Allocator } from "./allocator/index.js";
 import { Autoscaler, type HttpGet } from "./autoscaler/index.js";
+import { BackupLoop, restoreLostImages, type SaveState } from "./backups/index.js";
+import { Recovery } from "./backups/recovery/index.js";
 import { Ca, type Pki, RootRotator } from "./ca/index.js";
 import { type Acme, CertificateIssuer } from "./certificates/index.js";
 import { type CallWebhook, Control, LoginRefresher, type ManagerStatuses, VersionReaper } from "./control/index.js";
@@ -22,17 +24,15 @@ import {
   type PeerActivity,
   RoleManager,
 } from "./members/index.js";
-import { Mover } from "./mover/index.js";
 import { Notifier } from "./notifier/index.js";
 import { Cron, Enforcer, Orchestrator, Reaper } from "./orchestrator/index.js";
 import { Rebalancer } from "./rebalancer/index.js";
-import { Recovery } from "./recovery/index.js";
-import { BackupLoop, restoreLostImages, type SaveState } from "./scheduled-backups/index.js";
 import { ServiceMetrics } from "./service-metrics.js";
-import { offerSiteMetrics } from "./site-metrics.js";
+import { offerSiteMetrics } from "./sites/index.js";
 import { AnswerWatcher, TrafficWatcher } from "./traffic/index.js";
-import { Archives, Copier, TransferJobs } from "./transfer/index.js";
 import { UsageCollector } from "./usage/index.js";
+import { Mover } from "./volumes/mover/index.js";
+import { Archives, Copier, TransferJobs } from "./volumes/transfer/index.js";
 
 export interface LeaderRuntimeOptions {
   /** Called once, with the first part that ended before all parts were told to stop. */

@@ -15,6 +15,7 @@ import type { AccessPki, Quorum, Restic } from "../model/index.js";
 import { RaftMember, type RaftModules, type RaftOptions, type RaftStatus, type StateMachine } from "../raft/index.js";
 import { isLeadershipLost, Store, type Writer } from "../store/index.js";
 import type { HttpGet } from "./autoscaler/index.js";
+import type { SaveState } from "./backups/index.js";
 import { bootstrapSwarm, type NewSwarm } from "./bootstrap.js";
 import type { KeyPair, Pki } from "./ca/index.js";
 import type { Acme } from "./certificates/index.js";
@@ -35,7 +36,6 @@ import {
   snapshotSettings,
 } from "./members/index.js";
 import { namedLog } from "./named-log.js";
-import type { SaveState } from "./scheduled-backups/index.js";
 
 export interface ManagerOptions {
   readonly nodeId: string;

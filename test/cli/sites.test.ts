@@ -5,7 +5,7 @@ import { type Collect, silentMetrics } from "../../src/base/index.js";
 import { entrances } from "../../src/cli/commands/ports.js";
 import { routeSuccessors } from "../../src/cli/commands/stack/moved-routes.js";
 import type { Plan, ServiceSpec, SiteRoute } from "../../src/docker/index.js";
-import { offerSiteMetrics } from "../../src/manager/site-metrics.js";
+import { offerSiteMetrics } from "../../src/manager/sites/index.js";
 import type { ProxyFacts } from "../../src/model/index.js";
 import { putWeb } from "./problems/rows.js";
 import { healthySwarm } from "./problems/support.js";

@@ -5,7 +5,7 @@ import { Api, type BackupRestores, type RestoreOptions } from "../../src/api/ind
 import { systemClock } from "../../src/base/host/index.js";
 import { SwarmError, silentLog, silentMetrics, singleChunk } from "../../src/base/index.js";
 import { runCli } from "../../src/cli/index.js";
-import { unmetConstraints } from "../../src/manager/recovery/constraints.js";
+import { unmetConstraints } from "../../src/manager/backups/recovery/constraints.js";
 import { managerRepository, type SnapshotFacts, stateRepositoryName } from "../../src/model/index.js";
 import { MemoryRestic } from "../../src/restic/index.js";
 import { FakeNode } from "../api/fixture.js";

@@ -3,7 +3,7 @@ import { systemClock, systemRandom } from "../../src/base/host/index.js";
 import { silentLog } from "../../src/base/index.js";
 import { NodeState } from "../../src/gen/skep/v1/objects.js";
 import { Quiesce } from "../../src/gen/skep/v1/transfer.js";
-import { Archives } from "../../src/manager/transfer/index.js";
+import { Archives } from "../../src/manager/volumes/transfer/index.js";
 import { needs } from "../support/programs.js";
 import { sh, transferRig } from "../support/transfers.js";
 import { treePrograms } from "../support/volume-tree.js";

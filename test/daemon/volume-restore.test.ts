@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { systemClock, systemRandom } from "../../src/base/host/index.js";
 import { silentLog } from "../../src/base/index.js";
-import { Archives } from "../../src/manager/transfer/index.js";
+import { Archives } from "../../src/manager/volumes/transfer/index.js";
 import { aCluster, aNode, memoryStore } from "../support/memory.js";
 import { needs } from "../support/programs.js";
 import { sh, transferRig } from "../support/transfers.js";

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { UpdateState } from "../../src/gen/skep/v1/objects.js";
 import { findService } from "../../src/manager/control/index.js";
 import { convergenceOf } from "../../src/manager/insight/convergence.js";
-import { explain } from "../../src/manager/insight/explain.js";
+import { explain } from "../../src/manager/insight/explain/explain.js";
 import { trafficNoteOf } from "../../src/model/index.js";
 import type { SimContainer } from "../../src/sim/cluster/containers.js";
 import { SimCluster } from "../../src/sim/cluster/index.js";

@@ -1,7 +1,7 @@
 // Secrets in whole clusters: rotations, old versions, and nodes that restart.
 
 import { expect, test } from "vitest";
-import { explain } from "../../src/manager/insight/explain.js";
+import { explain } from "../../src/manager/insight/explain/explain.js";
 import { SimCluster } from "../../src/sim/cluster/index.js";
 
 /** The secrets of the running containers, sorted. */

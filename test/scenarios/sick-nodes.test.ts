@@ -3,10 +3,10 @@
 import { describe, expect, test } from "vitest";
 import { TaskState, UpdateState } from "../../src/gen/skep/v1/objects.js";
 import { findService } from "../../src/manager/control/index.js";
-import { convergenceWithWarnings } from "../../src/manager/insight/anonymous-volumes.js";
-import { explain } from "../../src/manager/insight/explain.js";
+import { explain } from "../../src/manager/insight/explain/explain.js";
+import { planStack } from "../../src/manager/insight/plan/stack.js";
 import { scan } from "../../src/manager/insight/problems/scan.js";
-import { planStack } from "../../src/manager/insight/stack-plan.js";
+import { convergenceWithWarnings } from "../../src/manager/insight/volumes/anonymous.js";
 import { diskFaultOf, isWanted, stateOf, statusAtMs } from "../../src/model/index.js";
 import { SimCluster, type SimServiceOptions } from "../../src/sim/cluster/index.js";
 import { specOf } from "../../src/store/index.js";

@@ -3,8 +3,8 @@
 import { expect, test } from "vitest";
 import { TaskState, UpdateState } from "../../src/gen/skep/v1/objects.js";
 import { findService } from "../../src/manager/control/index.js";
-import { convergenceWithWarnings } from "../../src/manager/insight/anonymous-volumes.js";
 import { SiteJudge } from "../../src/manager/insight/index.js";
+import { convergenceWithWarnings } from "../../src/manager/insight/volumes/anonymous.js";
 import { isWanted, stateOf, trafficNoteOf } from "../../src/model/index.js";
 import { SimCluster } from "../../src/sim/cluster/index.js";
 import { SeededRandom } from "../../src/sim/index.js";

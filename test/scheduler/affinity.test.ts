@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { silentMetrics, wallTime } from "../../src/base/index.js";
 import { TaskState } from "../../src/gen/skep/v1/objects.js";
-import { explain } from "../../src/manager/insight/explain.js";
+import { explain } from "../../src/manager/insight/explain/explain.js";
 import { affinity, antiAffinity, declaredRulesOf } from "../../src/model/index.js";
 import { ClusterState } from "../../src/scheduler/cluster.js";
 import { Scheduler } from "../../src/scheduler/index.js";

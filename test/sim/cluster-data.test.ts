@@ -3,7 +3,7 @@
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { TaskState } from "../../src/gen/skep/v1/objects.js";
 import { HomeCopyState, MovePhase } from "../../src/gen/skep/v1/volume.js";
-import { Copier } from "../../src/manager/transfer/index.js";
+import { Copier } from "../../src/manager/volumes/transfer/index.js";
 import { Reservations } from "../../src/scheduler/homes/reservations.js";
 import { backUp, restore } from "../../src/sim/cluster/data/archives.js";
 import { dataOf } from "../../src/sim/cluster/data/data.js";

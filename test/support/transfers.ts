@@ -10,7 +10,7 @@ import { silentLog, silentMetrics } from "../../src/base/index.js";
 import type { Engine, EngineVolume } from "../../src/engine/index.js";
 import type { TransferOrder } from "../../src/gen/skep/v1/transfer.js";
 import { NodeCalls } from "../../src/manager/dispatcher/node-calls.js";
-import { Copier, TransferJobs } from "../../src/manager/transfer/index.js";
+import { Copier, TransferJobs } from "../../src/manager/volumes/transfer/index.js";
 import { pipeBinding } from "../../src/rpc/index.js";
 import { openPipe } from "../../src/rpc/services/pipe.js";
 import type { View } from "../../src/store/index.js";

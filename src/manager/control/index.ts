@@ -29,12 +29,12 @@ export {
   specOf,
   taskSpecOf,
 } from "../../store/index.js";
+export { Deployer } from "./access/confinement/deployer.js";
+export { copyNeeds, volumesOf } from "./access/confinement/volumes.js";
+export { findCredential, serverNamesIn } from "./access/credentials.js";
 export { lastRecordNumber, type Ring, recordsAfter } from "./audit/rings.js";
 export { type CertificateAuthority } from "./cluster.js";
-export { Deployer } from "./confinement/deployer.js";
-export { copyNeeds, volumesOf } from "./confinement/volumes.js";
 export { Control } from "./control.js";
-export { findCredential, serverNamesIn } from "./credentials.js";
 export { demotionError } from "./demotion.js";
 export { findNetwork, findNode, findService, findTask } from "./find.js";
 export { type HistoryEntry, historyOf } from "./history.js";

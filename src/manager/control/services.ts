@@ -5,6 +5,7 @@ import { Service } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { checkServiceLimits, generatedName, validateHealthTest, validateService } from "../../model/index.js";
 import { nameKey, type Transaction, type View } from "../../store/index.js";
+import { withTaskSocket } from "./access/task-socket.js";
 import { checkTaskCapacity } from "./capacity.js";
 import { findService } from "./find.js";
 import { withStoredImage } from "./images.js";
@@ -13,7 +14,6 @@ import { withNetworkIds } from "./networks.js";
 import { checkPayloadsExist } from "./payloads/users.js";
 import { putRevision } from "./revisions.js";
 import { withCheckedEndpoint } from "./sites.js";
-import { withTaskSocket } from "./task-socket.js";
 import { type UpdateOptions, updateService } from "./update.js";
 import type { PartModules } from "./write.js";
 

@@ -15,6 +15,7 @@ import {
   withCanariesRolledBack,
 } from "../../model/index.js";
 import { autoscaledReplicasAfterRollback, revisionOf, specOf, type Transaction } from "../../store/index.js";
+import { withTaskSocket } from "./access/task-socket.js";
 import { withRollout } from "./canaries.js";
 import { checkTaskCapacity } from "./capacity.js";
 import { checkRollbackImage, withStoredImage } from "./images.js";
@@ -24,7 +25,6 @@ import { withStoredOrder } from "./payloads/order.js";
 import { checkPayloadsExist, checkRollbackPayloads } from "./payloads/users.js";
 import { previousSpecOf, putRevision } from "./revisions.js";
 import { checkEndpoint, withCheckedEndpoint } from "./sites.js";
-import { withTaskSocket } from "./task-socket.js";
 import { checkVersion } from "./version.js";
 
 export interface UpdateOptions {

@@ -26,7 +26,7 @@ import { Sessions } from "./sessions.js";
 import { SiteFeed } from "./sites/feed.js";
 import { StatusReports } from "./status-reports.js";
 import { assignmentVersion, isAssigned } from "./task-assignment.js";
-import { VolumeRequests } from "./volume-requests.js";
+import { VolumeRequests } from "./volumes.js";
 
 /** The longest wait between two liveness checks, and so the precision with which a process stall is noticed. */
 const livenessTickMs = 250;

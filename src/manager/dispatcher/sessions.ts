@@ -25,9 +25,9 @@ import {
 import { NodeState } from "../../gen/skep/v1/objects.js";
 import { isNodeAnswer, type SessionPeer } from "../../model/index.js";
 import { type LoopModules, NotLeader } from "../../store/index.js";
+import { neededImages } from "./images.js";
 import type { Liveness } from "./liveness.js";
 import type { LogRequests } from "./log-requests.js";
-import { neededImages } from "./needed-images.js";
 import type { AttachmentReports } from "./networks/attachments.js";
 import type { Detach } from "./networks/detach.js";
 import type { NetworkFeeds } from "./networks/feeds.js";

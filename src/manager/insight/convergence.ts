@@ -31,9 +31,9 @@ import {
 } from "../../model/index.js";
 import { specOf, taskSpecOf, type View } from "../../store/index.js";
 import { countTasks, isUpToDate } from "../control/index.js";
-import { dataWaitIn } from "./data-help.js";
+import { waitCauseOf } from "./explain/waits.js";
 import { hostname } from "./names.js";
-import { waitCauseOf } from "./waits.js";
+import { dataWaitIn } from "./volumes/help.js";
 
 export function convergenceOf(view: View, service: Service, nowMs: number): Convergence {
   const spec = specOf(view, service);

@@ -5,8 +5,8 @@ import { diskPressureOf, isJob, isWanted } from "../../model/index.js";
 import { specOf, type View } from "../../store/index.js";
 import { isUpToDate } from "../control/index.js";
 import { diskWaits } from "../orchestrator/index.js";
+import { namesMax } from "./explain/waits.js";
 import { hostname } from "./names.js";
-import { namesMax } from "./waits.js";
 
 /** `draft`: for a plan, the view with the change. */
 export function diskWaitWarnings(view: View, service: Service, draft = view): readonly string[] {

@@ -9,18 +9,18 @@
  *     The orchestrator says which tasks come and go, and control what is refused.
  * I3  every list has a bound, and says how much it left out.
  *
- * Start at explain.ts and plan.ts.
+ * Start at explain/explain.ts and plan/plan.ts.
  */
 
 export { migrationWarnings } from "../../migration/insight/index.js";
-export { adminSockets } from "./admin-sockets.js";
+export { adminSockets } from "./access.js";
 export { convergenceOf } from "./convergence.js";
-export { exposeData, summarizeData } from "./data.js";
-export { explain } from "./explain.js";
+export { explain } from "./explain/explain.js";
 export { createInsight } from "./insight.js";
-export { plan } from "./plan.js";
+export { plan } from "./plan/plan.js";
 export { publicProblems } from "./problems/public-list.js";
 export { problemKinds } from "./problems/scan.js";
 export { watchProblems } from "./problems/watch.js";
-export { SiteJudge } from "./sites.js";
+export { SiteJudge } from "./sites/sites.js";
 export { summarizeTasks } from "./summary.js";
+export { exposeData, summarizeData } from "./volumes/data.js";

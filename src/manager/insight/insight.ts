@@ -3,19 +3,19 @@
 import type { ProblemFilter } from "../../docker/index.js";
 import type { View } from "../../store/index.js";
 import { type Control, type ServiceRequest, type StackRequest } from "../control/index.js";
-import { convergenceWithWarnings } from "./anonymous-volumes.js";
-import { listBackups } from "./backups.js";
-import { type NodeRequest, planNode } from "./drain.js";
-import { explain } from "./explain.js";
-import { type AskedNodes, withMoveFacts } from "./move-facts.js";
-import { outputsOf } from "./output.js";
+import { listBackups } from "./backups/backups.js";
+import { explain } from "./explain/explain.js";
+import { outputsOf } from "./explain/output.js";
 import { Overview } from "./overview.js";
-import { plan, type Turn } from "./plan.js";
+import { type NodeRequest, planNode } from "./plan/drain.js";
+import { plan, type Turn } from "./plan/plan.js";
+import { rebalancePlan } from "./plan/rebalance.js";
+import { planStack } from "./plan/stack.js";
 import { selectProblems } from "./problems/select.js";
 import { type ProblemSource, trackerOf } from "./problems/tracker.js";
-import { rebalancePlan } from "./rebalance.js";
-import { SiteJudge } from "./sites.js";
-import { planStack } from "./stack-plan.js";
+import { SiteJudge } from "./sites/sites.js";
+import { convergenceWithWarnings } from "./volumes/anonymous.js";
+import { type AskedNodes, withMoveFacts } from "./volumes/move-facts.js";
 
 export function createInsight(turn: Turn) {
   return {

@@ -5,16 +5,16 @@ import type { ExplainedNote } from "../../docker/index.js";
 import type { Service } from "../../gen/skep/v1/objects.js";
 import { labelWarnings, type Note, newerLabels } from "../../model/index.js";
 import { clusterLevel, revisionOf, type View } from "../../store/index.js";
-import { idleSocketLabelText } from "./admin-sockets.js";
-import { anonymousNotes } from "./anonymous-volumes.js";
-import { autoscaleForecast } from "./autoscale.js";
-import { backupNote } from "./backups.js";
-import { canaryForecast } from "./canary.js";
+import { idleSocketLabelText } from "./access.js";
+import { backupNote } from "./backups/backups.js";
+import { forecastSchedule, lostTaskNotes } from "./jobs.js";
 import { timeText } from "./names.js";
 import { oldPayloadNotes } from "./payload-notes.js";
 import { affinityNote, rebalanceForecast, rebalanceObstacleNote } from "./placement-notes.js";
-import { forecastSchedule, lostTaskNotes } from "./schedule.js";
-import { idleHttpLabelText, siteForecast } from "./site-notes.js";
+import { autoscaleForecast } from "./plan/autoscale.js";
+import { canaryForecast } from "./plan/canary.js";
+import { idleHttpLabelText, siteForecast } from "./sites/notes.js";
+import { anonymousNotes } from "./volumes/anonymous.js";
 
 /** Says what a feature will do with the service. Undefined: the service does not use the feature. */
 type Forecast = (view: View, service: Service, nowMs: number) => Note | undefined;

@@ -32,7 +32,7 @@ import {
 } from "../../model/index.js";
 import { networkIdsOf, revisionOf, taskSpecOf, type View } from "../../store/index.js";
 import type { ManagerStatus } from "../control/index.js";
-import { explain } from "./explain.js";
+import { explain } from "./explain/explain.js";
 
 /** The most waits, failures and nodes of a wait in the explanation of one service. */
 const listedMax = 5;

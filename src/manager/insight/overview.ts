@@ -14,9 +14,9 @@ import type { Network, Node, Service, Task } from "../../gen/skep/v1/objects.js"
 import { declaredRulesOf, deepEqual } from "../../model/index.js";
 import { nameKey, specOf } from "../../store/index.js";
 import type { Control } from "../control/index.js";
-import { backupsOnBoard } from "./backups.js";
-import { volumeRecords } from "./data.js";
+import { backupsOnBoard } from "./backups/backups.js";
 import { networkOverview, nodeOverview, serviceOverview, taskOverview } from "./overview-rows.js";
+import { volumeRecords } from "./volumes/data.js";
 
 /** An explanation also depends on the time and on other services. It is made again after this time. */
 const explainAgainMs = 5_000;

@@ -18,7 +18,7 @@ import {
 import { networkIdsOf, type View } from "../../store/index.js";
 import { isRollingBack } from "../orchestrator/index.js";
 import { slotName } from "./names.js";
-import type { TaskDiff } from "./tasks-between.js";
+import type { TaskDiff } from "./plan/tasks-between.js";
 
 /**
  * The maximum number of tasks placed on trial. The others are assumed to go the same way.

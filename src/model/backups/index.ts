@@ -1,4 +1,4 @@
-// Scheduled backups. Start at layout.ts; manager/scheduled-backups starts the runs.
+// Scheduled backups. Start at layout.ts; manager/backups starts the runs.
 
 export * from "./choice.js";
 export * from "./layout.js";

@@ -7,7 +7,7 @@ import { explanationText } from "../../../src/cli/commands/service/explain-text.
 import { withLabelFlags } from "../../../src/cli/commands/service/label-flags.js";
 import { ServiceSpec } from "../../../src/gen/skep/v1/specs.js";
 import { findService } from "../../../src/manager/control/index.js";
-import { explain } from "../../../src/manager/insight/explain.js";
+import { explain } from "../../../src/manager/insight/explain/explain.js";
 import { labelWarnings, skepLabels, withNote, withoutNote } from "../../../src/model/index.js";
 import { aServiceSpec, putRevision } from "../../support/memory.js";
 import { type Controlled, controlled, plain } from "./support.js";

@@ -7,7 +7,7 @@ import { Task, TaskState } from "../../../src/gen/skep/v1/objects.js";
 import { type Mount, MountType, ServiceSpec } from "../../../src/gen/skep/v1/specs.js";
 import { findService } from "../../../src/manager/control/index.js";
 import { taskAssignment } from "../../../src/manager/dispatcher/task-assignment.js";
-import { adminSockets, adminSocketWarnings } from "../../../src/manager/insight/admin-sockets.js";
+import { adminSockets, adminSocketWarnings } from "../../../src/manager/insight/access.js";
 import { explainNotes } from "../../../src/manager/insight/notes.js";
 import { adminSocketSources, replacesAllTasks } from "../../../src/model/index.js";
 import { agentRequirementOf, specOf } from "../../../src/store/index.js";

@@ -5,8 +5,8 @@ import { parseContainer } from "../../../src/engine/docker/container.js";
 import { LogLine } from "../../../src/gen/skep/v1/logs.js";
 import { Payload, TaskState, UpdateState, UpdateStatus } from "../../../src/gen/skep/v1/objects.js";
 import { findService } from "../../../src/manager/control/index.js";
+import { outputsOf } from "../../../src/manager/insight/explain/output.js";
 import { explain } from "../../../src/manager/insight/index.js";
-import { outputsOf } from "../../../src/manager/insight/output.js";
 import type { Transaction } from "../../../src/store/index.js";
 import { aNode, aService, aTask, memoryStore, putService } from "../../support/memory.js";
 

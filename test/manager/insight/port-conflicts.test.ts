@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { Node, Service } from "../../../src/gen/skep/v1/objects.js";
 import { type DeepPartial, PortProtocol } from "../../../src/gen/skep/v1/specs.js";
-import { portConflictWarnings } from "../../../src/manager/insight/network-warnings.js";
+import { portConflictWarnings } from "../../../src/manager/insight/networks/warnings.js";
 import { portConflictWarning } from "../../../src/model/index.js";
 import { aNode, memoryStore } from "../../support/memory.js";
 

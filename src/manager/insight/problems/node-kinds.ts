@@ -10,10 +10,10 @@ import {
   nodeName,
   overlayFault,
 } from "../../../model/index.js";
+import { proxyKinds } from "../sites/problems.js";
 import { clockSkewFinding } from "./clock-skew.js";
 import { type ProblemKinds, startGraceMs } from "./kind.js";
 import { portConflicts } from "./port-conflict.js";
-import { proxyKinds } from "./site-kinds.js";
 
 /** A node renews its certificate before the last fifth of its life. So this share is left only if the renewal fails. */
 const overdueShare = 0.1;

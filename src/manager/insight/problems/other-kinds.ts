@@ -5,9 +5,9 @@ import type { ProblemSeverity, VolumeProblem, VolumeRecord } from "../../../dock
 import type { Login } from "../../../gen/skep/v1/login.js";
 import { type Cluster, NodeState } from "../../../gen/skep/v1/objects.js";
 import { migrationConflicts, migrationText } from "../../../migration/insight/index.js";
-import { unchosenRiskText } from "../data.js";
+import { swarmBackupKinds, volumeBackupKinds } from "../backups/problems.js";
 import { massFailureKinds } from "../mass-failure.js";
-import { swarmBackupKinds, volumeBackupKinds } from "./backup-kinds.js";
+import { unchosenRiskText } from "../volumes/data.js";
 import type { Finding, ProblemKinds } from "./kind.js";
 import { webhookProblemKinds } from "./webhook-kinds.js";
 

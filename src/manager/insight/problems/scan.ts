@@ -3,7 +3,7 @@
 import type { ProblemObject } from "../../../docker/index.js";
 import type { Service } from "../../../gen/skep/v1/objects.js";
 import { nodeName } from "../../../model/index.js";
-import { volumeRecords } from "../data.js";
+import { volumeRecords } from "../volumes/data.js";
 import type { Finding, ProblemKinds, SwarmFacts } from "./kind.js";
 import { nodeKinds } from "./node-kinds.js";
 import { registryKinds, swarmKinds, volumeKinds } from "./other-kinds.js";

@@ -6,7 +6,7 @@ import { isActive, isGlobal } from "../../../model/index.js";
 import { specOf, type View } from "../../../store/index.js";
 import { findNode, findService, volumeUsers } from "../../control/index.js";
 import { timeText } from "../names.js";
-import { publishedPortsOf } from "../network-warnings.js";
+import { publishedPortsOf } from "../networks/warnings.js";
 import { kindNames } from "./scan.js";
 
 /** @limit Logs and boards: problems in one answer */

@@ -8,7 +8,7 @@ import { isActive, isJob, isWanted, stateOf, wasCutShort } from "../../../model/
 import { slotKeyOf, specOf } from "../../../store/index.js";
 import { isTaskRunning } from "../../control/index.js";
 import { convergenceOf } from "../convergence.js";
-import { type Failures, failuresOf } from "../failures.js";
+import { type Failures, failuresOf } from "../explain/failures.js";
 import { explainNotes } from "../notes.js";
 import type { SwarmFacts } from "./kind.js";
 

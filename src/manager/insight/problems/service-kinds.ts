@@ -24,17 +24,17 @@ import {
 } from "../../../model/index.js";
 import { predecessorOf, taskSpecOf } from "../../../store/index.js";
 import { isTaskRunning } from "../../control/index.js";
-import { adminSocketOf } from "../admin-sockets.js";
-import { closedPortHints, listensElsewhere } from "../closed-ports.js";
-import { dataWaitIn } from "../data-help.js";
-import { explain } from "../explain.js";
+import { adminSocketOf } from "../access.js";
+import { certificateKinds } from "../certificates/problems.js";
+import { explain } from "../explain/explain.js";
+import { waitCauseOf } from "../explain/waits.js";
+import { imageKinds } from "../images/problems.js";
 import { hostname, slotName } from "../names.js";
-import { waitCauseOf } from "../waits.js";
-import { certificateKinds } from "./certificate-kinds.js";
-import { imageKinds } from "./image-kinds.js";
+import { closedPortHints, listensElsewhere } from "../networks/closed-ports.js";
+import { siteKinds } from "../sites/problems.js";
+import { dataWaitIn } from "../volumes/help.js";
 import { type Finding, type ProblemKinds, type SwarmFacts, startGraceMs } from "./kind.js";
 import type { ServiceFacts } from "./service-facts.js";
-import { siteKinds } from "./site-kinds.js";
 
 /** The orchestrator fills an empty slot, or starts a delayed task, within this time. */
 const refillMs = 5_000;

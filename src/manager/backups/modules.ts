@@ -1,0 +1,26 @@
+// What the parts of this area get from the leader.
+
+import type { Random } from "../../base/index.js";
+import type { BlobFolders, NodeVolumes, Restic } from "../../model/index.js";
+import type { LoopModules } from "../../store/index.js";
+import type { RequestHooks } from "../control/index.js";
+import type { Copier, TransferJobs, VolumeLocks } from "../volumes/transfer/index.js";
+
+/** Gives the swarm's state as `skep system backup` writes it. */
+export type SaveState = () => Promise<AsyncIterable<Uint8Array>>;
+
+export interface BackupModules extends LoopModules {
+  readonly random: Random;
+  /** Absent: this manager cannot run programs. */
+  readonly restic?: Restic | undefined;
+  readonly saveState?: SaveState | undefined;
+  /** Absent: this manager stores no images. */
+  readonly imageFiles?: { readonly blobs: BlobFolders } | undefined;
+  readonly jobs: TransferJobs;
+  readonly copier: Pick<Copier, "checkFreeSpace" | "discard">;
+  readonly locks: VolumeLocks;
+  readonly volumes: Pick<NodeVolumes, "list">;
+  readonly hooks?: RequestHooks;
+  /** This manager. */
+  readonly self: { readonly nodeId: string };
+}

@@ -1,0 +1,23 @@
+// Finds the migrations whose changes a restore undoes. A deploy does not repeat a job that has completed. Pure.
+
+import { millis } from "../../../base/index.js";
+import { localDataOf } from "../../../model/index.js";
+import { specOf, type View } from "../../../store/index.js";
+
+export function laterJobWarnings(view: View, volume: string, snapshotMs: number): readonly string[] {
+  const users = [...view.table("service").all()].filter((service) =>
+    localDataOf(specOf(view, service), service.id, 1).some(({ id }) => id === volume),
+  );
+  // A migration usually reaches the database over a network, and mounts no volume.
+  const networks = new Set(
+    users.flatMap((user) => specOf(view, user).task?.networks.map(({ target }) => target) ?? []),
+  );
+  return [...view.table("service").all()].flatMap((service) => {
+    const { name, jobStatus, schedule } = service;
+    if (schedule || millis(jobStatus?.lastExecution) <= snapshotMs) return [];
+    const isNear =
+      users.includes(service) || specOf(view, service).task?.networks.some(({ target }) => networks.has(target));
+    const remedy = `If it is a migration, run it again with 'skep service update --force ${name}'`;
+    return isNear ? `the job ${name} ran after this snapshot, and no deploy repeats it. ${remedy}` : [];
+  });
+}

@@ -1,0 +1,91 @@
+// Concludes from the nodes' answers whether a volume's data is lost. Pure.
+
+import { millis } from "../../../base/index.js";
+import type { VolumeCopy } from "../../../gen/skep/v1/copies.js";
+import { type Node, NodeState } from "../../../gen/skep/v1/objects.js";
+import { HomeCopyState, type Volume } from "../../../gen/skep/v1/volume.js";
+import { continuesBackups, isCopyLost, type NodeCopies, nodeName } from "../../../model/index.js";
+import { rejoinedNodes } from "../../../scheduler/index.js";
+import type { View } from "../../../store/index.js";
+
+export type Loss =
+  /** `older`: the stale copies with files. */
+  | { readonly kind: "lost"; readonly older: readonly StaleCopy[] }
+  /** The rows or the nodes will tell soon. */
+  | { readonly kind: "open"; readonly reason: string }
+  /** The node has something under the name. Only a user knows whether it is the data. */
+  | { readonly kind: "other copy"; readonly node: Node; readonly reason: string };
+
+interface StaleCopy {
+  readonly node: Node;
+  /** By the leader's clock. Infinity: a container runs on it, or the node could not read all files. */
+  readonly writtenMs: number;
+}
+
+/** Undefined: the home has the data, or nobody expects any. `answers` must be measured for any other result to count. */
+export function lossOf(view: View, row: Volume, answers: readonly NodeCopies[], nowMs: number): Loss | undefined {
+  if (row.home === "" || row.copy?.isAbsent) return undefined;
+  if (row.isUnverified) return { kind: "open", reason: "the nodes have not yet said which copy is the newest" };
+  const home = view.table("node").get(row.home);
+  const atHome = answers.find(({ node }) => node.id === row.home);
+  if (home !== undefined && !isDown(home)) {
+    if (atHome?.copies === undefined) return { kind: "open", reason: `its home ${nodeName(home)} does not answer` };
+    if (!isCopyLost(row)) {
+      if (copyIn(atHome, row)) return hasStartedAnew(view, row) ? otherCopy(home, row.warning?.message) : undefined;
+      const isExpected = atHome.keepsData && row.copy?.state === HomeCopyState.PRESENT;
+      return isExpected ? { kind: "open", reason: `it has just vanished from ${nodeName(home)}` } : undefined;
+    }
+  }
+  if (row.move) return { kind: "open", reason: "it is being moved, backed up or restored" };
+  const older: StaleCopy[] = [];
+  for (const answer of answers) {
+    const { node } = answer;
+    if (answer.copies === undefined) {
+      // A row without an engine is left of a join that never ended.
+      if (isDown(node) || node.description?.engine === undefined) continue;
+      return { kind: "open", reason: `${nodeName(node)} does not answer, and may have the data` };
+    }
+    const copy = copyIn(answer, row);
+    if (copy === undefined || isEmpty(copy)) continue;
+    if (rejoinedNodes(view, row).some(({ id }) => id === node.id))
+      return { kind: "open", reason: `${nodeName(node)} has joined again with the data` };
+    if (!row.stale.includes(node.id)) return otherCopy(node, undefined);
+    older.push({ node, writtenMs: writtenMsOf(copy, nowMs) });
+  }
+  return { kind: "lost", older };
+}
+
+/** A stale copy that was written after the snapshot may be the data, for example after a move that the rows lack. */
+export function lossSince(loss: Loss, snapshotMs: number): Loss {
+  const newer = loss.kind === "lost" ? loss.older.find(({ writtenMs }) => writtenMs > snapshotMs) : undefined;
+  return newer ? otherCopy(newer.node, `${nodeName(newer.node)} has a copy that may be newer than the backup`) : loss;
+}
+
+export function isDown(node: Node): boolean {
+  return node.status?.state === NodeState.DOWN;
+}
+
+export function isEmpty({ usage, containers }: VolumeCopy): boolean {
+  return usage?.files === 0 && !usage.isPartial && !containers.some(({ isRunning }) => isRunning);
+}
+
+function otherCopy(node: Node, reason = `${nodeName(node)} has a volume of that name with files`): Loss {
+  return { kind: "other copy", node, reason };
+}
+
+/** Under `prefer`, a task starts without the data that the backups have. */
+function hasStartedAnew(view: View, row: Volume): boolean {
+  const record = view.table("backup").get(row.id);
+  if (row.warning === undefined || record === undefined) return false;
+  return record.isUnconfirmed || (record.source !== undefined && !continuesBackups(record, row));
+}
+
+function copyIn({ copies }: NodeCopies, { id }: Volume): VolumeCopy | undefined {
+  return copies?.find(({ name }) => name === id);
+}
+
+function writtenMsOf({ usage, containers }: VolumeCopy, nowMs: number): number {
+  if (usage === undefined || usage.isPartial || containers.some(({ isRunning }) => isRunning))
+    return Number.POSITIVE_INFINITY;
+  return usage.idleMs === undefined ? millis(usage.lastWrite) : nowMs - usage.idleMs;
+}

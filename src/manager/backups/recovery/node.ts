@@ -1,0 +1,79 @@
+// Chooses the node on which a volume is restored. Pure.
+
+import { listSome, SwarmError } from "../../../base/index.js";
+import type { Node } from "../../../gen/skep/v1/objects.js";
+import { Volume } from "../../../gen/skep/v1/volume.js";
+import { copyReserveBytes, isCopyLost, megabytes, type NodeCopies, nodeName } from "../../../model/index.js";
+import { agentCan, type View } from "../../../store/index.js";
+import { type Group, moveGroupOf, nodeObstacle, rankedNodes } from "../../volumes/mover/index.js";
+import { isDown, isEmpty } from "./loss.js";
+
+/** The most nodes whose reasons a refusal lists. */
+const reasonsMax = 5;
+
+export interface NodeQuery {
+  readonly volume: string;
+  readonly bytes: number;
+  /** The nodes' copies of the volume, and their room. */
+  readonly answers: readonly NodeCopies[];
+}
+
+/** The node that has the data, or has other data of the same tasks. Otherwise the node that a move would choose. */
+export function chooseNode(view: View, query: NodeQuery): Node {
+  const group = groupOf(view, query.volume);
+  const given = givenNode(view, group, query);
+  if (given) return given;
+  const home = view.table("node").get(group.home);
+  const reasons: string[] = [];
+  for (const node of [...(home ? [home] : []), ...rankedNodes(view, group)].filter((each) => !isDown(each))) {
+    const reason = nodeObstacle(view, group, node) ?? obstacleToDownload(node, query);
+    if (reason === undefined) return node;
+    reasons.push(`${nodeName(node)}: ${reason}`);
+  }
+  const text = reasons.length === 0 ? "all are down" : reasons.slice(0, reasonsMax).join("; ");
+  throw new SwarmError("FailedPrecondition", `no node can take volume ${query.volume} (${text})`);
+}
+
+/** Why the node cannot fill a staging copy. A node that did not answer has the last word in the steps. */
+export function obstacleToDownload(node: Node, { bytes, answers }: NodeQuery): string | undefined {
+  if (isDown(node)) return "it is down";
+  if (!agentCan(node, "backups")) return "its Skep is too old";
+  const answer = answers.find((each) => each.node.id === node.id);
+  if (answer?.copies === undefined) return "it does not answer";
+  const { copyObstacle, freeBytes = Number.POSITIVE_INFINITY } = answer;
+  const needed = bytes + copyReserveBytes;
+  if (freeBytes < needed) return `the data needs ${megabytes(needed)}, and it has ${megabytes(freeBytes)} free`;
+  return copyObstacle || undefined;
+}
+
+/** Why the volume's tasks will not run on a node that a user chose. */
+export function obstacleToTasks(view: View, volume: string, node: Node): string | undefined {
+  const group = groupOf(view, volume);
+  return group.home === node.id || group.users.length === 0 ? undefined : nodeObstacle(view, group, node);
+}
+
+/** The nodes that have files under the name. */
+export function holdersOf({ volume, answers }: Omit<NodeQuery, "bytes">): readonly Node[] {
+  const hasFiles = ({ copies }: NodeCopies) => copies?.some((copy) => copy.name === volume && !isEmpty(copy));
+  return answers.filter(hasFiles).map(({ node }) => node);
+}
+
+/** The home, unless it is out of reach or lacks the data. */
+export function liveHome(view: View, row: Volume | undefined): Node | undefined {
+  const home = view.table("node").get(row?.home ?? "");
+  return row && home && !isDown(home) && !isCopyLost(row) ? home : undefined;
+}
+
+function groupOf(view: View, id: string): Group {
+  return moveGroupOf(view, view.table("volume").get(id) ?? Volume.fromPartial({ id }));
+}
+
+function givenNode(view: View, { users }: Group, query: NodeQuery): Node | undefined {
+  const tied = users.flatMap(({ slot, ids }) => (slot > 0 ? [...ids] : []));
+  const [home] = [query.volume, ...tied].flatMap((id) => liveHome(view, view.table("volume").get(id)) ?? []);
+  if (home || view.table("volume").get(query.volume)) return home;
+  const holders = holdersOf(query);
+  if (holders.length < 2) return holders[0];
+  const names = listSome(holders.map(nodeName).toSorted(), reasonsMax, holders.length);
+  throw new SwarmError("InvalidArgument", `volume ${query.volume} has no home, and is on ${names}: name a --node`);
+}

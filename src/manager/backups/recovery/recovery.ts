@@ -1,0 +1,325 @@
+// Lists the snapshots of a volume, plans its restore, and carries the plan out.
+
+import { type Clock, isKind, SwarmError, sleep } from "../../../base/index.js";
+import {
+  encodeSnapshot,
+  encodeVolumeNode,
+  type LostVolume,
+  type RestorePlan,
+  type SnapshotList,
+  type UnmetConstraint,
+} from "../../../docker/index.js";
+import type { Node } from "../../../gen/skep/v1/objects.js";
+import { type Repository, TransferStep } from "../../../gen/skep/v1/transfer.js";
+import type { Volume } from "../../../gen/skep/v1/volume.js";
+import {
+  type ArchiveEvent,
+  type BackupSnapshot,
+  chooseSnapshot,
+  isBindFolder,
+  isCopyLost,
+  managerRepository,
+  type NodeCopies,
+  type NodeVolumes,
+  nodeName,
+  nodeRepository,
+  type Restic,
+  type SnapshotChoice,
+  type SnapshotRestoreRequest,
+  stateId,
+  stateRepositoryName,
+  volumeRepositoryName,
+} from "../../../model/index.js";
+import { rejoinedNodes } from "../../../scheduler/index.js";
+import type { View } from "../../../store/index.js";
+import {
+  type Archives,
+  type ProgressReporter,
+  type RestoreSource,
+  requireReplaceable,
+  type TransferJobs,
+} from "../../volumes/transfer/index.js";
+import { unmetConstraints } from "./constraints.js";
+import { laterJobWarnings } from "./later-jobs.js";
+import { type Loss, lossOf, lossSince } from "./loss.js";
+import { chooseNode, holdersOf, liveHome, obstacleToDownload, obstacleToTasks } from "./node.js";
+import { dumpedVolume, undecidedVolume, unsavedVolume } from "./steps.js";
+
+/**
+ * After the restore of a swarm, the leader waits a minute for the old nodes.
+ * @limit Backups: `restore --all` waiting for nodes that may have the data
+ */
+const settleMs = 90_000;
+const askAgainMs = 2_000;
+/** The names in one request. */
+const namesMax = 100;
+
+export interface RecoveryModules {
+  readonly store: View;
+  readonly clock: Clock;
+  readonly archives: Pick<Archives, "follow" | "restoreFrom">;
+  readonly jobs: TransferJobs;
+  readonly volumes: Pick<NodeVolumes, "list">;
+  readonly restic?: Restic | undefined;
+}
+
+interface Plan {
+  readonly snapshot: BackupSnapshot;
+  /** Undefined: the snapshot is a dump. */
+  readonly node: Node | undefined;
+  readonly json: RestorePlan;
+}
+
+export class Recovery {
+  readonly #modules: RecoveryModules;
+
+  constructor(modules: RecoveryModules) {
+    this.#modules = modules;
+  }
+
+  /** `id`: a volume's name, or `stateId`. */
+  snapshots(id: string, client: AbortSignal): AsyncIterable<ArchiveEvent<SnapshotList>> {
+    return this.#modules.archives.follow(async ({ signal }) => {
+      const snapshots = await this.#snapshotsOf(id, signal);
+      if (snapshots.length === 0) chooseSnapshot(snapshots, {}, wordsFor(id));
+      const latest = snapshots.findLast(({ isUnconfirmed }) => !isUnconfirmed);
+      return { Snapshots: snapshots.map(encodeSnapshot), ...(latest && { Latest: latest.id }) };
+    }, client);
+  }
+
+  plan(request: SnapshotRestoreRequest, client: AbortSignal): AsyncIterable<ArchiveEvent<RestorePlan>> {
+    return this.#modules.archives.follow(async ({ signal }) => {
+      return (await this.#plan(request, await this.#snapshotsOf(request.volume, signal))).json;
+    }, client);
+  }
+
+  restore(request: SnapshotRestoreRequest, client: AbortSignal): AsyncIterable<ArchiveEvent> {
+    const { volume, as = volume, isHomeOff } = request;
+    return this.#modules.archives.restoreFrom(async ({ signal }) => {
+      const { snapshot, node, json } = await this.#plan(request, await this.#snapshotsOf(volume, signal));
+      if (node === undefined) throw dumpRefusal(volume);
+      const source = this.#sourceOf({ ...request, nodeId: node.id }, snapshot, json.Warnings);
+      await source.confirm?.();
+      return { volume: as, nodeId: node.id, isHomeOff, source };
+    }, client);
+  }
+
+  dump(volume: string, choice: SnapshotChoice, client: AbortSignal): AsyncIterable<ArchiveEvent<RestorePlan>> {
+    return this.#modules.archives.follow(async ({ signal, send, progress }) => {
+      const snapshot = chooseSnapshot(await this.#snapshotsOf(volume, signal), choice, wordsFor(volume));
+      if (snapshot.kind !== "dump")
+        throw new SwarmError("FailedPrecondition", `the snapshot has the files of volume ${volume}, and no dump`);
+      const { restic, repository } = this.#open(volume);
+      let doneBytes = 0;
+      for await (const bytes of restic.readStream(repository, snapshot.id, signal)) {
+        doneBytes += bytes.length;
+        progress("downloading", doneBytes, snapshot.bytes);
+        await send(bytes);
+      }
+      return { Snapshot: encodeSnapshot(snapshot), Warnings: [] };
+    }, client);
+  }
+
+  /** Each volume whose data is lost, or may be. `waits`: first gives the nodes some time to tell. */
+  lostVolumes(waits: boolean, client: AbortSignal): AsyncIterable<ArchiveEvent<readonly LostVolume[]>> {
+    const { archives, clock, store } = this.#modules;
+    return archives.follow(async ({ signal, progress }) => {
+      this.#open(stateId);
+      const endMs = clock.monotonic() + (waits ? settleMs : 0);
+      let losses = await this.#losses();
+      while (clock.monotonic() < endMs && losses.some(([, { kind }]) => kind === "open")) {
+        progress("asking");
+        await sleep(clock, askAgainMs, signal);
+        losses = await this.#losses();
+      }
+      const lost: LostVolume[] = [];
+      for (const [row, loss] of losses) lost.push(await this.#describe(row, loss, signal));
+      const folders = [...store.table("volume").all()].filter(
+        (row) => isBindFolder(row.id) && row.home !== "" && !liveHome(store, row),
+      );
+      return [...lost, ...folders.map((row) => unsavedVolume(row, "no backup holds a bind folder"))];
+    }, client);
+  }
+
+  unmetConstraints(nodeId: string): readonly UnmetConstraint[] {
+    return unmetConstraints(this.#modules.store, nodeId);
+  }
+
+  /** Only the copies of volumes in doubt are measured, because that takes time. */
+  async #losses(): Promise<readonly (readonly [Volume, Loss])[]> {
+    const { store, volumes, clock } = this.#modules;
+    const lossesIn = (names: readonly string[], answers: readonly NodeCopies[]) =>
+      names.flatMap((name) => {
+        const row = store.table("volume").get(name);
+        const loss = row && lossOf(store, row, answers, clock.now());
+        return loss ? [[row, loss] as const] : [];
+      });
+    const all = [...store.table("volume").all()].map(({ id }) => id).filter((id) => !isBindFolder(id));
+    const doubtful = lossesIn(all.toSorted(), await volumes.list({})).map(([{ id }]) => id);
+    const losses: (readonly [Volume, Loss])[] = [];
+    for (let at = 0; at < doubtful.length; at += namesMax) {
+      const names = doubtful.slice(at, at + namesMax);
+      losses.push(...lossesIn(names, await volumes.list({ names, measure: true })));
+    }
+    return losses;
+  }
+
+  async #describe(row: Volume, loss: Loss, signal: AbortSignal): Promise<LostVolume> {
+    if (loss.kind !== "lost") return undecidedVolume(row, loss);
+    const snapshots = await this.#snapshotsOf(row.id, signal).catch((error: unknown) => {
+      // A target that is out of reach would make each volume wait for the same answer.
+      if (!(error instanceof SwarmError) || isKind(error, "Unavailable") || signal.aborted) throw error;
+      return error;
+    });
+    if (snapshots instanceof SwarmError) return { Name: row.id, Message: snapshots.message };
+    if (snapshots.length === 0) return unsavedVolume(row, "the backup target has no snapshot of it");
+    try {
+      const now = lossSince(loss, chooseSnapshot(snapshots, {}, wordsFor(row.id)).timeMs);
+      if (now.kind !== "lost") return undecidedVolume(row, now);
+      const { node, json } = await this.#plan({ volume: row.id }, snapshots);
+      return node ? { Name: row.id, Plan: json } : dumpedVolume(row);
+    } catch (error) {
+      if (!(error instanceof SwarmError)) throw error;
+      return { Name: row.id, Message: error.message };
+    }
+  }
+
+  async #plan(request: SnapshotRestoreRequest, snapshots: readonly BackupSnapshot[]): Promise<Plan> {
+    const { store, volumes } = this.#modules;
+    const { volume: original, as: volume = original, nodeId, choice = {} } = request;
+    const snapshot = chooseSnapshot(snapshots, choice, wordsFor(original));
+    const Snapshot = encodeSnapshot(snapshot);
+    const skipped = snapshots.slice(snapshots.indexOf(snapshot) + 1).some(({ isUnconfirmed }) => isUnconfirmed);
+    const warnings = [
+      ...(skipped && choice.id === undefined && choice.atMs === undefined ? [skippedText(original)] : []),
+      ...(volume === original ? laterJobWarnings(store, volume, snapshot.timeMs) : []),
+    ];
+    if (snapshot.kind === "dump") {
+      if (nodeId !== undefined || request.as !== undefined) throw dumpRefusal(original);
+      return { snapshot, node: undefined, json: { Snapshot, Warnings: warnings } };
+    }
+    // Only the absence of files matters here, and the data of a home is not worth its measurement.
+    const measure = liveHome(store, store.table("volume").get(volume)) === undefined;
+    const answers = await volumes.list({ names: [volume], measure, asksRoom: true });
+    const query = { volume, bytes: snapshot.bytes, answers };
+    if (request.as !== undefined) requireUnused(store, query);
+    const node = nodeId === undefined ? chooseNode(store, query) : store.table("node").get(nodeId);
+    if (node === undefined) throw new SwarmError("NotFound", `node ${nodeId} is no longer in the swarm`);
+    const obstacle = obstacleToDownload(node, query);
+    if (obstacle !== undefined)
+      throw new SwarmError("FailedPrecondition", `node ${nodeName(node)} cannot take volume ${volume}: ${obstacle}`);
+    const row = requireReplaceable(store, { volume, nodeId: node.id, isHomeOff: true });
+    const unfit = obstacleToTasks(store, volume, node);
+    const isHomeSilent = row !== undefined && row.home !== "" && !isCopyLost(row) && !liveHome(store, row);
+    const json = {
+      Snapshot,
+      Node: encodeVolumeNode(node.id, store.table("node")),
+      Replaces: holdersOf(query).some(({ id }) => id === node.id),
+      ...(isHomeSilent && { SilentHome: silentHomeName(store, row) }),
+      Warnings: unfit ? [...warnings, `the tasks of ${volume} cannot run on ${nodeName(node)}: ${unfit}`] : warnings,
+    };
+    return { snapshot, node, json };
+  }
+
+  #sourceOf(request: SnapshotRestoreRequest, snapshot: BackupSnapshot, warnings: readonly string[]): RestoreSource {
+    const { jobs } = this.#modules;
+    const { volume, as } = request;
+    const { restic, repository } = this.#open(volume);
+    // Without Docker's own labels, the copy does not belong to the original's stack.
+    const labels = Object.entries(snapshot.labels).filter(
+      ([key]) => as === undefined || !key.startsWith("com.docker."),
+    );
+    return {
+      totalBytes: snapshot.bytes,
+      async fill({ nodeId, order, requireIdMapping }, { signal, progress }: ProgressReporter) {
+        requireIdMapping(snapshot.idMapping);
+        progress("downloading", 0, snapshot.bytes);
+        const download = {
+          ...order,
+          step: TransferStep.DOWNLOAD,
+          repository: nodeRepository(restic, repository),
+          snapshotId: snapshot.id,
+          size: { bytes: snapshot.bytes, files: 0 },
+          onProgress: ({ doneBytes }: { doneBytes: number }) => progress("downloading", doneBytes, snapshot.bytes),
+        };
+        await jobs.run(nodeId, download, signal);
+        return { labels: Object.fromEntries(labels), warnings };
+      },
+      confirm: () => this.#requireConsent(request, snapshot),
+    };
+  }
+
+  /** Data may come back at any time, for example with a host that joins again. */
+  async #requireConsent(request: SnapshotRestoreRequest, snapshot: BackupSnapshot): Promise<void> {
+    const { store, volumes, clock } = this.#modules;
+    const { volume: original, as: volume = original, nodeId, isOnlyIfLost, mayReplace } = request;
+    if (mayReplace && !isOnlyIfLost && volume === original) return;
+    const answers = await volumes.list({ names: [volume], measure: true });
+    if (volume !== original) return requireUnused(store, { volume, answers });
+    const refusal = (reason: string) =>
+      new SwarmError("FailedPrecondition", `volume ${volume} was not restored: ${reason}`);
+    if (!isOnlyIfLost) {
+      const isEmpty =
+        answers.some(({ node, copies }) => node.id === nodeId && copies !== undefined) &&
+        !holdersOf({ volume, answers }).some(({ id }) => id === nodeId);
+      if (isEmpty) return;
+      throw refusal("it may have data on that node, so confirm its replacement with --yes");
+    }
+    const row = store.table("volume").get(volume);
+    const found = row && lossOf(store, row, answers, clock.now());
+    const loss = found && lossSince(found, snapshot.timeMs);
+    if (loss?.kind !== "lost") throw refusal(loss?.reason ?? "its data is no longer lost");
+  }
+
+  /** A volume that was never saved has no repository. A target without the state's repository is not the target. */
+  async #snapshotsOf(id: string, signal: AbortSignal): Promise<readonly BackupSnapshot[]> {
+    const { restic, repository } = this.#open(id);
+    return restic.snapshots(repository, signal).catch(async (error: unknown) => {
+      if (!isKind(error, "NotFound") || id === stateId) throw error;
+      await this.#snapshotsOf(stateId, signal);
+      return [];
+    });
+  }
+
+  #open(id: string): { readonly restic: Restic; readonly repository: Repository } {
+    const { store, restic } = this.#modules;
+    const settings = store.cluster?.backups;
+    if (settings === undefined)
+      throw new SwarmError("FailedPrecondition", "this swarm has no backup target: name it with 'skep backup init'");
+    if (restic === undefined) throw new SwarmError("Unimplemented", "this manager cannot run restic");
+    const name = id === stateId ? stateRepositoryName : volumeRepositoryName(id);
+    const target = { url: settings.target, env: settings.env };
+    return { restic, repository: managerRepository(target, name, settings.recoveryKey) };
+  }
+}
+
+function wordsFor(id: string): Parameters<typeof chooseSnapshot>[2] {
+  return id === stateId
+    ? { subject: "the swarm's state" }
+    : { subject: `volume ${id}`, listCommand: `skep backup snapshots ${id}` };
+}
+
+function skippedText(volume: string): string {
+  return `newer snapshots of ${volume} are unconfirmed, and were passed over: see 'skep backup snapshots ${volume}'`;
+}
+
+function dumpRefusal(volume: string): SwarmError {
+  const text = `the snapshot of volume ${volume} is a dump, which goes to standard output and to no node or volume`;
+  return new SwarmError("FailedPrecondition", text);
+}
+
+/** A drill replaces nothing. */
+function requireUnused(view: View, query: Parameters<typeof holdersOf>[0]): void {
+  const { volume } = query;
+  const row = view.table("volume").get(volume);
+  const hasData = row !== undefined && row.home !== "" && !row.copy?.isAbsent;
+  if (!hasData && holdersOf(query).length === 0) return;
+  const text = `volume ${volume} exists: choose another name for --as, or remove it with 'skep volume rm ${volume}'`;
+  throw new SwarmError("AlreadyExists", text);
+}
+
+function silentHomeName(view: View, row: Volume): string {
+  const home = view.table("node").get(row.home);
+  const name = home ? nodeName(home) : row.hostname || row.home;
+  return rejoinedNodes(view, row).length > 0 ? `the former ${name}` : name;
+}

@@ -1,0 +1,35 @@
+// Tells a user what to do about a lost volume that Skep cannot restore by itself.
+
+import type { LostVolume } from "../../../docker/index.js";
+import type { Volume } from "../../../gen/skep/v1/volume.js";
+import { nodeName } from "../../../model/index.js";
+import type { Loss } from "./loss.js";
+
+export function undecidedVolume({ id, home }: Volume, loss: Exclude<Loss, { kind: "lost" }>): LostVolume {
+  if (loss.kind === "open") return { Name: id, Message: loss.reason, Steps: ["run this command again later"] };
+  const node = nodeName(loss.node);
+  const keep =
+    loss.node.id === home
+      ? `skep volume dismiss ${id}`
+      : `skep volume backup ${id} --node ${node} -o FILE && skep volume restore ${id} --node ${node} -i FILE`;
+  const Steps = [
+    `look at the copies: skep volume inspect ${id}`,
+    `to keep the copy on ${node}: ${keep}`,
+    `or to take the backup: skep backup restore ${id}`,
+  ];
+  return { Name: id, Message: loss.reason, Steps };
+}
+
+export function dumpedVolume({ id, service }: Volume): LostVolume {
+  const Steps = [
+    `save the dump: skep backup restore ${id} > ${id}.dump`,
+    `let the task start empty: skep volume forget ${id}`,
+    `load the dump with the database's client: skep service exec -i ${service || "SERVICE"} CLIENT < ${id}.dump`,
+    `let the backups go on from this data: skep backup run ${id} --accept`,
+  ];
+  return { Name: id, Message: "its backup is a dump, which only the database can load", Steps };
+}
+
+export function unsavedVolume({ id }: Volume, Message: string): LostVolume {
+  return { Name: id, Message, Steps: [`if no other copy exists, let the task start empty: skep volume forget ${id}`] };
+}

@@ -1,0 +1,202 @@
+// Judges the requests of one deployer against one state of the swarm. Make a new judge for each state.
+
+import type { Network, Payload, Service } from "../../../../gen/skep/v1/objects.js";
+import { NetworkSpec, type ServiceSpec } from "../../../../gen/skep/v1/specs.js";
+import {
+  exactly,
+  isBindFolder,
+  managesStack,
+  type Need,
+  needIf,
+  networkNeeds,
+  overlap,
+  type PayloadKind,
+  payloadName,
+  payloadUses,
+  permissionDenied,
+  referencesOf,
+  requireGrants,
+  serviceNeeds,
+  stableRevisionOf,
+  stackIn,
+  stackOf,
+  unmetNeeds,
+} from "../../../../model/index.js";
+import { findImage, revisionOf, type ServiceClaim, specOf } from "../../../../store/index.js";
+import { certificateUsers } from "../../payloads/certificate-users.js";
+import { currentOf, versionsOf } from "../../payloads/versions.js";
+import { nameNeeds, requireOwnName } from "./names.js";
+import { ownerText, Reach } from "./reach.js";
+import { sharedSiteNeeds } from "./sites.js";
+import { otherOwner, usesVolume, volumeNeeds, volumesOf, wholeVolume } from "./volumes.js";
+
+export class Deployer extends Reach {
+  /** Refuses a service that the deployer may not change. Its tasks could do for the deployer all that they may do. */
+  requireService(service: Service): void {
+    const stable = stableRevisionOf(service);
+    this.requireRunning(specOf(this.view, service));
+    if (stable !== undefined) this.requireRunning(revisionOf(this.view, service.id, stable).spec);
+  }
+
+  /** For a spec that is stored already. */
+  requireRunning(spec: ServiceSpec): void {
+    const subject = `service ${spec.annotations?.name}`;
+    this.requireStack(subject, stackOf(spec));
+    requireGrants(this.#needsOf(spec), this.rights, `${subject} has more rights than you: `);
+  }
+
+  /** For a spec that the deployer asks for. `stored`: the spec that it replaces. */
+  requireSpec(spec: ServiceSpec, stored: ServiceSpec | undefined): void {
+    const name = spec.annotations?.name ?? "";
+    this.#requireLabel("service", name, stackOf(spec), stored && { stack: stackOf(stored) });
+    const added = [...nameNeeds(this, spec, stored), ...sharedSiteNeeds(this.view, spec)];
+    requireGrants([...this.#needsOf(spec), ...added], this.rights);
+  }
+
+  /** For a new network, and for its removal. */
+  requireNetwork({ name, driver, labels, spec, nodeLocal }: Network, isNew: boolean): void {
+    if (isNew) this.#requireLabel("network", name, stackIn(labels), undefined);
+    else this.requireStack(`network ${name}`, stackIn(labels));
+    const settings = spec ?? nodeLocal?.spec ?? NetworkSpec.fromPartial({});
+    const request = { name, driver, labels, spec: settings, configFrom: nodeLocal?.configFrom ?? "" };
+    requireGrants(networkNeeds(request), this.rights);
+  }
+
+  /** For any request about a secret or config that exists. */
+  requirePayload(kind: PayloadKind, current: Payload): void {
+    const name = payloadName(current);
+    this.requireStack(`${kind} ${name}`, stackOf(current.spec));
+    if (this.strongerOwner(mountsPayload(kind, name)) !== undefined) this.requirePayloadUsers(kind, name);
+  }
+
+  /** For a new version of a secret or config, or new labels. `current`: the newest stored version. */
+  requirePayloadLabel(kind: PayloadKind, row: Payload, current: Payload | undefined): void {
+    this.#requireLabel(kind, payloadName(row), stackOf(row.spec), current && { stack: stackOf(current.spec) });
+  }
+
+  /** New content reaches each service that mounts the secret or config. */
+  requirePayloadUsers(kind: PayloadKind, name: string): void {
+    this.#requireUsers(`${kind} ${name}`, this.usersOf(mountsPayload(kind, name)));
+  }
+
+  /** Whoever replaces a certificate has the key of its sites, and can end their HTTPS. */
+  requireCertificateUsers(secret: string): void {
+    const isOfOthers = ({ service, stack }: ServiceClaim): boolean =>
+      !managesStack(this.rights, stack) ||
+      unmetNeeds(this.#needsOf(specOf(this.view, service)), this.rights).length > 0;
+    const user = certificateUsers(this.view, { kind: "secret", name: secret }).find(isOfOthers)?.service.name;
+    const what = `a change of the secret ${secret}, which is the certificate of service ${user},`;
+    requireGrants(needIf(user !== undefined, what, `certificate=${secret}`), this.rights);
+  }
+
+  /** For a request that moves, forgets or removes a volume or a bind folder. A grant to mount it does not suffice. */
+  requireVolume(name: string): void {
+    const mountsFolder = ({ task }: ServiceSpec): boolean =>
+      task?.container?.mounts.some(({ source }) => source === name) ?? false;
+    if (isBindFolder(name)) {
+      requireGrants([{ what: `the folder ${name}`, grant: `bind=${name}` }], this.rights);
+      return this.#requireUsers(`folder ${name}`, this.usersOf(mountsFolder));
+    }
+    this.#requireUsers(`volume ${name}`, this.usersOf(usesVolume(wholeVolume(exactly(name)))));
+    const owner = otherOwner(this, exactly(name));
+    requireGrants(needIf(owner !== undefined, `a change of the volume ${name} ${owner}`, undefined), this.rights);
+  }
+
+  /** Volumes that tasks use together move together. */
+  requireVolumeGroup(name: string): void {
+    const names = new Set([name]);
+    for (const each of names) {
+      this.requireVolume(each);
+      const tied = this.usersOf(usesVolume(exactly(each))).flatMap(volumesOf);
+      for (const { id } of this.view.table("volume").all())
+        if (tied.some((volume) => overlap(volume.name, exactly(id)) && !isBindFolder(id))) names.add(id);
+    }
+  }
+
+  #requireUsers(subject: string, users: readonly ServiceSpec[]): void {
+    for (const spec of users) {
+      const user = `${subject} is in use by service ${spec.annotations?.name}, which`;
+      this.requireStack(user, stackOf(spec));
+      requireGrants(this.#needsOf(spec), this.rights, `${user} has more rights than you: `);
+    }
+  }
+
+  #requireLabel(
+    kind: string,
+    name: string,
+    stack: string | undefined,
+    before?: { readonly stack?: string | undefined },
+  ): void {
+    if (!this.isLimited) return;
+    if (before === undefined) return requireOwnName(this, kind, name, stack);
+    this.requireStack(`${kind} ${name}`, before.stack);
+    if (stack !== before.stack)
+      throw permissionDenied(
+        `a change of the stack of ${kind} ${name} needs a deployer of all stacks`,
+        "outside-stacks",
+      );
+  }
+
+  #needsOf(spec: ServiceSpec): readonly Need[] {
+    return [
+      ...serviceNeeds(spec, this.facts),
+      ...this.#imageNeeds(spec),
+      ...this.#networkNeeds(spec),
+      ...this.#payloadNeeds(spec),
+      ...this.#certificateNeeds(spec),
+      ...volumeNeeds(this, spec),
+    ];
+  }
+
+  #imageNeeds({ task }: ServiceSpec): readonly Need[] {
+    const image = findImage(this.view, task?.container?.image ?? "");
+    if (image === undefined) return [];
+    const stack = image.stack || undefined;
+    return needIf(!managesStack(this.rights, stack), `the image ${image.id} ${ownerText(stack)}`, undefined);
+  }
+
+  /** `serviceNeeds` covers the networks of the hosts. */
+  #networkNeeds({ task }: ServiceSpec): readonly Need[] {
+    return (task?.networks ?? []).flatMap(({ target }) => {
+      const { name, labels, spec } = this.view.table("network").get(target) ?? {};
+      if (name === undefined || spec === undefined) return [];
+      const uses = (other: ServiceSpec): boolean =>
+        other.task?.networks.some((each) => each.target === target) ?? false;
+      return this.#sharingNeeds("network", name, stackIn(labels), uses);
+    });
+  }
+
+  #payloadNeeds({ task }: ServiceSpec): readonly Need[] {
+    return payloadUses(task?.container).flatMap(({ kind, id }) => {
+      const row = this.view.table(kind).get(id);
+      if (row === undefined) return [];
+      const name = payloadName(row);
+      return this.#sharingNeeds(kind, name, stackOf(currentOf(this.view, kind, row).spec), usesPayload(kind, name));
+    });
+  }
+
+  #certificateNeeds({ sites }: ServiceSpec): readonly Need[] {
+    const name = sites?.certificate;
+    if (!name) return [];
+    const [current] = versionsOf(this.view, "secret", name);
+    return this.#sharingNeeds("secret", name, stackOf(current?.spec), usesPayload("secret", name));
+  }
+
+  #sharingNeeds(
+    kind: PayloadKind | "network",
+    name: string,
+    stack: string | undefined,
+    uses: (spec: ServiceSpec) => boolean,
+  ): readonly Need[] {
+    const owner = managesStack(this.rights, stack) ? this.strongerOwner(uses) : ownerText(stack);
+    return needIf(owner !== undefined, `the ${kind} ${name} ${owner}`, `${kind}=${name}`);
+  }
+}
+
+function usesPayload(kind: PayloadKind, name: string): (spec: ServiceSpec) => boolean {
+  return (spec) => (kind === "secret" && spec.sites?.certificate === name) || mountsPayload(kind, name)(spec);
+}
+
+function mountsPayload(kind: PayloadKind, name: string): (spec: ServiceSpec) => boolean {
+  return ({ task }) => referencesOf(task?.container, kind).some((each) => each.name === name);
+}

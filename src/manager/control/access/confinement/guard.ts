@@ -1,0 +1,92 @@
+// Checks each row that a deployer's transaction writes, on the state that the transaction sees. So no route, name or
+// race leads around the rules. A table without a rule needs an admin.
+
+import type { Rights } from "../../../../gen/skep/v1/access.js";
+import type { Payload, Service } from "../../../../gen/skep/v1/objects.js";
+import { type PayloadKind, payloadName, permissionDenied, stackOf, webhookUsing } from "../../../../model/index.js";
+import { type Rows, specOf, type TableName, type Transaction } from "../../../../store/index.js";
+import { versionsOf } from "../../payloads/versions.js";
+import { Deployer } from "./deployer.js";
+import { withConfinement } from "./mark.js";
+
+/** `after` is undefined for a deletion. The deployer's view does not have the write yet. */
+type Rule<Row> = (deployer: Deployer, before: Row | undefined, after: Row | undefined) => void;
+
+const rules: { readonly [T in TableName]?: Rule<Rows[T]> } = {
+  service: checkService,
+  // A revision takes effect through the row of its service, which follows in the same transaction.
+  revision: () => undefined,
+  network(deployer, before, after) {
+    const row = before ?? after;
+    if (row) deployer.requireNetwork(row, before === undefined);
+  },
+  image(deployer, before, after) {
+    const row = before ?? after;
+    if (row) deployer.requireStack(`image ${row.id}`, row.stack || undefined);
+  },
+  secret: payloadRule("secret"),
+  config: payloadRule("config"),
+  // The routes decide, because the nodes remove their copies first. A volume's name is its id, so it cannot change.
+  volume: () => undefined,
+};
+
+/** A transaction whose writes throw PermissionDenied unless the deployer may make them. */
+export function guardedFor(asked: Rights, credentialId: string, tx: Transaction): Transaction {
+  // An admin may have changed the credential while the request waited.
+  const rights = tx.table("credential").get(credentialId)?.rights ?? asked;
+  function check<T extends TableName>(table: T, id: string, after: Rows[T] | undefined): void {
+    const rule: Rule<Rows[T]> | undefined = rules[table];
+    if (rule === undefined) throw permissionDenied(`a change of a ${table} needs the role admin`, "needs-role-admin");
+    rule(new Deployer(tx, rights), tx.table(table).get(id), after);
+  }
+  return {
+    author: tx.author,
+    get version() {
+      return tx.version;
+    },
+    get cluster() {
+      return tx.cluster;
+    },
+    table: (name) => tx.table(name),
+    put(table, row) {
+      check(table, row.id, row);
+      if (table === "service") tx.put("service", withConfinement(tx, row as Service, rights, credentialId));
+      else tx.put(table, row);
+    },
+    delete(table, id) {
+      check(table, id, undefined);
+      tx.delete(table, id);
+    },
+    setStatus() {
+      throw permissionDenied("a change of a task needs the role admin", "needs-role-admin");
+    },
+  };
+}
+
+function checkService(deployer: Deployer, before: Service | undefined, after: Service | undefined): void {
+  const { view } = deployer;
+  if (before) deployer.requireService(before);
+  if (after && after.revision !== before?.revision)
+    deployer.requireSpec(specOf(view, after), before && specOf(view, before));
+}
+
+function payloadRule(kind: PayloadKind): Rule<Payload> {
+  return (deployer, before, after) => {
+    const row = after ?? before;
+    if (row === undefined) return;
+    const name = payloadName(row);
+    const [current] = versionsOf(deployer.view, kind, name);
+    if (after) deployer.requirePayloadLabel(kind, after, current);
+    else deployer.requireStack(`${kind} ${name}`, stackOf(current?.spec));
+    // A new version would choose where the leader sends its requests.
+    if (kind === "secret" && before?.number !== after?.number && webhookUsing(deployer.view.cluster?.spec, name))
+      throw permissionDenied(
+        `secret ${name} holds a webhook of the swarm, so it needs the role admin`,
+        "needs-role-admin",
+      );
+    // Only the labels of a stored version change, unless it gets a new number.
+    if (before?.number === after?.number) return;
+    if (current) deployer.requirePayloadUsers(kind, name);
+    if (kind === "secret") deployer.requireCertificateUsers(name);
+  };
+}

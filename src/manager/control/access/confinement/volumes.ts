@@ -1,0 +1,109 @@
+// Decides which volumes a deployer may mount and manage. The store knows no owner of a volume, so the name decides.
+
+import type { VolumeCopy } from "../../../../gen/skep/v1/copies.js";
+import { type Mount, MountType, type ServiceSpec } from "../../../../gen/skep/v1/specs.js";
+import {
+  claims,
+  deepEqual,
+  exactly,
+  isGranted,
+  isPlainVolume,
+  managesStack,
+  type NamePattern,
+  type Need,
+  needIf,
+  overlap,
+  patternOf,
+  patternText,
+  stackIn,
+  stackOf,
+} from "../../../../model/index.js";
+import { ownStackOf, rivalFor } from "./names.js";
+import { ownerText, type Reach } from "./reach.js";
+
+/** An anonymous volume has a name of 64 such digits. A template may supply some of them. */
+const anonymousName = /^[0-9a-f]{32,64}$/;
+/** The name of a task's container ends with the id of the task. */
+const taskContainerName = /\.[0-9a-z]{25}$/;
+
+export interface MountedVolume {
+  readonly name: NamePattern;
+  readonly mount: Mount;
+}
+
+const known = new WeakMap<ServiceSpec, readonly MountedVolume[]>();
+
+/** The named volumes of a spec. */
+export function volumesOf(spec: ServiceSpec): readonly MountedVolume[] {
+  const volumes =
+    known.get(spec) ??
+    (spec.task?.container?.mounts ?? [])
+      .filter(({ type, source }) => type === MountType.VOLUME && source !== "")
+      .map((mount) => ({ mount, name: patternOf(mount.source, spec) }));
+  known.set(spec, volumes);
+  return volumes;
+}
+
+export function volumeNeeds(reach: Reach, spec: ServiceSpec): readonly Need[] {
+  const labelled = (spec.task?.container?.mounts ?? []).flatMap(({ volume }) => stackIn(volume?.labels) ?? []);
+  return [
+    ...labelled.flatMap((stack) =>
+      needIf(!managesStack(reach.rights, stack), `a volume label of the stack ${stack}`, undefined),
+    ),
+    ...volumesOf(spec).flatMap(({ name }) => needFor(name, otherOwner(reach, name) ?? optionsOfOthers(reach, name))),
+  ];
+}
+
+/** Follows the name of a volume that is not the deployer's. Undefined: the volume is the deployer's. */
+export function otherOwner(reach: Reach, given: NamePattern): string | undefined {
+  const name = wholeVolume(given);
+  const uses = usesVolume(name);
+  const surelyUses = (spec: ServiceSpec): boolean => volumesOf(spec).some((each) => deepEqual(each.name, name));
+  const stronger = reach.strongerOwner(uses, surelyUses);
+  if (!reach.isLimited) return anonymousName.test(name.fixed) ? "of another container" : stronger;
+  if (ownStackOf(reach, name) === undefined) return ownerText(rivalFor(reach, exactly(name.head)));
+  // Two stacks may claim the name. Then the stack that uses the volume keeps it.
+  if (reach.usersOf(surelyUses).some((spec) => managesStack(reach.rights, stackOf(spec)))) return stronger;
+  const stacks = reach.usersOf(uses).flatMap((spec) => stackOf(spec) ?? []);
+  const rival =
+    stacks.find((stack) => !managesStack(reach.rights, stack) && claims(stack, name)) ?? rivalFor(reach, name);
+  return rival === undefined ? stronger : ownerText(rival);
+}
+
+/** An engine keeps the options of the first mount that names a volume. */
+function optionsOfOthers(reach: Reach, name: NamePattern): string | undefined {
+  if (isGranted(reach.rights.grants, "volume-options")) return undefined;
+  const hasOptions = ({ mount: { volume } }: MountedVolume): boolean =>
+    !isPlainVolume(volume?.driver?.name ?? "", volume?.driver?.options ?? {});
+  const [spec] = reach.usersOf((each) => volumesOf(each).some((one) => overlap(one.name, name) && hasOptions(one)));
+  return spec && `with the driver options of the service ${spec.annotations?.name}`;
+}
+
+export function usesVolume(name: NamePattern): (spec: ServiceSpec) => boolean {
+  return (spec) => volumesOf(spec).some((each) => overlap(each.name, name));
+}
+
+/** A copy that a move made has the data of its volume. */
+export function wholeVolume(name: NamePattern): NamePattern {
+  const volume = /^(.+?)\.skep-/.exec(name.head)?.[1];
+  return volume === undefined ? name : exactly(volume);
+}
+
+/** For a volume that a node has already. A mount gets it as it is, whatever options the mount has. */
+export function copyNeeds(
+  { rights }: Reach,
+  { name, driver, options, labels, containers }: VolumeCopy,
+  { node, isNew }: { readonly node: string; readonly isNew: boolean },
+): readonly Need[] {
+  const stack = stackIn(labels);
+  if (stack !== undefined && !managesStack(rights, stack)) return needFor(exactly(name), ownerText(stack));
+  if (!isPlainVolume(driver, options) && !isGranted(rights.grants, "volume-options"))
+    return needFor(exactly(name), `with a driver or driver options on ${node}`);
+  const plain = isNew ? containers.find((each) => !taskContainerName.test(each.name)) : undefined;
+  return needFor(exactly(name), plain && `of the container ${plain.name} on ${node}`);
+}
+
+function needFor(name: NamePattern, owner: string | undefined): readonly Need[] {
+  const grant = name.isExact ? (`volume=${name.head}` as const) : undefined;
+  return needIf(owner !== undefined, `the volume ${patternText(name)} ${owner}`, grant);
+}

@@ -1,0 +1,121 @@
+// Creates, changes and revokes credentials. The store keeps the hash of a credential's public key, and no certificate.
+
+import { millis, newId, SwarmError, wallTime } from "../../../base/index.js";
+import type { Credential } from "../../../gen/skep/v1/access.js";
+import type { AccessCa } from "../../../gen/skep/v1/objects.js";
+import {
+  type AccessPki,
+  type CredentialRequest,
+  changedRights,
+  type RightsChange,
+  validateCredential,
+} from "../../../model/index.js";
+import { nameKey, requireWritable, type Transaction, type View } from "../../../store/index.js";
+import type { PartModules } from "../write.js";
+
+/** @limit Access: credentials of a swarm, including expired ones */
+const credentialsMax = 1_000;
+/** @limit Access: different hosts in `--address` of all credentials */
+const serverNamesMax = 32;
+
+export interface CredentialsModules extends PartModules {
+  /** Absent: this manager cannot sign. */
+  readonly accessPki?: AccessPki;
+}
+
+export interface IssuedCredential {
+  readonly credential: Credential;
+  /** PEM: the client's certificate, and that of the authority. */
+  readonly certificate: string;
+  readonly authority: string;
+}
+
+export class Credentials {
+  readonly #modules: CredentialsModules;
+
+  constructor(modules: CredentialsModules) {
+    this.#modules = modules;
+  }
+
+  /** Signs after the commit. So a repeated request gets a second certificate for the same credential. */
+  async create(requestId: string, request: CredentialRequest): Promise<IssuedCredential> {
+    const { store, writes, clock, accessPki } = this.#modules;
+    requireWritable(store, "credential", "access create");
+    validateCredential(request);
+    if (accessPki === undefined) throw new SwarmError("Unimplemented", "this manager cannot sign credentials");
+    const keyHash = accessPki.keyHash(request.publicKey);
+    const fresh = store.table("credential").size === 0 ? await accessPki.createAuthority(clock.now()) : undefined;
+    const id = await writes.once(requestId, (tx) => {
+      if (fresh) replaceUnusedAuthority(tx, fresh);
+      return this.#insert(tx, request, keyHash);
+    });
+    const credential = store.table("credential").get(id);
+    const authority = store.cluster?.accessCa;
+    if (!credential || !authority) throw new SwarmError("NotFound", `credential ${request.name} was revoked meanwhile`);
+    const subject = { id, name: credential.name, nowMs: clock.now(), expiresAtMs: millis(credential.expiresAt) };
+    const certificate = await accessPki.issue(authority, request.publicKey, subject);
+    return { credential, certificate, authority: authority.certificate };
+  }
+
+  /** The certificate stays valid, because it holds no rights. */
+  async update(requestId: string, nameOrId: string, change: RightsChange): Promise<Credential> {
+    const { store, writes } = this.#modules;
+    const id = await writes.once(requestId, (tx) => {
+      const credential = findCredential(tx, nameOrId);
+      tx.put("credential", { ...credential, rights: credential.rights && changedRights(credential.rights, change) });
+      return credential.id;
+    });
+    return findCredential(store, id);
+  }
+
+  async revoke(requestId: string, nameOrId: string): Promise<void> {
+    await this.#modules.writes.once(requestId, (tx) => {
+      const { id } = findCredential(tx, nameOrId);
+      tx.delete("credential", id);
+      return id;
+    });
+  }
+
+  /** Replaces an expired credential with the same name. */
+  #insert(tx: Transaction, { name, rights, validMs, serverNames }: CredentialRequest, keyHash: string): string {
+    const { clock, random } = this.#modules;
+    const before = named(tx, name);
+    if (before && millis(before.expiresAt) > clock.now())
+      throw new SwarmError(
+        "AlreadyExists",
+        `credential ${before.name} already exists: revoke it, or choose another name`,
+      );
+    if (before) tx.delete("credential", before.id);
+    if (tx.table("credential").size >= credentialsMax)
+      throw new SwarmError(
+        "FailedPrecondition",
+        `the swarm has ${credentialsMax} credentials already: revoke one first`,
+      );
+    if (new Set([...serverNamesIn(tx), ...serverNames]).size > serverNamesMax)
+      throw new SwarmError("FailedPrecondition", `all credentials together may name ${serverNamesMax} addresses`);
+    const id = newId(random);
+    const expiresAt = wallTime(clock.now() + validMs);
+    tx.put("credential", { id, meta: undefined, name, rights, expiresAt, keyHash, serverNames: [...serverNames] });
+    return id;
+  }
+}
+
+/** The first credential brings a new authority. So an admin can replace a stolen one by revoking all credentials. */
+function replaceUnusedAuthority(tx: Transaction, accessCa: AccessCa): void {
+  if (tx.cluster && tx.table("credential").size === 0) tx.put("cluster", { ...tx.cluster, accessCa });
+}
+
+export function findCredential(view: View, nameOrId: string): Credential {
+  const found = view.table("credential").get(nameOrId) ?? named(view, nameOrId);
+  if (found === undefined) throw new SwarmError("NotFound", `credential ${nameOrId} not found`);
+  return found;
+}
+
+/** The names that credentials add to the certificates of all managers. */
+export function serverNamesIn(view: View): readonly string[] {
+  return [...view.table("credential").all()].flatMap(({ serverNames }) => serverNames);
+}
+
+function named(view: View, name: string): Credential | undefined {
+  return [...view.table("credential").all()].find((each) => nameKey(each.name) === nameKey(name));
+}

@@ -1,0 +1,27 @@
+// Turns the label `skep.socket` into the stored field that agents and the API obey.
+
+import { rpcError } from "../../../base/index.js";
+import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import { requestedSocket, socketRole } from "../../../model/index.js";
+import { mayWrite, type View } from "../../../store/index.js";
+
+/**
+ * The field is part of the task's spec, so a change replaces the tasks. A label from an earlier release has no field,
+ * and takes effect with the service's first update after all managers were upgraded.
+ */
+export function withTaskSocket(view: View, spec: ServiceSpec, stored?: ServiceSpec): ServiceSpec {
+  refuseContainerLabel(spec, stored);
+  const socket = mayWrite(view, "revision.spec.task.socket") ? requestedSocket(spec) : undefined;
+  if (spec.task === undefined || (socket === undefined && spec.task.socket === undefined)) return spec;
+  return { ...spec, task: { ...spec.task, socket } };
+}
+
+/** A warning is not enough here, because the task would get the admin socket in place of the wanted role. */
+function refuseContainerLabel(spec: ServiceSpec, stored: ServiceSpec | undefined): void {
+  const textIn = (each: ServiceSpec | undefined): string | undefined => each?.task?.container?.labels[socketRole.name];
+  if (textIn(spec) === undefined || textIn(spec) === textIn(stored)) return;
+  throw rpcError(
+    "InvalidArgument",
+    `the label ${socketRole.name} belongs on the service, not on the container: use --socket, or put it under deploy.labels`,
+  );
+}

@@ -1,0 +1,151 @@
+// What lists, boards, plans and explanations say about the scheduled backups.
+
+import { listSome, millis } from "../../../base/index.js";
+import type { BackupList, BackupStatus, VolumeOverview } from "../../../docker/index.js";
+import type { Service } from "../../../gen/skep/v1/objects.js";
+import {
+  backupDefaults,
+  backupKeep,
+  backupLabels,
+  backupSchedule,
+  isBindFolder,
+  lateSinceMs,
+  localDataOf,
+  type Note,
+  nextRunMs,
+} from "../../../model/index.js";
+import {
+  type BackupPlan,
+  backupPlansOf,
+  dumpedVolumeOf,
+  hasUnconfirmedData,
+  nodeNameById,
+  specOf,
+  type View,
+} from "../../../store/index.js";
+import { compareNatural, timeText } from "../names.js";
+import { unsavedData, unsavedOfService } from "./unsaved-data.js";
+
+const dayMs = 86_400_000;
+const namesMax = 5;
+
+/** `names`: only these, and nothing about unsaved data. */
+export function listBackups(view: View, nowMs: number, names?: readonly string[]): BackupList {
+  const settings = view.cluster?.backups;
+  const State = settings === undefined ? "off" : settings.isSuspended ? "suspended" : "on";
+  const plans = backupPlansOf(view);
+  const shown = plans.filter(
+    ({ id, record, pattern }) => names?.includes(id) ?? (record.last || (settings && pattern)),
+  );
+  return {
+    At: timeText(nowMs),
+    State,
+    ...(settings && { Target: settings.target }),
+    Backups: shown.map((plan) => backupStatusOf(view, plan, nowMs)).sort((a, b) => compareNatural(a.Name, b.Name)),
+    ...(names === undefined && { Unsaved: unsavedData(view, plans) }),
+  };
+}
+
+export function areBackupsOn({ cluster }: View): boolean {
+  return cluster?.backups?.isSuspended === false;
+}
+
+/** For the rows of the boards. They get nothing that time alone changes. */
+export function backupsOnBoard(view: View): (volume: string) => Pick<VolumeOverview, "Backup"> {
+  const plans = new Map(view.cluster?.backups ? backupPlansOf(view).map((plan) => [plan.id, plan]) : []);
+  return (volume) => {
+    if (view.cluster?.backups === undefined) return {};
+    const { record, pattern } = plans.get(volume) ?? {};
+    const last = record?.last && { LastAt: timeText(millis(record.last.at)) };
+    return { Backup: { Scheduled: areBackupsOn(view) && pattern !== undefined, ...last } };
+  };
+}
+
+function backupStatusOf(view: View, plan: BackupPlan, nowMs: number): BackupStatus {
+  const { id, record, row, service, labels, keepMs, obstacle } = plan;
+  const { last, check, failure } = record;
+  const pattern = areBackupsOn(view) ? plan.pattern : undefined;
+  const nextMs = pattern && nextRunMs(record, pattern, nowMs);
+  const cleanupFailure = record.forgetFailure || check?.pruneFailure;
+  const isChecked = check && (check.quarter > 0 || check.failure !== "" || check.hasReadAll);
+  return {
+    Name: id,
+    ...(row?.home && { Node: view.table("node").get(row.home) ? nodeNameById(view, row.home) : row.hostname }),
+    ...(service && { Service: service.name }),
+    State: stateOf({ ...plan, pattern }, nowMs),
+    Schedule: labels[backupSchedule.name] ?? backupDefaults.schedule,
+    KeepDays: Math.round(keepMs / dayMs),
+    Generation: record.generation,
+    ...(last && {
+      Last: {
+        ID: last.id,
+        At: timeText(millis(last.at)),
+        Size: last.bytes,
+        Pause: last.pauseMs * 1e6,
+        Dump: last.isDump,
+      },
+    }),
+    ...(nextMs !== undefined && { NextRunAt: timeText(Math.max(nextMs, nowMs)) }),
+    ...(isChecked && { CheckedAt: timeText(millis(check.at)) }),
+    ...(failure && { Error: failure.message }),
+    ...(check?.failure && { CheckError: check.failure }),
+    ...(cleanupFailure && { CleanupError: cleanupFailure }),
+    ...(obstacle && { Obstacle: obstacle.text }),
+    Answered: record.answered,
+  };
+}
+
+function stateOf(plan: BackupPlan, nowMs: number): BackupStatus["State"] {
+  const { record, pattern } = plan;
+  if (pattern && record.failure) return "failed";
+  if (lateSinceMs(record, pattern, nowMs) !== undefined) return "late";
+  if (hasUnconfirmedData(plan)) return "unconfirmed";
+  if (record.check?.failure) return "check failed";
+  if (record.last === undefined) return "none";
+  return pattern ? "ok" : "kept";
+}
+
+/** Says which of the service's data is saved, and which is not. A swarm without backups gets a note only for a label. */
+export function backupNote(view: View, service: Service): Note | undefined {
+  const spec = specOf(view, service);
+  const schedule = backupSchedule.of(spec);
+  const hasLabel = schedule !== "off" && backupLabels.some((label) => label.of(spec) !== undefined);
+  const note = (kind: Note["kind"], reason: string, message: string): Note => ({
+    feature: "backup",
+    kind,
+    reason,
+    message,
+  });
+  if (!areBackupsOn(view))
+    return hasLabel ? note("warning", "no-target", "The swarm makes no backups until 'skep backup init'.") : undefined;
+  const unsaved = unsavedOfService(view, service);
+  const volumes = localDataOf(spec, service.id, 1).flatMap(({ id, isOnlyCopy }) =>
+    isOnlyCopy && !isBindFolder(id) && !unsaved.some(({ name }) => name === id) ? id : [],
+  );
+  if (schedule === "off") return note("waiting", "off", "Its volumes are not backed up.");
+  const dumped = dumpedVolumeOf(spec, service.id, 1);
+  const names = volumes.map((id) => (id === dumped ? `${id} (as a dump)` : id));
+  const [when, keep] = [schedule?.text ?? backupDefaults.schedule, backupKeep.of(spec) ?? backupDefaults.keepMs];
+  const sentences = [
+    ...(names.length > 0
+      ? [
+          `Backups save ${listSome(names, namesMax)} on the schedule ${when} (UTC), and are kept for ${Math.round(keep / dayMs)} days.`,
+        ]
+      : []),
+    ...(unsaved.length > 0
+      ? [
+          `No backup holds ${listSome(
+            unsaved.map(({ name }) => name),
+            namesMax,
+          )}: 'skep backup ls' says why.`,
+        ]
+      : []),
+  ];
+  if (names.length === 0 && hasLabel)
+    return note(
+      "warning",
+      "no-effect",
+      ["The backup labels have no effect: no volume of the service has a home.", ...sentences].join(" "),
+    );
+  return sentences.length === 0 ? undefined : note("waiting", "scheduled", sentences.join(" "));
+}

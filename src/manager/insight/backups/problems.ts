@@ -1,0 +1,124 @@
+// The kinds of problems of the scheduled backups. An error may quote a dump's output or the target's address, so no
+// message has it.
+
+import { getOrInsert, millis } from "../../../base/index.js";
+import type { VolumeRecord } from "../../../docker/index.js";
+import type { Cluster } from "../../../gen/skep/v1/objects.js";
+import { lateSinceMs, stateId } from "../../../model/index.js";
+import { type BackupPlan, backupPlansOf, hasUnconfirmedData } from "../../../store/index.js";
+import { timeText } from "../names.js";
+import type { Finding, ProblemKinds, SwarmFacts } from "../problems/kind.js";
+import { areBackupsOn } from "./backups.js";
+
+const seeError = "'skep backup ls' to see the error";
+
+export const volumeBackupKinds = {
+  "backup-failed": {
+    about: "The last backup of a volume failed.",
+    find: ({ Name }, swarm) => failed(plansOf(swarm).get(Name)),
+  },
+  "backup-late": {
+    about: "A volume has no backup from its last due time, two hours later.",
+    find: ({ Name }, swarm) => late(plansOf(swarm).get(Name), swarm),
+  },
+  "backup-unconfirmed": {
+    about: "A volume was replaced or emptied, so a restore still takes its earlier data.",
+    find({ Name }, swarm) {
+      const plan = plansOf(swarm).get(Name);
+      if (plan?.pattern === undefined || !hasUnconfirmedData(plan)) return undefined;
+      return {
+        severity: "warning",
+        message: `Volume ${Name} has other data than its latest backup. It was replaced or emptied, so its new backups are kept apart.`,
+        remedies: [
+          `'skep backup restore ${Name}' to get the earlier data back`,
+          `'skep backup run --accept ${Name}' to go on with the new data`,
+        ],
+      };
+    },
+  },
+} satisfies ProblemKinds<VolumeRecord>;
+
+export const swarmBackupKinds = {
+  "backups-suspended": {
+    about: "The swarm was restored, or another swarm has taken its backup target over.",
+    find: ({ backups }) =>
+      backups?.isSuspended
+        ? {
+            severity: "warning",
+            message: "The swarm makes no backups. It was restored, or another swarm has taken its target over.",
+            remedies: ["'skep backup init TARGET' to resume them", "'skep backup off' after a drill"],
+          }
+        : undefined,
+  },
+  "backup-of-state-failed": {
+    about: "The last backup of the swarm's state failed, or is two hours late.",
+    find(_, swarm) {
+      const plan = plansOf(swarm).get(stateId);
+      return late(plan, swarm) ?? failed(plan);
+    },
+  },
+  "backup-check-failed": {
+    about: "The check of a repository failed, so its backups may be damaged.",
+    find: (_, swarm) =>
+      [...plansOf(swarm).values()]
+        .filter(({ record }) => record.check?.failure)
+        .map(({ id, record }) => ({
+          severity: "failure",
+          message: `The backups of ${subjectOf(id)} failed their check. They may be damaged.`,
+          remedies: [seeError, `'skep backup run --check ${id}' after the repair`],
+          sinceMs: millis(record.check?.at),
+          key: id,
+        })),
+  },
+  "backup-cleanup-failed": {
+    about: "Old backups could not be removed, so the target fills up.",
+    find: (_, swarm) =>
+      [...plansOf(swarm).values()]
+        .filter(({ record, pattern }) => pattern && (record.forgetFailure || record.check?.pruneFailure))
+        .map(({ id }) => ({
+          severity: "warning",
+          message: `Old backups of ${subjectOf(id)} could not be removed.`,
+          remedies: [seeError],
+          key: id,
+        })),
+  },
+} satisfies ProblemKinds<Cluster>;
+
+const plansByScan = new WeakMap<SwarmFacts, ReadonlyMap<string, BackupPlan>>();
+
+function plansOf(swarm: SwarmFacts): ReadonlyMap<string, BackupPlan> {
+  const read = () => new Map(areBackupsOn(swarm.view) ? backupPlansOf(swarm.view).map((plan) => [plan.id, plan]) : []);
+  return getOrInsert(plansByScan, swarm, read);
+}
+
+function failed(plan: BackupPlan | undefined): Finding | undefined {
+  if (plan?.pattern === undefined || plan.record.failure === undefined) return undefined;
+  return {
+    severity: "warning",
+    message: `The backup of ${subjectOf(plan.id)} failed. ${lastText(plan)}`,
+    remedies: [seeError, `'skep backup run ${plan.id}' to try again now`],
+    sinceMs: millis(plan.record.failure.at),
+  };
+}
+
+function late(plan: BackupPlan | undefined, { nowMs }: SwarmFacts): Finding | undefined {
+  const sinceMs = plan && lateSinceMs(plan.record, plan.pattern, nowMs);
+  if (plan === undefined || sinceMs === undefined) return undefined;
+  const cause = plan.obstacle ? `, because ${plan.obstacle.text}` : "";
+  return {
+    severity: "failure",
+    message: `The backup of ${subjectOf(plan.id)} is late${cause}. ${lastText(plan)}`,
+    remedies: ["'skep backup ls' to see its state"],
+    sinceMs,
+  };
+}
+
+function subjectOf(id: string): string {
+  return id === stateId ? "the swarm's state" : `volume ${id}`;
+}
+
+function lastText({ record: { last } }: BackupPlan): string {
+  return last
+    ? `The last one is from ${timeText(millis(last.at)).slice(0, 16).replace("T", " ")} UTC.`
+    : "It has none yet.";
+}

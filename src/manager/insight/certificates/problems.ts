@@ -1,0 +1,63 @@
+// The kinds of problems of certificates. Each belongs to the service that has the site's shortest path.
+
+import { getOrInsert, groupBy, humanDuration } from "../../../base/index.js";
+import { type CertificateFault, type CertificateState, certificateRemedy } from "../../../model/index.js";
+import { certificateStateOf, type Site, sitesOf } from "../../../store/index.js";
+import type { Finding, ProblemKind, ProblemKinds, SwarmFacts } from "../problems/kind.js";
+import type { ServiceFacts } from "../problems/service-facts.js";
+
+export const certificateKinds = {
+  "certificate-wrong-dns": failureKind("The name of a site does not point at the swarm.", ["dns"]),
+  "certificate-port-closed": failureKind("Port 80 does not answer the challenge for a site's certificate.", ["port"]),
+  "certificate-rate-limited": failureKind("The authority limits the orders for a site.", ["rate-limit"]),
+  "certificate-failed": failureKind(
+    "The authority refuses a site or does not answer, or the secret with a site's certificate is useless.",
+    ["refused", "unreachable", "secret"],
+  ),
+  "certificate-expiring": kindOf("The certificate of a site is near its end, or has ended.", expiryFinding),
+} satisfies ProblemKinds<ServiceFacts>;
+
+type Find = (site: Site, state: CertificateState, nowMs: number) => Finding | undefined;
+
+function failureKind(about: string, faults: readonly CertificateFault[]): ProblemKind<ServiceFacts> {
+  return kindOf(about, ({ name }, { status, failure }, nowMs) => {
+    if (failure === undefined || !faults.includes(failure.fault)) return undefined;
+    const waitMs = (failure.nextAttemptMs ?? 0) - nowMs;
+    const next = waitMs > 0 ? ` Skep tries again in ${humanDuration(waitMs).toLowerCase()}.` : "";
+    return {
+      severity: status === "failed" || status === "expired" ? "failure" : "warning",
+      message: `The site ${name} gets no ${status === "failed" ? "" : "new "}certificate: ${failure.reason}.${next}`,
+      remedies: [failure.remedy],
+    };
+  });
+}
+
+function expiryFinding({ name, secret }: Site, state: CertificateState, nowMs: number): Finding | undefined {
+  const { status, notAfterMs = 0, failure } = state;
+  if (status !== "expiring" && status !== "expired") return undefined;
+  const span = humanDuration(Math.abs(notAfterMs - nowMs)).toLowerCase();
+  const ordered = failure?.remedy ?? "Check the leader's clock, and that 'skep site ls' shows the site on the nodes.";
+  return {
+    severity: status === "expired" ? "failure" : "warning",
+    message: `The certificate of ${name} ${status === "expired" ? `ended ${span} ago` : `ends in ${span}`}.`,
+    remedies: [secret ? certificateRemedy("secret", name, secret) : ordered],
+  };
+}
+
+/** One scan joins the sites once. */
+const sitesByService = new WeakMap<SwarmFacts, ReadonlyMap<string, readonly Site[]>>();
+
+function kindOf(about: string, find: Find): ProblemKind<ServiceFacts> {
+  return {
+    about,
+    find({ service, spec }, swarm) {
+      if (spec.sites === undefined) return undefined;
+      const { view, nowMs } = swarm;
+      const all = getOrInsert(sitesByService, swarm, () => groupBy(sitesOf(view), ({ serviceId }) => serviceId));
+      return (all.get(service.id) ?? []).flatMap((site) => {
+        const finding = site.isTls ? find(site, certificateStateOf(view, site, nowMs), nowMs) : undefined;
+        return finding ? { ...finding, key: site.name } : [];
+      });
+    },
+  };
+}

@@ -1,0 +1,126 @@
+// Explains why a service has not converged. One pass over its rows yields texts and bounded lists.
+
+import { groupBy, millis } from "../../../base/index.js";
+import { type Explanation, encodeScheduledJob, type JobExplanation } from "../../../docker/index.js";
+import type { Service } from "../../../gen/skep/v1/objects.js";
+import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import { explainMigration } from "../../../migration/insight/index.js";
+import {
+  isJob,
+  isScheduled,
+  isWanted,
+  misplacedTraefikLabels,
+  placementConstraints,
+  replicasMax,
+  replicasOf,
+} from "../../../model/index.js";
+import { slotKeyOf, specOf, type View } from "../../../store/index.js";
+import { countTasks, findService, isTaskRunning } from "../../control/index.js";
+import { convergenceOf } from "../convergence.js";
+import { loginHints } from "../images/login-hints.js";
+import { silenceBlocking } from "../mass-failure.js";
+import { modeName, timeText } from "../names.js";
+import { explainClientAddress } from "../networks/client-address.js";
+import { closedPortHints } from "../networks/closed-ports.js";
+import { explainNetworkWarnings } from "../networks/warnings.js";
+import { explainNotes } from "../notes.js";
+import { closedRouteOf } from "../sites/notes.js";
+import { explainData } from "../volumes/data.js";
+import { failedTaskOfUpdate } from "./failed-update.js";
+import { failuresOf } from "./failures.js";
+import { hintsMax, typoHints } from "./help.js";
+import { lackingNodes } from "./lacking.js";
+import { explainUpdate } from "./update.js";
+import { waitsOf } from "./waits.js";
+
+/** `input`: id, name or id prefix. Pure. */
+export function explain(view: View, input: string, nowMs: number): Explanation {
+  const service = findService(view, input);
+  const spec = specOf(view, service);
+  // The tasks of earlier runs say nothing about the present run of a job.
+  const tasks = [...view.table("task").by("service", service.id)].filter(
+    (task) => !isJob(spec) || (task.jobIteration ?? 0) === (service.jobStatus?.iteration ?? 0),
+  );
+  const counts = countTasks(view, service);
+  const { waits, leftOut, hints, blocked } = waitsOf(view, service, tasks, nowMs);
+  const data = explainData(view, service, tasks, nowMs);
+  const dataHints = data?.Volumes.flatMap(({ Problems }) => Problems.flatMap(({ WouldHelp }) => WouldHelp)) ?? [];
+  const clientAddress = explainClientAddress(view, spec, tasks);
+  const update = explainUpdate(service, spec, blocked ?? silenceBlocking(view, tasks, nowMs));
+  const { failures, leftOut: failuresLeftOut } = failuresOf(view, service, groupBy(tasks, slotKeyOf).values(), nowMs);
+  const { State, Reason } = convergenceOf(view, service, nowMs);
+  const Move = explainMigration(view, service);
+  const NetworkWarnings = explainNetworkWarnings(view, spec);
+  const Notes = explainNotes(view, service);
+  const FailedTask = update && failedTaskOfUpdate(view, service, tasks);
+  const pullHints = loginHints(view, [
+    ...failures.filter(({ Recovered }) => !Recovered),
+    ...(FailedTask ? [FailedTask] : []),
+  ]);
+  const Hints = [
+    ...closedPortHints(view, service),
+    closedRouteOf(view, service, nowMs)?.text ?? [],
+    misplacedTraefikLabels(spec) ?? [],
+  ].flat();
+  return {
+    At: timeText(nowMs),
+    ID: service.id,
+    Name: service.name,
+    Mode: modeName(spec),
+    Verdict: { State, ...(Reason && { Reason }) },
+    Running: tasks.filter((task) => isWanted(task) && isTaskRunning(view, task)).length,
+    Desired: counts.desired,
+    ...(isJob(spec) ? { Job: jobOf(service, spec, counts.completed) } : {}),
+    ...(update === undefined ? {} : { Update: { ...update, ...(FailedTask && { FailedTask }) } }),
+    Waits: waits,
+    Failures: failures,
+    Lacking: spec.mode?.$case === "global" ? lackingNodes(view, service, spec, tasks) : [],
+    ...(data && { Data: data }),
+    ...(clientAddress && { ClientAddress: clientAddress }),
+    ...(Move && { Move }),
+    ...(NetworkWarnings.length > 0 && { NetworkWarnings }),
+    ...(Notes.length > 0 && { Notes }),
+    ...(Hints.length > 0 && { Hints }),
+    LeftOut: { Waits: leftOut, Failures: failuresLeftOut },
+    WouldHelp: [
+      ...new Set([
+        ...excessHints(service, spec),
+        ...globalHints(view, service, spec),
+        ...pullHints,
+        ...hints,
+        ...dataHints,
+      ]),
+    ].slice(0, hintsMax),
+  };
+}
+
+/**
+ * An earlier release accepted any number of replicas. The orchestrator makes no tasks for a service that asks for too
+ * many.
+ */
+function excessHints({ name }: Service, spec: ServiceSpec): readonly string[] {
+  const replicas = replicasOf(spec) ?? 0;
+  return replicas <= replicasMax
+    ? []
+    : [`'skep service scale ${name}=${replicasMax}' or less: ${replicas} replicas are too many, so none are added`];
+}
+
+/** A global service with a mistyped constraint has no task that could wait. */
+function globalHints(view: View, { name }: Service, spec: ServiceSpec): readonly string[] {
+  if (spec.mode?.$case !== "global" && spec.mode?.$case !== "globalJob") return [];
+  const subject = { serviceName: name, constraints: spec.task?.placement?.constraints ?? [] };
+  return typoHints(view, placementConstraints(spec), subject).texts;
+}
+
+function jobOf(service: Service, spec: ServiceSpec, completed: number): JobExplanation {
+  const total = spec.mode?.$case === "replicatedJob" ? spec.mode.value.totalCompletions : undefined;
+  return {
+    Iteration: service.jobStatus?.iteration ?? 0,
+    Completed: completed,
+    ...(isScheduled(service) && { Schedule: encodeScheduledJob(service) }),
+    ...(total === undefined ? {} : { Total: total }),
+    ...(service.jobStatus?.lastExecution === undefined
+      ? {}
+      : { LastStarted: timeText(millis(service.jobStatus.lastExecution)) }),
+  };
+}

@@ -1,0 +1,45 @@
+// Finds the task that made an update fail. It is not among a service's failures once an older task runs in its slot.
+
+import { millis } from "../../../base/index.js";
+import type { UpdateExplanation } from "../../../docker/index.js";
+import { type Service, type Task, TaskState, UpdateState } from "../../../gen/skep/v1/objects.js";
+import { isTerminal, stateOf, statusAtMs } from "../../../model/index.js";
+import type { View } from "../../../store/index.js";
+import { hostname, slotName } from "../names.js";
+
+export function failedTaskOfUpdate(
+  view: View,
+  service: Service,
+  tasks: readonly Task[],
+): UpdateExplanation["FailedTask"] {
+  const [first] = tasks
+    .filter((task) => hasEndedByItself(task) && isOfFailedUpdate(service, task))
+    .sort((a, b) => statusAtMs(b) - statusAtMs(a));
+  if (first === undefined) return undefined;
+  return {
+    Task: slotName(view, service.name, first),
+    TaskID: first.id,
+    Node: hostname(view, first.nodeId),
+    Error: first.status?.err || (stateOf(first) === TaskState.COMPLETE ? "it exited with 0" : "no reason given"),
+  };
+}
+
+function hasEndedByItself(task: Task): boolean {
+  const state = stateOf(task);
+  // An unhealthy canary is told to stop, and keeps its error.
+  if (state === TaskState.SHUTDOWN) return Boolean(task.status?.err);
+  return isTerminal(state) && state < TaskState.REMOVE;
+}
+
+function isOfFailedUpdate({ updateStatus: status, revision, lastRevision }: Service, task: Task): boolean {
+  switch (status?.state) {
+    case UpdateState.PAUSED:
+    case UpdateState.ROLLBACK_PAUSED:
+      return status.failed > 0 && task.revision === revision && statusAtMs(task) >= millis(status.startedAt);
+    case UpdateState.ROLLBACK_STARTED:
+    case UpdateState.ROLLBACK_COMPLETED:
+      return task.revision === lastRevision && lastRevision !== revision;
+    default:
+      return false;
+  }
+}

@@ -1,0 +1,119 @@
+// The slots whose tasks fail and are restarted, or were given up: the last error, the time of the next try, the tries
+// left.
+
+import { millis, sortableMs } from "../../../base/index.js";
+import type { ExplainedFailure } from "../../../docker/index.js";
+import { type Service, type Task, TaskState, UpdateState } from "../../../gen/skep/v1/objects.js";
+import {
+  effectiveRestartPolicy,
+  hasFailed,
+  isActive,
+  isTerminal,
+  isWanted,
+  mayRestart,
+  serviceRestartPolicy,
+  stateOf,
+  statusAtMs,
+  wasCutShort,
+} from "../../../model/index.js";
+import { taskSpecOf, type View } from "../../../store/index.js";
+import { compareNatural, hostname, slotName, timeText } from "../names.js";
+
+/** Slots listed; further ones are only counted. */
+export const failuresMax = 20;
+/**
+ * A task that has run for this long counts as healthy, and earlier failures are not shown. The restart delay starts
+ * again then, too.
+ */
+const recoveredAfterMs = 5 * 60_000;
+
+export interface Failures {
+  readonly failures: readonly ExplainedFailure[];
+  readonly leftOut: number;
+}
+
+/** `bySlot`: all tasks of each slot. */
+export function failuresOf(view: View, service: Service, bySlot: Iterable<readonly Task[]>, nowMs: number): Failures {
+  const all = [...bySlot].flatMap((tasks) => failureOf(view, service, tasks, nowMs) ?? []);
+  const failures = all.sort((a, b) => compareNatural(a.Task, b.Task));
+  return { failures: failures.slice(0, failuresMax), leftOut: Math.max(0, failures.length - failuresMax) };
+}
+
+function failureOf(view: View, service: Service, tasks: readonly Task[], nowMs: number): ExplainedFailure | undefined {
+  // A job's slot is done once any of its attempts has completed.
+  if (tasks.some((task) => task.jobIteration !== undefined && stateOf(task) === TaskState.COMPLETE)) return undefined;
+  const isCutShort = (task: Task): boolean =>
+    task.jobIteration !== undefined && wasCutShort(task, taskSpecOf(view, task));
+  const ended = [...currentFailures(service, tasks, nowMs), ...tasks.filter(isCutShort)];
+  const last = ended.at(-1);
+  if (last === undefined) return undefined;
+  const next = tasks.find((task) => isActive(task) && !isTerminal(stateOf(task)));
+  if (next === undefined ? !isNewest(last, tasks, nowMs) : hasRecovered(next, last, nowMs)) return undefined;
+  // A task that ended while it was delayed is replaced when its own delay is over.
+  const pending =
+    next ?? tasks.find((task) => isWanted(task) && mayRestart(serviceRestartPolicy(taskSpecOf(view, task)), task));
+  const notBeforeMs = pending && stateOf(pending) !== TaskState.RUNNING ? millis(pending.restart?.notBefore) : 0;
+  const attemptsLeft = pending && attemptsLeftOf(view, pending);
+  const count = Math.max(ended.length, (last.earlierFailures ?? 0) + 1);
+  const exitCode = last.status?.container?.exitCode ?? 0;
+  return {
+    Task: slotName(view, service.name, last),
+    TaskID: last.id,
+    Node: hostname(view, last.nodeId),
+    State: stateOf(last) === TaskState.REJECTED ? "rejected" : "failed",
+    Error: last.status?.err || last.stopReason || last.status?.message || "no reason given",
+    ...(exitCode === 0 ? {} : { ExitCode: exitCode }),
+    At: timeText(statusAtMs(last)),
+    Ended: count,
+    ...(notBeforeMs > nowMs ? { NextAt: timeText(notBeforeMs) } : {}),
+    ...(attemptsLeft === undefined ? {} : { AttemptsLeft: attemptsLeft }),
+    GivenUp: pending === undefined,
+    ...(count === 1 && next && replacementStarted(next, last, tasks, nowMs) && { Recovered: true }),
+  };
+}
+
+const forwardStates: readonly UpdateState[] = [UpdateState.UPDATING, UpdateState.PAUSED, UpdateState.COMPLETED];
+
+/**
+ * The failed tasks, oldest first. A failure from before an update says nothing about that update. So it counts only
+ * while the slot has neither a running task nor a task with the new spec.
+ */
+function currentFailures({ updateStatus, revision }: Service, tasks: readonly Task[], nowMs: number): readonly Task[] {
+  const failed = tasks.filter(hasFailed).sort((a, b) => changedMs(a, nowMs) - changedMs(b, nowMs));
+  // A rollback starts after the failures that explain it.
+  if (updateStatus === undefined || !forwardStates.includes(updateStatus.state)) return failed;
+  const hasMovedOn = tasks.some((task) => task.revision === revision || stateOf(task) === TaskState.RUNNING);
+  const isEarlier = (task: Task): boolean =>
+    task.revision !== revision && changedMs(task, nowMs) < sortableMs(millis(updateStatus.startedAt), nowMs);
+  return hasMovedOn ? failed.filter((task) => !isEarlier(task)) : failed;
+}
+
+/** Whether the task after the failed one runs, or ran until a drain or the loss of its node moved it. */
+function replacementStarted(next: Task, last: Task, tasks: readonly Task[], nowMs: number): boolean {
+  const wasMoved = (task: Task): boolean =>
+    !isWanted(task) && task.revision === next.revision && changedMs(task, nowMs) > changedMs(last, nowMs);
+  return stateOf(next) === TaskState.RUNNING || tasks.some(wasMoved);
+}
+
+/** Whether no task followed, and this one stays as history instead of being removed. */
+function isNewest(last: Task, tasks: readonly Task[], nowMs: number): boolean {
+  return (
+    last.desiredState < TaskState.REMOVE && tasks.every((task) => changedMs(task, nowMs) <= changedMs(last, nowMs))
+  );
+}
+
+/** Whether the next task has run long enough, or replaces a failed one of an older spec. */
+function hasRecovered(next: Task, last: Task, nowMs: number): boolean {
+  if (stateOf(next) !== TaskState.RUNNING) return false;
+  return nowMs - changedMs(next, nowMs) >= recoveredAfterMs || next.revision !== last.revision;
+}
+
+/** The time of the task's status, also if the clock was set back since then. */
+function changedMs(task: Task, nowMs: number): number {
+  return sortableMs(statusAtMs(task), nowMs);
+}
+
+function attemptsLeftOf(view: View, next: Task): number | undefined {
+  const { maxAttempts } = effectiveRestartPolicy(taskSpecOf(view, next).task?.restart);
+  return maxAttempts === 0 ? undefined : Math.max(0, maxAttempts - (next.restart?.starts.length ?? 0));
+}

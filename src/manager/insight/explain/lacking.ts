@@ -1,0 +1,52 @@
+// For a global service: the nodes without a task of it, and the reasons.
+
+import { append } from "../../../base/index.js";
+import type { LackingNodes } from "../../../docker/index.js";
+import type { Service, Task } from "../../../gen/skep/v1/objects.js";
+import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import { isActive, nodeName } from "../../../model/index.js";
+import {
+  firstFilterFailure,
+  type Needs,
+  nodeInfoOf,
+  type PlacementRequest,
+  placementRequest,
+} from "../../../scheduler/index.js";
+import type { View } from "../../../store/index.js";
+import { compareNatural } from "../names.js";
+
+/** The maximum number of nodes named for each reason, and the most reasons. */
+export const lackingNamesMax = 20;
+const reasonsMax = 20;
+
+export function lackingNodes(
+  view: View,
+  service: Service,
+  spec: ServiceSpec,
+  tasks: readonly Task[],
+): readonly LackingNodes[] {
+  const served = new Set(tasks.filter((task) => isActive(task)).map(({ nodeId }) => nodeId));
+  const request = withoutResourceNeeds(placementRequest(view, service.id, spec, []));
+  const known = new Map<string, Needs>();
+  const byReason = new Map<string, string[]>();
+  for (const node of view.table("node").all()) {
+    if (served.has(node.id)) continue;
+    const reason =
+      firstFilterFailure(request, nodeInfoOf(view, node, known))?.detail ??
+      "its task was not made yet, or ended and is not restarted";
+    append(byReason, reason, nodeName(node));
+  }
+  return [...byReason].slice(0, reasonsMax).map(([reason, names]) => ({
+    Reason: reason,
+    Nodes: names.sort(compareNatural).slice(0, lackingNamesMax),
+    NodeCount: names.length,
+  }));
+}
+
+/**
+ * The node's properties decide whether it gets a task at all. If only free resources are missing, the task exists and
+ * waits for them.
+ */
+function withoutResourceNeeds({ serviceId, needs }: PlacementRequest): PlacementRequest {
+  return { serviceId, needs: { ...needs, cpus: 0, memory: 0, generic: [], hostPorts: [], maxReplicas: 0 } };
+}

@@ -1,0 +1,135 @@
+// The last output of tasks that fail, or that do not become healthy. It is read from their nodes for each request, and
+// is never stored or logged, because it may hold secrets.
+
+import { messageOf } from "../../../base/index.js";
+import type { Explanation, TaskOutput } from "../../../docker/index.js";
+import type { LogLine, LogReadOptions } from "../../../gen/skep/v1/logs.js";
+import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
+import { isWanted, type LogPart, shownState, stateOf, statusAtMs } from "../../../model/index.js";
+import { taskSpecOf, type View } from "../../../store/index.js";
+import { bySlot, hostname, slotName } from "../names.js";
+
+/** @limit Logs and boards: tasks whose output `service explain` shows */
+export const outputTasksMax = 3;
+/** @limit Logs and boards: lines of each log and healthcheck in `service explain` */
+export const outputLinesMax = 40;
+/** @limit Logs and boards: log lines that `service explain` reads, before it shortens stack traces */
+const readLinesMax = 400;
+/** The frames of a stack trace that stay. A long trace would push its error out of the last lines. */
+const framesMax = 3;
+/** @limit Logs and boards: characters in each line of output in `service explain` */
+export const outputLineMax = 300;
+/** A shorter line of a secret would match ordinary words. */
+const maskedLengthMin = 4;
+/**
+ * The most lines of one secret that are masked.
+ * @limit Logs and boards: lines of each secret that `service explain` masks
+ */
+export const maskedLinesMax = 200;
+
+export type ReadLogs = (taskId: string, options: LogReadOptions) => AsyncIterable<LogPart>;
+
+export async function outputsOf(view: View, explanation: Explanation, read: ReadLogs): Promise<readonly TaskOutput[]> {
+  const outputs = await Promise.all(
+    tasksToSample(view, explanation).map((task) => outputOf(view, explanation, task, read)),
+  );
+  return outputs.filter(({ Healthcheck, Log, Missing }) => Healthcheck ?? Missing ?? Log.length > 0);
+}
+
+/** Failed tasks come first, and among them one task for each error. */
+function tasksToSample(view: View, { ID, Failures, Update, Verdict }: Explanation): readonly Task[] {
+  const tasks = [...view.table("task").by("service", ID)].filter(({ status }) => status?.container?.containerId);
+  const failed = tasks.filter((task) => stateOf(task) === TaskState.FAILED);
+  const listed = Failures.flatMap(({ TaskID }) => failed.find(({ id }) => id === TaskID) ?? []);
+  const distinct = listed.filter((task) => listed.find((each) => each.status?.err === task.status?.err) === task);
+  if (distinct.length > 0) return distinct.slice(0, outputTasksMax);
+  const ofUpdate = tasks.find(({ id }) => id === Update?.FailedTask?.TaskID);
+  if (ofUpdate !== undefined) return [ofUpdate];
+  // A program that keeps exiting with 0 may say why.
+  const exited = Verdict?.Reason === "restarting" ? tasks.filter((task) => stateOf(task) === TaskState.COMPLETE) : [];
+  if (exited.length > 0) return exited.sort((a, b) => statusAtMs(b) - statusAtMs(a)).slice(0, 1);
+  const starting = tasks.filter((task) => isWanted(task) && shownState(task) === TaskState.STARTING);
+  return starting.sort(bySlot).slice(0, 1);
+}
+
+async function outputOf(view: View, { Name }: Explanation, task: Task, read: ReadLogs): Promise<TaskOutput> {
+  const named = { Task: slotName(view, Name, task), TaskID: task.id, Node: hostname(view, task.nodeId) };
+  const secrets = secretsOf(view, task);
+  const shown = (line: string): string => truncate(masked(line, secrets));
+  const { log, check, missing } = await lastLines(task.id, read);
+  const Output = lineText(check).split("\n").filter(Boolean).slice(-outputLinesMax).map(shown);
+  return {
+    ...named,
+    ...(check && { Healthcheck: { ExitCode: check.healthcheckExitCode ?? 0, Output } }),
+    Log: withShortTraces(log.map(lineText)).slice(-outputLinesMax).map(shown),
+    ...(missing !== undefined && { Missing: missing }),
+  };
+}
+
+interface LastLines {
+  log: readonly LogLine[];
+  check?: LogLine;
+  missing?: string;
+}
+
+async function lastLines(taskId: string, read: ReadLogs): Promise<LastLines> {
+  const options = { follow: false, tail: readLinesMax, since: "", stdout: true, stderr: true, healthcheck: true };
+  const found: LastLines = { log: [] };
+  try {
+    for await (const part of read(taskId, options)) {
+      if (part.kind === "incomplete") found.missing = part.text;
+      for (const { content } of part.kind === "lines" ? part.lines : []) {
+        if (content.$case !== "line") continue;
+        if (content.line.healthcheckExitCode === undefined)
+          found.log = [...found.log, content.line].slice(-readLinesMax);
+        else found.check = content.line;
+      }
+    }
+  } catch (error) {
+    found.missing = messageOf(error);
+  }
+  return found;
+}
+
+/** The frames of Node, Java and .NET, of Ruby, and of PHP. They follow their error. */
+const frame = /^(?:\s+at |\s+from \S+:\d+|#\d+ )/;
+
+function withShortTraces(lines: readonly string[]): readonly string[] {
+  const kept: string[] = [];
+  let frames = 0;
+  for (const line of lines) {
+    frames = frame.test(line) ? frames + 1 : 0;
+    if (frames <= framesMax + 1) kept.push(line);
+    else kept[kept.length - 1] = `    … ${frames - framesMax} more frames`;
+  }
+  return kept;
+}
+
+function lineText(line: LogLine | undefined): string {
+  return new TextDecoder().decode(line?.data);
+}
+
+/** Each line of the task's secrets, and the value in a line like `KEY=value`. Long texts come first. */
+function secretsOf(view: View, task: Task): readonly string[] {
+  const lines = (taskSpecOf(view, task).task?.container?.secrets ?? []).flatMap(({ id }) =>
+    new TextDecoder().decode(view.table("secret").get(id)?.spec?.data).split("\n", maskedLinesMax),
+  );
+  const values = lines.map((line) =>
+    line
+      .slice(line.search(/[=:]/) + 1)
+      .trim()
+      .replace(/^["']|["']?,?$/g, ""),
+  );
+  return [...new Set([...lines.map((line) => line.trim()), ...values])]
+    .filter(({ length }) => length >= maskedLengthMin)
+    .sort((a, b) => b.length - a.length);
+}
+
+/** This comes before the cut, so that no beginning of a secret stays. */
+function masked(line: string, secrets: readonly string[]): string {
+  return secrets.reduce((text, secret) => text.replaceAll(secret, "***"), line.trimEnd());
+}
+
+function truncate(line: string): string {
+  return line.length > outputLineMax ? `${line.slice(0, outputLineMax)}…` : line;
+}

@@ -1,0 +1,49 @@
+// The kinds of problems of the stored image that a service runs.
+
+import { millis } from "../../../base/index.js";
+import type { Image } from "../../../gen/skep/v1/images.js";
+import { stackOf } from "../../../model/index.js";
+import { imageIdOf, type View } from "../../../store/index.js";
+import type { ProblemKinds } from "../problems/kind.js";
+import type { ServiceFacts } from "../problems/service-facts.js";
+
+export const imageKinds = {
+  "image-lost": {
+    about: "No manager has the stored image of a service, so only nodes that have pulled it can start its tasks.",
+    find({ service, spec }, { view }) {
+      const image = imageOf(view, spec);
+      if (image === undefined || image.holders.length > 0) return undefined;
+      const stack = stackOf(spec);
+      const isSaved = image.backupSnapshot !== "" && view.cluster?.backups !== undefined;
+      return {
+        severity: "failure",
+        message: `No manager has the image of service ${service.name}. Nodes that lack it cannot start its tasks.${isSaved ? " The leader tries to fetch it from the backup target." : ""}`,
+        remedies: [
+          stack === undefined
+            ? "'skep image push' the image again"
+            : `deploy again: 'skep stack deploy ${stack}' in the folder with its sources`,
+          "'skep image ls'",
+        ],
+        sinceMs: millis(image.meta?.updatedAt),
+      };
+    },
+  },
+  "image-not-copied": {
+    about: "A manager cannot store its copy of a service's image.",
+    find({ service, spec }, { view }) {
+      const image = imageOf(view, spec);
+      if (image === undefined || image.holders.length === 0) return undefined;
+      return Object.entries(image.faults).map(([nodeId, fault]) => ({
+        key: nodeId,
+        severity: "warning",
+        message: `The manager ${view.table("node").get(nodeId)?.description?.hostname ?? nodeId} lacks the image of service ${service.name}: ${fault}.`,
+        remedies: ["'skep image prune' if its disk is full", "'skep image ls'"],
+      }));
+    },
+  },
+} satisfies ProblemKinds<ServiceFacts>;
+
+function imageOf(view: View, spec: ServiceFacts["spec"]): Image | undefined {
+  const id = imageIdOf(spec);
+  return id === undefined ? undefined : view.table("image").get(id);
+}

@@ -1,0 +1,48 @@
+// Says which address the tasks see, for a service that asks to keep the address of its clients.
+
+import { listSome } from "../../../base/index.js";
+import { type Network, type Node, NodeState, type Task } from "../../../gen/skep/v1/objects.js";
+import { PublishMode, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import { byDefaultRoute, hasLegacyBridge, isWanted, keepsClientAddress, nodeName } from "../../../model/index.js";
+import { ingressOf, type View } from "../../../store/index.js";
+import { compareNatural } from "../names.js";
+
+const namesMax = 10;
+const notKept = "The client's address is not kept";
+
+/** Whole sentences. Undefined: the service does not have the label. */
+export function explainClientAddress(view: View, spec: ServiceSpec, tasks: readonly Task[]): string | undefined {
+  if (!keepsClientAddress(spec)) return undefined;
+  const ingress = ingressOf(view);
+  if (!ingress || !spec.endpoint?.ports.some(({ publishMode }) => publishMode === PublishMode.INGRESS)) {
+    return "The label skep.client-address has no effect, because the routing mesh has no port of this service.";
+  }
+  const networks = spec.task?.networks.flatMap(({ target }) => view.table("network").get(target) ?? []) ?? [];
+  const local = networks.find((network) => !network.spec);
+  if (local) return `${notKept}, because replies could leave through the ${local.driver} network ${local.name}.`;
+  const [route = ingress] = networks.toSorted((a, b) => byDefaultRoute(candidateOf(a), candidateOf(b)));
+  if (route.spec?.internal) return `${notKept}, because internal networks give the tasks no route to the client.`;
+  const members = [...view.table("address").by("network", ingress.id)].flatMap(({ owner }) =>
+    owner?.$case === "nodeId" ? owner.value : [],
+  );
+  const old = legacyNodes(view, members, ingress);
+  if (old) return `${notKept}, because the ingress network has an old bridge on ${old}. ${remedy}`;
+  const homes = tasks.filter(isWanted).map(({ nodeId }) => nodeId);
+  const some = legacyNodes(view, homes, route);
+  if (some) return `${notKept} for tasks on ${some}, where the network ${route.name} has an old bridge. ${remedy}`;
+  return "The client's address is kept, except for clients on localhost, over IPv6, or within an overlay subnet.";
+}
+
+const remedy = "Upgrade Skep there, and drain a node that still has the bridge.";
+
+function candidateOf({ name, spec, allocation }: Network) {
+  return { name, internal: spec?.internal ?? false, subnet6: allocation?.subnet6 };
+}
+
+/** `h1, h2 and 7 more`, or "" if no node that is up has a legacy bridge for the network. */
+function legacyNodes(view: View, nodeIds: readonly string[], network: Network): string {
+  const isLegacy = (node: Node): boolean => node.status?.state !== NodeState.DOWN && hasLegacyBridge(node, network.id);
+  const nodes = [...new Set(nodeIds)].flatMap((id) => view.table("node").get(id) ?? []);
+  const names = nodes.filter(isLegacy).map(nodeName).sort(compareNatural);
+  return listSome(names, namesMax);
+}

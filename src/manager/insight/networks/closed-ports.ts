@@ -1,0 +1,50 @@
+// Names the published ports on which the running tasks of a service do not listen.
+
+import { groupBy, listSome } from "../../../base/index.js";
+import { type Service, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
+import { isActive, stateOf } from "../../../model/index.js";
+import { taskSpecOf, type View } from "../../../store/index.js";
+import { bySlot, slotName } from "../names.js";
+
+/** @limit Logs and boards: hints about closed ports, and the tasks that each names */
+const listedMax = 3;
+
+/** Whole sentences. Tasks with the same sockets share a hint. */
+export function closedPortHints(
+  view: View,
+  service: Service,
+  among: Iterable<Task> = view.table("task").by("service", service.id),
+): readonly string[] {
+  const tasks = [...among].filter(
+    (task) => closedPortsOf(task) && isActive(task) && stateOf(task) === TaskState.RUNNING,
+  );
+  const groups = groupBy(tasks.sort(bySlot), (task) => JSON.stringify(closedPortsOf(task)));
+  return [...groups.values()].slice(0, listedMax).map((group) => {
+    const names = group.slice(0, listedMax).map((task) => slotName(view, service.name, task));
+    const { ports = [], listening = [] } = closedPortsOf(group[0]) ?? {};
+    const subject = `${listSome(names, listedMax, group.length)} ${group.length === 1 ? "does" : "do"}`;
+    return `${subject} not answer on the published target port ${ports.join(", ")}. ${closedPortRemedy(ports, listening)}`;
+  });
+}
+
+/**
+ * Whether the task serves none of its published ports, but listens elsewhere. A program may leave one of its ports
+ * unused, and a task without any socket may forward its ports in the kernel.
+ */
+export function listensElsewhere(view: View, task: Task): boolean {
+  const closed = closedPortsOf(task);
+  if (!closed?.listening.length) return false;
+  const published = taskSpecOf(view, task).endpoint?.ports ?? [];
+  return closed.ports.length >= new Set(published.map(({ targetPort, protocol }) => `${targetPort} ${protocol}`)).size;
+}
+
+function closedPortsOf(task: Task | undefined) {
+  return task?.status?.container?.closedPorts;
+}
+
+export function closedPortRemedy(ports: readonly string[], listening: readonly string[]): string {
+  const loopback = listening.filter((socket) => ports.some((port) => socket.endsWith(`:${port}`)));
+  if (loopback.length > 0) return `The program listens only on ${loopback.join(", ")}: make it listen on 0.0.0.0.`;
+  if (listening.length > 0) return `The program listens on ${listening.join(", ")}: check the target port.`;
+  return "The program listens on no port yet. If it starts slowly, give it a healthcheck.";
+}

@@ -1,0 +1,54 @@
+// Finds the network warnings that concern a service: those of the nodes in its overlay networks.
+
+import { groupBy, listSome } from "../../../base/index.js";
+import type { ExplainedNetworkWarning } from "../../../docker/index.js";
+import type { Node, Service } from "../../../gen/skep/v1/objects.js";
+import { PortProtocol, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import { conflictingPortIn, networkWarnings, nodeName } from "../../../model/index.js";
+import { networkIdsOf, type View } from "../../../store/index.js";
+import { compareNatural } from "../names.js";
+
+/**
+ * The maximum number of nodes in one explanation.
+ * @limit Networks: nodes with network warnings in one explanation
+ */
+const nodesMax = 10;
+
+/** The nodes with the most warnings come first, because a node that is cut off has a warning for each peer. */
+export function explainNetworkWarnings(view: View, spec: ServiceSpec): readonly ExplainedNetworkWarning[] {
+  const addresses = view.table("address");
+  const networkIds = new Set(networkIdsOf(view, spec));
+  if (networkIds.size === 0) return [];
+  return [...view.table("node").all()]
+    .filter((node) => sharedWarnings(node).length > 0)
+    .filter(({ id }) => [...addresses.by("owner", id)].some(({ networkId }) => networkIds.has(networkId)))
+    .map((node) => ({ Node: nodeName(node), Warnings: sharedWarnings(node) }))
+    .sort((a, b) => b.Warnings.length - a.Warnings.length || compareNatural(a.Node, b.Node))
+    .slice(0, nodesMax);
+}
+
+/** A port conflict concerns only the port's service, whose explanation has it as a problem. */
+function sharedWarnings(node: Node): readonly string[] {
+  return networkWarnings(node).filter((warning) => conflictingPortIn(warning) === undefined);
+}
+
+/** Such as `8080/tcp`. */
+export function publishedPortsOf({ endpoint }: Service): readonly string[] {
+  return (endpoint?.ports ?? [])
+    .filter(({ protocol }) => protocol !== PortProtocol.SCTP)
+    .map(({ publishedPort, protocol }) => `${publishedPort}/${protocol === PortProtocol.UDP ? "udp" : "tcp"}`);
+}
+
+/** A sentence for each port of the service whose clients reach another program on some nodes. */
+export function portConflictWarnings(view: View, service: Service): readonly string[] {
+  const { name } = service;
+  const ports = new Set(publishedPortsOf(service));
+  if (ports.size === 0) return [];
+  const conflicts = [...view.table("node").all()].flatMap((node) =>
+    networkWarnings(node).map((warning) => ({ port: conflictingPortIn(warning) ?? "", node: nodeName(node) })),
+  );
+  return [...groupBy(conflicts, ({ port }) => port)].flatMap(([port, all]) => {
+    const nodes = listSome([...new Set(all.map(({ node }) => node))].sort(compareNatural), nodesMax);
+    return ports.has(port) ? `On ${nodes}, another program holds port ${port}. Its clients do not reach ${name}.` : [];
+  });
+}

@@ -1,0 +1,13 @@
+// What `plan` says about autoscaling.
+
+import type { Service } from "../../../gen/skep/v1/objects.js";
+import { autoscalingOf, type Note, replicasOf } from "../../../model/index.js";
+import { specOf, type View } from "../../../store/index.js";
+
+export function autoscaleForecast(view: View, service: Service): Note | undefined {
+  const spec = specOf(view, service);
+  const policy = autoscalingOf(spec);
+  if (policy === undefined) return undefined;
+  const message = `The load sets the replicas between ${policy.min} and ${policy.max}, starting from ${replicasOf(spec)}.`;
+  return { feature: "autoscale", kind: "action", reason: "planned", message };
+}

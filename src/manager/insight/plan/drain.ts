@@ -1,0 +1,97 @@
+// Tells where the tasks of a node and their data would go if the node were drained, or changed in another way.
+
+import type { DrainedService, DrainPlan } from "../../../docker/index.js";
+import type { Node, Service, Task } from "../../../gen/skep/v1/objects.js";
+import { NodeAvailability, type NodeSpec } from "../../../gen/skep/v1/specs.js";
+import { isOnlyAttempt, isOnNode, isWanted } from "../../../model/index.js";
+import { buildNodeSetInSteps, type NodeSet, planPlacement } from "../../../scheduler/index.js";
+import { specOf, taskSpecOf, type View } from "../../../store/index.js";
+import type { Control } from "../../control/index.js";
+import { rejections } from "../../orchestrator/index.js";
+import { noFacts } from "../../volumes/mover/index.js";
+import { compareNatural } from "../names.js";
+import { isUnplaced, placedMax, tasksToPlace } from "../trial.js";
+import { DataPlanner } from "../volumes/plan-steps.js";
+import { countByNode } from "./placing.js";
+import { inTurns, type Turn } from "./plan.js";
+
+export interface NodeRequest {
+  /** An id, a hostname or an id prefix. */
+  readonly node: string;
+  readonly spec: NodeSpec;
+}
+
+/** Refuses what the change itself would refuse. */
+export async function planNode(
+  control: Control,
+  request: NodeRequest,
+  nowMs: number,
+  turn: Turn,
+  facts = noFacts,
+): Promise<DrainPlan> {
+  const nodes = await inTurns(buildNodeSetInSteps(control.view, nowMs), turn);
+  const { draft, node } = control.nodes.dryRun(request.node, request.spec);
+  // The role follows a moment later, and constraints can name it.
+  const changed = { ...node, role: request.spec.desiredRole };
+  draft.put("node", changed);
+  nodes.put(changed);
+  const all = evictedTasks(draft, changed);
+  const tried = all.slice(0, placedMax);
+  const services = [...new Set(tried.map(({ serviceId }) => serviceId))]
+    .flatMap((id) => draft.table("service").get(id) ?? [])
+    .sort((a, b) => compareNatural(a.name, b.name));
+  const tasksOf = ({ id }: Service): readonly Task[] => tried.filter(({ serviceId }) => serviceId === id);
+  const data = new DataPlanner(draft, facts);
+  const Services = services.map((service) =>
+    planDrainedService(draft, service, tasksOf(service), { nodes, nowMs, data }),
+  );
+  const hasData = [...draft.table("volume").by("home", node.id)].length > 0;
+  for (const service of hasData ? [...draft.table("service").all()] : [])
+    data.moveIdle(service, specOf(draft, service), node.id);
+  return {
+    Services,
+    LeftOut: all.length - tried.length,
+    ...data.planned,
+  };
+}
+
+function evictedTasks(view: View, node: Node): readonly Task[] {
+  const tasks = [...view.table("task").by("node", node.id)].filter((task) => isWanted(task) && isOnNode(task));
+  if (node.spec?.availability === NodeAvailability.DRAIN) return tasks;
+  const placed = tasks.flatMap((task) => {
+    const service = view.table("service").get(task.serviceId);
+    return service ? { task, taskSpec: taskSpecOf(view, task), current: specOf(view, service) } : [];
+  });
+  return rejections(node, placed).map(({ task }) => task);
+}
+
+function planDrainedService(
+  view: View,
+  service: Service,
+  tasks: readonly Task[],
+  { data, ...where }: { readonly nodes: NodeSet; readonly nowMs: number; readonly data: DataPlanner },
+): DrainedService {
+  const spec = specOf(view, service);
+  const ends = (task: Task): boolean => task.slot === 0 || isOnlyAttempt(task, taskSpecOf(view, task));
+  const stopped = tasks.filter(ends);
+  const moved = data.move(
+    service,
+    spec,
+    tasks.filter((task) => !ends(task)),
+  );
+  const replacements = tasksToPlace(view, { service, spec }, moved);
+  const placements = planPlacement(view, replacements, {
+    ...where,
+    leaving: [...stopped, ...moved].map(({ id }) => id),
+  });
+  data.placed(replacements, placements);
+  const unplaced = placements.filter(isUnplaced);
+  return {
+    Name: service.name,
+    Stopped: stopped.length,
+    ...(stopped.some(({ slot }) => slot > 0) && { RunsAtMostOnce: true }),
+    Placed: countByNode(view, placements),
+    Unplaced: unplaced.length,
+    Reason: unplaced[0]?.reason,
+  };
+}

@@ -1,0 +1,141 @@
+// Tells what a create or an update would do, by trying it on a draft. Control checks the request and writes it there,
+// the orchestrator handles the service, and the scheduler says where its tasks would go. The draft is thrown away.
+
+import type { Planned } from "../../../docker/index.js";
+import type { Service } from "../../../gen/skep/v1/objects.js";
+import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import { isJob, isWanted, specWarnings } from "../../../model/index.js";
+import { buildNodeSetInSteps, type NodeSet } from "../../../scheduler/index.js";
+import { specOf, type Transaction, type View } from "../../../store/index.js";
+import type { Control, ServiceRequest } from "../../control/index.js";
+import { dryRun } from "../../orchestrator/index.js";
+import { type MoveFacts, noFacts } from "../../volumes/mover/index.js";
+import { adminSocketWarnings } from "../access.js";
+import { diskPressureWarnings, diskWaitWarnings } from "../disk-waits.js";
+import { modeName } from "../names.js";
+import { plannedNotes } from "../notes.js";
+import { type ServiceChange } from "../trial.js";
+import { anonymousPlanWarnings } from "../volumes/anonymous.js";
+import { planPlacements } from "./placing.js";
+import { rolloutOf } from "./rollout.js";
+import { diffTasks } from "./tasks-between.js";
+
+/** Resolves once other work had its turn. */
+export type Turn = () => Promise<void>;
+
+/**
+ * Refuses what the change itself would refuse. With many tasks it works in turns, so that other work need not wait.
+ */
+export async function plan(
+  control: Control,
+  request: ServiceRequest,
+  nowMs: number,
+  turn: Turn,
+  facts = noFacts,
+): Promise<Planned> {
+  const before = control.view;
+  control.services.dryRun(request, () => undefined);
+  const nodes = await inTurns(buildNodeSetInSteps(before, nowMs), turn);
+  // The draft is an overlay on the applied state. Changes committed between two turns show in the draft, as they would
+  // in the real update.
+  const { draft, id } = control.services.dryRun(request, (draft, id) => ({ draft, id }));
+  const change = await inTurns(draftChange(before, draft, id, nowMs), turn);
+  return inTurns(planChange(request, { before, nodes, nowMs, facts }, draft, change), turn);
+}
+
+export async function inTurns<T>(steps: Generator<void, T>, turn: Turn): Promise<T> {
+  for (;;) {
+    const { done, value } = steps.next();
+    if (done) return value;
+    await turn();
+  }
+}
+
+export interface PlanInputs {
+  readonly before: View;
+  readonly nodes: NodeSet;
+  readonly nowMs: number;
+  readonly facts: MoveFacts;
+}
+
+/** Lets the orchestrator handle a service that control has written to the draft. */
+export function* draftChange(
+  before: View,
+  draft: Transaction,
+  id: string,
+  nowMs: number,
+): Generator<void, ServiceChange> {
+  const service = serviceIn(draft, id);
+  const spec = specOf(draft, service);
+  yield* simulateReconcile(draft, service, spec, nowMs);
+  const diff = diffTasks(before, draft, service);
+  yield;
+  return { service, spec, diff };
+}
+
+/** Afterwards `nodes` have the new tasks in place of the old tasks. */
+export function* planChange(
+  request: ServiceRequest,
+  { before, nodes, nowMs, facts }: PlanInputs,
+  draft: Transaction,
+  { service, spec, diff }: ServiceChange,
+): Generator<void, Planned> {
+  const previous = before.table("service").get(service.id);
+  const rollout = diff.replaced.length === 0 ? undefined : rolloutOf(draft, service, spec, diff);
+  const places = yield* planPlacements(draft, { service, spec, diff }, nodes, nowMs, facts);
+  const Notes = plannedNotes(draft, service, nowMs);
+  return {
+    before: previous && specOf(before, previous),
+    after: spec,
+    plan: {
+      Action: previous === undefined ? "create" : request.options.rollback ? "rollback" : "update",
+      Name: service.name,
+      Mode: modeName(spec),
+      Tasks: diff.counts,
+      ...(rollout === undefined ? {} : { Rollout: rollout }),
+      ...places,
+      ...(Notes.length > 0 && { Notes }),
+      Warnings: [
+        ...warningsOf(previous, service, spec),
+        ...specWarnings(spec, {
+          before: previous && specOf(before, previous),
+          hasHome: (id) => !!before.table("volume").get(id)?.home,
+        }),
+        ...adminSocketWarnings(spec),
+        ...anonymousPlanWarnings(before, draft, service),
+        ...diskWaitWarnings(before, service, draft),
+        ...diskPressureWarnings(before, service),
+        ...places.Warnings,
+      ],
+    },
+  };
+}
+
+/**
+ * The orchestrator's next steps. For a job that is executed again they include those after the old tasks have stopped.
+ */
+function* simulateReconcile(
+  draft: Transaction,
+  { id }: Service,
+  spec: ServiceSpec,
+  nowMs: number,
+): Generator<void, void> {
+  let made = 0;
+  const inputs = { nowMs, newId: () => `planned-${id}-${(made += 1)}` };
+  yield* dryRun(draft, id, inputs);
+  if (!isJob(spec)) return;
+  for (const task of [...draft.table("task").by("service", id)]) if (!isWanted(task)) draft.delete("task", task.id);
+  yield* dryRun(draft, id, inputs);
+}
+
+function serviceIn(view: View, id: string): Service {
+  const service = view.table("service").get(id);
+  if (service === undefined) throw new Error(`service ${id} is in its own draft`);
+  return service;
+}
+
+function warningsOf(previous: Service | undefined, { schedule }: Service, spec: ServiceSpec): readonly string[] {
+  return previous !== undefined && isJob(spec) && schedule === undefined
+    ? ["The job starts again. Completions from earlier runs do not count."]
+    : [];
+}

@@ -1,0 +1,70 @@
+// How an update would replace the tasks: the order, the pace, how many run at every moment, and what happens after a
+// failure.
+
+import type { NodeRoom, PlannedRollout } from "../../../docker/index.js";
+import { type Service } from "../../../gen/skep/v1/objects.js";
+import { type ServiceSpec, UpdateFailureAction, UpdateOrder } from "../../../gen/skep/v1/specs.js";
+import { type EffectiveUpdate, effectiveUpdateConfig, isReady, nodeName } from "../../../model/index.js";
+import { type NodeInfo, placementRequest } from "../../../scheduler/index.js";
+import { networkIdsOf, type View } from "../../../store/index.js";
+import { isRollingBack } from "../../orchestrator/index.js";
+import { evaluateNodes } from "../explain/nodes.js";
+import type { TaskDiff } from "./tasks-between.js";
+
+/** The maximum number of nodes with room that are named. */
+export const roomMax = 10;
+
+export function rolloutOf(view: View, service: Service, spec: ServiceSpec, diff: TaskDiff): PlannedRollout {
+  const config = effectiveUpdateConfig(spec, isRollingBack(service));
+  const startFirst = config.order === UpdateOrder.START_FIRST;
+  return {
+    Slots: diff.replaced.length,
+    Order: startFirst ? "start-first" : "stop-first",
+    Parallelism: config.parallelism === 0 ? diff.replaced.length : config.parallelism,
+    Delay: config.delayMs * 1e6,
+    Monitor: config.monitorMs * 1e6,
+    KeepsRunning: keepsRunning(config, diff),
+    FailureAction: actionOf(config, service),
+    MaxFailureRatio: config.maxFailureRatio,
+    ...(startFirst ? { Room: nodesWithCapacity(view, service, spec) } : {}),
+  };
+}
+
+/**
+ * How many tasks keep running. Stop-first stops as many as change at a time, start-first none. Tasks that are scaled
+ * away stop in any case.
+ */
+function keepsRunning({ order, parallelism }: EffectiveUpdate, { replaced, removed, counts }: TaskDiff): number {
+  const isRunning = (task: (typeof replaced)[number]): boolean => isReady(task);
+  const running = counts.Running - removed.filter(isRunning).length;
+  if (order === UpdateOrder.START_FIRST) return running;
+  const exchanged = replaced.filter(isRunning).length;
+  return running - (parallelism === 0 ? exchanged : Math.min(parallelism, exchanged));
+}
+
+/** An update without an earlier spec pauses instead of rolling back. So does a rollback that fails. */
+function actionOf({ failureAction }: EffectiveUpdate, service: Service): PlannedRollout["FailureAction"] {
+  if (failureAction === UpdateFailureAction.CONTINUE) return "continue";
+  const rollsBack = failureAction === UpdateFailureAction.ROLLBACK && !isRollingBack(service);
+  return rollsBack && service.previousRevision !== undefined ? "rollback" : "pause";
+}
+
+function nodesWithCapacity(view: View, service: Service, spec: ServiceSpec): readonly NodeRoom[] {
+  const request = placementRequest(view, service.id, spec, networkIdsOf(view, spec));
+  const { nodes } = evaluateNodes(view, request, view.table("node").all());
+  return nodes
+    .filter(({ refused }) => refused === 0)
+    .slice(0, roomMax)
+    .map(({ info }) => ({ Hostname: nodeName(info.node), Says: freeResourcesText(info), Fits: true }));
+}
+
+/** `memory 1.1 of 2.0 GiB free, 3.5 of 4 CPUs free` */
+function freeResourcesText(info: NodeInfo): string {
+  const offered = info.node.description?.resources;
+  const gib = (bytes: number): string => (bytes / 2 ** 30).toFixed(1);
+  const cpus = (nanoCpus: number): string => String(Math.round(nanoCpus / 1e7) / 100);
+  return [
+    `memory ${gib(info.freeMemory)} of ${gib(offered?.memoryBytes ?? 0)} GiB free`,
+    `${cpus(info.freeCpus)} of ${cpus(offered?.nanoCpus ?? 0)} CPUs free`,
+  ].join(", ");
+}

@@ -1,0 +1,176 @@
+// Tells what the changes of several services would do together. All of them go into one draft, and their tasks compete
+// for the same nodes.
+//
+// A task that finds no node waits, and takes the room that another change frees later. So the order of the request does
+// not decide. The plan places each service as soon as it fits. Among those that fit, a service that stops its tasks
+// first comes last, because the others take their room while its tasks still stop.
+
+import type { Planned } from "../../../docker/index.js";
+import { UpdateOrder } from "../../../gen/skep/v1/specs.js";
+import { effectiveUpdateConfig, isJob } from "../../../model/index.js";
+import { buildNodeSetInSteps, type NodeSet } from "../../../scheduler/index.js";
+import type { Transaction } from "../../../store/index.js";
+import type { Control, StackRequest } from "../../control/index.js";
+import { isRollingBack } from "../../orchestrator/index.js";
+import { noFacts } from "../../volumes/mover/index.js";
+import { isUnplaced, place, placedMax, placeSurgeTasks, type ServiceChange, tasksToPlace } from "../trial.js";
+import { putPlacedTask } from "./placing.js";
+import { draftChange, inTurns, type PlanInputs, planChange, type Turn } from "./plan.js";
+
+/**
+ * After this many trials, the remaining services are placed in their order.
+ * @limit Requests: times that the plan of a stack tries whether a service fits
+ */
+const trialsMax = 5_000;
+
+/** One plan for each change, in the order of the request. */
+export async function planStack(
+  control: Control,
+  request: StackRequest,
+  nowMs: number,
+  turn: Turn,
+  facts = noFacts,
+): Promise<readonly Planned[]> {
+  const before = control.view;
+  control.services.dryRunAll(request);
+  const nodes = await inTurns(buildNodeSetInSteps(before, nowMs), turn);
+  const { draft, ids, removedIds } = control.services.dryRunAll(request);
+  for (const id of removedIds) dropTasks(draft, nodes, id);
+  const members: Member[] = [];
+  for (const [at, asked] of request.changes.entries())
+    members.push({ ...(await inTurns(draftChange(before, draft, ids[at] ?? "", nowMs), turn)), asked });
+  const plans = await inTurns(new StackPlanner({ before, nodes, nowMs, facts }, draft, members).run(), turn);
+  return members.flatMap((member) => plans.get(member) ?? []);
+}
+
+interface Member extends ServiceChange {
+  readonly asked: StackRequest["changes"][number];
+}
+
+interface Trial {
+  readonly placed: number;
+  readonly fits: boolean;
+  /** No new task has room beside the old tasks, so the old tasks stay. */
+  readonly isBlocked: boolean;
+}
+
+class StackPlanner {
+  readonly #inputs: PlanInputs;
+  readonly #draft: Transaction;
+  /** The members without a plan, by name. */
+  readonly #open: Map<string, Member>;
+  readonly #plans = new Map<Member, Planned>();
+  #trials = 0;
+
+  constructor(inputs: PlanInputs, draft: Transaction, members: readonly Member[]) {
+    const ordered = members.toSorted((a, b) => Number(stopsFirst(a)) - Number(stopsFirst(b)));
+    this.#inputs = inputs;
+    this.#draft = draft;
+    this.#open = new Map(ordered.map((member) => [member.service.name, member]));
+  }
+
+  *run(): Generator<void, ReadonlyMap<Member, Planned>> {
+    while (this.#open.size > 0) {
+      const due = this.#due();
+      this.#release(due.flatMap(({ diff }) => diff.removed));
+      const waiting = yield* this.#settleFitting(due);
+      if (waiting.length < due.length) continue;
+      // Two services can change places, because each stops its tasks without waiting for room.
+      if (this.#release(due.filter(stopsFirst).flatMap(({ diff }) => diff.replaced))) continue;
+      // The tasks of a service that fits in part may be what the affinity of another service waits for.
+      const partial = waiting.find(({ trial }) => trial.placed > 0);
+      for (const { member, trial } of partial ? [partial] : waiting) yield* this.#settle(member, trial);
+    }
+    return this.#plans;
+  }
+
+  /** The members whose change the deploy would make now. In a circle, that is all of them. */
+  #due(): readonly Member[] {
+    const open = [...this.#open.values()];
+    const due = open.filter(({ asked }) => !asked.after.some((name) => this.#open.has(name)));
+    return due.length > 0 ? due : open;
+  }
+
+  /** Returns the members that do not fit yet. */
+  *#settleFitting(members: readonly Member[]): Generator<void, readonly { member: Member; trial: Trial }[]> {
+    const waiting: { member: Member; trial: Trial }[] = [];
+    for (const member of members) {
+      const trial = this.#try(member);
+      if (trial.fits || this.#trials > trialsMax) yield* this.#settle(member, trial);
+      else waiting.push({ member, trial });
+      yield;
+    }
+    return waiting;
+  }
+
+  /** Afterwards the nodes are as before. */
+  #try(member: Member): Trial {
+    const { nodes, nowMs } = this.#inputs;
+    const { diff } = member;
+    this.#trials += 1;
+    const restore = remember(nodes, member);
+    const isBlocked = startsFirst(member) && placeSurgeTasks(this.#draft, member, nodes, nowMs).some(isUnplaced);
+    const tasks = tasksToPlace(this.#draft, member, [...diff.added, ...diff.replaced].slice(0, placedMax));
+    const placements = place(this.#draft, tasks, { nodes, leaving: diff.replaced.map(({ id }) => id), nowMs });
+    for (const { taskId } of tasks) nodes.vacate(taskId);
+    restore();
+    const placed = placements.filter((each) => !isUnplaced(each)).length;
+    return { placed, isBlocked, fits: !isBlocked && placed === tasks.length };
+  }
+
+  /** Plans the member, and leaves its tasks on the nodes and in the draft for the members that follow. */
+  *#settle(member: Member, { isBlocked }: Trial): Generator<void, void> {
+    const { nodes } = this.#inputs;
+    const { service, spec, diff } = member;
+    const restore = remember(nodes, member);
+    this.#plans.set(member, yield* planChange(member.asked, this.#inputs, this.#draft, member));
+    this.#open.delete(service.name);
+    if (isBlocked) {
+      for (const { taskId } of tasksToPlace(this.#draft, member, diff.replaced)) nodes.vacate(taskId);
+      restore();
+    }
+    for (const task of diff.replaced) {
+      if (nodes.nodeOfTask(task.id)) this.#draft.put("task", task);
+      else if (this.#draft.table("task").get(task.id)) this.#draft.delete("task", task.id);
+    }
+    for (const { taskId, slot } of tasksToPlace(this.#draft, member, [...diff.added, ...diff.replaced])) {
+      const nodeId = nodes.nodeOfTask(taskId)?.id;
+      if (nodeId !== undefined) putPlacedTask(this.#draft, service, { id: taskId, slot, nodeId });
+      else if (this.#draft.table("task").get(taskId)) this.#draft.delete("task", taskId);
+    }
+    // A job gives its room back when it ends.
+    if (isJob(spec)) dropTasks(this.#draft, nodes, service.id);
+  }
+
+  /** Takes tasks off their nodes. Returns whether that has freed anything. */
+  #release(tasks: readonly { readonly id: string }[]): boolean {
+    const freed = tasks.filter(({ id }) => this.#inputs.nodes.vacate(id) !== undefined);
+    for (const { id } of freed) if (this.#draft.table("task").get(id)) this.#draft.delete("task", id);
+    return freed.length > 0;
+  }
+}
+
+function startsFirst({ service, spec }: ServiceChange): boolean {
+  return effectiveUpdateConfig(spec, isRollingBack(service)).order === UpdateOrder.START_FIRST;
+}
+
+function stopsFirst(change: ServiceChange): boolean {
+  return change.diff.replaced.length > 0 && !startsFirst(change);
+}
+
+/** The result puts the tasks that the change replaces back on their nodes. */
+function remember(nodes: NodeSet, { diff }: ServiceChange): () => void {
+  const places = diff.replaced.flatMap(({ id }) => {
+    const info = nodes.nodeOfTask(id);
+    const occupant = info?.occupants.get(id);
+    return info && occupant ? { info, occupant } : [];
+  });
+  return () => places.forEach(({ info, occupant }) => nodes.occupy(info, occupant));
+}
+
+function dropTasks(draft: Transaction, nodes: NodeSet, serviceId: string): void {
+  for (const { id } of [...draft.table("task").by("service", serviceId)]) {
+    nodes.vacate(id);
+    draft.delete("task", id);
+  }
+}

@@ -1,0 +1,68 @@
+// What `plan`, `explain` and a waiting command say about the labels and the ports of sites.
+
+import { millis } from "../../../base/index.js";
+import { type Service, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
+import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import { httpRoutes, isWanted, type Note, routeUrl, siteClaimsOf, stateOf, statusAtMs } from "../../../model/index.js";
+import { certificateFor, specOf, type View } from "../../../store/index.js";
+import { isUpToDate } from "../../control/index.js";
+import { bySlot, slotName } from "../names.js";
+import { closedPortRemedy } from "../networks/closed-ports.js";
+
+/** A command names a closed port after this time. */
+const tellAfterMs = 10_000;
+/** @limit Sites: a command's wait for a task that listens on its routed port, but only on a loopback address */
+const loopbackWaitMs = 20_000;
+/** @limit Sites: the same for a task that listens on other ports, plus its healthcheck's start period */
+const otherPortWaitMs = 90_000;
+/** @limit Sites: the same for a task that listens on no port, plus its healthcheck's start period */
+const noPortWaitMs = 300_000;
+
+export interface ClosedRoute {
+  /** Whole sentences. */
+  readonly text: string;
+  /** A command stops waiting. The task keeps running, and gets requests once it listens. */
+  readonly isOverdue: boolean;
+  readonly sinceMs: number;
+}
+
+/** Undefined: no task of the current spec has been waiting for a routed port for long. */
+export function closedRouteOf(view: View, service: Service, nowMs: number): ClosedRoute | undefined {
+  const spec = specOf(view, service);
+  if (spec.sites === undefined) return undefined;
+  const isClosed = (task: Task): boolean =>
+    isWanted(task) && stateOf(task) === TaskState.STARTING && task.status?.container?.closedPorts !== undefined;
+  const startPeriodMs = millis(spec.task?.container?.healthcheck?.startPeriod);
+  const found = [...view.table("task").by("service", service.id)]
+    .filter((task) => isClosed(task) && isUpToDate(view, task) && nowMs - statusAtMs(task) >= tellAfterMs)
+    .sort(bySlot)
+    .map((task) => {
+      const { ports = [], listening = [] } = task.status?.container?.closedPorts ?? {};
+      const isLoopback = listening.some((socket) => ports.some((port) => socket.endsWith(`:${port}`)));
+      const waitMs = startPeriodMs + (isLoopback ? loopbackWaitMs : listening.length ? otherPortWaitMs : noPortWaitMs);
+      const remedy = listening.length > 0 ? closedPortRemedy(ports, listening) : "The program listens on no port yet.";
+      const text = `${slotName(view, service.name, task)} gets no requests, because it does not answer on port ${ports.join(", ")} of ${httpRoutes.name}. ${remedy}`;
+      return { text, isOverdue: nowMs - statusAtMs(task) >= waitMs, sinceMs: statusAtMs(task) };
+    });
+  return found.find(({ isOverdue }) => isOverdue) ?? found[0];
+}
+
+/** For a label that an earlier release stored. */
+export function idleHttpLabelText(spec: ServiceSpec): string | undefined {
+  if (spec.sites !== undefined || httpRoutes.of(spec) === undefined) return undefined;
+  return `The label ${httpRoutes.name} comes from an earlier release, and has no effect until an update passes its checks. To see what it lacks, remove the label and add it again.`;
+}
+
+export function siteForecast(draft: View, service: Service): Note | undefined {
+  const spec = specOf(draft, service);
+  const claims = siteClaimsOf(spec);
+  if (claims.length === 0) return undefined;
+  const routes = claims.map((claim) => {
+    const target = claim.redirectTo ?? `port ${claim.port}`;
+    return `${routeUrl(claim)} ${claim.redirectTo ? "redirects" : "goes"} to ${target}.`;
+  });
+  const secure = new Set(claims.flatMap(({ name, isPlain }) => (isPlain || spec.sites?.certificate ? [] : name)));
+  const ordered = [...secure].filter((name) => certificateFor(draft, { name }) === undefined);
+  const orders = ordered.length > 0 ? [`Skep orders a certificate for ${ordered.join(", ")}.`] : [];
+  return { feature: "sites", kind: "action", reason: "planned", message: [...routes, ...orders].join(" ") };
+}

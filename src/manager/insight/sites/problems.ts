@@ -1,0 +1,74 @@
+// The kinds of problems of sites and of their proxies. Certificates have their own kinds.
+
+import { getOrInsert } from "../../../base/index.js";
+import type { SiteFault } from "../../../docker/index.js";
+import type { Node } from "../../../gen/skep/v1/objects.js";
+import { nodeName } from "../../../model/index.js";
+import type { Finding, ProblemKinds, SwarmFacts } from "../problems/kind.js";
+import type { ServiceFacts } from "../problems/service-facts.js";
+import { closedRouteOf } from "./notes.js";
+import { proxyOffRemedy, SiteJudge } from "./sites.js";
+
+export const siteKinds = {
+  "site-not-served": {
+    about: "A route gets no request, because another service has it, or because no node can run the proxy.",
+    find: (facts, swarm) => siteFindings(facts, swarm, ["conflict", "no-proxy"]),
+  },
+  "site-unreachable": {
+    about: "The proxy of a node cannot connect to the running tasks of a site.",
+    find: (facts, swarm) => siteFindings(facts, swarm, ["unreachable"]),
+  },
+  "site-errors": {
+    about: "The last requests to a site, or most of its recent requests, got a 5xx or no answer.",
+    // The counts are those of the whole service.
+    find: (facts, swarm) => siteFindings(facts, swarm, ["answers", "errors"]).slice(0, 1),
+  },
+  "site-port-closed": {
+    about: "A new task does not listen on the port of its route, so it gets no requests.",
+    find({ service, running }, { view, nowMs }) {
+      const closed = closedRouteOf(view, service, nowMs);
+      if (!closed?.isOverdue) return undefined;
+      return {
+        severity: running === 0 ? "failure" : "warning",
+        message: closed.text,
+        remedies: [`mend the program or the label skep.http, and update ${service.name}`],
+        sinceMs: closed.sinceMs,
+      };
+    },
+  },
+} satisfies ProblemKinds<ServiceFacts>;
+
+export const proxyKinds = {
+  "proxy-failed": {
+    about: "The proxy of a node serves no site, or not their newest change.",
+    find(node, { proxies }) {
+      const fault = proxies?.faultOf(node.id);
+      if (!fault) return undefined;
+      return {
+        severity: "failure",
+        message: `The proxy on ${nodeName(node)} fails: ${fault}`,
+        remedies: [`'skep doctor' on ${nodeName(node)}`, proxyOffRemedy(node)],
+      };
+    },
+  },
+} satisfies ProblemKinds<Node>;
+
+/** The services of one scan share a judge, because it reads all sites. */
+const judges = new WeakMap<SwarmFacts, SiteJudge>();
+
+function siteFindings(
+  { service }: ServiceFacts,
+  swarm: SwarmFacts,
+  kinds: readonly SiteFault["Kind"][],
+): readonly Finding[] {
+  const sites = getOrInsert(judges, swarm, () => new SiteJudge(swarm.view, swarm.proxies, swarm.nowMs));
+  return sites.routesOf(service).flatMap(({ URL, State, Fault }): Finding | [] => {
+    if (Fault === undefined || !kinds.includes(Fault.Kind)) return [];
+    return {
+      severity: State === "failed" ? "failure" : "warning",
+      message: `${URL} does not work: ${Fault.Reason}.`,
+      remedies: [Fault.Remedy ?? "'skep site ls'"],
+      key: URL,
+    };
+  });
+}

@@ -1,0 +1,220 @@
+// Judges each route from its tasks, its certificate, the nodes' proxies and the answers that they counted.
+
+import { listSome, plural } from "../../../base/index.js";
+import type { SiteFault, SiteRoute } from "../../../docker/index.js";
+import type { Node, Service, Task } from "../../../gen/skep/v1/objects.js";
+import {
+  type AbsentProxy,
+  type CertificateState,
+  isWanted,
+  nodeName,
+  type ProxyFacts,
+  type ProxyState,
+  replicasOf,
+  routeKey,
+  routeUrl,
+  siteClaimsOf,
+  statusAtMs,
+} from "../../../model/index.js";
+import {
+  certificateStateOf,
+  type ServiceClaim,
+  type Site,
+  sitesOf,
+  specOf,
+  taskSpecOf,
+  type View,
+} from "../../../store/index.js";
+import { isTaskRunning } from "../../control/index.js";
+import { timeText } from "../names.js";
+
+/** @limit Sites: failed requests in a row after which a site has failed */
+const failedInARowMax = 3;
+/** @limit Sites: failed requests in 20 s after which a site is degraded, if they are at least half of all */
+const recentErrorsMax = 10;
+const recentMs = 20_000;
+/** For this long after the start of a task, a report may still have the requests of the task that it replaced. */
+const handOverMs = 4_000;
+/** For this long after the start of a service's first task, a node may not know the task yet. */
+const spreadMs = 10_000;
+
+interface Judgement {
+  readonly State: SiteRoute["State"];
+  readonly Fault?: SiteFault;
+}
+
+/** The sites of one state of the swarm. Make a new judge for each state. */
+export class SiteJudge {
+  readonly #view: View;
+  readonly #proxies: ProxyFacts | undefined;
+  readonly #nowMs: number;
+  #sites: ReadonlyMap<string, Site> | undefined;
+  #nodes: readonly Node[] | undefined;
+  #absent: readonly AbsentProxy[] | undefined;
+
+  /** Without `proxies` no route is ready, because only the leader hears from the nodes. */
+  constructor(view: View, proxies: ProxyFacts | undefined, nowMs: number) {
+    this.#view = view;
+    this.#proxies = proxies;
+    this.#nowMs = nowMs;
+  }
+
+  /** In the order of the service's labels. */
+  routesOf(service: Service): readonly SiteRoute[] {
+    const routes: SiteRoute[] = [];
+    for (const asked of siteClaimsOf(specOf(this.#view, service))) {
+      this.#sites ??= new Map(sitesOf(this.#view).map((site) => [site.name, site]));
+      const site = this.#sites.get(asked.name);
+      const isAsked = (each: ServiceClaim): boolean => each.service.id === service.id && each.path === asked.path;
+      const claim = site?.claims.find(isAsked) ?? site?.shadowed.find(isAsked);
+      if (site && claim) routes.push(this.#route(site, claim, routes[0]));
+    }
+    return routes;
+  }
+
+  #route(site: Site, claim: ServiceClaim, first: SiteRoute | undefined): SiteRoute {
+    const { name, path, service, port, redirectTo, isPlain } = claim;
+    this.#nodes ??= this.#proxies?.proxyNodes();
+    this.#absent ??= this.#proxies?.absentNodes() ?? [];
+    const states = this.#nodes && this.#proxies?.statesOf(name, this.#nodes, path);
+    const certificate = isPlain ? undefined : certificateStateOf(this.#view, site, this.#nowMs);
+    const judgements = [
+      conflictOf(site, claim),
+      certificate && certificateJudgement(certificate),
+      proxyJudgement(states),
+      ...(redirectTo === undefined ? this.#serviceJudgements(service, states ?? []) : [targetJudgement(first)]),
+      absenceJudgement(this.#absent),
+    ].filter((each) => each !== undefined);
+    const worst = byUrgency.flatMap((state) => judgements.filter(({ State }) => State === state))[0];
+    // Without tasks, no node can connect.
+    const isServing = ({ state, reach }: ProxyState): boolean =>
+      state === "serving" && (reach === undefined || worst?.Fault?.Kind === "tasks");
+    const recent = redirectTo === undefined ? this.#proxies?.requests.recentOf(service.id) : undefined;
+    return {
+      Name: name,
+      Path: path,
+      URL: routeUrl(claim),
+      ServiceID: service.id,
+      ServiceName: service.name,
+      Port: port,
+      ...(redirectTo !== undefined && { RedirectTo: redirectTo }),
+      ...(worst ?? { State: "ready" }),
+      ...(certificate && {
+        Certificate: {
+          Status: certificate.status,
+          ...(certificate.notAfterMs !== undefined && { NotAfter: timeText(certificate.notAfterMs) }),
+          ...(site.secret !== undefined && { Secret: site.secret }),
+        },
+      }),
+      Nodes: { Serving: states?.filter(isServing).length ?? 0, Wanted: (states?.length ?? 0) + this.#absent.length },
+      ...(recent && {
+        Requests: { PerSecond: recent.perSecond, ErrorShare: recent.errors / Math.max(1, recent.requests) },
+      }),
+    };
+  }
+
+  #serviceJudgements(service: Service, states: readonly ProxyState[]): readonly (Judgement | undefined)[] {
+    const view = this.#view;
+    const { id, name } = service;
+    if (replicasOf(specOf(view, service)) === 0)
+      return [fault("stopped", "tasks", `${name} has 0 replicas`, `'skep service scale ${name}=1'`)];
+    const serving = [...view.table("task").by("service", id)].filter(
+      (task) => isWanted(task) && isTaskRunning(view, task) && taskSpecOf(view, task).sites !== undefined,
+    );
+    if (serving.length === 0)
+      return [fault("failed", "tasks", `no task of ${name} serves it`, `'skep service explain ${name}'`)];
+    const isNew = serving.every((task) => this.#nowMs - statusAtMs(task) < spreadMs);
+    return [reachJudgement(name, states, isNew), this.#answerJudgement(service, serving)];
+  }
+
+  #answerJudgement({ id, name }: Service, serving: readonly Task[]): Judgement | undefined {
+    const requests = this.#proxies?.requests;
+    // Errors from before the newest task say nothing about the tasks that run now.
+    const newestMs = serving.reduce((most, task) => Math.max(most, statusAtMs(task)), 0);
+    const inARow = requests?.failedInARow(id, newestMs + handOverMs / 2) ?? 0;
+    const remedy = `'skep service logs ${name}', and check that the route's port speaks plain HTTP`;
+    if (inARow >= failedInARowMax)
+      return fault("failed", "answers", `the last requests to ${name} all got a 5xx or no answer`, remedy);
+    const withinMs = Math.min(recentMs, this.#nowMs - newestMs - handOverMs);
+    const { errors = 0, requests: all = 0 } = requests?.recentOf(id, withinMs) ?? {};
+    if (errors === 0 || (errors < all && (errors < recentErrorsMax || 2 * errors < all))) return undefined;
+    return fault("degraded", "errors", `most requests to ${name} get a 5xx or no answer`, remedy);
+  }
+}
+
+/** A wait comes before a degraded state, so that a deploy does not end before it. */
+const byUrgency: readonly SiteRoute["State"][] = ["stopped", "failed", "pending", "degraded"];
+
+function fault(State: SiteRoute["State"], Kind: SiteFault["Kind"], Reason: string, Remedy?: string): Judgement {
+  return { State, Fault: { Kind, Reason, ...(Remedy !== undefined && { Remedy }) } };
+}
+
+function conflictOf({ claims }: Site, claim: ServiceClaim): Judgement | undefined {
+  if (claims.includes(claim)) return undefined;
+  const rival = (claims.find(({ path }) => path === claim.path) ?? claims[0])?.service.name;
+  const remedy = `remove ${routeKey(claim)} from the labels of ${rival} or of ${claim.service.name}`;
+  return fault("failed", "conflict", `the service ${rival} has the same route, and gets its requests`, remedy);
+}
+
+function certificateJudgement({ status, failure }: CertificateState): Judgement | undefined {
+  if (status === "pending") return fault("pending", "wait", "waits for its certificate");
+  if (status !== "failed" && status !== "expired") return undefined;
+  const state = status === "failed" ? "it has no certificate" : "its certificate has expired";
+  const remedy = failure?.remedy ?? "'skep system status'";
+  return fault("failed", "certificate", failure ? `${state}: ${failure.reason}` : state, remedy);
+}
+
+function proxyJudgement(states: readonly ProxyState[] | undefined): Judgement | undefined {
+  if (states === undefined) return fault("pending", "wait", "only the leader knows the proxies");
+  if (states.length === 0) {
+    const remedy = "a node needs Skep 0.4 and overlay networks, and must not have the label skep.http=off";
+    return fault("failed", "no-proxy", "no node can run the proxy", remedy);
+  }
+  const waiting = states.filter(({ state }) => state === "waiting" || state === "stale");
+  if (waiting.length > 0) return fault("pending", "wait", `waits for the proxy on ${namesOf(waiting)}`);
+  const failed = states.filter(({ state }) => state === "failed");
+  if (failed[0] === undefined) return undefined;
+  const reason = `the proxy fails on ${plural(failed.length, "node")} (${namesOf(failed)}): ${failed[0].fault}`;
+  const state = failed.length === states.length ? "failed" : "degraded";
+  return fault(state, "proxy", reason, proxyOffRemedy(failed[0].node));
+}
+
+function reachJudgement(service: string, states: readonly ProxyState[], isNew: boolean): Judgement | undefined {
+  const cut = isNew ? [] : states.filter(({ reach }) => reach === "unreachable");
+  if (cut[0] !== undefined) {
+    const reason = `the proxy on ${namesOf(cut)} cannot connect to the tasks of ${service}`;
+    const remedy = `'skep doctor' on ${nodeName(cut[0].node)}, and 'skep service logs ${service}'`;
+    return fault(cut.length === states.length ? "failed" : "degraded", "unreachable", reason, remedy);
+  }
+  const waiting = states.filter(({ reach }) => reach !== undefined);
+  if (waiting.length === 0) return undefined;
+  return fault("pending", "wait", `waits for the proxy on ${namesOf(waiting)} to reach ${service}`);
+}
+
+function absenceJudgement(absent: readonly AbsentProxy[]): Judgement | undefined {
+  const [silent, unable] = [
+    absent.filter(({ cause }) => cause === "silent"),
+    absent.filter(({ cause }) => cause === "unable"),
+  ];
+  const node = (silent[0] ?? unable[0])?.node;
+  if (node === undefined) return undefined;
+  const reasons = [
+    silent.length > 0 && `${namesOf(silent)} did not confirm it, and may serve old routes or none`,
+    unable.length > 0 && `${namesOf(unable)} cannot run the proxy, which needs Skep 0.4 and overlay networks`,
+  ];
+  const remedy = `'skep node ls' says what is wrong with ${nodeName(node)}; ${proxyOffRemedy(node)}`;
+  return fault("degraded", "unconfirmed", reasons.filter(Boolean).join("; "), remedy);
+}
+
+function namesOf(some: readonly { readonly node: Node }[]): string {
+  return listSome(some.map(({ node }) => nodeName(node)).sort(), 3);
+}
+
+export function proxyOffRemedy(node: Node): string {
+  return `if no site's name points at ${nodeName(node)}: 'skep node update --label-add skep.http=off ${nodeName(node)}'`;
+}
+
+function targetJudgement(target: SiteRoute | undefined): Judgement | undefined {
+  if (target === undefined || target.State === "ready" || target.Fault?.Kind === "unconfirmed") return undefined;
+  return fault(target.State, "target", `it redirects to ${target.URL}, which is not ready`, target.Fault?.Remedy);
+}

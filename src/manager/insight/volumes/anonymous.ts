@@ -1,0 +1,69 @@
+// Names the anonymous volumes of a service in `explain`, in `plan` and during a deploy.
+
+import type { Convergence } from "../../../docker/index.js";
+import type { Service } from "../../../gen/skep/v1/objects.js";
+import { MountType } from "../../../gen/skep/v1/specs.js";
+import {
+  anonymousText,
+  hasOneSlot,
+  isJob,
+  mountAt,
+  type Note,
+  nestedWarning,
+  replacedText,
+} from "../../../model/index.js";
+import { anonymousVolumesOf, runningAnonymousPaths, specOf, type View } from "../../../store/index.js";
+import { convergenceOf } from "../convergence.js";
+import { diskWaitWarnings } from "../disk-waits.js";
+import { closedPortHints } from "../networks/closed-ports.js";
+import { portConflictWarnings } from "../networks/warnings.js";
+import { withProbation } from "../probation.js";
+import { closedRouteOf, idleHttpLabelText } from "../sites/notes.js";
+import { unconfirmedWarnings } from "../unconfirmed.js";
+
+export function convergenceWithWarnings(view: View, service: Service, nowMs: number): Convergence {
+  const verdict = convergenceOf(view, service, nowMs);
+  const closed = closedRouteOf(view, service, nowMs);
+  const Warnings = [
+    ...anonymousVolumesOf(view, service).nested.map(nestedWarning),
+    ...diskWaitWarnings(view, service),
+    ...(closed && !closed.isOverdue ? [closed.text] : []),
+  ];
+  const FinalWarnings = [
+    ...unconfirmedWarnings(view, service),
+    ...portConflictWarnings(view, service),
+    ...[idleHttpLabelText(specOf(view, service)) ?? []].flat(),
+  ];
+  const Hints = closedPortHints(view, service);
+  const texts = {
+    ...(Warnings.length > 0 && { Warnings }),
+    ...(FinalWarnings.length > 0 && { FinalWarnings }),
+    ...(Hints.length > 0 && { Hints }),
+  };
+  if (closed?.isOverdue) return { ...verdict, ...texts, State: "failed", Reason: "port-closed", Error: closed.text };
+  return withProbation(view, service, { ...verdict, ...texts }, nowMs);
+}
+
+/** `before`: the view without the change, whose tasks know the image's volumes. */
+export function anonymousPlanWarnings(before: View, draft: View, service: Service): readonly string[] {
+  const spec = specOf(draft, service);
+  const { nested, others } = anonymousVolumesOf(before, service, spec);
+  const isNamed = others.length > 0 && hasOneSlot(spec) && !isJob(spec);
+  const replaced = runningAnonymousPaths(before, service).flatMap((path) => {
+    const { type, source = "" } = mountAt(spec, path) ?? {};
+    return type === MountType.VOLUME && source !== "" ? replacedText(service.name, path, source) : [];
+  });
+  return [...nested.map(nestedWarning), ...replaced, ...(isNamed ? [anonymousText(service.name, others)] : [])];
+}
+
+/** An anonymous volume below a volume with a row is a problem of that volume, so it gets no note. */
+export function anonymousNotes(view: View, service: Service): readonly Note[] {
+  const spec = specOf(view, service);
+  const { nested, others } = anonymousVolumesOf(view, service);
+  const feature = "data";
+  const notes = nested
+    .filter(({ ids }) => !ids.some((id) => view.table("volume").get(id)))
+    .map((each): Note => ({ feature, kind: "warning", reason: "below-a-mount", message: nestedWarning(each) }));
+  if (others.length === 0 || !hasOneSlot(spec) || isJob(spec)) return notes;
+  return [...notes, { feature, kind: "waiting", reason: "anonymous", message: anonymousText(service.name, others) }];
+}

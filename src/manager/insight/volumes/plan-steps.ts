@@ -1,0 +1,147 @@
+// Tells what a planned change does to the data of the tasks that it replaces.
+
+import type { DataStep, PlannedData } from "../../../docker/index.js";
+import type { Service, Task } from "../../../gen/skep/v1/objects.js";
+import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import { type Volume, VolumeMove } from "../../../gen/skep/v1/volume.js";
+import { hasLocalMounts, isBindFolder, isGlobal, localDataOf } from "../../../model/index.js";
+import type { PlannedPlacement } from "../../../scheduler/index.js";
+import {
+  dataUserForSpec,
+  isBoundToHome,
+  slotsWithData,
+  type Transaction,
+  taskSpecOf,
+  volumesToMove,
+} from "../../../store/index.js";
+import { isLive, type MoveFacts, plannedMove } from "../../volumes/mover/index.js";
+import { compareNatural, hostname, slotName } from "../names.js";
+import type { TaskToPlace } from "../trial.js";
+import { volumesListedMax } from "./data.js";
+
+/**
+ * Each trial of a move reads every service. The volumes of further slots count as waiting.
+ * @limit Volumes: moves that one plan tries; further volumes appear as waiting
+ */
+const movesTriedMax = 100;
+const worstFirst: readonly DataStep["Effect"][] = [
+  "left behind",
+  "waits",
+  "cannot move",
+  "unused",
+  "copied",
+  "new",
+  "stays",
+];
+
+/** One for each plan. */
+export class DataPlanner {
+  readonly #draft: Transaction;
+  readonly #facts: MoveFacts;
+  readonly #steps: DataStep[] = [];
+  /** The former home of each volume that moved in the draft. */
+  readonly #movedFrom = new Map<string, string>();
+  #tries = 0;
+
+  constructor(draft: Transaction, facts: MoveFacts) {
+    this.#draft = draft;
+    this.#facts = facts;
+  }
+
+  /** The worst effects come first. Empty: no data is concerned. */
+  get planned(): PlannedData {
+    const rank = ({ Effect }: DataStep): number => worstFirst.indexOf(Effect);
+    const steps = this.#steps.toSorted((a, b) => rank(a) - rank(b) || compareNatural(a.Volume, b.Volume));
+    const DataLeftOut = Math.max(0, steps.length - volumesListedMax);
+    return steps.length === 0 ? {} : { Data: steps.slice(0, volumesListedMax), DataLeftOut };
+  }
+
+  /** Gives the volumes that follow these tasks their next home in the draft. Returns the tasks that can be replaced. */
+  move<T extends Pick<Task, "serviceId" | "slot" | "nodeId">>(
+    service: Service,
+    spec: ServiceSpec,
+    tasks: readonly T[],
+  ): readonly T[] {
+    if (!hasLocalMounts(spec)) return tasks;
+    return tasks.filter((task) => {
+      const [volume] = volumesToMove(this.#draft, spec, task);
+      if (volume === undefined || ++this.#tries > movesTriedMax) return true;
+      const { group, to, obstacle } = plannedMove(this.#draft, volume, this.#facts);
+      if (to === undefined) {
+        this.#note("cannot move", volume, slotName(this.#draft, service.name, task), { Reason: obstacle });
+        return task.nodeId === "";
+      }
+      for (const each of group.volumes) {
+        this.#movedFrom.set(each.id, each.home);
+        // The move in the draft makes the next trial count the volume on its target.
+        this.#draft.put("volume", { ...each, home: to.id, move: VolumeMove.fromPartial({ id: "planned", to: to.id }) });
+      }
+      return true;
+    });
+  }
+
+  /** The same for the slots that have no task. `home`: only the data on this node. */
+  moveIdle(service: Service, spec: ServiceSpec, home?: string): void {
+    const view = this.#draft;
+    if (!hasLocalMounts(spec) || isGlobal(spec)) return;
+    const live = new Set([...view.table("task").by("service", service.id)].filter(isLive).map(({ slot }) => slot));
+    for (const slot of slotsWithData(view, service).filter((each) => !live.has(each))) {
+      const idle = { serviceId: service.id, slot, nodeId: "" };
+      const volumes = volumesToMove(view, spec, idle).filter((volume) => home === undefined || volume.home === home);
+      if (volumes.length > 0) this.move(service, spec, [idle]);
+      for (const { id } of volumes) {
+        const row = view.table("volume").get(id);
+        if (row && this.#movedFrom.has(id))
+          this.#note("copied", row, slotName(view, service.name, idle), { To: hostname(view, row.home) });
+      }
+    }
+  }
+
+  /** Notes where each new task's data is, compared with the task's node. */
+  placed(tasks: readonly TaskToPlace[], placements: readonly PlannedPlacement[]): void {
+    const nodeIds = new Map(placements.map(({ taskId, nodeId }) => [taskId, nodeId]));
+    for (const task of tasks)
+      if (task.slot > 0 && hasLocalMounts(task.spec)) this.#placed(task, nodeIds.get(task.taskId));
+  }
+
+  /** Notes the data that these tasks have, and that no task with `spec` names. Undefined: their slots go. */
+  dropped(service: Service, tasks: readonly Task[], spec: ServiceSpec | undefined): void {
+    const view = this.#draft;
+    for (const task of tasks) {
+      const taskSpec = taskSpecOf(view, task);
+      if (!hasLocalMounts(taskSpec)) continue;
+      const kept = new Set(spec ? localDataOf(spec, service.id, task.slot).map(({ id }) => id) : []);
+      for (const { id, isOnlyCopy } of localDataOf(taskSpec, service.id, task.slot)) {
+        const row = view.table("volume").get(id);
+        if (row?.home && isOnlyCopy && !kept.has(id)) this.#note("unused", row, slotName(view, service.name, task));
+      }
+    }
+  }
+
+  #placed(task: TaskToPlace, nodeId: string | undefined): void {
+    const view = this.#draft;
+    const user = dataUserForSpec(view, task, task.spec);
+    for (const data of user.data) {
+      const row = view.table("volume").get(data.id);
+      if (!row?.home || row.copy?.isAbsent) {
+        if (data.isOnlyCopy && !isBindFolder(data.id))
+          this.#steps.push({ Volume: data.id, Task: task.name, Effect: "new" });
+      } else if (isBoundToHome(view, user, data, row)) {
+        const To = nodeId === undefined ? undefined : hostname(view, nodeId);
+        this.#note(this.#effectOf(row, nodeId), row, task.name, To === undefined ? {} : { To });
+      }
+    }
+  }
+
+  #effectOf({ id, home }: Volume, nodeId: string | undefined): DataStep["Effect"] {
+    if (nodeId === undefined) return "waits";
+    if (nodeId !== home) return "left behind";
+    return this.#movedFrom.has(id) ? "copied" : "stays";
+  }
+
+  #note(Effect: DataStep["Effect"], row: Volume, Task: string, more: Pick<DataStep, "To" | "Reason"> = {}): void {
+    const home = this.#movedFrom.get(row.id) ?? row.home;
+    const From = this.#draft.table("node").get(home) ? hostname(this.#draft, home) : row.hostname || home;
+    this.#steps.push({ Volume: row.id, Task, Effect, From, ...more });
+  }
+}

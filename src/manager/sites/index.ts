@@ -1,0 +1,34 @@
+// Offers the state and the requests of the sites to Prometheus. Only the leader has them.
+
+import { onAbort } from "../../base/index.js";
+import type { ProxyFacts, RequestCount } from "../../model/index.js";
+import type { LoopModules } from "../../store/index.js";
+import { SiteJudge } from "../insight/index.js";
+
+type SiteMetricsModules = Pick<LoopModules, "store" | "metrics" | "clock"> & { readonly proxies: ProxyFacts };
+
+/** The series end with the leadership. */
+export async function offerSiteMetrics(modules: SiteMetricsModules, signal: AbortSignal): Promise<void> {
+  const { store, metrics, clock, proxies } = modules;
+  const routed = () => (signal.aborted ? [] : [...store.table("service").all()].filter(({ hidden }) => hidden));
+  const counted = (field: keyof RequestCount) => () =>
+    routed().flatMap(({ id, name }) =>
+      (["stable", "canary"] as const).map((side) => ({
+        labels: { service: name, side },
+        value: proxies.requests.totalOf(id)[side][field],
+      })),
+    );
+  // @metric {url, service, state} On the leader. The state is that of `skep site ls`.
+  metrics.collected("skep_site_state", "1 for the state of a route.", () => {
+    const judge = new SiteJudge(store, proxies, clock.now());
+    return routed()
+      .flatMap((service) => judge.routesOf(service))
+      .map(({ URL, ServiceName, State }) => ({ labels: { url: URL, service: ServiceName, state: State }, value: 1 }));
+  });
+  // @metric {service, side} Since this manager leads, so use `rate`. The side is `stable` or `canary`.
+  metrics.collected("skep_site_requests", "Requests that all proxies sent to a service.", counted("requests"));
+  // @metric {service, side} As `skep_site_requests`.
+  metrics.collected("skep_site_errors", "Requests to a service that got a 5xx or no answer.", counted("errors"));
+  await new Promise<void>((resolve) => onAbort(signal, () => resolve()));
+  signal.throwIfAborted();
+}

@@ -1,0 +1,72 @@
+// Decides whether the tasks of a moved volume have started on its new home, or whether the data must return. Pure.
+
+import { millis } from "../../../base/index.js";
+import { NodeState, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
+import type { MovedSlot, Volume, VolumeArrival } from "../../../gen/skep/v1/volume.js";
+import { effectiveUpdateConfig, endedInOutage, isJob, isWanted, stateOf, statusAtMs } from "../../../model/index.js";
+import { nodeNameById, slotKey, specOf, type View } from "../../../store/index.js";
+import type { Group } from "./group.js";
+
+/** @limit Volumes: a task's time to start on its new home, before the data returns */
+const startMaxMs = 10 * 60_000;
+
+export type ArrivalVerdict = { readonly kind: "wait" | "over" } | { readonly kind: "return"; readonly reason: string };
+
+/** The slots that must run again. A task that failed at home proves nothing about another node. */
+export function runningSlots({ users, home }: Group): readonly MovedSlot[] {
+  return users
+    .filter(({ spec, task }) => task?.nodeId === home && stateOf(task) === TaskState.RUNNING && !isJob(spec))
+    .map(({ service, slot }) => ({ serviceId: service.id, slot, revision: service.revision }));
+}
+
+export function judgeArrival(view: View, volume: Volume, arrival: VolumeArrival, nowMs: number): ArrivalVerdict {
+  const isUp = (id: string): boolean =>
+    (view.table("node").get(id)?.status?.state ?? NodeState.DOWN) !== NodeState.DOWN;
+  if (arrival.move?.to !== volume.home || !isUp(volume.home) || !isUp(arrival.from)) return { kind: "over" };
+  const verdicts = arrival.move.running.map((slot) => judgeSlot(view, slot, { ...arrival, home: volume.home, nowMs }));
+  return (
+    verdicts.find(({ kind }) => kind === "return") ?? verdicts.find(({ kind }) => kind === "wait") ?? { kind: "over" }
+  );
+}
+
+function judgeSlot(
+  view: View,
+  slot: MovedSlot,
+  { home, at, nowMs }: VolumeArrival & { home: string; nowMs: number },
+): ArrivalVerdict {
+  const service = view.table("service").get(slot.serviceId);
+  if (service === undefined) return { kind: "over" };
+  const tasks = tasksOf(view, slot);
+  const there = tasks.filter((task) => task.nodeId === home && statusAtMs(task) >= millis(at));
+  const cannot = `${service.name}.${slot.slot} did not start on ${nodeNameById(view, home)}`;
+  const failed = there.find((task) => task.revision === slot.revision && hasFailed(task));
+  if (failed) return { kind: "return", reason: `${cannot}: ${failed.status?.err}` };
+  // A user has changed the service since, so its next task may fail for another cause.
+  if (service.revision !== slot.revision || !tasks.some(isWanted)) return { kind: "over" };
+  const running = tasks.find((task) => task.nodeId === home && isWanted(task) && stateOf(task) === TaskState.RUNNING);
+  const { monitorMs } = effectiveUpdateConfig(specOf(view, service), false);
+  if (running)
+    return { kind: Math.abs(nowMs - statusAtMs(running)) >= Math.min(monitorMs, startMaxMs) ? "over" : "wait" };
+  if (Math.abs(nowMs - millis(at)) < startMaxMs) return { kind: "wait" };
+  return { kind: "return", reason: `${cannot} within ${startMaxMs / 60_000} minutes` };
+}
+
+/** Whether a program may have written to the copy on the group's home. */
+export function mayHaveRun(view: View, { users, home }: Group): boolean {
+  const tasks = users.flatMap(({ service, slot }) => tasksOf(view, { serviceId: service.id, slot }));
+  return tasks.some(
+    (task) =>
+      task.nodeId === home &&
+      !!task.status?.container?.containerId &&
+      stateOf(task) !== TaskState.REJECTED &&
+      !task.status.err.startsWith("starting container failed"),
+  );
+}
+
+function tasksOf(view: View, { serviceId, slot }: Pick<MovedSlot, "serviceId" | "slot">): readonly Task[] {
+  return [...view.table("task").by("slot", slotKey(serviceId, slot, ""))];
+}
+
+function hasFailed(task: Task): boolean {
+  return (stateOf(task) === TaskState.FAILED || stateOf(task) === TaskState.REJECTED) && !endedInOutage(task);
+}

@@ -1,0 +1,99 @@
+// Asks the nodes what a move depends on, and says what their answers rule out. The mover and the plans share it.
+
+import type { VolumeCopy } from "../../../gen/skep/v1/copies.js";
+import { HomeCopyState } from "../../../gen/skep/v1/volume.js";
+import {
+  copyReserveBytes,
+  holdsData,
+  isBindFolder,
+  type LocalData,
+  localDataOf,
+  megabytes,
+  type NodeCopies,
+  type NodeVolumes,
+} from "../../../model/index.js";
+import { nodeNameById, type View } from "../../../store/index.js";
+import type { Group } from "./group.js";
+
+/** @limit Volumes: a node's time to say whether it can take part in a move */
+const answerMs = 5_000;
+/** A node measures for up to 10 s. */
+const measureMs = 12_000;
+
+/** By node. A node that did not answer rules nothing out, because each step of a move checks again. */
+export type MoveFacts = ReadonlyMap<string, NodeCopies>;
+
+export const noFacts: MoveFacts = new Map();
+
+/** `nodeIds`: the targets. Absent: all nodes. */
+export async function askForMoves(
+  volumes: Pick<NodeVolumes, "list">,
+  groups: readonly Group[],
+  nodeIds?: readonly string[],
+): Promise<MoveFacts> {
+  const moved = [...new Set(groups.flatMap((group) => group.volumes.map(({ id }) => id)))].filter(
+    (id) => !isBindFolder(id),
+  );
+  const names = [...new Set([...moved, ...groups.flatMap((group) => foldersOf(group).map(({ id }) => id))])];
+  const homes = groups.map(({ home }) => home);
+  const [all, measured] = await Promise.all([
+    volumes.list({ names, nodeIds: nodeIds && [...homes, ...nodeIds], asksRoom: true, withinMs: answerMs }),
+    volumes.list({ names: moved, nodeIds: homes, measure: true, marks: [], withinMs: measureMs }),
+  ]);
+  const facts = new Map(all.map((answer) => [answer.node.id, answer]));
+  for (const { node, copies } of measured) {
+    const known = facts.get(node.id);
+    if (copies && known?.copies)
+      facts.set(node.id, { ...known, copies: [...copies, ...known.copies.filter(({ name }) => isBindFolder(name))] });
+  }
+  return facts;
+}
+
+/** Why the home cannot send the group; undefined: nothing is known against it. */
+export function sourceObstacle(view: View, { home, volumes }: Group, facts: MoveFacts): string | undefined {
+  const answer = facts.get(home);
+  if (answer?.copies === undefined) return undefined;
+  const name = nodeNameById(view, home);
+  if (answer.copyObstacle) return `node ${name}: ${answer.copyObstacle}`;
+  for (const { id, copy: known } of volumes) {
+    const copy = copyOn(answer, id);
+    if (copy === undefined && answer.keepsData) return `node ${name} has no volume ${id}`;
+    if (copy && Object.keys(copy.options).length > 0)
+      return `volume ${id} has driver options, and Skep copies only plain local volumes`;
+    if (known?.state === HomeCopyState.PRESENT && known.mark && copy?.mark !== undefined && copy.mark !== known.mark)
+      return `volume ${id} was replaced on ${name} by another of that name`;
+  }
+  return undefined;
+}
+
+/** Why the node cannot take the group; undefined: nothing is known against it. */
+export function targetObstacle(group: Group, nodeId: string, facts: MoveFacts): string | undefined {
+  const [source, target] = [facts.get(group.home), facts.get(nodeId)];
+  if (target?.copies === undefined) return undefined;
+  if (target.copyObstacle) return target.copyObstacle;
+  for (const { id, isOwn, isWritten } of foldersOf(group)) {
+    const [own, theirs] = [copyOn(source, id), copyOn(target, id)];
+    if (own === undefined) continue;
+    const isCreated = foldersOf(group).every((each) => each.id !== id || each.folder !== undefined);
+    if (theirs === undefined && !(isCreated && own.isEmpty)) return `it lacks the bind folder ${id}`;
+    if (theirs?.isEmpty && !own.isEmpty && isOwn && isWritten) return `its bind folder ${id} is empty`;
+  }
+  const used = group.volumes.find(({ id }) => copyOn(target, id)?.containers.some(({ isRunning }) => isRunning));
+  if (used) return `a container runs on its older copy of ${used.id}`;
+  const bytes = group.volumes.reduce(
+    (sum, { id }) => sum + (copyOn(source, id)?.usage?.diskBytes ?? 0),
+    copyReserveBytes,
+  );
+  const { freeBytes = bytes } = target;
+  return freeBytes < bytes ? `the data needs ${megabytes(bytes)}, and it has ${megabytes(freeBytes)} free` : undefined;
+}
+
+function foldersOf({ users }: Group): readonly LocalData[] {
+  return users
+    .flatMap(({ service, spec, slot }) => (slot === 0 ? [] : localDataOf(spec, service.id, slot)))
+    .filter(({ id }) => isBindFolder(id) && holdsData(id));
+}
+
+function copyOn(answer: NodeCopies | undefined, name: string): VolumeCopy | undefined {
+  return answer?.copies?.find((copy) => copy.name === name);
+}

@@ -1,0 +1,87 @@
+// Finds the volumes that must move together, because tasks use them together, and the slots that use them.
+
+import { append } from "../../../base/index.js";
+import type { Service, Task } from "../../../gen/skep/v1/objects.js";
+import { type ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import type { Volume } from "../../../gen/skep/v1/volume.js";
+import { hasLocalMounts, isGlobal, isOnNode, isTerminal, isWanted, stateOf } from "../../../model/index.js";
+import {
+  dataUserForSpec,
+  homedVolumesOf,
+  slotsWithData,
+  specOf,
+  taskSpecOf,
+  type View,
+  volumesToMove,
+} from "../../../store/index.js";
+
+/** One slot that names local data. A global service counts as one user. */
+export interface VolumeConsumer {
+  readonly service: Service;
+  readonly spec: ServiceSpec;
+  readonly slot: number;
+  /** The ids of the data that binds it to a node, with the data that an older task of the slot still has. */
+  readonly ids: ReadonlySet<string>;
+  /** Undefined: the slot needs no node now, as in a finished job. */
+  readonly task: Task | undefined;
+}
+
+export interface Group {
+  readonly home: string;
+  /** The volume that was asked for comes first. */
+  readonly volumes: readonly Volume[];
+  readonly users: readonly VolumeConsumer[];
+}
+
+/** The volume, and all data on its home that is tied to it through a chain of slots. It reads every service. */
+export function moveGroupOf(view: View, first: Volume): Group {
+  const usersById = new Map<string, VolumeConsumer[]>();
+  for (const service of view.table("service").all()) {
+    for (const user of consumersOf(view, service)) {
+      for (const id of user.ids) append(usersById, id, user);
+    }
+  }
+  const volumes = new Map([[first.id, first]]);
+  const users = new Set<VolumeConsumer>();
+  for (const id of volumes.keys()) {
+    for (const user of usersById.get(id) ?? []) {
+      users.add(user);
+      if (user.slot === 0) continue;
+      const tied = [...user.ids].flatMap((each) => view.table("volume").get(each) ?? []);
+      for (const volume of tied) if (volume.home === first.home) volumes.set(volume.id, volume);
+    }
+  }
+  return { home: first.home, volumes: [...volumes.values()], users: [...users] };
+}
+
+/** Whether a drain or a constraint calls for a move of the volume's group. */
+export function mustLeave(view: View, volume: Volume): boolean {
+  return moveGroupOf(view, volume).users.some(
+    ({ service, spec, slot }) => volumesToMove(view, spec, { serviceId: service.id, slot }).length > 0,
+  );
+}
+
+/** Whether the task runs or is on its way. */
+export function isLive(task: Task): boolean {
+  return isWanted(task) && !isTerminal(stateOf(task));
+}
+
+function consumersOf(view: View, service: Service): readonly VolumeConsumer[] {
+  const spec = specOf(view, service);
+  if (!hasLocalMounts(spec)) return [];
+  const slots = new Map<number, Task[]>(
+    (isGlobal(spec) ? [0] : slotsWithData(view, service)).map((slot) => [slot, []]),
+  );
+  for (const task of view.table("task").by("service", service.id)) {
+    if (isLive(task) || isOnNode(task)) append(slots, task.slot, task);
+  }
+  return [...slots].map(([slot, tasks]) => {
+    const specs = new Set([spec, ...tasks.filter(isOnNode).map((task) => taskSpecOf(view, task))]);
+    const users = [...specs].map((taskSpec) => dataUserForSpec(view, { serviceId: service.id, slot }, spec, taskSpec));
+    const data = users.flatMap<{ readonly id: string }>((user) =>
+      slot === 0 ? user.data : homedVolumesOf(view, user),
+    );
+    const ids = new Set(data.map(({ id }) => id));
+    return { service, spec, slot, ids, task: tasks.find(isLive) };
+  });
+}

@@ -1,0 +1,252 @@
+// The steps of one move: prepare the target, copy while the tasks run, stop them, copy the rest, and change the home.
+
+import { childController, isKind, messageOf, SwarmError, sleep, wallTime } from "../../../base/index.js";
+import { NodeState } from "../../../gen/skep/v1/objects.js";
+import { MovePhase, type VolumeMove } from "../../../gen/skep/v1/volume.js";
+import {
+  type CopyProgress,
+  loginAuthFor,
+  mayStartEmpty,
+  type NodeVolumes,
+  type VolumeCopier,
+} from "../../../model/index.js";
+import { type LoopModules, mayWrite, nodeNameById, type Transaction, type View } from "../../../store/index.js";
+import { mayHaveRun, runningSlots } from "./arrival.js";
+import { askForMoves } from "./facts.js";
+import { moveGroupOf, mustLeave } from "./group.js";
+import { beginSwitch, dropMove, failMove, finishMove, volumesOfMove } from "./rows.js";
+import { waitForTasksStopped } from "./stopped.js";
+import { needingRoom, obstacleTo } from "./target.js";
+
+/**
+ * How long a node may be away before the move fails. It covers an election, and the restart of a daemon.
+ * @limit Volumes: a node that does not answer during a move
+ */
+const unavailableMaxMs = 10_000;
+const retryMs = 500;
+/** A pass that took longer is repeated before the tasks stop, because they wrote much meanwhile. */
+const shortPassMs = 5_000;
+/** @limit Volumes: passes of a move before its tasks stop */
+const passesMax = 4;
+
+export interface MoveModules extends Omit<LoopModules, "metrics"> {
+  readonly copier: VolumeCopier;
+  readonly volumes: Pick<NodeVolumes, "list">;
+}
+
+export type MoveResult = "moved" | "failed" | "dropped";
+
+export class Move {
+  readonly from: string;
+  readonly #move: VolumeMove;
+  readonly #names: readonly string[];
+  readonly #modules: MoveModules;
+  readonly #signal: AbortSignal;
+  /** Ends the copying, but not the writes and the cleaning up that follow. */
+  readonly #copying: AbortController;
+  readonly #progress = new Map<string, CopyProgress>();
+  readonly #installed = new Set<string>();
+  #isPreparing = false;
+
+  /** `signal` ends with the leadership. */
+  constructor(move: VolumeMove, modules: MoveModules, signal: AbortSignal) {
+    const volumes = volumesOfMove(modules.store, move.id);
+    this.from = volumes[0]?.home ?? "";
+    this.#names = volumes.map(({ id }) => id);
+    this.#move = move;
+    this.#modules = modules;
+    this.#signal = signal;
+    this.#copying = childController(signal);
+  }
+
+  /** The bytes of the current pass, over all volumes. */
+  get progress(): CopyProgress {
+    const all = [...this.#progress.values()];
+    return {
+      doneBytes: all.reduce((sum, { doneBytes }) => sum + doneBytes, 0),
+      totalBytes: all.reduce((sum, { totalBytes }) => sum + totalBytes, 0),
+    };
+  }
+
+  /** Rejects only if the outcome could not be written. The move is then still in the rows. */
+  async run(): Promise<MoveResult> {
+    const { log, store } = this.#modules;
+    const { from, to } = { from: nodeNameById(store, this.from), to: nodeNameById(store, this.#move.to) };
+    const facts = { volumes: this.#names.join(", "), from, to };
+    log.info("volume move started", facts);
+    const error = await this.#copyAll().then(
+      () => undefined,
+      (cause: unknown) => ({ cause }),
+    );
+    this.#copying.abort(new Error("the move ended"));
+    this.#signal.throwIfAborted();
+    const result = await this.#modules.writer.update((tx) => this.#end(tx, error));
+    if (result === "moved") {
+      log.info("volume moved", facts);
+      return result;
+    }
+    // @log The data is unchanged on its old node. `error` gives the cause.
+    if (result === "failed") log.warn("volume move failed", { ...facts, error: messageOf(error?.cause) });
+    else log.info("volume move abandoned", facts);
+    for (const volume of this.#names) await this.#modules.copier.discard(this.#order(volume), this.#signal);
+    return result;
+  }
+
+  /** Ends the copying early if the rows say that it is useless. */
+  review(): void {
+    const { store } = this.#modules;
+    const reason = this.#isNeeded(store) ? this.#lostNode(store) : "the move is no longer needed";
+    if (reason !== undefined) this.#copying.abort(new SwarmError("Aborted", reason));
+  }
+
+  async #copyAll(): Promise<void> {
+    const { store, writer, clock } = this.#modules;
+    this.review();
+    if (this.#move.phase === MovePhase.COPYING) {
+      this.#isPreparing = true;
+      await this.#prepareTarget();
+      this.#isPreparing = false;
+      const preparedMs = clock.monotonic();
+      for (let pass = 1; pass <= passesMax; pass++) {
+        const startMs = clock.monotonic();
+        await this.#pass(false);
+        if (clock.monotonic() - startMs < shortPassMs) break;
+      }
+      // A prune may have taken the image during a long copy.
+      if (clock.monotonic() - preparedMs >= shortPassMs) await this.#prepareTarget();
+      await writer.update((tx) => this.#switch(tx));
+    }
+    await waitForTasksStopped(store, clock, { moveId: this.#move.id, home: this.from }, this.#copying.signal);
+    await this.#retrying(() => this.#checkSource());
+    if (!(await this.#isUnchangedReturn())) await this.#pass(true);
+  }
+
+  /** Fails unless the target has all that the tasks need, as far as that can be known before they start. */
+  async #prepareTarget(): Promise<void> {
+    const { store, volumes, copier } = this.#modules;
+    const [first] = volumesOfMove(store, this.#move.id);
+    const target = store.table("node").get(this.#move.to);
+    if (first === undefined || target === undefined) return;
+    const group = moveGroupOf(store, first);
+    const facts = new Map(await askForMoves(volumes, [group], [target.id]));
+    // The staging copy already takes some of the space, so each pass checks that itself.
+    const answer = facts.get(target.id);
+    if (answer?.copies) facts.set(target.id, { ...answer, freeBytes: undefined });
+    const obstacle = obstacleTo(store, group, target, facts);
+    if (obstacle !== undefined) throw aborted(obstacle);
+    for (const { spec } of needingRoom(group)) {
+      const { image = "", registryAuth: own = "" } = spec.task?.container ?? {};
+      const registryAuth = loginAuthFor(store.table("login"), image) ?? own;
+      await this.#retrying((signal) => copier.pull(this.#order(first.id), { image, registryAuth }, signal));
+    }
+  }
+
+  /** The new home takes what arrives for the data. So the move must not carry a later volume of the same name. */
+  async #checkSource(): Promise<void> {
+    const { store, volumes } = this.#modules;
+    const marked = volumesOfMove(store, this.#move.id).filter((row) => row.copy?.mark && !mayStartEmpty(row));
+    if (marked.length === 0) return;
+    const [answer] = await volumes.list({ names: marked.map(({ id }) => id), nodeIds: [this.from], marks: [] });
+    const home = nodeNameById(store, this.from);
+    if (answer?.copies === undefined) throw new SwarmError("Unavailable", `node ${home} did not list its volumes`);
+    for (const { id, copy } of marked) {
+      const mark = answer.copies.find(({ name }) => name === id)?.mark;
+      if (mark !== undefined && mark !== copy?.mark)
+        throw aborted(`volume ${id} was replaced on ${home} by another of that name`);
+    }
+  }
+
+  /** The former home's copy serves again if no program has run since it was copied. */
+  async #isUnchangedReturn(): Promise<boolean> {
+    const { store, copier } = this.#modules;
+    const [first] = volumesOfMove(store, this.#move.id);
+    if (!this.#move.undoes || first === undefined || mayHaveRun(store, moveGroupOf(store, first))) return false;
+    for (const volume of this.#names)
+      if (!(await copier.isSame(this.#order(volume), this.#copying.signal))) return false;
+    return true;
+  }
+
+  /** Checks everything again, because the copy may have taken hours and stopping a task cannot be undone. */
+  #switch(tx: Transaction): void {
+    const [first] = volumesOfMove(tx, this.#move.id);
+    const target = tx.table("node").get(this.#move.to);
+    if (first === undefined || target === undefined || !this.#isNeeded(tx)) throw aborted("the target was removed");
+    const group = moveGroupOf(tx, first);
+    const added = group.volumes.find(({ id }) => !this.#names.includes(id));
+    const obstacle = obstacleTo(tx, group, target) ?? (added && `a task now uses it together with ${added.id}`);
+    if (obstacle !== undefined) throw aborted(obstacle);
+    beginSwitch(tx, this.#move.id, runningSlots(group));
+  }
+
+  async #pass(isFinal: boolean): Promise<void> {
+    for (const volume of this.#names) {
+      await this.#copy(volume, isFinal);
+      if (isFinal) this.#installed.add(volume);
+    }
+  }
+
+  #copy(volume: string, isFinal: boolean): Promise<void> {
+    const note = (progress: CopyProgress): void => void this.#progress.set(volume, progress);
+    return this.#retrying((signal) => this.#modules.copier.copy({ ...this.#order(volume), isFinal }, note, signal));
+  }
+
+  async #retrying(step: (signal: AbortSignal) => Promise<void>): Promise<void> {
+    const { clock } = this.#modules;
+    const { signal } = this.#copying;
+    for (let untilMs: number | undefined; ; await sleep(clock, retryMs, signal)) {
+      try {
+        signal.throwIfAborted();
+        return await step(signal);
+      } catch (error) {
+        signal.throwIfAborted();
+        untilMs ??= clock.monotonic() + unavailableMaxMs;
+        if (!isKind(error, "Unavailable") || clock.monotonic() >= untilMs) throw error;
+      }
+    }
+  }
+
+  #end(tx: Transaction, error: { readonly cause: unknown } | undefined): MoveResult {
+    const move = this.#move;
+    if (!this.#isNeeded(tx)) {
+      dropMove(tx, move.id);
+      return "dropped";
+    }
+    const message = error ? messageOf(error.cause) : this.#lostNode(tx, [move.to]);
+    const at = wallTime(this.#modules.clock.now());
+    if (message === undefined) {
+      finishMove(tx, move.id, move.to, at);
+      return "moved";
+    }
+    const { undoes } = move;
+    const isTargetUnfit = this.#isPreparing && !move.isRequested && mayWrite(tx, "volume.failure.tried");
+    const failed = undoes
+      ? { move: { ...move, id: undoes.id }, message: `${undoes.message}, and the data could not return: ${message}` }
+      : { move, message };
+    failMove(tx, volumesOfMove(tx, move.id), { ...failed, at, isTargetUnfit, installed: this.#installed });
+    return "failed";
+  }
+
+  /** False: a user cancelled the move, or took back the drain or the constraint before any task stopped. */
+  #isNeeded(view: View): boolean {
+    const volumes = volumesOfMove(view, this.#move.id);
+    const [first] = volumes;
+    if (first === undefined || volumes.length < this.#names.length) return false;
+    if (volumes.some(({ home }) => home !== this.from)) return false;
+    if (this.#move.isRequested || first.move?.phase === MovePhase.SWITCHING) return true;
+    if (this.#lostNode(view, [this.from]) !== undefined) return true;
+    return mustLeave(view, first);
+  }
+
+  #lostNode(view: View, ids = [this.from, this.#move.to]): string | undefined {
+    const lost = ids.find((id) => (view.table("node").get(id)?.status?.state ?? NodeState.DOWN) === NodeState.DOWN);
+    return lost && `node ${nodeNameById(view, lost)} is down`;
+  }
+
+  #order(volume: string): { moveId: string; volume: string; from: string; to: string } {
+    return { moveId: this.#move.id, volume, from: this.from, to: this.#move.to };
+  }
+}
+
+function aborted(message: string): SwarmError {
+  return new SwarmError("Aborted", message);
+}

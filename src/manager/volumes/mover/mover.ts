@@ -1,0 +1,298 @@
+// The loop that begins the moves which drains and constraints call for, and runs every move that is in the rows.
+
+import {
+  type Counter,
+  type Metrics,
+  messageOf,
+  millis,
+  newId,
+  type Random,
+  type Timer,
+  Wake,
+  wallTime,
+} from "../../../base/index.js";
+import { NodeState, type Task } from "../../../gen/skep/v1/objects.js";
+import { MovePhase, type Volume, type VolumeMove } from "../../../gen/skep/v1/volume.js";
+import { type CopyProgress, hasLocalMounts, isJob, type VolumeMoves } from "../../../model/index.js";
+import {
+  type ControlLoop,
+  type RowChange,
+  runControlLoop,
+  specOf,
+  type Transaction,
+  type View,
+} from "../../../store/index.js";
+import { type RequestHooks, Writes } from "../../control/index.js";
+import { judgeArrival } from "./arrival.js";
+import { dueMoves, isBeforeUpdate } from "./due.js";
+import { askForMoves, type MoveFacts } from "./facts.js";
+import { moveGroupOf, mustLeave } from "./group.js";
+import { Move, type MoveModules } from "./move.js";
+import { Quiesces } from "./quiesces.js";
+import { cancelMove, homedVolume, requestMove } from "./requests.js";
+import { beginMove, beginReturn, dropMove, endArrival, failMove, plainMove } from "./rows.js";
+import { plannedMove } from "./target.js";
+
+/** Time between two checks of volumes that wait for their turn, for a node or for the next try. */
+const recheckMs = 1_000;
+/** Time between two searches for a node while no node and no service changes. */
+const noTargetRetryMs = 10_000;
+const stepsPerService = 16;
+/** The slots of one service about which the nodes are asked at a time. */
+const askedGroupsMax = 8;
+/** How long the failure of a move that a user asked for stays visible. */
+const failureShownMs = 10 * 60_000;
+
+interface MoverModules extends MoveModules {
+  readonly random: Random;
+  readonly metrics: Metrics;
+  readonly hooks?: RequestHooks;
+}
+
+/** The nodes' answers about these volumes. */
+interface AskedFacts {
+  readonly facts: MoveFacts;
+  readonly ids: readonly string[];
+}
+
+export class Mover implements ControlLoop, VolumeMoves {
+  readonly tables = ["cluster", "node", "service", "task", "volume"] as const;
+  readonly wakeup = new Wake();
+  readonly #modules: MoverModules;
+  readonly #writes: Writes;
+  readonly #quiesces: Quiesces;
+  readonly #ended: Counter;
+  /** The services that name a local volume or a bind folder. */
+  readonly #withVolumes = new Set<string>();
+  /** The services to check. A service stays here while one of its volumes must leave. */
+  readonly #due = new Set<string>();
+  /** The volumes with a move, an arrival or a failure. */
+  readonly #withMoveOrFailure = new Set<string>();
+  readonly #moves = new Map<string, Move>();
+  /** When no node could take a volume. The search reads all tasks, so it is not repeated at each check. */
+  readonly #noTargetAtMs = new Map<string, number>();
+  readonly #facts = new Map<string, AskedFacts | "asking">();
+  #isScanDue = false;
+  #nextScanMs = Number.NEGATIVE_INFINITY;
+  #recheck: Timer | undefined;
+
+  constructor(modules: MoverModules) {
+    this.#modules = modules;
+    this.#writes = new Writes(modules);
+    this.#quiesces = new Quiesces(modules, () => this.wakeup.notify());
+    // @metric On the leader: `moved`, `failed` or `dropped`.
+    this.#ended = modules.metrics.counter("skep_volume_moves_total", "Moves of volumes that ended.", ["result"]);
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    try {
+      await runControlLoop(this.#modules.store, this.#modules.clock, this, signal);
+    } finally {
+      this.#recheck?.cancel();
+    }
+  }
+
+  begin(requestId: string, volume: string, node: string): Promise<string> {
+    const { random, clock } = this.#modules;
+    const request = { id: newId(random), volume, node, now: wallTime(clock.now()) };
+    return this.#writes.once(requestId, (tx) => requestMove(tx, request));
+  }
+
+  async cancel(requestId: string, volume: string): Promise<void> {
+    await this.#writes.once(requestId, (tx) => {
+      cancelMove(tx, volume);
+      return "";
+    });
+  }
+
+  quiesce<T>(volume: string, work: (home: string) => Promise<T>, signal: AbortSignal): Promise<T> {
+    return this.#quiesces.quiesce(volume, work, signal);
+  }
+
+  describe(name: string): ReturnType<VolumeMoves["describe"]> {
+    const { store } = this.#modules;
+    const volume = homedVolume(store, name);
+    const users = moveGroupOf(store, volume).users.filter(({ spec, task }) => task !== undefined && !isJob(spec));
+    return { volume, services: [...new Set(users.map(({ service }) => service))] };
+  }
+
+  progressOf(moveId: string): CopyProgress | undefined {
+    return this.#moves.get(moveId)?.progress;
+  }
+
+  *rebuild(): Iterable<void> {
+    for (const { id } of this.#modules.store.table("service").all()) yield this.#noteService(id);
+    for (const volume of this.#modules.store.table("volume").all()) yield this.#noteVolume(volume);
+  }
+
+  onChanges(changes: readonly RowChange[]): void {
+    let concernsAll = false;
+    for (const change of changes) {
+      if (change.table === "task") {
+        if (change.row && !change.previous) this.#noteTask(change.row);
+      } else if (change.table === "service") {
+        this.#noteService(change.id);
+      } else if (change.table === "volume") {
+        if (change.row) this.#noteVolume(change.row);
+        // A task may have waited for this home, or run there before the volume had a row.
+        concernsAll ||= change.row?.home !== change.previous?.home;
+      } else {
+        concernsAll = true;
+      }
+    }
+    this.#isScanDue ||= concernsAll;
+    if (this.#hasWork && changes.some(({ table, previous }) => table !== "task" || !previous)) this.wakeup.notify();
+  }
+
+  async work(signal: AbortSignal): Promise<void> {
+    const { store, clock } = this.#modules;
+    for (const move of this.#moves.values()) move.review();
+    if (this.#isScanDue && clock.monotonic() >= this.#nextScanMs) this.#scan();
+    let turn = await store.turns.next(signal);
+    for (const id of [...this.#due]) {
+      await this.#reconcileService(id);
+      if (turn.isOver(stepsPerService)) turn = await store.turns.next(signal);
+    }
+    for (const id of [...this.#withMoveOrFailure]) await this.#reconcileVolume(id, signal);
+    if (!this.#hasWork) return;
+    this.#recheck ??= clock.after(recheckMs, () => {
+      this.#recheck = undefined;
+      this.wakeup.notify();
+    });
+  }
+
+  get #hasWork(): boolean {
+    if (this.#moves.size > 0) return true;
+    return (this.#isScanDue && this.#withVolumes.size > 0) || this.#due.size > 0 || this.#withMoveOrFailure.size > 0;
+  }
+
+  /** Queues every service with a volume, at most once in `recheckMs`. */
+  #scan(): void {
+    this.#isScanDue = false;
+    this.#nextScanMs = this.#modules.clock.monotonic() + recheckMs;
+    this.#noTargetAtMs.clear();
+    for (const id of this.#withVolumes) this.#due.add(id);
+  }
+
+  #noteService(id: string): void {
+    const { store } = this.#modules;
+    const service = store.table("service").get(id);
+    if (service === undefined || !hasLocalMounts(specOf(store, service))) return void this.#withVolumes.delete(id);
+    this.#withVolumes.add(id);
+    this.#due.add(id);
+    this.#noTargetAtMs.clear();
+  }
+
+  #noteTask({ serviceId }: Task): void {
+    if (this.#withVolumes.has(serviceId)) this.#due.add(serviceId);
+  }
+
+  #noteVolume({ id, move, failure, arrival }: Volume): void {
+    if (move || failure || arrival) this.#withMoveOrFailure.add(id);
+  }
+
+  async #reconcileService(serviceId: string): Promise<void> {
+    const { store, writer, clock } = this.#modules;
+    const service = store.table("service").get(serviceId);
+    const due = service && dueMoves(store, service, clock.now());
+    if (!due?.isWaiting) this.#due.delete(serviceId);
+    const ready = due?.ready.filter(({ id }) => this.#maySearchTarget(id)) ?? [];
+    const asked = this.#facts.get(serviceId);
+    if (asked === "asking") return;
+    this.#facts.delete(serviceId);
+    if (ready.length === 0) return;
+    if (asked !== undefined) return writer.update((tx) => this.#begin(tx, serviceId, asked));
+    // The loop goes on meanwhile, because a node may take seconds to answer.
+    this.#facts.set(serviceId, "asking");
+    const groups = ready.slice(0, askedGroupsMax).map((volume) => moveGroupOf(store, volume));
+    void askForMoves(this.#modules.volumes, groups).then((facts) => {
+      this.#facts.set(serviceId, { facts, ids: groups.flatMap((group) => group.volumes.map(({ id }) => id)) });
+      this.#due.add(serviceId);
+      this.wakeup.notify();
+    });
+  }
+
+  /** Begins the first move that is possible, and records why the moves before it are not. */
+  #begin(tx: Transaction, serviceId: string, { facts, ids }: AskedFacts): void {
+    const { clock, random, log } = this.#modules;
+    const service = tx.table("service").get(serviceId);
+    if (service === undefined) return;
+    const now = wallTime(clock.now());
+    for (const volume of dueMoves(tx, service, clock.now()).ready.filter(({ id }) => ids.includes(id))) {
+      const { group, to, obstacle } = plannedMove(tx, volume, facts);
+      if (group.volumes.some(({ move }) => move !== undefined)) continue;
+      const move = { id: newId(random), to: to?.id ?? "", isRequested: false };
+      if (to) return beginMove(tx, group.volumes, { ...move, ...plainMove, phase: MovePhase.COPYING, startedAt: now });
+      this.#noTargetAtMs.set(volume.id, clock.monotonic());
+      if (volume.failure?.message === obstacle && !isBeforeUpdate(volume, service)) continue;
+      failMove(tx, group.volumes, { move, message: obstacle, at: now });
+      // @log A drain or a constraint calls for a move, and no node can take the volume. `reason` says why.
+      log.warn("volume cannot move", { volume: volume.id, reason: obstacle });
+    }
+  }
+
+  #maySearchTarget(volumeId: string): boolean {
+    const atMs = this.#noTargetAtMs.get(volumeId);
+    return atMs === undefined || this.#modules.clock.monotonic() - atMs >= noTargetRetryMs;
+  }
+
+  async #reconcileVolume(id: string, signal: AbortSignal): Promise<void> {
+    const { store, writer } = this.#modules;
+    const volume = store.table("volume").get(id);
+    const move = volume?.move;
+    if (volume === undefined || (!move && !volume.failure && !volume.arrival)) this.#withMoveOrFailure.delete(id);
+    else if (move === undefined && volume.arrival) await this.#followArrival(volume);
+    else if (move === undefined) await this.#forgetFailure(volume);
+    else if (move.to !== volume.home) this.#run(move, signal);
+    // The request that quiesced the volume has ended, or went to an earlier leader.
+    else if (!this.#quiesces.has(move.id)) await writer.update((tx) => dropMove(tx, move.id));
+  }
+
+  async #followArrival(volume: Volume): Promise<void> {
+    const { store, writer, clock, random, log } = this.#modules;
+    const judge = (view: View, row: Volume | undefined) =>
+      row?.arrival && judgeArrival(view, row, row.arrival, clock.now());
+    if (judge(store, volume)?.kind === "wait") return;
+    const reason = await writer.update((tx) => {
+      const row = tx.table("volume").get(volume.id);
+      const verdict = judge(tx, row);
+      if (row === undefined || verdict === undefined || verdict.kind === "wait") return undefined;
+      if (verdict.kind !== "return") return endArrival(tx, row);
+      beginReturn(tx, row, { id: newId(random), message: verdict.reason, at: wallTime(clock.now()) });
+      return verdict.reason;
+    });
+    // @log A task could not start on its new home. `reason` says why. It runs on its former home again.
+    if (reason) log.warn("volume returns to its former home", { volume: volume.id, reason });
+  }
+
+  #run(stored: VolumeMove, signal: AbortSignal): void {
+    if (this.#moves.has(stored.id)) return;
+    const move = new Move(stored, this.#modules, signal);
+    this.#moves.set(stored.id, move);
+    void move
+      .run()
+      .then(
+        (result) => this.#ended.add(1, { result }),
+        // The move is still in the rows, so this leader or the next repeats its step.
+        (error: unknown) => this.#modules.log.info("volume move interrupted", { reason: messageOf(error) }),
+      )
+      .finally(() => this.#moves.delete(stored.id));
+  }
+
+  /** A failure stays as long as the volume must leave, because it lets the tasks run at home. */
+  async #forgetFailure({ id, home, failure }: Volume): Promise<void> {
+    const { store, writer, clock } = this.#modules;
+    const ageMs = Math.abs(clock.now() - millis(failure?.at));
+    if (ageMs < (failure?.isRequested ? failureShownMs : recheckMs)) return;
+    if (store.table("node").get(home)?.status?.state === NodeState.DOWN) return;
+    const isOver = (view: View): boolean => {
+      const volume = view.table("volume").get(id);
+      return volume?.failure?.id === failure?.id && volume !== undefined && !mustLeave(view, volume);
+    };
+    if (!isOver(store)) return;
+    await writer.update((tx) => {
+      const volume = tx.table("volume").get(id);
+      if (volume && isOver(tx)) tx.put("volume", { ...volume, failure: undefined });
+    });
+  }
+}

@@ -1,0 +1,57 @@
+// Keeps the tasks of a volume stopped for a while, for a restore, or for a backup on a node that cannot quiesce them
+// itself. The rows record this as a move to the volume's own home.
+
+import { newId, type Random, SwarmError, wallTime } from "../../../base/index.js";
+import { MovePhase } from "../../../gen/skep/v1/volume.js";
+import type { WriterModules } from "../../../store/index.js";
+import { homedVolume } from "./requests.js";
+import { beginMove, plainMove } from "./rows.js";
+import { waitForTasksStopped } from "./stopped.js";
+
+interface QuiescesModules extends WriterModules {
+  readonly random: Random;
+}
+
+export class Quiesces {
+  readonly #modules: QuiescesModules;
+  readonly #onEnd: () => void;
+  readonly #ids = new Set<string>();
+
+  /** `onEnd` tells the mover, which removes each such move from the rows unless this leader has it. */
+  constructor(modules: QuiescesModules, onEnd: () => void) {
+    this.#modules = modules;
+    this.#onEnd = onEnd;
+  }
+
+  has(id: string): boolean {
+    return this.#ids.has(id);
+  }
+
+  async quiesce<T>(name: string, work: (home: string) => Promise<T>, signal: AbortSignal): Promise<T> {
+    const { store, writer, clock, random } = this.#modules;
+    const id = newId(random);
+    this.#ids.add(id);
+    try {
+      const home = await writer.update((tx) => {
+        const volume = homedVolume(tx, name);
+        if (volume.move)
+          throw new SwarmError("FailedPrecondition", `volume ${name} is being moved, backed up or restored`);
+        const startedAt = wallTime(clock.now());
+        beginMove(tx, [volume], {
+          id,
+          to: volume.home,
+          phase: MovePhase.SWITCHING,
+          isRequested: true,
+          startedAt,
+          ...plainMove,
+        });
+        return volume.home;
+      });
+      await waitForTasksStopped(store, clock, { moveId: id, home }, signal);
+      return await work(home);
+    } finally {
+      this.#ids.delete(id);
+      this.#onEnd();
+    }
+  }
+}

@@ -1,0 +1,119 @@
+// The mover's writes. Each changes all volumes of a move together, and nothing if the move is over.
+
+import type { WallTime } from "../../../base/index.js";
+import {
+  HomeCopyState,
+  type MovedSlot,
+  type MoveFailure,
+  MovePhase,
+  type Volume,
+  type VolumeMove,
+} from "../../../gen/skep/v1/volume.js";
+import { passSourceOn, type Transaction, type View } from "../../../store/index.js";
+
+/** Bounds the size of a row, because the message may come from a program on a node. */
+const messageMax = 1_000;
+const triedMax = 32;
+
+export const plainMove = { running: [], undoes: undefined } as const;
+
+export function volumesOfMove(view: View, moveId: string): readonly Volume[] {
+  return [...view.table("volume").by("move", moveId)];
+}
+
+/** An earlier failure stays until the move has ended, so that the tasks may still run at home. */
+export function beginMove(tx: Transaction, volumes: readonly Volume[], move: VolumeMove): void {
+  for (const volume of volumes) tx.put("volume", { ...volume, move, arrival: undefined });
+}
+
+export function beginSwitch(tx: Transaction, moveId: string, running: readonly MovedSlot[]): void {
+  for (const volume of volumesOfMove(tx, moveId)) {
+    tx.put("volume", { ...volume, move: volume.move && { ...volume.move, phase: MovePhase.SWITCHING, running } });
+  }
+}
+
+/** Earlier failures stay until the tasks have started, so that a return goes on counting them. */
+export function finishMove(tx: Transaction, moveId: string, to: string, at: WallTime): void {
+  for (const volume of volumesOfMove(tx, moveId)) {
+    const { move, home: from } = volume;
+    const arrival = move?.running.length ? { move, from, at } : undefined;
+    const failure = move?.undoes ?? (arrival && volume.failure);
+    const copy = { state: HomeCopyState.PRESENT, mark: "" };
+    const stale = [...volume.stale.filter((id) => id !== to && id !== volume.home), volume.home];
+    const hostname = tx.table("node").get(to)?.description?.hostname ?? "";
+    passSourceOn(tx, volume, to);
+    tx.put("volume", {
+      ...volume,
+      home: to,
+      hostname,
+      stale,
+      successor: "",
+      move: undefined,
+      failure,
+      arrival,
+      copy,
+    });
+  }
+}
+
+export function endArrival(tx: Transaction, row: Volume): undefined {
+  for (const volume of arrivedWith(tx, row)) tx.put("volume", { ...volume, arrival: undefined, failure: undefined });
+}
+
+/** The tasks are down already, so the return begins with its last pass. */
+export function beginReturn(
+  tx: Transaction,
+  row: Volume,
+  { id, message, at }: { id: string; message: string; at: WallTime },
+): void {
+  const { move, from: to = "" } = row.arrival ?? {};
+  if (move === undefined) return;
+  const undoes = failureOf(row, { move, message, at });
+  const back = {
+    id,
+    to,
+    phase: MovePhase.SWITCHING,
+    isRequested: move.isRequested,
+    startedAt: at,
+    running: [],
+    undoes,
+  };
+  beginMove(tx, arrivedWith(tx, row), back);
+}
+
+function arrivedWith(view: View, { home, arrival }: Volume): readonly Volume[] {
+  return [...view.table("volume").by("home", home)].filter((each) => each.arrival?.move?.id === arrival?.move?.id);
+}
+
+/** Ends a move that nobody needs any more. */
+export function dropMove(tx: Transaction, moveId: string): void {
+  for (const volume of volumesOfMove(tx, moveId)) tx.put("volume", { ...volume, move: undefined });
+}
+
+export interface FailedMove {
+  readonly move: Pick<VolumeMove, "id" | "to" | "isRequested">;
+  readonly message: string;
+  readonly at: WallTime;
+  /** Nothing was copied, so another node can be tried at once. */
+  readonly isTargetUnfit?: boolean;
+  /** The volumes that the target already has under their own names. */
+  readonly installed?: ReadonlySet<string>;
+}
+
+export function failMove(tx: Transaction, volumes: readonly Volume[], failed: FailedMove): void {
+  const { to } = failed.move;
+  for (const volume of volumes) {
+    const stale = failed.installed?.has(volume.id) ? [...new Set([...volume.stale, to])] : volume.stale;
+    const failure = failureOf(volume, failed);
+    tx.put("volume", { ...volume, stale, move: undefined, failure });
+  }
+}
+
+export function failureOf({ failure: earlier }: Volume, { move, message, at, isTargetUnfit }: FailedMove): MoveFailure {
+  const { id, to, isRequested } = move;
+  const others = earlier?.tried.filter((nodeId) => nodeId !== to) ?? [];
+  const tried = to === "" ? others : [...others, to].slice(-triedMax);
+  const isFirstRefusal = isTargetUnfit && !earlier?.tried.includes(to) && tried.length < triedMax;
+  const count = (earlier?.count ?? 0) + Number(to !== "" && !isFirstRefusal);
+  return { id, to, isRequested, message: message.slice(0, messageMax), at, count, tried };
+}

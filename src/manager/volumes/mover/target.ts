@@ -1,0 +1,132 @@
+// Decides whether volumes can move, and to which node. Pure.
+
+import { type Node, NodeState } from "../../../gen/skep/v1/objects.js";
+import { NodeAvailability } from "../../../gen/skep/v1/specs.js";
+import type { Volume } from "../../../gen/skep/v1/volume.js";
+import {
+  dataLabel,
+  dataPolicyOf,
+  isBindFolder,
+  isCopyLost,
+  lossText,
+  nestedText,
+  nodeName,
+} from "../../../model/index.js";
+import { firstFilterFailure, nodeInfoOf, placementRequest, replacingOn } from "../../../scheduler/index.js";
+import { agentCan, anonymousVolumesOf, networkIdsOf, type View } from "../../../store/index.js";
+import { type MoveFacts, noFacts, sourceObstacle, targetObstacle } from "./facts.js";
+import { type Group, isLive, moveGroupOf, type VolumeConsumer } from "./group.js";
+
+/** The most nodes whose reasons a refusal lists. */
+const reasonsMax = 3;
+
+export type PlannedMove =
+  | { readonly group: Group; readonly to: Node; readonly obstacle?: undefined }
+  | { readonly group: Group; readonly to?: undefined; readonly obstacle: string };
+
+/** The move that a drain or a constraint would cause for the volume. */
+export function plannedMove(view: View, volume: Volume, facts: MoveFacts): PlannedMove {
+  const group = moveGroupOf(view, volume);
+  const obstacle = groupObstacle(view, group) ?? pinObstacle(view, group) ?? sourceObstacle(view, group, facts);
+  if (obstacle !== undefined) return { group, obstacle };
+  const reasons: string[] = [];
+  for (const node of rankedNodes(view, group)) {
+    const reason = nodeObstacle(view, group, node) ?? targetObstacle(group, node.id, facts);
+    if (reason === undefined) return { group, to: node };
+    reasons.push(`${nodeName(node)}: ${reason}`);
+  }
+  if (reasons.length === 0) return { group, obstacle: "the swarm has no other node" };
+  const more = reasons.length > reasonsMax ? [`${reasons.length - reasonsMax} more`] : [];
+  return { group, obstacle: `no other node can take it (${[...reasons.slice(0, reasonsMax), ...more].join("; ")})` };
+}
+
+/** Why the group cannot move to this node; undefined: it can. */
+export function obstacleTo(view: View, group: Group, node: Node, facts = noFacts): string | undefined {
+  const reason = nodeObstacle(view, group, node) ?? targetObstacle(group, node.id, facts);
+  return (
+    groupObstacle(view, group) ??
+    sourceObstacle(view, group, facts) ??
+    (reason && `node ${nodeName(node)} cannot take it: ${reason}`)
+  );
+}
+
+function groupObstacle(view: View, { home, volumes, users }: Group): string | undefined {
+  const node = view.table("node").get(home);
+  if (node === undefined) return `its node ${home} was removed`;
+  if (node.status?.state === NodeState.DOWN) return `its node ${nodeName(node)} is down`;
+  if (!agentCan(node, "copyVolumes")) return `Skep on its node ${nodeName(node)} is too old: upgrade that node`;
+  if (volumes.some(({ isUnverified }) => isUnverified)) return "the nodes have not yet said which copy is the newest";
+  const lost = volumes.find(isCopyLost);
+  if (lost) return `volume ${lost.id} ${lossText(lost, nodeName(node))}`;
+  const folder = volumes.find(({ id }) => isBindFolder(id));
+  if (folder === volumes[0]) return "bind folders are never copied";
+  if (folder) return `a task uses it together with the bind folder ${folder.id}, and bind folders are never copied`;
+  const [nested] = users.flatMap(({ service, spec }) => anonymousVolumesOf(view, service, spec).nested);
+  if (nested) return `${nestedText(nested)} ('skep service explain ${nested.service}' has the remedy)`;
+  const everywhere = users.find(({ slot, task }) => slot === 0 && task !== undefined);
+  return everywhere && `the global service ${everywhere.service.name} uses a volume of that name on each node`;
+}
+
+function pinObstacle(view: View, { users }: Group): string | undefined {
+  const pinning = users.find(({ spec }) => dataPolicyOf(spec, view.cluster) === "pin");
+  return pinning && `the service ${pinning.service.name} uses it with ${dataLabel}=pin`;
+}
+
+/** Tries all the group's tasks on the node together, because each could fit alone. */
+export function nodeObstacle(view: View, group: Group, node: Node): string | undefined {
+  if (node.status?.state === NodeState.DOWN) return "it is down";
+  if (node.spec?.availability === NodeAvailability.DRAIN) return "it is drained";
+  if (!agentCan(node, "copyVolumes")) return "its Skep is too old";
+  const info = nodeInfoOf(view, node);
+  for (const { service, spec, slot } of arrivingAt(view, node.id, group).flatMap(needingRoom)) {
+    const request = placementRequest(view, service.id, spec, networkIdsOf(view, spec));
+    info.add({ ...request, taskId: `arriving-${service.id}-${slot}`, generic: [], isActive: true });
+  }
+  for (const { service, spec, slot, task } of needingRoom(group)) {
+    const from = view.table("node").get(task?.nodeId ?? "");
+    const request = replacingOn(placementRequest(view, service.id, spec, networkIdsOf(view, spec)), from ? [from] : []);
+    const refusal = firstFilterFailure(request, info);
+    if (refusal !== undefined) return `${refusal.detail}, for ${service.name}`;
+    info.add({ ...request, taskId: `moved-${service.id}-${slot}`, generic: [], isActive: true });
+  }
+  return undefined;
+}
+
+/** The slots that run on the home, and those that own the data. Another slot that waits may wait on the next home, too. */
+export function needingRoom({ users, home, volumes }: Group): readonly VolumeConsumer[] {
+  return users.filter(
+    ({ service, slot, task }) =>
+      slot > 0 && (task?.nodeId === home || volumes.some((volume) => volume.service === service.name)),
+  );
+}
+
+/** The other groups that are on their way to the node. */
+function arrivingAt(view: View, nodeId: string, { volumes: own }: Group): readonly Group[] {
+  const firsts = new Map<string, Volume>();
+  for (const volume of view.table("volume").all()) {
+    const isOther = volume.home !== nodeId && !own.some(({ id }) => id === volume.id);
+    if (volume.move?.to === nodeId && isOther) firsts.set(volume.move.id, volume);
+  }
+  return [...firsts.values()].map((volume) => moveGroupOf(view, volume));
+}
+
+/** The other nodes, best first. Members of one service stay apart, and the nodes of earlier failures come last. */
+export function rankedNodes(view: View, { home, volumes, users }: Group): readonly Node[] {
+  const services = new Set(users.map(({ service }) => service.id));
+  const arriving = new Map<string, number>();
+  for (const { move } of view.table("volume").all()) if (move) arriving.set(move.to, (arriving.get(move.to) ?? 0) + 1);
+  const scoreOf = ({ id }: Node): readonly number[] => {
+    const tasks = [...view.table("task").by("node", id)].filter(isLive);
+    return [
+      Number(volumes[0]?.failure?.to === id),
+      volumes[0]?.failure?.tried.indexOf(id) ?? -1,
+      tasks.filter(({ serviceId }) => services.has(serviceId)).length,
+      tasks.length + (arriving.get(id) ?? 0),
+    ];
+  };
+  return [...view.table("node").all()]
+    .filter(({ id }) => id !== home)
+    .map((node) => ({ node, score: scoreOf(node) }))
+    .sort((a, b) => a.score.reduce((order, value, at) => order || value - (b.score[at] ?? 0), 0))
+    .map(({ node }) => node);
+}

@@ -1,0 +1,35 @@
+// Fills the staging copy of a restore from the tar archive that a client sends.
+
+import type { Upload } from "../../../base/index.js";
+import { type Clock, SwarmError } from "../../../base/index.js";
+import { TransferStep } from "../../../gen/skep/v1/transfer.js";
+import { archiveRefusal, readArchiveHead } from "../../../model/index.js";
+import type { TransferJobs } from "./jobs.js";
+import { Pipes } from "./pipes.js";
+import type { RestoreSource } from "./restore.js";
+
+export function archiveSource(
+  upload: Upload,
+  totalBytes: number,
+  { jobs, clock }: { readonly jobs: TransferJobs; readonly clock: Clock },
+): RestoreSource {
+  return {
+    totalBytes,
+    async fill({ nodeId, order, requireIdMapping }, { signal, progress }) {
+      const pipes = new Pipes(clock, signal);
+      const pipe = pipes.open(() => upload.read((length) => progress("receiving", length, totalBytes), pipes.signal));
+      const archive = await jobs
+        .run(nodeId, { ...order, step: TransferStep.UNPACK }, pipes.signal, pipe)
+        .finally(() => pipes.close());
+      const head = readArchiveHead(upload.head);
+      const refusal = head && archiveRefusal(head);
+      if (refusal) throw new SwarmError("InvalidArgument", refusal);
+      if (archive.isVerified) requireIdMapping(archive.idMapping);
+      const warnings = [
+        ...(archive.isVerified ? [] : ["the archive is not from Skep and has no checksum, so damage may go unnoticed"]),
+        ...(archive.incomplete === "" ? [] : [archive.incomplete]),
+      ];
+      return { labels: archive.labels, warnings };
+    },
+  };
+}

@@ -1,0 +1,176 @@
+// The backups and restores of this leader. They live in memory, so they end with the leadership.
+//
+// A snapshot is a staging copy on the volume's own node. A restore is PREPARE, UNPACK, COMMIT and
+// INSTALL. Closing the answer ends the work.
+
+import { childController, newId, SwarmError, Upload } from "../../../base/index.js";
+import { NodeState } from "../../../gen/skep/v1/objects.js";
+import {
+  type ArchiveEvent,
+  type ArchiveRequest,
+  type ArchiveResult,
+  type BackupMode,
+  isBindFolder,
+  isCopyLost,
+  type NodeVolumes,
+  nodeName,
+  parseCopyName,
+  type VolumeArchives,
+} from "../../../model/index.js";
+import { archiveSource } from "./archive-source.js";
+import { Backup } from "./backup.js";
+import { type ProgressReporter, streamEvents } from "./events.js";
+import { VolumeLocks } from "./locks.js";
+import { Restore, type RestoreModules, type RestoreOrder } from "./restore.js";
+import { requireHarmlessRestore, requireWholeBackup } from "./whole-volume.js";
+
+/** @limit Volumes: backups and restores of volumes at once */
+const archivesMax = 32;
+
+export interface ArchivesModules extends RestoreModules {
+  readonly volumes: Pick<NodeVolumes, "list">;
+}
+
+export class Archives implements VolumeArchives {
+  readonly #modules: ArchivesModules;
+  readonly #uploads = new Map<string, Upload>();
+  /** The volumes with a restore, or with a backup that is not live. */
+  readonly locks = new VolumeLocks();
+  #count = 0;
+
+  constructor(modules: ArchivesModules) {
+    this.#modules = modules;
+  }
+
+  async backup(request: ArchiveRequest, mode: BackupMode, signal: AbortSignal): Promise<AsyncIterable<ArchiveEvent>> {
+    const { volume } = request;
+    requireWholeBackup(this.#modules.store, volume);
+    const nodeId = this.#nodeOf(request) ?? (await this.#onlyCopyOf(volume));
+    const row = this.#modules.store.table("volume").get(volume);
+    if (row?.home === nodeId && isCopyLost(row)) {
+      const text = `the data of volume ${volume} is no longer on its home ${this.#modules.jobs.nameOf(nodeId)}`;
+      throw new SwarmError("FailedPrecondition", `${text}: restore it, or name a --node that has an older copy`);
+    }
+    if (row?.move && mode !== "live") {
+      throw new SwarmError("FailedPrecondition", `volume ${volume} is being moved, backed up or restored`);
+    }
+    return this.follow(async (reporter) => {
+      const run = (): Promise<ArchiveResult> => new Backup(volume, nodeId, reporter, this.#modules).run(mode);
+      const result = await (mode === "live" ? run() : this.locks.during([volume], run));
+      this.#modules.log.info("volume backed up", {
+        volume,
+        node: this.#modules.jobs.nameOf(nodeId),
+        mode,
+        ...result.quiesced,
+      });
+      return result;
+    }, signal);
+  }
+
+  restore(request: ArchiveRequest, totalBytes: number, signal: AbortSignal): ReturnType<VolumeArchives["restore"]> {
+    const { volume } = request;
+    const nodeId = this.#nodeOf(request);
+    if (nodeId === undefined) throw new SwarmError("InvalidArgument", `volume ${volume} has no home: name a --node`);
+    if (parseCopyName(volume)) throw new SwarmError("InvalidArgument", `${volume} is a name for Skep's own copies`);
+    requireHarmlessRestore(this.#modules.store, volume, nodeId);
+    const [id, upload] = [newId(this.#modules.random), new Upload(this.#modules.clock)];
+    const source = archiveSource(upload, totalBytes, this.#modules);
+    const restore = new Restore({ ...request, moveId: id, nodeId, source }, this.#modules);
+    const work = (reporter: ProgressReporter): Promise<ArchiveResult> => {
+      this.#uploads.set(id, upload);
+      return this.locks
+        .during([volume], () => restore.run(reporter))
+        .finally(() => {
+          this.#uploads.delete(id);
+          upload.close();
+        });
+    };
+    return { id, events: explained(this.follow(work, signal), () => restore) };
+  }
+
+  /** A restore whose node and source take some time to find. */
+  restoreFrom(
+    find: (reporter: ProgressReporter) => Promise<Omit<RestoreOrder, "moveId">>,
+    signal: AbortSignal,
+  ): AsyncIterable<ArchiveEvent> {
+    let restore: Restore | undefined;
+    const work = async (reporter: ProgressReporter): Promise<ArchiveResult> => {
+      const order = await find(reporter);
+      requireHarmlessRestore(this.#modules.store, order.volume, order.nodeId);
+      const begun = new Restore({ ...order, moveId: newId(this.#modules.random) }, this.#modules);
+      restore = begun;
+      return this.locks.during([order.volume], () => begun.run(reporter));
+    };
+    return explained(this.follow(work, signal), () => restore);
+  }
+
+  write(id: string, offset: number, bytes: Uint8Array, signal: AbortSignal): Promise<number> {
+    return this.#uploadOf(id).write(offset, bytes, signal);
+  }
+
+  end(id: string, length: number): void {
+    this.#uploadOf(id).end(length);
+  }
+
+  /** Runs work that ends with its client or with the leadership. It counts as one of the backups and restores. */
+  async *follow<Result>(
+    work: (reporter: ProgressReporter) => Promise<Result>,
+    client: AbortSignal,
+  ): AsyncIterable<ArchiveEvent<Result>> {
+    const { clock, signal: leadership } = this.#modules;
+    if (this.#count >= archivesMax) {
+      throw new SwarmError("ResourceExhausted", `${archivesMax} backups and restores are running: try again later`);
+    }
+    const lifetime = childController(client);
+    const onLeadershipLost = (): void => lifetime.abort(new SwarmError("Unavailable", "the swarm changed its leader"));
+    leadership.addEventListener("abort", onLeadershipLost, { once: true });
+    this.#count += 1;
+    try {
+      yield* streamEvents(work, clock, lifetime.signal);
+    } finally {
+      this.#count -= 1;
+      leadership.removeEventListener("abort", onLeadershipLost);
+      lifetime.abort();
+    }
+  }
+
+  /** Undefined: the request names no node, and the volume has no home in the swarm. */
+  #nodeOf({ volume, nodeId }: ArchiveRequest): string | undefined {
+    const { store } = this.#modules;
+    if (isBindFolder(volume)) throw new SwarmError("InvalidArgument", `${volume} is a bind folder, not a volume`);
+    const node = store.table("node").get(nodeId ?? store.table("volume").get(volume)?.home ?? "");
+    if (node?.status?.state !== NodeState.DOWN) return node?.id;
+    const text = `node ${nodeName(node)} is down${nodeId ? "" : `, and it is the home of ${volume}: --node names another`}`;
+    throw new SwarmError("FailedPrecondition", text);
+  }
+
+  /** A volume with a row must not fall back to another copy, because that copy is older. */
+  async #onlyCopyOf(volume: string): Promise<string> {
+    const { store, volumes } = this.#modules;
+    const answers = await volumes.list({ names: [volume] });
+    const holders = answers.filter(({ copies }) => copies?.length).map(({ node }) => node);
+    const [only, ...others] = holders;
+    if (only === undefined) throw new SwarmError("NotFound", `no node that answers has a volume ${volume}`);
+    const isSure = answers.every(({ copies }) => copies) && !store.table("volume").get(volume);
+    if (others.length === 0 && isSure) return only.id;
+    const names = holders.map(nodeName).toSorted().slice(0, 10).join(", ");
+    throw new SwarmError("InvalidArgument", `volume ${volume} has no home: name a --node that has it (${names})`);
+  }
+
+  #uploadOf(id: string): Upload {
+    const upload = this.#uploads.get(id);
+    if (upload) return upload;
+    throw new SwarmError("NotFound", "no such restore: it has ended, or the swarm has another leader");
+  }
+}
+
+async function* explained(
+  events: AsyncIterable<ArchiveEvent>,
+  restore: () => Restore | undefined,
+): AsyncIterable<ArchiveEvent> {
+  try {
+    yield* events;
+  } catch (error) {
+    throw restore()?.explain(error) ?? error;
+  }
+}

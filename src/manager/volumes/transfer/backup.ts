@@ -1,0 +1,178 @@
+// Sends a volume as an archive. Unless the backup is live, the archive shows the volume while no container could write to it.
+
+import { type Clock, isKind, isNoSpace, messageOf, newId, type Random, SwarmError, Wake } from "../../../base/index.js";
+import { Quiesce, type TransferResult, TransferStep } from "../../../gen/skep/v1/transfer.js";
+import type { ArchiveResult, BackupMode, CopyProgress, VolumeMoves } from "../../../model/index.js";
+import type { View } from "../../../store/index.js";
+import type { Copier } from "./copier.js";
+import type { ProgressReporter } from "./events.js";
+import type { Order, TransferJobs } from "./jobs.js";
+import { type Bytes, Pipes } from "./pipes.js";
+import { Snapshot } from "./snapshot.js";
+
+/** tar's headers for one entry. */
+const entryBytes = 1_536;
+
+export interface BackupModules {
+  readonly store: View;
+  readonly jobs: TransferJobs;
+  readonly copier: Copier;
+  readonly moves: Pick<VolumeMoves, "quiesce" | "describe">;
+  readonly clock: Clock;
+  readonly random: Random;
+  /** Aborted when the leadership ends. */
+  readonly signal: AbortSignal;
+}
+
+type Outcome = Omit<ArchiveResult, "nodeId">;
+
+export class Backup {
+  readonly #key: { readonly volume: string; readonly moveId: string };
+  readonly #nodeId: string;
+  readonly #reporter: ProgressReporter;
+  readonly #modules: BackupModules;
+
+  constructor(volume: string, nodeId: string, reporter: ProgressReporter, modules: BackupModules) {
+    this.#key = { volume, moveId: newId(modules.random) };
+    this.#nodeId = nodeId;
+    this.#reporter = reporter;
+    this.#modules = modules;
+  }
+
+  async run(mode: BackupMode): Promise<ArchiveResult> {
+    const { copier, signal } = this.#modules;
+    const nodeId = this.#nodeId;
+    try {
+      return { nodeId, ...(await this.#send(mode)) };
+    } finally {
+      await copier.discard({ ...this.#key, from: nodeId, to: nodeId }, signal);
+    }
+  }
+
+  async #send(mode: BackupMode): Promise<Outcome> {
+    const { store, moves, jobs } = this.#modules;
+    const { volume } = this.#key;
+    const isHome = store.table("volume").get(volume)?.home === this.#nodeId;
+    const canQuiesce = jobs.can(this.#nodeId, "quiesce");
+    if (mode === "snapshot" && isHome && moves.describe(volume).services.length > 0) {
+      const outcome = await (canQuiesce ? this.#takeSnapshot() : this.#takeSnapshotOnOlderNode()).catch(withStopHint);
+      await this.#pack({ isSnapshot: true }, await this.#estimate({ step: TransferStep.PREPARE, isSnapshot: true }));
+      return outcome;
+    }
+    await this.#step({ step: TransferStep.CHECK });
+    const totalBytes = await this.#estimate({ step: TransferStep.SCAN, isFinal: false });
+    if (mode === "live") {
+      await this.#pack({}, totalBytes);
+      return { warnings: [liveWarning] };
+    }
+    if (isHome && canQuiesce) {
+      this.#reporter.progress("stopping");
+      return outcomeOf("stopped", await this.#pack({ quiesce: Quiesce.STOP }, totalBytes));
+    }
+    if (isHome) await this.#whileTasksAreDown(() => this.#pack({ isFinal: true }, totalBytes));
+    else {
+      await this.#step({ step: TransferStep.CHECK, isFinal: true }).catch(withLiveHint);
+      await this.#pack({ isFinal: true }, totalBytes);
+    }
+    return { warnings: [] };
+  }
+
+  async #takeSnapshot(): Promise<Outcome> {
+    const { copier, random } = this.#modules;
+    await this.#step({ step: TransferStep.CHECK });
+    const { size } = await this.#step({ step: TransferStep.SCAN });
+    const target = await this.#step({ step: TransferStep.PREPARE, isSnapshot: true });
+    copier.checkFreeSpace({ ...this.#key, to: this.#nodeId }, size, target);
+    const snapshot = new Snapshot({ step: (order) => this.#step(order), progress: this.#reporter.progress, random });
+    const { result, whyStopped } = await snapshot.take();
+    if (whyStopped === undefined) return outcomeOf("paused", result);
+    return outcomeOf("stopped", result, [`${whyStopped}, so the tasks were stopped instead`]);
+  }
+
+  /** Such a node can neither pause its tasks nor copy by itself. */
+  async #takeSnapshotOnOlderNode(): Promise<Outcome> {
+    const { signal, progress } = this.#reporter;
+    const order = { ...this.#key, from: this.#nodeId, to: this.#nodeId, isSnapshot: true };
+    const copy = (isFinal: boolean): Promise<void> => {
+      const report = ({ doneBytes, totalBytes }: CopyProgress): void =>
+        progress(isFinal ? "stopping" : "copying", doneBytes, totalBytes);
+      return this.#modules.copier.copy({ ...order, isFinal }, report, signal);
+    };
+    await copy(false);
+    // The second pass brings what the tasks wrote during the first, so they stop for a shorter time.
+    await copy(false);
+    await this.#whileTasksAreDown(() => copy(true));
+    return { warnings: [] };
+  }
+
+  async #whileTasksAreDown(work: () => Promise<unknown>): Promise<void> {
+    const { volume } = this.#key;
+    this.#reporter.progress("stopping");
+    const atHome = (home: string): Promise<unknown> => {
+      if (home !== this.#nodeId) throw new SwarmError("Aborted", `volume ${volume} was moved during the backup`);
+      return work();
+    };
+    await this.#modules.moves.quiesce(volume, atHome, this.#reporter.signal);
+  }
+
+  async #estimate(order: Partial<Order> & Pick<Order, "step">): Promise<number> {
+    const { size } = await this.#step(order);
+    return size ? size.bytes + size.files * entryBytes : 0;
+  }
+
+  async #pack(order: Partial<Order>, totalBytes: number): Promise<TransferResult> {
+    const { jobs, clock } = this.#modules;
+    const { signal, progress, send } = this.#reporter;
+    const pipes = new Pipes(clock, signal);
+    const read = new Wake();
+    // The node closes its pipe after the leader's end, so that end must come after the last byte.
+    async function* untilRead(): Bytes {
+      await read.wait(pipes.signal);
+      yield* [];
+    }
+    const pipe = pipes.open(untilRead);
+    const pass = async (): Promise<void> => {
+      let doneBytes = 0;
+      for await (const bytes of pipe.fromNode) {
+        doneBytes += bytes.length;
+        progress("sending", doneBytes, Math.max(doneBytes, totalBytes));
+        await send(bytes);
+      }
+      progress("sending", doneBytes, doneBytes);
+      read.notify();
+    };
+    pass().catch((error: unknown) => pipes.fail(error));
+    return jobs
+      .run(this.#nodeId, { ...this.#key, ...order, step: TransferStep.PACK }, pipes.signal, pipe)
+      .finally(() => pipes.close());
+  }
+
+  #step(order: Partial<Order> & Pick<Order, "step">): ReturnType<TransferJobs["run"]> {
+    return this.#modules.jobs.run(this.#nodeId, { ...this.#key, ...order }, this.#reporter.signal);
+  }
+}
+
+const liveWarning =
+  "no task was stopped, so the files are from different moments: a database may not start from this backup";
+const fullDiskWarning =
+  "the node's disk is too full to start a task again, so the tasks were paused and not stopped: the archive is as after a crash";
+const liveHint = "Skep stops only the tasks of a volume that has a home. With --mode live, containers keep running.";
+const stopHint = "With --mode stop, a backup needs no space, but the tasks stop until it ends.";
+
+function outcomeOf(ordered: "paused" | "stopped", result: TransferResult, remarks: readonly string[] = []): Outcome {
+  const { quiescedMs: durationMs, notResumed, isPausedForSpace } = result;
+  const warnings = isPausedForSpace && durationMs > 0 ? [fullDiskWarning] : remarks;
+  return {
+    ...(durationMs > 0 && { quiesced: { how: isPausedForSpace ? "paused" : ordered, durationMs } }),
+    ...(notResumed === "" ? { warnings } : { warnings: [...warnings, notResumed], isWriterDown: true }),
+  };
+}
+
+function withLiveHint(error: unknown): never {
+  throw isKind(error, "FailedPrecondition") ? new SwarmError(error.kind, `${error.message}\n${liveHint}`) : error;
+}
+
+function withStopHint(error: unknown): never {
+  const isFull = isKind(error, "ResourceExhausted") || isNoSpace(error);
+  throw isFull ? new SwarmError("ResourceExhausted", `${messageOf(error)}\n${stopHint}`) : error;
+}

@@ -1,0 +1,211 @@
+// Copies a volume to a staging copy on another node, pass by pass, and at last gives that copy the volume's name.
+//
+// The digest of the final pass covers names, types, sizes, owners, modes, mtimes in seconds, link counts and link
+// targets. rsync checks the content of each file that it sends. If the digests differ, the final pass starts once more
+// with an empty staging copy. That also happens if the task separated two names of a hard link.
+//
+// A new leader repeats the pass with the same id, and continues the same staging copy. If the copy was installed and
+// the source has not changed, the final pass does nothing.
+
+import { isKind, messageOf, newId, SwarmError, type World } from "../../../base/index.js";
+import { type SendRun, type TransferResult, TransferStep, type TreeSize } from "../../../gen/skep/v1/transfer.js";
+import {
+  type CopyOrder,
+  type CopyProgress,
+  copyReserveBytes,
+  megabytes,
+  type VolumeCopier,
+} from "../../../model/index.js";
+import type { Order, TransferJobs } from "./jobs.js";
+import { type PipeEnd, Pipes } from "./pipes.js";
+
+/** A running task can spoil a pass, for example by shortening a file while it is read. */
+const triesMax = 3;
+
+export interface CopierModules extends Omit<World, "metrics"> {
+  readonly jobs: TransferJobs;
+  /** Rejects unless a quorum confirms that this manager still leads. */
+  readonly readIndex: () => Promise<unknown>;
+}
+
+/** `isSnapshot`: the staging copy stays a staging copy, for a backup. */
+export type PassOrder = CopyOrder & { readonly isSnapshot?: boolean };
+type OnProgress = (progress: CopyProgress) => void;
+
+type PassResult =
+  | { readonly kind: "copied"; readonly labels: TransferResult["labels"] }
+  /** An earlier call gave this very state the volume's name. */
+  | { readonly kind: "installed" }
+  | { readonly kind: "incomplete"; readonly reason: string };
+
+export class Copier implements VolumeCopier {
+  readonly #modules: CopierModules;
+
+  constructor(modules: CopierModules) {
+    this.#modules = modules;
+  }
+
+  async copy(order: PassOrder, onProgress: OnProgress, signal: AbortSignal): Promise<void> {
+    try {
+      await (order.isFinal
+        ? this.#copyFinal(order, onProgress, signal)
+        : this.#copyIncremental(order, onProgress, signal));
+    } catch (error) {
+      if (isKind(error, "ResourceExhausted")) await this.discard(order, signal);
+      throw error;
+    }
+  }
+
+  async pull(
+    { moveId, volume, to }: Omit<CopyOrder, "isFinal">,
+    image: Pick<Order, "image" | "registryAuth">,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { jobs } = this.#modules;
+    if (jobs.can(to, "pullForMove")) await jobs.run(to, { step: TransferStep.PULL, volume, moveId, ...image }, signal);
+  }
+
+  async isSame({ moveId, volume, from, to }: Omit<CopyOrder, "isFinal">, signal: AbortSignal): Promise<boolean> {
+    const order = { step: TransferStep.DIGEST, volume, moveId, isFinal: true };
+    const digests = Promise.all([from, to].map((nodeId) => this.#modules.jobs.run(nodeId, order, signal)));
+    return digests.then(
+      ([a, b]) => a?.digest === b?.digest,
+      () => false,
+    );
+  }
+
+  async discard({ moveId, volume, from, to }: Omit<CopyOrder, "isFinal">, signal: AbortSignal): Promise<void> {
+    const { jobs, log } = this.#modules;
+    const discardOn = (nodeId: string): Promise<unknown> =>
+      jobs.run(nodeId, { step: TransferStep.DISCARD, volume, moveId }, signal).catch((error: unknown) => {
+        log.info("cleanup of a volume transfer postponed", { volume, reason: messageOf(error) });
+      });
+    // The source has only listings, so nobody waits for a source that is away.
+    if (from !== to) void discardOn(from);
+    await discardOn(to);
+  }
+
+  /** Gives a flushed staging copy the volume's name (T2). Returns the new name of an older copy, or "". */
+  async install(nodeId: string, order: Omit<Order, "step">, signal: AbortSignal): Promise<string> {
+    await this.#modules.readIndex();
+    return (await this.#modules.jobs.run(nodeId, { ...order, step: TransferStep.INSTALL }, signal)).aside;
+  }
+
+  async #copyIncremental(order: PassOrder, onProgress: OnProgress, signal: AbortSignal): Promise<void> {
+    for (let count = 1; ; count++) {
+      const end = await this.#pass(order, { isFresh: false, onProgress }, signal);
+      if (end.kind !== "incomplete") return;
+      if (count >= triesMax) throw new SwarmError("Aborted", end.reason);
+    }
+  }
+
+  async #copyFinal(order: PassOrder, onProgress: OnProgress, signal: AbortSignal): Promise<void> {
+    const { volume, moveId, to } = order;
+    let end = await this.#pass(order, { isFresh: false, onProgress }, signal);
+    if (end.kind === "incomplete") {
+      // @log The copy differed from the original, so the tasks are down for a whole copy. Look for a process on the
+      // host that writes to the volume.
+      this.#modules.log.warn("volume copy differs from the original: copying it again in full", {
+        volume,
+        reason: end.reason,
+      });
+      end = await this.#pass(order, { isFresh: true, onProgress }, signal);
+    }
+    if (end.kind === "incomplete") throw new SwarmError("Aborted", end.reason);
+    if (end.kind === "copied" && !order.isSnapshot)
+      await this.install(to, { volume, moveId, labels: end.labels }, signal);
+  }
+
+  async #pass(
+    order: PassOrder,
+    { isFresh, onProgress }: { readonly isFresh: boolean; readonly onProgress: OnProgress },
+    signal: AbortSignal,
+  ): Promise<PassResult> {
+    const { jobs, random } = this.#modules;
+    const { volume, moveId, from, to, isFinal, isSnapshot = false } = order;
+    const pass = newId(random);
+    const common = { volume, moveId, isFinal, isSnapshot, pass };
+    const source = await jobs.run(from, { ...common, step: TransferStep.CHECK }, signal);
+    const target = await jobs.run(to, { ...common, step: TransferStep.PREPARE, isFresh }, signal);
+    this.#checkIdMapping(order, source.idMapping, target.idMapping);
+    const scan = await jobs.run(from, { ...common, step: TransferStep.SCAN, base: target.pass }, signal);
+    if (target.isInstalled) {
+      return scan.runs.length === 0 ? { kind: "installed" } : this.#pass(order, { isFresh: true, onProgress }, signal);
+    }
+    this.checkFreeSpace(order, scan.size, target);
+
+    const totalBytes = scan.changedBytes;
+    let sentBytes = 0;
+    const onBytes = (count: number): void => {
+      sentBytes += count;
+      onProgress({ doneBytes: Math.min(sentBytes, totalBytes), totalBytes });
+    };
+    onBytes(0);
+    for (const run of scan.runs) {
+      const { incomplete } = await this.#send(order, { ...common, run }, onBytes, signal);
+      if (incomplete !== "") return { kind: "incomplete", reason: `some files were not copied: ${incomplete}` };
+    }
+
+    const [copy, original] = await Promise.all([
+      jobs.run(to, { ...common, step: TransferStep.COMMIT, size: scan.size }, signal),
+      isFinal ? jobs.run(from, { ...common, step: TransferStep.DIGEST }, signal) : undefined,
+    ]);
+    if (original && original.digest !== copy.digest) {
+      const reason = `the copy of volume ${volume} differs from the original: a process may still write to it`;
+      return { kind: "incomplete", reason };
+    }
+    onBytes(totalBytes);
+    return { kind: "copied", labels: source.labels };
+  }
+
+  /** Connects the rsync of the source with the rsync of the target. */
+  async #send(
+    { from, to }: PassOrder,
+    order: Omit<Order, "step"> & { readonly run: SendRun },
+    onBytes: (count: number) => void,
+    signal: AbortSignal,
+  ): Promise<TransferResult> {
+    const { jobs, clock } = this.#modules;
+    const pipes = new Pipes(clock, signal);
+    const sender: PipeEnd = pipes.open(() => receiver.fromNode, onBytes);
+    const receiver: PipeEnd = pipes.open(() => sender.fromNode);
+    const failures: unknown[] = [];
+    const failed = (error: unknown): undefined => {
+      failures.push(error);
+      pipes.fail(error);
+    };
+    const [sent] = await Promise.all([
+      jobs.run(from, { ...order, step: TransferStep.SEND }, pipes.signal, sender).catch(failed),
+      jobs.run(to, { ...order, step: TransferStep.RECEIVE }, pipes.signal, receiver).catch(failed),
+    ]);
+    pipes.close();
+    if (sent && failures.length === 0) return sent;
+    throw failures.find((error) => isKind(error, "ResourceExhausted")) ?? failures[0];
+  }
+
+  /** Owners are copied as numbers, so containers would see other owners under another mapping. */
+  #checkIdMapping({ from, to }: PassOrder, sourceIds: string, targetIds: string): void {
+    if (sourceIds === targetIds) return;
+    const on = (nodeId: string, ids: string): string => `${ids || "none"} on ${this.#modules.jobs.nameOf(nodeId)}`;
+    const text = `the engines map user ids differently (userns-remap): ${on(from, sourceIds)}, ${on(to, targetIds)}`;
+    throw new SwarmError("FailedPrecondition", text);
+  }
+
+  /** Throws unless a staging copy has room to grow to `size`. The last argument is the result of PREPARE. */
+  checkFreeSpace(
+    { volume, to }: Pick<CopyOrder, "volume" | "to">,
+    size: TreeSize | undefined,
+    { size: staged, free }: TransferResult,
+  ): void {
+    if (!size || !free) return;
+    const neededBytes = size.bytes - (staged?.bytes ?? 0);
+    const neededFiles = size.files - (staged?.files ?? 0);
+    const refuse = (needed: string, left: string): never => {
+      const text = `volume ${volume} needs ${needed} on node ${this.#modules.jobs.nameOf(to)}, which has ${left} free`;
+      throw new SwarmError("ResourceExhausted", text);
+    };
+    if (neededBytes + copyReserveBytes > free.bytes)
+      refuse(megabytes(neededBytes + copyReserveBytes), megabytes(free.bytes));
+    if (free.files > 0 && neededFiles > free.files) refuse(`${neededFiles} inodes`, String(free.files));
+  }
+}

@@ -1,0 +1,150 @@
+// Runs one step of a transfer on one node. The order is repeated until its outcome arrives, so a step outlives a
+// short break of the node's session.
+
+import { type ErrorKind, httpStatusOf, invariant, newId, type Random, SwarmError } from "../../../base/index.js";
+import {
+  Quiesce,
+  type TransferFailure,
+  type TransferOrder,
+  type TransferProgress,
+  type TransferResult,
+  TransferStep,
+} from "../../../gen/skep/v1/transfer.js";
+import type { NodeCaller, Unanswered } from "../../../model/index.js";
+import { type AgentFeature, agentCan, type View } from "../../../store/index.js";
+import type { Bytes, PipeEnd } from "./pipes.js";
+
+const resendMs = 1_000;
+/**
+ * A node that answers no order for this long has failed the step.
+ * @limit Volumes: a node that answers no order of a move, backup or restore
+ */
+const responseTimeoutMs = 20_000;
+/**
+ * The longest step without a pipe, such as the listing or the flush of a volume.
+ * @limit Volumes: listing, verifying or flushing a volume
+ */
+const stepTimeoutMs = 60 * 60_000;
+
+/** The node bounds these steps, which take as long as the backup target needs. */
+const resticSteps: ReadonlySet<TransferStep> = new Set([TransferStep.UPLOAD, TransferStep.DUMP, TransferStep.DOWNLOAD]);
+
+export type Order = Pick<TransferOrder, "step" | "volume" | "moveId"> &
+  Partial<Omit<TransferOrder, "jobId">> & { readonly onProgress?: (progress: TransferProgress) => void };
+
+export interface TransferJobsModules {
+  readonly store: View;
+  readonly random: Random;
+  readonly calls: NodeCaller;
+}
+
+interface Job {
+  readonly nodeId: string;
+  readonly pipe: PipeEnd | undefined;
+}
+
+const emptyOrder: TransferOrder = {
+  jobId: "",
+  step: TransferStep.CANCEL,
+  volume: "",
+  moveId: "",
+  isFinal: false,
+  isSnapshot: false,
+  isFresh: false,
+  pass: "",
+  base: "",
+  run: undefined,
+  size: undefined,
+  labels: {},
+  isRestore: false,
+  image: "",
+  registryAuth: "",
+  quiesce: Quiesce.NONE,
+  companions: [],
+  repository: undefined,
+  snapshot: undefined,
+  snapshotId: "",
+  dump: undefined,
+};
+
+export class TransferJobs {
+  readonly #modules: TransferJobsModules;
+  readonly #jobs = new Map<string, Job>();
+
+  constructor(modules: TransferJobsModules) {
+    this.#modules = modules;
+  }
+
+  /** @throws SwarmError that names the node */
+  async run(
+    nodeId: string,
+    { onProgress, ...order }: Order,
+    signal: AbortSignal,
+    pipe?: PipeEnd,
+  ): Promise<TransferResult> {
+    const { store, random, calls } = this.#modules;
+    signal.throwIfAborted();
+    const node = store.table("node").get(nodeId);
+    if (node === undefined) throw new SwarmError("FailedPrecondition", `node ${nodeId} is no longer in the swarm`);
+    const jobId = newId(random);
+    let mayRun = true;
+    this.#jobs.set(jobId, { nodeId, pipe });
+    try {
+      const answer = await calls.call(
+        node,
+        { $case: "transfer", value: { ...emptyOrder, ...order, jobId } },
+        {
+          withinMs: pipe || resticSteps.has(order.step) ? Number.POSITIVE_INFINITY : stepTimeoutMs,
+          repeat: {
+            everyMs: resendMs,
+            silenceMaxMs: responseTimeoutMs,
+            isFinal: ({ outcome, progress }) => {
+              if (progress) onProgress?.(progress);
+              return outcome !== undefined;
+            },
+          },
+          signal,
+        },
+      );
+      mayRun = "kind" in answer && answer.kind !== "old";
+      if ("kind" in answer) throw unansweredError(answer, this.nameOf(nodeId));
+      const { outcome } = answer;
+      invariant(outcome !== undefined, "a final report has an outcome", { jobId });
+      if (outcome.$case === "result") return outcome.value;
+      throw errorOf(outcome.value, this.nameOf(nodeId));
+    } finally {
+      this.#jobs.delete(jobId);
+      if (mayRun) calls.send(nodeId, { $case: "transfer", value: { ...emptyOrder, jobId } });
+    }
+  }
+
+  /** Serves the pipe that a node opens for a job (T3). */
+  attach(nodeId: string, jobId: string, fromNode: Bytes): Bytes {
+    const job = this.#jobs.get(jobId);
+    if (job?.nodeId !== nodeId || !job.pipe) throw new SwarmError("NotFound", "the leader ordered no such transfer");
+    return job.pipe.attach(fromNode);
+  }
+
+  can(nodeId: string, feature: AgentFeature): boolean {
+    const node = this.#modules.store.table("node").get(nodeId);
+    return node !== undefined && agentCan(node, feature);
+  }
+
+  nameOf(nodeId: string): string {
+    return this.#modules.store.table("node").get(nodeId)?.description?.hostname ?? nodeId;
+  }
+}
+
+function unansweredError({ kind, message }: Unanswered, node: string): SwarmError {
+  if (kind === "old")
+    return new SwarmError("FailedPrecondition", `node ${node} runs an older Skep that cannot copy volumes: upgrade it`);
+  if (kind === "silent") return new SwarmError("DeadlineExceeded", `node ${node} did not end a step within an hour`);
+  return new SwarmError("Unavailable", `node ${node} ${message}`);
+}
+
+function errorOf({ kind, message }: TransferFailure, node: string): SwarmError {
+  return new SwarmError(
+    Object.hasOwn(httpStatusOf, kind) ? (kind as ErrorKind) : "Unknown",
+    `node ${node}: ${message}`,
+  );
+}

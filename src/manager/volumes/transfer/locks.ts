@@ -1,0 +1,24 @@
+// Lets one backup or restore at a time work on a volume. A node that makes a staging copy removes the volume's other
+// ones, so two would destroy each other's files.
+
+import { SwarmError } from "../../../base/index.js";
+
+export class VolumeLocks {
+  readonly #held = new Set<string>();
+
+  has(volume: string): boolean {
+    return this.#held.has(volume);
+  }
+
+  async during<T>(volumes: readonly string[], work: () => Promise<T>): Promise<T> {
+    const taken = volumes.find((volume) => this.#held.has(volume));
+    if (taken !== undefined)
+      throw new SwarmError("FailedPrecondition", `another backup or restore of volume ${taken} is under way`);
+    for (const volume of volumes) this.#held.add(volume);
+    try {
+      return await work();
+    } finally {
+      for (const volume of volumes) this.#held.delete(volume);
+    }
+  }
+}

@@ -1,0 +1,90 @@
+// Has a node copy a volume into a staging copy beside it. The writers run during the first passes, and are paused for
+// the last pass. If that pause cannot keep its bound, they are stopped for the last pass instead.
+
+import { isKind, messageOf, newId, type Random, SwarmError } from "../../../base/index.js";
+import { Quiesce, type TransferResult, TransferStep } from "../../../gen/skep/v1/transfer.js";
+import { pauseMsMax } from "../../../model/index.js";
+import type { ProgressReporter } from "./events.js";
+import type { Order } from "./jobs.js";
+
+/** A running task can spoil a pass, and a container that ends or starts spoils a pause. */
+const triesMax = 3;
+/** Each live pass brings what the tasks wrote during the pass before, so the passes get shorter. */
+const catchUpsMax = 2;
+
+export interface SnapshotModules {
+  /** Runs a step of this backup on the volume's node. */
+  readonly step: (order: Partial<Order> & Pick<Order, "step">) => Promise<TransferResult>;
+  readonly progress: ProgressReporter["progress"];
+  readonly random: Random;
+  /** Makes the error that replaces a stop of the writers. Absent: they may be stopped. */
+  readonly refuseStop?: (why: string) => Error;
+}
+
+export interface LastPass {
+  readonly result: TransferResult;
+  /** Why the writers were stopped. Undefined: they were paused. */
+  readonly whyStopped: string | undefined;
+}
+
+export class Snapshot {
+  readonly #modules: SnapshotModules;
+  /** The pass that the staging copy has. Empty: none. */
+  #base = "";
+  #whyStopped: string | undefined;
+
+  constructor(modules: SnapshotModules) {
+    this.#modules = modules;
+  }
+
+  async take(): Promise<LastPass> {
+    for (let count = 1; ; count++) {
+      await this.#catchUp();
+      const result = await this.#lastPass();
+      if (result.incomplete === "") return { result, whyStopped: this.#whyStopped };
+      if (count >= 2 || result.notResumed !== "") {
+        throw new SwarmError("Aborted", [result.incomplete, result.notResumed].filter(Boolean).join("\n"));
+      }
+      this.#base = "";
+    }
+  }
+
+  /** The last live pass tells how long the pause would take. */
+  async #catchUp(): Promise<void> {
+    this.#modules.progress("copying");
+    await this.#pass(Quiesce.NONE);
+    for (let count = 0; count < catchUpsMax; count++) {
+      if ((await this.#pass(Quiesce.NONE)).quiescedMs < pauseMsMax) return;
+    }
+    this.#whyStopped = `the copy needs a pause of more than ${pauseMsMax / 1000} s`;
+  }
+
+  async #lastPass(): Promise<TransferResult> {
+    try {
+      if (this.#whyStopped === undefined) return await this.#pass(Quiesce.PAUSE);
+    } catch (error) {
+      if (!isKind(error, "DeadlineExceeded")) throw error;
+      this.#whyStopped = messageOf(error);
+    }
+    if (this.#modules.refuseStop) throw this.#modules.refuseStop(this.#whyStopped);
+    this.#modules.progress("stopping");
+    return this.#pass(Quiesce.STOP).catch((error: unknown) => {
+      throw error instanceof SwarmError ? new SwarmError(error.kind, `${this.#whyStopped}\n${error.message}`) : error;
+    });
+  }
+
+  async #pass(quiesce: Quiesce): Promise<TransferResult> {
+    const { step, random } = this.#modules;
+    for (let count = 1; ; count++) {
+      const pass = newId(random);
+      try {
+        const result = await step({ step: TransferStep.SNAPSHOT, isSnapshot: true, pass, base: this.#base, quiesce });
+        this.#base = pass;
+        return result;
+      } catch (error) {
+        const isSpoilt = isKind(error, quiesce === Quiesce.NONE ? "Unknown" : "Aborted");
+        if (!isSpoilt || quiesce === Quiesce.STOP || count >= triesMax) throw error;
+      }
+    }
+  }
+}

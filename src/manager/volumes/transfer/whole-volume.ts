@@ -1,0 +1,32 @@
+// Refuses the backups and restores of a volume whose files are partly in an anonymous volume.
+
+import { SwarmError } from "../../../base/index.js";
+import { TaskState } from "../../../gen/skep/v1/objects.js";
+import { nestedWarning, stateOf } from "../../../model/index.js";
+import { nameKey, nestedVolumes, type View } from "../../../store/index.js";
+
+export function requireWholeBackup(view: View, volume: string): void {
+  const refusal = (text: string) => new SwarmError("FailedPrecondition", `the backup would be incomplete: ${text}`);
+  const nested = nestedVolumes(view).find(({ ids }) => ids.includes(volume));
+  if (nested) throw refusal(nestedWarning(nested));
+  const remembered = view.table("volume").get(volume)?.anonymous;
+  const left = remembered?.find(({ service }) => serviceIdOf(view, service) === undefined);
+  if (left === undefined) return;
+  throw refusal(
+    `the removed service ${left.service} kept ${left.path} in an anonymous volume, so ${volume} lacks those files. Back up the set-aside copy that 'skep volume ls' lists. Then 'skep volume dismiss ${volume}' allows this backup.`,
+  );
+}
+
+/** A restore replaces the tasks on its node, and the new tasks would get empty anonymous volumes. */
+export function requireHarmlessRestore(view: View, volume: string, nodeId: string): void {
+  const running = [...view.table("task").by("node", nodeId)].filter((task) => stateOf(task) === TaskState.RUNNING);
+  const nested = nestedVolumes(view).find(
+    ({ ids, service }) => ids.includes(volume) && running.some((task) => task.serviceId === serviceIdOf(view, service)),
+  );
+  if (nested) throw new SwarmError("FailedPrecondition", `the restore would replace a task: ${nestedWarning(nested)}`);
+}
+
+function serviceIdOf(view: View, name: string): string | undefined {
+  const [service] = view.table("service").by("name", nameKey(name));
+  return service?.id;
+}
