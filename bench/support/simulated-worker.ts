@@ -4,10 +4,10 @@
 import { wallTime } from "../../src/base/index.js";
 import type { Assignments } from "../../src/gen/skep/v1/dispatcher.js";
 import { type NodeDescription, OverlayAbility, TaskState } from "../../src/gen/skep/v1/objects.js";
-import { Agent } from "../../src/worker/agent.js";
-import { describeNode } from "../../src/worker/description.js";
+import { Agent } from "../../src/worker/agent/agent.js";
+import { describeNode } from "../../src/worker/agent/description.js";
+import { Reporter } from "../../src/worker/agent/reporter.js";
 import { LogReaders } from "../../src/worker/logs/index.js";
-import { Reporter } from "../../src/worker/reporter.js";
 import type { WorkerModules, WorkerOptions } from "../../src/worker/worker.js";
 
 const containerId = "c".repeat(64);

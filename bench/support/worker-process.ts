@@ -14,7 +14,7 @@ import { NodeAvailability } from "../../src/gen/skep/v1/specs.js";
 import { createPki } from "../../src/manager/ca/host/index.js";
 import { type Credentials, openSession } from "../../src/rpc/index.js";
 import { MemoryState, Worker } from "../../src/worker/index.js";
-import { Semaphore } from "../../src/worker/semaphore.js";
+import { Semaphore } from "../../src/worker/tasks/semaphore.js";
 import { eventually } from "../../test/e2e/support/eventually.js";
 import { answerAsChild, Child } from "./child.js";
 import { quickJoin } from "./quick-join.js";

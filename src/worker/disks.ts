@@ -3,7 +3,7 @@
 import { type Clock, type Log, type Metrics, sleep } from "../base/index.js";
 import type { DiskReport, DiskSpace } from "../gen/skep/v1/dispatcher.js";
 import { diskFolderText, diskUse } from "../model/index.js";
-import type { LedgerFiles } from "./old-images/ledger.js";
+import type { LedgerFiles } from "./images/ledger.js";
 
 const samplePeriodMs = 2_000;
 /**

@@ -13,14 +13,14 @@
  * W6  secrets and configs never reach the disk, and they leave the node when their task ends.
  * W7  a task does not start while a container that it succeeds can write its data, unless its order is start-first.
  *
- * Start at step.ts (the next step of a task, pure) and container/config.ts (a task's container, pure). task-run.ts
- * drives one task, and features join it in task-steps/. tasks.ts has all tasks, agent.ts talks to the leader, and
+ * Start at tasks/step.ts (the next step of a task, pure) and container/config.ts (a task's container, pure). tasks/run.ts
+ * drives one task, and features join it in task-steps/. tasks/tasks.ts has all tasks, agent/agent.ts talks to the leader, and
  * worker.ts puts everything together.
  */
 
+export { type Connection, SessionRefused } from "./agent/session.js";
 export type { ApiSocket } from "./container/api-socket.js";
 export type { RoleSockets } from "./container/role-socket.js";
-export type { HostFiles } from "./copies.js";
 export type { HostDisks } from "./disks.js";
 export type {
   Balancer,
@@ -40,18 +40,18 @@ export type {
   Tables,
 } from "./network/index.js";
 export { bridgeName } from "./network/index.js";
-export type { Leftover } from "./other-containers.js";
 export { MemoryFolder, type PayloadFolder } from "./payloads/folder.js";
 export type { ProbeRequest, ProbeResult } from "./probe/probe.js";
-export { MemoryProxy } from "./proxy/memory.js";
-export type { Proxy } from "./proxy/proxy.js";
-export { Semaphore } from "./semaphore.js";
-export { type Connection, SessionRefused } from "./session.js";
+export { MemoryProxy } from "./sites/memory.js";
+export type { Proxy } from "./sites/proxy.js";
 export { type LocalContent, type LocalState, MemoryState } from "./state.js";
-export type { TaskSummary } from "./task-summary.js";
-export type { VolumeFiles } from "./transfer/files.js";
-export { memoryVolumeFiles } from "./transfer/memory.js";
-export { type PauseGuard, timerPauseGuard } from "./transfer/pause-guard.js";
+export type { Leftover } from "./tasks/other-containers.js";
+export { Semaphore } from "./tasks/semaphore.js";
+export type { TaskSummary } from "./tasks/summary.js";
 export type { ReadHostCounters } from "./usage/rates.js";
-export { removeOnPurpose, unreadableMarks, type VolumeMarks } from "./volume-marks.js";
+export type { HostFiles } from "./volumes/copies.js";
+export { removeOnPurpose, unreadableMarks, type VolumeMarks } from "./volumes/marks.js";
+export type { VolumeFiles } from "./volumes/transfer/files.js";
+export { memoryVolumeFiles } from "./volumes/transfer/memory.js";
+export { type PauseGuard, timerPauseGuard } from "./volumes/transfer/pause-guard.js";
 export { Worker } from "./worker.js";

@@ -6,17 +6,19 @@ import { GoodbyeReason, type MigrationState, type SessionState } from "../gen/sk
 import type { NodeDescription } from "../gen/skep/v1/objects.js";
 import { DockerSwarmGuard } from "../migration/worker/index.js";
 import { type NetworkAttacher, type Restic, slackMsOf } from "../model/index.js";
-import { Agent } from "./agent.js";
-import { AnonymousKeeper } from "./anonymous/keeper.js";
+import { Agent } from "./agent/agent.js";
+import { type DaemonFacts, describeNode } from "./agent/description.js";
+import { LeaderContact } from "./agent/leader-contact.js";
+import { Reporter } from "./agent/reporter.js";
+import { requestHandlers } from "./agent/requests.js";
+import type { Connection } from "./agent/session.js";
 import type { ApiSocket } from "./container/api-socket.js";
 import type { RoleSockets } from "./container/role-socket.js";
-import type { HostFiles } from "./copies.js";
-import { type DaemonFacts, describeNode } from "./description.js";
 import { DiskWatch, type HostDisks } from "./disks.js";
 import type { CountConnections } from "./drain/drain.js";
 import { EngineWatch } from "./engine-watch.js";
 import { ExecRun } from "./exec.js";
-import { LeaderContact } from "./leader-contact.js";
+import { ImageCollector } from "./images/collector.js";
 import type { ReadSockets } from "./listeners/sockets.js";
 import { LogReaders } from "./logs/index.js";
 import type { ContainerHost, DataPath, Kernel, NameHost } from "./network/index.js";
@@ -29,27 +31,25 @@ import {
   type SendProbes,
   Warnings,
 } from "./network/index.js";
-import { ImageCollector } from "./old-images/collector.js";
-import type { Leftover } from "./other-containers.js";
 import type { PayloadFolder } from "./payloads/folder.js";
 import type { RunProbe } from "./probe/probe.js";
-import { SiteFirewall } from "./proxy/firewall.js";
-import type { Proxy } from "./proxy/proxy.js";
-import { Sites } from "./proxy/sites.js";
-import { Reporter } from "./reporter.js";
-import { requestHandlers } from "./requests.js";
-import type { Connection } from "./session.js";
+import { SiteFirewall } from "./sites/firewall.js";
+import type { Proxy } from "./sites/proxy.js";
+import { Sites } from "./sites/sites.js";
 import type { LocalState } from "./state.js";
-import type { TaskSummary } from "./task-summary.js";
-import { Tasks, type TasksOptions } from "./tasks.js";
+import type { Leftover } from "./tasks/other-containers.js";
+import type { TaskSummary } from "./tasks/summary.js";
+import { Tasks, type TasksOptions } from "./tasks/tasks.js";
 import type { ReadCounter } from "./traffic/count.js";
-import type { VolumeFiles } from "./transfer/files.js";
-import { TransferJobs } from "./transfer/jobs.js";
-import type { PauseGuard } from "./transfer/pause-guard.js";
 import { exposeUsage } from "./usage/metrics.js";
 import { type ReadHostCounters } from "./usage/rates.js";
 import { UsageSampler } from "./usage/sampler.js";
-import type { VolumeMarks } from "./volume-marks.js";
+import { AnonymousKeeper } from "./volumes/anonymous/keeper.js";
+import type { HostFiles } from "./volumes/copies.js";
+import type { VolumeMarks } from "./volumes/marks.js";
+import type { VolumeFiles } from "./volumes/transfer/files.js";
+import { TransferJobs } from "./volumes/transfer/jobs.js";
+import type { PauseGuard } from "./volumes/transfer/pause-guard.js";
 
 export interface WorkerOptions extends Omit<TasksOptions, "name"> {
   /** The address at which other nodes reach this one; empty: the address that a manager sees. */

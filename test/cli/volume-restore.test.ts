@@ -8,8 +8,8 @@ import { frameOf } from "../../src/base/index.js";
 import { type HttpTransport, runCli } from "../../src/cli/index.js";
 import { archiveFrames } from "../../src/docker/index.js";
 import { TransferOrder } from "../../src/gen/skep/v1/transfer.js";
-import type { Bytes } from "../../src/worker/transfer/files.js";
-import { pack } from "../../src/worker/transfer/host/tar.js";
+import type { Bytes } from "../../src/worker/volumes/transfer/files.js";
+import { pack } from "../../src/worker/volumes/transfer/host/tar.js";
 import { sh } from "../support/transfers.js";
 import { answer, chunks, daemon, fakeWorld } from "./support/world.js";
 

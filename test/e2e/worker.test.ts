@@ -11,11 +11,11 @@ import { DockerEngine, parseEngineAddress } from "../../src/engine/index.js";
 import type { TaskAssignment } from "../../src/gen/skep/v1/dispatcher.js";
 import { TaskState, type TaskStatus } from "../../src/gen/skep/v1/objects.js";
 import { MountType, PublishMode, SeccompMode } from "../../src/gen/skep/v1/specs.js";
+import { Reporter } from "../../src/worker/agent/reporter.js";
 import { EngineWatch } from "../../src/worker/engine-watch.js";
 import { LevelState } from "../../src/worker/host/index.js";
 import { notJoining } from "../../src/worker/network/networks.js";
-import { Reporter } from "../../src/worker/reporter.js";
-import { Tasks } from "../../src/worker/tasks.js";
+import { Tasks } from "../../src/worker/tasks/tasks.js";
 import { Dockerd, whyNoDockerd } from "../support/dockerd.js";
 import { anAssignment } from "../worker/support.js";
 

@@ -3,7 +3,7 @@
 
 import { afterEach, expect, test, vi } from "vitest";
 import { SimCluster, type SimServiceOptions } from "../../src/sim/cluster/index.js";
-import { WriteGate } from "../../src/worker/write-gate.js";
+import { WriteGate } from "../../src/worker/volumes/write-gate.js";
 import { commandLineOf } from "../cli/support/cluster.js";
 
 /** Creates db on w1, with the volume data. Its containers take 25 s to stop. */

@@ -13,7 +13,7 @@ import { waitsForData } from "../../src/sim/cluster/data-waits.js";
 import { drawDataPlan, runPlan, SimCluster, type SimServiceOptions } from "../../src/sim/cluster/index.js";
 import { Model } from "../../src/sim/cluster/model.js";
 import { toDesiredService } from "../../src/sim/cluster/service-options.js";
-import { WriteGate } from "../../src/worker/write-gate.js";
+import { WriteGate } from "../../src/worker/volumes/write-gate.js";
 import { type Plant, planted } from "./plants.js";
 
 afterEach(() => {

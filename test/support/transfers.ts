@@ -15,8 +15,8 @@ import { pipeBinding } from "../../src/rpc/index.js";
 import { openPipe } from "../../src/rpc/services/pipe.js";
 import type { View } from "../../src/store/index.js";
 import { HostVolumeFiles } from "../../src/worker/host/index.js";
-import { QuiescedVolumes } from "../../src/worker/quiesced-volumes.js";
-import { TransferJobs as NodeJobs } from "../../src/worker/transfer/jobs.js";
+import { QuiescedVolumes } from "../../src/worker/volumes/quiesced.js";
+import { TransferJobs as NodeJobs } from "../../src/worker/volumes/transfer/jobs.js";
 import { sourceOf, testSwarm } from "./pki.js";
 import { testServer } from "./rpc.js";
 

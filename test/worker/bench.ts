@@ -5,12 +5,12 @@ import { EmbeddedEngine, type EmbeddedOptions, type Engine } from "../../src/eng
 import type { TaskAssignment } from "../../src/gen/skep/v1/dispatcher.js";
 import { TaskState, type TaskStatus } from "../../src/gen/skep/v1/objects.js";
 import { SeededRandom, VirtualClock } from "../../src/sim/index.js";
+import { Reporter } from "../../src/worker/agent/reporter.js";
 import { EngineWatch } from "../../src/worker/engine-watch.js";
 import { notJoining } from "../../src/worker/network/networks.js";
 import type { RunProbe } from "../../src/worker/probe/probe.js";
-import { Reporter } from "../../src/worker/reporter.js";
 import { type LocalState, MemoryState } from "../../src/worker/state.js";
-import { Tasks, type TasksOptions } from "../../src/worker/tasks.js";
+import { Tasks, type TasksOptions } from "../../src/worker/tasks/tasks.js";
 
 export interface BenchOptions {
   readonly clock?: VirtualClock;

@@ -6,4 +6,4 @@ export { readBackup, restoredSnapshot } from "../../manager/index.js";
 export { createInsight } from "../../manager/insight/index.js";
 export { seedMember } from "../../raft/index.js";
 export { ManagerRuntime } from "../managing/runtime.js";
-export { createBackup } from "../storage/backup.js";
+export { createBackup } from "../storage/state-file.js";

@@ -5,7 +5,7 @@
 import type { ContainerSummary } from "../../engine/index.js";
 import type { MigrationState } from "../../gen/skep/v1/dispatcher.js";
 import { clusterLabel, hasTaskName } from "../../worker/container/names.js";
-import { type Writer, writerOfContainer } from "../../worker/write-conflicts.js";
+import { type Writer, writerOfContainer } from "../../worker/volumes/write-conflicts.js";
 
 /** A container of Docker's swarm that should not be there. */
 export interface Intruder {

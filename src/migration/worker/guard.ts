@@ -8,9 +8,9 @@ import type { MigrationState } from "../../gen/skep/v1/dispatcher.js";
 import type { DockerConflict } from "../../gen/skep/v1/objects.js";
 import { dataName, deepEqual } from "../../model/index.js";
 import { taskFromLabels, taskLabel } from "../../worker/container/names.js";
-import { ContainerWatch } from "../../worker/container-watch.js";
-import { type Writer, writerOfContainer } from "../../worker/write-conflicts.js";
-import { type OutsideWriters, type StartBlocker } from "../../worker/write-gate.js";
+import { ContainerWatch } from "../../worker/tasks/container-watch.js";
+import { type Writer, writerOfContainer } from "../../worker/volumes/write-conflicts.js";
+import { type OutsideWriters, type StartBlocker } from "../../worker/volumes/write-gate.js";
 import { type Intruder, intrudersAmong, isDockerTask, isWriting, sharedData } from "./conflicts.js";
 
 /** A removal that did no harm is reported for this long. Docker's next try renews the report. */

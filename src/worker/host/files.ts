@@ -4,9 +4,9 @@ import type { Stats } from "node:fs";
 import { lstat, opendir, readFile, realpath, stat } from "node:fs/promises";
 import { SwarmError, wallTime } from "../../base/index.js";
 import type { CopyUsage } from "../../gen/skep/v1/copies.js";
-import type { FolderFacts, HostFiles } from "../copies.js";
-import { type HostMount, isOnSharedFileSystem, mountsBelow } from "../file-systems.js";
-import { Semaphore } from "../semaphore.js";
+import { Semaphore } from "../tasks/semaphore.js";
+import type { FolderFacts, HostFiles } from "../volumes/copies.js";
+import { type HostMount, isOnSharedFileSystem, mountsBelow } from "../volumes/file-systems.js";
 
 /** Node has four threads for files, and the Raft log needs them too. */
 const readsMax = 2;

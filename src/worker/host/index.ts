@@ -1,8 +1,8 @@
 /** The node's local state on a real disk, the files of its volumes, and the host's part in overlay networks. */
 export { openHostNetwork } from "../network/host/index.js";
-export { Haproxy } from "../proxy/host/haproxy.js";
-export { HostPauseGuard } from "../transfer/host/pause-guard.js";
-export { HostVolumeFiles } from "../transfer/host/volume-files.js";
+export { Haproxy } from "../sites/host/haproxy.js";
+export { HostPauseGuard } from "../volumes/transfer/host/pause-guard.js";
+export { HostVolumeFiles } from "../volumes/transfer/host/volume-files.js";
 export { measureDisk } from "./disks.js";
 export { RealFiles, remoteFiles } from "./files.js";
 export { readHostCounters } from "./host-counters.js";

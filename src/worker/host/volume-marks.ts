@@ -5,7 +5,7 @@ import { lstat, mkdir, open, readdir, readlink, rm, symlink, writeFile } from "n
 import { basename, dirname, join } from "node:path";
 import { newId, type Random } from "../../base/index.js";
 import type { EngineVolume } from "../../engine/index.js";
-import type { VolumeMarks } from "../volume-marks.js";
+import type { VolumeMarks } from "../volumes/marks.js";
 
 /**
  * The leader reads a note within a minute.

@@ -4,8 +4,8 @@ import { MergedStream, messageOf, type Random, SwarmError, secondsAfter } from "
 import type { ContainerSummary, LogOptions } from "../../engine/index.js";
 import type { LogBatch, LogReadOptions, LogSubscription } from "../../gen/skep/v1/logs.js";
 import { taskLabel } from "../container/names.js";
-import { ContainerWatch } from "../container-watch.js";
 import type { EngineModules } from "../engine-modules.js";
+import { ContainerWatch } from "../tasks/container-watch.js";
 import { itemBytes, type LogItem, toBatches } from "./batches.js";
 
 /**

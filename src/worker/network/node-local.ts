@@ -7,7 +7,7 @@ import { type Network, TaskState } from "../../gen/skep/v1/objects.js";
 import { NetworkSpec } from "../../gen/skep/v1/specs.js";
 import { nodeLocalLabel } from "../../model/index.js";
 import type { EngineModules } from "../engine-modules.js";
-import { Semaphore } from "../semaphore.js";
+import { Semaphore } from "../tasks/semaphore.js";
 
 /** Time between two searches for unused networks. */
 const pruneMs = 5_000;

@@ -4,7 +4,7 @@
 import type { EngineMount } from "../../engine/index.js";
 import { MountType } from "../../gen/skep/v1/specs.js";
 import { expandSource } from "../../model/index.js";
-import { readOnlyBindOptions, requireOwnVolume } from "../confined-mounts.js";
+import { readOnlyBindOptions, requireOwnVolume } from "../access/confined-mounts.js";
 import { templateFacts } from "../container/templates.js";
 import type { MakeTaskStep } from "./task-step.js";
 

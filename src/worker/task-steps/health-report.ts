@@ -3,7 +3,7 @@
 
 import { TaskState } from "../../gen/skep/v1/objects.js";
 import { type HealthFault, healthPrefixes, keepsUnhealthy, probeOf } from "../../model/index.js";
-import type { LocalTask } from "../local-task.js";
+import type { LocalTask } from "../tasks/local-task.js";
 import type { MakeTaskStep } from "./task-step.js";
 
 export const healthReportStep: MakeTaskStep = (task, { log }) => {

@@ -1,7 +1,7 @@
 // Reports a container's end only once a leader answers. Without a leader, the container starts again and the end is
 // never reported. A reported end would free the task's slot and addresses, so no restart may follow it.
 
-import { localRestartOf } from "../local-restart.js";
+import { localRestartOf } from "../tasks/local-restart.js";
 import type { MakeTaskStep } from "./task-step.js";
 
 export const localRestartStep: MakeTaskStep = (task, { contact, log }) => {

@@ -4,10 +4,10 @@ import { sleep } from "../../base/index.js";
 import type { Container, CreateContainer } from "../../engine/index.js";
 import { TaskState } from "../../gen/skep/v1/objects.js";
 import { type Probe, probeOf } from "../../model/index.js";
-import type { LocalTask } from "../local-task.js";
 import { afterResult, type ProbeResult, type ProbeState, unknownsMax } from "../probe/probe.js";
-import type { RunningState } from "../task-container.js";
-import type { TaskModules } from "../task-modules.js";
+import type { RunningState } from "../tasks/container.js";
+import type { LocalTask } from "../tasks/local-task.js";
+import type { TaskModules } from "../tasks/modules.js";
 import type { MakeTaskStep, TaskStep } from "./task-step.js";
 
 /** The first probe of a new container comes this soon. */

@@ -3,11 +3,11 @@
 import { TaskState } from "../../gen/skep/v1/objects.js";
 import { backupMessage } from "../../model/index.js";
 import { stopGraceSeconds } from "../container/config.js";
-import type { LocalTask } from "../local-task.js";
-import type { QuiescibleTask } from "../quiesced-volumes.js";
-import { isIdle } from "../step.js";
-import type { TaskModules } from "../task-modules.js";
-import { writerOfTask, writesData } from "../write-conflicts.js";
+import type { LocalTask } from "../tasks/local-task.js";
+import type { TaskModules } from "../tasks/modules.js";
+import { isIdle } from "../tasks/step.js";
+import type { QuiescibleTask } from "../volumes/quiesced.js";
+import { writerOfTask, writesData } from "../volumes/write-conflicts.js";
 import type { MakeTaskStep, TaskStep } from "./task-step.js";
 
 /** A container that ends sooner after its start did not come back. */

@@ -1,6 +1,6 @@
 // Checks before each create and each start that the task's data is on this node.
 
-import { requireData } from "../required-data.js";
+import { requireData } from "../volumes/required-data.js";
 import type { MakeTaskStep } from "./task-step.js";
 
 export const requiredDataStep: MakeTaskStep = (task, modules) => {

@@ -6,7 +6,7 @@ import { TaskState } from "../../gen/skep/v1/objects.js";
 import { PortConfig, PortProtocol } from "../../gen/skep/v1/specs.js";
 import { deepEqual } from "../../model/index.js";
 import { closedPorts } from "../listeners/sockets.js";
-import type { RunningState } from "../task-container.js";
+import type { RunningState } from "../tasks/container.js";
 import type { MakeTaskStep } from "./task-step.js";
 
 /** The time between two looks is a tenth of the time so far, within these bounds. */

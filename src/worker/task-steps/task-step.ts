@@ -2,8 +2,8 @@
 
 import type { Container, CreateContainer } from "../../engine/index.js";
 import type { TaskStatus } from "../../gen/skep/v1/objects.js";
-import type { LocalTask } from "../local-task.js";
-import type { TaskModules } from "../task-modules.js";
+import type { LocalTask } from "../tasks/local-task.js";
+import type { TaskModules } from "../tasks/modules.js";
 
 /** Makes the step of one task, which keeps its own state. Undefined: the task does not need the step. */
 export type MakeTaskStep = (task: LocalTask, modules: TaskModules) => TaskStep | undefined;

@@ -2,11 +2,11 @@
 
 import { TaskState } from "../../gen/skep/v1/objects.js";
 import { deepEqual } from "../../model/index.js";
-import type { LocalTask } from "../local-task.js";
-import { mayRun } from "../step.js";
-import type { TaskModules } from "../task-modules.js";
-import { type WriterState, writesData } from "../write-conflicts.js";
-import type { GatedTask, StartBlocker } from "../write-gate.js";
+import type { LocalTask } from "../tasks/local-task.js";
+import type { TaskModules } from "../tasks/modules.js";
+import { mayRun } from "../tasks/step.js";
+import { type WriterState, writesData } from "../volumes/write-conflicts.js";
+import type { GatedTask, StartBlocker } from "../volumes/write-gate.js";
 import type { MakeTaskStep, TaskStep } from "./task-step.js";
 
 /** Time between two checks whether another container still writes the task's data. */

@@ -5,7 +5,7 @@ import { type Counter, messageOf, sleep, type World } from "../../base/index.js"
 import type { ContainerStats, Engine } from "../../engine/index.js";
 import { type HostUsage, type TaskAssignment, type UsageReport } from "../../gen/skep/v1/dispatcher.js";
 import { usagePeriodMs, usageTasksMax } from "../../model/index.js";
-import { AbortFanOut } from "../abort-fan-out.js";
+import { AbortFanOut } from "../tasks/abort-fan-out.js";
 import { type HostCounters, hostUsageBetween, type ReadHostCounters, usageBetween } from "./rates.js";
 
 /** The period is at least this long for each task. So the cost of sampling stops growing at 50 tasks. */

@@ -9,7 +9,7 @@ import type { CopiesQuery, NodeVolumes } from "../../../src/model/index.js";
 import { SimCluster } from "../../../src/sim/cluster/index.js";
 import { VirtualClock } from "../../../src/sim/index.js";
 import type { View } from "../../../src/store/index.js";
-import { listCopies } from "../../../src/worker/copies.js";
+import { listCopies } from "../../../src/worker/volumes/copies.js";
 import { commandLineOf } from "../../cli/support/cluster.js";
 
 async function start() {

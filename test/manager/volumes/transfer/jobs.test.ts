@@ -10,9 +10,9 @@ import { Pipes } from "../../../../src/manager/volumes/transfer/pipes.js";
 import { SeededRandom, VirtualClock } from "../../../../src/sim/index.js";
 import type { View } from "../../../../src/store/index.js";
 import { memoryVolumeFiles } from "../../../../src/worker/index.js";
-import { QuiescedVolumes } from "../../../../src/worker/quiesced-volumes.js";
-import type { Step } from "../../../../src/worker/transfer/files.js";
-import { TransferJobs as NodeJobs } from "../../../../src/worker/transfer/jobs.js";
+import { QuiescedVolumes } from "../../../../src/worker/volumes/quiesced.js";
+import type { Step } from "../../../../src/worker/volumes/transfer/files.js";
+import { TransferJobs as NodeJobs } from "../../../../src/worker/volumes/transfer/jobs.js";
 
 const never = new AbortController().signal;
 const minuteMs = 60_000;

@@ -1,0 +1,129 @@
+// Reports statuses to the leader: the newest of each task, one report at a time, until it is acknowledged.
+//
+// States before RUNNING wait up to 500 ms to share a report. So does RUNNING, while other starts are queued on the
+// node.
+
+import type { Clock, Timer } from "../../base/index.js";
+import type { StatusReport, TaskStatusReport } from "../../gen/skep/v1/dispatcher.js";
+import { TaskStatusReport as TaskStatusReportCodec } from "../../gen/skep/v1/dispatcher.js";
+import { TaskState, type TaskStatus } from "../../gen/skep/v1/objects.js";
+
+/** The maximum number of statuses in one report: the leader writes as many in one transaction. */
+const reportTasksMax = 500;
+/** A message of a session has at most 64 kB, and the rest is room for its frame. */
+const reportBytesMax = 60_000;
+/**
+ * A step on the way to RUNNING waits this long for the next one. Nobody acts on such a step, and a report costs the
+ * leader as much as a hundred statuses in it.
+ */
+export const batchDelayMs = 500;
+
+export type SendReport = (report: StatusReport) => void;
+
+export class Reporter {
+  readonly #clock: Clock | undefined;
+  /** All statuses of this node. A new session reports them all, because the leader's data may be older. */
+  readonly #statuses = new Map<string, TaskStatus>();
+  readonly #pending = new Set<string>();
+  #send: SendReport | undefined;
+  #sequence = 0;
+  #level: number | undefined;
+  #isInFlight = false;
+  #isScheduled = false;
+  /** Runs while only steps on the way to RUNNING wait to be reported. */
+  #batchTimer: Timer | undefined;
+  /** Whether a status waits that must be reported at once. */
+  #isUrgent = false;
+
+  /** Without a clock the statuses of each turn are sent at once. */
+  constructor(clock?: Clock) {
+    this.#clock = clock;
+  }
+
+  /** no session → session: all known statuses are reported again. */
+  attach(send: SendReport): void {
+    this.#send = send;
+    this.#isInFlight = false;
+    for (const taskId of this.#statuses.keys()) this.#pending.add(taskId);
+    this.#schedule();
+  }
+
+  /** session → no session: the report under way counts as not sent. */
+  detach(): void {
+    this.#send = undefined;
+  }
+
+  /** `isMoreToCome`: other tasks are waiting to start. Then RUNNING also waits, to share a report with them. */
+  report(taskId: string, status: TaskStatus, isMoreToCome = false): void {
+    this.#statuses.set(taskId, status);
+    this.#pending.add(taskId);
+    const mayWait = status.state < TaskState.RUNNING || (status.state === TaskState.RUNNING && isMoreToCome);
+    if (mayWait && this.#clock) return this.#scheduleDelayed(this.#clock);
+    this.#isUrgent = true;
+    this.#schedule();
+  }
+
+  /** The store leaves out anonymous volumes and closed ports while a manager is too old, so a new level repeats them. */
+  setLevel(level: number): void {
+    const hasRisen = level > (this.#level ?? level);
+    this.#level = level;
+    if (!hasRisen) return;
+    for (const [taskId, status] of this.#statuses)
+      if (status.container?.anonymousVolumes ?? status.container?.closedPorts) this.report(taskId, status);
+  }
+
+  /** The task is gone, and its status is no longer reported. */
+  forget(taskId: string): void {
+    this.#statuses.delete(taskId);
+    this.#pending.delete(taskId);
+  }
+
+  /** The leader has committed report `number`. */
+  acknowledge(number: number): void {
+    if (number !== this.#sequence) return;
+    this.#isInFlight = false;
+    if (this.#isUrgent || !this.#batchTimer) this.#flush();
+  }
+
+  /** Puts all statuses of the same turn of the event loop into one report. */
+  #schedule(): void {
+    if (this.#isScheduled || !this.#send) return;
+    this.#isScheduled = true;
+    queueMicrotask(() => {
+      this.#isScheduled = false;
+      this.#flush();
+    });
+  }
+
+  #scheduleDelayed(clock: Clock): void {
+    this.#batchTimer ??= clock.after(batchDelayMs, () => {
+      this.#batchTimer = undefined;
+      this.#schedule();
+    });
+  }
+
+  #flush(): void {
+    if (!this.#send || this.#isInFlight || this.#pending.size === 0) return;
+    this.#isInFlight = true;
+    this.#sequence += 1;
+    this.#batchTimer?.cancel();
+    this.#batchTimer = undefined;
+    this.#send({ number: this.#sequence, tasks: this.#takeBatch() });
+    this.#isUrgent = this.#pending.size > 0;
+  }
+
+  #takeBatch(): TaskStatusReport[] {
+    const tasks: TaskStatusReport[] = [];
+    let bytesTotal = 0;
+    for (const taskId of this.#pending) {
+      const status = this.#statuses.get(taskId);
+      if (!status) continue;
+      const report = { taskId, status };
+      bytesTotal += TaskStatusReportCodec.encode(report).finish().length;
+      if (tasks.length >= reportTasksMax || (tasks.length > 0 && bytesTotal > reportBytesMax)) break;
+      tasks.push(report);
+      this.#pending.delete(taskId);
+    }
+    return tasks;
+  }
+}

@@ -1,0 +1,60 @@
+// The handler for each request of the leader. model/nodes/requests.ts lists the requests.
+
+import {
+  type AnswerOf,
+  type NodeAnswer,
+  type NodeRequest,
+  nodeRequests,
+  type RequestKind,
+  type RequestOf,
+} from "../../model/index.js";
+import { type CountModules, countTraffic } from "../traffic/count.js";
+import { listCopies } from "../volumes/copies.js";
+import { pruneVolumes } from "../volumes/remove.js";
+import type { OpenPipe } from "../volumes/transfer/files.js";
+import type { TransferJobs } from "../volumes/transfer/jobs.js";
+
+/** The session in which a request came. */
+interface Asker<Answer> {
+  readonly answer: (answer: Answer) => void;
+  readonly pipe: OpenPipe | undefined;
+}
+
+type Handler<Request, Answer> = (request: Request, asker: Asker<Answer>) => void;
+export type RequestHandlers = { readonly [K in RequestKind]: Handler<RequestOf<K>, AnswerOf<K>> };
+
+type Modules = Parameters<typeof listCopies>[1] & Parameters<typeof pruneVolumes>[1] & CountModules;
+
+/** `signalOf` returns the signal of the worker's run. Before the run, requests get no answer. */
+export function requestHandlers(
+  modules: Modules,
+  transfers: Pick<TransferJobs, "ordered">,
+  signalOf: () => AbortSignal | undefined,
+): RequestHandlers {
+  /** `handle` never rejects: a failure is part of its answer. */
+  const once =
+    <R, A>(handle: (request: R, modules: Modules, signal: AbortSignal) => Promise<A>): Handler<R, A> =>
+    (request, { answer }) => {
+      const signal = signalOf();
+      if (signal) void handle(request, modules, signal).then(answer);
+    };
+  return {
+    countTraffic: once(countTraffic),
+    listCopies: once(listCopies),
+    pruneVolumes: once(pruneVolumes),
+    transfer: (order, { answer, pipe }) => transfers.ordered(order, { report: answer, pipe }),
+  };
+}
+
+export function handleRequest(
+  handlers: RequestHandlers,
+  { $case, value }: NodeRequest,
+  asker: Asker<NodeAnswer>,
+): void {
+  // The types of the table tie each handler to its request and its answer.
+  const handle = handlers[$case] as Handler<NodeRequest["value"], NodeAnswer["value"]>;
+  handle(value, {
+    answer: (answer) => asker.answer({ $case: nodeRequests[$case].answer, value: answer } as NodeAnswer),
+    pipe: asker.pipe,
+  });
+}

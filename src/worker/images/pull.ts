@@ -1,0 +1,309 @@
+// Gets the image of a task. A pull is always tried, unless the reference is an image id or a digest that is here
+// already. Its failure counts only if the image is not here. Unlike Docker, a task does not wait long for a silent
+// registry while the image is here.
+// A task does not usually ask whether a tag is here, because the create tells. Engine 28 needs 15 ms for that question.
+
+import { asError, deferred, isKind, messageOf, orAborted, SwarmError, type Timer } from "../../base/index.js";
+import type { PullProgress } from "../../engine/index.js";
+import type { PrePull, TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
+import type { EngineModules } from "../engine-modules.js";
+import type { AbortFanOut } from "../tasks/abort-fan-out.js";
+import { Semaphore } from "../tasks/semaphore.js";
+import type { ImageCollector } from "./collector.js";
+
+/** How long a registry may take to answer at all while the image is here. */
+const registryTimeoutMs = 2_000;
+/** A pull that ended less than this ago also counts for the other tasks of the same update. */
+const reuseMs = 10_000;
+/** For this long after a registry did not answer, tasks whose image is here do not wait for it. */
+const registryCooldownMs = 60_000;
+/** The maximum number of ended pulls that are remembered. */
+const finishedPullsMax = 1_000;
+/** A pull that no task waits for ends after this time. The next task of the same update may need it until then. */
+const idlePullMs = 10_000;
+/**
+ * The maximum number of images pulled at once: more would only share the same network link and disk.
+ * @limit Images: parallel pulls per node
+ */
+export const pullsMax = 3;
+
+interface Pull {
+  readonly startedMs: number;
+  /** The registry's error, or undefined once the pull succeeded. Never rejects. */
+  readonly ended: Promise<Error | undefined>;
+  readonly watchers: Set<(progress: PullProgress) => void>;
+  /** The number of tasks that wait for the pull. */
+  waiterCount: number;
+  /** Runs while no task waits. */
+  idleTimer: Timer | undefined;
+  readonly stop: AbortController;
+  hasAnswered: boolean;
+  /** It began ahead of the tasks. Its failure may have a cause that has passed, so each task gets a second try. */
+  isAhead: boolean;
+  endedMs: number | undefined;
+}
+
+/** A task that needs its image. */
+export interface ImageUser {
+  readonly task: TaskAssignment;
+  readonly order: number;
+  readonly onProgress: (progress: PullProgress) => void;
+  /** Ends the task's waits. A pull continues while other tasks wait. */
+  readonly signal: AbortSignal;
+}
+
+interface ImagesModules extends EngineModules {
+  /** Absent: this node removes no images. */
+  readonly imageCollector?: Pick<ImageCollector, "removal" | "recording"> | undefined;
+}
+
+export class Images {
+  readonly #modules: ImagesModules;
+  readonly #pulls = new Map<string, Pull>();
+  readonly #lookups = new Map<string, Promise<boolean>>();
+  readonly #cooldownUntilMs = new Map<string, number>();
+  readonly #semaphore = new Semaphore(() => pullsMax);
+  /** A pull may outlive the tasks that need it for a short time, but not the daemon. */
+  readonly #abortFanOut: AbortFanOut;
+
+  constructor(abortFanOut: AbortFanOut, modules: ImagesModules) {
+    this.#abortFanOut = abortFanOut;
+    this.#modules = modules;
+  }
+
+  /**
+   * Calls `create` when the task may use its image. If the engine then lacks the image, `create` is called again after a
+   * pull. Rejects with the error of the registry or of `create`.
+   */
+  async use(user: ImageUser, create: () => Promise<void>): Promise<void> {
+    const image = user.task.spec?.container?.image ?? "";
+    const removal = this.#modules.imageCollector?.removal;
+    if (removal) await orAborted(removal, user.signal);
+    if (isImageId(image)) return create();
+    if (this.#isUnresponsive(image) || image.includes("@sha256:")) {
+      await this.#pullIfMissing(image, user);
+      return create();
+    }
+    const failure = await this.#refresh(image, user);
+    if (isKind(failure, "Unavailable")) throw failure;
+    try {
+      await create();
+    } catch (error) {
+      if (!isKind(error, "NotFound")) throw error;
+      await this.#pullIfMissing(image, user, failure);
+      await create();
+    }
+  }
+
+  /** Pulls ahead of a task, behind the pulls of all tasks. A task that comes meanwhile shares the pull. */
+  async prePull(wanted: PrePull, signal: AbortSignal): Promise<void> {
+    const { image } = wanted;
+    const removal = this.#modules.imageCollector?.removal;
+    if (removal) await orAborted(removal, signal);
+    if (isImageId(image) || this.#isUnresponsive(image)) return;
+    if (image.includes("@sha256:") && (await orAborted(this.#hasImage(image), signal))) return;
+    const pull = this.#getOrStartPull(wanted, Number.POSITIVE_INFINITY, reuseMs);
+    pull.isAhead ||= pull.waiterCount === 0;
+    await this.#withWaiter(pull, image, { onProgress: () => {} }, () => orAborted(pull.ended, signal));
+  }
+
+  #isUnresponsive(image: string): boolean {
+    return (this.#cooldownUntilMs.get(registryHost(image)) ?? 0) > this.#modules.clock.monotonic();
+  }
+
+  /** `failure`: the error of a pull that this task has already waited for. Then the registry is not asked again. */
+  async #pullIfMissing(image: string, user: ImageUser, failure?: Error): Promise<void> {
+    if (await orAborted(this.#hasImage(image), user.signal)) return;
+    if (failure) throw failure;
+    const pull = this.#getOrStartPull(pullOf(user.task), user.order, 0);
+    const error = await this.#withWaiter(pull, image, user, () => orAborted(pull.ended, user.signal));
+    if (error && pull.isAhead) return this.#pullIfMissing(image, user);
+    if (error) throw error;
+  }
+
+  /**
+   * Pulls a tag, so that a new image is used. Returns the error of a pull that the task waited for. An earlier failure
+   * does not count, because a user may have repaired its cause.
+   */
+  async #refresh(image: string, user: ImageUser): Promise<Error | undefined> {
+    const pull = this.#getOrStartPull(pullOf(user.task), user.order, reuseMs);
+    if (pull.endedMs !== undefined) return undefined;
+    const error = await this.#withWaiter(pull, image, user, () =>
+      this.#waitUnlessUnresponsive(pull, image, user.signal),
+    );
+    return pull.isAhead && !isKind(error, "Unavailable") ? undefined : error;
+  }
+
+  /** Tasks that ask at the same time share one call of the engine. */
+  #hasImage(image: string): Promise<boolean> {
+    let lookup = this.#lookups.get(image);
+    if (lookup === undefined) {
+      lookup = this.#abortFanOut.withSignal((signal) => this.#modules.engine.hasImage(image, signal));
+      this.#lookups.set(image, lookup);
+      const forget = (): boolean => this.#lookups.delete(image);
+      lookup.then(forget, forget);
+    }
+    return lookup;
+  }
+
+  /** Keeps the pull going, and tells the task of its progress, until `wait` ends. */
+  async #withWaiter<T>(
+    pull: Pull,
+    image: string,
+    { onProgress }: Pick<ImageUser, "onProgress">,
+    wait: () => Promise<T>,
+  ): Promise<T> {
+    pull.watchers.add(onProgress);
+    pull.waiterCount += 1;
+    pull.idleTimer?.cancel();
+    try {
+      return await wait();
+    } finally {
+      pull.watchers.delete(onProgress);
+      pull.waiterCount -= 1;
+      if (pull.waiterCount === 0 && pull.endedMs === undefined) this.#scheduleAbort(pull, image);
+    }
+  }
+
+  /** Ends an unneeded pull after a while, so that it does not hold up others. */
+  #scheduleAbort(pull: Pull, image: string): void {
+    pull.idleTimer = this.#modules.clock.after(idlePullMs, () => {
+      pull.stop.abort(new SwarmError("Aborted", `no task is waiting for ${image}`));
+    });
+  }
+
+  /** Waits for the end of the pull, unless the registry is silent and the image is here. Returns the pull's error. */
+  async #waitUnlessUnresponsive(pull: Pull, image: string, signal: AbortSignal): Promise<Error | undefined> {
+    if (await this.#canSkipPull(pull, image, signal)) {
+      const registry = registryHost(image);
+      const nowMs = this.#modules.clock.monotonic();
+      for (const [each, untilMs] of this.#cooldownUntilMs) if (untilMs <= nowMs) this.#cooldownUntilMs.delete(each);
+      this.#cooldownUntilMs.set(registry, nowMs + registryCooldownMs);
+      // @log Skep asks the registry again after a minute.
+      this.#modules.log.warn("registry not responding: using the local image", { registry });
+      return undefined;
+    }
+    return orAborted(pull.ended, signal);
+  }
+
+  /** True when the registry is silent and the image is here. */
+  async #canSkipPull(pull: Pull, image: string, signal: AbortSignal): Promise<boolean> {
+    const isSilentFor = (ms: number): Promise<boolean> => orAborted(this.#timesOut(pull, ms), signal);
+    if (!(await isSilentFor(pull.startedMs + registryTimeoutMs - this.#modules.clock.monotonic()))) return false;
+    const askedMs = this.#modules.clock.monotonic();
+    if (!(await orAborted(this.#hasImage(image), signal))) return false;
+    // A slow answer shows that the engine was stalled. The registry gets that time again.
+    return isSilentFor(this.#modules.clock.monotonic() - askedMs);
+  }
+
+  /** True when the registry sent nothing and the pull did not end within `leftMs`. */
+  #timesOut(pull: Pull, leftMs: number): Promise<boolean> {
+    return new Promise((resolve) => {
+      const onResponse = (): void => {
+        timer.cancel();
+        pull.watchers.delete(onResponse);
+        resolve(false);
+      };
+      const timer = this.#modules.clock.after(Math.max(0, leftMs), () => {
+        pull.watchers.delete(onResponse);
+        resolve(true);
+      });
+      if (pull.hasAnswered) return onResponse();
+      pull.watchers.add(onResponse);
+      void pull.ended.then(onResponse);
+    });
+  }
+
+  /** The pull of the same image for the same update, if it is under way or ended within `withinMs`; else a new one. */
+  #getOrStartPull(wanted: PrePull, order: number, withinMs: number): Pull {
+    const key = pullKey(wanted);
+    const known = this.#pulls.get(key);
+    if (known && this.#isFresh(known, withinMs)) return known;
+    const pull = this.#startPull(wanted.image, wanted.registryAuth, order);
+    this.#pulls.delete(key);
+    this.#pulls.set(key, pull);
+    this.#evictOldest();
+    return pull;
+  }
+
+  #isFresh(pull: Pull, withinMs: number): boolean {
+    if (pull.stop.signal.aborted) return false;
+    return pull.endedMs === undefined || this.#modules.clock.monotonic() - pull.endedMs < withinMs;
+  }
+
+  #startPull(image: string, auth: string, order: number): Pull {
+    const startedMs = this.#modules.clock.monotonic();
+    const { promise: ended, resolve: end } = deferred<Error | undefined>();
+    const pull: Pull = {
+      startedMs,
+      ended,
+      watchers: new Set(),
+      waiterCount: 0,
+      idleTimer: undefined,
+      stop: new AbortController(),
+      hasAnswered: false,
+      isAhead: false,
+      endedMs: undefined,
+    };
+    const settle = (error: Error | undefined): void => {
+      pull.endedMs = this.#modules.clock.monotonic();
+      pull.idleTimer?.cancel();
+      end(error);
+    };
+    this.#abortFanOut
+      .withSignal((signal) => this.#run(pull, image, auth, order, AbortSignal.any([signal, pull.stop.signal])))
+      .then(
+        () => settle(undefined),
+        (error: unknown) => {
+          if (pull.stop.signal.aborted) this.#modules.log.info("pull aborted", { image, why: messageOf(error) });
+          // @log `error` has the answer of the registry. Tasks still start if the node has the image.
+          else this.#modules.log.warn("pull failed", { image, error: messageOf(error) });
+          // No task reuses this pull, because a silent engine may not have asked the registry.
+          if (isKind(error, "Unavailable")) pull.stop.abort(error);
+          settle(asError(error));
+        },
+      );
+    return pull;
+  }
+
+  #run(pull: Pull, image: string, auth: string, order: number, signal: AbortSignal): Promise<void> {
+    const onProgress = (progress: PullProgress): void => notifyProgress(pull, progress);
+    const { engine, imageCollector } = this.#modules;
+    const fetch = (): Promise<void> => engine.pull(image, auth, onProgress, signal);
+    return this.#semaphore.run(order, () => imageCollector?.recording(image, fetch, signal) ?? fetch(), signal);
+  }
+
+  #evictOldest(): void {
+    for (const [key, pull] of this.#pulls) {
+      if (this.#pulls.size <= finishedPullsMax) return;
+      if (pull.endedMs !== undefined) this.#pulls.delete(key);
+    }
+  }
+}
+
+/** Pulls with the same key are shared. */
+export function pullKey({ serviceId, forceUpdate, image, registryAuth }: PrePull): string {
+  return JSON.stringify([serviceId, forceUpdate, image, registryAuth]);
+}
+
+function pullOf({ serviceId, spec }: TaskAssignment): PrePull {
+  const { image = "", registryAuth = "" } = spec?.container ?? {};
+  return { serviceId, forceUpdate: spec?.forceUpdate ?? 0, image, registryAuth };
+}
+
+function notifyProgress(pull: Pull, progress: PullProgress): void {
+  pull.hasAnswered = true;
+  for (const watcher of [...pull.watchers]) watcher(progress);
+}
+
+/** `sha256:…` or its bare digits: no registry can deliver that. */
+function isImageId(image: string): boolean {
+  return /^(sha256:)?[0-9a-f]{64}$/.test(image);
+}
+
+/** The host part of a reference; Docker's own registry if it has none. */
+function registryHost(image: string): string {
+  const [first = "", ...rest] = image.split("/");
+  const isHost = rest.length > 0 && (/[.:]/.test(first) || first === "localhost");
+  return isHost ? first : "docker.io";
+}

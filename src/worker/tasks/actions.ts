@@ -1,0 +1,160 @@
+// Carries out the decisions of step.ts on the engine, and calls the hooks of the task's steps around them.
+
+import { isKind } from "../../base/index.js";
+import type { PullProgress } from "../../engine/index.js";
+import { TaskState } from "../../gen/skep/v1/objects.js";
+import { engineCrashedTwiceError, isTerminal } from "../../model/index.js";
+import { containerConfig, stopGraceSeconds } from "../container/config.js";
+import type { TaskStep } from "../task-steps/task-step.js";
+import type { LocalTask } from "./local-task.js";
+import type { TaskModules } from "./modules.js";
+import { TaskOutages } from "./outages.js";
+import { PullProgressThrottle, withAnonymousVolumes } from "./status.js";
+import { hasEnded, isRunning, messages, type Report, type Step, toFailure } from "./step.js";
+
+export class TaskActions {
+  readonly #task: LocalTask;
+  readonly #steps: readonly TaskStep[];
+  readonly #modules: TaskModules;
+  readonly #outages: TaskOutages;
+  readonly #pullReports = new PullProgressThrottle();
+
+  constructor(task: LocalTask, steps: readonly TaskStep[], modules: TaskModules) {
+    this.#task = task;
+    this.#steps = steps;
+    this.#modules = modules;
+    // Nobody watched the engine before this process began.
+    this.#outages = new TaskOutages(task.status.state >= TaskState.STARTING);
+  }
+
+  onEngineDisconnect(): void {
+    this.#outages.onEngineDisconnect();
+  }
+
+  carryOut(next: Exclude<Step, { readonly kind: "wait" | "forget" }>, signal: AbortSignal): Promise<void> | void {
+    switch (next.kind) {
+      case "look":
+        return this.#inspect(signal);
+      case "report":
+        return this.#isContainerExit(next.report) ? this.#handleExit(next.report) : this.#task.report(next.report);
+      case "prepare":
+        return this.#prepare();
+      case "start":
+        return this.#guardedStart(signal);
+      case "stop":
+        return this.#stop(next.isUnhealthy, signal);
+      case "interrupt":
+        return this.#interrupt(signal);
+      case "remove":
+        return this.#task.container.remove(signal);
+      default:
+        return next satisfies never;
+    }
+  }
+
+  /** Checks the container. If it ended because its engine did, it did not end by itself. */
+  async #inspect(signal: AbortSignal): Promise<void> {
+    const task = this.#task;
+    await task.container.inspect(signal);
+    const { observed } = task.container;
+    if (isRunning(observed)) task.markResumed();
+    const completed = withAnonymousVolumes(task.status, observed);
+    if (completed) task.report({ state: completed.state, message: completed.message }, completed);
+    if (!this.#outages.isPossible || "kind" in observed) return;
+    if (hasEnded(observed) && shouldBeRunning(task)) {
+      const cause = await this.#outages.causeOf(observed.id, task.sinceStartMs, this.#modules.engine, signal);
+      if (cause !== "itself") task.markInterrupted();
+      if (cause === "killedEngine") return task.report(toFailure(task.status, engineCrashedTwiceError));
+      if (cause === "engine") this.#modules.log.info("task ended because the engine stopped", { task: task.name });
+    }
+    this.#outages.settle();
+  }
+
+  #isContainerExit({ state }: Report): boolean {
+    return this.#task.isWanted && isTerminal(state) && hasEnded(this.#task.container.observed);
+  }
+
+  async #handleExit(report: Report): Promise<void> {
+    const status = this.#task.statusAfter(report);
+    for (const step of this.#steps) if (step.restartsAfter && (await step.restartsAfter(status))) return;
+    this.#task.report(report, status);
+  }
+
+  async #prepare(): Promise<void> {
+    const task = this.#task;
+    const { joining, node, images, clock, report } = this.#modules;
+    const networks = await joining(task.assignment, task.waits);
+    const plain = containerConfig(task.assignment, node(), networks);
+    const onProgress = (progress: PullProgress): void => {
+      const status = this.#pullReports.next(task.status, plain.Image, progress, clock.monotonic());
+      if (status) report(task.id, status);
+    };
+    await images.use({ task: task.assignment, order: task.order, onProgress, signal: task.waits }, async () => {
+      let config = plain;
+      for (const step of this.#steps) if (step.prepare) config = await step.prepare(config);
+      await task.container.create(config, task.waits, task.calls);
+    });
+  }
+
+  /** The guard of the first step is the outermost. */
+  #guardedStart(signal: AbortSignal, from = 0): Promise<void> {
+    const step = this.#steps[from];
+    if (!step) return this.#start(signal);
+    const start = (): Promise<void> => this.#guardedStart(signal, from + 1);
+    return step.guardStart ? step.guardStart(start, signal) : start();
+  }
+
+  async #start(signal: AbortSignal): Promise<void> {
+    const task = this.#task;
+    const mayRecreate = task.container.isFresh && this.#steps.every((step) => step.canPrepare?.() ?? true);
+    await this.#startContainer().catch(async (error: unknown) => {
+      // A prune on the engine's socket may have deleted the container, or the bridge that it names.
+      if (!mayRecreate || !isKind(error, "NotFound") || task.assignment.addresses.length === 0) throw error;
+      await task.container.remove(signal);
+      await this.#prepare();
+      await this.#startContainer();
+    });
+    task.markStarted();
+    for (const step of this.#steps) if (step.afterStart) await step.afterStart(signal);
+    await this.#inspect(signal);
+    task.container.checkMacAddresses();
+    if (task.status.state !== TaskState.RUNNING) return;
+    // For users the task was RUNNING all the time, although its process is new.
+    task.report({ state: TaskState.RUNNING, message: messages[TaskState.RUNNING] });
+  }
+
+  async #startContainer(): Promise<void> {
+    const task = this.#task;
+    // After a reboot the kernel has none of the networks' entries yet.
+    await this.#modules.joining(task.assignment, task.waits);
+    for (const step of this.#steps) if (step.beforeStart) await step.beforeStart();
+    await task.container.start(task.waits, task.calls);
+  }
+
+  async #stop(isUnhealthy: boolean, signal: AbortSignal): Promise<void> {
+    const cause = isUnhealthy ? "unhealthy" : "unwanted";
+    for (const step of this.#steps) if (step.beforeStop) await step.beforeStop(cause, signal);
+    if (isUnhealthy) this.#task.markUnhealthy();
+    await this.#stopContainer(signal);
+  }
+
+  async #interrupt(signal: AbortSignal): Promise<void> {
+    const isForBackup = this.#steps.some((step) => step.mustStop?.());
+    if (isForBackup) this.#modules.log.info("stopping task for a backup", { task: this.#task.name });
+    else this.#modules.log.info("restarting task with the new API socket", { task: this.#task.name });
+    this.#task.markInterrupted();
+    await this.#stopContainer(signal);
+  }
+
+  async #stopContainer(signal: AbortSignal): Promise<void> {
+    const { container, assignment } = this.#task;
+    await container.stop(stopGraceSeconds(assignment), signal);
+    await container.inspect(signal);
+  }
+}
+
+/** Whether the task was started and should run, and is not about to be restarted anyway. */
+function shouldBeRunning({ status, isWanted, isInterrupted, wasUnhealthy }: LocalTask): boolean {
+  if (!isWanted || isInterrupted || wasUnhealthy) return false;
+  return status.state >= TaskState.STARTING && status.state <= TaskState.RUNNING;
+}

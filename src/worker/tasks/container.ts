@@ -1,0 +1,186 @@
+// The one container of a task (W1): what is known of it, and the calls of the engine for it.
+
+import { isKind, SwarmError } from "../../base/index.js";
+import type { Container, ContainerSummary, CreateContainer } from "../../engine/index.js";
+import { macOf } from "../../model/index.js";
+import { mayNeedLogBound, withLogBound } from "../container/log-bound.js";
+import { taskLabel } from "../container/names.js";
+import type { TaskModules } from "./modules.js";
+import type { ObservedContainer } from "./step.js";
+
+const unknown: ObservedContainer = { kind: "unknown" };
+const absent: ObservedContainer = { kind: "absent" };
+/** Lists and events say only that a container runs, without details. */
+const runningWithoutDetails: Container["state"] = { kind: "running", pid: 0, startedAt: "", health: "none" };
+
+/** The part of a container that lists and events describe. */
+export type ContainerIdentity = Pick<ContainerSummary, "id" | "name" | "labels">;
+
+export type RunningState = Extract<Container["state"], { readonly kind: "running" | "paused" }>;
+type JudgeHealth = (state: RunningState) => RunningState["health"];
+
+export interface TaskContainerOptions {
+  readonly taskId: string;
+  readonly name: string;
+  /** Absent until the container was created. */
+  readonly id: string | undefined;
+  readonly order: number;
+}
+
+export class TaskContainer {
+  readonly #options: TaskContainerOptions;
+  readonly #modules: TaskModules;
+  #id: string | undefined;
+  #observed: ObservedContainer = unknown;
+  /** Counts hints of changes: an answer that is older than the last hint is not used. */
+  #generation = 0;
+  readonly #judges: JudgeHealth[] = [];
+
+  constructor(options: TaskContainerOptions, modules: TaskModules) {
+    this.#options = options;
+    this.#id = options.id;
+    this.#modules = modules;
+  }
+
+  get observed(): ObservedContainer {
+    const observed = this.#observed;
+    if (this.#judges.length === 0 || "kind" in observed) return observed;
+    const { state } = observed;
+    if (state.kind !== "running" && state.kind !== "paused") return observed;
+    return {
+      ...observed,
+      state: this.#judges.reduce((before, judge) => ({ ...before, health: judge(before) }), state),
+    };
+  }
+
+  /** Lets a step replace the health of the running container. A later judge gets the verdict of the judge before it. */
+  judgeHealthBy(judge: JudgeHealth): void {
+    this.#judges.push(judge);
+  }
+
+  /** Whether the container has never run, so that it holds no data. */
+  get isFresh(): boolean {
+    return !("kind" in this.#observed) && this.#observed.state.kind === "created";
+  }
+
+  /** The known state may be out of date. */
+  invalidate(): void {
+    this.#generation += 1;
+    this.#observed = unknown;
+  }
+
+  /** A list or an event showed the container running, without details. */
+  markRunning({ id, name, labels }: ContainerIdentity): void {
+    this.#id ??= id;
+    this.#observed = { id, name, image: "", labels, ports: [], endpoints: [], state: runningWithoutDetails };
+  }
+
+  /** Whether a list contradicts the known state. Undefined: the list does not have the container. */
+  isContradictedBy(summary: ContainerSummary | undefined): boolean {
+    this.#id ??= summary?.id;
+    if ("kind" in this.#observed) return this.#observed.kind === "absent" && summary !== undefined;
+    return summary?.state !== this.#observed.state.kind;
+  }
+
+  async inspect(signal: AbortSignal): Promise<void> {
+    const generation = this.#generation;
+    const { engine } = this.#modules;
+    let found = await engine.inspect(this.#ref, signal);
+    // The daemon may have ended between creating the container again and storing the new id.
+    if (!found && this.#id !== undefined) found = await engine.inspect(this.#options.name, signal);
+    if (generation !== this.#generation) return;
+    this.#observed = this.#isOurs(found) ? found : absent;
+    if (this.#isOurs(found)) this.#id = found.id;
+  }
+
+  /**
+   * The container has the task's name, so a second create finds the first one. `waits` ends the wait for a place,
+   * `signal` the call.
+   */
+  create(config: CreateContainer, waits: AbortSignal, signal: AbortSignal): Promise<void> {
+    return this.#modules.starts.run(this.#options.order, () => this.#createOrAdopt(config, signal), waits);
+  }
+
+  async start(waits: AbortSignal, signal: AbortSignal): Promise<void> {
+    const { engine, starts } = this.#modules;
+    await starts.run(this.#options.order, () => engine.start(this.#ref, signal), waits);
+  }
+
+  /** Other hosts derive the MAC address from the IP address. A container with another one would receive nothing. */
+  checkMacAddresses(): void {
+    if ("kind" in this.#observed) return;
+    for (const { ip, mac } of this.#observed.endpoints) {
+      if (mac === "" || mac === macOf(ip)) continue;
+      throw new SwarmError("Unknown", `the engine gave ${ip} the MAC address ${mac} in place of ${macOf(ip)}`);
+    }
+  }
+
+  /** A container that no longer exists counts as stopped. */
+  async stop(graceSeconds: number | undefined, signal: AbortSignal): Promise<void> {
+    const { engine, stops } = this.#modules;
+    try {
+      await stops.run(this.#options.order, () => engine.stop(this.#ref, graceSeconds, signal), signal);
+    } catch (error) {
+      if (!isKind(error, "NotFound")) throw error;
+    }
+  }
+
+  async remove(signal: AbortSignal): Promise<void> {
+    const { engine, stops, setAnonymousAside } = this.#modules;
+    const remove = async (): Promise<void> => {
+      if (setAnonymousAside) await setAnonymousAside(this.#ref, signal);
+      await engine.remove(this.#ref, signal);
+    };
+    await stops.run(this.#options.order, remove, signal);
+    this.#observed = absent;
+  }
+
+  async #createOrAdopt(config: CreateContainer, signal: AbortSignal): Promise<void> {
+    const { engine } = this.#modules;
+    const { name } = this.#options;
+    const bounded = engine.logDefaults && mayNeedLogBound(config) ? await this.#withLogBound(config, signal) : config;
+    try {
+      const id = await engine.create(name, bounded, signal);
+      this.#id = id;
+      const observed = { id, name, image: config.Image, labels: config.Labels, ports: [], endpoints: [] };
+      this.#observed = { ...observed, state: { kind: "created" } };
+    } catch (error) {
+      if (!isKind(error, "AlreadyExists")) throw error;
+      const found = await engine.inspect(name, signal);
+      if (!this.#isOurs(found)) throw error;
+      this.#id = found.id;
+      await this.#connectMissing(found, config, signal);
+      this.#observed = found;
+    }
+  }
+
+  async #withLogBound(config: CreateContainer, signal: AbortSignal): Promise<CreateContainer> {
+    const { engine, log } = this.#modules;
+    try {
+      const defaults = await engine.logDefaults?.(`skep-log-check.${this.#options.taskId}`, config.Image, signal);
+      return defaults ? withLogBound(config, defaults) : config;
+    } catch (error) {
+      if (signal.aborted || isKind(error, "NotFound") || isKind(error, "Unavailable")) throw error;
+      // @log The task starts with the engine's log settings. Set `max-size` in the engine's `log-opts`.
+      log.warn("log of a task not bounded", { task: this.#options.name, error });
+      return config;
+    }
+  }
+
+  /** A container joins its networks one after the other. The engine or this daemon may have ended in between. */
+  async #connectMissing(found: Container, config: CreateContainer, signal: AbortSignal): Promise<void> {
+    const joined = new Set(found.endpoints.map(({ ip }) => ip));
+    for (const [networkId, endpoint] of Object.entries(config.NetworkingConfig?.EndpointsConfig ?? {})) {
+      if (endpoint.IPAMConfig && joined.has(endpoint.IPAMConfig.IPv4Address)) continue;
+      await this.#modules.engine.connect(found.id, networkId, endpoint, signal);
+    }
+  }
+
+  #isOurs(found: Container | undefined): found is Container {
+    return found?.labels[taskLabel] === this.#options.taskId;
+  }
+
+  get #ref(): string {
+    return this.#id ?? this.#options.name;
+  }
+}

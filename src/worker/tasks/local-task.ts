@@ -1,0 +1,226 @@
+// The state of one task on this node. The task's run and its steps read it, and change it through named transitions.
+
+import { SwarmError, type Timer, Wake } from "../../base/index.js";
+import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
+import { type RestartRecord, TaskState, type TaskStatus } from "../../gen/skep/v1/objects.js";
+import { keepsUnhealthy, stateText } from "../../model/index.js";
+import { taskName } from "../container/names.js";
+import type { TaskPayloads } from "../payloads/task-payloads.js";
+import { TaskContainer } from "./container.js";
+import type { TaskModules } from "./modules.js";
+import { buildTaskStatus } from "./status.js";
+import { isIdle, type Report, unhealthyError } from "./step.js";
+
+/** When the task is told to stop, a create or start under way may still take this long. */
+const abortGraceMs = 2_000;
+
+export interface LocalTaskOptions {
+  readonly assignment: TaskAssignment;
+  readonly status: TaskStatus;
+  /** The task's age among the tasks of this node: the oldest goes first. */
+  readonly order: number;
+  readonly isConfirmed: boolean;
+  /** Whether a reboot or an earlier daemon left the container to be started again. */
+  readonly isInterrupted: boolean;
+  /** Undefined: the task has no secret and no config. */
+  readonly payloads: TaskPayloads | undefined;
+}
+
+/** `stored`: no leader has assigned the task since this process started. `removed`: the assignment is gone. */
+type Standing = "stored" | "confirmed" | "removed";
+
+export class LocalTask {
+  readonly id: string;
+  /** The name of the task's container. */
+  readonly name: string;
+  readonly order: number;
+  readonly container: TaskContainer;
+  readonly payloads: TaskPayloads | undefined;
+  /** Makes the task's run decide again. */
+  readonly wake = new Wake();
+  /** The last result of the task's probes. `reason` is absent if the probe passed. */
+  probed: { readonly reason: string | undefined; readonly isUnknown: boolean } | undefined;
+  readonly #modules: TaskModules;
+  readonly #waitAbort = new AbortController();
+  readonly #callAbort = new AbortController();
+  #abortTimer: Timer | undefined;
+  #assignment: TaskAssignment;
+  #status: TaskStatus;
+  #standing: Standing;
+  /** What the container's end means, beyond its exit code. */
+  readonly #end = { isInterrupted: false, wasUnhealthy: false };
+  #startedMs: number | undefined;
+  #isIdle = false;
+
+  constructor(options: LocalTaskOptions, modules: TaskModules) {
+    const { assignment, status, order } = options;
+    this.id = assignment.id;
+    this.name = taskName(assignment, modules.nodeId);
+    this.order = order;
+    this.payloads = options.payloads;
+    this.#modules = modules;
+    this.#assignment = assignment;
+    this.#status = status;
+    this.#standing = options.isConfirmed ? "confirmed" : "stored";
+    const id = status.container?.containerId || undefined;
+    this.container = new TaskContainer({ taskId: this.id, name: this.name, id, order }, modules);
+    if (options.isInterrupted) this.markInterrupted();
+    this.updateIdle();
+  }
+
+  get assignment(): TaskAssignment {
+    return this.#assignment;
+  }
+
+  /** The last status that this node gave the task. */
+  get status(): TaskStatus {
+    return this.#status;
+  }
+
+  get isConfirmed(): boolean {
+    return this.#standing === "confirmed";
+  }
+
+  get isRemoved(): boolean {
+    return this.#standing === "removed";
+  }
+
+  get isWanted(): boolean {
+    return !this.isRemoved && this.#assignment.desiredState < TaskState.SHUTDOWN;
+  }
+
+  /** Whether the container did not end by itself. Then it is started again, and no end is reported. */
+  get isInterrupted(): boolean {
+    return this.#end.isInterrupted;
+  }
+
+  /** Whether the container was stopped because it was unhealthy. */
+  get wasUnhealthy(): boolean {
+    return this.#end.wasUnhealthy;
+  }
+
+  get keepsUnhealthy(): boolean {
+    return this.#assignment.desiredState !== TaskState.COMPLETE && keepsUnhealthy(this.#assignment.spec?.container);
+  }
+
+  /** Whether the task is out of this node's balancer and names. */
+  get isIdle(): boolean {
+    return this.#isIdle;
+  }
+
+  /** The time since this process started the container; infinite if it did not. */
+  get sinceStartMs(): number {
+    return this.#modules.clock.monotonic() - (this.#startedMs ?? Number.NEGATIVE_INFINITY);
+  }
+
+  /** Aborted when the task is told to stop: ends its waits for an image or a place. */
+  get waits(): AbortSignal {
+    return this.#waitAbort.signal;
+  }
+
+  /** Aborted a little after `waits`: ends creates and starts that hang. */
+  get calls(): AbortSignal {
+    return this.#callAbort.signal;
+  }
+
+  /** Takes a newer version of the assignment. Only the desired state can differ, and only forward. */
+  update(assignment: TaskAssignment): void {
+    if (assignment.desiredState <= this.#assignment.desiredState) return;
+    this.#assignment = assignment;
+    if (assignment.desiredState >= TaskState.SHUTDOWN) this.#abortWaits();
+    this.wake.notify();
+  }
+
+  /** stored → confirmed, once a leader assigns the task. */
+  confirm(): void {
+    if (this.#standing === "stored") this.#standing = "confirmed";
+    this.wake.notify();
+  }
+
+  /** stored or confirmed → removed. */
+  remove(): void {
+    this.#standing = "removed";
+    this.#abortWaits();
+    this.wake.notify();
+  }
+
+  /** The container has ended or will end, but not by itself. This is stored, so the next daemon starts it too. */
+  markInterrupted(): void {
+    this.#setInterrupted(true);
+  }
+
+  /** The container runs again. */
+  markResumed(): void {
+    this.#setInterrupted(false);
+  }
+
+  /** This process has started the container. */
+  markStarted(): void {
+    this.markResumed();
+    this.#startedMs = this.#modules.clock.monotonic();
+  }
+
+  markUnhealthy(): void {
+    this.#end.wasUnhealthy = true;
+  }
+
+  /** The container ended by itself, and this node starts it again. `restart` includes this restart. */
+  countRestart(restart: RestartRecord): void {
+    this.#assignment = { ...this.#assignment, restart };
+    this.#modules.restarted(this.#assignment);
+    this.#end.wasUnhealthy = false;
+    this.markInterrupted();
+  }
+
+  /** Takes the task out of this node's balancer and names, or puts it back, as its container's state demands. */
+  updateIdle(): void {
+    const idle = isIdle(this.#status, this.container.observed, this.isInterrupted) ?? this.#isIdle;
+    if (idle === this.#isIdle) return;
+    this.#isIdle = idle;
+    this.#modules.setIdle(this.#assignment, idle);
+  }
+
+  statusAfter(report: Report): TaskStatus {
+    const cause = this.wasUnhealthy && report.err?.endsWith(unhealthyError) ? this.probed?.reason : undefined;
+    const explained = cause ? { ...report, err: `${report.err}: ${cause}` } : report;
+    return buildTaskStatus(explained, this.#status, this.container.observed, this.#modules.clock.now());
+  }
+
+  /** Gives the task its next state, and reports it. */
+  report(report: Report, status = this.statusAfter(report)): void {
+    this.#status = status;
+    const fields = { task: this.name, state: stateText(report.state) };
+    if (report.err === undefined) this.#modules.log.debug("task state changed", fields);
+    // @log A container ended or could not start. Skep replaces the task. Look at `error` if the line repeats.
+    else this.#modules.log.warn("task failed", { ...fields, error: report.err });
+    if (!this.isRemoved) this.#modules.report(this.id, status);
+  }
+
+  /** Tells users what the task waits for. The task's own status stays. */
+  announce(texts: Partial<Pick<TaskStatus, "message" | "err">>): void {
+    if (!this.isRemoved) this.#modules.report(this.id, { ...this.#status, ...texts });
+  }
+
+  /** The run ends: all waits and calls end at once. */
+  abort(reason: unknown): void {
+    this.#waitAbort.abort(reason);
+    this.#callAbort.abort(reason);
+  }
+
+  /** The run has ended. */
+  close(): void {
+    this.#abortTimer?.cancel();
+  }
+
+  #setInterrupted(isInterrupted: boolean): void {
+    if (isInterrupted === this.#end.isInterrupted) return;
+    this.#end.isInterrupted = isInterrupted;
+    if (!this.isRemoved) this.#modules.remember(this.id, isInterrupted ? "interrupted" : "resumed");
+  }
+
+  #abortWaits(): void {
+    const reason = new SwarmError("Aborted", "the task is being stopped");
+    this.#waitAbort.abort(reason);
+    this.#abortTimer ??= this.#modules.clock.after(abortGraceMs, () => this.#callAbort.abort(reason));
+  }
+}

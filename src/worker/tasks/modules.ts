@@ -1,0 +1,59 @@
+import type { Random } from "../../base/index.js";
+import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
+import type { TaskStatus } from "../../gen/skep/v1/objects.js";
+import type { LeaderContact } from "../agent/leader-contact.js";
+import type { ApiSocket } from "../container/api-socket.js";
+import type { NodeFacts } from "../container/facts.js";
+import type { RoleSockets } from "../container/role-socket.js";
+import type { CountConnections } from "../drain/drain.js";
+import type { RemovalModules } from "../engine-modules.js";
+import type { Images } from "../images/pull.js";
+import type { ReadSockets } from "../listeners/sockets.js";
+import type { Joining } from "../network/index.js";
+import type { ProbeResult, RunProbe } from "../probe/probe.js";
+import type { QuiescedVolumes } from "../volumes/quiesced.js";
+import type { RequiredDataModules } from "../volumes/required-data.js";
+import type { WriteGate } from "../volumes/write-gate.js";
+import type { Semaphore } from "./semaphore.js";
+
+/** The modules that all tasks of a node share. */
+export interface TaskModules extends RemovalModules, Omit<RequiredDataModules, "engine"> {
+  readonly images: Images;
+  /** How a task joins its overlay networks. Resolves once all its networks are ready. */
+  readonly joining: (task: TaskAssignment, signal: AbortSignal) => Promise<Joining>;
+  /** Resolves once the kernel's rules match the host ports that the container has or asks for. */
+  readonly publishPorts: ((container: string, signal: AbortSignal) => Promise<void>) | undefined;
+  /** Undefined: tasks do not wait for their connections. */
+  readonly connections: CountConnections | undefined;
+  /** Undefined: tasks do not report their closed ports. */
+  readonly readSockets?: ReadSockets | undefined;
+  /** Undefined: the health of a task with a probe stays unknown. */
+  readonly runProbe?: RunProbe | undefined;
+  readonly countProbe: (result: ProbeResult["kind"]) => void;
+  /** Undefined: a task that mounts Docker's socket gets the engine's socket. */
+  readonly apiSocket: ApiSocket | undefined;
+  /** Undefined: a task whose socket has a role is rejected. */
+  readonly roleSockets: RoleSockets | undefined;
+  /** Undefined: a leader always hears this node. */
+  readonly contact: Pick<LeaderContact, "isReachable"> | undefined;
+  /** Takes the task out of this node's balancer and names, or puts it back. */
+  readonly setIdle: (task: TaskAssignment, isIdle: boolean) => void;
+  /** Stores and counts a restart without a leader. The assignment has the new restart record. */
+  readonly restarted: (task: TaskAssignment) => void;
+  readonly gate: WriteGate;
+  readonly quiesced: QuiescedVolumes;
+  /** Creates and starts. Their bound suits the engine. */
+  readonly starts: Semaphore;
+  /** Stops and removals: they never wait for starts. */
+  readonly stops: Semaphore;
+  readonly random: Random;
+  readonly nodeId: string;
+  /** The facts about this node from its engine. Without them no container can be created. */
+  readonly node: () => NodeFacts;
+  /** A task's new status, to be stored and then reported to the leader. */
+  readonly report: (taskId: string, status: TaskStatus) => void;
+  /** Stores whether a task's container must be started again, in case this daemon ends first. */
+  readonly remember: (taskId: string, kind: "interrupted" | "resumed") => void;
+  /** Called when the engine gave no answer. */
+  readonly onEngineUnresponsive: () => void;
+}

@@ -1,0 +1,200 @@
+// Runs one task on this node: gets the next decision from step.ts, has actions.ts carry it out, and repeats.
+// Features take part through the list in task-steps/.
+
+import { backoffMs, messageOf, onAbort, SwarmError } from "../../base/index.js";
+import type { ContainerSummary } from "../../engine/index.js";
+import { TaskState } from "../../gen/skep/v1/objects.js";
+import { RestartCondition } from "../../gen/skep/v1/specs.js";
+import { isTerminal, withoutPayloads } from "../../model/index.js";
+import { slotName } from "../container/names.js";
+import type { PayloadsById } from "../payloads/files.js";
+import { taskSteps } from "../task-steps/list.js";
+import type { TaskStep } from "../task-steps/task-step.js";
+import { writesData } from "../volumes/write-conflicts.js";
+import { TaskActions } from "./actions.js";
+import type { ContainerIdentity } from "./container.js";
+import { LocalTask, type LocalTaskOptions } from "./local-task.js";
+import type { TaskModules } from "./modules.js";
+import { isRunning, nextStep, type Step, toFailure } from "./step.js";
+import type { DesiredTask } from "./summary.js";
+
+/** Time between two tries of a step that must succeed in the end: a refused stop, or any with a silent engine. */
+const backoff = { firstMs: 200, maxMs: 5_000 };
+
+export class TaskRun {
+  readonly task: LocalTask;
+  readonly #modules: TaskModules;
+  readonly #steps: readonly TaskStep[];
+  readonly #actions: TaskActions;
+
+  constructor(options: LocalTaskOptions, modules: TaskModules) {
+    this.task = new LocalTask(options, modules);
+    this.#modules = modules;
+    this.#steps = taskSteps.flatMap((make) => make(this.task, modules) ?? []);
+    this.#actions = new TaskActions(this.task, this.#steps, modules);
+  }
+
+  /** The id of the task's container, while the task runs. */
+  get runningContainerId(): string | undefined {
+    const { state, container } = this.task.status;
+    return state === TaskState.RUNNING ? container?.containerId : undefined;
+  }
+
+  /** The task as `system status` names it. Undefined: its container should not run. */
+  get asDesiredTask(): DesiredTask | undefined {
+    const { id, assignment, status, isWanted } = this.task;
+    const isDone = assignment.desiredState === TaskState.COMPLETE && status.state === TaskState.COMPLETE;
+    if (!isWanted || isDone) return undefined;
+    const name = `${assignment.serviceName}.${slotName(assignment, this.#modules.nodeId)}`;
+    return { id, name, reason: this.#whyNotRunning };
+  }
+
+  get #whyNotRunning(): string {
+    if (isTerminal(this.task.status.state)) return "has ended";
+    const [reason] = this.#steps.flatMap((step) => step.whyNotRunning?.() ?? []);
+    return reason ?? (this.task.isInterrupted ? "starts again soon" : "waits for a manager");
+  }
+
+  /** The version that a new session reports. */
+  get knownVersion(): number {
+    const { payloads, status, assignment } = this.task;
+    return payloads?.areMissing(status.state) ? withoutPayloads : assignment.version;
+  }
+
+  /** Offers the secrets and configs that came with the assignment. */
+  offerPayloads(delivered: PayloadsById): void {
+    const { payloads, status } = this.task;
+    if (payloads?.areMissing(status.state)) payloads.take(delivered);
+  }
+
+  /** Something happened to the container. A stopping task ignores this, because an inspect follows its stop. */
+  onContainerEvent(): void {
+    if (this.task.isWanted) this.#invalidate();
+  }
+
+  /**
+   * The container was started, by this daemon or by somebody else. A task that ended is no longer driven, but its
+   * container must not run.
+   */
+  started(identity: ContainerIdentity): void {
+    const { status, container, wake, isConfirmed } = this.task;
+    if (status.state > TaskState.RUNNING) {
+      container.markRunning(identity);
+      wake.notify();
+    } else if (status.state < TaskState.STARTING || !isConfirmed) {
+      // An inspect follows each start by this process. This start may be a user's, or the last call of a killed daemon.
+      this.#invalidate();
+    }
+  }
+
+  /** The engine's stream of events broke. */
+  onEngineDisconnect(): void {
+    this.#actions.onEngineDisconnect();
+  }
+
+  /** The engine is back: waiting steps are tried again. */
+  retryNow(): void {
+    this.task.wake.notify();
+  }
+
+  /** A list had the container in this state, or (undefined) did not have it. */
+  listed(summary: ContainerSummary | undefined): void {
+    const { status, container, isIdle } = this.task;
+    if (status.state > TaskState.RUNNING) {
+      if (summary?.state === "running") this.started(summary);
+      return;
+    }
+    // Lists do not contain the health, and an event about it may have been lost.
+    const isStarting = status.state === TaskState.STARTING || (isIdle && summary?.state === "running");
+    if (container.isContradictedBy(summary) || isStarting) this.#invalidate();
+  }
+
+  /** Drives the task. Resolves when it was removed and nothing of it is left; rejects with the signal's reason. */
+  async run(signal: AbortSignal): Promise<void> {
+    const unlisten = onAbort(signal, (reason) => this.task.abort(reason));
+    try {
+      await this.#reconcileLoop(signal);
+      for (const step of this.#steps) if (step.release) await step.release();
+    } finally {
+      unlisten();
+      this.task.close();
+    }
+  }
+
+  async #reconcileLoop(signal: AbortSignal): Promise<void> {
+    const { clock, random } = this.#modules;
+    for (let failures = 0; ; ) {
+      for (const step of this.#steps) {
+        const following = step.follow?.(signal);
+        if (following) await following;
+      }
+      this.task.updateIdle();
+      const next = this.#decide();
+      if (next.kind === "forget") return;
+      if (next.kind === "wait") {
+        await this.task.wake.wait(signal);
+        continue;
+      }
+      try {
+        await this.#actions.carryOut(next, signal);
+        failures = 0;
+      } catch (error) {
+        signal.throwIfAborted();
+        if (this.#handleError(next, error)) continue;
+        failures += 1;
+        await this.task.wake.waitAtMost(clock, backoffMs(backoff, failures, random), signal);
+      }
+    }
+  }
+
+  #decide(): Step {
+    const { assignment, status, container, isConfirmed, isInterrupted, wasUnhealthy, isRemoved } = this.task;
+    return nextStep({
+      desired: assignment.desiredState,
+      status,
+      container: container.observed,
+      isConfirmed,
+      isInterrupted,
+      runsOnce:
+        assignment.desiredState === TaskState.COMPLETE && assignment.spec?.restart?.condition === RestartCondition.NONE,
+      mustRestart:
+        this.#needsRestart || (isRunning(container.observed) && this.#steps.some((step) => step.mustStop?.())),
+      wasUnhealthy,
+      keepsUnhealthy: this.task.keepsUnhealthy,
+      isRemoved,
+      writesData: !this.task.isWanted && writesData(assignment),
+    });
+  }
+
+  /** A container that this process started never counts, so a wall clock that jumps causes no loop. */
+  get #needsRestart(): boolean {
+    const { observed } = this.task.container;
+    if (Number.isFinite(this.task.sinceStartMs) || "kind" in observed) return false;
+    return this.#steps.some((step) => step.needsRestart?.(observed));
+  }
+
+  /** Handles a failed step. True when nothing is left to try: the task got a status, or it must stop anyway. */
+  #handleError({ kind }: Step, error: unknown): boolean {
+    const { task } = this;
+    if (error === task.waits.reason || error === task.calls.reason) {
+      task.container.invalidate();
+      return true;
+    }
+    const isUnresponsive = error instanceof SwarmError && error.kind === "Unavailable";
+    if (!isUnresponsive && (kind === "prepare" || kind === "start")) {
+      const text = messageOf(error);
+      task.report(toFailure(task.status, kind === "start" ? `starting container failed: ${text}` : text));
+      return true;
+    }
+    if (isUnresponsive) this.#modules.onEngineUnresponsive();
+    // @log The engine answered with a temporary error. Skep retries.
+    else this.#modules.log.warn("engine request failed", { task: task.name, step: kind, error: messageOf(error) });
+    task.container.invalidate();
+    return false;
+  }
+
+  #invalidate(): void {
+    this.task.container.invalidate();
+    this.task.wake.notify();
+  }
+}

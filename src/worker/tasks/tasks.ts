@@ -1,0 +1,397 @@
+// The tasks of this node. It combines the leader's assignments, the local state and the engine's containers.
+
+import { deferred, type Gauge, SwarmError, sleep, type World } from "../../base/index.js";
+import type { ContainerEvent, ContainerSummary, Engine, EngineInfo } from "../../engine/index.js";
+import type { Assignments, KnownAssignment, TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
+import { TaskState, TaskStatus } from "../../gen/skep/v1/objects.js";
+import { usagePeriodMs } from "../../model/index.js";
+import type { Reporter } from "../agent/reporter.js";
+import { clusterLabel, ownLabels, taskLabel } from "../container/names.js";
+import type { EngineWatch } from "../engine-watch.js";
+import type { ImageCollector } from "../images/collector.js";
+import { PrePuller } from "../images/pre-pulls.js";
+import { Images } from "../images/pull.js";
+import { Journal } from "../journal.js";
+import type { PayloadsById } from "../payloads/files.js";
+import { MemoryFolder, type PayloadFolder } from "../payloads/folder.js";
+import { NodePayloads } from "../payloads/node-payloads.js";
+import type { LocalContent, LocalState, LocalTask } from "../state.js";
+import type { RunningTask } from "../usage/sampler.js";
+import { QuiescedVolumes } from "../volumes/quiesced.js";
+import { type OutsideWriters, WriteGate } from "../volumes/write-gate.js";
+import { AbortFanOut } from "./abort-fan-out.js";
+import { ContainerWatch } from "./container-watch.js";
+import type { TaskModules } from "./modules.js";
+import { OtherContainers, type OtherContainersModules } from "./other-containers.js";
+import { TaskRun } from "./run.js";
+import { Semaphore } from "./semaphore.js";
+import { StatusWriter } from "./status-writer.js";
+import { summarizeTasks, type TaskSummary } from "./summary.js";
+
+/**
+ * The fewest creates and starts at once; otherwise there are as many as the engine has processors. The engine does the
+ * work of a start, so more at a time only make each one slower. Measured with five engines on two cores: 10 tasks take
+ * 1.17 s with two, and 1.30 s with four.
+ * @limit Images: parallel starts per node, or one per processor if that is more
+ */
+const startsMin = 2;
+/** The maximum number of stops at once. They mostly wait for a grace period to pass. */
+const stopsMax = 64;
+/** After a reboot, tasks wait this long for a leader. Then they are started again from the local state. */
+const rebootWaitMs = 5_000;
+
+export interface TasksOptions {
+  readonly nodeId: string;
+  readonly clusterId: string;
+  /** The node's name in templates; the engine's host name when absent. */
+  readonly name?: string;
+  /** Differs after each restart of the machine. "": the machine does not say, and no restart is assumed. */
+  readonly bootId: string;
+  readonly startsMax?: number;
+}
+
+export interface TasksModules extends World {
+  readonly engine: Engine;
+  readonly joining: TaskModules["joining"];
+  readonly publishPorts?: TaskModules["publishPorts"];
+  readonly connections?: TaskModules["connections"];
+  readonly readSockets?: TaskModules["readSockets"];
+  readonly runProbe?: TaskModules["runProbe"];
+  readonly contact?: TaskModules["contact"];
+  readonly setIdle?: TaskModules["setIdle"];
+  readonly askNodes?: OtherContainersModules["askNodes"];
+  readonly engineWatch: EngineWatch;
+  readonly imageCollector?: ImageCollector | undefined;
+  readonly outsideWriters?: OutsideWriters;
+  readonly state: LocalState;
+  /** Absent: the engine has no real containers, so secrets and configs need no real files. */
+  readonly payloadFolder?: PayloadFolder | undefined;
+  readonly files?: TaskModules["files"];
+  readonly marks?: TaskModules["marks"];
+  readonly setAnonymousAside?: TaskModules["setAnonymousAside"];
+  readonly apiSocket?: TaskModules["apiSocket"];
+  readonly roleSockets?: TaskModules["roleSockets"];
+  readonly reporter: Reporter;
+  readonly onWriteErrorChange?: () => void;
+}
+
+export class Tasks {
+  readonly #options: TasksOptions;
+  readonly #modules: TasksModules;
+  readonly #taskModules: TaskModules;
+  /** Writes to the local state, those of others included: there is one such writer. */
+  readonly journal: Journal;
+  readonly payloads: NodePayloads;
+  readonly others: OtherContainers;
+  readonly prePulls: PrePuller;
+  readonly quiesced = new QuiescedVolumes();
+  readonly #statuses: StatusWriter;
+  readonly #containers: ContainerWatch;
+  readonly #runs = new Map<string, TaskRun>();
+  readonly #taskGauge: Gauge;
+  /** Ends when the daemon does. */
+  readonly #abortFanOut = new AbortFanOut();
+  /** Rejects after a fatal error. */
+  readonly #fatalError = deferred<never>();
+  #order = 0;
+  #hasFirstSet = false;
+  /**
+   * Set when everything is removed. A leader that does not know it yet may still assign tasks, and they are not
+   * started.
+   */
+  #isLeaving = false;
+  /**
+   * Tasks from the local state that wait for a leader, or for `rebootWaitMs`, before their containers are started
+   * again.
+   */
+  #interrupted: TaskRun[] = [];
+
+  constructor(options: TasksOptions, modules: TasksModules) {
+    this.#options = options;
+    this.#modules = modules;
+
+    this.journal = new Journal({ ...modules, onBug: (error) => this.#fatalError.reject(error) });
+    this.#statuses = new StatusWriter({
+      ...modules,
+      journal: this.journal,
+      abortFanOut: this.#abortFanOut,
+      report: (taskId, status) => modules.reporter.report(taskId, status, this.#taskModules.starts.hasQueue),
+    });
+    const stops = new Semaphore(() => stopsMax);
+    this.others = new OtherContainers(options, {
+      ...modules,
+      stops,
+      abortFanOut: this.#abortFanOut,
+      hasTask: (taskId) => this.#runs.has(taskId),
+      refresh: () => this.#containers.refresh(),
+      askNodes: modules.askNodes ?? (() => {}),
+    });
+    this.#taskModules = this.#makeTaskModules(stops);
+    this.prePulls = new PrePuller(this.#taskModules.images, this.#abortFanOut);
+    this.payloads = new NodePayloads({ ...this.#taskModules, folder: modules.payloadFolder ?? new MemoryFolder() });
+    this.#containers = new ContainerWatch(ownLabels(options), {
+      ...modules,
+      listedLabels: { [clusterLabel]: "" },
+      onEvent: (event) => this.#onContainerEvent(event),
+      onList: (containers) => this.#onContainerList(containers),
+      onUnresponsive: () => modules.engineWatch.checkNow(),
+      isUnresponsive: () => modules.engineWatch.isUnresponsive,
+      onDisconnect: () => {
+        for (const run of this.#runs.values()) run.onEngineDisconnect();
+      },
+    });
+    this.#taskGauge = modules.metrics.gauge("skep_worker_tasks", "Tasks this node holds.");
+  }
+
+  /** The tasks that this node has, for a new session. */
+  get known(): readonly KnownAssignment[] {
+    const known: KnownAssignment[] = [];
+    for (const run of this.#runs.values()) {
+      if (!run.task.isRemoved) known.push({ id: run.task.id, version: run.knownVersion });
+    }
+    return known;
+  }
+
+  /** The tasks whose usage is sampled. New tasks are left out while starts wait for the engine. */
+  get running(): readonly RunningTask[] {
+    const ageMinMs = this.#taskModules.starts.hasQueue ? usagePeriodMs : 0;
+    return [...this.#runs.values()].flatMap(
+      ({ task: { assignment, sinceStartMs }, runningContainerId: containerId }) =>
+        containerId && sinceStartMs >= ageMinMs ? [{ assignment, containerId }] : [],
+    );
+  }
+
+  get assignments(): readonly TaskAssignment[] {
+    return [...this.#runs.values()].map(({ task }) => task.assignment);
+  }
+
+  /** Asks the engine which of the tasks run. */
+  async taskSummary(signal: AbortSignal): Promise<TaskSummary> {
+    const containers = await this.#modules.engine.list(ownLabels(this.#options), signal);
+    const wanted = [...this.#runs.values()].flatMap((run) => run.asDesiredTask ?? []);
+    return summarizeTasks(wanted, containers);
+  }
+
+  /** Loads what the node remembers. Call it before anything else. */
+  restore(content: LocalContent): void {
+    const { bootId } = content;
+    const isRebooted = Boolean(bootId) && this.#options.bootId !== "" && bootId !== this.#options.bootId;
+    for (const task of this.#statuses.trusted(content)) this.#restoreTask(task, isRebooted);
+    // The same batch marks the tasks that the reboot interrupted.
+    if (this.#options.bootId !== "") this.journal.write({ kind: "boot", bootId: this.#options.bootId });
+  }
+
+  /** Manages the tasks until the signal is aborted. Aborting stops nothing, so containers keep running. */
+  async run(signal: AbortSignal): Promise<void> {
+    try {
+      await Promise.all([this.#fatalError.promise, this.#containers.run(signal), this.#resumeWithoutLeader(signal)]);
+    } finally {
+      this.#abortFanOut.end(signal.reason);
+      this.journal.end();
+    }
+  }
+
+  /** Takes in a part of the assigned set. After the last part of the first set, the node knows all its tasks. */
+  apply(assignments: Assignments): void {
+    const delivered = this.payloads.receive(assignments.delivery);
+    if (!this.#isLeaving) for (const assignment of assignments.update) this.#assign(assignment, delivered);
+    for (const taskId of assignments.remove) this.#remove(taskId);
+    if (assignments.firstSetComplete) this.#confirm();
+    this.#taskGauge.set(this.#runs.size);
+  }
+
+  /** The engine is back. */
+  engineBack(): void {
+    this.#containers.refresh();
+    for (const run of this.#runs.values()) run.retryNow();
+  }
+
+  /**
+   * Stops and removes everything, because the node left the swarm. Resolves when nothing is left. The caller deletes
+   * the local state afterwards. If the daemon dies before that, the node is still a member, and starts no task twice.
+   */
+  async removeAll(signal: AbortSignal): Promise<void> {
+    this.#hasFirstSet = true;
+    this.#isLeaving = true;
+    this.prePulls.set([]);
+    for (const run of [...this.#runs.values()]) {
+      this.#modules.reporter.forget(run.task.id);
+      run.task.remove();
+    }
+    this.#containers.refresh();
+    await this.payloads.removeStrays();
+    while (this.#runs.size > 0) await sleep(this.#modules.clock, 50, signal);
+    await this.flushed();
+  }
+
+  /** Resolves when all changes so far are stored. */
+  flushed(): Promise<void> {
+    return this.journal.flushed();
+  }
+
+  #makeTaskModules(stops: Semaphore): TaskModules {
+    const { engine, engineWatch, joining, clock, random, log } = this.#modules;
+    const { nodeId, clusterId, name } = this.#options;
+    const help = "Containers that this node started again while it had no manager.";
+    const restarts = this.#modules.metrics.counter("skep_worker_local_restarts_total", help);
+    // @metric {result} The result is `passed`, `failed` or `unknown`.
+    const probes = this.#modules.metrics.counter("skep_worker_probes_total", "Probes that this node ran.", ["result"]);
+    return {
+      engine,
+      files: this.#modules.files,
+      marks: this.#modules.marks,
+      joining,
+      publishPorts: this.#modules.publishPorts,
+      connections: this.#modules.connections,
+      readSockets: this.#modules.readSockets,
+      runProbe: this.#modules.runProbe,
+      countProbe: (result) => probes.add(1, { result }),
+      setAnonymousAside: this.#modules.setAnonymousAside,
+      apiSocket: this.#modules.apiSocket,
+      roleSockets: this.#modules.roleSockets,
+      contact: this.#modules.contact,
+      setIdle: this.#modules.setIdle ?? (() => {}),
+      restarted: (assignment) => {
+        restarts.add();
+        this.journal.write({ kind: "assignment", assignment });
+      },
+      images: new Images(this.#abortFanOut, { engine, clock, log, imageCollector: this.#modules.imageCollector }),
+      starts: new Semaphore(() => this.#options.startsMax ?? startConcurrency(engineWatch.info)),
+      stops,
+      quiesced: this.quiesced,
+      gate: new WriteGate(this.others, () => this.#taskModules.node(), this.#modules.outsideWriters),
+      clock,
+      random,
+      log,
+      nodeId,
+      node: () => {
+        const { info } = engineWatch;
+        if (!info) throw new SwarmError("Unavailable", "the engine has not answered yet");
+        const { hostname, architecture, os, remappedRoot } = info;
+        return { nodeId, clusterId, hostname: name ?? hostname, architecture, os, remappedRoot };
+      },
+      report: (taskId, status) => this.#report(taskId, status),
+      remember: (taskId, kind) => this.journal.write({ kind, taskId }),
+      onEngineUnresponsive: () => engineWatch.checkNow(),
+    };
+  }
+
+  #report(taskId: string, status: TaskStatus): void {
+    const run = this.#runs.get(taskId);
+    if (run) this.#statuses.write(run.task, status);
+  }
+
+  #restoreTask(task: LocalTask, isRebooted: boolean): void {
+    const { assignment, status = assignment.status ?? noStatus } = task;
+    const wasStarted = status.state >= TaskState.STARTING && status.state <= TaskState.RUNNING;
+    const isInterrupted = wasStarted && (isRebooted || task.isInterrupted === true);
+    const run = this.#createRun(assignment, status, { isConfirmed: false, isInterrupted });
+    if (isInterrupted) this.#interrupted.push(run);
+    else this.#startRun(run);
+    this.#modules.reporter.report(run.task.id, status);
+  }
+
+  #assign(assignment: TaskAssignment, delivered: PayloadsById): void {
+    const run = this.#runs.get(assignment.id);
+    if (run?.task.isRemoved) return;
+    this.journal.write({ kind: "assignment", assignment });
+    if (run) {
+      run.offerPayloads(delivered);
+      run.task.update(assignment);
+      run.task.confirm();
+      return;
+    }
+    const status = assignment.status ?? noStatus;
+    const newRun = this.#createRun(assignment, status, { isConfirmed: true, isInterrupted: false });
+    newRun.offerPayloads(delivered);
+    this.#startRun(newRun);
+  }
+
+  #createRun(
+    assignment: TaskAssignment,
+    status: TaskStatus,
+    flags: { readonly isConfirmed: boolean; readonly isInterrupted: boolean },
+  ): TaskRun {
+    this.#order += 1;
+    const payloads = this.payloads.of(assignment);
+    const run = new TaskRun({ assignment, status, payloads, order: this.#order, ...flags }, this.#taskModules);
+    this.#runs.set(run.task.id, run);
+    return run;
+  }
+
+  #startRun(run: TaskRun): void {
+    this.#abortFanOut
+      .withSignal((signal) => run.run(signal))
+      .then(
+        () => {
+          this.#runs.delete(run.task.id);
+          this.#taskModules.setIdle(run.task.assignment, false);
+          this.#taskGauge.set(this.#runs.size);
+        },
+        (error: unknown) => {
+          if (!this.#abortFanOut.hasEnded) this.#fatalError.reject(error);
+        },
+      );
+  }
+
+  #remove(taskId: string): void {
+    const run = this.#runs.get(taskId);
+    this.#modules.reporter.forget(taskId);
+    if (!run) return;
+    // From now on its container belongs to no task. If the daemon ends now, the next one removes it.
+    this.journal.write({ kind: "forget", taskId });
+    run.task.remove();
+  }
+
+  /** A leader has sent this node its complete set of tasks. */
+  #confirm(): void {
+    this.#hasFirstSet = true;
+    for (const run of this.#runs.values()) run.task.confirm();
+    void this.payloads.removeStrays();
+    void this.#modules.roleSockets?.removeStrays((taskId) => this.#runs.has(taskId));
+    this.#resume();
+    this.#containers.refresh();
+  }
+
+  async #resumeWithoutLeader(signal: AbortSignal): Promise<void> {
+    if (this.#interrupted.length === 0) return;
+    await sleep(this.#modules.clock, rebootWaitMs, signal);
+    this.#resume();
+  }
+
+  #resume(): void {
+    for (const run of this.#interrupted.splice(0)) this.#startRun(run);
+  }
+
+  /** Events of this daemon's own creates and starts bring nothing new. */
+  #onContainerEvent({ action, containerId, labels }: ContainerEvent): void {
+    const run = this.#runs.get(labels[taskLabel] ?? "");
+    switch (action) {
+      case "create":
+      case "other":
+        return;
+      case "start":
+        return run?.started({ id: containerId, name: run.task.assignment.serviceName, labels });
+      case "die":
+      case "destroy":
+      case "oom":
+      case "health":
+        return run?.onContainerEvent();
+      default:
+        return action satisfies never;
+    }
+  }
+
+  #onContainerList(containers: readonly ContainerSummary[]): void {
+    const own = containers.filter((container) => this.others.isOwn(container));
+    const byTask = new Map(own.map((container) => [container.labels[taskLabel] ?? "", container]));
+    for (const run of this.#runs.values()) run.listed(byTask.get(run.task.id));
+    this.others.listed(containers, this.#hasFirstSet);
+  }
+}
+
+function startConcurrency(engine: EngineInfo | undefined): number {
+  return Math.max(startsMin, Math.floor((engine?.nanoCpus ?? 0) / 1e9));
+}
+
+const noStatus: TaskStatus = TaskStatus.fromPartial({ state: TaskState.ASSIGNED });

@@ -1,0 +1,190 @@
+// Sets the written anonymous volumes of a task's container aside before the engine deletes them with the container.
+// The files are renamed into a named volume, whose labels are all the state. The copy expires after some days.
+
+import { type Counter, getOrInsert, type Metrics, messageOf, millis, sleep } from "../../../base/index.js";
+import type { AnonymousMount, AnonymousMounts, Container, EngineVolume } from "../../../engine/index.js";
+import type { CopyUsage } from "../../../gen/skep/v1/copies.js";
+import {
+  anonymousKeptDays,
+  copyName,
+  isAnonymousCopy,
+  anonymousCopyLabels as label,
+  nameFromPath,
+  parseCopyName,
+} from "../../../model/index.js";
+import { taskFromLabels } from "../../container/names.js";
+import type { EngineModules } from "../../engine-modules.js";
+import { Semaphore } from "../../tasks/semaphore.js";
+import type { HostFiles } from "../copies.js";
+import type { VolumeMarks } from "../marks.js";
+import type { VolumeFiles } from "../transfer/files.js";
+import { type AnonymousCopy, surplusCopies } from "./surplus.js";
+
+const keptMs = anonymousKeptDays * 24 * 3_600_000;
+/** The first sweep also waits this long, so that a host that has just started can set its clock. */
+const sweepMs = 10 * 60_000;
+/** @limit Volumes: measuring an anonymous volume before its removal; a larger volume counts as written */
+const measureMs = 20_000;
+/** The times of files come from a coarse clock. */
+const tickMs = 20;
+/** A volume's name is the name of a folder, and a backup appends to it. */
+const groupLengthMax = 120;
+
+export interface AnonymousKeeperModules extends EngineModules {
+  readonly metrics: Metrics;
+  readonly files: HostFiles;
+  readonly volumeFiles: Pick<VolumeFiles, "setAside">;
+  readonly marks?: VolumeMarks | undefined;
+}
+
+export class AnonymousKeeper {
+  readonly #modules: AnonymousKeeperModules;
+  readonly #copies: Counter;
+  readonly #turns = new Semaphore(() => 1);
+  /** When each copy expires, by the monotonic clock. So a wall clock that jumps deletes nothing early. */
+  readonly #expiries = new Map<string, number>();
+
+  constructor(modules: AnonymousKeeperModules) {
+    this.#modules = modules;
+    // @metric {event} `set_aside`, or removed because it `expired` or was `surplus`.
+    this.#copies = modules.metrics.counter("skep_anonymous_copies_total", "Copies of anonymous volumes.", ["event"]);
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    for (;;) {
+      await sleep(this.#modules.clock, sweepMs, signal);
+      await this.#turns.run(0, () => this.#sweep(signal), signal);
+    }
+  }
+
+  /** Call it before a container's removal. If it rejects, as on a full disk, the container must stay for another try. */
+  async setAside(containerId: string, signal: AbortSignal): Promise<void> {
+    const container = await this.#modules.engine.inspect(containerId, signal);
+    const anonymous = container?.anonymous;
+    if (container === undefined || anonymous === undefined || container.state.kind === "created") return;
+    for (const mount of anonymous.mounts) {
+      const [volume] = await this.#modules.engine.describeVolumes(signal, mount.name);
+      const usage = volume && isPlainAndUnshared(volume) ? await this.#measure(volume, signal) : undefined;
+      if (volume === undefined || usage === undefined || !wasWritten(usage, anonymous)) continue;
+      await this.#turns.run(0, () => this.#keep({ container, anonymous, mount, volume, usage }, signal), signal);
+    }
+  }
+
+  async #measure({ mountpoint }: EngineVolume, signal: AbortSignal): Promise<CopyUsage | undefined> {
+    const limit = new AbortController();
+    const timer = this.#modules.clock.after(measureMs, () => limit.abort());
+    const usage = await this.#modules.files.measure(mountpoint, limit.signal).finally(() => timer.cancel());
+    signal.throwIfAborted();
+    return usage;
+  }
+
+  async #keep(written: Written, signal: AbortSignal): Promise<void> {
+    const { engine, volumeFiles, clock, log } = this.#modules;
+    const { container, mount, volume } = written;
+    // An earlier try may have made the copy, and ended before it renamed the files.
+    const [earlier] = await engine.volumes({ [label.source]: volume.name }, signal);
+    const name = earlier ?? (await this.#create(written, signal));
+    const [copy] = await engine.describeVolumes(signal, name);
+    if (copy === undefined) throw new Error(`volume ${name} was removed`);
+    await volumeFiles.setAside(volume, copy);
+    this.#expiries.set(name, clock.monotonic() + keptMs);
+    this.#copies.add(1, { event: "set_aside" });
+    log.info("anonymous volume set aside", { container: container.name, path: mount.path, name });
+    await this.#sweep(signal);
+  }
+
+  async #create({ container, anonymous, mount, volume, usage }: Written, signal: AbortSignal): Promise<string> {
+    const { engine, clock } = this.#modules;
+    const { serviceName, slot } = taskFromLabels(container.labels);
+    // Below a named mount, each replica has data of its own.
+    const owner = mount.isNested && slot > 1 ? `${serviceName}.${slot}` : serviceName;
+    const group = `${owner}-anonymous-${nameFromPath(mount.path)}`.slice(0, groupLengthMax);
+    const time = new Date(clock.now()).toISOString().replace(/[-:]|\.\d+/g, "");
+    const name = copyName(group, "aside", `${time}${volume.name.slice(0, 6)}`);
+    const lastWriteMs = Math.max(millis(usage.lastChange), anonymous.createdMs);
+    const labels = {
+      [label.name]: name,
+      [label.source]: volume.name,
+      [label.service]: serviceName,
+      [label.path]: mount.path,
+      [label.atMs]: String(Math.floor(clock.now())),
+      [label.bytes]: String(usage.bytes),
+      [label.lastWriteMs]: String(lastWriteMs),
+      [label.usedMs]: String(lastWriteMs - anonymous.createdMs),
+    };
+    await engine.createVolume(name, labels, signal);
+    return name;
+  }
+
+  /** Never rejects: the next sweep tries again. */
+  async #sweep(signal: AbortSignal): Promise<void> {
+    const { engine, log } = this.#modules;
+    try {
+      const volumes = await this.#unusedCopies(signal);
+      const expired = volumes.filter((volume) => this.#hasExpired(volume));
+      const surplus = surplusCopies(volumes.filter((volume) => !expired.includes(volume)).map(copyOf));
+      for (const [event, copies] of Object.entries({ expired, surplus })) {
+        for (const { name } of copies) {
+          await engine.removeVolume(name, signal);
+          this.#copies.add(1, { event });
+          log.info("copy of an anonymous volume removed", { name, reason: event });
+        }
+      }
+    } catch (error) {
+      // @log The engine did not answer, or refused. Skep retries in 10 minutes.
+      if (!signal.aborted) log.warn("removing old copies of anonymous volumes failed", { error: messageOf(error) });
+    }
+  }
+
+  /** A copy that a service has mounted has a mark, and is a volume of its own from then on. */
+  async #unusedCopies(signal: AbortSignal): Promise<readonly EngineVolume[]> {
+    const { engine, marks } = this.#modules;
+    const names = new Set(await engine.volumes({ [label.name]: "" }, signal));
+    for (const name of this.#expiries.keys()) if (!names.has(name)) this.#expiries.delete(name);
+    const unused: EngineVolume[] = [];
+    for (const volume of names.size === 0 ? [] : await engine.describeVolumes(signal)) {
+      if (!isAnonymousCopy(volume.name, volume.labels) || volume.containers.length > 0) continue;
+      if (!(await marks?.read(volume))) unused.push(volume);
+    }
+    return unused;
+  }
+
+  #hasExpired({ name, labels }: EngineVolume): boolean {
+    const { clock } = this.#modules;
+    const leftMs = Math.min(keptMs, Number(labels[label.atMs]) + keptMs - clock.now());
+    return clock.monotonic() >= getOrInsert(this.#expiries, name, () => clock.monotonic() + leftMs);
+  }
+}
+
+interface Written {
+  readonly container: Container;
+  readonly anonymous: AnonymousMounts;
+  readonly mount: AnonymousMount;
+  readonly volume: EngineVolume;
+  readonly usage: CopyUsage;
+}
+
+/** The engine does not delete a volume that another container uses. */
+function isPlainAndUnshared({ driver, options, containers }: EngineVolume): boolean {
+  return driver === "local" && Object.keys(options).length === 0 && containers.length <= 1;
+}
+
+/**
+ * The engine fills a new volume with the image's files, which keep their old times. The time of the last change finds
+ * a program that also keeps old times. It is not enough, because some engines note the start after the first writes.
+ */
+function wasWritten({ isPartial, files, lastWrite, lastChange }: CopyUsage, times: AnonymousMounts): boolean {
+  if (isPartial) return true;
+  return files > 0 && (millis(lastWrite) >= times.createdMs - tickMs || millis(lastChange) >= times.startedMs);
+}
+
+function copyOf({ name, labels }: EngineVolume): AnonymousCopy {
+  const number = (key: string): number => Number(labels[key]) || 0;
+  return {
+    name,
+    group: `${parseCopyName(name)?.volume} ${labels[label.service]} ${labels[label.path]}`,
+    bytes: number(label.bytes),
+    lastWriteMs: number(label.lastWriteMs),
+    usedMs: number(label.usedMs),
+  };
+}

@@ -1,0 +1,144 @@
+// Tells the leader which volumes and bind folders this node has.
+
+import { type Clock, childController, messageOf, millis } from "../../base/index.js";
+import type { Engine, EngineVolume } from "../../engine/index.js";
+import {
+  CopiesAnswer,
+  type CopiesRequest,
+  type CopyUsage,
+  type CopyUser,
+  VolumeCopy,
+} from "../../gen/skep/v1/copies.js";
+import { boundFolderOf, isBindFolder, isLocalVolume, parseCopyName } from "../../model/index.js";
+import { taskLabel } from "../container/names.js";
+import type { HostMount } from "./file-systems.js";
+import type { VolumeMarks } from "./marks.js";
+import { stagingTreePath, type VolumeFiles } from "./transfer/files.js";
+
+/**
+ * For all copies of one request together.
+ * @limit Volumes: measuring the volumes of one node; a larger volume shows a lower bound
+ */
+const measureMs = 10_000;
+/**
+ * About 5,000 volumes. A larger answer would delay the session's heartbeats.
+ * @limit Volumes: one node's list of volumes, about 5,000 volumes
+ */
+const copiesAnswerBytesMax = 1024 * 1024;
+/** The engine's name for an anonymous volume. */
+const anonymousVolumeName = /^[0-9a-f]{64}$/;
+
+/** The file system of the engine's host. */
+export interface HostFiles {
+  /** Undefined: the path does not exist. */
+  look(path: string): Promise<FolderFacts | undefined>;
+  /** Resolves with a partial result when the signal is aborted. Undefined: the path is not visible. */
+  measure(path: string, signal: AbortSignal): Promise<CopyUsage | undefined>;
+  /** Undefined: the path does not exist. Absent: the daemon cannot see the host's mounts. */
+  submounts?(path: string): Promise<readonly HostMount[] | undefined>;
+}
+
+export type FolderFacts = Pick<VolumeCopy, "isShared" | "isEmpty">;
+
+interface Modules {
+  readonly engine: Engine;
+  readonly clock: Clock;
+  /** Absent: the engine has no real containers, so the host has no files. */
+  readonly files?: HostFiles | undefined;
+  /** Absent: the engine's volumes end with the daemon. */
+  readonly marks?: VolumeMarks | undefined;
+  readonly volumeFiles?: Pick<VolumeFiles, "check" | "freeBytes"> | undefined;
+}
+
+/** Never rejects: a failure is part of the answer. */
+export async function listCopies(request: CopiesRequest, modules: Modules, signal: AbortSignal): Promise<CopiesAnswer> {
+  const { number, names, measure } = request;
+  const { marks } = modules;
+  try {
+    const found = [...(await findVolumes(request, modules, signal)), ...(await findBindFolders(names, modules))];
+    // The notes are read after the list, because a note is written before its volume goes.
+    const removedMarks: string[] = [];
+    for (const mark of request.marks) if (await marks?.isRemoved(mark)) removedMarks.push(mark);
+    const copies = measure ? await withUsage(found, modules, signal) : found;
+    const room = request.asksRoom ? await roomFor(modules, signal) : { copyObstacle: "" };
+    const answer = { number, copies, error: "", removedMarks, keepsData: marks !== undefined, ...room };
+    if (CopiesAnswer.encode(answer).finish().length <= copiesAnswerBytesMax) return answer;
+    const error = `its ${found.length} volumes are too many for one answer: ask by name`;
+    return CopiesAnswer.fromPartial({ number, error });
+  } catch (error) {
+    return CopiesAnswer.fromPartial({ number, error: messageOf(error) });
+  }
+}
+
+async function roomFor(
+  { engine, volumeFiles }: Modules,
+  signal: AbortSignal,
+): Promise<Pick<CopiesAnswer, "freeBytes" | "copyObstacle">> {
+  if (volumeFiles === undefined) return { copyObstacle: "its engine is remote, so it cannot reach volumes" };
+  const copyObstacle = await volumeFiles.check(undefined).then(() => "", messageOf);
+  return { copyObstacle, freeBytes: await volumeFiles.freeBytes((await engine.info(signal)).dataRoot ?? "") };
+}
+
+async function findVolumes(
+  { names, isHome }: CopiesRequest,
+  { engine, files, marks }: Modules,
+  signal: AbortSignal,
+): Promise<VolumeCopy[]> {
+  const wanted = new Set(names);
+  const isWanted = ({ name }: EngineVolume): boolean =>
+    wanted.size > 0 ? wanted.has(name) : !anonymousVolumeName.test(name);
+  const volumes = (await engine.describeVolumes(signal)).filter(isWanted);
+  const found: VolumeCopy[] = [];
+  for (const volume of volumes) {
+    const folder = wanted.size > 0 ? boundFolderOf(volume.options) : undefined;
+    const facts = folder === undefined ? undefined : await files?.look(folder).catch(() => undefined);
+    const mark = isHome ? await marks?.ensure(volume) : undefined;
+    const containers = volume.containers.map(toCopyUser);
+    found.push({ ...volume, containers, usage: undefined, mark, isShared: facts?.isShared ?? false, isEmpty: false });
+  }
+  return found;
+}
+
+export function toCopyUser({ name, state, labels }: EngineVolume["containers"][number]): CopyUser {
+  return {
+    name,
+    isRunning: ["running", "paused", "restarting"].includes(state),
+    hasEnded: taskLabel in labels && (state === "exited" || state === "dead"),
+  };
+}
+
+async function findBindFolders(names: readonly string[], { files }: Modules): Promise<VolumeCopy[]> {
+  const found: VolumeCopy[] = [];
+  for (const name of new Set(names.filter(isBindFolder))) {
+    const facts = await files?.look(name);
+    if (facts) found.push(VolumeCopy.fromPartial({ name, mountpoint: name, ...facts }));
+  }
+  return found;
+}
+
+async function withUsage(copies: VolumeCopy[], { files, clock }: Modules, signal: AbortSignal): Promise<VolumeCopy[]> {
+  const limit = childController(signal);
+  const timer = clock.after(measureMs, () => limit.abort());
+  try {
+    return await Promise.all(
+      copies.map(async (copy) => {
+        const path = hostPathOf(copy);
+        const usage = path === undefined ? undefined : await files?.measure(path, limit.signal);
+        const idleMs = usage?.lastWrite && Math.max(0, Math.floor(clock.now() - millis(usage.lastWrite)));
+        return { ...copy, usage: usage && { ...usage, idleMs } };
+      }),
+    );
+  } finally {
+    timer.cancel();
+    limit.abort();
+  }
+}
+
+/** Undefined: the files are not on this host, or are visible only while a container mounts them. */
+function hostPathOf({ name, driver, options, mountpoint, containers }: VolumeCopy): string | undefined {
+  if (isBindFolder(name)) return name;
+  if (!isLocalVolume(driver, options)) return undefined;
+  if (options["device"] === undefined)
+    return parseCopyName(name)?.kind === "staging" ? stagingTreePath(mountpoint) : mountpoint;
+  return boundFolderOf(options) ?? (containers.some(({ isRunning }) => isRunning) ? mountpoint : undefined);
+}

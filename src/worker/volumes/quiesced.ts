@@ -1,0 +1,76 @@
+// The volumes of this node whose writers are paused or stopped for a backup. No task starts on such a volume. This
+// lives in memory only, so the tasks run again after any end of the daemon.
+
+import { SwarmError } from "../../base/index.js";
+
+/** A task that can write to volumes. */
+export interface QuiescibleTask {
+  readonly id: string;
+  readonly isJob: boolean;
+  /** A start of its container is under way. */
+  readonly isStarting: boolean;
+  /** After a stop. `back` also holds for a task that the leader no longer wants. */
+  readonly comeback: "back" | "pending" | { readonly failure: string };
+  writes(volume: string): boolean;
+  /** Makes the task decide again. */
+  wake(): void;
+}
+
+/** `closed`: no writer starts. `stopped`: the running tasks also stop. */
+type Gate = "closed" | "stopped";
+
+export class QuiescedVolumes {
+  readonly tasks = new Set<QuiescibleTask>();
+  readonly #gates = new Map<string, Gate>();
+  /** For each task, the `mark` after its volume was last opened. */
+  readonly #openedAt = new WeakMap<QuiescibleTask, number>();
+  #openings = 0;
+
+  /** The present moment, for `hasHeld`. */
+  get mark(): number {
+    return this.#openings;
+  }
+
+  /** Whether a backup may have kept the task still at any time since the mark. */
+  hasHeld(taskId: string, mark: number): boolean {
+    if (this.#gates.size === 0 && mark === this.#openings) return false;
+    const task = [...this.tasks].find(({ id }) => id === taskId);
+    return task !== undefined && ((this.#openedAt.get(task) ?? 0) > mark || this.blockerOf(task) !== undefined);
+  }
+
+  /** open → closed. */
+  close(volume: string): void {
+    if (this.#gates.has(volume))
+      throw new SwarmError("FailedPrecondition", `another backup of volume ${volume} is under way`);
+    this.#gates.set(volume, "closed");
+  }
+
+  /** closed → stopped. */
+  stop(volume: string): void {
+    this.#gates.set(volume, "stopped");
+    for (const task of this.writersOf(volume)) task.wake();
+  }
+
+  /** closed or stopped → open. */
+  open(volume: string): void {
+    this.#gates.delete(volume);
+    this.#openings += 1;
+    for (const task of this.writersOf(volume)) {
+      this.#openedAt.set(task, this.#openings);
+      task.wake();
+    }
+  }
+
+  writersOf(volume: string): readonly QuiescibleTask[] {
+    return [...this.tasks].filter((task) => task.writes(volume));
+  }
+
+  /** The volume that keeps this task from starting. */
+  blockerOf(task: QuiescibleTask): string | undefined {
+    return [...this.#gates.keys()].find((volume) => task.writes(volume));
+  }
+
+  mustStop(task: QuiescibleTask): boolean {
+    return [...this.#gates].some(([volume, gate]) => gate === "stopped" && task.writes(volume));
+  }
+}

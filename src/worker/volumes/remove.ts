@@ -1,0 +1,73 @@
+// Removes volumes of this node when the leader asks for it.
+
+import { messageOf, SwarmError, sleep } from "../../base/index.js";
+import type { VolumePrune, VolumesPruned } from "../../gen/skep/v1/dispatcher.js";
+import type { RemovalModules } from "../engine-modules.js";
+import { toCopyUser } from "./copies.js";
+
+/** The container of a task that has just ended holds its volumes until it is removed. */
+const inUseWaitMs = 10_000;
+const retryMs = 250;
+/**
+ * Bounds the size of an answer.
+ * @limit Volumes: volumes that one command removes per node
+ */
+const prunedVolumesMax = 1_000;
+
+/** Never rejects: a failure is part of the answer. */
+export async function pruneVolumes(
+  request: VolumePrune,
+  modules: RemovalModules,
+  signal: AbortSignal,
+): Promise<VolumesPruned> {
+  const { clock, log } = modules;
+  const answer = { number: request.number, removed: [] as string[], errors: [] as string[] };
+  const recordError = (error: unknown): undefined => void answer.errors.push(messageOf(error));
+  const untilMs = clock.monotonic() + inUseWaitMs;
+  const names = (await resolveVolumes(request, modules, signal).catch(recordError)) ?? [];
+  if (names.length > prunedVolumesMax) answer.errors.push(`one request removes at most ${prunedVolumesMax} volumes`);
+  for (const name of names.toSorted().slice(0, prunedVolumesMax)) {
+    await removeWhenFree(name, untilMs, modules, signal).then(() => {
+      answer.removed.push(name);
+      log.info("volume removed", { name });
+    }, recordError);
+  }
+  return answer;
+}
+
+/** Returns the names of the volumes that the request means, and that exist. */
+async function resolveVolumes(
+  request: VolumePrune,
+  { engine, setAnonymousAside }: RemovalModules,
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  const { label, value, names } = request;
+  // For the engine, an empty value matches every value.
+  if (value !== "") return engine.volumes({ [label]: value }, signal);
+  const wanted = new Set(names);
+  const volumes = (await engine.describeVolumes(signal)).filter(({ name }) => wanted.has(name));
+  // The containers of ended tasks stay for their logs, and would hold the volume for as long as the history does.
+  const free = volumes.filter(({ containers }) => containers.every((each) => toCopyUser(each).hasEnded));
+  for (const id of new Set(free.flatMap(({ containers }) => containers.map(({ id }) => id)))) {
+    await setAnonymousAside?.(id, signal);
+    await engine.remove(id, signal);
+  }
+  return volumes.map(({ name }) => name);
+}
+
+async function removeWhenFree(
+  name: string,
+  untilMs: number,
+  modules: RemovalModules,
+  signal: AbortSignal,
+): Promise<void> {
+  for (;;) {
+    try {
+      return await modules.engine.removeVolume(name, signal);
+    } catch (error) {
+      const isInUse = error instanceof SwarmError && error.kind === "FailedPrecondition";
+      if (!isInUse || modules.clock.monotonic() >= untilMs) throw error;
+    }
+    await sleep(modules.clock, retryMs, signal);
+  }
+}

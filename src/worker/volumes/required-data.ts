@@ -1,0 +1,47 @@
+// Refuses a task whose data is not on this node. The engine would create an empty volume or folder in its place.
+
+import { SwarmError } from "../../base/index.js";
+import type { Engine } from "../../engine/index.js";
+import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
+import { dataName, isBindFolder } from "../../model/index.js";
+import type { HostFiles } from "./copies.js";
+import type { VolumeMarks } from "./marks.js";
+
+export interface RequiredDataModules {
+  readonly engine: Pick<Engine, "describeVolumes">;
+  readonly files?: HostFiles | undefined;
+  readonly marks?: VolumeMarks | undefined;
+}
+
+/** @throws SwarmError FailedPrecondition */
+export async function requireData(
+  task: TaskAssignment,
+  modules: RequiredDataModules,
+  signal: AbortSignal,
+): Promise<void> {
+  for (const [id, mark] of Object.entries(task.data?.required ?? {})) {
+    const fault = isBindFolder(id) ? await folderFault(id, modules) : await volumeFault(id, mark, modules, signal);
+    if (fault !== undefined) throw new SwarmError("FailedPrecondition", `${dataName(id)} ${fault}`);
+  }
+}
+
+const gone = "is missing on this node, and the task must not start without it";
+
+/** A node that cannot see the folder leaves it to the engine. */
+async function folderFault(path: string, { files }: RequiredDataModules): Promise<string | undefined> {
+  const exists = await files?.look(path).then(Boolean, () => true);
+  return exists === false ? gone : undefined;
+}
+
+async function volumeFault(
+  name: string,
+  mark: string,
+  { engine, marks }: RequiredDataModules,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  if (marks === undefined) return undefined;
+  const [volume] = await engine.describeVolumes(signal, name);
+  if (volume === undefined) return gone;
+  const found = mark === "" ? undefined : await marks.read(volume);
+  return found === undefined || found === mark ? undefined : "was replaced on this node by another volume of that name";
+}

@@ -1,0 +1,71 @@
+// The interface through which a worker reaches the files of its volumes.
+
+import type { EngineVolume } from "../../../engine/index.js";
+import type { TransferOrder, TransferProgress, TransferResult } from "../../../gen/skep/v1/transfer.js";
+
+export type Bytes = AsyncIterable<Uint8Array>;
+/** Sends `outgoing` to the leader and yields the leader's bytes. Throws when the connection breaks. */
+export type OpenPipe = (jobId: string, outgoing: Bytes, signal: AbortSignal) => Bytes;
+
+export type StepResult = Partial<TransferResult>;
+/** Names all that a node keeps for one volume in one move. */
+export type TransferKey = Pick<TransferOrder, "volume" | "moveId">;
+
+/** The facts about a volume that its archive keeps beside the files. */
+export type ArchiveFacts = Pick<TransferResult, "labels" | "idMapping">;
+
+export interface Step {
+  readonly order: TransferOrder;
+  readonly signal: AbortSignal;
+  /** Works once. */
+  readonly pipe: (outgoing: Bytes) => Bytes;
+  /** The next report carries it. */
+  readonly onProgress?: (progress: TransferProgress) => void;
+}
+
+/** Runs `work` once, while the volume's writers are as still as the step's order demands. */
+export type WhileStill = <T>(work: (signal: AbortSignal) => Promise<T>) => Promise<T>;
+
+export interface Installation {
+  readonly staging: EngineVolume;
+  readonly target: EngineVolume;
+  /** Takes the target's files. Undefined: the target is empty. */
+  readonly aside: EngineVolume | undefined;
+}
+
+/** The methods from `prepare` to `unpack` carry out the steps of proto/skep/v1/transfer.proto. */
+export interface VolumeFiles {
+  /** Throws if this host lacks a program, a right, or the volume's folder. */
+  check(volume: EngineVolume | undefined): Promise<void>;
+  /** The space for volumes below an engine's data root. Undefined: the host cannot tell. */
+  freeBytes(dataRoot: string): Promise<number | undefined>;
+  /** The top folder of a new copy gets the owner and the mode of `like`. */
+  prepare(staging: EngineVolume, step: Step, like?: EngineVolume): Promise<StepResult>;
+  scan(volume: EngineVolume, step: Step): Promise<StepResult>;
+  snapshot(volume: EngineVolume, staging: EngineVolume, step: Step, whileStill: WhileStill): Promise<StepResult>;
+  send(volume: EngineVolume, step: Step): Promise<StepResult>;
+  digest(volume: EngineVolume, step: Step): Promise<StepResult>;
+  receive(staging: EngineVolume, step: Step): Promise<StepResult>;
+  commit(staging: EngineVolume, step: Step): Promise<StepResult>;
+  pack(volumeOrStaging: EngineVolume, facts: ArchiveFacts, step: Step): Promise<StepResult>;
+  unpack(staging: EngineVolume, step: Step): Promise<StepResult>;
+  /** The folder of a staging copy. Throws unless a snapshot has filled it. */
+  snapshotPath(staging: EngineVolume): Promise<string>;
+  /** Lets `write` replace the empty folder of a staging copy, and ends it before the disk is full. */
+  fill(staging: EngineVolume, write: (path: string, signal: AbortSignal) => Promise<void>, step: Step): Promise<void>;
+  isEmpty(volume: EngineVolume): Promise<boolean>;
+  /** Moves all files into an empty volume. */
+  setAside(volume: EngineVolume, aside: EngineVolume): Promise<void>;
+  install(installation: Installation, step: Step): Promise<void>;
+  /** Undefined unless the volume's files came from this move. */
+  installed(volume: EngineVolume, key: TransferKey): Promise<{ pass: string; aside: string } | undefined>;
+  /** Removes the notes of a transfer, and the files of its staging copy. */
+  discard(key: TransferKey, staging: EngineVolume | undefined, signal: AbortSignal): Promise<void>;
+  /** Removes the notes of all transfers but those of these moves. */
+  forgetAllBut(isKept: (moveId: string) => boolean): Promise<void>;
+}
+
+/** The files of a staging copy lie beside its volume's folder, where no mount reaches them. */
+export function stagingTreePath(mountpoint: string): string {
+  return mountpoint.replace(/[^/]*$/, "tree");
+}

@@ -1,0 +1,137 @@
+// Lists the entries of a tree, and finds the entries that changed between two listings. The listings are files, so
+// memory does not grow with the tree.
+//
+// No program can set a ctime, so the listing finds a write that kept size and mtime. A write through a memory mapping
+// changes the ctime only if the page was clean. So a scan beside running tasks also flushes the file system. tmpfs has
+// no clean pages, and such a write can go unnoticed there. A changed hard link makes the pass compare the whole tree,
+// because only that finds the link's other names.
+
+import { createHash } from "node:crypto";
+import { appendFile, rm, writeFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import type { TreeSize } from "../../../../gen/skep/v1/transfer.js";
+import { inside } from "./jail.js";
+import { type Command, run } from "./programs.js";
+
+/** Keeps every byte of a name that is not UTF-8. */
+const encoding = "latin1";
+const blockBytes = 512;
+/** A file system may keep a tiny file without a block. */
+const holeBytesMin = 4_096;
+
+export interface Place {
+  /** The root of the tree. */
+  readonly volume: string;
+  /** The folder of the listings. */
+  readonly notes: string;
+  readonly signal: AbortSignal;
+  /** Entries may vanish while they are listed. */
+  readonly isLive: boolean;
+}
+
+export interface Measure extends TreeSize {
+  /** The bytes of files that take no space. */
+  readonly holeBytes: number;
+}
+
+/** `parents`: the folders of the files. */
+export type NameList = "files" | "others" | "parents";
+
+export interface Changes {
+  readonly files: number;
+  readonly fileBytes: number;
+  /** Folders, links and special files. */
+  readonly others: number;
+  readonly hasHardLinks: boolean;
+}
+
+/**
+ * Writes the sorted listing. Each change of a file's content or attributes changes its ctime, which no program can set.
+ * A file that came with a renamed folder has another inode at its path.
+ */
+export async function list(name: string, place: Place, alsoDo: readonly string[] = []): Promise<Measure> {
+  const size = await measure(place, ["-fprintf", join(inside.notes, name), "%y %n %s %i %C@ %p\\0", ...alsoDo]);
+  const path = join(place.notes, name);
+  await run([...sort(path), "--output", path], place);
+  return size;
+}
+
+export async function measure(place: Omit<Place, "notes">, alsoDo: readonly string[] = []): Promise<Measure> {
+  const sum = { bytes: 0, files: 0, holeBytes: 0 };
+  const add = (record: string): void => {
+    const [type, links, blocks, length] = record.split(" ");
+    const share = type === "d" ? 1 : 1 / Math.max(1, Number(links));
+    const bytes = Number(blocks) * blockBytes;
+    sum.bytes += bytes * share;
+    sum.files += share;
+    if (type === "f" && Number(length) - bytes >= holeBytesMin) sum.holeBytes += Number(length) - bytes;
+  };
+  const records = splitter();
+  const find: Command = ["find", ".", "-ignore_readdir_race", "-printf", "%y %n %b %s\\0", ...alsoDo];
+  await run(find, { folders: place, signal: place.signal, tolerated: place.isLive ? 1 : undefined }, (chunk) =>
+    records(chunk).forEach(add),
+  );
+  return { bytes: Math.round(sum.bytes), files: Math.round(sum.files), holeBytes: sum.holeBytes };
+}
+
+/** Writes the names of the new and changed entries to a file for each `NameList`, as rsync reads them. */
+export async function compare(basePath: string, path: string, signal: AbortSignal): Promise<Changes> {
+  const changes = { files: 0, fileBytes: 0, others: 0, hasHardLinks: false };
+  const lists: readonly NameList[] = ["files", "others", "parents"];
+  for (const each of lists) await writeFile(`${path}.${each}`, "");
+  const records = splitter();
+  await run(["comm", "-z", "-13", basePath, path], { signal }, async (chunk) => {
+    const names = { files: "", others: "", parents: "" };
+    const parents = new Set<string>();
+    for (const record of records(chunk)) {
+      const [type, links, length] = record.split(" ", 3);
+      const name = record.slice(record.indexOf(" .") + 1);
+      const kind = type === "f" ? "files" : "others";
+      // With the slash, rsync also compares the folder's entries.
+      names[kind] += type === "d" ? `${name}/\0` : `${name}\0`;
+      changes[kind] += 1;
+      if (type === "f") {
+        changes.fileBytes += Number(length);
+        parents.add(`${dirname(name)}\0`);
+      }
+      changes.hasHardLinks ||= type !== "d" && links !== "1";
+    }
+    names.parents = [...parents].join("");
+    for (const each of lists) await appendFile(`${path}.${each}`, names[each], encoding);
+  });
+  return changes;
+}
+
+/** `name`: a scratch file among the notes. */
+export async function digestOf(name: string, place: Omit<Place, "isLive">): Promise<string> {
+  await run(["find", ".", ...printDigestTo(name)], { folders: place, signal: place.signal });
+  return hashOf(join(place.notes, name), place.signal);
+}
+
+/** Leaves out what differs between file systems: the size and link count of a folder, and parts of a second. */
+export function printDigestTo(name: string): readonly string[] {
+  const print = (format: string): string[] => ["-fprintf", join(inside.notes, name), `%p %y %m %U %G %Ts${format}\\0`];
+  return ["(", "-type", "d", ...print(""), "-o", ...print(" %n %s %l"), ")"];
+}
+
+/** Turns a file of `printDigestTo` into the digest, and removes the file. */
+export async function hashOf(path: string, signal: AbortSignal): Promise<string> {
+  const hash = createHash("sha256");
+  await run(sort(path), { signal }, (chunk) => void hash.update(chunk));
+  await rm(path);
+  return hash.digest("hex");
+}
+
+function sort(path: string): Command {
+  return ["sort", "-z", "--buffer-size=32M", "--temporary-directory", dirname(path), path];
+}
+
+/** Returns the records that each further chunk completes. */
+function splitter(): (chunk: Buffer) => string[] {
+  let rest = "";
+  return (chunk) => {
+    const records = (rest + chunk.toString(encoding)).split("\0");
+    rest = records.pop() ?? "";
+    return records;
+  };
+}

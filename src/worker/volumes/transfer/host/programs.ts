@@ -1,0 +1,167 @@
+// Runs the programs that read and write the files of volumes. They end with their step and with the daemon.
+
+import { spawn } from "node:child_process";
+import { access, constants } from "node:fs/promises";
+import { getPriority } from "node:os";
+import { delimiter, join } from "node:path";
+import type { Duplex, Readable, Writable } from "node:stream";
+import { drained, isNoSpace, SwarmError } from "../../../../base/index.js";
+import type { Bytes } from "../files.js";
+import { type Folders, shellArguments, systemFolders } from "./jail.js";
+
+/** Each program with the package that has it. */
+const packages = {
+  rsync: "rsync",
+  tar: "tar",
+  find: "findutils",
+  xargs: "findutils",
+  unshare: "util-linux",
+  mount: "mount",
+  chroot: "coreutils",
+  sort: "coreutils",
+  comm: "coreutils",
+  sync: "coreutils",
+  cp: "coreutils",
+} as const;
+const messageLengthMax = 400;
+
+export type Command = readonly [keyof typeof packages, ...string[]];
+
+export interface Exit {
+  /** -1: a signal ended the program. */
+  readonly code: number;
+  /** The start of its error output, on one line. */
+  readonly message: string;
+}
+
+export interface Running {
+  readonly input: Writable;
+  readonly output: Readable;
+  /** Resolves after the output was read to its end. Never rejects. */
+  readonly exit: Promise<Exit>;
+}
+
+export interface ProgramOptions {
+  readonly signal: AbortSignal;
+  /** All that the program sees. Absent only for a program that opens nothing in a volume. */
+  readonly folders?: Folders;
+  /** Input and output use file descriptor 3, and not the standard streams. */
+  readonly usesSocket?: boolean;
+}
+
+export async function requirePrograms(): Promise<void> {
+  const folders = searchPath();
+  for (const [program, source] of Object.entries(packages)) {
+    await Promise.any(folders.map((folder) => access(join(folder, program), constants.X_OK))).catch(() => {
+      const text = `${program} is not installed, and volumes need it to be copied: install the package ${source}`;
+      throw new SwarmError("FailedPrecondition", text);
+    });
+  }
+}
+
+/** The environment is not passed on, because variables such as TAR_OPTIONS would change the result. */
+export function start(command: Command, { signal, folders, usesSocket = false }: ProgramOptions): Running {
+  signal.throwIfAborted();
+  const child = spawn("sh", shellArguments(command, folders, getPriority()), {
+    cwd: "/",
+    // Without TZ, find looks for the time zone's file for each entry, which doubles its time.
+    env: { PATH: searchPath().join(delimiter), LC_ALL: "C", TZ: "UTC0" },
+    detached: true,
+    stdio: usesSocket ? ["ignore", "ignore", "pipe", "pipe", "pipe"] : ["pipe", "pipe", "pipe", "ignore", "pipe"],
+  });
+  const input = child.stdio[usesSocket ? 3 : 0] as Duplex;
+  const output = child.stdio[usesSocket ? 3 : 1] as Duplex;
+  // A program that ends early does not read its input. Its exit code tells why.
+  input.on("error", () => undefined);
+  // Node drops the output of an ended program unless somebody listens.
+  output.on("readable", () => undefined).on("error", () => undefined);
+  (child.stdio[4] as Duplex).on("error", () => undefined).resume();
+  let stderrText = "";
+  child.stderr?.on("data", (chunk: Buffer) => {
+    if (stderrText.length < messageLengthMax) stderrText += chunk.toString();
+  });
+  const kill = (): void => {
+    output.destroy();
+    try {
+      if (child.pid !== undefined) process.kill(-child.pid, "SIGKILL");
+    } catch {
+      // The group has ended.
+    }
+  };
+  signal.addEventListener("abort", kill, { once: true });
+  const exit = new Promise<Exit>((resolve) => {
+    child.once("error", (error) => resolve({ code: -1, message: error.message }));
+    child.once("close", (code) => resolve({ code: code ?? -1, message: oneLine(stderrText) }));
+  }).finally(() => signal.removeEventListener("abort", kill));
+  return { input, output, exit };
+}
+
+/** Runs a program without input. Throws unless its exit code is 0 or `tolerated`. */
+export async function run(
+  command: Command,
+  options: ProgramOptions & { readonly tolerated?: number | undefined },
+  onOutput: (chunk: Buffer) => Promise<void> | void = () => {},
+): Promise<void> {
+  const { input, output, exit } = start(command, options);
+  input.end();
+  for await (const chunk of output) await onOutput(chunk as Buffer);
+  const ended = await exit;
+  if (ended.code === 0) return;
+  const error = exitError(command[0], ended);
+  if (isNoSpace(error)) throw new SwarmError("ResourceExhausted", error.message);
+  if (ended.code !== options.tolerated) throw error;
+}
+
+/** The part of PATH that a confined program sees. A user's PATH often lacks the folder of chroot. */
+function searchPath(): string[] {
+  const isVisible = (folder: string): boolean => systemFolders.some((top) => `${folder}/`.startsWith(`${top}/`));
+  return [...(process.env["PATH"] ?? "").split(delimiter).filter(isVisible), "/usr/sbin", "/sbin"];
+}
+
+/** Connects a program with a pipe to the leader, and returns its exit. The program has ended when this settles. */
+export async function runOnPipe(
+  command: Command,
+  options: ProgramOptions,
+  pipe: (outgoing: Bytes, exit: Promise<Exit>) => Bytes,
+): Promise<Exit> {
+  const broken = new AbortController();
+  const { input, output, exit } = start(command, {
+    ...options,
+    signal: AbortSignal.any([options.signal, broken.signal]),
+  });
+  let hasFailed = false;
+  void exit.then(({ code }) => {
+    hasFailed = code !== 0;
+  });
+  try {
+    for await (const bytes of pipe(untilEnd(output), exit)) {
+      if (hasFailed) break;
+      if (input.writable && !input.write(bytes)) await drained(input);
+    }
+    input.end();
+  } catch (error) {
+    broken.abort();
+    await exit;
+    throw error;
+  }
+  return exit;
+}
+
+export function exitError(program: string, { code, message }: Exit): SwarmError {
+  return new SwarmError("Unknown", message || `${program} ended with ${code < 0 ? "a signal" : `code ${code}`}`);
+}
+
+/** A program that ends without reading all of its input resets its socket. That is an end like any other. */
+async function* untilEnd(output: Readable): Bytes {
+  try {
+    yield* output;
+  } catch {
+    return;
+  }
+}
+
+/** File names in the text may have control characters. */
+function oneLine(text: string): string {
+  const lines = text.slice(0, messageLengthMax).trim().split("\n").slice(0, 2);
+  return lines.join("; ").replace(/\p{Cc}/gu, "?");
+}

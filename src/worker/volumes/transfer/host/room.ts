@@ -1,0 +1,34 @@
+// Ends a copy before it fills the disk. The tasks write to the same disk, and may have grown since the copy began.
+
+import { childController, SwarmError } from "../../../../base/index.js";
+import { copyReserveBytes, megabytes } from "../../../../model/index.js";
+
+const pollMs = 20;
+
+/** Aborts `work` when the disk has less than the reserve, or would have less soon at the current rate. */
+export async function whileRoomIsLeft(
+  measureFree: () => Promise<{ readonly bytes: number }>,
+  work: (signal: AbortSignal) => Promise<void>,
+  signal: AbortSignal,
+): Promise<void> {
+  const bounded = childController(signal);
+  let beforeBytes = 0;
+  const look = async (): Promise<void> => {
+    const { bytes: freeBytes } = await measureFree();
+    const takenBytes = beforeBytes - freeBytes;
+    beforeBytes = freeBytes;
+    if (takenBytes <= 0 || freeBytes - takenBytes >= copyReserveBytes) return;
+    const text = `the disk of its volumes has no room for the staging copy: only ${megabytes(freeBytes)} were left`;
+    bounded.abort(new SwarmError("ResourceExhausted", text));
+  };
+  const timer = setInterval(() => void look().catch(() => undefined), pollMs);
+  try {
+    await work(bounded.signal);
+    bounded.signal.throwIfAborted();
+  } catch (error) {
+    throw bounded.signal.aborted ? bounded.signal.reason : error;
+  } finally {
+    clearInterval(timer);
+    bounded.abort();
+  }
+}

@@ -1,0 +1,365 @@
+// The files of volumes on this host. A staging copy is the folder `tree` beside its volume's `_data`, with its state next
+// to it. No mount of that volume reaches them, and the engine removes them with the volume.
+
+import { renameSync } from "node:fs";
+import {
+  chmod,
+  chown,
+  mkdir,
+  open,
+  opendir,
+  readdir,
+  readFile,
+  rename,
+  rm,
+  rmdir,
+  stat,
+  statfs,
+} from "node:fs/promises";
+import { dirname, join, resolve } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { SwarmError } from "../../../../base/index.js";
+import type { EngineVolume } from "../../../../engine/index.js";
+import { Quiesce, SendScope, type TreeSize } from "../../../../gen/skep/v1/transfer.js";
+import type { ArchiveFacts, Installation, Step, StepResult, TransferKey, VolumeFiles, WhileStill } from "../files.js";
+import { stagingTreePath } from "../files.js";
+import { type Changes, compare, digestOf, hashOf, list, measure, printDigestTo } from "./listing.js";
+import { copyAll, copyChanges } from "./local-copy.js";
+import { absent, made, Notes } from "./notes.js";
+import { requirePrograms, run } from "./programs.js";
+import { whileRoomIsLeft } from "./room.js";
+import { receive, send } from "./rsync.js";
+import { pack, unpack } from "./tar.js";
+
+/** With less free space, a failed write is taken for a full disk. */
+const fullBytes = 1024 * 1024;
+/** Two changes of a file within one tick of the kernel's clock have the same ctime. */
+const tickMs = 20;
+const flushPeriodMs = 1_000;
+
+/** Written after a pass was flushed. */
+interface Committed {
+  readonly pass: string;
+  readonly size?: TreeSize | undefined;
+}
+
+/** Written before the rename. The copy is installed if the volume's folder has this inode. */
+interface Installing {
+  readonly pass: string;
+  readonly aside: string;
+  readonly inode: string;
+}
+
+export class HostVolumeFiles implements VolumeFiles {
+  readonly #notes: Notes;
+
+  /** The folders of the notes, on the disk and in memory. */
+  constructor(folder: string, memoryFolder: () => Promise<string>) {
+    this.#notes = new Notes(folder, memoryFolder);
+  }
+
+  async check(volume: EngineVolume | undefined): Promise<void> {
+    if (process.geteuid?.() !== 0)
+      throw new SwarmError("FailedPrecondition", "its daemon must be root to copy volumes");
+    await requirePrograms();
+    if (volume === undefined || (await stat(volume.mountpoint).catch(absent))) return;
+    throw new SwarmError("FailedPrecondition", `its daemon cannot see the engine's folder ${volume.mountpoint}`);
+  }
+
+  async freeBytes(dataRoot: string): Promise<number | undefined> {
+    return (await freeBytesAt(join(resolve("/", dataRoot), "volumes")).catch(() => undefined))?.bytes;
+  }
+
+  async prepare(staging: EngineVolume, { order, signal }: Step, like = staging): Promise<StepResult> {
+    const tree = treePath(staging);
+    await rm(join(this.#notes.durablePath(order), "installing"), { force: true });
+    if (order.isFresh) await empty(staging, signal);
+    const isNew = (await mkdir(tree, { recursive: true })) !== undefined;
+    if (isNew) await copyOwnerAndMode(like.mountpoint, tree);
+    const committed = isNew ? undefined : await readNote<Committed>(committedPath(staging));
+    const size = committed?.size ?? (await measure({ volume: tree, signal, isLive: false }));
+    // An interrupted first pass left files whose content nobody knows.
+    const pass = committed?.pass ?? ((await isEmpty(tree)) ? "" : "unknown");
+    return { pass, size: { bytes: size.bytes, files: size.files }, free: await freeBytesAt(tree) };
+  }
+
+  scan({ mountpoint: volume }: EngineVolume, { order, signal }: Step): Promise<StepResult> {
+    return this.#notes.use(order, async (notes) => {
+      await dropOldListings(notes, order);
+      const place = { volume, notes, signal, isLive: !order.isFinal };
+      const { holeBytes, ...size } = await list(listingName(order.pass), place);
+      if (!order.isFinal) await exposeLaterWrites(volume, signal);
+      const runOf = (scope: SendScope) => ({ scope, hasHoles: holeBytes > 0, isMostlyHoles: holeBytes > size.bytes });
+      if (order.base === "") return { size, changedBytes: size.bytes, runs: [runOf(SendScope.TREE)] };
+      const changes = await changesSinceBase(notes, order, signal);
+      return { size, changedBytes: changes.fileBytes, runs: scopesFor(changes).map(runOf) };
+    });
+  }
+
+  async snapshot(
+    { mountpoint: volume }: EngineVolume,
+    staging: EngineVolume,
+    step: Step,
+    whileStill: WhileStill,
+  ): Promise<StepResult> {
+    const { order } = step;
+    const [copy, listing, isLive] = [treePath(staging), listingName(order.pass), order.quiesce === Quiesce.NONE];
+    await rm(committedPath(staging), { force: true });
+    if (order.base === "") await emptyFolder(copy, step.signal);
+    let startedMs = performance.now();
+    const { size, notes } = await whileStill(async (signal) => {
+      const found = await this.#notes.use(order, async (notes) => {
+        await dropOldListings(notes, order);
+        const { bytes, files } = await list(
+          listing,
+          { volume, notes, signal, isLive },
+          isLive ? [] : printDigestTo("digest"),
+        );
+        const changes = order.base === "" ? undefined : await changesSinceBase(notes, order, signal);
+        return { size: { bytes, files }, notes, changes };
+      });
+      const listedMs = performance.now();
+      if (isLive) await exposeLaterWrites(volume, signal);
+      // A pause needs no flush, so the estimate leaves it out.
+      startedMs += performance.now() - listedMs;
+      const copyWith = (bounded: AbortSignal): Promise<void> => {
+        const pass = { folders: { volume, copy, notes: found.notes }, listing, signal: bounded };
+        return found.changes ? copyChanges(found.changes, pass) : copyAll(pass);
+      };
+      await whileRoomIsLeft(() => freeBytesAt(copy), copyWith, signal);
+      return found;
+    });
+    if (isLive) return { size, quiescedMs: Math.round(performance.now() - startedMs) };
+    const original = await hashOf(join(notes, "digest"), step.signal);
+    const { digest } = await this.commit(staging, { ...step, order: { ...order, isFinal: true, size } });
+    const incomplete = `the copy of volume ${order.volume} differs from the original: a process may still write to it`;
+    return digest === original ? { size } : { incomplete };
+  }
+
+  async send({ mountpoint: volume }: EngineVolume, step: Step): Promise<StepResult> {
+    const { order } = step;
+    if (order.run === undefined) throw new SwarmError("InvalidArgument", "the order names no run");
+    const notes = await this.#notes.use(order, (path) => Promise.resolve(path));
+    return send({ volume, notes }, listingName(order.pass), order.run, step);
+  }
+
+  async digest({ mountpoint: volume }: EngineVolume, { order, signal }: Step): Promise<StepResult> {
+    return { digest: await this.#notes.use(order, (notes) => digestOf("digest", { volume, notes, signal })) };
+  }
+
+  async receive(staging: EngineVolume, step: Step): Promise<StepResult> {
+    await whileFlushing(staging, receive(treePath(staging), step), step.signal);
+    return {};
+  }
+
+  async commit(staging: EngineVolume, { order, signal }: Step): Promise<StepResult> {
+    const volume = treePath(staging);
+    const [digest] = await Promise.all([
+      order.isFinal ? this.#notes.use(order, (notes) => digestOf("staging-digest", { volume, notes, signal })) : "",
+      run(["sync", "--file-system", volume], { signal }),
+    ]);
+    await writeNote<Committed>(committedPath(staging), { pass: order.pass, size: order.size });
+    return { digest };
+  }
+
+  async pack(volume: EngineVolume, facts: ArchiveFacts, step: Step): Promise<StepResult> {
+    const { isSnapshot } = step.order;
+    if (isSnapshot) await requireSnapshot(volume);
+    await pack(isSnapshot ? treePath(volume) : volume.mountpoint, facts, step);
+    if (isSnapshot) await requireSnapshot(volume);
+    return {};
+  }
+
+  unpack(staging: EngineVolume, step: Step): Promise<StepResult> {
+    return whileFlushing(staging, unpack(treePath(staging), step), step.signal);
+  }
+
+  async snapshotPath(staging: EngineVolume): Promise<string> {
+    await requireSnapshot(staging);
+    return treePath(staging);
+  }
+
+  async fill(
+    staging: EngineVolume,
+    write: (path: string, signal: AbortSignal) => Promise<void>,
+    { signal }: Step,
+  ): Promise<void> {
+    await rm(committedPath(staging), { force: true });
+    await emptyFolder(treePath(staging), signal);
+    const writing = whileRoomIsLeft(
+      () => freeBytesAt(staging.mountpoint),
+      (bounded) => write(treePath(staging), bounded),
+      signal,
+    );
+    await whileFlushing(staging, writing, signal);
+  }
+
+  isEmpty({ mountpoint }: EngineVolume): Promise<boolean> {
+    return isEmpty(mountpoint);
+  }
+
+  async setAside({ mountpoint }: EngineVolume, aside: EngineVolume): Promise<void> {
+    await rename(mountpoint, aside.mountpoint);
+    await flush(dirname(aside.mountpoint));
+    await mkdir(mountpoint);
+  }
+
+  async install({ staging, target, aside }: Installation, { order, signal }: Step): Promise<void> {
+    const committed = await readNote<Committed>(committedPath(staging));
+    if (committed === undefined) throw new SwarmError("Aborted", `the staging copy ${staging.name} is incomplete`);
+    const installing = { pass: committed.pass, aside: aside?.name ?? "", inode: await inodeOf(treePath(staging)) };
+    await writeNote<Installing>(join(await made(this.#notes.durablePath(order)), "installing"), installing);
+    signal.throwIfAborted();
+    // Nothing may come between these renames, because the volume has no folder there.
+    if (aside) renameSync(target.mountpoint, aside.mountpoint);
+    try {
+      renameSync(treePath(staging), target.mountpoint);
+    } catch (error) {
+      if (aside) renameSync(aside.mountpoint, target.mountpoint);
+      throw error;
+    }
+    const folder = dirname(target.mountpoint);
+    for (const each of [folder, dirname(folder), ...(aside ? [dirname(aside.mountpoint)] : [])]) await flush(each);
+  }
+
+  async installed({ mountpoint }: EngineVolume, key: TransferKey): Promise<Installing | undefined> {
+    const installing = await readNote<Installing>(join(this.#notes.durablePath(key), "installing"));
+    return installing && installing.inode === (await inodeOf(mountpoint).catch(absent)) ? installing : undefined;
+  }
+
+  async discard(key: TransferKey, staging: EngineVolume | undefined, signal: AbortSignal): Promise<void> {
+    await this.#notes.remove(key);
+    if (staging) await empty(staging, signal);
+  }
+
+  forgetAllBut(isKept: (moveId: string) => boolean): Promise<void> {
+    return this.#notes.removeAllBut(isKept);
+  }
+}
+
+async function dropOldListings(notes: string, { base }: Step["order"]): Promise<void> {
+  for (const name of await readdir(notes)) {
+    if (name.startsWith("listing") && name !== listingName(base)) await rm(join(notes, name));
+  }
+}
+
+/** Without the base's listing, every entry counts as changed. */
+async function changesSinceBase(notes: string, order: Step["order"], signal: AbortSignal): Promise<Changes> {
+  const [base, listing] = [join(notes, listingName(order.base)), join(notes, listingName(order.pass))];
+  return compare((await stat(base).catch(absent)) ? base : "/dev/null", listing, signal);
+}
+
+/** An archive need not have an entry for its top folder. */
+async function copyOwnerAndMode(source: string, target: string): Promise<void> {
+  const { uid, gid, mode } = await stat(source);
+  await chown(target, uid, gid);
+  await chmod(target, mode);
+}
+
+/** A removed entry changes its folder. Only a look at the whole tree finds all names of a hard link. */
+function scopesFor({ files, others, hasHardLinks }: Changes): readonly SendScope[] {
+  const structure = hasHardLinks ? [SendScope.TREE] : others > 0 ? [SendScope.FOLDERS] : [];
+  return files > 0 ? [SendScope.FILES, ...structure] : structure;
+}
+
+/**
+ * Makes each write from now on change a ctime. A write through a memory mapping does that only if its page is clean.
+ * Some file systems keep whole seconds.
+ */
+async function exposeLaterWrites(volume: string, signal: AbortSignal): Promise<void> {
+  const hasWholeSeconds = (await stat(volume, { bigint: true })).ctimeNs % 1_000_000_000n === 0n;
+  await sleep(tickMs + (hasWholeSeconds ? 1_000 : 0), undefined, { signal });
+  await run(["sync", "--file-system", volume], { signal });
+}
+
+/** A snapshot that was removed and made again is empty, and would give a valid archive without files. */
+async function requireSnapshot(staging: EngineVolume): Promise<void> {
+  if (await readNote<Committed>(committedPath(staging))) return;
+  throw new SwarmError("Aborted", `the staging copy ${staging.name} was removed`);
+}
+
+/** Lets the disk write while bytes still arrive, so that little is left for the flush of COMMIT. */
+async function whileFlushing<T>(staging: EngineVolume, writing: Promise<T>, signal: AbortSignal): Promise<T> {
+  const written = new AbortController();
+  const keepFlushing = async (): Promise<void> => {
+    while (await sleep(flushPeriodMs, true, { signal: written.signal }).catch(() => false)) {
+      await run(["sync", "--file-system", staging.mountpoint], { signal });
+    }
+  };
+  // A flush reports a write error only once, so its failure must fail the step.
+  const ends = await Promise.allSettled([writing.finally(() => written.abort()), keepFlushing()]);
+  await refuseFull(staging);
+  for (const end of ends) if (end.status === "rejected") throw end.reason;
+  return writing;
+}
+
+function treePath(staging: EngineVolume): string {
+  return stagingTreePath(staging.mountpoint);
+}
+
+function committedPath(staging: EngineVolume): string {
+  return join(dirname(staging.mountpoint), "committed");
+}
+
+function listingName(pass: string): string {
+  return `listing-${pass}`;
+}
+
+async function empty(staging: EngineVolume, signal: AbortSignal): Promise<void> {
+  await rm(committedPath(staging), { force: true });
+  await emptyFolder(treePath(staging), signal);
+  await rmdir(treePath(staging)).catch(absent);
+}
+
+async function emptyFolder(copy: string, signal: AbortSignal): Promise<void> {
+  if ((await isEmpty(copy).catch(absent)) !== false) return;
+  await run(["find", ".", "-mindepth", "1", "-delete"], { folders: { copy }, signal });
+}
+
+async function isEmpty(path: string): Promise<boolean> {
+  const folder = await opendir(path);
+  try {
+    return (await folder.read()) === null;
+  } finally {
+    await folder.close();
+  }
+}
+
+async function freeBytesAt(path: string): Promise<TreeSize> {
+  const { bavail, bsize, files, ffree } = await statfs(path);
+  return { bytes: bavail * bsize, files: files > 0 ? Math.min(Math.max(1, ffree), Number.MAX_SAFE_INTEGER) : 0 };
+}
+
+async function refuseFull({ mountpoint }: EngineVolume): Promise<void> {
+  const { bytes, files } = await freeBytesAt(mountpoint);
+  if (bytes < fullBytes || files === 1) throw new SwarmError("ResourceExhausted", "the disk of its volumes is full");
+}
+
+async function inodeOf(path: string): Promise<string> {
+  return String((await stat(path, { bigint: true })).ino);
+}
+
+/** Undefined also for a note that a crash cut short. */
+async function readNote<Note>(path: string): Promise<Note | undefined> {
+  const text = await readFile(path, "utf8").catch(absent);
+  return text?.endsWith("\n") ? (JSON.parse(text) as Note) : undefined;
+}
+
+async function writeNote<Note>(path: string, note: Note): Promise<void> {
+  const file = await open(path, "w", 0o600);
+  try {
+    await file.writeFile(`${JSON.stringify(note)}\n`);
+    await file.sync();
+  } finally {
+    await file.close();
+  }
+}
+
+async function flush(path: string): Promise<void> {
+  const folder = await open(path, "r");
+  try {
+    await folder.sync();
+  } finally {
+    await folder.close();
+  }
+}

@@ -1,0 +1,176 @@
+// Runs the steps of transfers that the leader orders. A step lives only while the leader repeats its order.
+
+import { childController, type Metrics, messageOf, SwarmError, sleep, type Timer } from "../../../base/index.js";
+import { type TransferOrder, type TransferReport, TransferStep } from "../../../gen/skep/v1/transfer.js";
+import type { Restic } from "../../../model/index.js";
+import type { EngineModules } from "../../engine-modules.js";
+import type { QuiescedVolumes } from "../quiesced.js";
+import type { OpenPipe, TransferKey, VolumeFiles } from "./files.js";
+import { type PauseGuard, timerPauseGuard } from "./pause-guard.js";
+import { Quiescer } from "./quiescer.js";
+import { TransferSteps } from "./steps.js";
+
+/** Longer than the leader waits for a silent node. */
+const leaseMs = 30_000;
+/** The remains of a move without a step between two sweeps are removed. */
+const sweepMs = 60 * 60_000;
+
+export interface TransferJobsModules extends EngineModules {
+  /** Absent: the engine is on another host. */
+  readonly volumeFiles?: VolumeFiles | undefined;
+  readonly pauseGuard?: PauseGuard | undefined;
+  readonly restic?: Restic | undefined;
+  readonly quiesced: QuiescedVolumes;
+  readonly metrics: Metrics;
+}
+
+/** The session in which an order came. */
+export interface OrderSession {
+  report(report: TransferReport): void;
+  readonly pipe: OpenPipe | undefined;
+}
+
+interface Job {
+  readonly order: TransferOrder;
+  readonly life: AbortController;
+  orderer: OrderSession;
+  lease?: Timer;
+  outcome?: TransferReport["outcome"];
+  progress?: TransferReport["progress"];
+}
+
+const sourceSteps: ReadonlySet<TransferStep> = new Set([
+  TransferStep.CHECK,
+  TransferStep.SCAN,
+  TransferStep.SEND,
+  TransferStep.DIGEST,
+]);
+
+export class TransferJobs {
+  readonly #modules: TransferJobsModules;
+  readonly #steps: TransferSteps | undefined;
+  readonly #jobs = new Map<string, Job>();
+  /** The jobs that have not ended yet, each with its end. */
+  readonly #running = new Map<Job, Promise<void>>();
+  /** The ids of the moves with a step since the last sweep. */
+  readonly #recent = new Set<string>();
+  #signal: AbortSignal | undefined;
+
+  constructor(modules: TransferJobsModules) {
+    this.#modules = modules;
+    const { volumeFiles: files, pauseGuard = timerPauseGuard(modules.engine, modules.clock) } = modules;
+    const quiescer = new Quiescer({ ...modules, pauseGuard });
+    this.#steps = files && new TransferSteps({ ...modules, files, quiescer, isBusy: (moveId) => this.#isBusy(moveId) });
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    const { clock, log } = this.#modules;
+    this.#signal = signal;
+    try {
+      await this.#modules.pauseGuard?.resumeLeftOver();
+      for (;;) {
+        await sleep(clock, sweepMs, signal);
+        await this.#steps
+          ?.sweep((moveId) => this.#recent.has(moveId) || this.#isBusy(moveId), signal)
+          // @log The engine did not answer, or refused. Skep retries in an hour.
+          .catch((error: unknown) => log.warn("removing old staging copies failed", { error: messageOf(error) }));
+        this.#recent.clear();
+      }
+    } finally {
+      for (const job of this.#jobs.values()) job.lease?.cancel();
+    }
+  }
+
+  ordered(order: TransferOrder, orderer: OrderSession): void {
+    const { jobId } = order;
+    if (order.step === TransferStep.CANCEL) return this.#end(jobId, "the leader ended the step");
+    if (this.#signal === undefined) return;
+    const job = this.#jobs.get(jobId) ?? this.#start({ order, orderer, life: childController(this.#signal) });
+    job.orderer = orderer;
+    job.lease?.cancel();
+    job.lease = this.#modules.clock.after(leaseMs, () => this.#end(jobId, "the leader fell silent"));
+    this.#recent.add(order.moveId);
+    orderer.report({ jobId, outcome: job.outcome, progress: job.progress });
+  }
+
+  /** Ends the steps that would replace a volume, because the next leader may start a task on that volume. */
+  sessionEnded(): void {
+    for (const { order, life } of this.#running.keys()) {
+      if (order.step === TransferStep.INSTALL) life.abort(new SwarmError("Unavailable", "it lost the leader"));
+    }
+  }
+
+  /** A step ends the earlier steps on the same files and waits for them. Those steps are an earlier leader's. */
+  #start(job: Job): Job {
+    const earlier = [...this.#running].filter(([{ order }]) => jobsConflict(order, job.order));
+    for (const [{ life }] of earlier) life.abort(new SwarmError("Aborted", "a newer order replaced the step"));
+    const ended = Promise.all(earlier.map(([, end]) => end)).then(async () => {
+      job.outcome = await this.#runStep(job);
+      job.life.abort(new SwarmError("Aborted", "the step is over"));
+      this.#running.delete(job);
+      job.orderer.report({ jobId: job.order.jobId, outcome: job.outcome, progress: job.progress });
+    });
+    this.#running.set(job, ended);
+    this.#jobs.set(job.order.jobId, job);
+    return job;
+  }
+
+  async #runStep(job: Job): Promise<TransferReport["outcome"]> {
+    const { order, orderer } = job;
+    const { signal } = job.life;
+    try {
+      if (!this.#steps) throw new SwarmError("Unimplemented", "its engine is remote, so it cannot reach volumes");
+      signal.throwIfAborted();
+      const result = await this.#steps.run({
+        order,
+        signal,
+        onProgress: (progress) => {
+          job.progress = progress;
+        },
+        pipe: (outgoing) => {
+          if (!orderer.pipe) throw new SwarmError("Unavailable", "its session cannot carry files");
+          return orderer.pipe(order.jobId, outgoing, signal);
+        },
+      });
+      const texts = { idMapping: "", pass: "", incomplete: "", digest: "", aside: "", notResumed: "" };
+      return {
+        $case: "result",
+        value: {
+          ...texts,
+          labels: {},
+          isInstalled: false,
+          isPausedForSpace: false,
+          isVerified: false,
+          size: undefined,
+          free: undefined,
+          saved: undefined,
+          changedBytes: 0,
+          quiescedMs: 0,
+          runs: [],
+          ...result,
+        },
+      };
+    } catch (thrown) {
+      const error: unknown = signal.aborted ? signal.reason : thrown;
+      const kind = error instanceof SwarmError ? error.kind : "Unknown";
+      return { $case: "failure", value: { kind, message: messageOf(error) } };
+    }
+  }
+
+  #end(jobId: string, reason: string): void {
+    const job = this.#jobs.get(jobId);
+    this.#jobs.delete(jobId);
+    job?.lease?.cancel();
+    job?.life.abort(new SwarmError("Aborted", reason));
+  }
+
+  #isBusy(moveId: string): boolean {
+    return [...this.#running.keys()].some(({ order }) => order.moveId === moveId);
+  }
+}
+
+/** For a snapshot, one node is both the source and the target. */
+function jobsConflict(a: TransferKey & { step: TransferStep }, b: TransferKey & { step: TransferStep }): boolean {
+  if (a.volume !== b.volume || a.moveId !== b.moveId) return false;
+  return sourceSteps.has(a.step) === sourceSteps.has(b.step) || [a.step, b.step].includes(TransferStep.DISCARD);
+}

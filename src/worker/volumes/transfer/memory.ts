@@ -1,0 +1,36 @@
+// The files of an embedded engine's volumes. There are none, so a transfer only takes its time and moves the names.
+
+import { type Clock, SwarmError, sleep } from "../../../base/index.js";
+import type { EngineVolume } from "../../../engine/index.js";
+import type { Step, StepResult, VolumeFiles } from "./files.js";
+
+const passMs = 200;
+
+export function memoryVolumeFiles(clock: Clock): VolumeFiles {
+  const nothing = (): Promise<StepResult> => Promise.resolve({});
+  const done = (): Promise<void> => Promise.resolve();
+  const refuse = (): Promise<never> =>
+    Promise.reject(new SwarmError("Unimplemented", "the volumes of an embedded engine have no files"));
+  return {
+    check: done,
+    freeBytes: () => Promise.resolve(undefined),
+    prepare: nothing,
+    scan: (_volume: EngineVolume, { signal }: Step) => sleep(clock, passMs, signal).then(nothing),
+    snapshot: (_volume, _staging, _step, whileStill) =>
+      whileStill((signal) => sleep(clock, passMs, signal).then(nothing)),
+    send: refuse,
+    digest: nothing,
+    receive: refuse,
+    commit: nothing,
+    pack: refuse,
+    unpack: refuse,
+    snapshotPath: ({ name }) => Promise.resolve(name),
+    fill: ({ name }, write, { signal }) => write(name, signal),
+    isEmpty: () => Promise.resolve(false),
+    setAside: done,
+    install: done,
+    installed: () => Promise.resolve(undefined),
+    discard: done,
+    forgetAllBut: done,
+  };
+}

@@ -1,0 +1,256 @@
+// Keeps the writers of a volume still while a backup reads it. The node does this alone and replaces no task, so the
+// tasks keep their place and their room if the client, the leader or the daemon dies.
+
+import {
+  childController,
+  type Histogram,
+  isKind,
+  type Metrics,
+  messageOf,
+  SwarmError,
+  sleep,
+} from "../../../base/index.js";
+import type { ContainerSummary, EngineVolume } from "../../../engine/index.js";
+import { Quiesce, type TransferResult } from "../../../gen/skep/v1/transfer.js";
+import { pauseMsMax } from "../../../model/index.js";
+import { taskLabel } from "../../container/names.js";
+import type { EngineModules } from "../../engine-modules.js";
+import { Semaphore } from "../../tasks/semaphore.js";
+import type { QuiescedVolumes, QuiescibleTask } from "../quiesced.js";
+import type { VolumeFiles } from "./files.js";
+import type { PauseGuard } from "./pause-guard.js";
+import { withTrueStates } from "./true-states.js";
+
+const pollMs = 100;
+/** The kernel cannot freeze a process that waits for the disk. */
+const freezeTriesMax = 5;
+/** The daemon ends a pause itself if it can, so the guard acts a little later. */
+const guardMarginMs = 500;
+/**
+ * The engine ends the start period of a container that it pauses, so a backup waits for the first healthy check.
+ * @limit Volumes: a backup's wait for a starting container before the pause
+ */
+const startingMsMax = 60_000;
+/** @limit Volumes: a backup's wait for a stopped task to be running and healthy again */
+const comebackMsMax = 4 * 60_000;
+/** With less free space, the engine may be unable to start a container again. So a backup pauses it instead. */
+const startBytesMin = 4 * 1024 * 1024;
+/** @limit Volumes: the pause that takes the place of a backup's stop on a full disk */
+const fullDiskPauseMsMax = 60 * 60_000;
+
+export interface QuiescerModules extends EngineModules {
+  readonly metrics: Metrics;
+  readonly quiesced: QuiescedVolumes;
+  readonly pauseGuard: PauseGuard;
+  readonly volumeFiles?: Pick<VolumeFiles, "freeBytes"> | undefined;
+}
+
+/** They share one pause. */
+type Volumes = readonly EngineVolume[];
+type Work<T> = (signal: AbortSignal) => Promise<T>;
+export type QuiesceOutcome = Pick<TransferResult, "quiescedMs" | "notResumed"> & {
+  readonly isPausedForSpace?: boolean;
+};
+type Quiesced<T> = QuiesceOutcome & { readonly value: T };
+
+export class Quiescer {
+  readonly #modules: QuiescerModules;
+  /** A container may write to two volumes, and the end of one pause would spoil the other. */
+  readonly #pauses = new Semaphore(() => 1);
+  readonly #seconds: Histogram;
+
+  constructor(modules: QuiescerModules) {
+    this.#modules = modules;
+    const help = "How long a backup paused or stopped the writers of a volume.";
+    this.#seconds = modules.metrics.histogram("skep_volume_quiesced_seconds", help, ["how"]);
+  }
+
+  /** @throws DeadlineExceeded if a pause cannot keep its bound, Aborted if a writer ran meanwhile */
+  async run<T>(volumes: Volumes, how: Quiesce, work: Work<T>, signal: AbortSignal): Promise<Quiesced<T>> {
+    if (how === Quiesce.NONE) return { value: await work(signal), quiescedMs: 0, notResumed: "" };
+    if (how === Quiesce.STOP && (await this.#hasRoomToStart(signal))) return this.#stopped(volumes, work, signal);
+    const isPausedForSpace = how === Quiesce.STOP;
+    const paused = (): Promise<Quiesced<T>> =>
+      this.#paused(volumes, work, isPausedForSpace ? fullDiskPauseMsMax : pauseMsMax, signal);
+    return {
+      ...(await this.#pauses.run(0, () => this.#whileClosed(volumes, paused, signal), signal)),
+      isPausedForSpace,
+    };
+  }
+
+  async #hasRoomToStart(signal: AbortSignal): Promise<boolean> {
+    const { engine, volumeFiles } = this.#modules;
+    const freeBytes = await volumeFiles?.freeBytes((await engine.info(signal)).dataRoot ?? "");
+    return freeBytes === undefined || freeBytes >= startBytesMin;
+  }
+
+  async #whileClosed<T>(volumes: Volumes, work: () => Promise<T>, signal: AbortSignal): Promise<T> {
+    const { quiesced, clock } = this.#modules;
+    const closed: string[] = [];
+    try {
+      for (const { name } of volumes) {
+        quiesced.close(name);
+        closed.push(name);
+      }
+      while (this.#tasksOf(volumes).some(({ isStarting }) => isStarting)) await sleep(clock, pollMs, signal);
+      return await work();
+    } finally {
+      for (const name of closed) quiesced.open(name);
+    }
+  }
+
+  /** A container that a user has paused stays paused. */
+  async #paused<T>(volumes: Volumes, work: Work<T>, boundMs: number, signal: AbortSignal): Promise<Quiesced<T>> {
+    const { clock, pauseGuard } = this.#modules;
+    const writers = await this.#settledWriters(volumes, signal);
+    const ids = writers.filter(({ state }) => state === "running").map(({ id }) => id);
+    if (ids.length === 0)
+      return { value: await this.#whileStill(volumes, writers, work, signal), quiescedMs: 0, notResumed: "" };
+    const guard = await pauseGuard.arm(ids, boundMs + guardMarginMs);
+    const [bounded, startedMs] = [childController(signal), clock.monotonic()];
+    const tooLong = new SwarmError("DeadlineExceeded", `the copy needs a pause of more than ${boundMs / 1000} s`);
+    const timer = clock.after(boundMs, () => bounded.abort(tooLong));
+    const outcome = { quiescedMs: 0, notResumed: "" };
+    let value: T;
+    try {
+      for (const id of ids) await this.#pause(id, bounded.signal);
+      value = await this.#whileStill(volumes, writers, work, bounded.signal);
+    } catch (error) {
+      throw bounded.signal.aborted ? bounded.signal.reason : error;
+    } finally {
+      timer.cancel();
+      bounded.abort();
+      outcome.notResumed = await this.#resume(ids);
+      if (outcome.notResumed === "") await guard.disarm();
+      else guard.fire();
+      outcome.quiescedMs = this.#record(volumes, "paused", startedMs);
+    }
+    return { value, ...outcome };
+  }
+
+  async #settledWriters(volumes: Volumes, signal: AbortSignal): Promise<readonly ContainerSummary[]> {
+    const { engine, clock } = this.#modules;
+    for (const endMs = clock.monotonic() + startingMsMax; ; await sleep(clock, 5 * pollMs, signal)) {
+      const writers = await this.#writers(volumes, signal);
+      const found = await Promise.all(writers.map(({ id }) => engine.inspect(id, signal)));
+      const starting = found.find((each) => each?.state.kind === "running" && each.state.health === "starting");
+      if (starting === undefined) return writers;
+      if (clock.monotonic() >= endMs)
+        throw new SwarmError("DeadlineExceeded", `container ${starting.name} is still starting, and cannot be paused`);
+    }
+  }
+
+  /** The call is never cut short, because the engine would then pause the container after its resume. */
+  async #pause(id: string, signal: AbortSignal): Promise<void> {
+    const { engine, clock } = this.#modules;
+    for (let count = 1; ; count++) {
+      signal.throwIfAborted();
+      try {
+        return await engine.pause(id, new AbortController().signal);
+      } catch (error) {
+        const text = messageOf(error);
+        if (isKind(error, "NotFound") || /is not running|already paused/.test(text)) return;
+        if (!text.includes("unable to freeze")) throw error;
+        if (count >= freezeTriesMax) throw new SwarmError("DeadlineExceeded", text);
+      }
+      await sleep(clock, pollMs, signal);
+    }
+  }
+
+  /** Returns what went wrong, or "". */
+  async #resume(ids: readonly string[]): Promise<string> {
+    const { signal } = new AbortController();
+    const ends = await Promise.allSettled(ids.map((id) => this.#modules.engine.unpause(id, signal)));
+    const failed = ends.find((end) => end.status === "rejected");
+    return failed ? `a container may still be paused: ${messageOf(failed.reason)}` : "";
+  }
+
+  async #stopped<T>(volumes: Volumes, work: Work<T>, signal: AbortSignal): Promise<Quiesced<T>> {
+    const { quiesced, clock } = this.#modules;
+    let tasks: readonly QuiescibleTask[] = [];
+    let startedMs = 0;
+    const whileStopped = async (): Promise<T> => {
+      tasks = await this.#stoppableTasks(volumes, signal);
+      startedMs = clock.monotonic();
+      for (const { name } of volumes) quiesced.stop(name);
+      while ((await this.#stoppableTasks(volumes, signal)).length > 0) await sleep(clock, 2 * pollMs, signal);
+      return this.#whileStill(volumes, [], work, signal);
+    };
+    const value = await this.#whileClosed(volumes, whileStopped, signal);
+    if (tasks.length === 0) return { value, quiescedMs: 0, notResumed: "" };
+    const notResumed = await this.#awaitComeback(tasks, signal);
+    return { value, notResumed, quiescedMs: this.#record(volumes, "stopped", startedMs) };
+  }
+
+  /** The tasks of the running writers. Throws if a writer could not start again as it was. */
+  async #stoppableTasks(volumes: Volumes, signal: AbortSignal): Promise<readonly QuiescibleTask[]> {
+    const writers = await this.#writers(volumes, signal);
+    const tasks = this.#tasksOf(volumes);
+    return writers.map(({ name, labels }) => {
+      const task = tasks.find(({ id }) => id === labels[taskLabel]);
+      if (task && !task.isJob) return task;
+      const text = task
+        ? `the job ${name} writes to volume ${namesOf(volumes)}, and a stop would run it twice: wait for its end`
+        : `container ${name} runs on volume ${namesOf(volumes)}: stop it first`;
+      throw new SwarmError("FailedPrecondition", text);
+    });
+  }
+
+  /** Returns what went wrong, or "". */
+  async #awaitComeback(tasks: readonly QuiescibleTask[], signal: AbortSignal): Promise<string> {
+    const { clock } = this.#modules;
+    for (const endMs = clock.monotonic() + comebackMsMax; ; await sleep(clock, pollMs, signal)) {
+      for (const { id, comeback } of tasks) {
+        if (typeof comeback === "object") return `task ${id} did not start again: ${comeback.failure}`;
+      }
+      const pending = tasks.find(({ comeback }) => comeback === "pending");
+      if (pending === undefined) return "";
+      if (clock.monotonic() >= endMs) return `task ${pending.id} is not back after ${comebackMsMax / 60_000} minutes`;
+    }
+  }
+
+  /** The work counts only if no container but the `paused` ones could write at its end, and these were still paused. */
+  async #whileStill<T>(
+    volumes: Volumes,
+    paused: readonly ContainerSummary[],
+    work: Work<T>,
+    signal: AbortSignal,
+  ): Promise<T> {
+    const value = await work(signal);
+    const now = await this.#writers(volumes, signal);
+    const active =
+      now.find(({ id, state }) => state !== "paused" || !paused.some((each) => each.id === id)) ??
+      paused.find(({ id }) => !now.some((each) => each.id === id));
+    if (active)
+      throw new SwarmError("Aborted", `container ${active.name} ran on volume ${namesOf(volumes)} during the copy`);
+    return value;
+  }
+
+  #tasksOf(volumes: Volumes): readonly QuiescibleTask[] {
+    return volumes.flatMap(({ name }) => this.#modules.quiesced.writersOf(name));
+  }
+
+  /** Includes the containers that bind the volume's folder, or a folder in it. */
+  async #writers(volumes: Volumes, signal: AbortSignal): Promise<readonly ContainerSummary[]> {
+    const isVolume = (source: string): boolean =>
+      volumes.some(
+        ({ name, mountpoint }) => source === name || (mountpoint !== "" && `${source}/`.startsWith(`${mountpoint}/`)),
+      );
+    const { engine } = this.#modules;
+    const mounting = (await engine.list({}, signal)).filter(({ writable }) => writable.some(isVolume));
+    const found = await withTrueStates(mounting, engine, signal);
+    return found.filter(({ state }) => ["running", "paused", "restarting"].includes(state));
+  }
+
+  #record(volumes: Volumes, how: "paused" | "stopped", startedMs: number): number {
+    const { clock, log } = this.#modules;
+    const durationMs = Math.max(1, Math.round(clock.monotonic() - startedMs));
+    this.#seconds.observe(durationMs / 1000, { how });
+    log.info("volume was quiesced for a backup", { volume: namesOf(volumes), how, durationMs });
+    return durationMs;
+  }
+}
+
+function namesOf(volumes: Volumes): string {
+  return volumes.map(({ name }) => name).join(", ");
+}

@@ -1,0 +1,346 @@
+// Carries out one step of a transfer: finds the volumes in the engine, refuses what would harm them, and leaves the
+// files to `VolumeFiles`.
+//
+// A staging copy is the volume NAME.skep-staging-ID, so it is on the right file system under any `data-root`. INSTALL
+// renames the old `_data` into the volume NAME.skep-aside-TIME, which only a user removes. Stopped containers can still
+// name the volume. The engine cannot change labels, so the volume then keeps its older labels. A staging copy goes when
+// the leader discards it, when the volume's next transfer begins, or after one to two idle hours.
+
+import { messageOf, SwarmError } from "../../../base/index.js";
+import type { EngineVolume } from "../../../engine/index.js";
+import { Quiesce, TransferStep } from "../../../gen/skep/v1/transfer.js";
+import { copyName, deepEqual, parseCopyName, type Restic } from "../../../model/index.js";
+import { BackupSteps } from "../../backups/steps.js";
+import type { EngineModules } from "../../engine-modules.js";
+import { toCopyUser } from "../copies.js";
+import type { Step, StepResult, TransferKey, VolumeFiles, WhileStill } from "./files.js";
+import type { QuiesceOutcome, Quiescer } from "./quiescer.js";
+import { inOnePause } from "./shared-pause.js";
+import { withTrueStates } from "./true-states.js";
+
+export interface TransferStepsModules extends EngineModules {
+  readonly files: VolumeFiles;
+  readonly quiescer: Quiescer;
+  readonly restic?: Restic | undefined;
+  /** Whether a step of this move runs. */
+  readonly isBusy: (moveId: string) => boolean;
+}
+
+type Labels = EngineVolume["labels"];
+
+/** The steps that work in a staging copy which exists before and after them. */
+const stagingSteps: ReadonlySet<TransferStep> = new Set([
+  TransferStep.SNAPSHOT,
+  TransferStep.RECEIVE,
+  TransferStep.UNPACK,
+  TransferStep.COMMIT,
+  TransferStep.UPLOAD,
+  TransferStep.DOWNLOAD,
+]);
+
+export class TransferSteps {
+  readonly #modules: TransferStepsModules;
+  readonly #backups: BackupSteps;
+
+  constructor(modules: TransferStepsModules) {
+    this.#modules = modules;
+    this.#backups = new BackupSteps(modules);
+  }
+
+  async run(step: Step): Promise<StepResult> {
+    const { order } = step;
+    // These texts become parts of paths.
+    const odd = [order.volume, ...order.companions].find((name) => !/^[a-zA-Z0-9][\w.-]*$/.test(name));
+    if (odd !== undefined) {
+      throw new SwarmError("InvalidArgument", `${JSON.stringify(odd)} is not the name of a volume`);
+    }
+    if (order.moveId === "" || !/^[a-zA-Z0-9]+$/.test(order.moveId + order.pass + order.base)) {
+      throw new SwarmError("InvalidArgument", "the ids of a transfer have only letters and digits");
+    }
+    try {
+      return await this.#carryOut(step);
+    } catch (error) {
+      throw (await this.#hasLostStaging(step, error)) ? stagingRemovedError(order) : error;
+    }
+  }
+
+  /** A prune takes a staging copy at any moment. The step then fails with the words of some program or system call. */
+  async #hasLostStaging({ order, signal }: Step, error: unknown): Promise<boolean> {
+    const text = messageOf(error);
+    if (text.startsWith("ENOENT") && text.includes(`/${stagingName(order)}/`)) return true;
+    if (signal.aborted || !(stagingSteps.has(order.step) || (order.step === TransferStep.PACK && order.isSnapshot)))
+      return false;
+    const found = await this.#modules.engine.describeVolumes(signal, stagingName(order)).catch(() => undefined);
+    return found?.length === 0;
+  }
+
+  async #carryOut(step: Step): Promise<StepResult> {
+    const { files } = this.#modules;
+    const { order, signal } = step;
+    switch (order.step) {
+      case TransferStep.CHECK:
+        return this.#check(step);
+      case TransferStep.SCAN:
+        return files.scan(await this.#source(step), step);
+      case TransferStep.SEND:
+        return files.send(await this.#source(step), step);
+      case TransferStep.DIGEST:
+        return this.#runThenCheckIdle(files.digest(await this.#source(step), step), step);
+      case TransferStep.PACK:
+        return this.#pack(step);
+      case TransferStep.SNAPSHOT:
+        return this.#snapshot(step);
+      case TransferStep.PREPARE:
+        return this.#prepare(step);
+      case TransferStep.RECEIVE:
+        return files.receive(await this.#staging(step), step);
+      case TransferStep.UNPACK:
+        return files.unpack(await this.#staging(step), step);
+      case TransferStep.COMMIT:
+        return files.commit(await this.#staging(step), step);
+      case TransferStep.INSTALL:
+        return this.#install(step);
+      case TransferStep.UPLOAD:
+        return this.#upload(step);
+      case TransferStep.DUMP:
+        return this.#backups.dump(step);
+      case TransferStep.DOWNLOAD:
+        return this.#backups.download(await this.#staging(step), step);
+      case TransferStep.PULL:
+        return this.#pull(step);
+      case TransferStep.DISCARD:
+        return this.#discard(order, signal).then(() => ({}));
+      default:
+        throw new SwarmError("Unimplemented", `its Skep does not know step ${order.step} of a transfer: upgrade it`);
+    }
+  }
+
+  /** Removes what crashed moves left behind. */
+  async sweep(isKept: (moveId: string) => boolean, signal: AbortSignal): Promise<void> {
+    await this.#discardStagings(({ moveId }) => !isKept(moveId), signal);
+    await this.#modules.files.forgetAllBut(isKept);
+  }
+
+  async #check(step: Step): Promise<StepResult> {
+    const volume = await this.#source(step);
+    await this.#modules.files.check(volume);
+    await this.#backups.check(step);
+    return { labels: volume.labels, idMapping: idMappingOf(volume) };
+  }
+
+  /** The task pulls a tag again when it starts, and falls back to this image. */
+  async #pull({ order: { image, registryAuth }, signal }: Step): Promise<StepResult> {
+    const { engine } = this.#modules;
+    if (await engine.hasImage(image, signal)) return {};
+    await engine
+      .pull(image, registryAuth, () => {}, signal)
+      .catch((error: unknown) => {
+        throw new SwarmError("FailedPrecondition", `it lacks the image ${image}: ${messageOf(error)}`);
+      });
+    return {};
+  }
+
+  async #pack(step: Step): Promise<StepResult> {
+    const { files } = this.#modules;
+    const volume = await this.#source(step);
+    const facts = { labels: volume.labels, idMapping: idMappingOf(volume) };
+    if (step.order.isSnapshot) return files.pack(await this.#staging(step), facts, step);
+    const pack = (signal: AbortSignal): Promise<StepResult> => files.pack(volume, facts, { ...step, signal });
+    const { value, ...outcome } = await this.#modules.quiescer.run([volume], step.order.quiesce, pack, step.signal);
+    await this.#source(step);
+    return { ...value, ...outcome };
+  }
+
+  async #upload(step: Step): Promise<StepResult> {
+    const volume = await this.#source(step);
+    const facts = { labels: volume.labels, idMapping: idMappingOf(volume) };
+    return this.#backups.upload(await this.#staging(step), facts, step);
+  }
+
+  async #snapshot(step: Step): Promise<StepResult> {
+    const { files, quiescer } = this.#modules;
+    const { order, signal } = step;
+    const volumes: EngineVolume[] = [];
+    const snapshots: ((whileStill: WhileStill) => Promise<StepResult>)[] = [];
+    for (const name of new Set([order.volume, ...order.companions])) {
+      const own = { ...step, order: { ...order, volume: name } };
+      const [volume, staging] = [await this.#source(own), await this.#staging(own)];
+      volumes.push(volume);
+      snapshots.push((whileStill) => files.snapshot(volume, staging, own, whileStill));
+    }
+    if (order.quiesce === Quiesce.NONE) {
+      const results: StepResult[] = [];
+      for (const snapshot of snapshots) results.push(await snapshot((work) => work(signal)));
+      return sumOf(results);
+    }
+    let outcome: QuiesceOutcome | undefined;
+    const results = await inOnePause(snapshots, async (work) => {
+      const { value, ...rest } = await quiescer.run(volumes, order.quiesce, work, signal);
+      outcome = rest;
+      return value;
+    });
+    return { ...sumOf(results), ...outcome };
+  }
+
+  /** Also refuses if a container was started meanwhile. */
+  async #runThenCheckIdle(work: Promise<StepResult>, step: Step): Promise<StepResult> {
+    const result = await work;
+    await this.#source(step);
+    return result;
+  }
+
+  async #prepare(step: Step): Promise<StepResult> {
+    const { files, isBusy } = this.#modules;
+    const { order, signal } = step;
+    const present = order.isSnapshot ? undefined : await this.#find(order.volume, signal);
+    await files.check(present);
+    if (present) {
+      refuseUnmovable(present);
+      // A restore prepares its copy while the tasks still run.
+      if (!order.isRestore) refuseRunning(present);
+      const installed = order.isFresh ? undefined : await files.installed(present, order);
+      if (installed) return { isInstalled: true, pass: installed.pass, idMapping: idMappingOf(present) };
+    }
+    let staging = await this.#find(stagingName(order), signal);
+    if (staging === undefined) {
+      // The remains of an earlier move would take the space that this move needs.
+      await this.#discardStagings(({ volume, moveId }) => volume === order.volume && !isBusy(moveId), signal);
+      staging = await this.#create(stagingName(order), {}, signal);
+    }
+    refuseUnmovable(staging);
+    await files.check(staging);
+    return {
+      ...(await files.prepare(staging, step, order.isRestore ? present : undefined)),
+      idMapping: idMappingOf(staging),
+    };
+  }
+
+  async #install(step: Step): Promise<StepResult> {
+    const { engine, files, log } = this.#modules;
+    const { order, signal } = step;
+    const { volume: name, labels } = order;
+    const old = await this.#find(name, signal);
+    const installed = old && (await files.installed(old, order));
+    if (installed) return { aside: installed.aside };
+    const staging = await this.#staging(step);
+    if (old) refuseUnmovable(old);
+    if (old) refuseRunning(old);
+    const aside = old && !(await files.isEmpty(old)) ? await this.#createAside(old, signal) : undefined;
+    let isAside = false;
+    // An engine cannot change labels, and cannot remove a volume that a stopped container names.
+    if (old && !order.isRestore && !deepEqual(old.labels, labels)) {
+      if (old.containers.length === 0) {
+        if (aside) await files.setAside(old, aside);
+        isAside = true;
+        await engine.removeVolume(name, signal);
+        // @log The data arrived. The engine cannot change the labels of the target's volume.
+      } else log.warn("volume keeps its old labels: a stopped container still uses it", { name });
+    }
+    const target = await this.#create(name, labels, signal);
+    refuseRunning(target);
+    await files.install({ staging, target, aside: isAside ? undefined : aside }, step);
+    log.info("volume installed", { name, ...(aside && { olderCopy: aside.name }) });
+    // The data is in place, so the step must not fail any more. A sweep removes the empty rest.
+    await engine.removeVolume(staging.name, signal).catch(() => undefined);
+    return { aside: aside?.name ?? "" };
+  }
+
+  /** Without Docker's own labels, so that the removal of a stack leaves the copy alone. */
+  async #createAside({ name, labels }: EngineVolume, signal: AbortSignal): Promise<EngineVolume> {
+    const own = Object.entries(labels).filter(([key]) => !key.startsWith("com.docker."));
+    for (let atMs = this.#modules.clock.now(); ; atMs += 1_000) {
+      const asideName = copyName(name, "aside", new Date(atMs).toISOString().replace(/[-:]|\.\d+/g, ""));
+      if (!(await this.#find(asideName, signal))) return this.#create(asideName, Object.fromEntries(own), signal);
+    }
+  }
+
+  async #discardStagings(isOver: (key: TransferKey) => boolean, signal: AbortSignal): Promise<void> {
+    for (const name of await this.#modules.engine.volumes({}, signal)) {
+      const copy = parseCopyName(name);
+      const key = copy?.kind === "staging" ? { volume: copy.volume, moveId: copy.suffix } : undefined;
+      if (key && isOver(key)) await this.#discard(key, signal);
+    }
+  }
+
+  /** The files go first, because an engine with a full disk cannot remove a volume. */
+  async #discard(key: TransferKey, signal: AbortSignal): Promise<void> {
+    const { engine, files, log } = this.#modules;
+    const staging = await this.#find(stagingName(key), signal);
+    const own = staging && isPlain(staging) ? staging : undefined;
+    await files.discard(key, own, signal);
+    if (own === undefined || own.containers.length > 0) return;
+    await engine.removeVolume(own.name, signal);
+    log.info("staging copy removed", { name: own.name });
+  }
+
+  async #source({ order, signal }: Step): Promise<EngineVolume> {
+    const volume = await this.#find(order.volume, signal);
+    if (volume === undefined) throw new SwarmError("NotFound", `it has no volume ${order.volume}`);
+    refuseUnmovable(volume);
+    if (order.isFinal) refuseRunning(volume);
+    return volume;
+  }
+
+  async #staging({ order, signal }: Step): Promise<EngineVolume> {
+    const staging = await this.#find(stagingName(order), signal);
+    if (staging === undefined) throw stagingRemovedError(order);
+    refuseUnmovable(staging);
+    return staging;
+  }
+
+  /** An existing volume stays as it is. */
+  async #create(name: string, labels: Labels, signal: AbortSignal): Promise<EngineVolume> {
+    await this.#modules.engine.createVolume(name, labels, signal);
+    const volume = await this.#find(name, signal);
+    if (volume === undefined) throw new SwarmError("Aborted", `volume ${name} was removed`);
+    return volume;
+  }
+
+  async #find(name: string, signal: AbortSignal): Promise<EngineVolume | undefined> {
+    const { engine } = this.#modules;
+    const [volume] = await engine.describeVolumes(signal, name);
+    return volume && { ...volume, containers: await withTrueStates(volume.containers, engine, signal) };
+  }
+}
+
+/** The result of a SNAPSHOT of several volumes. */
+function sumOf(results: readonly StepResult[]): StepResult {
+  const sum = (of: (result: StepResult) => number | undefined): number =>
+    results.reduce((total, result) => total + (of(result) ?? 0), 0);
+  return {
+    size: { bytes: sum(({ size }) => size?.bytes), files: sum(({ size }) => size?.files) },
+    quiescedMs: sum(({ quiescedMs }) => quiescedMs),
+    incomplete: results.find(({ incomplete }) => incomplete)?.incomplete ?? "",
+  };
+}
+
+function stagingName({ volume, moveId }: TransferKey): string {
+  return copyName(volume, "staging", moveId);
+}
+
+function stagingRemovedError(key: TransferKey): SwarmError {
+  return new SwarmError("Aborted", `the staging copy ${stagingName(key)} was removed, perhaps by a prune: try again`);
+}
+
+/** With a driver or an option, the files are not simply a folder of the engine. */
+function isPlain({ driver, options }: EngineVolume): boolean {
+  return driver === "local" && Object.keys(options).length === 0;
+}
+
+function refuseUnmovable(volume: EngineVolume): void {
+  if (isPlain(volume)) return;
+  const { name, driver, options } = volume;
+  const keys = Object.keys(options).toSorted().join(", ");
+  const reason = driver === "local" ? `has driver options (${keys})` : `has the driver ${driver}`;
+  throw new SwarmError("FailedPrecondition", `volume ${name} ${reason}, and Skep copies only plain local volumes`);
+}
+
+function refuseRunning({ name, containers }: EngineVolume): void {
+  const user = containers.find((each) => toCopyUser(each).isRunning);
+  if (user) throw new SwarmError("FailedPrecondition", `container ${user.name} runs on volume ${name}: stop it first`);
+}
+
+/** With userns-remap, the engine keeps its data in a folder that is named after the ids of the mapped root. */
+function idMappingOf({ mountpoint }: EngineVolume): string {
+  return /\/(\d+\.\d+)\/volumes\/[^/]+\/_data$/.exec(mountpoint)?.[1] ?? "";
+}

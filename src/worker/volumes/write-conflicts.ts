@@ -1,0 +1,101 @@
+// Decides whether a task must wait, because another container of the engine still writes its data (R-1021). Services
+// and slots that run side by side may share data. A task never runs beside the container that it succeeds. Pure.
+
+import type { ContainerSummary } from "../../engine/index.js";
+import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
+import { MountType } from "../../gen/skep/v1/specs.js";
+import { expandSource, holdsData } from "../../model/index.js";
+import type { NodeFacts } from "../container/facts.js";
+import { taskFromLabels, taskName } from "../container/names.js";
+import { templateFacts } from "../container/templates.js";
+
+/** The container of a task, on this engine. */
+export interface Writer {
+  readonly taskId: string;
+  /** The container's name. */
+  readonly name: string;
+  readonly serviceId: string;
+  readonly serviceName: string;
+  /** 0 in a global service. */
+  readonly slot: number;
+  /** The names of the volumes and the paths of the folders that it can write. */
+  readonly data: readonly string[];
+  /** The ids of the tasks that the leader has told to stop in its favour. */
+  readonly succeeds: readonly string[];
+}
+
+/**
+ * `stopping`: its service goes on. `removed`: its service or its slot is gone. `foreign`: it belongs to another node or
+ * swarm, so this node does not stop it.
+ */
+export type WriterState = "wanted" | "stopping" | "removed" | "foreign";
+
+/** The data for which `task` must wait until `other` has ended. `own` describes the task itself. */
+export function conflictingData(
+  task: TaskAssignment,
+  own: Writer,
+  other: Writer,
+  writerState: WriterState,
+): string | undefined {
+  const shared = own.data.filter((mine) => other.data.some((theirs) => overlap(mine, theirs)));
+  if (shared.length === 0) return undefined;
+  const isPredecessor = own.succeeds.includes(other.taskId);
+  const isSameService = other.serviceId === own.serviceId;
+  const isSameName = other.serviceName === own.serviceName;
+  if (isSameService && task.data?.startsFirst) return undefined;
+  if (other.succeeds.includes(own.taskId)) return shared[0];
+  if (isSameName && other.slot === own.slot) {
+    // An older leader does not tell the order. Under start-first it wants the old task until the new task runs.
+    return task.data === undefined && isSameService && writerState === "wanted" ? undefined : shared[0];
+  }
+  const isLeaving =
+    isPredecessor ||
+    (isSameName ? writerState !== "wanted" || !isSameService : writerState === "removed" || writerState === "foreign");
+  return isLeaving
+    ? shared.find((id) => task.data?.onlyCopies.some((only) => overlap(id, normalizePath(only))))
+    : undefined;
+}
+
+/** Whether the task has a mount through which it could keep data. */
+export function writesData(task: TaskAssignment): boolean {
+  return writableSources(task).some(holdsData);
+}
+
+export function writerOfTask(task: TaskAssignment, node: NodeFacts): Writer {
+  const facts = templateFacts(task, node);
+  const sources = writableSources(task).flatMap((source) => expandSource(source, facts) ?? []);
+  const succeeds = task.data?.stoppingTasks ?? [];
+  const { id: taskId, serviceId, serviceName, slot } = task;
+  return {
+    taskId,
+    name: taskName(task, node.nodeId),
+    serviceId,
+    serviceName,
+    slot,
+    data: dataSources(sources),
+    succeeds,
+  };
+}
+
+export function writerOfContainer({ name, labels, writable }: ContainerSummary): Writer {
+  return { ...taskFromLabels(labels), name, data: dataSources(writable), succeeds: [] };
+}
+
+function writableSources(task: TaskAssignment): readonly string[] {
+  return (task.spec?.container?.mounts ?? [])
+    .filter(({ type, readOnly }) => !readOnly && (type === MountType.VOLUME || type === MountType.BIND))
+    .map(({ source }) => source);
+}
+
+function dataSources(sources: readonly string[]): readonly string[] {
+  return sources.map(normalizePath).filter(holdsData);
+}
+
+function normalizePath(source: string): string {
+  return source.replace(/\/+/g, "/").replace(/(.)\/$/, "$1");
+}
+
+/** A folder overlaps the folders inside it. */
+function overlap(a: string, b: string): boolean {
+  return a === b || a.startsWith(`${b}/`) || b.startsWith(`${a}/`);
+}

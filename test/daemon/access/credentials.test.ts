@@ -1,0 +1,379 @@
+// Credentials against whole managers in this process, over real TLS on their ports.
+
+import { generateKeyPairSync } from "node:crypto";
+import { once } from "node:events";
+import { readFileSync, statSync, writeFileSync } from "node:fs";
+import { createServer, type IncomingMessage } from "node:http";
+import { Agent, request } from "node:https";
+import { join } from "node:path";
+import { text } from "node:stream/consumers";
+import { type ConnectionOptions, connect } from "node:tls";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test } from "vitest";
+import { readAccessVariable } from "../../../src/cli/access-file.js";
+import { createSecretFile, exists, openFile, writeSecretFile } from "../../../src/cli/host/files.js";
+import { httpTransport } from "../../../src/cli/host/transport.js";
+import { runCli } from "../../../src/cli/index.js";
+import { splitAddress } from "../../../src/daemon/connection/address.js";
+import { accessPki } from "../../../src/manager/ca/host/index.js";
+import { adminRights } from "../../../src/model/index.js";
+import { leaveMembers } from "../../../src/rpc/index.js";
+import { fakeWorld } from "../../cli/support/world.js";
+import { LocalNodes, type TestNode } from "../../support/local-nodes.js";
+
+let nodes: LocalNodes;
+let first: TestNode;
+
+beforeEach(async () => {
+  nodes = new LocalNodes();
+  first = await nodes.start();
+  await first.init();
+});
+afterEach(() => nodes.close());
+
+/** Runs a command at a node's socket, or with a value of SKEP_ACCESS. */
+async function skep(at: TestNode | string, line: string) {
+  const env = typeof at === "string" ? { SKEP_ACCESS: at } : { SKEP_HOST: `unix://${at.folder}/api.sock` };
+  const world = fakeWorld({ env: { ...env, SKEP_ALLOW_ENGINE: "" }, transport: httpTransport(), nowMs: Date.now() });
+  const exit = await runCli(line.split(" "), { ...world, exists, openFile, createSecretFile, writeSecretFile });
+  return { exit, out: world.out(), err: world.err() };
+}
+
+async function credential(line: string, at = first) {
+  const { exit, out, err } = await skep(at, `access create --env ${line}`);
+  expect(exit, err).toBe(0);
+  const { texts } = readAccessVariable(out);
+  // A follower accepts no client before it has applied the authority.
+  await expect
+    .poll(() => nodes.all.every((each) => viewOf(each)?.cluster?.accessCa?.certificate === texts.ca))
+    .toBe(true);
+  return { variable: out, ...texts };
+}
+
+type Tls = Pick<ConnectionOptions, "ca" | "cert" | "key" | "servername" | "rejectUnauthorized"> & { agent?: Agent };
+
+async function open(at: TestNode, tls: Tls, path: string, headers = {}): Promise<IncomingMessage> {
+  const sent = request({ ...splitAddress(at.addr), path, headers, agent: false, ...tls }).end();
+  const [response] = (await once(sent, "response")) as [IncomingMessage];
+  return response;
+}
+
+async function get(at: TestNode, tls: Tls, path = "/services", headers = {}): Promise<string> {
+  const response = await open(at, tls, path, headers);
+  return `${response.statusCode} ${(await text(response)).trim()}`;
+}
+
+const swarmEvents = `/events?filters=${encodeURIComponent(JSON.stringify({ scope: ["swarm"] }))}`;
+const ended = (stream: IncomingMessage) => new Promise((resolve) => stream.on("error", resolve).resume());
+const viewOf = ({ node }: TestNode) => node.localControl()?.view;
+
+const newKey = (namedCurve = "P-256") =>
+  generateKeyPairSync("ec", {
+    namedCurve,
+    publicKeyEncoding: { type: "spki", format: "pem" },
+    privateKeyEncoding: { type: "pkcs8", format: "pem" },
+  });
+
+/** The two followers. */
+async function threeManagers(): Promise<[TestNode, TestNode]> {
+  const [second, third] = [await nodes.start(), await nodes.start()];
+  await second.join(first, "manager");
+  await third.join(first, "manager");
+  return [second, third];
+}
+
+describe("access create", () => {
+  test("writes a file that only its owner reads, and the swarm keeps no key or certificate", async () => {
+    const file = join(first.folder, "ci.dockercontext");
+    const made = await skep(first, `access create --role deployer --stack shop --expires 30d -o ${file} ci`);
+    expect(made.out).toContain(`docker context import ci ${file}`);
+    expect(statSync(file).mode & 0o777).toBe(0o600);
+    const variable = readFileSync(file).toString("base64");
+    expect((await skep(variable, "access whoami")).out).toMatch(/credential +ci +deployer +shop +20/);
+    expect((await skep(first, "access ls")).out).toMatch(/ ci +deployer +shop +.* ago +in 4 weeks\n/);
+    const stored = JSON.stringify(
+      (["credential", "request"] as const).map((t) => [...(viewOf(first)?.table(t).all() ?? [])]),
+    );
+    expect(stored).toContain('"name":"ci"');
+    expect(stored).not.toContain("BEGIN");
+  });
+
+  test("replaces no file, and keeps no credential whose file cannot be written", async () => {
+    const file = join(first.folder, "taken");
+    writeFileSync(file, "mine");
+    expect((await skep(first, `access create --role admin -o ${file} a`)).err).toContain("already exists");
+    await expect(createSecretFile(file, Buffer.from("other"))).rejects.toThrow("EEXIST");
+    expect(readFileSync(file, "utf8")).toBe("mine");
+    expect((await skep(first, `access create --role admin -o ${file}.d/x a`)).err).toContain("was not kept");
+    expect((await skep(first, "access ls -q")).out).toBe("");
+  });
+
+  test("refuses bad input with a sentence, and stores nothing", async () => {
+    await credential("--role viewer taken");
+    for (const [line, sentence] of [
+      ["a", "--role is required"],
+      ["--role root a", "Role must be viewer, deployer or admin"],
+      ["--role viewer Taken", "credential taken already exists"],
+      ["--role viewer a/b", "Name must start with"],
+      ["--role viewer --stack shop a", "only a deployer has stacks"],
+      ["--role deployer --stack= a", '"" is not the name of a stack'],
+      ["--role deployer --grant everything a", 'invalid grant "everything"'],
+      ["--role viewer --expires 0 a", "must expire after 1s to 3650d"],
+      ["--role viewer --expires -1h a", "must expire after 1s to 3650d"],
+      ["--role viewer --expires 3651d a", "must expire after 1s to 3650d"],
+      ["--role viewer --address *.example.org a", "is not a host name"],
+      ["--role viewer --address tcp://m1 a", "must have the form HOST or HOST:PORT"],
+    ] as const)
+      expect((await skep(first, `access create --env ${line}`)).err, line).toContain(sentence);
+    expect(viewOf(first)?.table("credential").size).toBe(1);
+  });
+
+  test("bounds the addresses of all credentials", async () => {
+    const addresses = (name: string) => Array.from({ length: 16 }, (_, at) => `--address ${name}${at}`).join(" ");
+    for (const name of ["a", "b"]) await credential(`--role viewer ${addresses(name)} ${name}`);
+    expect((await skep(first, "access create --env --role viewer --address c c")).err).toContain(
+      "may name 32 addresses",
+    );
+    await credential("--role viewer --address a1 c");
+  });
+
+  test("gives a repeated request the same credential, and refuses keys that it does not accept", async () => {
+    const { credentials } = first.node.control() ?? expect.unreachable();
+    const wish = { name: "ci", rights: adminRights, validMs: 60_000, serverNames: [], ...newKey() };
+    const made = await credentials.create("request", wish);
+    expect((await credentials.create("request", wish)).credential.id).toBe(made.credential.id);
+    for (const publicKey of ["", wish.privateKey, newKey("P-384").publicKey, wish.publicKey.replace("MF", "AA")])
+      await expect(credentials.create("other", { ...wish, name: "b", publicKey })).rejects.toThrow("PublicKey must be");
+  });
+
+  test("warns of a grant that equals root", async () => {
+    const { err } = await skep(first, "access create --env --role deployer --grant privileged --grant port=80 ci");
+    expect(err).toContain("WARNING: ci can become root on the nodes through: privileged\n");
+  });
+
+  test("needs the role admin, as do ls and revoke", async () => {
+    const { variable } = await credential("--role deployer ci");
+    for (const line of ["access create --env --role admin b", "access ls", "access revoke ci"])
+      expect((await skep(variable, line)).err).toContain("needs the role admin");
+  });
+
+  test("puts the manager's host name and the given addresses into its certificate", async () => {
+    const ci = await credential("--role viewer --address swarm.example.org --address [fd00::1]:443 ci");
+    const { port } = splitAddress(first.addr);
+    expect(readAccessVariable(ci.variable).hosts).toEqual([`tcp://swarm.example.org:${port}`, "tcp://[fd00::1]:443"]);
+    for (const servername of ["swarm.example.org", first.folder.slice(-6)])
+      expect(await get(first, { ...ci, servername })).toBe("200 []");
+    await expect(get(first, { ...ci, servername: "other.example.org" })).rejects.toThrow("altnames");
+  });
+});
+
+describe("the managers' port", () => {
+  test("speaks no HTTP before the first credential", async () => {
+    await expect(get(first, { rejectUnauthorized: false })).rejects.toThrow();
+  });
+
+  test("refuses a missing certificate, a node's, and another key under a credential's id", async () => {
+    const { ca } = await credential("--role admin ci");
+    const { certificate: cert, key } = first.node.member?.identity.current ?? {};
+    const [{ id = "" } = {}] = viewOf(first)?.table("credential").all() ?? [];
+    const other = newKey();
+    const subject = { id, name: "ci", nowMs: Date.now(), expiresAtMs: Date.now() + 3_600_000 };
+    const authority = viewOf(first)?.cluster?.accessCa ?? expect.unreachable();
+    const signed = await accessPki.issue(authority, other.publicKey, subject);
+    expect(cert).toContain("BEGIN");
+    for (const tls of [{}, { cert, key }, { cert: signed, key: other.privateKey }])
+      expect(await get(first, { ca, ...tls })).toMatch(/^401 .*needs a credential of this swarm/);
+  });
+
+  test("takes no credential for a node's certificate", async () => {
+    const { cert, key } = await credential("--role admin ci");
+    const own = first.node.member?.identity.current ?? expect.unreachable();
+    const leaving = leaveMembers(first.addr, { ...own, certificate: cert, key }, AbortSignal.timeout(30_000));
+    await expect(leaving).rejects.toThrow(/certificate/);
+  });
+
+  test("ends the connections of an address that keeps failing before their handshake, and recovers", async () => {
+    const ci = await credential("--role viewer ci");
+    const attempts = () => Promise.allSettled(Array.from({ length: 15 }, () => get(first, { ca: ci.ca })));
+    await expect.poll(async () => (await attempts()).some(({ status }) => status === "rejected")).toBe(true);
+    await expect.poll(() => get(first, ci)).toBe("200 []");
+  });
+
+  test("carries an admin's upgraded connection past the end of its input, until the revocation", async () => {
+    const engine = createServer().on("upgrade", (_, socket) => {
+      socket
+        .on("error", () => {})
+        .on("end", () => socket.write("after the end"))
+        .resume();
+      onTestFinished(() => void socket.destroy());
+    });
+    await once(engine.listen(join(first.folder, "engine.sock")), "listening");
+    onTestFinished(() => void engine.close());
+    const socket = connect({ ...splitAddress(first.addr), ...(await credential("--role admin root")) });
+    socket.end("POST /containers/c/attach HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\r\n");
+    expect(String(await once(socket, "data"))).toBe("after the end");
+    const closed = once(socket, "close");
+    await skep(first, "access revoke root");
+    await closed;
+  });
+});
+
+describe("access update", () => {
+  const create =
+    "service create -d --no-resolve-image --replicas 0 --label com.docker.stack.namespace=shop --network host --name";
+
+  test("changes the rights at once, ends streams only after a loss, and is audited", async () => {
+    const [second] = await threeManagers();
+    const ci = await credential("--role deployer --stack shop ci", second);
+    const events = await open(second, ci, swarmEvents);
+    const end = ended(events);
+    expect((await skep(ci.variable, `${create} shop_a a`)).err).toContain("needs the grant host-network");
+    expect(await skep(first, "access update --grant-add host-network --stack-add blog ci")).toEqual({
+      exit: 0,
+      out: "ci\n",
+      err: "WARNING: ci can become root on the nodes through: host-network\n",
+    });
+    expect(await skep(ci.variable, `${create} shop_a a`)).toMatchObject({ exit: 0 });
+    expect(events.destroyed).toBe(false);
+    await skep(first, "access update --grant-rm host-network --stack-rm blog ci");
+    await end;
+    expect((await skep(ci.variable, `${create} shop_b a`)).err).toContain("needs the grant host-network");
+    const trail = (await skep(first, "audit")).out;
+    expect(trail).toMatch(/update +credential +ci +ok +added grant host-network, added stack blog\n/);
+    expect(trail).toMatch(/update +credential +ci +ok +removed grant host-network, removed stack blog\n/);
+  });
+
+  test("refuses bad input and a deployer, and changes nothing", async () => {
+    const ci = await credential("--role deployer --stack shop --grant bind=/srv ci");
+    await credential("--role viewer ana");
+    const before = (await skep(first, "access ls --format {{.Stacks}}{{.Grants}}")).out;
+    for (const [line, text] of [
+      ["ci", "one of --grant-add"],
+      ["--grant-add root ci", 'invalid grant "root"'],
+      ["--grant-add bind=/srv/www ci", "could replace this path with a link"],
+      ["--grant-rm bind=/srv:ro ci", "it has bind=/srv"],
+      ["--grant-rm bind=/srv --grant-add bind=/srv ci", "both added and removed"],
+      ["--stack-rm shop ci", "manages all stacks"],
+      ["--grant-add gpus ana", "only a deployer"],
+      ["--grant-add gpus nobody", "credential nobody not found"],
+    ] as const)
+      expect(await skep(first, `access update ${line}`)).toMatchObject({ exit: 1, err: expect.stringContaining(text) });
+    expect((await skep(ci.variable, "access update --grant-add gpus ci")).err).toContain("needs the role admin");
+    expect((await skep(first, "access ls --format {{.Stacks}}{{.Grants}}")).out).toBe(before);
+  });
+});
+
+describe("a revocation", () => {
+  test("ends streams and idle connections at a follower, and leaves other credentials alone", async () => {
+    const [second] = await threeManagers();
+    const [ci, other] = [await credential("--role viewer ci", second), await credential("--role viewer other")];
+    expect(readAccessVariable(ci.variable).hosts[0]).toBe(`tcp://${second.addr}`);
+    const agent = new Agent({ keepAlive: true });
+    expect(await get(second, { ...ci, agent })).toBe("200 []");
+    expect(Object.keys(agent.freeSockets)).toHaveLength(1);
+    const [events, kept] = [await open(second, ci, swarmEvents), await open(second, other, swarmEvents)];
+    expect(events.statusCode).toBe(200);
+    const end = ended(events);
+    void ended(kept);
+    expect((await skep(first, "access revoke ci")).out).toBe("ci\n");
+    await end;
+    await expect.poll(() => Object.keys(agent.freeSockets)).toEqual([]);
+    expect(await get(second, ci)).toMatch(/^401 .*was revoked/);
+    expect((await skep(ci.variable, "service ls")).err).toContain("this credential was revoked");
+    expect(kept.destroyed).toBe(false);
+  });
+
+  test("holds during an election, which only delays a valid credential", async () => {
+    const [second, third] = await threeManagers();
+    const [ci, other] = [await credential("--role viewer ci"), await credential("--role viewer other")];
+    await skep(first, "access revoke ci");
+    const stopped = first.stop();
+    const answers = await Promise.all([second, third].flatMap((at) => [get(at, ci), get(at, other)]));
+    expect(answers.map((each) => each.slice(0, 3))).toEqual(["401", "200", "401", "200"]);
+    await stopped;
+    // The first host in the credential is the stopped one.
+    expect(await skep(other.variable, "node ls -q")).toMatchObject({ exit: 0, err: "" });
+  });
+
+  test("of one's own credential is answered, and a new credential of that name revives nothing", async () => {
+    await credential("--role viewer other");
+    const root = await credential("--role admin root");
+    expect(await skep(root.variable, "access revoke root")).toMatchObject({ exit: 0, out: "root\n" });
+    await credential("--role admin root");
+    expect(await get(first, root)).toMatch(/^401 .*was revoked/);
+  });
+
+  test("of all credentials makes the next one bring a new authority", async () => {
+    const before = await credential("--role viewer a");
+    await skep(first, "access revoke a");
+    const after = await credential("--role viewer a");
+    expect(after.ca).not.toBe(before.ca);
+    expect(await get(first, after)).toBe("200 []");
+  });
+
+  test("is undone by a restore, which says so", async () => {
+    await credential("--role viewer ci");
+    const file = join(first.folder, "backup");
+    await skep(first, `system backup ${file}`);
+    await skep(first, "access revoke ci");
+    const next = await nodes.start();
+    const { err } = await skep(next, `system restore --advertise-addr ${next.addr} --listen-addr ${next.addr} ${file}`);
+    expect(err).toContain("valid again, even if they were revoked since: ci\n");
+  });
+});
+
+test("the audit trail tells a credential's life, and each attempt at the port", async () => {
+  const ci = await credential("--role deployer --stack shop --grant port=80 ci");
+  await skep(ci.variable, "node rm h9");
+  await skep(first, "access revoke ci");
+  await get(first, ci);
+  await get(first, { ca: ci.ca });
+  const format = "{{.User}}|{{.Address}}|{{.Action}}|{{.Name}}|{{.Result}}|{{.Details}}";
+  await expect
+    .poll(async () => (await skep(first, `audit --format ${format}`)).out.split("\n"))
+    .toEqual([
+      "local||create|ci|ok|role deployer, stacks shop, grants port=80",
+      "ci|127.0.0.1|remove|h9|refused|needs the role admin",
+      "local||revoke|ci|ok|",
+      "ci|127.0.0.1|connect||refused|revoked credential",
+      "anonymous|127.0.0.1|connect||refused|unknown certificate",
+      "",
+    ]);
+});
+
+test("a follower's client cannot choose another identity through headers", async () => {
+  const [second] = await threeManagers();
+  const ci = await credential("--role viewer ci");
+  const headers = { "Skep-Asked-By": "a local socket", "Skep-Credential": "" };
+  expect(await get(second, ci, "/skep/v1/access", headers)).toMatch(/^403 /);
+});
+
+test("expiry ends a stream and is refused at a follower, and the name is free again", async () => {
+  const [second] = await threeManagers();
+  await get(second, await credential("--role viewer other"));
+  const ci = await credential("--role viewer --expires 4s ci");
+  const events = await open(second, ci, swarmEvents);
+  expect(events.statusCode).toBe(200);
+  await ended(events);
+  expect(await get(second, ci)).toMatch(/^401 .*has expired/);
+  expect((await skep(first, "access ls")).out).toMatch(/ ci .* expired\n/);
+  expect(await get(second, await credential("--role viewer ci"))).toBe("200 []");
+});
+
+test("a manager without a majority ends the connections of credentials, while its socket still answers", async () => {
+  const [second, third] = await threeManagers();
+  const ci = await credential("--role viewer ci");
+  const idle = connect({ ...splitAddress(second.addr), ...ci }).resume();
+  expect(await get(second, ci, "/skep/v1/access/whoami")).toMatch(/^200 /);
+  await Promise.all([once(idle, "close"), third.stop().then(() => first.stop())]);
+  expect(await get(second, ci, "/skep/v1/access/whoami")).toMatch(/^503 .*reaches no leader/);
+  expect((await skep(second, "node ls -q")).exit).toBe(0);
+});
+
+test("a rotation of the swarm's root leaves credentials valid", async () => {
+  const ci = await credential("--role viewer ci");
+  const rootOf = () => viewOf(first)?.cluster?.rootCa;
+  const before = rootOf()?.certificate;
+  expect((await skep(first, "swarm ca --rotate --detach")).exit).toBe(0);
+  await expect.poll(() => rootOf()?.rotation === undefined && rootOf()?.certificate !== before).toBe(true);
+  expect(await get(first, ci)).toBe("200 []");
+});

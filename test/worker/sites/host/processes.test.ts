@@ -1,0 +1,107 @@
+// How the processes of the real HAProxy start, follow each other and end.
+
+import { once } from "node:events";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { createServer } from "node:net";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { deferred } from "../../../../src/base/index.js";
+import { noSites } from "../../../../src/worker/sites/proxy.js";
+import { summed } from "../../../../src/worker/sites/requests.js";
+import { needs } from "../../../support/programs.js";
+import { route, site } from "../support.js";
+import { listen, never, startProxy, startTask } from "./support.js";
+
+describe(...needs(["haproxy", "openssl"], "the proxy's processes"), () => {
+  test("reloads lose no request and no count, and an old process ends with its last request", async () => {
+    const [arrived, released] = [deferred(), deferred()];
+    const { port } = await startTask("", ({ url }, response) => {
+      if (url === "/") return void response.end();
+      arrived.resolve();
+      void released.promise.then(() => response.writeHead(500).end());
+    });
+    const { serve, get, proxy, pids, root } = await startProxy();
+    const change = (number: number) => serve([site("a.test", [route(port)]), site(`${number}.test`, [route(port)])]);
+    await change(0);
+    const slow = get("a.test", "/slow");
+    await arrived.promise;
+    let [isOver, requests] = [false, 1];
+    const load = (async () => {
+      for (; !isOver; requests++) expect((await get("a.test")).status).toBe(200);
+    })();
+    for (let number = 1; number <= 5; number++) await change(number);
+    isOver = true;
+    await load;
+    const all = [...(await proxy.takeRequests())];
+    released.resolve();
+    expect((await slow).status).toBe(500);
+    const left = async () => {
+      all.push(...(await proxy.takeRequests()));
+      return [(await pids()).length, readdirSync(root).filter(Number)];
+    };
+    await expect.poll(left).toEqual([1, ["6"]]);
+    expect(summed(all)).toEqual([{ serviceId: "web", isCanary: false, requests, errors: 1 }]);
+  });
+
+  test("the next daemon adopts the process, starts it again without a leader, and stops it", async () => {
+    const [{ serve, get, proxy, newDaemon, pids, root, authority }, { port }] = [
+      await startProxy(),
+      await startTask("a"),
+    ];
+    expect(await proxy.recall()).toBeUndefined();
+    const certificates = [{ id: "a", pem: authority().bundle(["a.test"]) }];
+    await serve([site("a.test", [route(port)], { certificateId: "a" })], { certificates });
+    await get("a.test");
+    const [pid = 0] = await pids();
+    if (process.geteuid?.() === 0) {
+      await expect.poll(() => readFileSync(`/proc/${pid}/status`, "utf8")).toMatch(/^Uid:(\t65534){4}$/m);
+      expect(readdirSync(`/proc/${pid}/root`)).toEqual([]);
+    }
+    proxy.watch(() => {}, AbortSignal.abort());
+
+    const [next, ended] = [newDaemon(), deferred()];
+    next.watch(ended.resolve, never);
+    const set = (await next.recall()) ?? noSites;
+    await next.serve(set, never);
+    expect([await pids(), await next.takeRequests()]).toEqual([[pid], []]);
+    process.kill(pid, "SIGKILL");
+    await ended.promise;
+    await next.serve(set, never);
+    expect((await get("a.test", "/", { sni: "a.test" })).body).toBe("a");
+    await next.stop();
+    expect([await pids(), existsSync(root)]).toEqual([[], false]);
+  });
+
+  test("a port that another program holds is a fault, and the earlier sites stay", async () => {
+    const [{ serve, get, httpsPort }, { port }] = [await startProxy(), await startTask("a")];
+    await serve([site("a.test", [route(port)])]);
+    const other = createServer();
+    await listen(other, httpsPort);
+    const sites = [site("a.test", [route(port, { isPlain: false })])];
+    await expect(serve(sites)).rejects.toThrow(`another program holds port ${httpsPort}: stop`);
+    expect((await get("a.test")).body).toBe("a");
+    await once(other.close(), "close");
+    await serve(sites);
+    expect((await get("a.test")).status).toBe(308);
+  });
+
+  test("after a change, no new connection gets the old routes, also if the old process is slow to stop", async () => {
+    const [{ serve, get }, { port }] = [await startProxy(), await startTask("a")];
+    await serve([site("old.test", [route(port)])]);
+    const kill = process.kill.bind(process);
+    let isSignalled = false;
+    const slowKill = vi.spyOn(process, "kill").mockImplementationOnce((pid, name) => {
+      setTimeout(() => (isSignalled = kill(pid, name)), 300);
+      return true;
+    });
+    onTestFinished(() => slowKill.mockRestore());
+    await serve([site("new.test", [route(port)])]);
+    expect(isSignalled).toBe(true);
+    const answers = await Promise.all(Array.from({ length: 20 }, () => get("new.test")));
+    expect(answers.map(({ status }) => status)).toEqual(Array(20).fill(200));
+  });
+
+  test("a missing program is a fault with its remedy", async () => {
+    const { serve } = await startProxy({ programFolders: [] });
+    await expect(serve([site("a.test", [])])).rejects.toThrow("haproxy is not installed: install it with");
+  });
+});

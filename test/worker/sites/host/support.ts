@@ -1,0 +1,95 @@
+// The real HAProxy on loopback, with servers of this process in place of the balancer.
+
+import { once } from "node:events";
+import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { createServer, type IncomingHttpHeaders, type RequestListener, request } from "node:http";
+import { request as requestTls } from "node:https";
+import { type AddressInfo, createServer as createTcpServer, type Server } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { text } from "node:stream/consumers";
+import { onTestFinished } from "vitest";
+import { silentLog } from "../../../../src/base/index.js";
+import type { ProxySite } from "../../../../src/gen/skep/v1/sites.js";
+import { Haproxy, type HaproxyOptions } from "../../../../src/worker/sites/host/haproxy.js";
+import { processesOf } from "../../../../src/worker/sites/host/program.js";
+import type { SiteSet } from "../../../../src/worker/sites/proxy.js";
+import { SiteAuthority } from "../../../support/site-certificates.js";
+
+export interface Answer {
+  readonly status: number;
+  readonly headers: IncomingHttpHeaders;
+  readonly body: string;
+}
+
+interface Question {
+  readonly headers?: Readonly<Record<string, string | string[]>>;
+  readonly sni?: string;
+  readonly from?: string;
+  readonly signal?: AbortSignal;
+}
+
+export async function startProxy(options: Partial<HaproxyOptions> = {}) {
+  const folder = mkdtempSync(join(tmpdir(), "skep-proxy-"));
+  const root = join(folder, "proxy");
+  const [httpPort = 0, httpsPort = 0] = await freePorts(2);
+  const open = async (): Promise<string> => {
+    mkdirSync(root, { recursive: true });
+    return root;
+  };
+  const addresses = { listen: ["127.0.0.1"], httpPort, httpsPort, balancer: "127.0.0.1", source: "127.0.0.1" };
+  const newDaemon = () => new Haproxy({ locate: async () => root, open, log: silentLog, addresses, ...options });
+  const proxy = newDaemon();
+  const pids = async () => [...(await processesOf(root)).keys()];
+  onTestFinished(async () => {
+    for (const pid of await pids()) process.kill(pid, "SIGKILL");
+    await proxy.stop();
+    rmSync(folder, { recursive: true });
+  });
+  let made: SiteAuthority | undefined;
+  const authority = () => (made ??= new SiteAuthority(folder));
+  const get = (host: string, path = "/", { headers, sni, from, signal }: Question = {}): Promise<Answer> =>
+    new Promise((resolve, reject) => {
+      const common = {
+        host: "127.0.0.1",
+        path,
+        headers: { host, ...headers },
+        agent: false,
+        localAddress: from,
+        signal,
+      };
+      const tls = sni && { port: httpsPort, servername: sni, ca: authority().root.certificate };
+      const sent = tls ? requestTls({ ...common, ...tls }) : request({ ...common, port: httpPort });
+      sent.on("error", reject).end();
+      sent.on("response", (answer) => {
+        text(answer).then((body) => resolve({ status: answer.statusCode ?? 0, headers: answer.headers, body }), reject);
+      });
+    });
+  const serve = (sites: readonly ProxySite[], more: Partial<SiteSet> = {}) =>
+    proxy.serve({ sites, certificates: [], ...more }, never);
+  return { proxy, newDaemon, root, httpPort, httpsPort, authority, get, serve, pids };
+}
+
+export const never = new AbortController().signal;
+
+/** By default it answers with its name, and returns the request's headers in the header `seen`. */
+export async function startTask(name: string, answer?: RequestListener, port = 0) {
+  const server = createServer(
+    answer ?? (({ headers }, response) => response.setHeader("seen", JSON.stringify(headers)).end(name)),
+  );
+  onTestFinished(() => server.closeAllConnections());
+  return { server, port: await listen(server, port) };
+}
+
+export async function listen(server: Server, port = 0): Promise<number> {
+  await once(server.listen(port, "127.0.0.1"), "listening");
+  onTestFinished(() => void server.close());
+  return (server.address() as AddressInfo).port;
+}
+
+export async function freePorts(count: number): Promise<readonly number[]> {
+  const servers = Array.from({ length: count }, () => createTcpServer());
+  const ports = await Promise.all(servers.map((server) => listen(server)));
+  await Promise.all(servers.map((server) => once(server.close(), "close")));
+  return ports;
+}
