@@ -7,9 +7,9 @@ import { connect, type Socket } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
 import { stackLabel } from "../src/docker/index.js";
 import { AccessRole } from "../src/gen/skep/v1/access.js";
+import { roleSocket } from "../test/api/access/role-socket.js";
 import { apiFixture, serviceBody, workerId } from "../test/api/fixture.js";
 import { simulateTasks } from "../test/api/puppet.js";
-import { roleSocket } from "../test/api/role-socket.js";
 import { median } from "./support/cluster.js";
 import { align } from "./support/report.js";
 

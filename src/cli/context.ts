@@ -1,6 +1,6 @@
 // Chooses the daemon for a command, also from Docker's contexts. It only reads the files that `docker context` writes.
 import { decodeLeniently, isRecord, messageOf, tryParseJson } from "../base/index.js";
-import { otherManagers, readAccessVariable } from "./access-file.js";
+import { otherManagers, readAccessVariable } from "./access.js";
 import { Client } from "./client.js";
 import { CliError, ConnectionError, ignoreCliError } from "./errors.js";
 import { failingOver } from "./fail-over.js";

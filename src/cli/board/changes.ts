@@ -6,7 +6,7 @@ import { type Client, segment } from "../client.js";
 import { plain } from "../colour.js";
 import type { CommandContext } from "../command.js";
 import { familiarImage } from "../commands/image.js";
-import { readHistory } from "../commands/job/history.js";
+import { readHistory } from "../commands/jobs/history.js";
 import { nodePlanLines } from "../commands/node/plan.js";
 import { planText } from "../commands/service/plan-text.js";
 import { parseReplicas, scaledMode } from "../commands/service/scale.js";

@@ -2,7 +2,7 @@
 
 import { plural } from "../../base/index.js";
 import type { Problem as Listed } from "../../docker/index.js";
-import { startText } from "../problem-text.js";
+import { startText } from "../problems.js";
 import type { Board } from "./board.js";
 import { nodeHealth, nodeProblem, type Problem, serviceHealth, serviceProblem, volumeProblem } from "./health.js";
 import { byName } from "./select.js";

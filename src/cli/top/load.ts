@@ -6,7 +6,7 @@ import type { Board } from "../board/board.js";
 import { prepareChange } from "../board/changes.js";
 import { followLog, type LogEntry } from "../board/log.js";
 import type { CommandContext } from "../command.js";
-import { historyText, readHistory } from "../commands/job/history.js";
+import { historyText, readHistory } from "../commands/jobs/history.js";
 import type { Loaded, Subject } from "./state.js";
 
 const historyEveryMs = 5_000;

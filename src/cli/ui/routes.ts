@@ -7,7 +7,7 @@ import { differences, type PayloadKind, type ServiceHistory, type UsageHistory }
 import { type Change, changeKinds, type PreparedChange, prepareChange } from "../board/changes.js";
 import type { BoardFeed } from "../board/feed.js";
 import type { CommandContext } from "../command.js";
-import { readHistory } from "../commands/job/history.js";
+import { readHistory } from "../commands/jobs/history.js";
 import { changedValues } from "../commands/service/change-lines.js";
 import { CliError, DaemonError } from "../errors.js";
 import { firstMessage, nextMessage, taskUsageOf } from "./board-messages.js";

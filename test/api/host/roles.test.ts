@@ -10,8 +10,8 @@ import type { Route } from "../../../src/api/route.js";
 import { routes } from "../../../src/api/routes/index.js";
 import { AccessRole } from "../../../src/gen/skep/v1/access.js";
 import type { Permission } from "../../../src/model/index.js";
+import { roleSocket } from "../access/role-socket.js";
 import { apiFixture, ask, type Fixture } from "../fixture.js";
-import { roleSocket } from "../role-socket.js";
 
 const deployerMay = ["view", "logs", "exec", "deploy"] as const;
 const roles: { name: string; role: AccessRole; stacks?: string[]; may: readonly Permission[] }[] = [

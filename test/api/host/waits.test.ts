@@ -3,8 +3,8 @@
 import { connect } from "node:net";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { AccessRole } from "../../../src/gen/skep/v1/access.js";
+import { roleSocket } from "../access/role-socket.js";
 import { apiFixture, ask, type Fixture } from "../fixture.js";
-import { roleSocket } from "../role-socket.js";
 
 const waits = { idleMs: 300, bodyMs: 300 };
 let fixture: Fixture;

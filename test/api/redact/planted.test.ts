@@ -10,8 +10,8 @@ import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { routes } from "../../../src/api/routes/index.js";
 import { AccessRole } from "../../../src/gen/skep/v1/access.js";
 import { hiddenValue } from "../../../src/model/index.js";
+import { roleSocket } from "../access/role-socket.js";
 import { apiFixture, ask, type Fixture } from "../fixture.js";
-import { roleSocket } from "../role-socket.js";
 import { plantedEngine } from "./planted-engine.js";
 import { names, plant, taskId } from "./planted-swarm.js";
 

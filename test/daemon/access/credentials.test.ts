@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { type ConnectionOptions, connect } from "node:tls";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from "vitest";
-import { readAccessVariable } from "../../../src/cli/access-file.js";
+import { readAccessVariable } from "../../../src/cli/access.js";
 import { createSecretFile, exists, openFile, writeSecretFile } from "../../../src/cli/host/files.js";
 import { httpTransport } from "../../../src/cli/host/transport.js";
 import { runCli } from "../../../src/cli/index.js";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { parseAt } from "../../../src/cli/commands/backup/snapshot-flags.js";
+import { parseAt } from "../../../src/cli/commands/backups/snapshot-flags.js";
 import { CliError } from "../../../src/cli/errors.js";
 import { type BackupSnapshot, chooseSnapshot, type SnapshotChoice } from "../../../src/model/index.js";
 import { SeededRandom } from "../../../src/sim/random.js";

@@ -2,7 +2,7 @@
 import { messageOf, parseDuration } from "../../../base/index.js";
 import type { CreatedCredential } from "../../../docker/index.js";
 import { grantKinds, rootGrants } from "../../../model/index.js";
-import { encodeAccessFile } from "../../access-file.js";
+import { encodeAccessFile } from "../../access.js";
 import { type CommandContext, oneArgument, verb } from "../../command.js";
 import { CliError, needsNewerManagers } from "../../errors.js";
 import { list, oneOf, text, toggle } from "../../flags/basic.js";

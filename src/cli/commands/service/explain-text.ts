@@ -12,7 +12,7 @@ import type {
   UpdateExplanation,
 } from "../../../docker/index.js";
 import type { Paint } from "../../colour.js";
-import { problemLine } from "../../problem-text.js";
+import { problemLine } from "../../problems.js";
 import { humanDuration, parseTimeMs } from "../../words.js";
 import { networkWarningLine } from "../node/warnings.js";
 import { dataLines } from "./data-text.js";

@@ -10,7 +10,7 @@ import { listenAddress } from "../../flags/swarm.js";
 import { withSlowNotice } from "../../slow-notice.js";
 import { fileErrorText, fileFailure, readTextFile } from "../../text-file.js";
 import type { World } from "../../world.js";
-import { snapshotFlags, snapshotQuery } from "../backup/snapshot-flags.js";
+import { snapshotFlags, snapshotQuery } from "../backups/snapshot-flags.js";
 import { readKey } from "../swarm/unlock.js";
 import { readKeyFile, readOrMakeKeyFile } from "./key-file.js";
 import { isBackupTarget, nextStepsText, prepareRestoreFromTarget } from "./restore-from-target.js";

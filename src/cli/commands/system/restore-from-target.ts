@@ -7,8 +7,8 @@ import type { CommandContext } from "../../command.js";
 import { CliError, hasCode } from "../../errors.js";
 import { withSlowNotice } from "../../slow-notice.js";
 import type { World } from "../../world.js";
-import { readRecoveryKey, readTargetEnv } from "../backup/keys.js";
-import { snapshotText } from "../backup/snapshot-flags.js";
+import { readRecoveryKey, readTargetEnv } from "../backups/keys.js";
+import { snapshotText } from "../backups/snapshot-flags.js";
 
 const namesMax = 5;
 

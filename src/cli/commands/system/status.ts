@@ -11,7 +11,7 @@ import type {
 } from "../../../docker/index.js";
 import { noArguments, verb } from "../../command.js";
 import { inspectFormat } from "../../flags/shared.js";
-import { problemLine, repeatsProblem } from "../../problem-text.js";
+import { problemLine, repeatsProblem } from "../../problems.js";
 import { humanDuration, parseTimeMs, shortId } from "../../words.js";
 import { renderOne } from "../render-one.js";
 

@@ -1,7 +1,7 @@
 // Shows the leader's list of problems as findings.
 import { plural } from "../../../base/index.js";
 import type { Problem, SystemStatus } from "../../../docker/index.js";
-import { remedyText } from "../../problem-text.js";
+import { remedyText } from "../../problems.js";
 import { type Finding, failure, warning } from "../finding.js";
 
 /** A node's problem has that node as its host. The others have the manager that was asked. */

@@ -1,7 +1,7 @@
 // The rules for what the daemons know: the state of a node, and the managers' view of all nodes.
 import { plural } from "../../../base/index.js";
 import { managerErrorOf, type Node, type Problem, type SystemStatus } from "../../../docker/index.js";
-import { repeatsProblem } from "../../problem-text.js";
+import { repeatsProblem } from "../../problems.js";
 import { type Host, hasFailed, type SkepFacts } from "../facts.js";
 import { type Finding, failure, ok, orOk, type Verdict, warning } from "../finding.js";
 import { adminSocketVerdict } from "./admin-sockets.js";

@@ -2,7 +2,7 @@
 
 import type { JobHistory, JobRun, ServiceOverview } from "../../../../docker/index.js";
 import type { Health } from "../../../board/board.js";
-import { repeatsText } from "../../../commands/job/attempts-text.js";
+import { repeatsText } from "../../../commands/jobs/attempts-text.js";
 import { capitalize, humanDuration, parseTimeMs } from "../../../words.js";
 import { ago } from "../format.js";
 import { useFetch } from "../server.js";

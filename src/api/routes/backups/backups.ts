@@ -1,0 +1,153 @@
+// /skep/v1/backups: the target, the list and the runs of the scheduled backups. Docker has no such calls.
+
+import { atMost, childController, messageOf, wallTime } from "../../../base/index.js";
+import {
+  type BackupList,
+  type BackupRequests,
+  type BackupSetupLine,
+  type BackupStatus,
+  type BackupTargetUse,
+  timeText,
+  type UnsavedData,
+} from "../../../docker/index.js";
+import { nameKey, volumeUsers } from "../../../manager/control/index.js";
+import {
+  checkedRecoveryKey,
+  hiddenValue,
+  nodeName,
+  parseBackupTarget,
+  parseCopyName,
+  type ScheduledBackups,
+  type SetupRequest,
+  type SetupStep,
+  type TargetProbe,
+} from "../../../model/index.js";
+import { backsUpVolumes } from "../../access/deployer-rules.js";
+import type { LeaderCall } from "../../call.js";
+import { readBody } from "../../decode/body.js";
+import { type ApiResponse, bytesOf, done, jsonText } from "../../http.js";
+import { seesHost, seesService } from "../../redact/sight.js";
+import { atLeader, type Route, streamAtLeader } from "../../route.js";
+import { invalid } from "../../texts.js";
+import { whileLeading } from "../../to-leader.js";
+
+export const scheduledBackupRoutes: readonly Route[] = [
+  atLeader("GET", "/skep/v1/backups", ["read", "backups", "view"], list),
+  streamAtLeader("POST", "/skep/v1/backups/init", ["set-up", "backups", "admin"], setUp),
+  atLeader("POST", "/skep/v1/backups/off", ["turn-off", "backups", "admin"], turnOff),
+  atLeader("POST", "/skep/v1/backups/run", ["run-job", "backups", "deploy", backsUpVolumes], run),
+];
+
+/** @limit Backups: a node's time to list its volumes for `backup ls` */
+const listTimeoutMs = 3_000;
+const stepRepeatMs = 500;
+
+async function list(call: LeaderCall): Promise<ApiResponse> {
+  const { control, query, rights, shared } = call;
+  const names = query.get("names") === "" ? undefined : query.get("names").split(",");
+  const insight = await shared.modules.insight();
+  const homeless = names ? [] : await volumesWithoutService(call);
+  const { Target, Backups, Unsaved, ...rest } = insight.backups(control.view, shared.modules.clock.now(), names);
+  const answer: BackupList = {
+    ...rest,
+    ...(Target !== undefined && seesHost(rights) && { Target }),
+    Backups: Backups.map((status) => asSeenBy(call, withProgress(call, status))),
+    ...(Unsaved && { Unsaved: [...Unsaved, ...homeless] }),
+  };
+  return jsonText(JSON.stringify(answer));
+}
+
+function withProgress({ shared }: LeaderCall, status: BackupStatus): BackupStatus {
+  const progress = shared.modules.node.backups?.()?.progressOf(status.Name);
+  if (progress === undefined) return status;
+  return {
+    ...status,
+    Progress: { Step: progress.step, DoneBytes: progress.doneBytes, TotalBytes: progress.totalBytes },
+  };
+}
+
+/** The error of a run may quote the service's dump. The other errors are about the target alone. */
+function asSeenBy({ rights, control: { view } }: LeaderCall, status: BackupStatus): BackupStatus {
+  if (seesHost(rights)) return status;
+  const [service] = view.table("service").by("name", nameKey(status.Service ?? ""));
+  return {
+    ...status,
+    ...(status.Error && !(service && seesService(rights, view, service)) && { Error: hiddenValue }),
+    ...(status.CheckError && { CheckError: hiddenValue }),
+    ...(status.CleanupError && { CleanupError: hiddenValue }),
+  };
+}
+
+/** Only the nodes know the volumes of plain containers. */
+async function volumesWithoutService({ control: { view }, shared }: LeaderCall): Promise<readonly UnsavedData[]> {
+  const answers = (await shared.modules.node.volumes()?.list({ withinMs: listTimeoutMs })) ?? [];
+  const users = volumeUsers(view);
+  return answers.flatMap(({ node, copies = [] }) =>
+    copies
+      .filter(({ name }) => !users.has(name) && !view.table("volume").get(name) && !parseCopyName(name))
+      .map(({ name }) => ({
+        Name: name,
+        Services: [],
+        Reason: `it has no home: no service uses it on ${nodeName(node)}`,
+      })),
+  );
+}
+
+function setUp(call: LeaderCall): ApiResponse {
+  const { request, query, shared } = call;
+  const body = readBody(request, "BackupSetup");
+  const asked: SetupRequest = {
+    target: parseBackupTarget(body.text("Target"), body.textMap("Env")),
+    recoveryKey: body.text("RecoveryKey") === "" ? undefined : checkedRecoveryKey(body.text("RecoveryKey")),
+    takesOver: body.flag("TakeOver"),
+  };
+  const [backups, isTrial] = [requireBackups(call), query.flag("dryRun")];
+  async function* lines(): AsyncGenerator<Uint8Array, void, void> {
+    const lifetime = childController(request.closed());
+    let step: SetupStep = "opening";
+    const onStep = (next: SetupStep): void => {
+      step = next;
+    };
+    const work = isTrial
+      ? backups.probe(asked, lifetime.signal).then(encodeUse)
+      : backups.setUp(asked, onStep, lifetime.signal).then(() => ({}));
+    const outcome = work.then(
+      (Result): BackupSetupLine => ({ Result }),
+      (error: unknown): BackupSetupLine => ({ Error: messageOf(error) }),
+    );
+    try {
+      for (let line: BackupSetupLine = { Step: step }; ; ) {
+        yield bytesOf(`${JSON.stringify(line)}\n`);
+        if (!("Step" in line)) return;
+        line = (await atMost(shared.modules.clock, stepRepeatMs, outcome)) ?? { Step: step };
+      }
+    } finally {
+      lifetime.abort();
+    }
+  }
+  const headers = { "Content-Type": "application/x-ndjson" };
+  return { status: 200, headers, body: { kind: "stream", stream: lines() }, logFields: isTrial ? [] : [{}] };
+}
+
+function encodeUse({ use, hasKey, lastWrite }: TargetProbe): BackupTargetUse {
+  const LastWrite = lastWrite && { At: timeText(wallTime(lastWrite.timeMs)), Hostname: lastWrite.hostname };
+  return { Use: use, HasKey: hasKey, ...(LastWrite && { LastWrite }) };
+}
+
+async function turnOff(call: LeaderCall): Promise<ApiResponse> {
+  await requireBackups(call).turnOff(call.request.id);
+  return done();
+}
+
+async function run(call: LeaderCall): Promise<ApiResponse> {
+  const body = readBody(call.request, "BackupRunRequest");
+  const request = { volumes: body.texts("Volumes"), confirms: body.flag("Accept"), checks: body.flag("Check") };
+  if (request.confirms && request.volumes.length === 0) throw invalid("--accept needs the names of the volumes");
+  const numbers = await requireBackups(call).request(call.request.id, request);
+  const answer: BackupRequests = [...numbers].map(([Name, number]) => ({ Name, Number: number }));
+  return { ...jsonText(JSON.stringify(answer)), logFields: [{ name: request.volumes.join(", ") || undefined }] };
+}
+
+function requireBackups({ shared }: LeaderCall): ScheduledBackups {
+  return whileLeading(shared.modules.node.backups?.());
+}

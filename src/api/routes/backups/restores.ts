@@ -1,0 +1,71 @@
+// /skep/v1/backups/{name}/… and /skep/v1/lost-volumes: reads the backup target, and restores volumes from it. The
+// target may be slow, so each answer is a stream of frames. Docker has no such calls.
+
+import { findNode } from "../../../manager/control/index.js";
+import { isVolumeName, parseCopyName, type SnapshotRestoreRequest, stateId } from "../../../model/index.js";
+import { archiveAnswer, encodeArchiveResult } from "../../archive-answer.js";
+import type { LeaderCall } from "../../call.js";
+import { printable } from "../../decode/body.js";
+import { decodeSnapshotChoice } from "../../decode/snapshot-choice.js";
+import type { ApiResponse } from "../../http.js";
+import type { BackupRestores } from "../../modules.js";
+import { type Route, streamAtLeader } from "../../route.js";
+import { invalid } from "../../texts.js";
+import { whileLeading } from "../../to-leader.js";
+
+export const backupRestoreRoutes: readonly Route[] = [
+  streamAtLeader("GET", "/skep/v1/backups/{id}/snapshots", ["read", "volume", "admin"], snapshots),
+  streamAtLeader("POST", "/skep/v1/backups/{id}/plan", ["plan", "volume", "admin"], plan),
+  streamAtLeader("POST", "/skep/v1/backups/{id}/restore", ["restore", "volume", "admin"], restore),
+  streamAtLeader("POST", "/skep/v1/backups/{id}/dump", ["reveal", "volume", "admin"], dump),
+  streamAtLeader("GET", "/skep/v1/lost-volumes", ["read", "volume", "admin"], lostVolumes),
+];
+
+function snapshots(call: LeaderCall): ApiResponse {
+  const id = call.id === stateId ? stateId : checkedName(call.id);
+  return archiveAnswer(call, restoresOf(call).snapshots(id, call.request.closed()));
+}
+
+function plan(call: LeaderCall): ApiResponse {
+  return archiveAnswer(call, restoresOf(call).plan(decodeRequest(call), call.request.closed()));
+}
+
+function restore(call: LeaderCall): ApiResponse {
+  const events = restoresOf(call).restore(decodeRequest(call), call.request.closed());
+  return archiveAnswer(call, events, (result) => encodeArchiveResult(result, call));
+}
+
+function dump(call: LeaderCall): ApiResponse {
+  const { id, query, request } = call;
+  return archiveAnswer(call, restoresOf(call).dump(checkedName(id), decodeSnapshotChoice(query), request.closed()));
+}
+
+function lostVolumes(call: LeaderCall): ApiResponse {
+  return archiveAnswer(call, restoresOf(call).lostVolumes(call.query.flag("wait"), call.request.closed()));
+}
+
+function decodeRequest({ id, query, control }: LeaderCall): SnapshotRestoreRequest {
+  const [as, node, isOnlyIfLost] = [query.get("as"), query.get("node"), query.flag("ifLost")];
+  if (as !== "" && isOnlyIfLost) throw invalid("as and ifLost exclude each other");
+  if (as === id) throw invalid(`the name of --as must differ from ${printable(id)}`);
+  return {
+    volume: checkedName(id),
+    choice: decodeSnapshotChoice(query),
+    ...(as !== "" && { as: checkedName(as) }),
+    ...(node !== "" && { nodeId: findNode(control.view, node).id }),
+    isHomeOff: query.flag("homeIsOff"),
+    mayReplace: query.flag("replace"),
+    isOnlyIfLost,
+  };
+}
+
+function checkedName(name: string): string {
+  if (parseCopyName(name)) throw invalid(`${printable(name)} is a name for Skep's own copies`);
+  if (isVolumeName(name)) return name;
+  const rule = "at most 200 of the characters [a-zA-Z0-9][a-zA-Z0-9_.-]";
+  throw invalid(`invalid volume name ${JSON.stringify(printable(name))}: use ${rule}`);
+}
+
+function restoresOf({ shared }: LeaderCall): BackupRestores {
+  return whileLeading(shared.modules.node.backupRestores?.());
+}

@@ -1,0 +1,64 @@
+// /skep/v1/volumes/{name}/move: moves a volume to another node. Docker has no such calls.
+
+import { type MoveStarted, type MoveStatus, toJson } from "../../../docker/index.js";
+import { MovePhase, type VolumeMove } from "../../../gen/skep/v1/volume.js";
+import { findNode } from "../../../manager/control/index.js";
+import { nodeName, type VolumeMoves } from "../../../model/index.js";
+import { movesVolume } from "../../access/deployer-rules.js";
+import { type LeaderCall } from "../../call.js";
+import { type ApiResponse, jsonText } from "../../http.js";
+import { atLeader, type Route } from "../../route.js";
+import { invalid } from "../../texts.js";
+import { whileLeading } from "../../to-leader.js";
+
+export const volumeMoveRoutes: readonly Route[] = [
+  atLeader("POST", "/skep/v1/volumes/{id}/move", ["move", "volume", "deploy", movesVolume], begin),
+  atLeader("GET", "/skep/v1/volumes/{id}/move", ["read", "volume", "view"], status),
+  atLeader("POST", "/skep/v1/volumes/{id}/move/cancel", ["cancel-move", "volume", "deploy", movesVolume], cancel),
+];
+
+async function begin(call: LeaderCall): Promise<ApiResponse> {
+  const { control, id, query, request } = call;
+  if (query.get("node") === "") throw invalid("node is required: name the volume's next home");
+  const node = findNode(control.view, query.get("node"));
+  const moveId = await requireMoves(call).begin(request.id, id, node.id);
+  const together = moveId === "" ? [] : [...control.view.table("volume").by("move", moveId)].map((row) => row.id);
+  const begun: MoveStarted = {
+    ID: moveId,
+    NodeID: node.id,
+    Hostname: nodeName(node),
+    Volumes: [...new Set([id, ...together])],
+  };
+  return { ...jsonText(toJson(begun)), logFields: moveId === "" ? [] : [{ name: id, to: begun.Hostname }] };
+}
+
+function status(call: LeaderCall): ApiResponse {
+  const moves = requireMoves(call);
+  const { volume, services } = moves.describe(call.id);
+  const { home, move, arrival, failure } = volume;
+  const { doneBytes = 0, totalBytes = 0 } = (move && moves.progressOf(move.id)) ?? {};
+  const ID = move?.undoes?.id ?? move?.id ?? arrival?.move?.id;
+  const answer: MoveStatus = {
+    NodeID: home,
+    ...(ID !== undefined && { Move: { ID, Phase: phaseOf(move), DoneBytes: doneBytes, TotalBytes: totalBytes } }),
+    ...(failure && { Failure: { ID: failure.id, Message: failure.message } }),
+    Services: services.map(({ id, name }) => ({ ID: id, Name: name })),
+  };
+  return jsonText(toJson(answer));
+}
+
+/** A move lasts until its tasks have started, or its data has returned. */
+function phaseOf(move: VolumeMove | undefined): NonNullable<MoveStatus["Move"]>["Phase"] {
+  if (move === undefined) return "starting";
+  if (move.undoes) return "returning";
+  return move.phase === MovePhase.SWITCHING ? "switching" : "copying";
+}
+
+async function cancel(call: LeaderCall): Promise<ApiResponse> {
+  await requireMoves(call).cancel(call.request.id, call.id);
+  return { ...jsonText("{}"), logFields: [{ name: call.id }] };
+}
+
+function requireMoves({ shared }: LeaderCall): VolumeMoves {
+  return whileLeading(shared.modules.node.moves());
+}

@@ -1,0 +1,144 @@
+// /skep/v1/volumes: the volumes of all nodes. Docker has no such calls.
+
+import { SwarmError } from "../../../base/index.js";
+import {
+  encodeVolumeRecord,
+  type SwarmVolume,
+  type SwarmVolumeCopy,
+  type SwarmVolumeList,
+  type VolumeRemoval,
+  withNestedProblems,
+} from "../../../docker/index.js";
+import { Deployer, findNode, nestedVolumes, requireForgettable, volumeUsers } from "../../../manager/control/index.js";
+import { stackIn } from "../../../model/index.js";
+import { changesVolume, filteredByHandler } from "../../access/deployer-rules.js";
+import { isDeployer, permits } from "../../access/permits.js";
+import { type LeaderCall } from "../../call.js";
+import { printable, readBody } from "../../decode/body.js";
+import { Filters } from "../../filters.js";
+import { type ApiResponse, done, jsonText } from "../../http.js";
+import { atLeader, type Route } from "../../route.js";
+import { volumeFilter, volumeFilterKeys } from "../../volumes/filters.js";
+import { removeCopies, survey } from "../../volumes/nodes.js";
+import { copiesToPrune, copiesToRemove } from "../../volumes/removable.js";
+
+export const swarmVolumeRoutes: readonly Route[] = [
+  atLeader("GET", "/skep/v1/volumes", ["read", "volume", "view"], list),
+  atLeader("GET", "/skep/v1/volume-records", ["read", "volume", "view"], records),
+  atLeader("POST", "/skep/v1/volumes/prune", ["remove-copies", "volume", "deploy", filteredByHandler], prune),
+  atLeader("GET", "/skep/v1/volumes/{id}", ["read", "volume", "view"], inspect),
+  atLeader("DELETE", "/skep/v1/volumes/{id}", ["remove-copies", "volume", "deploy", changesVolume], remove),
+  atLeader("POST", "/skep/v1/volumes/{id}/forget", ["forget", "volume", "deploy", changesVolume], forget),
+  atLeader("POST", "/skep/v1/volumes/{id}/dismiss", ["dismiss", "volume", "deploy", changesVolume], dismiss),
+];
+
+async function list(call: LeaderCall): Promise<ApiResponse> {
+  const filters = Filters.parse(call.query.get("filters"), volumeFilterKeys);
+  const keep = volumeFilter(call.control.view, filters);
+  const { Volumes, Warnings } = await survey(call, { measure: call.query.flag("size") });
+  return json({ Volumes: keep(Volumes), Warnings } satisfies SwarmVolumeList);
+}
+
+/** Asks no node, so it answers at once. */
+function records({ control: { view } }: LeaderCall): ApiResponse {
+  const users = volumeUsers(view);
+  const nested = nestedVolumes(view);
+  const namesOf = (id: string) => (users.get(id) ?? []).map(({ service }) => service.name).sort();
+  return json(
+    [...view.table("volume").all()].map((row) =>
+      withNestedProblems(encodeVolumeRecord(row, namesOf(row.id), view), nested),
+    ),
+  );
+}
+
+async function inspect(call: LeaderCall): Promise<ApiResponse> {
+  const { volume, warnings } = await find(call);
+  if (volume === undefined) throw notFound(call.id, warnings);
+  const names = [volume.Name, ...volume.Copies.map(({ Name }) => Name)];
+  const { Volumes } = await survey(call, { names, measure: true });
+  return json(Volumes.find(({ Name }) => Name === volume.Name) ?? volume);
+}
+
+async function remove(call: LeaderCall): Promise<ApiResponse> {
+  const { id: name, query, control } = call;
+  const [node, force] = [query.get("node"), query.flag("force")];
+  const nodeId = node === "" ? "" : findNode(control.view, node).id;
+  const { volume, warnings } = await find(call);
+  const copies = volume ? copiesToRemove(volume, { name, nodeId, force }) : [];
+  if (volume && isDeployer(call.rights)) requireOwnCopies(new Deployer(control.view, call.rights), volume);
+  if (copies.length === 0) {
+    // A forgotten volume may have a row without any copy.
+    const hasRow = nodeId === "" && control.view.table("volume").get(name) !== undefined;
+    if (hasRow) await control.volumeRecords.dropCopies([{ name, nodeId }]);
+    else if (!force) throw notFound(nodeId === "" ? name : `${name} on ${node}`, warnings);
+  }
+  const report = await removeCopies(call, copies);
+  return removal({ ...report, Warnings: [...(nodeId === "" ? warnings : []), ...report.Warnings] });
+}
+
+/** The body's `Copies` limits the prune to the copies that a user has confirmed. */
+async function prune(call: LeaderCall): Promise<ApiResponse> {
+  const { query, request, control } = call;
+  const [all, isDryRun] = [query.flag("all"), query.flag("dryRun")];
+  const keep = volumeFilter(control.view, Filters.parse(query.get("filters"), volumeFilterKeys));
+  const body = readBody(request, "VolumePrune");
+  const confirmed = new Set(body.objects("Copies").map((copy) => `${copy.text("NodeID")} ${copy.text("Name")}`));
+  const { Volumes, Warnings } = await survey(call, { measure: true });
+  const matching = new Set(keep(Volumes.filter(permits(call, requireOwnCopies))).flatMap(({ Copies }) => Copies));
+  const isWanted = (copy: SwarmVolumeCopy): boolean =>
+    matching.has(copy) && (!body.has("Copies") || confirmed.has(`${copy.Node.ID} ${copy.Name}`));
+  const judged = Volumes.filter(({ Copies }) => Copies.some(isWanted)).map((volume) => copiesToPrune(volume, all));
+  const copies = judged.flatMap(({ copies }) => copies).filter(isWanted);
+  const report = isDryRun ? { Removed: copies, Errors: [] } : await removeCopies(call, copies);
+  return removal({ ...report, Warnings: [...Warnings, ...judged.flatMap(({ kept }) => kept)] }, isDryRun);
+}
+
+/** A copy's label says which stack made it, also after that stack was removed. */
+function requireOwnCopies(deployer: Deployer, { Name, Copies }: SwarmVolume): void {
+  deployer.requireVolume(Name);
+  for (const stack of Copies.flatMap(({ Labels }) => stackIn(Labels) ?? []))
+    deployer.requireStack(`volume ${Name}`, stack);
+}
+
+function removal(report: VolumeRemoval, isDryRun = false): ApiResponse {
+  const logFields = isDryRun ? [] : report.Removed.map(({ Name, Node }) => ({ name: Name, node: Node.Hostname }));
+  return { ...json(report), logFields };
+}
+
+/** Answers with the record from before the change. */
+async function forget({ id: name, query, control, request }: LeaderCall): Promise<ApiResponse> {
+  const { view } = control;
+  const options = { force: query.flag("force"), home: query.get("home") };
+  const row = requireForgettable(view, name, options);
+  const services = (volumeUsers(view).get(name) ?? []).map(({ service }) => service.name).sort();
+  const before = encodeVolumeRecord(row, services, view);
+  if (query.flag("dryRun") || before.Home === undefined) return { ...json(before), logFields: [] };
+  await control.volumeRecords.forget(request.id, name, options);
+  return { ...json(before), logFields: [{ name, node: before.Home.Hostname }] };
+}
+
+async function dismiss(call: LeaderCall): Promise<ApiResponse> {
+  await call.control.volumeRecords.dismiss(call.request.id, call.id);
+  return { ...done(), logFields: [{ name: call.id }] };
+}
+
+/** The path names a volume, or one of its set-aside copies. */
+async function find(call: LeaderCall): Promise<{ volume: SwarmVolume | undefined; warnings: readonly string[] }> {
+  const has = ({ Name, Copies }: SwarmVolume): boolean =>
+    Name === call.id || Copies.some(({ Name }) => Name === call.id);
+  // Only a question by name finds an anonymous volume, and reaches a node with too many volumes.
+  const [all, named] = await Promise.all([
+    survey(call, { measure: false }),
+    survey(call, { names: [call.id], measure: false }),
+  ]);
+  const best = named.Warnings.length < all.Warnings.length || !all.Volumes.some(has) ? named : all;
+  return { volume: best.Volumes.find(has), warnings: best.Warnings };
+}
+
+function notFound(name: string, notes: readonly string[]): SwarmError {
+  return new SwarmError("NotFound", [`get ${printable(name)}: no such volume`, ...notes].join("; "));
+}
+
+function json(value: object): ApiResponse {
+  return jsonText(JSON.stringify(value));
+}

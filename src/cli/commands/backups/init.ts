@@ -1,0 +1,142 @@
+// `skep backup init` and `skep backup off`
+//
+// The CLI makes the recovery key, and shows or saves it before the first repository has it. So no interruption leaves
+// backups whose key nobody has seen.
+
+import { messageOf } from "../../../base/index.js";
+import type { BackupList, BackupSetup, BackupSetupLine, BackupTargetUse } from "../../../docker/index.js";
+import { parseBackupTarget, recoveryKeyBytes, recoveryKeyText, type SetupStep } from "../../../model/index.js";
+import { splitLines } from "../../board/lines.js";
+import { type CommandContext, noArguments, oneArgument, verb } from "../../command.js";
+import { CliError, needsNewerManagers } from "../../errors.js";
+import { text, toggle } from "../../flags/basic.js";
+import { fileFailure } from "../../text-file.js";
+import type { World } from "../../world.js";
+import { confirm } from "../confirm.js";
+import { ByteProgress } from "../volumes/progress.js";
+import { readRecoveryKey, readTargetEnv } from "./keys.js";
+
+const yes = toggle("Do not prompt for confirmation", { short: "y" });
+
+const stepTexts: Readonly<Record<SetupStep, string>> = {
+  opening: "opening the target",
+  creating: "creating the repositories",
+  writing: "writing to the target",
+  reading: "reading from the target",
+};
+
+export const init = verb({
+  name: "init",
+  use: "[OPTIONS] TARGET",
+  about: "Back up the swarm's state and its volumes to a target, every night",
+  args: oneArgument,
+  flags: {
+    "env-file": text("File with the keys of the target", { offers: "files" }),
+    "recovery-key-file": text("File with the recovery key; a missing file gets a new key", { offers: "files" }),
+    yes,
+  },
+  async run({ flags, args: [address = ""], client, world }) {
+    const { env, recoveryKey: fromEnv } = await readTargetEnv(flags["env-file"], world);
+    const file = flags["recovery-key-file"];
+    const isFileMissing = file !== undefined && !(await world.exists(file));
+    const source = { file: isFileMissing ? undefined : file, fromEnv };
+    const base = { Target: checkedAddress(address, env), Env: env };
+    const bar = new ByteProgress(world.stderr);
+    const send = (more: Partial<BackupSetup>, dryRun: boolean) =>
+      setUp({ ...base, ...more }, dryRun, bar, { client, world });
+
+    let key = (source.file ?? fromEnv) === undefined ? undefined : await readRecoveryKey(source, world);
+    let found = await send(key === undefined ? {} : { RecoveryKey: key }, true);
+    if (isFileMissing && found.Use !== "empty")
+      throw new CliError(`${file} does not exist, and the target has repositories that need their own recovery key`);
+    if (found.Use === "locked") {
+      world.stderr.write("The target has repositories already, and needs their recovery key.\n");
+      key = await readRecoveryKey({}, world);
+      found = await send({ RecoveryKey: key }, true);
+    }
+    if (found.Use === "taken" && !flags.yes && !(await confirm(takeOverQuestion(found), world)))
+      throw new CliError("nothing was changed: confirm with --yes, or name another folder of the target");
+    const isNewKey = isFileMissing || (key === undefined && !found.HasKey);
+    if (isNewKey) key = await handOutKey(key, file, world);
+
+    await send({ ...(key && { RecoveryKey: key }), TakeOver: found.Use === "taken" }, false).catch((error: unknown) => {
+      throw isNewKey ? new CliError(`${messageOf(error)}\nKeep the recovery key: the next try may ask for it.`) : error;
+    });
+    world.stdout.write(
+      `Backups go to ${base.Target}${key === undefined ? ", with the same recovery key as before" : ""}.\n` +
+        "The first backup has begun. 'skep backup ls' shows it, and names the data that no backup holds.\n",
+    );
+  },
+});
+
+export const off = verb({
+  name: "off",
+  use: "[OPTIONS]",
+  about: "Make no more backups, and forget the target and its keys",
+  args: noArguments,
+  flags: { yes },
+  async run({ flags, client, world }) {
+    const { State } = await client
+      .get<BackupList>("/skep/v1/backups", { query: { names: "-" } })
+      .catch(needsNewerManagers("backup off"));
+    const question =
+      "WARNING! The swarm makes no more backups, and forgets the recovery key. The backups stay in the target,\n" +
+      "and only your own copy of that key opens them.\nAre you sure you want to continue?";
+    if (State !== "off" && !flags.yes && !(await confirm(question, world))) throw new CliError("the backups stay on");
+    await client.post("/skep/v1/backups/off");
+    world.stdout.write("Backups are off.\n");
+  },
+});
+
+function checkedAddress(address: string, env: Readonly<Record<string, string>>): string {
+  try {
+    return parseBackupTarget(address, env).url;
+  } catch (error) {
+    throw new CliError(messageOf(error));
+  }
+}
+
+function takeOverQuestion({ LastWrite }: Partial<BackupTargetUse>): string {
+  const when = LastWrite ? `, last saved by ${LastWrite.Hostname} at ${LastWrite.At.slice(0, 19)}Z` : "";
+  return (
+    `WARNING! The target has the backups of a swarm${when}.\n` +
+    "If that swarm still runs, it stops making backups. Its backups stay, but 'skep system restore' takes this swarm's state from now on.\n" +
+    "Are you sure you want to continue?"
+  );
+}
+
+async function handOutKey(given: string | undefined, file: string | undefined, world: World): Promise<string> {
+  const key = given ?? recoveryKeyText(crypto.getRandomValues(new Uint8Array(recoveryKeyBytes)));
+  const advice = "Keep it outside the swarm. Without it, nobody can read the backups after the swarm is lost.";
+  if (file === undefined)
+    world.stdout.write(`This is the recovery key. It is shown only once:\n\n    ${key}\n\n${advice}\n`);
+  else {
+    await world.createSecretFile(file, Buffer.from(`${key}\n`)).catch(fileFailure(file));
+    world.stdout.write(`The recovery key is in ${file}.\n${advice}\n`);
+  }
+  await world.stdout.drained?.();
+  return key;
+}
+
+async function setUp(
+  body: BackupSetup,
+  dryRun: boolean,
+  bar: ByteProgress,
+  { client }: CommandContext,
+): Promise<Partial<BackupTargetUse>> {
+  const answer = await client
+    .stream("/skep/v1/backups/init", { body, query: { dryRun } }, "POST")
+    .catch(needsNewerManagers("backup init"));
+  try {
+    for await (const texts of splitLines(answer.body)) {
+      for (const line of texts.map((each) => JSON.parse(each) as BackupSetupLine)) {
+        if ("Result" in line) return line.Result;
+        if ("Error" in line) throw new CliError(line.Error);
+        bar.show(stepTexts[line.Step] ?? line.Step, 0, 0);
+      }
+    }
+  } catch (error) {
+    if (error instanceof CliError) throw error;
+  }
+  throw new CliError("the connection was lost: 'skep backup ls' shows whether the target is set");
+}

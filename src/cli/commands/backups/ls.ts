@@ -1,0 +1,84 @@
+// `skep backup ls`
+import type { BackupList, BackupStatus } from "../../../docker/index.js";
+import { noArguments, verb } from "../../command.js";
+import { needsNewerManagers } from "../../errors.js";
+import { toggle } from "../../flags/basic.js";
+import { listFormat } from "../../flags/shared.js";
+import { type Listing, renderListing } from "../../format.js";
+import { alignTable } from "../../table.js";
+import { humanDuration, parseTimeMs } from "../../words.js";
+import { humanSize } from "../volumes/words.js";
+import { errorsOf, pauseText } from "./words.js";
+
+export const ls = verb({
+  name: "ls",
+  aliases: ["list"],
+  use: "[OPTIONS]",
+  about: "List the last backups, and the data that no backup holds",
+  args: noArguments,
+  flags: { format: listFormat, quiet: toggle("Only display names", { short: "q" }) },
+  async run({ flags: { format, quiet = false }, client, world }) {
+    const list = await client.get<BackupList>("/skep/v1/backups").catch(needsNewerManagers("backup ls"));
+    world.stdout.write(renderListing(listing(parseTimeMs(list.At)), list.Backups, { format, quiet }));
+    // A script reads only the rows, and its user still sees the rest.
+    const isForPeople = !quiet && (format === undefined || format === "table");
+    (isForPeople ? world.stdout : world.stderr).write(remarksOn(list, isForPeople));
+  },
+});
+
+function remarksOn({ State, Target, Backups, Unsaved = [] }: BackupList, isForPeople: boolean): string {
+  if (State === "off") return "\nThe swarm makes no backups. 'skep backup init TARGET' turns them on.\n";
+  const errors = Backups.flatMap((status) => errorsOf(status).map((text) => `${status.Name}: ${text}`));
+  const rows = Unsaved.map(({ Name, Services, Reason }) => [Name, Services.join(","), Reason].join("\t"));
+  const suspended = "The backups are suspended: the swarm was restored, or another swarm has taken the target over.";
+  return [
+    State === "suspended" ? `${suspended}\n'skep backup init ${Target ?? "TARGET"}' resumes them.` : "",
+    errors.join("\n"),
+    rows.length > 0 ? alignTable(["NOT BACKED UP\tUSED BY\tREASON", ...rows]).trimEnd() : "",
+    isForPeople && Target !== undefined ? `Target: ${Target}` : "",
+  ]
+    .flatMap((text) => (text === "" ? [] : `\n${text}\n`))
+    .join("");
+}
+
+function listing(nowMs: number): Listing<BackupStatus> {
+  const distance = (time: string): string => humanDuration(Math.abs(nowMs - parseTimeMs(time))).toLowerCase();
+  const ago = (time: string | undefined): string => (time ? `${distance(time)} ago` : "never");
+  return {
+    typeName: "*backup.backupContext",
+    headers: {
+      Name: "NAME",
+      Node: "NODE",
+      State: "STATE",
+      LastBackup: "LAST BACKUP",
+      LastBackupAt: "LAST BACKUP AT",
+      Snapshot: "SNAPSHOT",
+      Size: "SIZE",
+      Pause: "PAUSE",
+      LastCheck: "LAST CHECK",
+      Schedule: "SCHEDULE",
+      Keep: "KEEP",
+      NextRunAt: "NEXT RUN AT",
+      Generation: "GENERATION",
+      Error: "ERROR",
+    },
+    table: "{{.Name}}\t{{.Node}}\t{{.State}}\t{{.LastBackup}}\t{{.Size}}\t{{.Pause}}\t{{.LastCheck}}\t{{.Schedule}}",
+    quiet: "{{.Name}}",
+    columns: (status) => ({
+      Name: () => status.Name,
+      Node: () => status.Node ?? "",
+      State: () => (status.Progress ? `${status.State}, ${status.Progress.Step}` : status.State),
+      LastBackup: () => ago(status.Last?.At),
+      LastBackupAt: () => status.Last?.At ?? "",
+      Snapshot: () => status.Last?.ID.slice(0, 8) ?? "",
+      Size: () => (status.Last ? humanSize(status.Last.Size) : ""),
+      Pause: () => (status.Last ? pauseText(status.Last) : ""),
+      LastCheck: () => ago(status.CheckedAt),
+      Schedule: () => status.Schedule,
+      Keep: () => `${status.KeepDays}d`,
+      NextRunAt: () => status.NextRunAt ?? "",
+      Generation: () => String(status.Generation),
+      Error: () => errorsOf(status).join("; "),
+    }),
+  };
+}

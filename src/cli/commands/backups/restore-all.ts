@@ -1,0 +1,62 @@
+// `skep backup restore --all`. It succeeds only if the leader finds no lost volume afterwards, and no emptied one.
+
+import type { BackupList, LostVolume } from "../../../docker/index.js";
+import type { CommandContext } from "../../command.js";
+import { CliError } from "../../errors.js";
+import { warn } from "../volumes/words.js";
+import { requireHomesOff, restoreSnapshot } from "./restore-snapshot.js";
+import { snapshotText } from "./snapshot-flags.js";
+import { askTarget } from "./target-request.js";
+import { unconfirmedText } from "./words.js";
+
+export async function restoreAll(
+  { quiet, yes }: { readonly quiet: boolean; readonly yes: boolean },
+  context: CommandContext,
+): Promise<void> {
+  const { world } = context;
+  const findLost = (wait: boolean): Promise<readonly LostVolume[]> =>
+    askTarget(
+      { command: "backup restore", method: "GET", path: "/skep/v1/lost-volumes", query: { wait }, quiet },
+      context,
+    );
+  const lost = await findLost(true);
+  const replaced = await replacedTexts(lost, context);
+  if (lost.length + replaced.length === 0) return world.stderr.write("No volume has lost its data.\n");
+  const planned = lost.flatMap(({ Name, Plan }) => (Plan ? [{ name: Name, plan: Plan }] : []));
+  for (const { name, plan } of planned) {
+    if (!quiet) world.stderr.write(`${name} is lost, and has the ${snapshotText(plan.Snapshot, world.now())}\n`);
+    warn(plan.Warnings, world);
+  }
+  await requireHomesOff(
+    planned.map(({ plan }) => plan),
+    yes,
+    world,
+  );
+  const failures = new Map<string, string>();
+  for (const { name, plan } of planned) {
+    // The leader chooses each node only now, so that it counts the volumes before.
+    await restoreSnapshot(name, plan, { query: { ifLost: true }, quiet }, context).catch((error: unknown) => {
+      if (!(error instanceof CliError)) throw error;
+      failures.set(name, error.message);
+      world.stderr.write(`${name}: ${error.message}\n`);
+    });
+  }
+  const left = planned.length === 0 ? lost : await findLost(failures.size > 0);
+  const texts = [...left.map((each) => leftText(each, failures.get(each.Name))), ...replaced];
+  if (texts.length > 0) throw new CliError(texts.join("\n"));
+}
+
+/** A volume with other data than its latest backup is not lost, because only the user knows which data is right. */
+async function replacedTexts(lost: readonly LostVolume[], { client }: CommandContext): Promise<readonly string[]> {
+  const { Backups } = await client.get<BackupList>("/skep/v1/backups");
+  const lostNames = new Set(lost.map(({ Name }) => Name));
+  return Backups.flatMap(({ Name, State }) =>
+    State === "unconfirmed" && !lostNames.has(Name) ? `${Name} is not restored: ${unconfirmedText(Name)}` : [],
+  );
+}
+
+function leftText({ Name, Plan, Message, Steps = [] }: LostVolume, failure: string | undefined): string {
+  const steps = Plan ? ["remove the cause, and run this command again"] : Steps;
+  const lines = steps.map((step, at) => `  ${steps.length > 1 ? `${at + 1}. ` : ""}${step}`);
+  return [`${Name} is not restored: ${Message ?? failure ?? "it was lost meanwhile"}`, ...lines].join("\n");
+}

@@ -1,0 +1,47 @@
+// Carries out the plan for one volume, and asks the question that comes before.
+
+import type { ArchiveOutcome, RestorePlan } from "../../../docker/index.js";
+import type { Query } from "../../client.js";
+import type { CommandContext } from "../../command.js";
+import { CliError } from "../../errors.js";
+import type { World } from "../../world.js";
+import { confirm } from "../confirm.js";
+import { ConnectionLost } from "../volumes/archive-stream.js";
+import { warn } from "../volumes/words.js";
+import { snapshotText } from "./snapshot-flags.js";
+import { askTarget, backupPath } from "./target-request.js";
+
+/** Call `requireHomesOff` first. */
+export async function restoreSnapshot(
+  volume: string,
+  { Snapshot, SilentHome, Warnings }: RestorePlan,
+  { query: given, quiet }: { readonly query: Query; readonly quiet: boolean },
+  context: CommandContext,
+): Promise<void> {
+  const { world } = context;
+  const query = { ...given, snapshot: Snapshot.ID, homeIsOff: SilentHome !== undefined };
+  const outcome = await askTarget<ArchiveOutcome>(
+    { command: "backup restore", method: "POST", path: backupPath(volume, "restore"), query, quiet },
+    context,
+  ).catch((error: unknown) => {
+    if (!(error instanceof ConnectionLost)) throw error;
+    throw new CliError(`${error.message}: the restore may or may not have happened, so run it again`);
+  });
+  warn(
+    outcome.Warnings.filter((warning) => !Warnings.includes(warning)),
+    world,
+  );
+  world.stdout.write(`${given["as"] ?? volume}\n`);
+  if (!quiet) world.stderr.write(`restored the ${snapshotText(Snapshot, world.now())} on ${outcome.Hostname}\n`);
+  if (outcome.Previous) world.stderr.write(`The previous data is in volume ${outcome.Previous}.\n`);
+}
+
+/** Throws unless the user says that the hosts of the silent homes are off. */
+export async function requireHomesOff(plans: readonly RestorePlan[], yes: boolean, world: World): Promise<void> {
+  const names = [...new Set(plans.flatMap(({ SilentHome }) => SilentHome ?? []))];
+  if (names.length === 0 || yes) return;
+  const hosts = names.join(", ");
+  const question = `WARNING! A home that is down may only be cut off. Then its task still confirms writes, which the restored volume will lack.\n${names.length === 1 ? "Is" : "Are"} ${hosts} switched off?`;
+  if (await confirm(question, world)) return;
+  throw new CliError(`Nothing was restored. Switch ${hosts} off, and confirm that with --yes.`);
+}

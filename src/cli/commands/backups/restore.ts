@@ -1,0 +1,79 @@
+// `skep backup restore`
+import type { RestorePlan } from "../../../docker/index.js";
+import type { Query } from "../../client.js";
+import { type CommandContext, verb } from "../../command.js";
+import { CliError } from "../../errors.js";
+import { text, toggle } from "../../flags/basic.js";
+import { quietProgress } from "../../flags/shared.js";
+import { confirm } from "../confirm.js";
+import { nodeFlag } from "../volumes/flags.js";
+import { warn } from "../volumes/words.js";
+import { restoreAll } from "./restore-all.js";
+import { requireHomesOff, restoreSnapshot } from "./restore-snapshot.js";
+import { snapshotFlags, snapshotQuery, snapshotText } from "./snapshot-flags.js";
+import { askTarget, backupPath } from "./target-request.js";
+
+const command = "backup restore";
+
+export const restore = verb({
+  name: "restore",
+  use: "[OPTIONS] VOLUME | --all",
+  about: "Restore a volume from the backup target, or write its dump to STDOUT",
+  args: { min: 0, max: 1 },
+  offers: { names: ["volume"] },
+  flags: {
+    ...snapshotFlags,
+    all: toggle("Restore each volume whose data is lost"),
+    as: text("Restore into a new volume of this name, beside the original"),
+    node: nodeFlag("Restore on this node, if the volume has no home or its home has lost it"),
+    quiet: quietProgress,
+    yes: toggle("Replace the data without asking, and confirm that a home that is down is switched off", {
+      short: "y",
+    }),
+  },
+  async run({ flags, args: [volume], client, world }) {
+    const { all = false, as, node, quiet = false, yes = false } = flags;
+    const context = { client, world };
+    if (all === (volume !== undefined)) throw new CliError("name one volume, or use --all for each lost volume");
+    if (volume === undefined) {
+      const given = (["as", "at", "node", "snapshot"] as const).find((name) => flags[name] !== undefined);
+      if (given) throw new CliError(`--${given} applies to one volume, and not to --all`);
+      return restoreAll({ quiet, yes }, context);
+    }
+    if (volume === "" || as === "") throw new CliError("the name of a volume must not be empty");
+    const query = { ...snapshotQuery(flags, world.now()), as, node };
+    const plan = await askTarget<RestorePlan>(
+      { command, method: "POST", path: backupPath(volume, "plan"), query, quiet },
+      context,
+    );
+    const chosen = { snapshot: plan.Snapshot.ID };
+    warn(plan.Warnings, world);
+    if (plan.Node === undefined) return writeDump(volume, plan, { query: chosen, quiet }, context);
+    const question = `WARNING! This stops the tasks of ${volume}, and replaces its data on ${plan.Node.Hostname} with the ${snapshotText(plan.Snapshot, world.now())}. The present data is set aside.\nAre you sure you want to continue?`;
+    // A user who expects a dump has redirected STDOUT.
+    if (plan.Replaces && !yes && !(await confirm(question, { ...world, stdout: world.stderr })))
+      throw new CliError("Nothing was restored. A script confirms with --yes.");
+    await requireHomesOff([plan], yes, world);
+    const replace = yes || plan.Replaces;
+    await restoreSnapshot(volume, plan, { query: { as, node: plan.Node.ID, replace }, quiet }, context);
+  },
+});
+
+async function writeDump(
+  volume: string,
+  { Snapshot }: RestorePlan,
+  options: { readonly query: Query; readonly quiet: boolean },
+  context: CommandContext,
+): Promise<void> {
+  const { world } = context;
+  if (world.stdout.isTerminal)
+    throw new CliError(`the backup of ${volume} is a dump: redirect STDOUT to a file, or to the database's client`);
+  await askTarget({ command, method: "POST", path: backupPath(volume, "dump"), ...options }, context).catch(
+    (error: unknown) => {
+      throw error instanceof CliError ? new CliError(`${error.message}\nThe output is incomplete.`) : error;
+    },
+  );
+  world.stderr.write(
+    `Wrote the dump of the ${snapshotText(Snapshot, world.now())} to STDOUT. ${volume} is unchanged until you load the dump.\n`,
+  );
+}

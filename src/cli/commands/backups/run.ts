@@ -1,0 +1,122 @@
+// `skep backup run`. The request is stored, so the runs outlive this command and an election.
+import type { BackupList, BackupRequests, BackupStatus } from "../../../docker/index.js";
+import { anyArguments, type CommandContext, verb } from "../../command.js";
+import { CliError, needsNewerManagers } from "../../errors.js";
+import { toggle } from "../../flags/basic.js";
+import { quietProgress } from "../../flags/shared.js";
+import { ByteProgress } from "../volumes/progress.js";
+import { humanSize } from "../volumes/words.js";
+import { pauseText, unconfirmedText } from "./words.js";
+
+const pollMs = 200;
+/** @limit Backups: `backup run` without an answer of a leader */
+const silenceMaxMs = 60_000;
+/** More names would make the address too long. */
+const namesMax = 20;
+
+const stepTexts: Readonly<Record<NonNullable<BackupStatus["Progress"]>["Step"], string>> = {
+  preparing: "preparing",
+  copying: "copying while the tasks run",
+  uploading: "uploading",
+  dumping: "saving the dump",
+  checking: "checking the repository",
+  pruning: "waiting for the removal of old backups",
+};
+
+export const run = verb({
+  name: "run",
+  use: "[OPTIONS] [VOLUME...]",
+  about: "Back up volumes now, or the state and all volumes",
+  args: anyArguments,
+  offers: { names: ["volume"] },
+  flags: {
+    accept: toggle("Make the data of a replaced or emptied volume its latest backup"),
+    check: toggle("Read all data of the backups afterwards"),
+    detach: toggle("Exit immediately instead of waiting for the backups", { short: "d" }),
+    quiet: quietProgress,
+  },
+  async run({ flags: { accept, check = false, detach, quiet = false }, args, client, world }) {
+    const requests = await client
+      .post<BackupRequests>("/skep/v1/backups/run", { body: { Volumes: args, Accept: accept, Check: check } })
+      .catch(needsNewerManagers("backup run"));
+    if (detach) return world.stdout.write(requests.map(({ Name }) => `${Name}\n`).join(""));
+    const stop = new AbortController();
+    const forget = world.onInterrupt(() =>
+      stop.abort(new CliError("the backups go on: 'skep backup ls' shows them", 130)),
+    );
+    const failures: string[] = [];
+    try {
+      for await (const status of endedRuns(requests, { quiet, signal: stop.signal }, { client, world })) {
+        const { Name, Last } = status;
+        if (Last && !status.Error)
+          world.stdout.write(`${Name}: saved ${savedText(Last)}${check && !status.CheckError ? ", checked" : ""}\n`);
+        failures.push(...faultsOf(status).map((text) => `${Name}: ${text}`));
+      }
+    } finally {
+      forget();
+    }
+    if (failures.length > 0) throw new CliError(failures.join("\n"));
+  },
+});
+
+function savedText(last: NonNullable<BackupStatus["Last"]>): string {
+  const pause = last.Pause > 0 ? `, paused for ${pauseText(last)}` : "";
+  return `${last.Dump ? "a dump of " : ""}${humanSize(last.Size)} as ${last.ID.slice(0, 8)}${pause}`;
+}
+
+function faultsOf({ Name, State, Error: error, CheckError }: BackupStatus): readonly string[] {
+  if (error) return [error];
+  return [
+    ...(State === "unconfirmed" ? [unconfirmedText(Name)] : []),
+    ...(CheckError ? [`the check failed: ${CheckError}`] : []),
+  ];
+}
+
+async function* endedRuns(
+  requests: BackupRequests,
+  { quiet, signal }: { readonly quiet: boolean; readonly signal: AbortSignal },
+  context: CommandContext,
+): AsyncGenerator<BackupStatus, void, void> {
+  const { world } = context;
+  const open = new Map(requests.map(({ Name, Number: number }) => [Name, number]));
+  let bar = new ByteProgress(world.stderr);
+  while (open.size > 0) {
+    await world.sleep(pollMs, signal);
+    const names = [...open.keys()].slice(0, namesMax);
+    const { State, Backups } = await statusOf(names, signal, context);
+    if (State !== "on") throw new CliError(`the backups are ${State} now: 'skep backup ls' says more`);
+    const gone = names.find((name) => !Backups.some(({ Name }) => Name === name));
+    if (gone !== undefined) throw new CliError(`volume ${gone} has left the swarm`);
+    for (const status of Backups.filter(({ Name, Answered }) => Answered >= (open.get(Name) ?? 0))) {
+      open.delete(status.Name);
+      // The next bar must not overwrite the line of this outcome.
+      bar = new ByteProgress(world.stderr);
+      yield status;
+    }
+    const waiting = Backups.filter(({ Name }) => open.has(Name));
+    const shown = waiting.find(({ Progress }) => Progress) ?? waiting.find(({ Obstacle }) => Obstacle);
+    if (quiet || shown === undefined) continue;
+    const { Name, Progress, Obstacle } = shown;
+    const step = Progress ? stepTexts[Progress.Step] : `waiting, because ${Obstacle}`;
+    bar.show(`${Name}: ${step}`, Progress?.DoneBytes ?? 0, Progress?.TotalBytes ?? 0);
+  }
+}
+
+/** Waits out an election, or a restart of the daemon. Only a leader's answer counts. */
+async function statusOf(
+  names: readonly string[],
+  signal: AbortSignal,
+  { client, world }: CommandContext,
+): Promise<BackupList> {
+  const options = { query: { names: names.join(",") }, headers: { "Skep-Consistency": "linearizable" }, signal };
+  for (const endMs = world.monotonic() + silenceMaxMs; ; await world.sleep(5 * pollMs, signal)) {
+    try {
+      return await client.get<BackupList>("/skep/v1/backups", options);
+    } catch (error) {
+      signal.throwIfAborted();
+      if (!(error instanceof CliError)) throw error;
+      if (world.monotonic() >= endMs)
+        throw new CliError(`${error.message}\nThe backups go on when the swarm has a leader.`);
+    }
+  }
+}

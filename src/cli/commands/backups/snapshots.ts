@@ -1,0 +1,51 @@
+// `skep backup snapshots`
+import type { SnapshotInfo, SnapshotList } from "../../../docker/index.js";
+import { shortSnapshotId, snapshotTime, stateId } from "../../../model/index.js";
+import { verb } from "../../command.js";
+import { toggle } from "../../flags/basic.js";
+import { listFormat } from "../../flags/shared.js";
+import { type Listing, renderListing } from "../../format.js";
+import { humanSize } from "../volumes/words.js";
+import { askTarget, backupPath } from "./target-request.js";
+
+export const snapshots = verb({
+  name: "snapshots",
+  use: "[OPTIONS] [VOLUME]",
+  about: "List the snapshots of a volume in the backup target, or those of the swarm's state",
+  args: { min: 0, max: 1 },
+  offers: { names: ["volume"] },
+  flags: { format: listFormat, quiet: toggle("Only display IDs", { short: "q" }) },
+  async run({ flags: { format, quiet = false }, args: [id = stateId], client, world }) {
+    const { Snapshots, Latest } = await askTarget<SnapshotList>(
+      { command: "backup snapshots", method: "GET", path: backupPath(id, "snapshots"), quiet: true },
+      { client, world },
+    );
+    world.stdout.write(renderListing(listing(Latest), Snapshots, { format, quiet }));
+  },
+});
+
+function listing(latest: string | undefined): Listing<SnapshotInfo> {
+  return {
+    typeName: "*backup.snapshotContext",
+    headers: {
+      ID: "ID",
+      Time: "TIME",
+      Generation: "GENERATION",
+      Kind: "KIND",
+      Size: "SIZE",
+      Node: "NODE",
+      State: "STATE",
+    },
+    table: "{{.ID}}\t{{.Time}}\t{{.Generation}}\t{{.Kind}}\t{{.Size}}\t{{.Node}}\t{{.State}}",
+    quiet: "{{.ID}}",
+    columns: (each) => ({
+      ID: () => shortSnapshotId(each.ID),
+      Time: () => snapshotTime(Date.parse(each.Time)),
+      Generation: () => String(each.Generation),
+      Kind: () => each.Kind,
+      Size: () => humanSize(each.Size),
+      Node: () => each.Hostname,
+      State: () => (each.ID === latest ? "latest" : each.Unconfirmed ? "unconfirmed" : ""),
+    }),
+  };
+}

@@ -1,0 +1,32 @@
+// Sends a request that reads the backup target, and follows its progress.
+
+import { type Query, segment } from "../../client.js";
+import type { CommandContext } from "../../command.js";
+import { needsNewerManagers } from "../../errors.js";
+import { followArchive } from "../volumes/archive-stream.js";
+
+export interface TargetRequest {
+  /** For the error of an older manager. */
+  readonly command: string;
+  readonly method: "GET" | "POST";
+  readonly path: string;
+  readonly query?: Query;
+  readonly quiet: boolean;
+}
+
+/** The bytes of a dump go to standard output. */
+export async function askTarget<Result>(request: TargetRequest, { client, world }: CommandContext): Promise<Result> {
+  const { command, method, path, query = {}, quiet } = request;
+  const { body } = await client.stream(path, { query }, method).catch(needsNewerManagers(command));
+  const frames = followArchive<Result>(body, { world, quiet });
+  for (;;) {
+    const next = await frames.next();
+    if (next.done) return next.value;
+    world.stdout.write(next.value);
+    await world.stdout.drained?.();
+  }
+}
+
+export function backupPath(id: string, action: "snapshots" | "plan" | "restore" | "dump"): string {
+  return `/skep/v1/backups/${segment(id)}/${action}`;
+}

@@ -1,0 +1,54 @@
+// What a deployer may do with the scheduled backups, and what it sees of them.
+
+import { expect, test } from "vitest";
+import { BackupRecord } from "../../../../src/gen/skep/v1/backup_record.js";
+import { Cluster } from "../../../../src/gen/skep/v1/objects.js";
+import { Volume } from "../../../../src/gen/skep/v1/volume.js";
+import { hiddenValue } from "../../../../src/model/index.js";
+import { workerId } from "../../fixture.js";
+import { accepted, inStack, privileged, refused, service, twoStacks, volume } from "./swarm.js";
+
+async function withBackups() {
+  const swarm = await twoStacks();
+  for (const stack of ["shop", "blog"]) await swarm.create("service", service(`${stack}_db`, volume(`${stack}_data`)));
+  await swarm.writer.update((tx) => {
+    const backups = { target: "/mnt/hidden", env: { KEY: "hidden-key" }, recoveryKey: "hidden-recovery" };
+    tx.put("cluster", Cluster.fromPartial({ ...tx.cluster, backups }));
+    for (const stack of ["shop", "blog"]) {
+      const id = `${stack}_data`;
+      tx.put("volume", Volume.fromPartial({ id, home: workerId, service: `${stack}_db`, slot: 1 }));
+      tx.put("backup", BackupRecord.fromPartial({ id, failure: { message: `output of ${stack}`, count: 1 } }));
+    }
+  });
+  return { ...swarm, carol: await swarm.deployer(["shop"]) };
+}
+
+test("a deployer sets no target, and requests no backup of the state or of another stack", async () => {
+  const { carol } = await withBackups();
+  for (const [verb, body] of [
+    ["init", { Target: "/mnt/mine" }],
+    ["off", {}],
+    ["run", {}],
+    ["run", { Volumes: ["@state"] }],
+    ["run", { Volumes: ["shop_data"], Accept: true }],
+  ] as const)
+    expect(await carol(`POST /skep/v1/backups/${verb}`, body)).toMatchObject(refused("admin"));
+  expect(await carol("POST /skep/v1/backups/run", { Volumes: ["blog_data"] })).toMatchObject(refused("blog"));
+});
+
+test("a deployer sees only its own errors and no target, and nobody sees a key", async () => {
+  const { carol, admin } = await withBackups();
+  const { json } = await carol("GET /skep/v1/backups");
+  expect(json["Backups"]).toMatchObject([{ Name: "@state" }, { Error: hiddenValue }, { Error: "output of shop" }]);
+  expect(JSON.stringify(json)).not.toContain("/mnt/hidden");
+  for (const path of ["/skep/v1/backups", "/swarm", "/skep/v1/problems"])
+    expect(JSON.stringify(await admin(`GET ${path}`))).not.toMatch(/hidden-(key|recovery)/);
+});
+
+test("a deployer sets a dump only on a service whose rights it has", async () => {
+  const { carol, create, update } = await withBackups();
+  const Labels = { ...inStack("shop"), "skep.backup.dump": "cat /etc/hostname" };
+  await create("service", service("shop_agent", privileged));
+  expect(await update(carol, service("shop_db", volume("shop_data"), {}, { Labels }))).toMatchObject(accepted);
+  expect(await update(carol, service("shop_agent", privileged, {}, { Labels }))).toMatchObject({ status: 403 });
+});

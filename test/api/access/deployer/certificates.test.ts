@@ -1,0 +1,77 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { needs } from "../../../support/programs.js";
+import { SiteAuthority } from "../../../support/site-certificates.js";
+import { accepted, inStack, refused, service, twoStacks } from "./swarm.js";
+
+const rotate = "POST /skep/v1/secrets/tls_site/rotate";
+const grant = "certificate=tls_site";
+
+/** The secret of the stack `tls` has two versions, and is the certificate of a site in `stack`. */
+async function withSiteIn(stack: string) {
+  const folder = mkdtempSync(join(tmpdir(), "skep-certificates-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const authority = new SiteAuthority(folder);
+  const secret = (name = "shop.test") => ({
+    Name: "tls_site",
+    Labels: inStack("tls"),
+    Data: btoa(authority.bundle([name])),
+  });
+  const swarm = await twoStacks();
+  const owner = await swarm.deployer(["tls"]);
+  const firstId = await swarm.create("secret", secret(), owner);
+  expect(await owner(rotate, secret())).toMatchObject(accepted);
+  const Labels = { ...inStack(stack), "skep.http": "shop.test:80", "skep.http.certificate": "tls_site" };
+  await swarm.create("service", { ...service(`${stack}_web`), Labels });
+  return { ...swarm, owner, secret, firstId };
+}
+
+describe(...needs(["openssl"], "a deployer's secret that is a certificate"), () => {
+  test("cannot be changed while another stack's site uses it", async () => {
+    const { owner, secret, firstId, store } = await withSiteIn("site");
+    const before = [...store.table("secret").all()];
+    const refusal = refused(`the certificate of service site_web, needs the grant ${grant}`);
+    expect(await owner(rotate, secret())).toMatchObject(refusal);
+    expect(await owner(`${rotate}?dryRun=1`, secret())).toMatchObject(refusal);
+    expect(await owner("POST /skep/v1/secrets/tls_site/rollback")).toMatchObject(refusal);
+    expect(await owner(`DELETE /secrets/${firstId}`)).toMatchObject(refusal);
+    expect(await owner("DELETE /secrets/tls_site")).toMatchObject({ message: expect.stringContaining("in use") });
+    expect([...store.table("secret").all()]).toEqual(before);
+  });
+
+  test("can be changed by a deployer that can change the site", async () => {
+    const { owner, secret, deployer } = await withSiteIn("tls");
+    expect(await owner(rotate, secret())).toMatchObject(refused(grant));
+    expect(await (await deployer(["tls"], "site=shop.test"))(rotate, secret())).toMatchObject(accepted);
+  });
+
+  test("can be renewed with the grant, which does not let the deployer read it", async () => {
+    const { secret, deployer } = await withSiteIn("site");
+    const [job, stranger] = [await deployer(["tls"], grant), await deployer(["other"], "site=shop.test", grant)];
+    const renewed = await job(rotate, secret());
+    expect(renewed).toMatchObject(accepted);
+    expect(await job(rotate, secret("other.test"))).toMatchObject({ status: 400 });
+    expect(await job("DELETE /secrets/tls_site")).toMatchObject({ message: expect.stringContaining("in use") });
+    expect(await stranger(rotate, secret())).toMatchObject(refused("tls_site"));
+    const Secrets = [{ SecretID: renewed.json["ID"], SecretName: "tls_site", File: { Name: "key" } }];
+    expect(await job("POST /services/create", service("tls_reader", { Secrets }))).toMatchObject(
+      refused("more rights"),
+    );
+    expect(await job("POST /skep/v1/sites/shop.test/retry")).toMatchObject(refused("admin"));
+  });
+
+  test("is renewed only by a job whose author has the grant", async () => {
+    const { deployer, update } = await withSiteIn("site");
+    const Labels = { ...inStack("tls"), "skep.socket": "deployer", "skep.socket.certificate": "tls_site" };
+    const job = { ...service("tls_job"), Labels };
+    const [weak, strong] = [
+      await deployer(["tls"], "socket=deployer"),
+      await deployer(["tls"], "socket=deployer", grant),
+    ];
+    expect(await weak("POST /services/create", job)).toMatchObject(refused(grant));
+    expect(await strong("POST /services/create", job)).toMatchObject(accepted);
+    expect(await update(weak, service("tls_job"))).toMatchObject(refused("more rights"));
+  });
+});

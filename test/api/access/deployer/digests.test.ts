@@ -1,0 +1,128 @@
+// A deployer deploys a tag that moves.
+
+import { resolve } from "node:path";
+import { expect, test } from "vitest";
+import { runCli } from "../../../../src/cli/index.js";
+import { AccessRole } from "../../../../src/gen/skep/v1/access.js";
+import { Login } from "../../../../src/gen/skep/v1/login.js";
+import { specOf } from "../../../../src/store/index.js";
+import { apiTransport } from "../../../cli/support/cluster.js";
+import { fakeWorld } from "../../../cli/support/world.js";
+import { refused, twoStacks } from "./swarm.js";
+
+const image = "registry.test/shop/app:latest";
+const digest = (digit: string) => `sha256:${digit.repeat(64)}`;
+const ownLogin = JSON.stringify({ auths: { "registry.test": { username: "carol", password: "hers" } } });
+
+async function start() {
+  const swarm = await twoStacks();
+  const { api, store, writer, engine } = swarm;
+  const login = Login.fromPartial({ id: "registry.test", username: "swarm", secret: "theirs" });
+  await writer.update((tx) => tx.put("login", login));
+  const registry = { digest: digest("1"), isClosed: false, users: [] as string[], local: [] as object[] };
+  engine.answer = (path, { registryAuth }) => {
+    if (path === "/images/json") return [200, registry.local];
+    if (!path.startsWith("/distribution/")) return undefined;
+    const user = registryAuth ? JSON.parse(Buffer.from(registryAuth, "base64url").toString()).username : "nobody";
+    registry.users.push(user);
+    if (registry.isClosed && user === "nobody") return [401, { message: "authentication required" }];
+    return [200, { Descriptor: { digest: registry.digest } }];
+  };
+  const credentialId = store.table("credential").oldest()?.id ?? "";
+  const transport = apiTransport(api, { kind: "remote", address: "10.0.0.9", credentialId });
+  const skep = async (line: string, fields = `image: ${image}`) => {
+    const files = { [resolve("compose.yaml")]: `services: {app: {${fields}}}` };
+    const world = fakeWorld({
+      transport,
+      files,
+      env: { SKEP_HOST: "unix:///skep.sock", DOCKER_AUTH_CONFIG: ownLogin },
+    });
+    return { exit: await runCli(line.split(" "), world), out: world.out(), err: world.err() };
+  };
+  const stored = () => [...store.table("service").by("name", "shop_app")].map((row) => specOf(store, row))[0]?.task;
+  return { ...swarm, registry, skep, stored };
+}
+
+const deploy = "stack deploy -d shop";
+const doubt = expect.stringMatching(/cannot tell whether shop_app runs the newest .*authentication required/);
+
+test("a moved tag is deployed, and the swarm's login is not lent", async () => {
+  const { registry, skep, stored } = await start();
+  await skep(deploy);
+  expect(await skep(deploy)).toMatchObject({ exit: 0, out: "Service shop_app is up to date\n" });
+  registry.digest = digest("2");
+  expect(await skep(deploy)).toMatchObject({ exit: 0, out: expect.stringContaining("Updating service shop_app") });
+  expect(stored()?.container?.image).toBe(`${image}@${digest("2")}`);
+  registry.isClosed = true;
+  registry.digest = digest("3");
+  expect(await skep(`${deploy} --with-registry-auth`)).toMatchObject({ exit: 0 });
+  expect(stored()?.container?.image).toBe(`${image}@${digest("3")}`);
+  expect(registry.users).toEqual(["nobody", "nobody", "nobody", "carol"]);
+});
+
+test.each([true, false])("a deploy without a digest fails; the image was pinned: %s", async (wasPinned) => {
+  const { registry, skep } = await start();
+  registry.isClosed = !wasPinned;
+  expect(await skep(deploy)).toMatchObject({ exit: 0 });
+  registry.isClosed = true;
+  for (const line of [deploy, "stack plan shop"])
+    expect(await skep(line)).toEqual({ exit: 1, out: expect.not.stringContaining("up to date"), err: doubt });
+  expect(await skep(deploy, `image: ${image}, deploy: {replicas: 2}`)).toMatchObject({ exit: 1, err: doubt });
+  expect(await skep(`${deploy} --resolve-image changed`)).toMatchObject({ exit: 0 });
+});
+
+test("new tasks with the old digest are deployed, and the deploy fails", async () => {
+  const { registry, skep, stored } = await start();
+  await skep(deploy);
+  registry.isClosed = true;
+  expect(await skep(deploy, `image: ${image}, environment: [A=1]`)).toMatchObject({ exit: 1, err: doubt });
+  expect(stored()?.container).toMatchObject({ env: ["A=1"], image: `${image}@${digest("1")}` });
+});
+
+test("an image with a digest in the file needs no registry", async () => {
+  const { registry, skep } = await start();
+  registry.isClosed = true;
+  await skep(deploy, `image: "${image}@${digest("1")}"`);
+  expect(await skep(deploy, `image: "${image}@${digest("1")}"`)).toMatchObject({
+    exit: 0,
+    out: "Service shop_app is up to date\n",
+  });
+});
+
+test.each([
+  ["app:latest", [], 0],
+  ["acme/app:latest", [{ RepoTags: ["acme/app:latest"], RepoDigests: [] }], 0],
+  ["acme/app:latest", [{ RepoTags: ["acme/app:latest"], RepoDigests: [`acme/app@${digest("1")}`] }], 1],
+])("%s with the local images %j is not called up to date, and exits with %i", async (name, local, exit) => {
+  const { registry, skep } = await start();
+  Object.assign(registry, { isClosed: true, local });
+  await skep(deploy, `image: ${name}`);
+  const out = "Service shop_app is unchanged, and its image was not checked\n";
+  expect(await skep(deploy, `image: ${name}`)).toMatchObject({ exit, out });
+  const plan = await skep(`service plan --image ${name} shop_app`);
+  expect(plan).toMatchObject({ exit, out: expect.not.stringContaining("up to date") });
+});
+
+test("service update fails unless new tasks pull the tag", async () => {
+  const { registry, skep } = await start();
+  await skep(deploy);
+  registry.isClosed = true;
+  const update = `service update -d --image ${image} shop_app`;
+  // The first update removes the digest, and so replaces the tasks.
+  expect(await skep(update)).toMatchObject({ exit: 0 });
+  expect(await skep(update)).toMatchObject({ exit: 1, err: doubt });
+  expect(await skep(`${update} --force`)).toMatchObject({ exit: 0 });
+});
+
+test("only a valid name reaches the engine, and a viewer asks no registry", async () => {
+  const { ci, admin, registry, store, writer } = await start();
+  for (const name of ["../containers/web", "a%2F..%2F..%2Finfo", "a%3Fb", "a%252Fb"])
+    expect(await ci(`GET /distribution/${name}/json`)).toMatchObject({ status: 400 });
+  expect(await admin(`GET /distribution/${image}/json`)).toMatchObject({ message: "passed to the engine" });
+  const rights = { role: AccessRole.VIEWER, stacks: [], grants: [] };
+  await writer.update((tx) => {
+    for (const row of [...store.table("credential").all()]) tx.put("credential", { ...row, rights });
+  });
+  expect(await ci(`GET /distribution/${image}/json`)).toMatchObject(refused("needs the role deployer"));
+  expect(registry.users).toEqual([]);
+});

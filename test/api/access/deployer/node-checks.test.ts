@@ -1,0 +1,81 @@
+// What the leader tells a node to check for a deployer's task.
+
+import { expect, test } from "vitest";
+import { Node, Task, TaskState } from "../../../../src/gen/skep/v1/objects.js";
+import { findService } from "../../../../src/manager/control/index.js";
+import { taskAssignment } from "../../../../src/manager/dispatcher/task-assignment.js";
+import { workerId } from "../../fixture.js";
+import { accepted, service, twoStacks, volume } from "./swarm.js";
+
+async function start() {
+  const swarm = await twoStacks();
+  const assignment = () => {
+    const { id: serviceId, revision } = findService(swarm.store, "shop_web");
+    const task = Task.fromPartial({ id: "t", serviceId, revision, slot: 1, desiredState: TaskState.RUNNING });
+    return taskAssignment(swarm.store, task);
+  };
+  return { ...swarm, assignment };
+}
+
+const web = (container: object) => service("shop_web", container);
+
+test("a volume is checked after a rollback to it, until the deployer gets the grant", async () => {
+  const { admin, ci, store, update, assignment } = await start();
+  await update(ci, web(volume("shop_data")));
+  await update(ci, web({}));
+  expect(assignment().confinement).toBeUndefined();
+  await update(admin, web({}), "&rollback=previous");
+  expect(assignment().confinement).toMatchObject({ stacks: ["shop"], volumes: ["shop_data"] });
+  const path = `POST /skep/v1/access/${store.table("credential").oldest()?.id}/update`;
+  expect(await admin(path, { AddGrants: ["volume=shop_data"] })).toMatchObject(accepted);
+  expect(assignment().confinement).toBeUndefined();
+});
+
+test("a mount that an admin adds or gives options is not checked", async () => {
+  const { admin, ci, update, assignment } = await start();
+  await update(ci, web(volume("shop_data")));
+  for (const mounts of [volume("shop_nfs"), volume("shop_data", { DriverConfig: { Options: { type: "nfs" } } })]) {
+    expect(await update(admin, web(mounts))).toMatchObject(accepted);
+    expect(assignment().confinement).toBeUndefined();
+  }
+});
+
+test.each([
+  ["bind=/srv/www:ro", ["/srv/www"]],
+  ["bind=*:ro", ["/srv/www"]],
+  ["bind=/srv/www", undefined],
+])("with the grant %s, the node keeps %j read-only", async (grant, sources) => {
+  const { deployer, update, assignment } = await start();
+  const Mounts = [{ Type: "bind", Source: "/srv/www", Target: "/m", ReadOnly: true }];
+  expect(await update(await deployer(["shop"], grant), web({ Mounts }))).toMatchObject(accepted);
+  expect(assignment().confinement?.readOnlyBinds).toEqual(sources);
+});
+
+test("a short name that could start an image's id gets its tag", async () => {
+  const { ci, update, assignment } = await start();
+  await update(ci, web({ Image: "db" }));
+  expect(assignment().spec?.container?.image).toBe("db:latest");
+});
+
+test("a change is refused while a task runs on an agent that could not start its successor", async () => {
+  const { ci, shop, writer, update } = await start();
+  const setLevel = (level: number) =>
+    writer.update((tx) => {
+      const row = tx.table("node").get(workerId);
+      tx.put("node", Node.fromPartial({ ...row, description: { ...row?.description, level } }));
+    });
+  const task = {
+    id: "t",
+    serviceId: shop.service,
+    revision: 1,
+    slot: 1,
+    nodeId: workerId,
+    desiredState: TaskState.RUNNING,
+  };
+  await writer.update((tx) => tx.put("task", Task.fromPartial(task)));
+  await setLevel(3);
+  expect(await update(ci, web({ Args: ["a"] }))).toMatchObject(accepted);
+  expect((await update(ci, web(volume("shop_data")))).message).toContain("has a task on h2, whose Skep is too old");
+  await setLevel(4);
+  expect(await update(ci, web(volume("shop_data")))).toMatchObject(accepted);
+});

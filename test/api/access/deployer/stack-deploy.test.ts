@@ -1,0 +1,61 @@
+// `skep stack deploy` as a deployer.
+
+import { resolve } from "node:path";
+import { expect, test } from "vitest";
+import { runCli } from "../../../../src/cli/index.js";
+import { apiTransport } from "../../../cli/support/cluster.js";
+import { fakeWorld } from "../../../cli/support/world.js";
+import { privileged, service, twoStacks } from "./swarm.js";
+
+async function start() {
+  const swarm = await twoStacks();
+  const { api, store } = swarm;
+  const credentialId = store.table("credential").oldest()?.id ?? "";
+  const transport = apiTransport(api, { kind: "remote", address: "10.0.0.9", credentialId });
+  const deploy = async (services: string, rest = "", ...flags: readonly string[]) => {
+    const first = "first: {image: a, secrets: [new]}";
+    const file = `services: {${first}, ${services}}\nsecrets: {new: {content: a}}\n${rest}`;
+    const world = fakeWorld({ transport, files: { [resolve("compose.yaml")]: file } });
+    const exit = await runCli(["stack", "deploy", "-d", "--resolve-image=never", ...flags, "shop"], world);
+    return { exit, err: world.err() };
+  };
+  const objects = () => [
+    ...(["service", "secret", "config"] as const).flatMap((kind) => [...store.table(kind).all()]),
+    ...[...store.table("network").all()].filter(({ removedAt }) => !removedAt),
+  ];
+  return { ...swarm, deploy, objects };
+}
+
+test("deploys, replaces a service with a job, and prunes", async () => {
+  const { deploy, store } = await start();
+  expect(await deploy("web: {image: a, deploy: {mode: replicated-job}}, old: {image: a}")).toMatchObject({ exit: 0 });
+  expect(await deploy("db: {image: a, volumes: [data:/data]}", "volumes: {data: }", "--prune")).toMatchObject({
+    exit: 0,
+  });
+  expect([...store.table("service").all()].map(({ name }) => name).sort()).toEqual([
+    "blog_web",
+    "shop_db",
+    "shop_first",
+  ]);
+});
+
+test.each([
+  ["last: {image: a, volumes: [/etc:/etc]}", "", "needs the grant bind=/etc"],
+  ["last: {image: a, networks: {default: {aliases: [blog_web]}}}", "", "names the service blog_web"],
+  ["last: {image: a, networks: [blog_net]}", "networks: {blog_net: {external: true}}", "network=blog_net"],
+  [
+    "last: {image: a, networks: [lan]}",
+    "networks: {lan: {ipam: {config: [{subnet: 10.9.0.0/24}]}}}",
+    "network-options",
+  ],
+  ["last: {image: a, configs: [c]}", "configs: {c: {name: plain, content: a}}", "must start with shop_"],
+  ["last: {image: a, configs: [c]}", "configs: {c: {name: blog_conf, content: conf}}", "belongs to the stack blog"],
+  ["agent: {image: a, deploy: {mode: replicated-job}}", "", "shop_agent has more rights than you"],
+  ["last: {image: a}", "", "shop_agent has more rights than you", "--prune"],
+])("a refusal leaves the swarm as it was, case %#", async (services, rest, text, ...flags) => {
+  const { create, deploy, objects } = await start();
+  await create("service", service("shop_agent", privileged));
+  const before = objects();
+  expect(await deploy(services, rest, ...flags)).toEqual({ exit: 1, err: expect.stringContaining(text) });
+  expect(objects()).toEqual(before);
+});

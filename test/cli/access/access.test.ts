@@ -1,0 +1,23 @@
+// Command lines of `service exec` and `registry` that end before anything runs.
+
+import { expect, test } from "vitest";
+import { runCli } from "../../../src/cli/index.js";
+import { answer, daemon, fakeWorld } from "../support/world.js";
+
+test.each([
+  ["service exec web -it sh", "options go before the name of the service"],
+  ["service exec -it web sh", "the input device is not a TTY"],
+  ["service exec web sh", "service exec needs a newer Skep"],
+  ["registry ls", "registry ls needs a newer Skep"],
+  ["registry login r.example", "either --username or --helper"],
+  ["registry login -u a --helper b r.example", "either --username or --helper"],
+  ["registry login -u a r.example", "use --password-stdin"],
+  ["registry login -u a --refresh 1m r.example", "--refresh needs --helper"],
+  ["registry login -u a --password=hush r.example", "unknown flag: --password"],
+  ["registry login -u a -p hush r.example", "unknown shorthand flag"],
+])("%s: %s", async (line, text) => {
+  const world = fakeWorld({ transport: daemon(() => answer(404, { message: "page not found" })) });
+  expect(await runCli(line.split(" "), world)).not.toBe(0);
+  expect(world.err()).toContain(text);
+  expect(world.err()).not.toContain("hush");
+});

@@ -1,0 +1,115 @@
+// `system restore TARGET` through the real API, with a restic in memory and a node that only reads the state.
+
+import { expect, test } from "vitest";
+import { Api, type BackupRestores, type RestoreOptions } from "../../../src/api/index.js";
+import { systemClock } from "../../../src/base/host/index.js";
+import { SwarmError, silentLog, silentMetrics, singleChunk } from "../../../src/base/index.js";
+import { runCli } from "../../../src/cli/index.js";
+import { unmetConstraints } from "../../../src/manager/backups/recovery/constraints.js";
+import { managerRepository, type SnapshotFacts, stateRepositoryName } from "../../../src/model/index.js";
+import { MemoryRestic } from "../../../src/restic/index.js";
+import { FakeNode } from "../../api/fixture.js";
+import { aNode, aService, memoryStore, putService } from "../../support/memory.js";
+import { apiTransport } from "../support/cluster.js";
+import { type FakeWorldOptions, fakeWorld } from "../support/world.js";
+
+const url = "s3:https://s3.example.com/acme";
+const key = `SKEPKEY-1-${"k".repeat(43)}`;
+const unlockKey = `SWMKEY-1-${"A".repeat(43)}`;
+const keys = "export AWS_ACCESS_KEY_ID=id\r\nAWS_SECRET_ACCESS_KEY='hidden'";
+
+async function restore(flags: string, options: Partial<FakeWorldOptions> & { readonly isLocked?: boolean } = {}) {
+  const { signal } = new AbortController();
+  const restic = new MemoryRestic();
+  const repository = managerRepository({ url, env: {} }, stateRepositoryName, key);
+  await restic.create(repository, signal);
+  for (const number of [1, 2]) {
+    const facts = { kind: "state", timeMs: Date.UTC(2026, 10, number), generation: 1, number, isUnconfirmed: false };
+    await restic.saveStream(repository, singleChunk(Buffer.from(`day ${number}`)), facts as SnapshotFacts, { signal });
+  }
+  const methods = new Set<string>();
+  restic.storage.before = (method) => void methods.add(method);
+  const { store, writer } = memoryStore();
+  await writer.update((tx) => {
+    for (const id of ["h1", "h2"]) tx.put("node", aNode({ id, labels: { zone: "a", disk: id === "h2" ? "ssd" : "" } }));
+    const constraints = ["node.labels.disk == ssd", "node.labels.zone==a", "node.hostname==h2", "node.role==worker"];
+    putService(tx, aService({ id: "db", name: "db", constraints }));
+  });
+  let state = "";
+  const node = Object.assign(new FakeNode(), {
+    state: () => ({ ...new FakeNode().state(), local: "inactive" }),
+    backupRestores: () => ({ unmetConstraints: (id: string) => unmetConstraints(store, id) }) as BackupRestores,
+    restore: async (given: RestoreOptions, backup: AsyncIterable<Uint8Array>) => {
+      if (options.isLocked && given.unlockKey !== unlockKey)
+        throw new SwarmError("FailedPrecondition", "it needs its unlock key", { code: "needs-unlock-key" });
+      for await (const bytes of backup) state += Buffer.from(bytes).toString();
+      return "h1";
+    },
+  });
+  const absent = () => Promise.reject(new SwarmError("Unavailable", "not in this test"));
+  const api = new Api(
+    { version: "0.1.0" },
+    {
+      node,
+      restic,
+      engine: { address: "none", fetch: absent },
+      clock: systemClock,
+      log: silentLog,
+      metrics: silentMetrics,
+      interfaces: () => [{ name: "eth0", addresses: ["10.0.0.1"] }],
+      status: absent,
+      newId: () => "request",
+      insight: absent,
+    },
+  );
+  const files = { "keys.env": keys, "recovery.key": `${key}\n`, "unlock.key": unlockKey, ...options.files };
+  const world = fakeWorld({ ...options, files, transport: apiTransport(api, { kind: "local" }) });
+  const exit = await runCli(`system restore ${flags}`.split(" "), world);
+  return { exit, out: world.out(), err: world.err(), state, methods: [...methods] };
+}
+
+const target = `${url} --env-file keys.env`;
+
+test("takes the newest state, only reads the target, and names the next steps", async () => {
+  const { exit, out, state, methods } = await restore(`${target} --recovery-key-file recovery.key`);
+  expect([exit, state, methods]).toEqual([0, "day 2", ["snapshots", "readStream"]]);
+  expect(out.split("\n").filter((line) => line.includes("# for"))).toEqual([
+    "     a node with node.hostname==h2    # for db, as on h2",
+    "     skep node update --label-add disk=ssd NODE    # for db, as on h2",
+  ]);
+  expect(out).toMatch(
+    /from 2026-11-02T00:00:00Z.*skep backup restore --all.*skep backup init s3:\S+ --env-file keys\.env/s,
+  );
+  expect(out).not.toMatch(/SKEPKEY|hidden/);
+});
+
+test.each([
+  ["the environment", "", { env: { SKEP_RECOVERY_KEY: key } }],
+  ["the env file", "", { files: { "keys.env": `${keys}\nSKEP_RECOVERY_KEY=${key}` } }],
+  ["standard input", "", { stdin: `${key}\n` }],
+  ["--key-file", " --key-file recovery.key", {}],
+])("reads the recovery key from %s", async (_, flags, options) => {
+  expect(await restore(target + flags, options)).toMatchObject({ exit: 0, state: "day 2" });
+});
+
+test("takes an older state with --at", async () => {
+  expect(await restore(`${target} --at 2026-11-01T12:00:00Z`, { stdin: key })).toMatchObject({ state: "day 1" });
+});
+
+test.each([
+  ["standard input", "--recovery-key-file recovery.key", unlockKey],
+  ["--key-file", "--key-file unlock.key", key],
+])("reads the unlock key of a locked swarm from %s", async (_, flags, stdin) => {
+  expect(await restore(`${target} ${flags}`, { stdin, isLocked: true })).toMatchObject({ exit: 0, state: "day 2" });
+});
+
+test.each([
+  ["no recovery key", target, "", "--recovery-key-file"],
+  ["another recovery key", target, `SKEPKEY-1-${"x".repeat(43)}`, "recovery key"],
+  ["no keys for the bucket", url, key, "needs AWS_ACCESS_KEY_ID"],
+  ["another folder", `${url}/other --env-file keys.env`, key, "other"],
+  ["a time before the first backup", `${target} --at 2026-01-01`, key, "the oldest snapshot of the swarm's state"],
+  ["a target's flag for a file", "unlock.key --at 1h", "", "--at applies to a backup target"],
+])("refuses %s, and restores nothing", async (_, flags, stdin, reason) => {
+  expect(await restore(flags, { stdin })).toMatchObject({ exit: 1, err: expect.stringContaining(reason), state: "" });
+});

@@ -1,0 +1,95 @@
+// `stack deploy` with sites, against whole clusters on virtual time.
+
+import { expect, test } from "vitest";
+import { SimCluster } from "../../../src/sim/cluster/index.js";
+import { commandLineOf } from "../support/cluster.js";
+
+async function start() {
+  const cluster = await SimCluster.start({ hosts: 2 });
+  const skep = commandLineOf(cluster);
+  const deploy = (...services: string[]) =>
+    skep("stack deploy --resolve-image=never shop", {
+      files: { "compose.yaml": `services:\n${services.map((line) => `  ${line}\n`).join("")}` },
+    });
+  return { cluster, skep, deploy };
+}
+
+const routed = (name: string, route = "a.test:80") => `${name}: {image: a, deploy: {labels: {skep.http: "${route}"}}}`;
+
+test("a deploy waits for the certificate, and prints the URL", async () => {
+  const { skep, deploy } = await start();
+  const deployed = await deploy(routed("web"));
+  expect(deployed).toMatchObject({ exit: 0, out: expect.stringContaining("https://a.test is served by shop_web\n") });
+  expect((await skep("site ls")).out).toMatch(/https:\/\/a.test +shop_web:80 +ready +(\d)\/\1 +valid, .* left +0\/s/);
+  expect((await deploy(routed("web"))).out).toContain("Service shop_web is up to date");
+});
+
+test("a file with one route in two services is refused before any change", async () => {
+  const { cluster, deploy } = await start();
+  const refused = await deploy(routed("one"), routed("two"));
+  expect(refused).toMatchObject({ exit: 1, err: expect.stringContaining("a.test is also a site of shop_one") });
+  expect(cluster.store.table("service").size).toBe(0);
+});
+
+test("a route stays with its old service if the new service does not run", async () => {
+  const { cluster, deploy } = await start();
+  await deploy(routed("old"));
+  const failing = routed("new").replace("image: a", "image: a, command: 'false'");
+  expect((await deploy("old: {image: a}", failing)).err).toContain("shop_old: not updated yet, waits for shop_new");
+  expect(cluster.running("shop_old")).toHaveLength(1);
+  expect((await deploy("old: {image: a}", routed("new"))).out).toContain("https://a.test is served by shop_new");
+});
+
+test("one deploy takes port 80 from a service and gives it to the sites", async () => {
+  const { deploy } = await start();
+  await deploy("edge: {image: a, ports: ['80:80']}", "web: {image: a}");
+  expect(await deploy("edge: {image: a, ports: ['8080:80']}", routed("web"))).toMatchObject({ exit: 0, err: "" });
+});
+
+test("a deploy whose certificate the authority refuses prints the reason, and exits with 1", async () => {
+  const { cluster, deploy } = await start();
+  cluster.authority.refusals.set("a.test", new Error("the name is on a block list"));
+  const { exit, out, err } = await deploy(routed("web"), routed("other", "b.test:80"));
+  expect([exit, err]).toEqual([1, expect.stringMatching(/https:\/\/a.test: it has no certificate: .*block list/)]);
+  expect(out.match(/\S+ is served/g)).toEqual(["https://b.test is served"]);
+});
+
+test.each(["powerOff", "pauseDaemon", "stopDaemon"] as const)(
+  "after %s a deploy succeeds, and it and site ls name the node that did not confirm",
+  async (stroke) => {
+    const { cluster, skep, deploy } = await start();
+    const web = (name: string) =>
+      `web: {image: a, deploy: {labels: {skep.http: "${name}:80", skep.http.redirect: www.${name}}}}`;
+    await deploy(web("a.test"));
+    const busy = Object.keys(cluster.spread("shop_web"));
+    const host = cluster.hosts.findLast(({ name }) => !busy.includes(name));
+    await cluster.do(Promise.resolve(host?.[stroke]()));
+    const [all, reason] = [cluster.hosts.length, `${host?.name} did not confirm it, and may serve old routes or none`];
+    const { exit, out } = await deploy(web("b.test"));
+    expect([exit, out]).toEqual([
+      0,
+      expect.stringContaining(`by shop_web on only ${all - 1} of ${all} nodes: ${reason}\n`),
+    ]);
+    expect(out).toContain(`redirects to https://b.test on only ${all - 1} of ${all} nodes`);
+    expect((await skep("site ls")).out).toMatch(new RegExp(`degraded +${all - 1}/${all} .*${reason}`));
+    await skep(`node update --label-add skep.http=off ${host?.name}`);
+    expect((await skep("site ls --format {{.State}}")).out).toBe("ready\nready\n");
+  },
+);
+
+test("the first deploy fails if a proxy cannot connect to the tasks, and the site recovers by itself", async () => {
+  const { cluster, skep, deploy } = await start();
+  const [host] = cluster.hosts;
+  if (host === undefined) throw new Error("the cluster has no host");
+  host.proxy.connections = "lost";
+  const reason = `the proxy on ${host.name} cannot connect to the tasks of shop_web`;
+  expect(await deploy(routed("web", "http://a.test:80"))).toMatchObject({
+    exit: 1,
+    err: expect.stringContaining(reason),
+  });
+  expect((await skep("site ls")).out).toMatch(new RegExp(`degraded +${cluster.hosts.length - 1}/.*${reason}`));
+  expect(host.networkWarnings).toEqual([expect.stringContaining("the tasks of a.test get no answer")]);
+  host.proxy.connections = "connected";
+  await cluster.advance(2_000);
+  expect([(await skep("site ls --format {{.State}}")).out, host.networkWarnings]).toEqual(["ready\n", []]);
+});

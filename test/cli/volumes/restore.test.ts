@@ -1,0 +1,105 @@
+// `volume restore` looks at an archive before it asks the daemon. The archives are from the real tar.
+
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { frameOf } from "../../../src/base/index.js";
+import { type HttpTransport, runCli } from "../../../src/cli/index.js";
+import { archiveFrames } from "../../../src/docker/index.js";
+import { TransferOrder } from "../../../src/gen/skep/v1/transfer.js";
+import type { Bytes } from "../../../src/worker/volumes/transfer/files.js";
+import { pack } from "../../../src/worker/volumes/transfer/host/tar.js";
+import { sh } from "../../support/transfers.js";
+import { answer, chunks, daemon, fakeWorld } from "../support/world.js";
+
+let folder: string;
+
+beforeAll(() => {
+  folder = mkdtempSync(join(tmpdir(), "skep-restore-"));
+  sh(folder, `mkdir -p none folders/a/${"b".repeat(120)} files/a; echo text > files/a/f`);
+});
+
+afterAll(() => rmSync(folder, { recursive: true }));
+
+const backup = (volume: string, of: string) => async (): Promise<Buffer> => {
+  const pieces: Uint8Array[] = [];
+  async function* pipe(outgoing: Bytes): Bytes {
+    for await (const bytes of outgoing) pieces.push(bytes);
+    yield* [];
+  }
+  const order = TransferOrder.fromPartial({ volume });
+  await pack(join(folder, of), { labels: {}, idMapping: "" }, { order, signal: new AbortController().signal, pipe });
+  return Buffer.concat(pieces);
+};
+
+const tar = (args: string) => async (): Promise<Buffer> => {
+  sh(folder, `tar -cf plain.tar ${args}`);
+  return readFileSync(join(folder, "plain.tar"));
+};
+
+const oldComment = `comment=skep-volume-1:${Buffer.from('{"labels":{"volume":"x"},"idMapping":""}').toString("hex")}`;
+
+/** `sent`: what the daemon got. Without `typed`, the archive comes in small pieces from standard input. */
+async function restore(archive: Buffer, flags: readonly string[] = [], typed?: string) {
+  const sent: Uint8Array[] = [];
+  let close = (): void => {};
+  const closed = new Promise<void>((resolve) => (close = resolve));
+  async function* frames(): Bytes {
+    yield frameOf(archiveFrames.progress, Buffer.from(JSON.stringify({ ID: "r", Step: "preparing" })));
+    await closed;
+    yield frameOf(archiveFrames.result, Buffer.from(JSON.stringify({ Hostname: "h1", Warnings: [] })));
+  }
+  const respond = daemon((_, path) => {
+    if (path.includes("/volumes/data/restore")) return { status: 200, headers: {}, body: frames() };
+    if (path.includes("/close")) close();
+    return answer(200, { Offset: Buffer.concat(sent).length });
+  });
+  const transport: HttpTransport = async (address, request) => {
+    for await (const bytes of request.upload ?? []) sent.push(bytes);
+    return respond(address, request);
+  };
+  const fake = fakeWorld({ transport, stdin: typed ?? "", files: { "/a.tar": archive } });
+  const pieces = Array.from({ length: archive.length / 128 }, (_, at) => archive.subarray(128 * at, 128 * (at + 1)));
+  const world = { ...fake, stdin: { ...fake.stdin, bytes: () => chunks(pieces) } };
+  const input = typed === undefined ? [] : ["-i", "/a.tar"];
+  const exit = await runCli(["volume", "restore", "-q", ...input, ...flags, "data"], world);
+  return { exit, err: fake.err(), out: fake.out(), sent: Buffer.concat(sent) };
+}
+
+test.each([
+  ["the volume's backup", backup("data", "files")],
+  ["the backup of its set-aside copy", backup("data.skep-aside-20260101T000000Z", "files")],
+  ["a backup of release 0.3, which has no name", tar(`--format=posix --pax-option=${oldComment} -C files .`)],
+  ["a plain tar file", tar("-C files .")],
+])("takes %s without a word", async (_, make) => {
+  const archive = await make();
+  expect(await restore(archive)).toEqual({ exit: 0, err: "", out: "data\n", sent: archive });
+});
+
+test.each([
+  ["no entry", tar("-T /dev/null")],
+  ["only its top folder", tar("-C none .")],
+  ["only its top folder, in the POSIX format", tar("--format=posix -C none .")],
+])("refuses a tar file with %s, also with --yes", async (_, make) => {
+  const { exit, err, sent } = await restore(await make(), ["--yes"]);
+  expect([exit, err, sent.length]).toEqual([1, expect.stringContaining("the archive has no files"), 0]);
+});
+
+test.each([
+  ["another volume's backup", backup("logs", "files"), "is a backup of volume logs, not of data"],
+  ["the backup of an empty volume", backup("data", "none"), "has no files"],
+  ["a tar file with only folders", tar("-C folders ."), "has no files"],
+])("takes %s only if the user confirms", async (_, make, doubt) => {
+  const archive = await make();
+  const refused = { exit: 1, err: expect.stringMatching(`${doubt}.*--yes`), sent: Buffer.alloc(0) };
+  expect(await restore(archive)).toMatchObject({ ...refused, out: "" });
+  expect(await restore(archive, [], "")).toMatchObject(refused);
+  expect(await restore(archive, [], "y")).toMatchObject({
+    exit: 0,
+    out: expect.stringContaining(doubt),
+    sent: archive,
+  });
+  const warned = { exit: 0, err: `WARNING: the archive ${doubt}\n`, sent: archive };
+  expect(await restore(archive, ["--yes"])).toMatchObject(warned);
+});

@@ -1,0 +1,448 @@
+// Scheduled backups in a whole cluster, through the command line.
+
+import { afterEach, describe, expect, test, vi } from "vitest";
+import { SwarmError, sleep } from "../../../src/base/index.js";
+import { TransferResult, TransferStep } from "../../../src/gen/skep/v1/transfer.js";
+import { createInsight } from "../../../src/manager/insight/index.js";
+import { latestSnapshot, type Restic } from "../../../src/model/index.js";
+import { contentOf } from "../../../src/sim/cluster/data/files.js";
+import { homeHost, prune } from "../../../src/sim/cluster/data/workload.js";
+import { SimCluster, type SimClusterOptions, type SimServiceOptions } from "../../../src/sim/cluster/index.js";
+import { Model } from "../../../src/sim/cluster/model.js";
+import { backupPlansOf } from "../../../src/store/index.js";
+import { commandLineOf } from "../../cli/support/cluster.js";
+
+afterEach(() => {
+  vi.restoreAllMocks();
+});
+
+const [hourMs, dayMs] = [3_600_000, 86_400_000];
+const url = "/mnt/backups";
+const db: SimServiceOptions = { name: "db", volume: "data", stopGraceMs: 500, restartDelayMs: 0 };
+
+async function start(options: Partial<SimServiceOptions> = {}, clusterOptions: SimClusterOptions = {}) {
+  const cluster = await SimCluster.start({ hosts: 2, hasData: true, isSilent: true, ...clusterOptions });
+  await cluster.do(cluster.user.create({ ...db, ...options }));
+  await cluster.advance(5_000);
+  const skep = commandLineOf(cluster);
+  const { storage } = cluster.backupTarget;
+  const realNow = cluster.clock.now.bind(cluster.clock);
+  let offsetMs = 0;
+  vi.spyOn(cluster.clock, "now").mockImplementation(() => realNow() + offsetMs);
+  const world = {
+    cluster,
+    skep,
+    storage,
+    stored: (name = "volume-data", at = url) => [
+      ...(storage.repositories.get(`${at}/${name}`)?.snapshots.values() ?? []),
+    ],
+    snapshots: (name = "volume-data", at = url) => world.stored(name, at).map(({ snapshot }) => snapshot),
+    record: (id = "data") => cluster.store.table("backup").get(id) ?? expect.unreachable(),
+    state: async (name = "data") =>
+      new RegExp(`^${name}=(.*)$`, "m").exec((await skep("backup ls --format {{.Name}}={{.State}}")).out)?.[1],
+    problems: async () => {
+      const { control } = cluster.leading ?? expect.unreachable();
+      const list = createInsight(async () => undefined).problems(control, control.view, {}, cluster.clock.now());
+      return list.Problems.map(({ Kind }) => Kind).filter((kind) => kind.startsWith("backup"));
+    },
+    /** Moves the wall clock, and lets the loop act. */
+    jump: async (ms: number) => {
+      offsetMs += ms;
+      await cluster.advance(45_000);
+    },
+    init: async (target = url) => {
+      const { exit, out, err } = await skep(`backup init ${target}`);
+      expect(exit, err).toBe(0);
+      await cluster.advance(15_000);
+      return /SKEPKEY-\S+/.exec(out)?.[0] ?? "";
+    },
+    /** Runs `act` when the next call of that method on the volume's repository has begun, and delays that call. */
+    during: (method: keyof Restic, act: () => unknown) => {
+      storage.before = async (called, { name }, signal) => {
+        if (called !== method || name !== "volume-data") return;
+        storage.before = () => {};
+        void act();
+        await sleep(cluster.clock, 8_000, signal);
+      };
+    },
+  };
+  // Far from midnight, so that only a test's own jumps cross a due time.
+  offsetMs = dayMs + 6 * hourMs - (realNow() % dayMs);
+  return world;
+}
+
+type World = Awaited<ReturnType<typeof start>>;
+
+async function expectSaved({ skep }: World, line = "backup run data"): Promise<void> {
+  const { exit, out, err } = await skep(line);
+  expect([exit, out], err).toEqual([0, expect.stringContaining("data: saved")]);
+}
+
+describe("backup init", () => {
+  test("saves the volume and then the state at once, and again each night", async () => {
+    const w = await start();
+    const [container] = w.cluster.running("db");
+    expect(await w.init()).toMatch(/^SKEPKEY-1-[\w-]{43}$/);
+    const counts = () => [w.snapshots().length, w.snapshots("state").length];
+    expect(counts()).toEqual([1, 1]);
+    expect(w.stored("state")[0]?.content.toString()).toContain(w.snapshots()[0]?.id);
+    expect(w.record().last?.pauseMs).toBeGreaterThan(0);
+    await w.jump(12 * hourMs);
+    expect(counts()).toEqual([1, 1]);
+    await w.jump(7 * hourMs);
+    expect(counts()).toEqual([2, 2]);
+    expect(w.cluster.running("db")).toEqual([container]);
+    expect([await w.state(), await w.state("@state"), await w.problems()]).toEqual(["ok", "ok", []]);
+  });
+
+  test("stores nothing if the target takes no snapshot, and the key was shown before any repository had it", async () => {
+    const w = await start();
+    w.storage.before = (method) => {
+      if (method === "saveStream") throw new SwarmError("FailedPrecondition", "the backup target refuses the keys");
+    };
+    const failed = await w.skep(`backup init ${url}`);
+    expect([failed.exit, w.cluster.store.cluster?.backups]).toEqual([1, undefined]);
+    expect(failed.err).toContain("the backup target refuses the keys\nKeep the recovery key");
+    w.storage.before = () => {};
+    expect((await w.skep(`backup init ${url}`)).err).toContain("need their recovery key");
+    const wrong = await w.skep(`backup init ${url}`, { stdin: `SKEPKEY-1-${"a".repeat(43)}` });
+    expect([wrong.exit, wrong.err]).toEqual([1, expect.stringContaining("the recovery key does not open")]);
+    const again = await w.skep(`backup init ${url}`, { stdin: failed.out });
+    expect([again.exit, again.out.includes("SKEPKEY")]).toEqual([0, false]);
+  });
+
+  test("a new target gets the same recovery key and a first backup, and the old target stays as it was", async () => {
+    const w = await start();
+    const key = await w.init();
+    expect(await w.init("/mnt/other")).toBe("");
+    expect(w.storage.repositories.get("/mnt/other/volume-data")?.passwords).toContain(key);
+    expect([w.snapshots().length, w.snapshots("volume-data", "/mnt/other").length]).toEqual([1, 1]);
+    expect(await w.state()).toBe("ok");
+  });
+
+  test("backup off asks first, and a later init with the key continues the generation", async () => {
+    const w = await start();
+    const key = await w.init();
+    expect((await w.skep("backup off")).exit).toBe(1);
+    expect((await w.skep("backup off --yes")).exit).toBe(0);
+    await w.jump(2 * dayMs);
+    expect([w.snapshots().length, await w.state(), await w.problems()]).toEqual([1, "kept", []]);
+    expect((await w.skep("backup run")).err).toContain("the swarm has no backup target");
+    expect((await w.skep(`backup init --yes ${url}`, { stdin: key })).exit).toBe(0);
+    await w.cluster.advance(15_000);
+    expect(w.snapshots().map(({ generation, isUnconfirmed }) => [generation, isUnconfirmed])).toEqual([
+      [1, false],
+      [1, false],
+    ]);
+  });
+
+  test("a second swarm must confirm the takeover, and then the first writes nothing more", async () => {
+    const [first, second] = [await start(), await start({}, { seed: 2 })];
+    const key = await first.init();
+    for (const [place, repository] of first.storage.repositories) second.storage.repositories.set(place, repository);
+    second.storage.snapshotCount = 1_000;
+    const refused = await second.skep(`backup init ${url}`, { stdin: key });
+    expect([refused.exit, refused.out]).toEqual([1, expect.stringContaining("The target has the backups of a swarm")]);
+    expect((await second.skep(`backup init --yes ${url}`, { stdin: key })).exit).toBe(0);
+    await second.cluster.advance(15_000);
+    const all = () => [first.snapshots(), first.snapshots("state")];
+    const before = all();
+    expect(before[0]?.map(({ isUnconfirmed }) => isUnconfirmed)).toEqual([false, true]);
+    await first.jump(40 * dayMs);
+    expect([all(), await first.problems()]).toEqual([before, ["backups-suspended"]]);
+  });
+});
+
+describe("other data under the volume's name", () => {
+  async function replaceByPrune(w: World): Promise<void> {
+    const home = homeHost(w.cluster) ?? expect.unreachable();
+    await w.cluster.do(w.cluster.user.remove("db"));
+    await w.cluster.advance(10_000);
+    await w.cluster.do(prune(w.cluster, home, new Model()));
+    await w.cluster.advance(70_000);
+    expect(await w.state()).toBe("kept");
+    await w.cluster.do(w.cluster.user.create({ ...db, labels: { "skep.backup.keep": "2d" } }));
+    await w.cluster.advance(10_000);
+  }
+
+  test("is saved apart, never ages the earlier backups out, and is the latest only after --accept", async () => {
+    const w = await start();
+    await w.init();
+    const [good] = w.snapshots();
+    await replaceByPrune(w);
+    expect(await w.problems()).toEqual(["backup-unconfirmed"]);
+    const run = await w.skep("backup run data");
+    expect([run.exit, run.err]).toEqual([1, expect.stringContaining("skep backup run --accept data")]);
+    for (let day = 0; day < 5; day++) await w.jump(dayMs);
+    expect(w.snapshots().map(({ generation }) => generation)).toEqual([1, 2, 2, 2]);
+    expect(latestSnapshot(w.snapshots())).toBe(good);
+    await expectSaved(w, "backup run --accept data");
+    expect([latestSnapshot(w.snapshots()), await w.problems()]).toEqual([w.snapshots().at(-1), []]);
+    expect(w.snapshots()[0]).toBe(good);
+  });
+
+  test("a volume that was emptied in place is not the latest either", async () => {
+    const w = await start();
+    await w.init();
+    await w.cluster.do(w.cluster.user.scale("db", 0));
+    await w.cluster.advance(5_000);
+    const folder = homeHost(w.cluster)?.disk?.folderOf("data") ?? expect.unreachable();
+    folder.content = { ...folder.content, count: 0 };
+    await w.jump(dayMs);
+    expect(w.snapshots().map(({ isUnconfirmed }) => isUnconfirmed)).toEqual([false, true]);
+  });
+
+  test("a volume that its home has lost is not saved, and becomes late", async () => {
+    const w = await start();
+    await w.init();
+    homeHost(w.cluster)?.powerOff();
+    await w.cluster.advance(60_000);
+    const run = await w.skep("backup run");
+    expect([run.exit, run.out, run.err]).toEqual([
+      1,
+      expect.stringContaining("@state: saved"),
+      expect.stringMatching(/data: .* is down/),
+    ]);
+    await w.jump(dayMs);
+    expect([w.snapshots().length, await w.problems()]).toEqual([1, ["backup-late", "backup-failed"]]);
+  });
+});
+
+describe("faults", () => {
+  test("a failing target pauses no task and forgets nothing, and the run is repeated until it succeeds", async () => {
+    const w = await start({ labels: { "skep.backup.keep": "2d" } });
+    await w.init();
+    const pause = vi.spyOn(homeHost(w.cluster)?.engine ?? expect.unreachable(), "pause");
+    w.storage.before = () => {
+      throw new SwarmError("DeadlineExceeded", "the backup target is unreachable");
+    };
+    await w.jump(10 * dayMs);
+    expect((await w.skep("backup ls")).out).toContain("data: the backup target is unreachable");
+    expect(await w.problems()).toEqual(
+      expect.arrayContaining(["backup-failed", "backup-late", "backup-of-state-failed"]),
+    );
+    expect(pause).not.toHaveBeenCalled();
+    w.storage.before = () => {};
+    await w.cluster.advance(150_000);
+    expect([w.snapshots().length, await w.state(), pause.mock.calls.length]).toEqual([2, "ok", 1]);
+  });
+
+  test("a clock that jumps a year ahead and back costs no backup, and stops none", async () => {
+    const w = await start();
+    await w.init();
+    await w.jump(365 * dayMs);
+    await w.jump(-365 * dayMs);
+    await w.jump(dayMs);
+    expect(w.snapshots().map(({ number }) => number)).toEqual([1, 2, 3, 4]);
+  });
+
+  test("each week checks the next quarter and prunes, and damage stops all removals until a check passes", async () => {
+    const w = await start({ labels: { "skep.backup.keep": "2d" } });
+    await w.init();
+    const calls: string[] = [];
+    let isDamaged = false;
+    w.storage.before = (method, { name }) => {
+      if (name !== "volume-data" || !["check", "prune", "forget"].includes(method)) return;
+      calls.push(method);
+      if (isDamaged && method === "check") throw new SwarmError("FailedPrecondition", "the repository is damaged");
+    };
+    for (const quarter of [1, 2]) {
+      await w.jump(7 * dayMs);
+      expect([w.record().check?.quarter, calls.splice(0)]).toEqual([quarter, ["check", "prune"]]);
+    }
+    isDamaged = true;
+    const run = await w.skep("backup run --check data");
+    expect([run.exit, run.err]).toEqual([1, expect.stringContaining("the check failed: the repository is damaged")]);
+    for (let day = 0; day < 3; day++) await w.jump(dayMs);
+    expect([new Set(calls), await w.problems()]).toEqual([new Set(["check"]), ["backup-check-failed"]]);
+    isDamaged = false;
+    await expectSaved(w, "backup run --check data");
+    expect(await w.problems()).toEqual([]);
+  });
+
+  test("a repository that somebody has deleted is made again", async () => {
+    const w = await start();
+    await w.init();
+    w.storage.repositories.delete(`${url}/volume-data`);
+    await expectSaved(w);
+    expect(w.snapshots()).toHaveLength(1);
+  });
+
+  test("an interrupted command leaves the run going", async () => {
+    const w = await start();
+    await w.init();
+    const { exit, err } = await w.skep("backup run data", { interruptAtMs: 300 });
+    expect([exit, err]).toEqual([130, expect.stringContaining("the backups go on")]);
+    await w.cluster.advance(10_000);
+    expect(w.snapshots()).toHaveLength(2);
+  });
+});
+
+describe("a backup meets", () => {
+  const events: Record<string, (w: World) => unknown> = {
+    "a drain": ({ cluster }) => cluster.user.setAvailability(homeHost(cluster)?.name ?? "", "DRAIN"),
+    "an update": ({ cluster }) => cluster.user.force("db"),
+    "an election": ({ cluster }) => cluster.managers.leader?.manager?.handOver(),
+    "the death of the leader": ({ cluster }) => {
+      const { leader } = cluster.managers;
+      const host = cluster.host(leader?.name ?? "");
+      host.killDaemon();
+      cluster.clock.after(10_000, () => host.startDaemon());
+    },
+    "the death of the home's daemon": ({ cluster }) => {
+      const host = homeHost(cluster);
+      host?.killDaemon();
+      cluster.clock.after(3_000, () => host?.startDaemon());
+    },
+  };
+  /** The run prepares, copies, pauses, uploads and ends within these times. */
+  const delaysMs = [50, 150, 350, 550, 800, 1_200, 1_600];
+
+  test.each(Object.keys(events))("%s in each of its steps, and both end well", async (name) => {
+    const w = await start({ constraints: ["node.role==worker"] }, { managers: 3 });
+    const { cluster } = w;
+    await w.init();
+    for (const delayMs of delaysMs) {
+      const confirmed = cluster.data?.writes.confirmed.count ?? 0;
+      cluster.clock.after(delayMs, () => void events[name]?.(w));
+      await expectSaved(w);
+      await cluster.advance(25_000);
+      const last = w.stored().find(({ snapshot }) => snapshot.id === w.record().last?.id) ?? expect.unreachable();
+      expect(contentOf(last.content).count).toBeGreaterThanOrEqual(confirmed);
+      expect(cluster.running("db")).toHaveLength(1);
+      expect(cluster.store.table("volume").get("data")?.failure).toBeUndefined();
+      if (name !== "a drain") continue;
+      const drained = cluster.members.filter((host) => host.name.startsWith("w") && host !== homeHost(cluster));
+      expect(drained.map((host) => cluster.node(host.name).spec?.availability)).toEqual([2]);
+      await cluster.do(cluster.user.setAvailability(drained[0]?.name ?? "", "ACTIVE"));
+    }
+    expect(new Set(w.snapshots().map(({ generation, isUnconfirmed }) => `${generation} ${isUnconfirmed}`))).toEqual(
+      new Set(["1 false"]),
+    );
+    expect(await w.problems()).toEqual([]);
+  });
+
+  test("a move that ends during the upload, and the next backup continues the generation", async () => {
+    const w = await start();
+    await w.init();
+    const other = w.cluster.members.find((host) => host !== homeHost(w.cluster));
+    w.during("saveFolder", () => w.cluster.user.moveVolume("data", other?.name ?? ""));
+    await expectSaved(w);
+    expect(homeHost(w.cluster)).toBe(other);
+    await expectSaved(w);
+    expect(w.snapshots().map(({ generation }) => generation)).toEqual([1, 1, 1]);
+  });
+});
+
+describe("a backup beside", () => {
+  test("a canary saves the volume before and after the promotion", async () => {
+    const w = await start({ labels: { "skep.canary": "1", "skep.data.writers": "many" } }, { hasData: false });
+    await w.init();
+    w.cluster.clock.after(350, () => void w.cluster.user.setImage("db", "nginx:2"));
+    await expectSaved(w);
+    await w.cluster.advance(20_000);
+    expect(w.cluster.tasks("db").some(({ isCanary }) => isCanary)).toBe(true);
+    await expectSaved(w);
+    await w.cluster.do(w.cluster.user.steer("promote", "db"));
+    await expectSaved(w);
+    await w.cluster.advance(20_000);
+    expect([w.cluster.running("db").length, await w.state()]).toEqual([1, "ok"]);
+  });
+
+  test("a cron job on the same volume fails no run of the job", async () => {
+    const w = await start({}, { hasData: false });
+    const labels = { "skep.cron": "*/2 * * * * *", "skep.cron.history": "100" };
+    await w.cluster.do(
+      w.cluster.user.create({ name: "tick", mode: "replicated-job", volume: "data", sim: "exit=0@1s", labels }),
+    );
+    await w.init();
+    for (let count = 0; count < 5; count++) await expectSaved(w);
+    const { out } = await w.skep("job history --format {{.State}} tick");
+    expect([/complete/i.test(out), /failed/i.test(out)], out).toEqual([true, false]);
+  });
+});
+
+test("a dump runs in the task of the present spec, and a service without a task gets its files saved", async () => {
+  const w = await start({ labels: { "skep.backup.dump": "dump --all" } });
+  const { transfers } = w.cluster.leading ?? expect.unreachable();
+  const run = transfers.run.bind(transfers);
+  const dumps: unknown[] = [];
+  // Simulated containers run no commands.
+  vi.spyOn(transfers, "run").mockImplementation(async (nodeId, order, ...rest) => {
+    if (order.step !== TransferStep.DUMP) return run(nodeId, order, ...rest);
+    dumps.push(order.dump);
+    return TransferResult.fromPartial({ saved: { id: "dump", bytes: 1 } });
+  });
+  await w.init();
+  await w.cluster.do(w.cluster.user.setImage("db", "nginx:2"));
+  await w.cluster.advance(200);
+  expect((await w.skep("backup run data")).out).toContain("data: saved a dump");
+  const taskIds = w.cluster
+    .tasks("db")
+    .toSorted((a, b) => a.revision - b.revision)
+    .map(({ id }) => id);
+  expect(dumps).toEqual(taskIds.map((taskId) => ({ taskId, argv: ["dump", "--all"] })));
+  expect(w.snapshots()).toEqual([]);
+  await w.cluster.do(w.cluster.user.scale("db", 0));
+  await w.cluster.advance(5_000);
+  await expectSaved(w);
+  expect(w.snapshots().map(({ kind }) => kind)).toEqual(["files"]);
+});
+
+describe("what users see", () => {
+  test("backup ls names the data that no backup holds, and plan and explain say what is saved", async () => {
+    const w = await start({ labels: { "skep.backup": "0 * * * *", "skep.backup.keep": "90d" } }, { hasData: false });
+    expect((await w.skep("service explain db")).out).toContain("no backups until 'skep backup init'");
+    for (const flags of [
+      "--name cache --backup off --mount src=cache,dst=/c",
+      "--name web --replicas 2 --mount src=shared,dst=/s --mount type=bind,src=/srv/uploads,dst=/u --mount dst=/anonymous",
+    ])
+      expect((await w.skep(`service create --detach --no-resolve-image ${flags} nginx`)).exit).toBe(0);
+    await w.cluster.advance(10_000);
+    await w.init();
+    const { out } = await w.skep("backup ls");
+    expect(out.split("NOT BACKED UP")[1]?.replace(/ +/g, " ")).toBe(` USED BY REASON
+/anonymous web it is an anonymous volume
+/srv/uploads web it is a bind folder
+cache cache its label skep.backup is off
+shared web it has no home: each node has its own copy
+
+Target: ${url}
+`);
+    const saves = /Backups save data on the schedule 0 \* \* \* \* \(UTC\), and are kept for\s+90\s+days/;
+    expect((await w.skep("service explain db")).out).toMatch(saves);
+    expect((await w.skep("service plan --no-resolve-image --backup off db")).out).toContain(
+      "Its volumes are not backed up.",
+    );
+  });
+
+  test("one service's off does not end the backups of a volume that another service writes", async () => {
+    const w = await start({ labels: { "skep.backup": "off" } }, { hasData: false });
+    await w.cluster.do(w.cluster.user.create({ ...db, name: "second" }));
+    await w.init();
+    expect(w.snapshots()).toHaveLength(1);
+  });
+
+  test("a dump beside several volumes must name its volume, and the others are saved as files", async () => {
+    const w = await start({}, { hasData: false });
+    const mounts = "--mount src=uploads,dst=/u --mount src=rows,dst=/d";
+    const create = `service create -d --no-resolve-image --name app ${mounts} --backup-dump dump`;
+    expect((await w.skep(`${create} app:1`)).err).toContain("needs skep.backup.dump.path");
+    expect((await w.skep(`${create} --backup-dump-path /x app:1`)).err).toContain("that the service writes: /");
+    expect((await w.skep(`${create} --backup-dump-path /d app:1`)).exit).toBe(0);
+    await w.cluster.advance(5_000);
+    const dumped = backupPlansOf(w.cluster.store).flatMap(({ id, dump }) => (dump ? id : []));
+    expect(dumped).toEqual(["rows"]);
+  });
+
+  test("a removed service's labels still hold for its volume, also while a job names it", async () => {
+    const w = await start({ labels: { "skep.backup": "off" } }, { hasData: false });
+    await w.cluster.do(
+      w.cluster.user.create({ name: "job", mode: "replicated-job", volume: "data", sim: "exit=0@1s" }),
+    );
+    await w.init();
+    await w.cluster.do(w.cluster.user.remove("db"));
+    await w.jump(dayMs);
+    expect([w.snapshots(), w.record().labels, w.snapshots("state").length]).toEqual([[], { "skep.backup": "off" }, 2]);
+  });
+});

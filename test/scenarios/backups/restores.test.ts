@@ -1,0 +1,341 @@
+// Restores from the backup target in a whole cluster, through the command line. The simulator's checks watch each start.
+
+import { describe, expect, test, vi } from "vitest";
+import { SwarmError, sleep } from "../../../src/base/index.js";
+import { type Restic, snapshotTime } from "../../../src/model/index.js";
+import { dataOf } from "../../../src/sim/cluster/data/data.js";
+import { contentOf } from "../../../src/sim/cluster/data/files.js";
+import { homeHost, prune } from "../../../src/sim/cluster/data/workload.js";
+import type { SimHost } from "../../../src/sim/cluster/host.js";
+import { SimCluster, type SimClusterOptions, type SimServiceOptions } from "../../../src/sim/cluster/index.js";
+import { Model } from "../../../src/sim/cluster/model.js";
+import { commandLineOf } from "../../cli/support/cluster.js";
+
+const url = "/mnt/backups";
+const db: SimServiceOptions = { name: "db", volume: "data", stopGraceMs: 500, restartDelayMs: 0 };
+
+async function start(options: Partial<SimServiceOptions> = {}, clusterOptions: SimClusterOptions = {}) {
+  const cluster = await SimCluster.start({ hosts: 3, hasData: true, isSilent: true, ...clusterOptions });
+  await cluster.do(cluster.user.create({ ...db, ...options }));
+  await cluster.advance(5_000);
+  const skep = commandLineOf(cluster);
+  const { storage } = cluster.backupTarget;
+  expect((await skep(`backup init ${url}`)).exit).toBe(0);
+  await cluster.advance(20_000);
+  const home = homeHost(cluster) ?? expect.unreachable();
+  const stored = () => [...(storage.repositories.get(`${url}/volume-data`)?.snapshots.values() ?? [])];
+  const savedAt = (at: number) => contentOf(stored().at(at)?.content ?? expect.unreachable());
+  return {
+    cluster,
+    skep,
+    storage,
+    home,
+    stored,
+    other: cluster.members.find((host) => host !== home && !cluster.managers.get(host.name)) ?? expect.unreachable(),
+    /** From now on, a task may start on this snapshot. On any other data, it fails the test. */
+    accept: (at = -1) => void dataOf(cluster).writes.asks(savedAt(at)),
+    copies: () =>
+      cluster.members
+        .flatMap(({ name, engine }) => engine.namedVolumes.describe([]).map((each) => `${name}:${each.name}`))
+        .map((text) => text.replace(/(aside|staging)-\w+/, "$1"))
+        .toSorted(),
+    runs: () => cluster.eventually("the database runs", () => cluster.running("db").length === 1, 120_000),
+    async lose(host: SimHost) {
+      host.powerOff();
+      await cluster.eventually(`${host.name} is down`, () => !cluster.isReady(host.name));
+      await cluster.advance(15_000);
+    },
+    async wipe(host: SimHost) {
+      host.killDaemon();
+      for (const { id } of [...host.engine.containers]) await cluster.do(host.engine.remove(id, never));
+      await cluster.do(host.engine.removeVolume("data", never));
+      dataOf(cluster).emptiedHosts.add(host.name);
+      host.startDaemon();
+      await cluster.advance(20_000);
+    },
+    /** Runs `act` when the next call of that method has begun, and delays that call. */
+    during(method: keyof Restic, act: () => unknown) {
+      storage.before = async (called, _repository, signal) => {
+        if (called !== method) return;
+        storage.before = () => {};
+        void act();
+        await sleep(cluster.clock, 20_000, signal);
+      };
+    },
+  };
+}
+
+const never = new AbortController().signal;
+const failed = (text: string | RegExp) => ({ exit: 1, err: expect.stringMatching(text) });
+
+describe("backup restore", () => {
+  test("names a job that ran after the snapshot, and keeps its question out of STDOUT", async () => {
+    const w = await start({}, { hasData: false });
+    await w.cluster.do(
+      w.cluster.user.create({ name: "migrate", mode: "replicated-job", volume: "data", sim: "exit=0@1s" }),
+    );
+    await w.cluster.advance(5_000);
+    const { out, err } = await w.skep("backup restore data");
+    expect([out, err]).toEqual(["", expect.stringMatching(/the job migrate ran after this snapshot[^]*\[y\/N\]/)]);
+  });
+
+  test("asks first, sets the present data aside, and begins a generation", async () => {
+    const w = await start();
+    const before = w.cluster.running("db");
+    expect(await w.skep("backup restore data")).toMatchObject(failed("Nothing was restored"));
+    expect(w.cluster.running("db")).toEqual(before);
+    w.accept();
+    const { exit, err } = await w.skep("backup restore data", { stdin: "y\n" });
+    expect([exit, err]).toEqual([
+      0,
+      expect.stringMatching(/downloading.*previous data is in volume data\.skep-aside/s),
+    ]);
+    await w.runs();
+    expect(w.copies()).toEqual([`${w.home.name}:data`, `${w.home.name}:data.skep-aside`]);
+    await w.skep("backup run data");
+    expect((await w.skep("backup snapshots data --format {{.Generation}}:{{.State}}")).out).toBe("1:\n2:latest\n");
+  });
+
+  test("takes an earlier snapshot by its time or its id", async () => {
+    const w = await start();
+    await w.skep("backup run data");
+    const { timeMs, id } = w.stored()[0]?.snapshot ?? expect.unreachable();
+    expect(await w.skep(`backup restore data -y --at ${snapshotTime(timeMs - 1_000)}`)).toMatchObject(
+      failed(`the oldest snapshot of volume data is from ${snapshotTime(timeMs)}`),
+    );
+    for (const choice of [`--at ${snapshotTime(timeMs)}`, `--snapshot ${id.slice(0, 8)}`]) {
+      w.accept(0);
+      expect(await w.skep(`backup restore data -y ${choice}`)).toMatchObject({ exit: 0 });
+      await w.runs();
+      await w.cluster.advance(5_000);
+    }
+  });
+
+  test("makes a drill under another name, and replaces nothing", async () => {
+    const w = await start();
+    const before = w.cluster.running("db");
+    expect(await w.skep(`backup restore data --as drill --node ${w.other.name}`)).toMatchObject({ out: "drill\n" });
+    expect(w.other.disk?.folderOf("drill")?.content).toEqual(contentOf(w.stored()[0]?.content ?? Buffer.alloc(0)));
+    expect(await w.skep("backup restore data -y --as drill")).toMatchObject(failed("volume drill exists"));
+    expect(w.cluster.running("db")).toEqual(before);
+  });
+
+  test("brings back a volume that the swarm no longer knows", async () => {
+    const w = await start();
+    await w.cluster.do(w.cluster.user.remove("db"));
+    await w.cluster.advance(20_000);
+    await w.cluster.do(prune(w.cluster, w.home, new Model()));
+    await w.skep("volume rm data");
+    await w.cluster.advance(70_000);
+    expect([w.cluster.store.table("volume").get("data"), w.copies()]).toEqual([undefined, []]);
+    w.accept();
+    expect(await w.skep("backup restore data")).toMatchObject({ exit: 0 });
+    const home = homeHost(w.cluster);
+    expect(home?.disk?.folderOf("data")?.content).toEqual(contentOf(w.stored()[0]?.content ?? Buffer.alloc(0)));
+    await w.cluster.do(w.cluster.user.create(db));
+    await w.runs();
+    expect(w.copies()).toEqual([`${home?.name}:data`]);
+  });
+
+  test("passes over the snapshots of a database that started empty", async () => {
+    const w = await start();
+    await w.lose(w.home);
+    dataOf(w.cluster).writes.asks({ count: 0, lastWriter: "", lastWriteMs: 0 });
+    await w.skep("volume forget -y data");
+    await w.runs();
+    await w.cluster.advance(15_000);
+    await w.skep("backup run data");
+    expect((await w.skep("backup snapshots data --format {{.State}}")).out).toBe("latest\nunconfirmed\n");
+    expect(await w.skep("backup restore --all -y")).toMatchObject(
+      failed("data is not restored: the volume was replaced or emptied"),
+    );
+    w.accept(0);
+    expect(await w.skep("backup restore data -y")).toMatchObject({
+      exit: 0,
+      err: expect.stringContaining("newer snapshots of data are unconfirmed"),
+    });
+    await w.runs();
+    await w.cluster.advance(60_000);
+    const { snapshot } = w.stored().at(-1) ?? expect.unreachable();
+    expect([snapshot.isUnconfirmed, w.cluster.store.table("backup").get("data")?.last?.id]).toEqual([
+      false,
+      snapshot.id,
+    ]);
+  });
+
+  test.each([
+    ["backup restore", "name one volume, or use --all"],
+    ["backup restore data --all", "name one volume, or use --all"],
+    ["backup restore --all --node w1", "--node applies to one volume"],
+    ["backup restore data --at yesterday", 'invalid --at "yesterday"'],
+    ["backup restore data --snapshot=", "--snapshot needs an ID"],
+    ["backup restore data --snapshot ffff", "no snapshot with the id ffff"],
+    ["backup restore data --as data", "must differ"],
+    ["backup restore data --as a/b", "invalid volume name"],
+    ["backup restore ../state", "invalid volume name"],
+    ["backup restore other", "no snapshot of volume other"],
+    ["backup restore data --node OTHER", "restore it there, or move it first"],
+  ])("refuses '%s'", async (line, reason) => {
+    const w = await start();
+    expect(await w.skep(`${line.replace("OTHER", w.other.name)} -y`)).toMatchObject(failed(reason));
+    expect(w.copies()).toEqual([`${w.home.name}:data`]);
+  });
+});
+
+describe("a restore that is cut short leaves the data and no copy", () => {
+  type World = Awaited<ReturnType<typeof start>>;
+  const managers = { managers: 3, hosts: 2 };
+  const onWorker = { constraints: ["node.role==worker"] };
+  const refuse = () => Promise.reject(new SwarmError("Unavailable", "the bucket is gone"));
+  test.each<readonly [string, (w: World) => unknown]>([
+    ["by the target", (w) => (w.storage.before = (method) => (method === "restoreFolder" ? refuse() : undefined))],
+    ["by an election", (w) => w.during("restoreFolder", () => w.cluster.managers.leader?.manager?.handOver())],
+  ])("%s", async (_, arrange) => {
+    const w = await start(onWorker, managers);
+    const before = w.cluster.running("db").map(({ taskId }) => taskId);
+    arrange(w);
+    const { exit } = await w.skep("backup restore data -y");
+    expect([exit, w.cluster.running("db").map(({ taskId }) => taskId)]).toEqual([1, before]);
+    w.storage.before = () => {};
+    await w.cluster.advance(30_000);
+    w.accept();
+    expect(await w.skep("backup restore data -y")).toMatchObject({ exit: 0 });
+    await w.runs();
+    expect(w.copies()).toEqual([`${w.home.name}:data`, `${w.home.name}:data.skep-aside`]);
+  });
+
+  test("by its client", async () => {
+    const w = await start();
+    const [client, before] = [new AbortController(), w.cluster.running("db")];
+    w.during("restoreFolder", () => client.abort());
+    const events = w.cluster.leading?.recovery.restore({ volume: "data", mayReplace: true }, client.signal) ?? [];
+    const read = async () => {
+      for await (const _ of events) continue;
+    };
+    await expect(w.cluster.do(read())).rejects.toThrow();
+    await w.cluster.advance(60_000);
+    expect([w.copies(), w.cluster.running("db")]).toEqual([[`${w.home.name}:data`], before]);
+  });
+});
+
+test("a restore outlives a restart of the node's daemon", async () => {
+  const w = await start();
+  w.during("restoreFolder", () => {
+    w.home.killDaemon();
+    w.home.startDaemon();
+  });
+  w.accept();
+  expect(await w.skep("backup restore data -y")).toMatchObject({ exit: 0 });
+  await w.runs();
+  expect(w.copies()).toEqual([`${w.home.name}:data`, `${w.home.name}:data.skep-aside`]);
+});
+
+test("no task starts on a copy whose leader stepped down while the copy got its name", async () => {
+  const w = await start({ constraints: ["node.role==worker"] }, { managers: 3, hosts: 2 });
+  await w.lose(w.home);
+  const createVolume = w.other.engine.createVolume.bind(w.other.engine);
+  const spy = vi.spyOn(w.other.engine, "createVolume").mockImplementation((name, ...rest) => {
+    if (name === "data") void w.cluster.managers.leader?.manager?.handOver();
+    return createVolume(name, ...rest);
+  });
+  expect(await w.skep("backup restore --all -y")).toMatchObject(failed("may or may not have happened"));
+  spy.mockRestore();
+  await w.cluster.throughout("the database waits", () => w.cluster.running("db").length === 0, 30_000);
+  w.accept();
+  expect(await w.skep("backup restore data -y")).toMatchObject({ exit: 0 });
+  await w.runs();
+});
+
+describe("backup restore --all", () => {
+  test("does nothing while the home has the data", async () => {
+    const w = await start();
+    expect(await w.skep("backup restore --all -y")).toEqual({
+      exit: 0,
+      out: "",
+      err: "No volume has lost its data.\n",
+    });
+  });
+
+  test("fills a new disk of the home without a question", async () => {
+    const w = await start();
+    await w.wipe(w.home);
+    expect((await w.skep("service explain db")).out).toContain(
+      "'skep backup restore data' to restore its latest backup",
+    );
+    w.accept();
+    expect(await w.skep("backup restore --all")).toMatchObject({ exit: 0, out: "data\n" });
+    await w.runs();
+    expect(w.copies()).toEqual([`${w.home.name}:data`]);
+  });
+
+  test("asks whether a lost host is off, and chooses a node that suits the tasks", async () => {
+    const w = await start({ constraints: ["node.labels.disk!=slow"] });
+    for (const { name } of w.cluster.members.filter((host) => host !== w.home))
+      await w.cluster.do(w.cluster.user.setLabel(name, "disk", "slow"));
+    await w.lose(w.home);
+    expect(await w.skep("backup restore --all -y")).toMatchObject(failed(/no node can take volume data.*disk/));
+    const last = w.cluster.members.findLast((host) => host !== w.home) ?? expect.unreachable();
+    await w.cluster.do(w.cluster.user.setLabel(last.name, "disk", "fast"));
+    expect(await w.skep("backup restore --all")).toMatchObject(failed(`Switch ${w.home.name} off`));
+    w.accept();
+    expect(await w.skep("backup restore --all", { stdin: "y\n" })).toMatchObject({ exit: 0 });
+    await w.runs();
+    expect(homeHost(w.cluster)).toBe(last);
+  });
+
+  test("leaves the data of a home that returns during the download", async () => {
+    const w = await start();
+    await w.lose(w.home);
+    w.during("restoreFolder", () => w.home.powerOn());
+    const { exit, out, err } = await w.skep("backup restore --all -y");
+    expect([exit, out, err]).toEqual([0, "", expect.stringContaining("its data is no longer lost")]);
+    await w.runs();
+    expect(w.copies()).toEqual([`${w.home.name}:data`]);
+  });
+
+  test("leaves a copy that the rows do not know, and says what to do", async () => {
+    const w = await start();
+    await w.lose(w.home);
+    await w.cluster.do(w.other.engine.createVolume("data", {}, never));
+    const content = { count: 7, lastWriter: "somebody", lastWriteMs: 0 };
+    Object.assign(w.other.disk?.folderOf("data") ?? {}, { content });
+    expect(await w.skep("backup restore --all -y")).toMatchObject(
+      failed(new RegExp(`${w.other.name} has a volume of that name with files.*skep backup restore data`, "s")),
+    );
+    expect(w.other.disk?.folderOf("data")?.content).toEqual(content);
+  });
+
+  test("leaves a stale copy that is newer than the backup", async () => {
+    const w = await start();
+    await w.skep(`volume move data ${w.other.name}`);
+    await w.runs();
+    await w.cluster.advance(15_000);
+    await w.lose(w.other);
+    expect(await w.skep("backup restore --all -y")).toMatchObject(
+      failed(`${w.home.name} has a copy that may be newer than the backup`),
+    );
+  });
+
+  test("does not overlook a database that has started empty under prefer", async () => {
+    const w = await start({ dataPolicy: "prefer" });
+    await w.lose(w.home);
+    await w.runs();
+    expect(await w.skep("backup restore --all -y")).toMatchObject(
+      failed(/without its data.*skep backup restore data/s),
+    );
+  });
+
+  test("fails for a volume without a backup", async () => {
+    const w = await start({ labels: { "skep.backup": "off" } });
+    await w.wipe(w.home);
+    expect(await w.skep("backup restore --all -y")).toMatchObject(failed(/no snapshot of it.*volume forget data/s));
+  });
+
+  test("does not advise to give data up while the target is empty or unmounted", async () => {
+    const w = await start();
+    await w.wipe(w.home);
+    w.storage.repositories.clear();
+    const { exit, err } = await w.skep("backup restore --all -y");
+    expect([exit, err.includes("forget")]).toEqual([1, false]);
+  });
+});
