@@ -1,10 +1,10 @@
 // Both CLIs read a swarm as a viewer. The engine is real, so its answers, events and errors quote the planted values.
 
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type CredentialUser, createCredential } from "./support/credentials.js";
-import { busybox, eventually, type Hosts, startHosts } from "./support/index.js";
-import { onRealHosts } from "./support/on-real-hosts.js";
-import { setHeartbeat, startSwarm } from "./support/swarm.js";
+import { type CredentialUser, createCredential } from "../support/credentials.js";
+import { busybox, eventually, type Hosts, startHosts } from "../support/index.js";
+import { onRealHosts } from "../support/on-real-hosts.js";
+import { setHeartbeat, startSwarm } from "../support/swarm.js";
 
 const withinMs = 60_000;
 const create = "service create -d --no-resolve-image --stop-signal KILL --label com.docker.stack.namespace=shop --name";

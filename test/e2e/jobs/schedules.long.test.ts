@@ -4,9 +4,9 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { busybox, dockerClis, eventually, type Hosts, startHosts } from "./support/index.js";
-import { onRealHosts } from "./support/on-real-hosts.js";
-import { leaderOf, setHeartbeat, startSwarm } from "./support/swarm.js";
+import { busybox, dockerClis, eventually, type Hosts, startHosts } from "../support/index.js";
+import { onRealHosts } from "../support/on-real-hosts.js";
+import { leaderOf, setHeartbeat, startSwarm } from "../support/swarm.js";
 
 const minuteMs = 60_000;
 const waitMs = 120_000;

@@ -2,10 +2,10 @@
 
 import { mkdirSync, writeFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type CredentialUser, createCredential } from "./support/credentials.js";
-import { busybox, dockerClis, type Hosts, startHosts } from "./support/index.js";
-import { onRealHosts } from "./support/on-real-hosts.js";
-import { setHeartbeat, startSwarm, untilRunning } from "./support/swarm.js";
+import { type CredentialUser, createCredential } from "../support/credentials.js";
+import { busybox, dockerClis, type Hosts, startHosts } from "../support/index.js";
+import { onRealHosts } from "../support/on-real-hosts.js";
+import { setHeartbeat, startSwarm, untilRunning } from "../support/swarm.js";
 
 const clis = await dockerClis();
 const patient = { timeout: 60_000, interval: 200 };

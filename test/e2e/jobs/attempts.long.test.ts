@@ -3,9 +3,9 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { busybox, type Hosts, startHosts } from "./support/index.js";
-import { onRealHosts } from "./support/on-real-hosts.js";
-import { setHeartbeat, startSwarm } from "./support/swarm.js";
+import { busybox, type Hosts, startHosts } from "../support/index.js";
+import { onRealHosts } from "../support/on-real-hosts.js";
+import { setHeartbeat, startSwarm } from "../support/swarm.js";
 
 const patient = { timeout: 120_000, interval: 1_000 };
 let hosts: Hosts;

@@ -3,13 +3,13 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { needs, programPath } from "../support/programs.js";
-import { BackupSwarm } from "./support/backup-swarm.js";
-import { postgres } from "./support/databases.js";
-import { layBusybox, layProgram } from "./support/images.js";
-import type { Image } from "./support/index.js";
-import type { Resident } from "./support/namespaces.js";
-import { onRealHosts } from "./support/on-real-hosts.js";
+import { needs, programPath } from "../../support/programs.js";
+import { BackupSwarm } from "../support/backup-swarm.js";
+import { postgres } from "../support/databases.js";
+import { layBusybox, layProgram } from "../support/images.js";
+import type { Image } from "../support/index.js";
+import type { Resident } from "../support/namespaces.js";
+import { onRealHosts } from "../support/on-real-hosts.js";
 
 const backups = Number(process.env["SKEP_BACKUPS"] ?? 100);
 const fewBackups = Math.min(backups, 3);

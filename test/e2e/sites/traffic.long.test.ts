@@ -6,12 +6,12 @@ import { cpSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { chromium } from "playwright-core";
 import { afterAll, beforeAll, expect, onTestFailed, onTestFinished, test } from "vitest";
-import { needs, programPath } from "../support/programs.js";
-import { skepProgram } from "./support/daemon.js";
-import { eventually, type Host, type Hosts, startHosts } from "./support/index.js";
-import { onRealHosts } from "./support/on-real-hosts.js";
-import { proxyPids, siteImage, Visitor } from "./support/site-traffic/index.js";
-import { startSwarm } from "./support/swarm.js";
+import { needs, programPath } from "../../support/programs.js";
+import { skepProgram } from "../support/daemon.js";
+import { eventually, type Host, type Hosts, startHosts } from "../support/index.js";
+import { onRealHosts } from "../support/on-real-hosts.js";
+import { proxyPids, siteImage, Visitor } from "../support/site-traffic/index.js";
+import { startSwarm } from "../support/swarm.js";
 
 const postsMin = Number(process.env["SKEP_POSTS"] ?? 50_000);
 const updates = Number(process.env["SKEP_UPDATES"] ?? 10);

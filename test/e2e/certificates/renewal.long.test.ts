@@ -1,11 +1,11 @@
 import { readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { expect, test } from "vitest";
-import { needs } from "../support/programs.js";
-import { eventually, startHosts, web } from "./support/index.js";
-import { onRealHosts } from "./support/on-real-hosts.js";
-import { Pebble } from "./support/pebble.js";
-import { leaderOf, setHeartbeat, startSwarm } from "./support/swarm.js";
+import { needs } from "../../support/programs.js";
+import { eventually, startHosts, web } from "../support/index.js";
+import { onRealHosts } from "../support/on-real-hosts.js";
+import { Pebble } from "../support/pebble.js";
+import { leaderOf, setHeartbeat, startSwarm } from "../support/swarm.js";
 
 const renewals = 5;
 /** A killed daemon must be back within a third of this time. A busy machine needs a longer life. */

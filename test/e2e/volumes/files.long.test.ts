@@ -3,14 +3,14 @@
 import { chmodSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { needs } from "../support/programs.js";
-import { makeTree, printTree, treePrograms } from "../support/volume-tree.js";
-import { skepProgram } from "./support/daemon.js";
-import { busybox, eventually, type Host, type Hosts, startHosts } from "./support/index.js";
-import { onRealHosts } from "./support/on-real-hosts.js";
-import { hasRelease, releasedProgram, thirdRelease } from "./support/release.js";
-import { cgroupOf } from "./support/run-folder.js";
-import { startSwarm, untilRunning } from "./support/swarm.js";
+import { needs } from "../../support/programs.js";
+import { makeTree, printTree, treePrograms } from "../../support/volume-tree.js";
+import { skepProgram } from "../support/daemon.js";
+import { busybox, eventually, type Host, type Hosts, startHosts } from "../support/index.js";
+import { onRealHosts } from "../support/on-real-hosts.js";
+import { hasRelease, releasedProgram, thirdRelease } from "../support/release.js";
+import { cgroupOf } from "../support/run-folder.js";
+import { startSwarm, untilRunning } from "../support/swarm.js";
 
 const withinMs = 180_000;
 const idle = "trap 'exit 0' TERM; sleep 9999 & wait";

@@ -5,12 +5,12 @@ import { randomBytes } from "node:crypto";
 import { readdirSync } from "node:fs";
 import { join as joinPath } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { needs } from "../support/programs.js";
-import { engineKinds, filesInTasks, Project, receivedBytes } from "./support/builds.js";
-import { createCredential } from "./support/credentials.js";
-import { busybox, eventually, type Host, type Hosts, startHosts } from "./support/index.js";
-import { onRealHosts } from "./support/on-real-hosts.js";
-import { join, leaderOf } from "./support/swarm.js";
+import { needs } from "../../support/programs.js";
+import { engineKinds, filesInTasks, Project, receivedBytes } from "../support/builds.js";
+import { createCredential } from "../support/credentials.js";
+import { busybox, eventually, type Host, type Hosts, startHosts } from "../support/index.js";
+import { onRealHosts } from "../support/on-real-hosts.js";
+import { join, leaderOf } from "../support/swarm.js";
 
 const megabytes = Number(process.env["SKEP_IMAGE_MB"] ?? 500);
 const slow = { timeout: 1_200_000 };

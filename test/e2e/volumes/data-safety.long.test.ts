@@ -3,15 +3,15 @@
 import { rmSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { afterEach, describe, expect, test } from "vitest";
-import { needs } from "../support/programs.js";
-import { skepProgram } from "./support/daemon.js";
-import { DataSwarm } from "./support/data-swarm.js";
-import { Database, type DatabaseOptions } from "./support/database-swarm.js";
-import { CountingWriter, postgres } from "./support/databases.js";
-import { busybox, type Host } from "./support/index.js";
-import { onRealHosts } from "./support/on-real-hosts.js";
-import { hasRelease, releasedProgram, secondRelease } from "./support/release.js";
-import { join, nodeStates, serviceContainers } from "./support/swarm.js";
+import { needs } from "../../support/programs.js";
+import { skepProgram } from "../support/daemon.js";
+import { DataSwarm } from "../support/data-swarm.js";
+import { Database, type DatabaseOptions } from "../support/database-swarm.js";
+import { CountingWriter, postgres } from "../support/databases.js";
+import { busybox, type Host } from "../support/index.js";
+import { onRealHosts } from "../support/on-real-hosts.js";
+import { hasRelease, releasedProgram, secondRelease } from "../support/release.js";
+import { join, nodeStates, serviceContainers } from "../support/swarm.js";
 
 let s: DataSwarm;
 let db: Database;

@@ -1,11 +1,11 @@
 // Anonymous volumes on two hosts. Each test has its own service, and h1 runs the tasks.
 
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { skepProgram } from "./support/daemon.js";
-import { busybox, eventually, type Hosts, type Image, startHosts } from "./support/index.js";
-import { onRealHosts } from "./support/on-real-hosts.js";
-import { hasRelease, releasedProgram, thirdRelease } from "./support/release.js";
-import { startSwarm } from "./support/swarm.js";
+import { skepProgram } from "../support/daemon.js";
+import { busybox, eventually, type Hosts, type Image, startHosts } from "../support/index.js";
+import { onRealHosts } from "../support/on-real-hosts.js";
+import { hasRelease, releasedProgram, thirdRelease } from "../support/release.js";
+import { startSwarm } from "../support/swarm.js";
 
 const timeout = 400_000;
 const withinMs = 90_000;

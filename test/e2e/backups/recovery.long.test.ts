@@ -4,13 +4,13 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join as joinPath } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { needs, programPath } from "../support/programs.js";
-import { makeTree, printTree } from "../support/volume-tree.js";
-import { startBucket } from "./support/bucket.js";
-import { postgres } from "./support/databases.js";
-import { busybox, eventually, type Host, type Hosts, startHosts } from "./support/index.js";
-import { onRealHosts } from "./support/on-real-hosts.js";
-import { join, nodeStates, serviceContainers, setHeartbeat } from "./support/swarm.js";
+import { needs, programPath } from "../../support/programs.js";
+import { makeTree, printTree } from "../../support/volume-tree.js";
+import { startBucket } from "../support/bucket.js";
+import { postgres } from "../support/databases.js";
+import { busybox, eventually, type Host, type Hosts, startHosts } from "../support/index.js";
+import { onRealHosts } from "../support/on-real-hosts.js";
+import { join, nodeStates, serviceContainers, setHeartbeat } from "../support/swarm.js";
 
 const megabytes = Number(process.env["SKEP_RECOVERY_MB"] ?? 1_000);
 const withinMs = 240_000;

@@ -3,13 +3,13 @@
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { needs, programPath } from "../support/programs.js";
-import { skepProgram } from "./support/daemon.js";
-import { Database, withinMs } from "./support/database-swarm.js";
-import { CountingWriter, postgres } from "./support/databases.js";
-import { busybox, eventually, type Host, type Hosts, startHosts } from "./support/index.js";
-import { onRealHosts } from "./support/on-real-hosts.js";
-import { serviceContainers, startSwarm, untilRunning } from "./support/swarm.js";
+import { needs, programPath } from "../../support/programs.js";
+import { skepProgram } from "../support/daemon.js";
+import { Database, withinMs } from "../support/database-swarm.js";
+import { CountingWriter, postgres } from "../support/databases.js";
+import { busybox, eventually, type Host, type Hosts, startHosts } from "../support/index.js";
+import { onRealHosts } from "../support/on-real-hosts.js";
+import { serviceContainers, startSwarm, untilRunning } from "../support/swarm.js";
 
 let hosts: Hosts;
 let manager: Host;

@@ -4,12 +4,12 @@
 import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { needs } from "../support/programs.js";
-import { type CredentialUser, createCredential } from "./support/credentials.js";
-import { busybox, eventually, type Hosts, startHosts } from "./support/index.js";
-import { run } from "./support/process.js";
-import { hasRelease, releasedProgram, thirdRelease } from "./support/release.js";
-import { nodeStates, setHeartbeat, startSwarm } from "./support/swarm.js";
+import { needs } from "../../support/programs.js";
+import { type CredentialUser, createCredential } from "../support/credentials.js";
+import { busybox, eventually, type Hosts, startHosts } from "../support/index.js";
+import { run } from "../support/process.js";
+import { hasRelease, releasedProgram, thirdRelease } from "../support/release.js";
+import { nodeStates, setHeartbeat, startSwarm } from "../support/swarm.js";
 
 const [open, closed] = ["127.0.0.1:5000", "127.0.0.1:5001"];
 const patient = { timeout: 90_000, interval: 500 };

@@ -1,11 +1,11 @@
 // Skep asks the host before it acts on a row. Each test has its own service, which adds a line to /d/log at each start.
 
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
-import { needs, programPath } from "../support/programs.js";
-import { DataSwarm } from "./support/data-swarm.js";
-import { busybox, type Host } from "./support/index.js";
-import { onRealHosts } from "./support/on-real-hosts.js";
-import { serviceContainers } from "./support/swarm.js";
+import { needs, programPath } from "../../support/programs.js";
+import { DataSwarm } from "../support/data-swarm.js";
+import { busybox, type Host } from "../support/index.js";
+import { onRealHosts } from "../support/on-real-hosts.js";
+import { serviceContainers } from "../support/swarm.js";
 
 const quick = "--stop-signal KILL --restart-delay 100ms --update-monitor 1ms --no-resolve-image";
 
