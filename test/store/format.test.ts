@@ -39,11 +39,12 @@ describe("every field in proto/ beyond format 1", () => {
         .trim()
         .split("\n"),
     );
-  const [first, third] = [pathsIn("format-1.txt"), pathsIn("format-2-and-3.txt")];
+  const [first, third, fourth] = [pathsIn("format-1.txt"), pathsIn("format-2-and-3.txt"), pathsIn("format-4.txt")];
+  const levelsOf = (path: string) => (third.has(path) ? [2, 3] : fourth.has(path) ? [4] : [newestLevel]);
   const added = storedPaths().filter(({ path }) => !first.has(path));
   // The fields of a new message come with the message, unless a later release added them.
   const isTop = (path: string): boolean =>
-    !added.some((other) => path.startsWith(`${other.path}.`) && third.has(other.path) === third.has(path));
+    !added.some((other) => path.startsWith(`${other.path}.`) && levelsOf(other.path)[0] === levelsOf(path)[0]);
 
   test("is declared in src/store/format.ts with its level, and nothing else is", () => {
     expect(first.size).toBeGreaterThan(400);
@@ -53,13 +54,7 @@ describe("every field in proto/ beyond format 1", () => {
         .map(({ path }) => path)
         .sort(),
     ).toEqual(Object.keys(levels).sort());
-    for (const [path, level] of Object.entries(levels))
-      expect([path, level > 1, level <= (third.has(path) ? 3 : newestLevel), third.has(path) || level > 3]).toEqual([
-        path,
-        true,
-        true,
-        true,
-      ]);
+    for (const [path, level] of Object.entries(levels)) expect(levelsOf(path), path).toContain(level);
   });
 
   test("can be left out: a field is optional, a list or a message", () => {

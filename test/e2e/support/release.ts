@@ -13,6 +13,8 @@ export const firstRelease = "c909d5f";
 export const secondRelease = "68fccad";
 /** The release with stored format 3. */
 export const thirdRelease = "9bc249d5";
+/** The release with stored format 4. */
+export const fourthRelease = "94ccc474";
 
 const folder = resolve(".cache/releases");
 
