@@ -75,7 +75,7 @@ describe("the work that starts", () => {
     };
   }
   const started = (plans: readonly BackupPlan[], stateWaitedMs = 0): readonly string[] =>
-    decide({ plans, running: [], isHeld: () => false, stateWaitedMs, nowMs }).starts.map((work) =>
+    decide({ plans, running: [], mustWait: () => false, stateWaitedMs, nowMs }).starts.map((work) =>
       work.plans.map(({ id }) => id).join("+"),
     );
 

@@ -22,8 +22,8 @@ export interface Work {
 export interface Situation {
   readonly plans: readonly BackupPlan[];
   readonly running: readonly Work[];
-  /** The ids that a restore or a user's archive holds, or that wait for a moment after a disturbed run. */
-  readonly isHeld: (id: string) => boolean;
+  /** Whether a restore or a user's archive has locked the volume, or its record backs off after a disturbed run. */
+  readonly mustWait: (id: string) => boolean;
   /** How long the state has waited for the volumes. */
   readonly stateWaitedMs: number;
   readonly nowMs: number;
@@ -38,7 +38,7 @@ export interface Decision {
   readonly isWaiting: boolean;
 }
 
-export function decide({ plans, running, isHeld, stateWaitedMs, nowMs }: Situation): Decision {
+export function decide({ plans, running, mustWait, stateWaitedMs, nowMs }: Situation): Decision {
   const busy = new Set(running.flatMap((work) => work.plans.map(({ id }) => id)));
   const dueMs = new Map(plans.map(({ id, record, pattern }) => [id, nextRunMs(record, pattern, nowMs) ?? Infinity]));
   const dueOf = ({ id }: BackupPlan): number => dueMs.get(id) ?? Infinity;
@@ -59,18 +59,18 @@ export function decide({ plans, running, isHeld, stateWaitedMs, nowMs }: Situati
     const isFull =
       others.length >= runsMax ||
       others.filter((work) => work.plans[0]?.row?.home === group[0]?.row?.home).length >= runsPerNodeMax;
-    if (isFull || group.some(({ id, obstacle }) => obstacle || busy.has(id) || isHeld(id))) continue;
+    if (isFull || group.some(({ id, obstacle }) => obstacle || busy.has(id) || mustWait(id))) continue;
     starts.push({ kind: "volumes", plans: group, due: dueIds });
   }
 
   const state = allDue.find(({ id }) => id === stateId);
   const areVolumesOpen = runs.length + due.length > 0;
   const isStateWaiting = state !== undefined && areVolumesOpen && stateWaitedMs < stateWaitMsMax;
-  if (state && !isStateWaiting && !isHeld(stateId)) starts.push(alone("state", state));
+  if (state && !isStateWaiting && !mustWait(stateId)) starts.push(alone("state", state));
 
   const taken = new Set([...busy, ...starts.flatMap((work) => work.plans.map(({ id }) => id))]);
   const [unchecked] = plans
-    .filter(({ id, record }) => isCheckDue(record, nowMs) && !taken.has(id) && !dueIds.has(id) && !isHeld(id))
+    .filter(({ id, record }) => isCheckDue(record, nowMs) && !taken.has(id) && !dueIds.has(id) && !mustWait(id))
     .sort((a, b) => millis(a.record.check?.at) - millis(b.record.check?.at));
   const isTargetInDoubt = plans.some(({ id, record }) => id === stateId && (record.failure || hasOpenRequest(record)));
   if (unchecked && !isTargetInDoubt && !running.some(({ kind }) => kind === "check"))

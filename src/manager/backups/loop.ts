@@ -128,7 +128,7 @@ export class BackupLoop implements ControlLoop, ScheduledBackups {
     const { starts, refused, isStateWaiting, isWaiting } = decide({
       plans: backupPlansOf(store).filter(({ id }) => store.table("backup").get(id)),
       running: [...this.#jobs].map(({ work }) => work),
-      isHeld: (id) => locks.has(id) || this.#pacing.isHeld(id),
+      mustWait: (id) => locks.has(id) || this.#pacing.isBackingOff(id),
       stateWaitedMs: clock.monotonic() - (this.#stateWaitsSinceMs ?? clock.monotonic()),
       nowMs: clock.now(),
     });
@@ -181,7 +181,7 @@ export class BackupLoop implements ControlLoop, ScheduledBackups {
     })
       .catch((error: unknown) => {
         // The work is still due, so this leader or the next repeats it.
-        for (const { id } of work.plans) this.#pacing.hold(id);
+        for (const { id } of work.plans) this.#pacing.backOff(id);
         this.#modules.log.info("backup interrupted", { name: work.plans[0]?.id, reason: messageOf(error) });
       })
       .finally(() => {

@@ -10,33 +10,33 @@ const forgetEveryMs = 30 * 60_000;
 export class Pacing {
   readonly #clock: Clock;
   readonly #repeats = new Map<string, number>();
-  readonly #heldUntilMs = new Map<string, number>();
+  readonly #backoffEndMs = new Map<string, number>();
   readonly #forgotAtMs = new Map<string, number>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  isHeld(id: string): boolean {
-    return this.#clock.monotonic() < (this.#heldUntilMs.get(id) ?? Number.NEGATIVE_INFINITY);
+  isBackingOff(id: string): boolean {
+    return this.#clock.monotonic() < (this.#backoffEndMs.get(id) ?? Number.NEGATIVE_INFINITY);
   }
 
-  hold(id: string): void {
-    this.#heldUntilMs.set(id, this.#clock.monotonic() + repeatAfterMs);
+  backOff(id: string): void {
+    this.#backoffEndMs.set(id, this.#clock.monotonic() + repeatAfterMs);
   }
 
-  /** Counts the repetition, and holds the record for a moment. */
+  /** Counts the repetition, and backs off for a moment. */
   mayRepeat(id: string): boolean {
     const count = (this.#repeats.get(id) ?? 0) + 1;
     if (count > repeatsMax) return false;
     this.#repeats.set(id, count);
-    this.hold(id);
+    this.backOff(id);
     return true;
   }
 
   ended(id: string): void {
     this.#repeats.delete(id);
-    this.#heldUntilMs.delete(id);
+    this.#backoffEndMs.delete(id);
   }
 
   /** Snapshots expire by the wall clock. */

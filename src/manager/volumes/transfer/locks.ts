@@ -4,21 +4,21 @@
 import { SwarmError } from "../../../base/index.js";
 
 export class VolumeLocks {
-  readonly #held = new Set<string>();
+  readonly #locked = new Set<string>();
 
   has(volume: string): boolean {
-    return this.#held.has(volume);
+    return this.#locked.has(volume);
   }
 
   async during<T>(volumes: readonly string[], work: () => Promise<T>): Promise<T> {
-    const taken = volumes.find((volume) => this.#held.has(volume));
+    const taken = volumes.find((volume) => this.#locked.has(volume));
     if (taken !== undefined)
       throw new SwarmError("FailedPrecondition", `another backup or restore of volume ${taken} is under way`);
-    for (const volume of volumes) this.#held.add(volume);
+    for (const volume of volumes) this.#locked.add(volume);
     try {
       return await work();
     } finally {
-      for (const volume of volumes) this.#held.delete(volume);
+      for (const volume of volumes) this.#locked.delete(volume);
     }
   }
 }
