@@ -5,7 +5,7 @@ import type { BackupSource, LastSnapshot } from "../../gen/skep/v1/backup_record
 import { type DumpCommand, type TransferResult, TransferStep } from "../../gen/skep/v1/transfer.js";
 import { mayStartEmpty, nodeRepository } from "../../model/index.js";
 import { type BackupPlan, backupPlansOf } from "../../store/index.js";
-import { type Order, Snapshot } from "../volumes/transfer/index.js";
+import { Snapshot, type StepOrder } from "../volumes/transfer/index.js";
 import type { Work } from "./due.js";
 import { dumpTaskOf } from "./dump-task.js";
 import { beginSnapshot, type RunContext } from "./run.js";
@@ -140,8 +140,7 @@ export class VolumeRun {
     const step = dump ? "dumping" : "uploading";
     progress(step);
     const { saved } = await this.#step(plan.id, {
-      step: dump ? TransferStep.DUMP : TransferStep.UPLOAD,
-      dump,
+      ...(dump ? { step: TransferStep.DUMP, dump } : { step: TransferStep.UPLOAD }),
       repository: nodeRepository(target.restic, target.repositoryOf(plan.id), nodeKeyId),
       snapshot: { timeMs, generation, number, isUnconfirmed, hostname, writer },
       onProgress: ({ doneBytes, totalBytes }) => progress(step, doneBytes, totalBytes),
@@ -182,7 +181,7 @@ export class VolumeRun {
     }
   }
 
-  #step(volume: string, order: Partial<Order> & Pick<Order, "step">): Promise<TransferResult> {
+  #step(volume: string, order: StepOrder): Promise<TransferResult> {
     const { jobs, signal } = this.#context;
     return jobs.run(this.#home, { volume, moveId: this.#moveId, ...order }, signal);
   }

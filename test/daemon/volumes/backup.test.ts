@@ -19,7 +19,7 @@ async function rig(afterPause: () => Promise<unknown>) {
   const run = jobs.run.bind(jobs);
   jobs.run = async (...args) => {
     const result = await run(...args);
-    if (args[1].quiesce === Quiesce.PAUSE) await afterPause();
+    if ("quiesce" in args[1] && args[1].quiesce === Quiesce.PAUSE) await afterPause();
     return result;
   };
   const world = { clock: systemClock, random: systemRandom, log: silentLog };

@@ -34,6 +34,7 @@ import { rejoinedNodes } from "../../../scheduler/index.js";
 import type { View } from "../../../store/index.js";
 import {
   type Archives,
+  type Order,
   type ProgressReporter,
   type RestoreSource,
   requireReplaceable,
@@ -234,13 +235,13 @@ export class Recovery {
       async fill({ nodeId, order, requireIdMapping }, { signal, progress }: ProgressReporter) {
         requireIdMapping(snapshot.idMapping);
         progress("downloading", 0, snapshot.bytes);
-        const download = {
+        const download: Order = {
           ...order,
           step: TransferStep.DOWNLOAD,
           repository: nodeRepository(restic, repository),
           snapshotId: snapshot.id,
           size: { bytes: snapshot.bytes, files: 0 },
-          onProgress: ({ doneBytes }: { doneBytes: number }) => progress("downloading", doneBytes, snapshot.bytes),
+          onProgress: ({ doneBytes }) => progress("downloading", doneBytes, snapshot.bytes),
         };
         await jobs.run(nodeId, download, signal);
         return { labels: Object.fromEntries(labels), warnings };

@@ -6,7 +6,8 @@ import type { ArchiveResult, BackupMode, CopyProgress, VolumeMoves } from "../..
 import type { View } from "../../../store/index.js";
 import type { Copier } from "./copier.js";
 import type { ProgressReporter } from "./events.js";
-import type { Order, TransferJobs } from "./jobs.js";
+import type { TransferJobs } from "./jobs.js";
+import type { FieldsOf, StepOrder, TransferKey } from "./orders.js";
 import { type Bytes, Pipes } from "./pipes.js";
 import { Snapshot } from "./snapshot.js";
 
@@ -27,7 +28,7 @@ export interface BackupModules {
 type Outcome = Omit<ArchiveResult, "nodeId">;
 
 export class Backup {
-  readonly #key: { readonly volume: string; readonly moveId: string };
+  readonly #key: TransferKey;
   readonly #nodeId: string;
   readonly #reporter: ProgressReporter;
   readonly #modules: BackupModules;
@@ -115,12 +116,12 @@ export class Backup {
     await this.#modules.moves.quiesce(volume, atHome, this.#reporter.signal);
   }
 
-  async #estimate(order: Partial<Order> & Pick<Order, "step">): Promise<number> {
+  async #estimate(order: StepOrder): Promise<number> {
     const { size } = await this.#step(order);
     return size ? size.bytes + size.files * entryBytes : 0;
   }
 
-  async #pack(order: Partial<Order>, totalBytes: number): Promise<TransferResult> {
+  async #pack(order: FieldsOf<TransferStep.PACK>, totalBytes: number): Promise<TransferResult> {
     const { jobs, clock } = this.#modules;
     const { signal, progress, send } = this.#reporter;
     const pipes = new Pipes(clock, signal);
@@ -147,7 +148,7 @@ export class Backup {
       .finally(() => pipes.close());
   }
 
-  #step(order: Partial<Order> & Pick<Order, "step">): ReturnType<TransferJobs["run"]> {
+  #step(order: StepOrder): ReturnType<TransferJobs["run"]> {
     return this.#modules.jobs.run(this.#nodeId, { ...this.#key, ...order }, this.#reporter.signal);
   }
 }

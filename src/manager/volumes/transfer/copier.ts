@@ -8,7 +8,7 @@
 // the source has not changed, the final pass does nothing.
 
 import { isKind, messageOf, newId, SwarmError, type World } from "../../../base/index.js";
-import { type SendRun, type TransferResult, TransferStep, type TreeSize } from "../../../gen/skep/v1/transfer.js";
+import { type TransferResult, TransferStep, type TreeSize } from "../../../gen/skep/v1/transfer.js";
 import {
   type CopyOrder,
   type CopyProgress,
@@ -16,7 +16,8 @@ import {
   megabytes,
   type VolumeCopier,
 } from "../../../model/index.js";
-import type { Order, TransferJobs } from "./jobs.js";
+import type { TransferJobs } from "./jobs.js";
+import type { FieldsOf, Order, TransferKey } from "./orders.js";
 import { type PipeEnd, Pipes } from "./pipes.js";
 
 /** A running task can spoil a pass, for example by shortening a file while it is read. */
@@ -58,7 +59,7 @@ export class Copier implements VolumeCopier {
 
   async pull(
     { moveId, volume, to }: Omit<CopyOrder, "isFinal">,
-    image: Pick<Order, "image" | "registryAuth">,
+    image: FieldsOf<TransferStep.PULL>,
     signal: AbortSignal,
   ): Promise<void> {
     const { jobs } = this.#modules;
@@ -66,7 +67,7 @@ export class Copier implements VolumeCopier {
   }
 
   async isSame({ moveId, volume, from, to }: Omit<CopyOrder, "isFinal">, signal: AbortSignal): Promise<boolean> {
-    const order = { step: TransferStep.DIGEST, volume, moveId, isFinal: true };
+    const order: Order = { step: TransferStep.DIGEST, volume, moveId, isFinal: true };
     const digests = Promise.all([from, to].map((nodeId) => this.#modules.jobs.run(nodeId, order, signal)));
     return digests.then(
       ([a, b]) => a?.digest === b?.digest,
@@ -86,7 +87,11 @@ export class Copier implements VolumeCopier {
   }
 
   /** Gives a flushed staging copy the volume's name (T2). Returns the new name of an older copy, or "". */
-  async install(nodeId: string, order: Omit<Order, "step">, signal: AbortSignal): Promise<string> {
+  async install(
+    nodeId: string,
+    order: TransferKey & FieldsOf<TransferStep.INSTALL>,
+    signal: AbortSignal,
+  ): Promise<string> {
     await this.#modules.readIndex();
     return (await this.#modules.jobs.run(nodeId, { ...order, step: TransferStep.INSTALL }, signal)).aside;
   }
@@ -161,7 +166,7 @@ export class Copier implements VolumeCopier {
   /** Connects the rsync of the source with the rsync of the target. */
   async #send(
     { from, to }: PassOrder,
-    order: Omit<Order, "step"> & { readonly run: SendRun },
+    order: TransferKey & FieldsOf<TransferStep.SEND>,
     onBytes: (count: number) => void,
     signal: AbortSignal,
   ): Promise<TransferResult> {

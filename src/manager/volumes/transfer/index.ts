@@ -9,14 +9,15 @@
  * T4  the leader reads from one side only as fast as the other side takes the bytes.
  * T5  every step ends: a silent node, a pipe without bytes and a step without an end each have a bound.
  *
- * Start at copier.ts. jobs.ts runs one step on one node, and pipes.ts connects the bytes. archives.ts begins
- * backups and restores.
+ * Start at copier.ts. orders.ts lists the steps, jobs.ts runs one step on one node, and pipes.ts connects the bytes.
+ * archives.ts begins backups and restores.
  */
 
 export { Archives } from "./archives.js";
 export { Copier } from "./copier.js";
 export type { ProgressReporter } from "./events.js";
-export { type Order, TransferJobs } from "./jobs.js";
+export { TransferJobs } from "./jobs.js";
 export type { VolumeLocks } from "./locks.js";
+export type { Order, StepOrder } from "./orders.js";
 export { type RestoreSource, requireReplaceable } from "./restore.js";
 export { Snapshot } from "./snapshot.js";

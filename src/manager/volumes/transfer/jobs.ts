@@ -6,12 +6,12 @@ import {
   Quiesce,
   type TransferFailure,
   type TransferOrder,
-  type TransferProgress,
   type TransferResult,
   TransferStep,
 } from "../../../gen/skep/v1/transfer.js";
 import type { NodeCaller, Unanswered } from "../../../model/index.js";
 import { type AgentFeature, agentCan, type View } from "../../../store/index.js";
+import type { Order } from "./orders.js";
 import type { Bytes, PipeEnd } from "./pipes.js";
 
 const resendMs = 1_000;
@@ -28,9 +28,6 @@ const stepTimeoutMs = 60 * 60_000;
 
 /** The node bounds these steps, which take as long as the backup target needs. */
 const resticSteps: ReadonlySet<TransferStep> = new Set([TransferStep.UPLOAD, TransferStep.DUMP, TransferStep.DOWNLOAD]);
-
-export type Order = Pick<TransferOrder, "step" | "volume" | "moveId"> &
-  Partial<Omit<TransferOrder, "jobId">> & { readonly onProgress?: (progress: TransferProgress) => void };
 
 export interface TransferJobsModules {
   readonly store: View;

@@ -15,7 +15,7 @@ import {
 } from "../../../store/index.js";
 import type { BackupModules } from "./backup.js";
 import type { ProgressReporter } from "./events.js";
-import type { Order } from "./jobs.js";
+import type { TransferKey } from "./orders.js";
 
 export interface RestoreModules extends BackupModules {
   readonly writer: Writer;
@@ -49,7 +49,7 @@ export interface RestoreSource {
 export interface Staging {
   readonly nodeId: string;
   /** Names the staging copy in a step. */
-  readonly order: Omit<Order, "step">;
+  readonly order: TransferKey;
   /** Throws unless the node's engine maps user ids in this way. */
   readonly requireIdMapping: (idMapping: string) => void;
 }
@@ -57,7 +57,7 @@ export interface Staging {
 export class Restore {
   readonly #order: RestoreOrder;
   readonly #modules: RestoreModules;
-  readonly #common: Omit<Order, "step">;
+  readonly #common: TransferKey & { readonly isRestore: true };
   #isInstalling = false;
 
   /** @throws SwarmError if the volume's data must not be replaced on that node */

@@ -5,7 +5,7 @@ import { isKind, messageOf, newId, type Random, SwarmError } from "../../../base
 import { Quiesce, type TransferResult, TransferStep } from "../../../gen/skep/v1/transfer.js";
 import { pauseMsMax } from "../../../model/index.js";
 import type { ProgressReporter } from "./events.js";
-import type { Order } from "./jobs.js";
+import type { OrderOf } from "./orders.js";
 
 /** A running task can spoil a pass, and a container that ends or starts spoils a pause. */
 const triesMax = 3;
@@ -14,7 +14,7 @@ const catchUpsMax = 2;
 
 export interface SnapshotModules {
   /** Runs a step of this backup on the volume's node. */
-  readonly step: (order: Partial<Order> & Pick<Order, "step">) => Promise<TransferResult>;
+  readonly step: (order: OrderOf<TransferStep.SNAPSHOT>) => Promise<TransferResult>;
   readonly progress: ProgressReporter["progress"];
   readonly random: Random;
   /** Makes the error that replaces a stop of the writers. Absent: they may be stopped. */

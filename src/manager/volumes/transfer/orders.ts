@@ -1,0 +1,36 @@
+// One type for each step of a transfer. On the wire, all steps share `TransferOrder`, which explains the fields.
+
+import type { TransferOrder, TransferProgress, TransferStep } from "../../../gen/skep/v1/transfer.js";
+
+export type Order = TransferKey & StepOrder;
+
+/** `moveId` names the transfer: a move, a backup or a restore. */
+export type TransferKey = Pick<TransferOrder, "volume" | "moveId">;
+
+export type StepOrder =
+  | Step<TransferStep.CHECK, never, "isFinal" | "repository">
+  | Step<TransferStep.SCAN, never, "isFinal" | "pass" | "base">
+  | Step<TransferStep.SEND, "pass" | "run", "isFinal">
+  | Step<TransferStep.DIGEST, "isFinal">
+  | Step<TransferStep.PREPARE, never, "isFresh" | "isSnapshot" | "isRestore">
+  | Step<TransferStep.RECEIVE>
+  | Step<TransferStep.COMMIT, never, "isFinal" | "pass" | "size">
+  | Step<TransferStep.INSTALL, "labels", "isRestore">
+  | Step<TransferStep.DISCARD>
+  | Step<TransferStep.PACK, never, "isFinal" | "isSnapshot" | "quiesce">
+  | Step<TransferStep.UNPACK>
+  | Step<TransferStep.PULL, "image" | "registryAuth">
+  | Step<TransferStep.SNAPSHOT, "isSnapshot" | "pass", "base" | "quiesce" | "companions">
+  | Step<TransferStep.UPLOAD, "repository" | "snapshot">
+  | Step<TransferStep.DUMP, "repository" | "snapshot" | "dump">
+  | Step<TransferStep.DOWNLOAD, "repository" | "snapshotId" | "size">;
+
+export type OrderOf<S extends TransferStep> = Extract<StepOrder, { readonly step: S }>;
+export type FieldsOf<S extends TransferStep> = Omit<OrderOf<S>, "step">;
+
+type Field = keyof TransferOrder;
+
+type Step<S extends TransferStep, Needed extends Field = never, Optional extends Field = never> = {
+  readonly step: S;
+  readonly onProgress?: (progress: TransferProgress) => void;
+} & { readonly [F in Needed]: NonNullable<TransferOrder[F]> } & Partial<Pick<TransferOrder, Optional>>;
