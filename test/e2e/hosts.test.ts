@@ -71,6 +71,31 @@ onRealHosts("real hosts", () => {
     expect(performance.now() - from).toBeLessThan(10_000);
   });
 
+  test("a reboot keeps only the host's disk and its address", async () => {
+    await using hosts = await startHosts(1);
+    const host = hosts.host(1);
+    const sh = async (line: string) => (await host.exec(["sh", "-ec", line])).stdout;
+    await host.startDaemon();
+    await host.docker(["create", "--name", "app", "--init", "busybox", "sleep", "1d"], { to: "engine" });
+    for (const [how, exitCode] of [
+      ["orderly", 143],
+      ["power cut", 255],
+    ] as const) {
+      await host.docker(["start", "app"], { to: "engine" });
+      await sh("touch /run/left /dev/shm/left; ip link add left type bridge; nft add table left");
+      const bootId = await sh("cat /proc/sys/kernel/random/boot_id");
+      const program = await host.start(["sleep", "1d"], "/dev/null");
+
+      await host.reboot(how);
+
+      expect(program.isAlive).toBe(false);
+      expect(await sh("cat /proc/sys/kernel/random/boot_id")).not.toBe(bootId);
+      expect(await sh("ls /run /dev/shm; ip link; nft list tables")).not.toContain("left");
+      expect(await sh("ip address show eth0")).toContain(host.address);
+      expect(await sh("docker inspect -f {{.State.ExitCode}} app")).toBe(`${exitCode}\n`);
+    }
+  });
+
   test("every docker command of this machine talks to a host's engine", async () => {
     await using hosts = await startHosts(1);
     const clis = await dockerClis();

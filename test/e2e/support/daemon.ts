@@ -68,7 +68,9 @@ export class Daemon {
       ...[...before, ...this.program, "daemon", "--data-dir", this.dataFolder, "--host", `unix://${this.socketPath}`],
       ...["--engine", `unix://${engineSocketPath}`, "--name", hostname, ...extra],
     ];
-    const daemon = await namespaces.start(command, join(folder, "skep.log"), hostEnv);
+    // With this variable, a daemon that stops asks whether its host shuts down.
+    const env = { ...hostEnv, NOTIFY_SOCKET: "/run/no-systemd" };
+    const daemon = await namespaces.start(command, join(folder, "skep.log"), env);
     this.#process = daemon;
     const { tookMs } = await eventually(async () => !daemon.isAlive || (await this.http.get("/_ping")).status === 200, {
       what: `the daemon on ${hostname} answers`,

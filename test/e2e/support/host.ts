@@ -1,6 +1,6 @@
 // One test host: an address, an engine, a Skep daemon, commands, a power switch and a network cable.
 
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { has, programPath } from "../../support/programs.js";
 import { Daemon, hostEnv, skepProgram } from "./daemon.js";
@@ -22,6 +22,9 @@ export interface HostOptions {
   /** The engine's major version; see `StartHostsOptions`. */
   readonly engine?: string | undefined;
 }
+
+/** How a host goes down: as with `poweroff`, or without any warning. */
+export type Shutdown = "orderly" | "power cut";
 
 /** A running container, with the fields that tests need. */
 export interface RunningContainer {
@@ -135,12 +138,44 @@ export class Host {
     return this.network.reconnect(this.number);
   }
 
-  /** Switches the host off: daemon, engine and containers end at once. It does not come back (see `cutPower`). */
+  /** Switches the host off: daemon, engine and containers end at once. `powerOn` brings it back. */
   powerOff(): Promise<void> {
     return this.#namespaces.end();
   }
 
-  /** Cuts the power: daemon, engine and containers end at once. When they start again, they find what they wrote. */
+  /** Shuts the host down, and boots it with its engine and its daemon. */
+  async reboot(how: Shutdown): Promise<void> {
+    await this.shutDown(how);
+    await this.powerOn();
+    await this.startEngine();
+    await this.startDaemon();
+  }
+
+  /** Ends every process of the host. After a power cut, its peers do not see their connections close. */
+  async shutDown(how: Shutdown): Promise<void> {
+    if (how === "orderly") {
+      await this.exec(["sh", "-ec", announceShutdown]);
+      await this.daemon.end("SIGTERM");
+      await this.engine.stop();
+    }
+    await this.linkDown();
+    await this.powerOff();
+  }
+
+  /**
+   * Boots the host, but starts neither engine nor daemon. Only its disk is as before: it has a new boot id, empty
+   * folders in memory, and none of its former mounts, devices and firewall rules.
+   */
+  async powerOn(): Promise<void> {
+    await this.network.unplug(this.number);
+    await this.#namespaces.renew();
+    // A real host has these below /run.
+    for (const path of [join(this.folder, "exec"), this.engine.socketPath, this.daemon.socketPath])
+      rmSync(path, { recursive: true, force: true });
+    await this.network.connect(this.#namespaces, this.number);
+  }
+
+  /** Kills every process of the host. Unlike `reboot`, it keeps the kernel's state and the folders in memory. */
   async cutPower(): Promise<void> {
     // This checks the host's name, so that it never kills the processes of the machine itself.
     await this.exec(["sh", "-c", '[ "$(hostname)" = "$0" ] && kill -9 -1', this.name], { mayFail: true });
@@ -192,11 +227,21 @@ export async function dockerClis(): Promise<readonly { readonly path: string; re
   return [...found].map(([version, path]) => ({ path, version }));
 }
 
-/** The host has its own resolver and its own /run. The engine's socket is at its usual place. */
+/** The daemon asks systemctl whether the host shuts down. This host has no systemd, so a script gives the answer. */
+const announceShutdown = String.raw`
+printf '#!/bin/sh\necho stopping\nexit 1\n' > /run/systemctl
+chmod +x /run/systemctl
+mount --bind /run/systemctl "$(command -v systemctl)"
+`;
+
+/** The host has its own resolver, boot id and folders in memory. The engine's socket is at its usual place. */
 function setUp(folder: string): string {
   return [
     "resolv=$(readlink -f /etc/resolv.conf)",
     "mount -t tmpfs tmpfs /run",
+    "mount -t tmpfs tmpfs /dev/shm",
+    "cat /proc/sys/kernel/random/uuid > /run/boot_id",
+    "mount --bind /run/boot_id /proc/sys/kernel/random/boot_id",
     "mkdir -p /run/lock /run/docker /run/skep $(dirname $resolv)",
     `ln -s ${folder}/docker.sock /run/docker.sock`,
     "[ -e $resolv ] || : > $resolv",

@@ -13,20 +13,29 @@ const LIVE = "while :; do sleep 86400 & wait $!; done";
 
 const wakeMs = 100;
 
-export class Namespaces {
-  /** The first process, with its id outside of the namespace. */
+interface FirstProcess {
   readonly pid: number;
-  readonly #holder: ChildProcess;
+  readonly holder: ChildProcess;
+}
+
+export class Namespaces {
+  readonly #make: () => Promise<FirstProcess>;
+  #first: FirstProcess;
   /** The nsenter processes of the programs that keep running. */
   readonly #entered = new Set<ChildProcess>();
 
-  private constructor(pid: number, holder: ChildProcess) {
-    this.pid = pid;
-    this.#holder = holder;
+  private constructor(first: FirstProcess, make: () => Promise<FirstProcess>) {
+    this.#first = first;
+    this.#make = make;
   }
 
   /** `setUp` is shell code that runs inside before this returns. */
   static async start(folder: RunFolder, name: string, setUp: string): Promise<Namespaces> {
+    const make = () => Namespaces.#startFirst(folder, name, setUp);
+    return new Namespaces(await make(), make);
+  }
+
+  static async #startFirst(folder: RunFolder, name: string, setUp: string): Promise<FirstProcess> {
     const script = `set -e; hostname "$1"; ip link set lo up; ${setUp}\nset +e; echo ready; ${LIVE}`;
     const holder = spawn(
       "setpriv",
@@ -40,7 +49,18 @@ export class Namespaces {
     const pid = childrenOf(holder.pid)[0];
     if (pid === undefined) throw new Error(`host ${name} has no first process`);
     noteProcess(folder, name, pid);
-    return new Namespaces(pid, holder);
+    return { pid, holder };
+  }
+
+  /** The first process, with its id outside of the namespace. */
+  get pid(): number {
+    return this.#first.pid;
+  }
+
+  /** Replaces the namespaces with empty ones, and runs the set-up again. */
+  async renew(): Promise<void> {
+    await this.end();
+    this.#first = await this.#make();
   }
 
   /** The words before a command that make it run inside. */
@@ -82,8 +102,9 @@ export class Namespaces {
 
   /** Switches the host off: every process inside ends at once. */
   async end(): Promise<void> {
-    const isGone = new Promise((resolve) => this.#holder.once("exit", resolve));
-    if (this.#holder.exitCode !== null || this.#holder.signalCode !== null) return;
+    const { holder } = this.#first;
+    const isGone = new Promise((resolve) => holder.once("exit", resolve));
+    if (holder.exitCode !== null || holder.signalCode !== null) return;
     kill(this.pid, "SIGKILL");
     await continuing([...this.#entered], isGone);
   }

@@ -21,13 +21,18 @@ export class Switch {
   /** Connects host `number` to the switch, and gives its end (eth0) the address 10.30.0.NUMBER/24. */
   async connect(host: Namespaces, number: number): Promise<void> {
     const port = `p${number}`;
-    await run(
-      `ip link add eth0 netns ${host.pid} type veth peer name ${port} netns ${this.#namespaces.pid}`.split(" "),
-    );
+    // A host keeps its hardware address across a reboot.
+    const card = `eth0 address 02:30:00:00:00:${number.toString(16)} netns ${host.pid}`;
+    await run(`ip link add ${card} type veth peer name ${port} netns ${this.#namespaces.pid}`.split(" "));
     await Promise.all([
       this.#ip(`link set ${port} master sw0 up`),
       host.run(["ip", "-batch", "-"], { input: `addr add ${SUBNET}.${number}/24 dev eth0\nlink set eth0 up\n` }),
     ]);
+  }
+
+  /** Removes the cable of host `number`, if it still has one. */
+  async unplug(number: number): Promise<void> {
+    await this.#namespaces.run(["ip", "link", "delete", `p${number}`], { mayFail: true });
   }
 
   /** Adds the tap device `pNUMBER`, for an emulator that `startBeside` runs. */
