@@ -137,6 +137,7 @@ export * from "./volumes/archives.js";
 export * from "./volumes/copier.js";
 export * from "./volumes/copies.js";
 export * from "./volumes/data.js";
+export * from "./volumes/folders.js";
 export * from "./volumes/home-copy.js";
 export { validateMount } from "./volumes/mounts.js";
 export type { VolumeMoves } from "./volumes/moves.js";

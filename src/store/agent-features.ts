@@ -31,6 +31,7 @@ export const firstLevels = {
   pullStoredImages: 4,
   tellTime: 4,
   probes: 4,
+  copyFolders: 5,
 } as const;
 
 export type AgentFeature = keyof typeof firstLevels;

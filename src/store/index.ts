@@ -25,7 +25,7 @@ export {
   tooOldText,
 } from "./agent-features.js";
 export { backupRecordOf, passSourceOn, raiseGeneration } from "./backups/backups.js";
-export { type BackupPlan, backupPlansOf, dumpedVolumeOf, hasUnconfirmedData } from "./backups/plans.js";
+export { type BackupPlan, backupPlansOf, dumpedVolumeOf, hasUnconfirmedData, savesFolder } from "./backups/plans.js";
 export { type CertificateBundle, coversName, type NamedBundle, readCertificateBundle } from "./certificates/bundle.js";
 export {
   acmeAccountId,

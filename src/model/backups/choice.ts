@@ -16,6 +16,8 @@ export interface SnapshotRestoreRequest {
   readonly choice?: SnapshotChoice;
   /** The name of a new volume that gets the data instead. */
   readonly as?: string;
+  /** `as` names an existing volume, whose data is replaced. */
+  readonly isInto?: boolean;
   /** Absent: the leader chooses. */
   readonly nodeId?: string;
   /** The user has said that the host of a silent home is off. */

@@ -4,6 +4,8 @@
 // A node gets a second password, which opens only one volume's repository.
 
 import type { Repository, UploadedSnapshot } from "../../gen/skep/v1/transfer.js";
+import { isBindFolder } from "../volumes/data.js";
+import { folderKey } from "../volumes/folders.js";
 import type { BackupTarget } from "./target.js";
 
 /** Each method ends with its signal or when the target stalls. It throws a SwarmError that names the remedy. */
@@ -93,7 +95,7 @@ export const stateRepositoryName = "state";
 
 /** A REST server allows only two levels of folders, so the names are flat. */
 export function volumeRepositoryName(volume: string): string {
-  return `volume-${volume}`;
+  return `volume-${isBindFolder(volume) ? folderKey(volume) : volume}`;
 }
 
 /** Opens a repository with the recovery key. The result must never go to a node. */

@@ -3,6 +3,8 @@
 import { listSome, messageOf, splitCommand } from "../../base/index.js";
 import { type Mount, MountType, type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { type CronPattern, parsePattern } from "../jobs/schedule/pattern.js";
+import { holdsData } from "../volumes/data.js";
+import { bringsSettings } from "../volumes/folders.js";
 import { defineLabel, type SkepLabel } from "./label.js";
 import { parseDurationMs } from "./values.js";
 
@@ -61,7 +63,7 @@ export const backupDump = defineLabel({
   explain: (text) => `must be a command such as "pg_dumpall -U postgres": ${faultIn(wordsOf(text))}`,
   // A guess could leave the files of another volume in no backup.
   check: (_, spec): string | undefined =>
-    new Set(writtenVolumes(spec).map(({ source }) => source)).size > 1 && backupDumpPath.textIn(spec) === undefined
+    new Set(dumpableMounts(spec).map(({ source }) => source)).size > 1 && backupDumpPath.textIn(spec) === undefined
       ? `needs ${backupDumpPath.name}, because the service writes several volumes: give the path of the one that the dump holds`
       : undefined,
 });
@@ -77,7 +79,7 @@ export const backupDumpPath: SkepLabel<string> = defineLabel({
   needs: backupDump,
   parse: (text) => (text.startsWith("/") ? text : undefined),
   check(path, spec) {
-    const targets = writtenVolumes(spec).map(({ target }) => target);
+    const targets = writtenData(spec).map(({ target }) => target);
     return targets.includes(path)
       ? undefined
       : `must be the path of a volume that the service writes: ${listSome(targets, 5)}`;
@@ -86,9 +88,16 @@ export const backupDumpPath: SkepLabel<string> = defineLabel({
 
 export const backupLabels = [backupSchedule, backupKeep, backupDump, backupDumpPath];
 
-function writtenVolumes({ task }: ServiceSpec): readonly Mount[] {
+/** The mounts that a dump without a path may stand for: the written volumes, or else the written folders. */
+export function dumpableMounts(spec: ServiceSpec): readonly Mount[] {
+  const volumes = writtenData(spec).filter(({ type }) => type === MountType.VOLUME);
+  return volumes.length > 0 ? volumes : writtenData(spec).filter(({ target }) => !bringsSettings(target));
+}
+
+function writtenData({ task }: ServiceSpec): readonly Mount[] {
   return (task?.container?.mounts ?? []).filter(
-    ({ type, source, readOnly }) => type === MountType.VOLUME && source !== "" && !readOnly,
+    ({ type, source, readOnly }) =>
+      (type === MountType.VOLUME || type === MountType.BIND) && holdsData(source) && !readOnly,
   );
 }
 

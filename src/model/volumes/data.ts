@@ -33,6 +33,11 @@ export function hasChosenPrefer(spec: ServiceSpec, cluster: Cluster | undefined)
   return (dataPolicy.of(spec) ?? cluster?.spec?.dataPolicy) === "prefer";
 }
 
+/** Whether the service itself asks for `pin`. */
+export function isPinned(spec: ServiceSpec): boolean {
+  return dataPolicy.of(spec) === "pin";
+}
+
 /** `field`: the swarm's setting, for the error. */
 export function validateDataPolicy(field: string, text: string | undefined): void {
   if (text === undefined || asPolicy(text) !== undefined) return;
@@ -118,7 +123,7 @@ export function holdsData(source: string): boolean {
   );
 }
 
-/** Bind folders are never copied. */
+/** A bind folder never moves to another node. */
 export function isBindFolder(id: string): boolean {
   return id.startsWith("/");
 }

@@ -14,11 +14,15 @@ import {
   backupSchedule,
   type CronPattern,
   continuesBackups,
+  dumpableMounts,
   hasLocalMounts,
+  holdsData,
   isBindFolder,
   isCopyLost,
+  isFolderPath,
   isGlobal,
   isJob,
+  isLocalMount,
   isResponsive,
   isVolumeName,
   localDataOf,
@@ -28,7 +32,8 @@ import {
   sourceOfSlot,
   stateId,
 } from "../../model/index.js";
-import { agentCan } from "../agent-features.js";
+import { agentCan, releaseCan } from "../agent-features.js";
+import { clusterLevel } from "../format.js";
 import { specOf } from "../joins.js";
 import type { View } from "../view.js";
 import { backupRecordOf } from "./backups.js";
@@ -59,7 +64,7 @@ export interface BackupObstacle {
 /** The state comes last. It reads every service. */
 export function backupPlansOf(view: View): readonly BackupPlan[] {
   const writersOf = writersIn(view);
-  const rows = [...view.table("volume").all()].filter(({ id }) => !isBindFolder(id));
+  const rows = [...view.table("volume").all()].filter(({ id }) => !isBindFolder(id) || savesFolder(view, id));
   const left = [...view.table("backup").all()].filter(({ id }) => id !== stateId && !view.table("volume").get(id));
   const volumes = [
     ...rows.map((row) => volumePlan(view, row.id, row, writersOf(row))),
@@ -82,7 +87,13 @@ export function dumpedVolumeOf(spec: ServiceSpec, serviceId: string, slot: numbe
   const path = backupDumpPath.of(spec);
   const source = spec.task?.container?.mounts.find(({ target }) => target === path)?.source;
   if (source !== undefined) return sourceOfSlot(spec, source, { serviceId, slot, node: "", task: "" });
-  return localDataOf(spec, serviceId, slot).find(({ id, isWritten }) => isWritten && !isBindFolder(id))?.id;
+  const [only] = dumpableMounts(spec).filter(isLocalMount);
+  return only && sourceOfSlot(spec, only.source, { serviceId, slot, node: "", task: "" });
+}
+
+/** An older leader would not know the record of a folder. @compat 0.4 */
+export function savesFolder({ cluster }: View, path: string): boolean {
+  return isFolderPath(path) && holdsData(path) && releaseCan(clusterLevel(cluster), "copyFolders");
 }
 
 function volumePlan(view: View, id: string, row: Volume | undefined, writers: readonly Service[]): BackupPlan {
@@ -141,13 +152,15 @@ function hasDriverOptions(view: View, service: Service, id: string, slot: number
 
 function obstacleOf(view: View, row: Volume | undefined): BackupObstacle | undefined {
   if (!row?.home) return { kind: "nothing", text: "it has no home" };
-  if (row.copy?.isAbsent || !isVolumeName(row.id)) return { kind: "nothing", text: "its home has no such volume" };
+  if (row.copy?.isAbsent || !(isVolumeName(row.id) || isBindFolder(row.id)))
+    return { kind: "nothing", text: "its home has no such volume" };
   const home = view.table("node").get(row.home);
   const name = home ? nodeName(home) : row.hostname || row.home;
   if (home === undefined) return { kind: "fault", text: `its home ${name} has left the swarm` };
   if (home.status?.state === NodeState.DOWN) return { kind: "fault", text: `its home ${name} is down` };
   if (isCopyLost(row)) return { kind: "fault", text: `it ${lossText(row, name)}` };
-  if (!agentCan(home, "backups")) return { kind: "fault", text: `its home ${name} runs an older Skep` };
+  if (!agentCan(home, isBindFolder(row.id) ? "copyFolders" : "backups"))
+    return { kind: "fault", text: `its home ${name} runs an older Skep` };
   if (row.isUnverified) return { kind: "fault", text: "the nodes have not said which copy is the newest" };
   if (!isResponsive(home)) return { kind: "brief", text: `its home ${name} does not answer` };
   if (row.move) return { kind: "brief", text: "it is being moved or restored" };

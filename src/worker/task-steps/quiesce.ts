@@ -1,7 +1,7 @@
 // Stops a task's container while a backup needs its volume still, and lets the same task start it again afterwards.
 
 import { TaskState } from "../../gen/skep/v1/objects.js";
-import { backupMessage } from "../../model/index.js";
+import { backupMessage, isWithin } from "../../model/index.js";
 import { stopGraceSeconds } from "../container/config.js";
 import type { LocalTask } from "../tasks/local-task.js";
 import type { TaskModules } from "../tasks/modules.js";
@@ -54,7 +54,7 @@ class QuiescedStart implements TaskStep, QuiescibleTask {
   }
 
   writes(volume: string): boolean {
-    return writerOfTask(this.#task.assignment, this.#modules.node()).data.includes(volume);
+    return writerOfTask(this.#task.assignment, this.#modules.node()).data.some((source) => isWithin(source, volume));
   }
 
   wake(): void {

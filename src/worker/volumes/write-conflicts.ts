@@ -4,7 +4,7 @@
 import type { ContainerSummary } from "../../engine/index.js";
 import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { MountType } from "../../gen/skep/v1/specs.js";
-import { expandSource, holdsData } from "../../model/index.js";
+import { expandSource, holdsData, withPlainSlashes } from "../../model/index.js";
 import type { NodeFacts } from "../container/facts.js";
 import { taskFromLabels, taskName } from "../container/names.js";
 import { templateFacts } from "../container/templates.js";
@@ -52,7 +52,7 @@ export function conflictingData(
     isPredecessor ||
     (isSameName ? writerState !== "wanted" || !isSameService : writerState === "removed" || writerState === "foreign");
   return isLeaving
-    ? shared.find((id) => task.data?.onlyCopies.some((only) => overlap(id, normalizePath(only))))
+    ? shared.find((id) => task.data?.onlyCopies.some((only) => overlap(id, withPlainSlashes(only))))
     : undefined;
 }
 
@@ -88,11 +88,7 @@ function writableSources(task: TaskAssignment): readonly string[] {
 }
 
 function dataSources(sources: readonly string[]): readonly string[] {
-  return sources.map(normalizePath).filter(holdsData);
-}
-
-function normalizePath(source: string): string {
-  return source.replace(/\/+/g, "/").replace(/(.)\/$/, "$1");
+  return sources.map(withPlainSlashes).filter(holdsData);
 }
 
 /** A folder overlaps the folders inside it. */

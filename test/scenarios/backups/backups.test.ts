@@ -403,7 +403,7 @@ describe("what users see", () => {
     const { out } = await w.skep("backup ls");
     expect(out.split("NOT BACKED UP")[1]?.replace(/ +/g, " ")).toBe(` USED BY REASON
 /anonymous web it is an anonymous volume
-/srv/uploads web it is a bind folder
+/srv/uploads web it is a bind mount without a home
 cache cache its label skep.backup is off
 shared web it has no home: each node has its own copy
 

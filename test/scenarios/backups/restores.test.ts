@@ -172,7 +172,7 @@ describe("backup restore", () => {
     ["backup restore data --snapshot ffff", "no snapshot with the id ffff"],
     ["backup restore data --as data", "must differ"],
     ["backup restore data --as a/b", "invalid volume name"],
-    ["backup restore ../state", "invalid volume name"],
+    ["backup restore /srv/../state", "invalid volume name"],
     ["backup restore other", "no snapshot of volume other"],
     ["backup restore data --node OTHER", "restore it there, or move it first"],
   ])("refuses '%s'", async (line, reason) => {

@@ -2,7 +2,13 @@
 // target may be slow, so each answer is a stream of frames. Docker has no such calls.
 
 import { findNode } from "../../../manager/control/index.js";
-import { isVolumeName, parseCopyName, type SnapshotRestoreRequest, stateId } from "../../../model/index.js";
+import {
+  isFolderPath,
+  isVolumeName,
+  parseCopyName,
+  type SnapshotRestoreRequest,
+  stateId,
+} from "../../../model/index.js";
 import { archiveAnswer, encodeArchiveResult } from "../../archive-answer.js";
 import type { LeaderCall } from "../../call.js";
 import { printable } from "../../decode/body.js";
@@ -53,6 +59,7 @@ function decodeRequest({ id, query, control }: LeaderCall): SnapshotRestoreReque
     choice: decodeSnapshotChoice(query),
     ...(as !== "" && { as: checkedName(as) }),
     ...(node !== "" && { nodeId: findNode(control.view, node).id }),
+    isInto: query.flag("into"),
     isHomeOff: query.flag("homeIsOff"),
     mayReplace: query.flag("replace"),
     isOnlyIfLost,
@@ -61,8 +68,8 @@ function decodeRequest({ id, query, control }: LeaderCall): SnapshotRestoreReque
 
 function checkedName(name: string): string {
   if (parseCopyName(name)) throw invalid(`${printable(name)} is a name for Skep's own copies`);
-  if (isVolumeName(name)) return name;
-  const rule = "at most 200 of the characters [a-zA-Z0-9][a-zA-Z0-9_.-]";
+  if (isVolumeName(name) || isFolderPath(name)) return name;
+  const rule = "at most 200 of the characters [a-zA-Z0-9][a-zA-Z0-9_.-], or the absolute path of a folder";
   throw invalid(`invalid volume name ${JSON.stringify(printable(name))}: use ${rule}`);
 }
 

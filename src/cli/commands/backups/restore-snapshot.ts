@@ -1,6 +1,7 @@
 // Carries out the plan for one volume, and asks the question that comes before.
 
 import type { ArchiveOutcome, RestorePlan } from "../../../docker/index.js";
+import { dataName } from "../../../model/index.js";
 import type { Query } from "../../client.js";
 import type { CommandContext } from "../../command.js";
 import { CliError } from "../../errors.js";
@@ -33,7 +34,7 @@ export async function restoreSnapshot(
   );
   world.stdout.write(`${given["as"] ?? volume}\n`);
   if (!quiet) world.stderr.write(`restored the ${snapshotText(Snapshot, world.now())} on ${outcome.Hostname}\n`);
-  if (outcome.Previous) world.stderr.write(`The previous data is in volume ${outcome.Previous}.\n`);
+  if (outcome.Previous) world.stderr.write(`The previous data is in ${dataName(outcome.Previous)}.\n`);
 }
 
 /** Throws unless the user says that the hosts of the silent homes are off. */

@@ -6,6 +6,7 @@ import { CliError } from "../../errors.js";
 import { text, toggle } from "../../flags/basic.js";
 import { quietProgress } from "../../flags/shared.js";
 import { confirm } from "../confirm.js";
+import { dataIdOf } from "../volumes/data-id.js";
 import { nodeFlag } from "../volumes/flags.js";
 import { warn } from "../volumes/words.js";
 import { restoreAll } from "./restore-all.js";
@@ -25,23 +26,29 @@ export const restore = verb({
     ...snapshotFlags,
     all: toggle("Restore each volume whose data is lost"),
     as: text("Restore into a new volume of this name, beside the original"),
+    into: text("Replace the data of this other volume or folder, such as a staging copy", {
+      offers: { names: ["volume"] },
+    }),
     node: nodeFlag("Restore on this node, if the volume has no home or its home has lost it"),
     quiet: quietProgress,
     yes: toggle("Replace the data without asking, and confirm that a home that is down is switched off", {
       short: "y",
     }),
   },
-  async run({ flags, args: [volume], client, world }) {
-    const { all = false, as, node, quiet = false, yes = false } = flags;
+  async run({ flags, args, client, world }) {
+    const { all = false, node, quiet = false, yes = false } = flags;
+    const [volume, as] = [args[0], flags.into ?? flags.as].map((name) => name && dataIdOf(name));
+    const into = flags.into === undefined ? undefined : true;
+    if (into && flags.as !== undefined) throw new CliError("--as and --into exclude each other");
     const context = { client, world };
     if (all === (volume !== undefined)) throw new CliError("name one volume, or use --all for each lost volume");
     if (volume === undefined) {
-      const given = (["as", "at", "node", "snapshot"] as const).find((name) => flags[name] !== undefined);
+      const given = (["as", "at", "into", "node", "snapshot"] as const).find((name) => flags[name] !== undefined);
       if (given) throw new CliError(`--${given} applies to one volume, and not to --all`);
       return restoreAll({ quiet, yes }, context);
     }
     if (volume === "" || as === "") throw new CliError("the name of a volume must not be empty");
-    const query = { ...snapshotQuery(flags, world.now()), as, node };
+    const query = { ...snapshotQuery(flags, world.now()), as, into, node };
     const plan = await askTarget<RestorePlan>(
       { command, method: "POST", path: backupPath(volume, "plan"), query, quiet },
       context,
@@ -49,13 +56,13 @@ export const restore = verb({
     const chosen = { snapshot: plan.Snapshot.ID };
     warn(plan.Warnings, world);
     if (plan.Node === undefined) return writeDump(volume, plan, { query: chosen, quiet }, context);
-    const question = `WARNING! This stops the tasks of ${volume}, and replaces its data on ${plan.Node.Hostname} with the ${snapshotText(plan.Snapshot, world.now())}. The present data is set aside.\nAre you sure you want to continue?`;
+    const question = `WARNING! This stops the tasks of ${as ?? volume}, and replaces its data on ${plan.Node.Hostname} with the ${snapshotText(plan.Snapshot, world.now())}. The present data is set aside.\nAre you sure you want to continue?`;
     // A user who expects a dump has redirected STDOUT.
     if (plan.Replaces && !yes && !(await confirm(question, { ...world, stdout: world.stderr })))
       throw new CliError("Nothing was restored. A script confirms with --yes.");
     await requireHomesOff([plan], yes, world);
     const replace = yes || plan.Replaces;
-    await restoreSnapshot(volume, plan, { query: { as, node: plan.Node.ID, replace }, quiet }, context);
+    await restoreSnapshot(volume, plan, { query: { as, into, node: plan.Node.ID, replace }, quiet }, context);
   },
 });
 

@@ -4,6 +4,7 @@ import { anyArguments, type CommandContext, verb } from "../../command.js";
 import { CliError, needsNewerManagers } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
 import { quietProgress } from "../../flags/shared.js";
+import { dataIdOf } from "../volumes/data-id.js";
 import { ByteProgress } from "../volumes/progress.js";
 import { humanSize } from "../volumes/words.js";
 import { pauseText, unconfirmedText } from "./words.js";
@@ -37,7 +38,9 @@ export const run = verb({
   },
   async run({ flags: { accept, check = false, detach, quiet = false }, args, client, world }) {
     const requests = await client
-      .post<BackupRequests>("/skep/v1/backups/run", { body: { Volumes: args, Accept: accept, Check: check } })
+      .post<BackupRequests>("/skep/v1/backups/run", {
+        body: { Volumes: args.map(dataIdOf), Accept: accept, Check: check },
+      })
       .catch(needsNewerManagers("backup run"));
     if (detach) return world.stdout.write(requests.map(({ Name }) => `${Name}\n`).join(""));
     const stop = new AbortController();

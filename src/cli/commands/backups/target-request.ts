@@ -4,6 +4,7 @@ import { type Query, segment } from "../../client.js";
 import type { CommandContext } from "../../command.js";
 import { needsNewerManagers } from "../../errors.js";
 import { followArchive } from "../volumes/archive-stream.js";
+import { dataIdOf } from "../volumes/data-id.js";
 
 export interface TargetRequest {
   /** For the error of an older manager. */
@@ -28,5 +29,5 @@ export async function askTarget<Result>(request: TargetRequest, { client, world 
 }
 
 export function backupPath(id: string, action: "snapshots" | "plan" | "restore" | "dump"): string {
-  return `/skep/v1/backups/${segment(id)}/${action}`;
+  return `/skep/v1/backups/${segment(dataIdOf(id))}/${action}`;
 }

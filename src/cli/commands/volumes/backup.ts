@@ -8,6 +8,7 @@ import { quietProgress } from "../../flags/shared.js";
 import { fileErrorText } from "../../text-file.js";
 import type { World } from "../../world.js";
 import { followArchive } from "./archive-stream.js";
+import { dataIdOf } from "./data-id.js";
 import { nodeFlag } from "./flags.js";
 import { warn } from "./words.js";
 
@@ -37,7 +38,7 @@ export const backup = verb({
     async function* archive(): AsyncGenerator<Uint8Array, void, void> {
       const { body } = await client
         .stream(
-          `/skep/v1/volumes/${segment(name)}/backup`,
+          `/skep/v1/volumes/${segment(dataIdOf(name))}/backup`,
           { query: { mode, node }, signal: stop.signal, isEndless: true },
           "POST",
         )

@@ -2,6 +2,7 @@
 import { segment } from "../../client.js";
 import { someArguments, verb } from "../../command.js";
 import { forEach, needsNewerManagers } from "../../errors.js";
+import { dataIdOf } from "./data-id.js";
 
 export const dismiss = verb({
   name: "dismiss",
@@ -12,7 +13,9 @@ export const dismiss = verb({
   flags: {},
   async run({ args, client, world }) {
     await forEach(args, async (name) => {
-      await client.post(`/skep/v1/volumes/${segment(name)}/dismiss`).catch(needsNewerManagers("volume dismiss"));
+      await client
+        .post(`/skep/v1/volumes/${segment(dataIdOf(name))}/dismiss`)
+        .catch(needsNewerManagers("volume dismiss"));
       world.stdout.write(`${name}\n`);
     });
   },

@@ -5,6 +5,7 @@ import { someArguments, verb } from "../../command.js";
 import { CliError, forEach, needsNewerManagers } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
 import { confirm } from "../confirm.js";
+import { dataIdOf } from "./data-id.js";
 
 export const forget = verb({
   name: "forget",
@@ -18,7 +19,7 @@ export const forget = verb({
   },
   async run({ flags: { force, yes = false }, args, client, world }) {
     await forEach(args, async (name) => {
-      const path = `/skep/v1/volumes/${segment(name)}/forget`;
+      const path = `/skep/v1/volumes/${segment(dataIdOf(name))}/forget`;
       const { Home, Loss, Services } = await client
         .post<VolumeRecord>(path, { query: { force, dryRun: true } })
         .catch(needsNewerManagers("volume forget"));

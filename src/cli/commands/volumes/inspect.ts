@@ -7,6 +7,7 @@ import { inspectFormat } from "../../flags/shared.js";
 import { withSlowNotice } from "../../slow-notice.js";
 import { inspectEach } from "../inspect.js";
 import { GoStruct } from "../typed.js";
+import { dataIdOf } from "./data-id.js";
 
 export const inspect = verb({
   name: "inspect",
@@ -17,7 +18,7 @@ export const inspect = verb({
   flags: { format: inspectFormat },
   async run({ flags, args, client, world }) {
     const fetch = (name: string): Promise<SwarmVolume> => {
-      const request = client.get<SwarmVolume>(`/skep/v1/volumes/${segment(name)}`);
+      const request = client.get<SwarmVolume>(`/skep/v1/volumes/${segment(dataIdOf(name))}`);
       return withSlowNotice(`the nodes to measure ${name}`, request.catch(needsNewerManagers("volume inspect")), world);
     };
     // A template may ask for a part that is absent.

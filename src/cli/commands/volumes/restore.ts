@@ -1,6 +1,7 @@
 // `skep volume restore`
 import { singleChunk } from "../../../base/index.js";
 import type { ArchiveOutcome, ArchiveStatus, VolumeRecord } from "../../../docker/index.js";
+import { dataName } from "../../../model/index.js";
 import { type Client, segment } from "../../client.js";
 import { oneArgument, verb } from "../../command.js";
 import { CliError, isNotFound, needsNewerManagers } from "../../errors.js";
@@ -11,6 +12,7 @@ import type { World } from "../../world.js";
 import { confirm } from "../confirm.js";
 import { checkArchive } from "./archive-check.js";
 import { ConnectionLost, followArchive } from "./archive-stream.js";
+import { dataIdOf } from "./data-id.js";
 import { nodeFlag } from "./flags.js";
 import { warn } from "./words.js";
 
@@ -48,7 +50,7 @@ export const restore = verb({
     );
     const { body } = await client
       .stream(
-        `/skep/v1/volumes/${segment(name)}/restore`,
+        `/skep/v1/volumes/${segment(dataIdOf(name))}/restore`,
         { query: { node, size: file?.size, ...(homeIsOff && { homeIsOff }) }, signal },
         "POST",
       )
@@ -78,7 +80,7 @@ export const restore = verb({
     warn(outcome.Warnings, world);
     world.stdout.write(`${name}\n`);
     if (!quiet) world.stderr.write(`restored on ${outcome.Hostname}\n`);
-    if (outcome.Previous) world.stderr.write(`The previous data is in volume ${outcome.Previous}.\n`);
+    if (outcome.Previous) world.stderr.write(`The previous data is in ${dataName(outcome.Previous)}.\n`);
   },
 });
 

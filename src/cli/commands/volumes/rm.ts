@@ -5,6 +5,7 @@ import { someArguments, verb } from "../../command.js";
 import { CliError, forEach, needsNewerManagers } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
 import { withSlowNotice } from "../../slow-notice.js";
+import { dataIdOf } from "./data-id.js";
 import { nodeFlag } from "./flags.js";
 import { warn } from "./words.js";
 
@@ -22,7 +23,7 @@ export const rm = verb({
   async run({ flags: { force, node }, args, client, world }) {
     await forEach(args, async (name) => {
       const request = client
-        .delete<VolumeRemoval>(`/skep/v1/volumes/${segment(name)}`, { query: { force, node } })
+        .delete<VolumeRemoval>(`/skep/v1/volumes/${segment(dataIdOf(name))}`, { query: { force, node } })
         .catch(needsNewerManagers("volume rm"));
       const { Warnings, Errors } = await withSlowNotice(`the nodes to remove ${name}`, request, world);
       warn(Warnings, world);

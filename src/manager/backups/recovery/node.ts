@@ -3,7 +3,14 @@
 import { listSome, SwarmError } from "../../../base/index.js";
 import type { Node } from "../../../gen/skep/v1/objects.js";
 import { Volume } from "../../../gen/skep/v1/volume.js";
-import { copyReserveBytes, isCopyLost, megabytes, type NodeCopies, nodeName } from "../../../model/index.js";
+import {
+  copyReserveBytes,
+  isBindFolder,
+  isCopyLost,
+  megabytes,
+  type NodeCopies,
+  nodeName,
+} from "../../../model/index.js";
 import { agentCan, type View } from "../../../store/index.js";
 import { type Group, moveGroupOf, nodeObstacle, rankedNodes } from "../../volumes/mover/index.js";
 import { isDown, isEmpty } from "./loss.js";
@@ -35,14 +42,16 @@ export function chooseNode(view: View, query: NodeQuery): Node {
 }
 
 /** Why the node cannot fill a staging copy. A node that did not answer has the last word in the steps. */
-export function obstacleToDownload(node: Node, { bytes, answers }: NodeQuery): string | undefined {
+export function obstacleToDownload(node: Node, { volume, bytes, answers }: NodeQuery): string | undefined {
   if (isDown(node)) return "it is down";
-  if (!agentCan(node, "backups")) return "its Skep is too old";
+  if (!agentCan(node, isBindFolder(volume) ? "copyFolders" : "backups")) return "its Skep is too old";
   const answer = answers.find((each) => each.node.id === node.id);
   if (answer?.copies === undefined) return "it does not answer";
   const { copyObstacle, freeBytes = Number.POSITIVE_INFINITY } = answer;
   const needed = bytes + copyReserveBytes;
-  if (freeBytes < needed) return `the data needs ${megabytes(needed)}, and it has ${megabytes(freeBytes)} free`;
+  // A folder may be on another disk than the volumes. The first step of its restore measures that disk.
+  if (freeBytes < needed && !isBindFolder(volume))
+    return `the data needs ${megabytes(needed)}, and it has ${megabytes(freeBytes)} free`;
   return copyObstacle || undefined;
 }
 

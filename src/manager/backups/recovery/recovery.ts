@@ -16,6 +16,7 @@ import {
   type ArchiveEvent,
   type BackupSnapshot,
   chooseSnapshot,
+  dataName,
   isBindFolder,
   isCopyLost,
   managerRepository,
@@ -123,7 +124,7 @@ export class Recovery {
 
   /** Each volume whose data is lost, or may be. `waits`: first gives the nodes some time to tell. */
   lostVolumes(waits: boolean, client: AbortSignal): AsyncIterable<ArchiveEvent<readonly LostVolume[]>> {
-    const { archives, clock, store } = this.#modules;
+    const { archives, clock } = this.#modules;
     return archives.follow(async ({ signal, progress }) => {
       this.#open(stateId);
       const endMs = clock.monotonic() + (waits ? settleMs : 0);
@@ -135,10 +136,7 @@ export class Recovery {
       }
       const lost: LostVolume[] = [];
       for (const [row, loss] of losses) lost.push(await this.#describe(row, loss, signal));
-      const folders = [...store.table("volume").all()].filter(
-        (row) => isBindFolder(row.id) && row.home !== "" && !liveHome(store, row),
-      );
-      return [...lost, ...folders.map((row) => unsavedVolume(row, "no backup holds a bind folder"))];
+      return lost;
     }, client);
   }
 
@@ -155,8 +153,12 @@ export class Recovery {
         const loss = row && lossOf(store, row, answers, clock.now());
         return loss ? [[row, loss] as const] : [];
       });
-    const all = [...store.table("volume").all()].map(({ id }) => id).filter((id) => !isBindFolder(id));
-    const doubtful = lossesIn(all.toSorted(), await volumes.list({})).map(([{ id }]) => id);
+    const all = [...store.table("volume").all()].map(({ id }) => id).sort();
+    const [folders, named] = [all.filter(isBindFolder), all.filter((id) => !isBindFolder(id))];
+    const doubtful = [
+      ...lossesIn(named, await volumes.list({})),
+      ...(folders.length > 0 ? lossesIn(folders, await volumes.list({ names: folders })) : []),
+    ].map(([{ id }]) => id);
     const losses: (readonly [Volume, Loss])[] = [];
     for (let at = 0; at < doubtful.length; at += namesMax) {
       const names = doubtful.slice(at, at + namesMax);
@@ -193,7 +195,7 @@ export class Recovery {
     const skipped = snapshots.slice(snapshots.indexOf(snapshot) + 1).some(({ isUnconfirmed }) => isUnconfirmed);
     const warnings = [
       ...(skipped && choice.id === undefined && choice.atMs === undefined ? [skippedText(original)] : []),
-      ...(volume === original ? laterJobWarnings(store, volume, snapshot.timeMs) : []),
+      ...(volume === original || request.isInto ? laterJobWarnings(store, volume, snapshot.timeMs) : []),
     ];
     if (snapshot.kind === "dump") {
       if (nodeId !== undefined || request.as !== undefined) throw dumpRefusal(original);
@@ -203,7 +205,7 @@ export class Recovery {
     const measure = liveHome(store, store.table("volume").get(volume)) === undefined;
     const answers = await volumes.list({ names: [volume], measure, asksRoom: true });
     const query = { volume, bytes: snapshot.bytes, answers };
-    if (request.as !== undefined) requireUnused(store, query);
+    if (request.as !== undefined) (request.isInto ? requireKnown : requireUnused)(store, query);
     const node = nodeId === undefined ? chooseNode(store, query) : store.table("node").get(nodeId);
     if (node === undefined) throw new SwarmError("NotFound", `node ${nodeId} is no longer in the swarm`);
     const obstacle = obstacleToDownload(node, query);
@@ -254,9 +256,10 @@ export class Recovery {
   async #requireConsent(request: SnapshotRestoreRequest, snapshot: BackupSnapshot): Promise<void> {
     const { store, volumes, clock } = this.#modules;
     const { volume: original, as: volume = original, nodeId, isOnlyIfLost, mayReplace } = request;
-    if (mayReplace && !isOnlyIfLost && volume === original) return;
+    const isNew = volume !== original && !request.isInto;
+    if (mayReplace && !isOnlyIfLost && !isNew) return;
     const answers = await volumes.list({ names: [volume], measure: true });
-    if (volume !== original) return requireUnused(store, { volume, answers });
+    if (isNew) return requireUnused(store, { volume, answers });
     const refusal = (reason: string) =>
       new SwarmError("FailedPrecondition", `volume ${volume} was not restored: ${reason}`);
     if (!isOnlyIfLost) {
@@ -317,6 +320,13 @@ function requireUnused(view: View, query: Parameters<typeof holdersOf>[0]): void
   if (!hasData && holdersOf(query).length === 0) return;
   const text = `volume ${volume} exists: choose another name for --as, or remove it with 'skep volume rm ${volume}'`;
   throw new SwarmError("AlreadyExists", text);
+}
+
+/** Refuses a mistyped name, which would otherwise make a volume that nothing uses. */
+function requireKnown(view: View, query: Parameters<typeof holdersOf>[0]): void {
+  if (view.table("volume").get(query.volume) || holdersOf(query).length > 0) return;
+  const text = `the swarm has no ${dataName(query.volume)}: --into takes a name from 'skep volume ls', and --as a new name`;
+  throw new SwarmError("NotFound", text);
 }
 
 function silentHomeName(view: View, row: Volume): string {

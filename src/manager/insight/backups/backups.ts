@@ -8,7 +8,7 @@ import {
   backupKeep,
   backupLabels,
   backupSchedule,
-  isBindFolder,
+  holdsData,
   lateSinceMs,
   localDataOf,
   type Note,
@@ -120,7 +120,7 @@ export function backupNote(view: View, service: Service): Note | undefined {
     return hasLabel ? note("warning", "no-target", "The swarm makes no backups until 'skep backup init'.") : undefined;
   const unsaved = unsavedOfService(view, service);
   const volumes = localDataOf(spec, service.id, 1).flatMap(({ id, isOnlyCopy }) =>
-    isOnlyCopy && !isBindFolder(id) && !unsaved.some(({ name }) => name === id) ? id : [],
+    isOnlyCopy && holdsData(id) && !unsaved.some(({ name }) => name === id) ? id : [],
   );
   if (schedule === "off") return note("waiting", "off", "Its volumes are not backed up.");
   const dumped = dumpedVolumeOf(spec, service.id, 1);

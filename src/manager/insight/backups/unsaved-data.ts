@@ -3,21 +3,28 @@
 import { groupBy } from "../../../base/index.js";
 import type { UnsavedData } from "../../../docker/index.js";
 import type { Service } from "../../../gen/skep/v1/objects.js";
-import { MountType } from "../../../gen/skep/v1/specs.js";
+import { type Mount, MountType } from "../../../gen/skep/v1/specs.js";
 import {
   backupSchedule,
+  dataLabel,
   holdsData,
   isBindFolder,
+  isFolderPath,
+  isGlobal,
   isLocalMount,
+  isOnNode,
+  isPinned,
+  isWanted,
   localDataOf,
   sourceOfSlot,
 } from "../../../model/index.js";
-import { anonymousVolumesOf, type BackupPlan, specOf, type View } from "../../../store/index.js";
+import { anonymousVolumesOf, type BackupPlan, savesFolder, specOf, type View } from "../../../store/index.js";
 import { compareNatural } from "../names.js";
 
 interface Unsaved {
   readonly name: string;
   readonly reason: string;
+  readonly remedies: readonly string[];
 }
 
 export function unsavedData(view: View, plans: readonly BackupPlan[]): readonly UnsavedData[] {
@@ -38,27 +45,42 @@ export function unsavedData(view: View, plans: readonly BackupPlan[]): readonly 
     .sort((a, b) => compareNatural(a.Name, b.Name));
 }
 
-/** What the spec itself keeps out of the backups. A mount that the service only reads has none of its data. */
+/** Lists the data that the service writes and no backup holds. */
 export function unsavedOfService(view: View, service: Service): readonly Unsaved[] {
   const spec = specOf(view, service);
-  const onlyCopies = new Set(localDataOf(spec, service.id, 1).flatMap(({ id, isOnlyCopy }) => (isOnlyCopy ? id : [])));
-  const named = (spec.task?.container?.mounts ?? []).flatMap((mount): Unsaved | readonly [] => {
-    const { type, source, readOnly, volume } = mount;
-    if (readOnly || !holdsData(source) || (type !== MountType.VOLUME && type !== MountType.BIND)) return [];
-    if (isBindFolder(source)) return { name: source, reason: "it is a bind folder" };
-    if (!isLocalMount(mount)) return { name: source, reason: "it is not on a node's own disk" };
-    const id = sourceOfSlot(spec, source, { serviceId: service.id, slot: 1, node: "", task: "" }) ?? source;
-    if (Object.keys(volume?.driver?.options ?? {}).length > 0) return { name: id, reason: "it has driver options" };
-    if (onlyCopies.has(id)) return [];
-    const hasHome = !!view.table("volume").get(id)?.home;
-    return {
-      name: source,
-      reason: hasHome ? "only the copy on its home is saved" : "it has no home: each node has its own copy",
-    };
-  });
+  const named = (spec.task?.container?.mounts ?? []).flatMap((mount) => unsavedMount(view, service, mount) ?? []);
   const { nested, others } = anonymousVolumesOf(view, service, spec);
-  const anonymous = [...nested.map(({ path }) => path), ...others];
-  return [...named, ...anonymous.map((name) => ({ name, reason: "it is an anonymous volume" }))];
+  const anonymous = [...nested.map(({ path }) => path), ...others].map((name) => ({
+    name,
+    reason: "it is an anonymous volume",
+    remedies: [`mount a named volume at ${name}`],
+  }));
+  return [...named, ...anonymous];
+}
+
+function unsavedMount(view: View, service: Service, mount: Mount): Unsaved | undefined {
+  const { type, source, readOnly, volume } = mount;
+  if (readOnly || !holdsData(source) || (type !== MountType.VOLUME && type !== MountType.BIND)) return undefined;
+  const spec = specOf(view, service);
+  const id = sourceOfSlot(spec, source, { serviceId: service.id, slot: 1, node: "", task: "" }) ?? source;
+  const because = (reason: string, ...remedies: readonly string[]): Unsaved => ({ name: source, reason, remedies });
+  if (!isLocalMount(mount)) return because("it is not on a node's own disk");
+  if (Object.keys(volume?.driver?.options ?? {}).length > 0) return { ...because("it has driver options"), name: id };
+  const home = view.table("volume").get(id)?.home;
+  const placed = [...view.table("task").by("service", service.id)].filter((task) => isWanted(task) && isOnNode(task));
+  const pin = isGlobal(spec) || isPinned(spec) ? [] : [`the label ${dataLabel}=pin to keep its tasks on one node`];
+  if (isBindFolder(id) && !home) {
+    const remedies = [`'skep volume convert ${id}'`, ...(mount.bind?.createMountpoint ? pin : [])];
+    return because("it is a bind mount without a home", ...remedies, `mount ${id} read-only if it holds no data`);
+  }
+  if (isBindFolder(id) && !savesFolder(view, id))
+    return because(isFolderPath(id) ? "a manager runs an older Skep" : "its path is too long, or is not plain");
+  const data = localDataOf(spec, service.id, 1).find((each) => each.id === id);
+  // The placement of the first task gives a local volume its home.
+  if (!home && data?.isOnlyCopy) return placed.length > 0 ? because("it has no home") : undefined;
+  if (!home) return because("it has no home: each node has its own copy", ...pin);
+  const isElsewhere = !data?.isOwn && placed.some(({ nodeId }) => nodeId !== home);
+  return isElsewhere ? because("only the copy on its home is saved", ...pin) : undefined;
 }
 
 /** A volume that has a backup and is only late is a problem, and not listed here. */

@@ -137,7 +137,8 @@ export class Archives implements VolumeArchives {
   /** Undefined: the request names no node, and the volume has no home in the swarm. */
   #nodeOf({ volume, nodeId }: ArchiveRequest): string | undefined {
     const { store } = this.#modules;
-    if (isBindFolder(volume)) throw new SwarmError("InvalidArgument", `${volume} is a bind folder, not a volume`);
+    if (isBindFolder(volume) && !store.table("volume").get(volume))
+      throw new SwarmError("InvalidArgument", `${volume} is a bind folder without a home`);
     const node = store.table("node").get(nodeId ?? store.table("volume").get(volume)?.home ?? "");
     if (node?.status?.state !== NodeState.DOWN) return node?.id;
     const text = `node ${nodeName(node)} is down${nodeId ? "" : `, and it is the home of ${volume}: --node names another`}`;

@@ -2,6 +2,7 @@
 
 import type { EngineVolume } from "../../../engine/index.js";
 import type { TransferOrder, TransferProgress, TransferResult } from "../../../gen/skep/v1/transfer.js";
+import { type HostFolders } from "./folders.js";
 
 export type Bytes = AsyncIterable<Uint8Array>;
 /** Sends `outgoing` to the leader and yields the leader's bytes. Throws when the connection breaks. */
@@ -35,6 +36,8 @@ export interface Installation {
 
 /** The methods from `prepare` to `unpack` carry out the steps of proto/skep/v1/transfer.proto. */
 export interface VolumeFiles {
+  /** Absent: the host has no bind folders. */
+  readonly folders?: HostFolders;
   /** Throws if this host lacks a program, a right, or the volume's folder. */
   check(volume: EngineVolume | undefined): Promise<void>;
   /** The space for volumes below an engine's data root. Undefined: the host cannot tell. */

@@ -12,7 +12,7 @@ import {
 } from "../../../base/index.js";
 import type { ContainerSummary, EngineVolume } from "../../../engine/index.js";
 import { Quiesce, type TransferResult } from "../../../gen/skep/v1/transfer.js";
-import { pauseMsMax } from "../../../model/index.js";
+import { isWithin, pauseMsMax } from "../../../model/index.js";
 import { taskLabel } from "../../container/names.js";
 import type { EngineModules } from "../../engine-modules.js";
 import { Semaphore } from "../../tasks/semaphore.js";
@@ -234,7 +234,7 @@ export class Quiescer {
   async #writers(volumes: Volumes, signal: AbortSignal): Promise<readonly ContainerSummary[]> {
     const isVolume = (source: string): boolean =>
       volumes.some(
-        ({ name, mountpoint }) => source === name || (mountpoint !== "" && `${source}/`.startsWith(`${mountpoint}/`)),
+        ({ name, mountpoint }) => isWithin(source, name) || (mountpoint !== "" && isWithin(source, mountpoint)),
       );
     const { engine } = this.#modules;
     const mounting = (await engine.list({}, signal)).filter(({ writable }) => writable.some(isVolume));

@@ -9,11 +9,12 @@
 import { messageOf, SwarmError } from "../../../base/index.js";
 import type { EngineVolume } from "../../../engine/index.js";
 import { Quiesce, TransferStep } from "../../../gen/skep/v1/transfer.js";
-import { copyName, deepEqual, parseCopyName, type Restic } from "../../../model/index.js";
+import { copyName, dataName, deepEqual, isFolderPath, parseCopyName, type Restic } from "../../../model/index.js";
 import { BackupSteps } from "../../backups/steps.js";
 import type { EngineModules } from "../../engine-modules.js";
 import { toCopyUser } from "../copies.js";
 import type { Step, StepResult, TransferKey, VolumeFiles, WhileStill } from "./files.js";
+import { replacingLabels, stagingBaseOf, VolumesAndFolders } from "./folders.js";
 import type { QuiesceOutcome, Quiescer } from "./quiescer.js";
 import { inOnePause } from "./shared-pause.js";
 import { withTrueStates } from "./true-states.js";
@@ -41,16 +42,20 @@ const stagingSteps: ReadonlySet<TransferStep> = new Set([
 export class TransferSteps {
   readonly #modules: TransferStepsModules;
   readonly #backups: BackupSteps;
+  readonly #volumes: VolumesAndFolders;
 
   constructor(modules: TransferStepsModules) {
     this.#modules = modules;
+    this.#volumes = new VolumesAndFolders(modules.engine, modules.files.folders);
     this.#backups = new BackupSteps(modules);
   }
 
   async run(step: Step): Promise<StepResult> {
     const { order } = step;
     // These texts become parts of paths.
-    const odd = [order.volume, ...order.companions].find((name) => !/^[a-zA-Z0-9][\w.-]*$/.test(name));
+    const odd = [order.volume, ...order.companions].find(
+      (name) => !/^[a-zA-Z0-9][\w.-]*$/.test(name) && !isFolderPath(name),
+    );
     if (odd !== undefined) {
       throw new SwarmError("InvalidArgument", `${JSON.stringify(odd)} is not the name of a volume`);
     }
@@ -204,8 +209,11 @@ export class TransferSteps {
     let staging = await this.#find(stagingName(order), signal);
     if (staging === undefined) {
       // The remains of an earlier move would take the space that this move needs.
-      await this.#discardStagings(({ volume, moveId }) => volume === order.volume && !isBusy(moveId), signal);
-      staging = await this.#create(stagingName(order), {}, signal);
+      await this.#discardStagings(
+        ({ volume, moveId }) => volume === stagingBaseOf(order.volume) && !isBusy(moveId),
+        signal,
+      );
+      staging = await this.#create(stagingName(order), order.isSnapshot ? {} : replacingLabels(order.volume), signal);
     }
     refuseUnmovable(staging);
     await files.check(staging);
@@ -241,7 +249,7 @@ export class TransferSteps {
     await files.install({ staging, target, aside: isAside ? undefined : aside }, step);
     log.info("volume installed", { name, ...(aside && { olderCopy: aside.name }) });
     // The data is in place, so the step must not fail any more. A sweep removes the empty rest.
-    await engine.removeVolume(staging.name, signal).catch(() => undefined);
+    await this.#volumes.removeStaging(staging, signal).catch(() => undefined);
     return { aside: aside?.name ?? "" };
   }
 
@@ -264,18 +272,18 @@ export class TransferSteps {
 
   /** The files go first, because an engine with a full disk cannot remove a volume. */
   async #discard(key: TransferKey, signal: AbortSignal): Promise<void> {
-    const { engine, files, log } = this.#modules;
+    const { files, log } = this.#modules;
     const staging = await this.#find(stagingName(key), signal);
     const own = staging && isPlain(staging) ? staging : undefined;
     await files.discard(key, own, signal);
     if (own === undefined || own.containers.length > 0) return;
-    await engine.removeVolume(own.name, signal);
+    await this.#volumes.removeStaging(own, signal);
     log.info("staging copy removed", { name: own.name });
   }
 
   async #source({ order, signal }: Step): Promise<EngineVolume> {
     const volume = await this.#find(order.volume, signal);
-    if (volume === undefined) throw new SwarmError("NotFound", `it has no volume ${order.volume}`);
+    if (volume === undefined) throw new SwarmError("NotFound", `it has no ${dataName(order.volume)}`);
     refuseUnmovable(volume);
     if (order.isFinal) refuseRunning(volume);
     return volume;
@@ -290,7 +298,7 @@ export class TransferSteps {
 
   /** An existing volume stays as it is. */
   async #create(name: string, labels: Labels, signal: AbortSignal): Promise<EngineVolume> {
-    await this.#modules.engine.createVolume(name, labels, signal);
+    await this.#volumes.create(name, labels, signal);
     const volume = await this.#find(name, signal);
     if (volume === undefined) throw new SwarmError("Aborted", `volume ${name} was removed`);
     return volume;
@@ -298,7 +306,7 @@ export class TransferSteps {
 
   async #find(name: string, signal: AbortSignal): Promise<EngineVolume | undefined> {
     const { engine } = this.#modules;
-    const [volume] = await engine.describeVolumes(signal, name);
+    const volume = await this.#volumes.find(name, signal);
     return volume && { ...volume, containers: await withTrueStates(volume.containers, engine, signal) };
   }
 }
@@ -315,7 +323,7 @@ function sumOf(results: readonly StepResult[]): StepResult {
 }
 
 function stagingName({ volume, moveId }: TransferKey): string {
-  return copyName(volume, "staging", moveId);
+  return copyName(stagingBaseOf(volume), "staging", moveId);
 }
 
 function stagingRemovedError(key: TransferKey): SwarmError {
@@ -337,7 +345,8 @@ function refuseUnmovable(volume: EngineVolume): void {
 
 function refuseRunning({ name, containers }: EngineVolume): void {
   const user = containers.find((each) => toCopyUser(each).isRunning);
-  if (user) throw new SwarmError("FailedPrecondition", `container ${user.name} runs on volume ${name}: stop it first`);
+  if (user)
+    throw new SwarmError("FailedPrecondition", `container ${user.name} runs on ${dataName(name)}: stop it first`);
 }
 
 /** With userns-remap, the engine keeps its data in a folder that is named after the ids of the mapped root. */

@@ -23,6 +23,7 @@ import type { EngineVolume } from "../../../../engine/index.js";
 import { Quiesce, SendScope, type TreeSize } from "../../../../gen/skep/v1/transfer.js";
 import type { ArchiveFacts, Installation, Step, StepResult, TransferKey, VolumeFiles, WhileStill } from "../files.js";
 import { stagingTreePath } from "../files.js";
+import { hostFolders } from "./folders.js";
 import { type Changes, compare, digestOf, hashOf, list, measure, printDigestTo } from "./listing.js";
 import { copyAll, copyChanges } from "./local-copy.js";
 import { absent, made, Notes } from "./notes.js";
@@ -51,6 +52,7 @@ interface Installing {
 }
 
 export class HostVolumeFiles implements VolumeFiles {
+  readonly folders = hostFolders;
   readonly #notes: Notes;
 
   /** The folders of the notes, on the disk and in memory. */

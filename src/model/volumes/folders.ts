@@ -1,0 +1,45 @@
+// The paths of bind folders, and the names that stand for them where a path cannot.
+
+import { networkRowHash } from "../networks/rows.js";
+
+/** @limit Volumes: characters in the path of a folder that Skep backs up, restores or converts */
+const pathLengthMax = 1_024;
+const readablePartMax = 80;
+
+/** Whether Skep may copy and replace a folder with this path. */
+export function isFolderPath(path: string): boolean {
+  return path.length <= pathLengthMax && /^\/+[^/]/.test(path) && !/\p{Cc}|\/\.\.(\/|$)|\/\.\/*$/u.test(path);
+}
+
+/** Removes repeated and final slashes. */
+export function withPlainSlashes(path: string): string {
+  return path.replace(/\/+/g, "/").replace(/(.)\/$/, "$1");
+}
+
+/** Whether the path is the folder, or lies inside it. */
+export function isWithin(path: string, folder: string): boolean {
+  return `${withPlainSlashes(path)}/`.startsWith(`${withPlainSlashes(folder)}/`);
+}
+
+export function lastNameOf(path: string): string {
+  return withPlainSlashes(path).split("/").at(-1) ?? "";
+}
+
+/**
+ * Turns `/srv/db` into `_srv-db-HASH`. No volume begins with `_`. Backup repositories have this name, so it never
+ * changes.
+ */
+export function folderKey(path: string): string {
+  const readable = path
+    .slice(1)
+    .replace(/[^\w.]/g, "-")
+    .slice(-readablePartMax);
+  return `_${readable}-${networkRowHash(new TextEncoder().encode(path)).toString(16).padStart(12, "0")}`;
+}
+
+/** Whether a mount brings settings or scripts from the project. Many Compose files leave out their `:ro`. */
+export function bringsSettings(target: string): boolean {
+  return /\.(conf|cnf|cfg|ini|toml|ya?ml|sh|sql|env|template)$|\/(Caddyfile|conf\.d|docker-entrypoint[\w-]*\.d)(\/|$)/.test(
+    target,
+  );
+}

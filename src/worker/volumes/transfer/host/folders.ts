@@ -1,0 +1,43 @@
+// The bind folders of this host, for backups and restores.
+
+import { chmod, mkdir, readFile, realpath, rm, rmdir, stat } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
+import { SwarmError } from "../../../../base/index.js";
+import { isWithin } from "../../../../model/index.js";
+import { mountsBelow } from "../../file-systems.js";
+import type { HostFolders } from "../folders.js";
+import { absent } from "./notes.js";
+
+export const hostFolders: HostFolders = {
+  async resolve(path) {
+    return (await realpath(path).catch(absent)) ?? join(await hostFolders.resolve(dirname(path)), basename(path));
+  },
+
+  async exists(path) {
+    const found = await stat(path).catch(absent);
+    if (found?.isDirectory() === false) throw new SwarmError("FailedPrecondition", `${path} is not a folder`);
+    return found !== undefined;
+  },
+
+  async requireReplaceable(path) {
+    const mounts = mountsBelow(await readFile("/proc/self/mountinfo", "utf8"), "/");
+    const mount = mounts.find(({ point }) => isWithin(point, path));
+    if (mount === undefined) return;
+    const remedy = `restore it under another name with --as, and copy the files`;
+    const text = `folder ${path} cannot be set aside, because ${mount.point} is a mount point: ${remedy}`;
+    throw new SwarmError("FailedPrecondition", text);
+  },
+
+  async make(path, isPrivate = false) {
+    if (await hostFolders.exists(path)) return;
+    await hostFolders.make(dirname(path));
+    await mkdir(path, { mode: 0o700 });
+    // The engine gives a missing folder this mode, and the daemon's umask would narrow it.
+    if (!isPrivate) await chmod(path, 0o755);
+  },
+
+  async removeStaging(path) {
+    await rm(join(path, "committed"), { force: true });
+    for (const folder of [join(path, "_data"), path]) await rmdir(folder).catch(absent);
+  },
+};
