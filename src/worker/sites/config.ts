@@ -1,9 +1,10 @@
 // Writes the files of one HAProxy process. Names and paths stand only in maps, and only after site-checks.ts.
+// test/worker/sites/example shows the whole result.
 
 import { parseRange } from "../../base/index.js";
 import type { ProxyRoute, ProxySite } from "../../gen/skep/v1/sites.js";
 import { canaryBackend, fallbackServer, stableBackend } from "./backends.js";
-import { drawMax, frontendLines } from "./frontend.js";
+import { drawMax, frontendLines, routeFields } from "./frontend.js";
 import type { SiteSet } from "./proxy.js";
 
 /** Where the proxy listens, and where it sends requests. */
@@ -54,11 +55,7 @@ export function proxyFiles({ sites, certificates, settings }: SiteSet, facts: Pr
       ...(hasTls
         ? bindLines(facts, facts.httpsPort, " ssl crt-list certificates.list strict-sni alpn h2,http/1.1")
         : []),
-      ...frontendLines({
-        thumbprint,
-        hasTrusted: trusted.length > 0,
-        hasCanaries: routes.some(({ canary }) => canary),
-      }),
+      ...frontendLines({ thumbprint, hasTrusted: trusted.length > 0, hasCanaries: routes.some((each) => each.canary) }),
     ]),
     ...[...new Map(routes.flatMap((route) => backendsOf(route, facts)))].flatMap(([name, lines]) =>
       section(`backend ${name}`, lines),
@@ -123,16 +120,16 @@ function bindLines({ listen }: ProxyFacts, port: number, options: string): reado
   return listen.map((address) => `bind ${address}:${port}${address.includes(":") ? " v6only" : ""}${options}`);
 }
 
-/** The longest path comes first. frontend.ts reads the fields by their place. */
+/** Writes a site's lines of routes.map. The longest path comes first. */
 function routeLines({ name, routes }: ProxySite): readonly string[] {
-  return routes
-    .toSorted((a, b) => b.path.length - a.path.length)
-    .map((route) => {
-      const { path, isPlain, canary } = route;
-      const fields = [stableBackend(route), isPlain ? "plain" : "tls", path === "" ? "root" : "below"];
-      const ofCanary = canary ? [Math.ceil(canary.share * drawMax), canaryBackend(route)] : [];
-      return `${name}${path}/ ${[...fields, ...ofCanary].join(",")}`;
-    });
+  return routes.toSorted((a, b) => b.path.length - a.path.length).map((each) => `${name}${each.path}/ ${packed(each)}`);
+}
+
+function packed(route: ProxyRoute): string {
+  const [scheme, depth] = [route.isPlain ? "plain" : "tls", route.path === "" ? "root" : "below"];
+  const canaryShare = route.canary && Math.ceil(route.canary.share * drawMax);
+  const fields = { backend: stableBackend(route), scheme, depth, canaryShare, canaryBackend: canaryBackend(route) };
+  return routeFields.flatMap((name) => fields[name] ?? []).join(",");
 }
 
 function backendsOf(route: ProxyRoute, facts: ProxyFacts): readonly (readonly [string, readonly string[]])[] {

@@ -10,6 +10,9 @@ export interface FrontendOptions {
 /** A client draws a number below this. It gets the canaries while its number is below their share of it. */
 export const drawMax = 10_000;
 const cookie = "skep_canary";
+/** The fields of a value in routes.map and in sites.map, which commas separate. */
+export const routeFields = ["backend", "scheme", "depth", "canaryShare", "canaryBackend"] as const;
+const siteFields = { name: 'field(1,",")', certificate: 'field(2,",")' };
 
 export function frontendLines({ thumbprint, hasTrusted, hasCanaries }: FrontendOptions): readonly string[] {
   const rules = [
@@ -46,12 +49,12 @@ const siteRules = [
   "set-var(txn.host) req.fhdr(host),field(1,:),lower,rtrim(.) if { req.fhdr(host) -m reg '^[A-Za-z0-9_.-]{1,254}(:[0-9]*)?$' }",
   ...lookUp("host", "entry"),
   `${refuse(404, "No site has this name.")} if !${has("entry")}`,
-  "set-var(txn.site) 'var(txn.entry),field(1,\",\")'",
+  `set-var(txn.site) 'var(txn.entry),${siteFields.name}'`,
   // A browser may use a connection for all names of its certificate, but not for a site with another certificate.
   "set-var(txn.sni) ssl_fc_sni,lower if { ssl_fc_has_sni } !{ ssl_fc_sni,lower,strcmp(txn.host) eq 0 } !trusted",
   ...lookUp("sni", "sni_entry"),
-  `set-var(txn.certificate) 'var(txn.sni_entry),field(2,",")' if ${has("sni")}`,
-  `${refuse(421, "This connection belongs to another site.")} if ${has("sni")} !{ 'var(txn.entry),field(2,","),strcmp(txn.certificate)' eq 0 }`,
+  `set-var(txn.certificate) 'var(txn.sni_entry),${siteFields.certificate}' if ${has("sni")}`,
+  `${refuse(421, "This connection belongs to another site.")} if ${has("sni")} !{ 'var(txn.entry),${siteFields.certificate},strcmp(txn.certificate)' eq 0 }`,
 ];
 
 /** The answer to HTTP-01 follows from the token and the account, so every node knows it. */
@@ -84,7 +87,7 @@ function forwardingRules(hasTrusted: boolean): readonly string[] {
   ];
 }
 
-const field = (place: number): string => `var(txn.route),field(${place},",")`;
+const field = (name: (typeof routeFields)[number]) => `var(txn.route),field(${routeFields.indexOf(name) + 1},",")`;
 const slash = String.raw`/|\\|%2f|%5c`;
 
 const routeRules = [
@@ -94,18 +97,18 @@ const routeRules = [
   "set-var(txn.route) var(txn.site),concat(,txn.path,/),map_beg(routes.map)",
   `${refuse(404, "No service has this path.")} if !${has("route")}`,
   // The service of /api may resolve /api/../admin, and would then serve a path that has no route to it.
-  `${refuse(400, "The path leaves its route.")} if { '${field(3)}' -m str below } { path_reg -i '(${slash})([.]|%2e){2}($|${slash}|[;#]|%3b)' }`,
+  `${refuse(400, "The path leaves its route.")} if { '${field("depth")}' -m str below } { path_reg -i '(${slash})([.]|%2e){2}($|${slash}|[;#]|%3b)' }`,
   // Only a trusted proxy can have set this header.
-  `redirect prefix https://%[var(txn.host)] code 308 if !{ ssl_fc } { '${field(2)}' -m str tls } !{ req.hdr(x-forwarded-proto,1) -i https }`,
-  `set-var(txn.backend) '${field(1)}'`,
+  `redirect prefix https://%[var(txn.host)] code 308 if !{ ssl_fc } { '${field("scheme")}' -m str tls } !{ req.hdr(x-forwarded-proto,1) -i https }`,
+  `set-var(txn.backend) '${field("backend")}'`,
 ];
 
 const canaryRules = [
-  `set-var(txn.share) '${field(4)}' if { var(txn.route) -m sub ,canary: }`,
+  `set-var(txn.share) '${field("canaryShare")}' if { var(txn.route) -m sub ,canary: }`,
   `set-var(txn.draw) req.cook_val(${cookie}) if ${has("share")} { req.cook(${cookie}) -m reg '^[0-9]{1,4}$' }`,
   `set-var(txn.new_draw) rand(${drawMax}) if ${has("share")} !${has("draw")}`,
   `set-var(txn.draw) var(txn.new_draw) if ${has("new_draw")}`,
-  `set-var(txn.backend) '${field(5)}' if ${has("share")} { var(txn.draw),sub(txn.share) -m int lt 0 }`,
+  `set-var(txn.backend) '${field("canaryBackend")}' if ${has("share")} { var(txn.draw),sub(txn.share) -m int lt 0 }`,
 ];
 
 const cookieLine = `http-response add-header set-cookie "${cookie}=%[var(txn.new_draw)]; Path=/; HttpOnly; SameSite=Lax" if ${has("new_draw")}`;

@@ -7,6 +7,22 @@ import { route, site } from "./support.js";
 const addresses = { listen: ["0.0.0.0"], httpPort: 80, httpsPort: 443, balancer: "192.0.2.2", source: "192.0.2.1" };
 const facts = { ...addresses, majorVersion: 2, threads: 1, connectionsMax: 100 };
 
+// After a change, `npx vitest run -u test/worker/sites/config.test.ts` writes the folder again.
+test("the folder example has the files of a shop with an API, canaries, a redirect and a wildcard", async () => {
+  const web = route(61_000, { isPlain: false, canary: { port: 61_001, share: 0.05 } });
+  const api = route(61_002, { isPlain: false, serviceId: "api", path: "/api", isH2c: true });
+  const sites = [
+    site("shop.example.com", [web, api], { certificateId: "shop" }),
+    site("www.example.com", [], { redirectTo: "https://shop.example.com" }),
+    site("*.intranet.lan", [route(61_003, { serviceId: "wiki" })]),
+  ];
+  const settings = { acmeThumbprint: "THUMBPRINT", trustedProxies: ["10.0.0.0/24"] };
+  const set = { sites, certificates: [{ id: "shop", pem: "" }], settings };
+  for (const [name, text] of proxyFiles(set, { ...facts, chroot: "/run/skep-proxy/empty" })) {
+    if (!name.endsWith(".pem")) await expect(text).toMatchFileSnapshot(`example/${name}`);
+  }
+});
+
 test("no text of a site reaches the configuration, or adds a line or a field to a map", () => {
   const random = new SeededRandom(1);
   const pieces = [
