@@ -181,8 +181,13 @@ class Daemon {
         tcp: unreadableMarks,
         embedded: undefined,
       }[address.kind];
-      const restic = new HostRestic();
       const inMemory = (prefix: string) => () => privateMemoryFolder(prefix, memoryFolderOf(options));
+      const restic = new HostRestic({
+        scratch: [
+          { open: () => Promise.resolve(`${options.dataDir}/restic`), isMemory: false },
+          { open: inMemory("skep-restic-cache-"), isMemory: true },
+        ],
+      });
       const proxyFolderPrefix = "skep-proxy-";
       const starter = new MemberStarter(
         {

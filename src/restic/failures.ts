@@ -6,6 +6,10 @@ import { fieldOf } from "./tags.js";
 
 export type Cause =
   | "noRepository"
+  | "noBucket"
+  | "crowded"
+  | "throttled"
+  | "undeleted"
   | "locked"
   | "wrongPassword"
   | "noSnapshot"
@@ -21,16 +25,25 @@ export type Cause =
 const detailLengthMax = 300;
 const exitCauses: Readonly<Record<number, Cause>> = { 10: "noRepository", 11: "locked", 12: "wrongPassword" };
 
+/** Before 0.19, restic says this and still exits with 0. */
+const undeleted = /^unable to remove .* from the repository/;
+
 /** The first cause that fits a line wins. */
 const patterns: readonly (readonly [Cause, RegExp])[] = [
   ["wrongPassword", /wrong password or no key found/],
   ["locked", /repository is already locked/],
+  ["noBucket", /bucket does not exist|NoSuchBucket/i],
+  ["undeleted", undeleted],
   ["localFull", /restic-temp-pack.*(no space left|quota exceeded)/i],
   ["full", /no space left|quota|insufficient storage|storage ?full|minimum free drive|cap exceeded|\(507\)/i],
   ["hostKey", /host key verification failed|no matching host key/i],
   [
     "refused",
     /access ?denied|access key|signature we calculated|token has expired|unauthorized|forbidden|permission denied|read-only file system|load key "/i,
+  ],
+  [
+    "throttled",
+    /slow ?down|reduce your (concurrent )?request rate|too many requests|service (is )?unavailable|bad gateway|gateway time-?out|\((429|50[234])\)/i,
   ],
   ["certificate", /x509:|tls: /],
   [
@@ -47,6 +60,10 @@ const patterns: readonly (readonly [Cause, RegExp])[] = [
 
 const wordings: Readonly<Record<Cause, readonly [ErrorKind, (place: string) => string]>> = {
   noRepository: ["NotFound", (place) => `there is no backup repository at ${place}`],
+  noBucket: ["FailedPrecondition", (place) => `the bucket of ${place} does not exist: create it, or correct its name`],
+  crowded: ["Aborted", () => "restic's cache gave way, because this host ran short of room: try again"],
+  throttled: ["DeadlineExceeded", (place) => `the backup target is overloaded, or limits the requests for ${place}`],
+  undeleted: ["FailedPrecondition", (place) => `the backup target refuses deletions in ${place}`],
   locked: [
     "Aborted",
     (place) => `another restic has locked ${place}: try again later, the lock of a dead host ends after 30 minutes`,
@@ -90,7 +107,7 @@ export interface Complaint {
   readonly text: string;
   /** The request that restic will repeat. */
   readonly retried: string | undefined;
-  /** restic goes on without a file. */
+  /** restic goes on without a file that it should save, restore or delete. */
   readonly skipsFile: boolean;
 }
 
@@ -99,12 +116,11 @@ export function parseComplaint(line: string): Complaint {
   const message = fieldOf(json, "message") ?? fieldOf(fieldOf(json, "error"), "message");
   const text = typeof message === "string" ? message : line;
   const retried = json === undefined ? /^(.{1,200}?) returned error, retrying/.exec(text)?.[1] : undefined;
-  return { text, retried, skipsFile: fieldOf(json, "message_type") === "error" };
+  return { text, retried, skipsFile: fieldOf(json, "message_type") === "error" || undeleted.test(text) };
 }
 
-/** Whether a repeated request cannot succeed. */
-export function isLasting({ text }: Complaint): boolean {
-  return ["full", "localFull", "refused", "hostKey"].includes(patterns.find(([, each]) => each.test(text))?.[0] ?? "");
+export function causeOf({ text }: Complaint): Cause | undefined {
+  return patterns.find(([, each]) => each.test(text))?.[0];
 }
 
 /** `code` is undefined if restic did not end by itself. */

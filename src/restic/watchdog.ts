@@ -1,7 +1,7 @@
 // Decides when to give up on restic. By itself, restic repeats a request for 15 minutes and waits forever on a silent
 // server. Time is counted in ticks, so a stall of the daemon is not restic's.
 
-import { type Complaint, isLasting } from "./failures.js";
+import { type Cause, type Complaint, causeOf } from "./failures.js";
 
 export const tickMs = 1_000;
 
@@ -10,8 +10,13 @@ export interface Patience {
   readonly idleMs: number;
 }
 
-/** @limit Backups: a request that the target keeps failing */
-const retryMsMax = 30_000;
+/** @limit Backups: a target that limits the requests, or drops out during the work */
+const retryMsMax = 10 * 60_000;
+/**
+ * Some servers answer in this way when they are full.
+ * @limit Backups: a request that the target keeps failing for another reason
+ */
+const errorMsMax = 90_000;
 /** Before the repository is open, no work is lost, and a user may be waiting with a wrong address. */
 const openMsMax = 8_000;
 /** @limit Backups: a target that does not answer */
@@ -22,6 +27,9 @@ const peerMsMax = 30 * 60_000;
 const callMsMax = 24 * 60 * 60_000;
 /** An idle restic still prints its progress and uses a little time. */
 const workMin: Work = { bytes: 256 * 1024, processorMs: 1_000 };
+
+/** A repeated request cannot succeed after these. */
+const lasting: readonly (Cause | undefined)[] = ["full", "localFull", "refused", "hostKey", "noBucket"];
 
 export const usualPatience: Patience = { retryMs: retryMsMax, idleMs: idleMsMax };
 
@@ -39,6 +47,8 @@ export class Watchdog {
   /** When each request that restic still repeats failed first. */
   readonly #failingSinceMs = new Map<string, number>();
   #nowMs = 0;
+  /** Until then, a restic that does nothing may be waiting to repeat a request. */
+  #retriesUntilMs = 0;
   #mark = { atMs: 0, work: { bytes: 0, processorMs: 0 } };
   #peerSinceMs: number | undefined;
 
@@ -49,13 +59,15 @@ export class Watchdog {
   complained(complaint: Complaint): Verdict | undefined {
     const { text, retried } = complaint;
     if (retried === undefined) {
-      this.#failingSinceMs.delete(text.replace(/ operation successful after.*/s, ""));
+      if (this.#failingSinceMs.delete(text.replace(/ operation successful after.*/s, "")))
+        this.#mark.atMs = this.#nowMs;
       return undefined;
     }
     const sinceMs = this.#failingSinceMs.get(retried) ?? this.#nowMs;
     this.#failingSinceMs.set(retried, sinceMs);
-    const patienceMs = Math.min(this.#patience.retryMs, retried.includes("<config") ? openMsMax : retryMsMax);
-    return isLasting(complaint) || this.#nowMs - sinceMs >= patienceMs ? "failing" : undefined;
+    const patienceMs = Math.min(this.#patience.retryMs, patienceFor(causeOf(complaint), retried));
+    this.#retriesUntilMs = Math.max(this.#retriesUntilMs, sinceMs + patienceMs);
+    return this.#nowMs - sinceMs >= patienceMs ? "failing" : undefined;
   }
 
   /** restic has nothing to do while Skep waits for the other end of a stream. */
@@ -73,7 +85,14 @@ export class Watchdog {
     const before = this.#mark.work;
     if (work.bytes - before.bytes >= workMin.bytes || work.processorMs - before.processorMs >= workMin.processorMs)
       this.#mark = { atMs: this.#nowMs, work };
-    if (this.#nowMs - this.#mark.atMs < this.#patience.idleMs) return undefined;
+    if (this.#nowMs - this.#mark.atMs < this.#patience.idleMs || this.#nowMs < this.#retriesUntilMs) return undefined;
     return this.#failingSinceMs.size > 0 ? "failing" : "silent";
   }
+}
+
+function patienceFor(cause: Cause | undefined, request: string): number {
+  if (lasting.includes(cause)) return 0;
+  if (cause === "throttled") return retryMsMax;
+  if (request.includes("<config")) return openMsMax;
+  return cause === "unreachable" ? retryMsMax : errorMsMax;
 }

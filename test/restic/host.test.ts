@@ -140,6 +140,7 @@ describe(...needs(["restic"], "restic", { timeout: 240_000 }), () => {
   test.each([
     [401, "refuses the keys"],
     [507, "is full"],
+    [503, "limits the requests"],
     [500, "keeps failing"],
   ])("gives up on a server that answers %i", async (status, text) => {
     const url = await serve((_request, response) => void response.writeHead(status).end());

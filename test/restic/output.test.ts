@@ -69,13 +69,24 @@ test("a dump may print nothing for longer than a target may be silent", () => {
   expect([watch(watchdog, 1_700, 0), watch(watchdog, 200, 0)]).toEqual([undefined, "peer"]);
 });
 
-test("a request may fail now and then, but not for half a minute", () => {
+test("a request may fail now and then, but not for 90 s", () => {
   const watchdog = new Watchdog(usualPatience);
   const fail = () => watchdog.complained(parseComplaint(retry("500")));
   fail();
   watchdog.complained(parseComplaint("Save(<data/1a>) operation successful after 1 retries"));
-  watch(watchdog, 40, 1e6);
+  watch(watchdog, 100, 1e6);
   expect(fail()).toBeUndefined();
-  watch(watchdog, 31, 1e6);
+  watch(watchdog, 91, 1e6);
   expect(fail()).toBe("failing");
+});
+
+test.each([
+  ["Save(<data/1a>)", "client.PutObject: Please reduce your request rate."],
+  ["Stat(<config/>)", "Stat: 503 Service Unavailable"],
+  ["Save(<data/1a>)", "unexpected HTTP response (429): 429"],
+  ["Load(<data/1a>, 0, 0)", "read: connection reset by peer"],
+])("restic may repeat %s for ten minutes after: %s", (request, reason) => {
+  const watchdog = new Watchdog(usualPatience);
+  watchdog.complained(parseComplaint(`${request} returned error, retrying after 1s: ${reason}`));
+  expect([watch(watchdog, 599, 0), watch(watchdog, 1, 0)]).toEqual([undefined, "failing"]);
 });

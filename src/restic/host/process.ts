@@ -20,6 +20,8 @@ export interface Invocation {
   readonly signal: AbortSignal;
   /** restic takes no lock, and writes nothing. */
   readonly isReadOnly?: boolean;
+  /** The folder for restic's cache and unfinished packs. Absent: it has no cache. */
+  readonly scratch?: string | undefined;
   readonly cwd?: string;
   readonly input?: string;
   /** The output of `sourceCommand`. It is read only after restic has opened the repository. */
@@ -71,18 +73,18 @@ export async function* runRestic(
 }
 
 async function start(program: string, invocation: Invocation, folder: string): Promise<ChildProcess> {
-  const { repository, args, signal, isReadOnly, cwd = "/" } = invocation;
+  const { repository, args, signal, isReadOnly, scratch, cwd = "/" } = invocation;
   signal.throwIfAborted();
   const { env, option, files } = accessOf(repository, folder);
   if (Object.keys(files).length > 0) await mkdir(folder, { mode: 0o700 });
   for (const [name, text] of Object.entries(files)) await writeFile(join(folder, name), text, { mode: 0o600 });
-  // A cache would grow with each repository, and a staging copy is read in full anyway.
-  const flags = ["--no-cache", ...(isReadOnly ? ["--no-lock"] : []), ...(option ? ["--option", option] : [])];
+  const cache = scratch === undefined ? "--no-cache" : `--cache-dir=${scratch}`;
+  const flags = [cache, ...(isReadOnly ? ["--no-lock"] : []), ...(option ? ["--option", option] : [])];
   const command = [...usualNiceness(getPriority()), program, ...flags, ...args];
   const own = Object.fromEntries(Object.entries(process.env).filter(([name]) => inherited.test(name)));
   return spawn("sh", ["-c", supervise, "sh", folder, isReadOnly ? "" : "locks", option, program, ...command], {
     cwd,
-    env: { ...own, ...env, TZ: "UTC", LC_ALL: "C", RESTIC_PROGRESS_FPS: "1" },
+    env: { ...(scratch && { TMPDIR: scratch }), ...own, ...env, TZ: "UTC", LC_ALL: "C", RESTIC_PROGRESS_FPS: "1" },
     detached: true,
     stdio: ["pipe", "pipe", "pipe", "pipe", "pipe", "pipe"],
   });

@@ -4,7 +4,7 @@ import { createHmac } from "node:crypto";
 import { lstat, mkdir, rename } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { systemClock } from "../../base/host/index.js";
-import { isKind, SwarmError, sleep, tryParseJson } from "../../base/index.js";
+import { childController, isKind, onAbort, SwarmError, sleep, tryParseJson } from "../../base/index.js";
 import type { Repository, UploadedSnapshot } from "../../gen/skep/v1/transfer.js";
 import {
   type BackupSnapshot,
@@ -18,12 +18,13 @@ import {
   type SnapshotFacts,
   stateRepositoryName,
 } from "../../model/index.js";
-import { hasFailedWith } from "../failures.js";
+import { hasFailedWith, ResticFailure } from "../failures.js";
 import { countOf, fieldOf, flagsOf, isSnapshotId, parseSnapshots } from "../tags.js";
 import { type Patience, usualPatience } from "../watchdog.js";
 import { requireMounted } from "./folder-target.js";
 import { type Invocation, runRestic, sourceCommand } from "./process.js";
 import { findRestic, programsIn, requireSsh, usualFolders } from "./program.js";
+import { Scratch, type ScratchPlace } from "./scratch.js";
 
 /** @limit Backups: the wait for a repository that another restic has locked */
 const lockMsMax = 60_000;
@@ -33,19 +34,28 @@ const outputBytesMax = 64 * 1024 * 1024;
 const idsPerCall = 1_000;
 /** The name of a stream's file in its snapshot. */
 const streamName = "data";
+/** These commands read the records of folders, or write packs. */
+const scratchCommands = ["backup", "restore", "ls", "dump", "check", "prune"];
+
+/** `writtenBytes`: what the call may write to this host's disks. */
+type Command = Invocation & { readonly writtenBytes?: number | undefined };
 
 export interface HostResticOptions extends Partial<Patience> {
   /** Where restic may be. */
   readonly folders?: readonly string[];
   readonly lockMs?: number;
+  /** Where restic may keep its cache during a call. */
+  readonly scratch?: readonly ScratchPlace[];
 }
 
 export class HostRestic implements Restic {
   readonly #options: Required<HostResticOptions>;
+  readonly #scratch: Scratch;
   #program: string | undefined;
 
   constructor(options: HostResticOptions = {}) {
-    this.#options = { ...usualPatience, folders: usualFolders(), lockMs: lockMsMax, ...options };
+    this.#options = { ...usualPatience, folders: usualFolders(), lockMs: lockMsMax, scratch: [], ...options };
+    this.#scratch = new Scratch(this.#options.scratch);
   }
 
   async requireUsable(target: BackupTarget & { readonly name?: string }, signal: AbortSignal): Promise<void> {
@@ -116,11 +126,14 @@ export class HostRestic implements Restic {
     yield* this.#run({ repository, args: ["dump", checkedId(snapshotId), `/${streamName}`], isReadOnly: true, signal });
   }
 
+  /** Lists the snapshots afterwards, because restic's exit code does not tell of a refused deletion. */
   async forget(repository: Repository, snapshotIds: readonly string[], signal: AbortSignal): Promise<void> {
     for (let start = 0; start < snapshotIds.length; start += idsPerCall) {
       const args = ["forget", "--quiet", ...snapshotIds.slice(start, start + idsPerCall).map(checkedId)];
       await this.#unlocked({ repository, args, signal }, (it) => this.#text(it));
     }
+    const left = await this.#text({ repository, args: ["list", "snapshots"], isReadOnly: true, signal });
+    if (snapshotIds.some((id) => left.includes(id))) throw new ResticFailure("undeleted", repository);
   }
 
   async prune(repository: Repository, signal: AbortSignal): Promise<void> {
@@ -185,7 +198,18 @@ export class HostRestic implements Restic {
     }
   }
 
+  /** Runs restic, and once more in the next place if its cache had to give way. */
   async #text(invocation: Invocation): Promise<string> {
+    for (let count = 0; ; count++) {
+      try {
+        return await this.#output(invocation);
+      } catch (error) {
+        if (!hasFailedWith(error, "crowded") || count >= this.#options.scratch.length) throw error;
+      }
+    }
+  }
+
+  async #output(invocation: Invocation): Promise<string> {
     const chunks: Buffer[] = [];
     let length = 0;
     for await (const chunk of this.#run(invocation)) {
@@ -196,7 +220,7 @@ export class HostRestic implements Restic {
     return Buffer.concat(chunks).toString();
   }
 
-  async *#messages(invocation: Invocation): AsyncIterable<unknown> {
+  async *#messages(invocation: Command): AsyncIterable<unknown> {
     let rest = "";
     for await (const chunk of this.#run(invocation)) {
       const lines = (rest + chunk.toString("latin1")).split("\n");
@@ -205,12 +229,22 @@ export class HostRestic implements Restic {
     }
   }
 
-  async *#run(invocation: Invocation): AsyncIterable<Buffer> {
-    const { repository, signal } = invocation;
+  async *#run(invocation: Command): AsyncIterable<Buffer> {
+    const { repository, args, writtenBytes, signal } = invocation;
     if (!/^[a-z][\w.-]*$/.test(repository.name))
       throw new SwarmError("InvalidArgument", `${JSON.stringify(repository.name)} is not the name of a repository`);
     await this.requireUsable(repository, signal);
-    yield* runRestic(await this.#findProgram(), invocation, this.#options);
+    const program = await this.#findProgram();
+    const folder = scratchCommands.includes(args[0] ?? "") && (await this.#scratch.open(repository.name, writtenBytes));
+    if (!folder) return yield* runRestic(program, invocation, this.#options);
+    const call = childController(signal);
+    onAbort(folder.crowded, () => call.abort(new ResticFailure("crowded", repository)));
+    try {
+      yield* runRestic(program, { ...invocation, scratch: folder.path, signal: call.signal }, this.#options);
+    } finally {
+      call.abort();
+      await folder.close();
+    }
   }
 
   /** A restic that is installed or removed later needs no restart of the daemon. */

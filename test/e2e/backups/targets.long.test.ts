@@ -97,7 +97,7 @@ onRealHosts(...needs(["restic", "weed", "rclone", "sshd", "rsync", "curl"], "a b
     const before = await list("snapshots");
     expect(await list("locks")).not.toBe("");
     await (victim === "restic" ? onWorker(`kill -9 ${pid}`) : swarm.worker.killDaemon());
-    await swarm.until("no restic runs", async () => (await onWorker("pgrep -f bin/restic.*-no-cache.[b]ackup")) === "");
+    await swarm.until("no restic runs", async () => (await onWorker("pgrep -f bin/restic.*[b]ackup.--json")) === "");
     await swarm.until("no lock is left", async () => (await list("locks")) === "");
     expect(await list("snapshots")).toBe(before);
     await onWorker(`touch ${swarm.pathOf("dumped")}/end`);
