@@ -61,7 +61,17 @@ export function isRunning(task: Task): boolean {
 /** Undefined for the first task of a slot. */
 export function replacementOf(task: Task): Replacement | undefined {
   const cause = causeOf(task);
-  return cause && { of: task.replacement?.of ?? task.restart?.replaces ?? "", cause };
+  return cause && { of: replacedIdOf(task), cause };
+}
+
+/** The id of the task whose place this task takes. Empty for the first task of a slot. */
+export function replacedIdOf(task: Task | undefined): string {
+  return task?.replacement?.of ?? task?.restart?.replaces ?? "";
+}
+
+/** The node for which a rebalance made the task. */
+export function targetNodeOf(task: Task | undefined): string | undefined {
+  return task?.targetNodeId;
 }
 
 /** The task as a replacement. It also gets the fields that agents, and managers of the formats 1 to 3, read. */

@@ -1,6 +1,7 @@
 // The tasks that wait for a node, grouped by service and revision: the nodes are checked once for the whole group.
 
 import type { Task } from "../gen/skep/v1/objects.js";
+import { replacedIdOf, targetNodeOf } from "../model/index.js";
 import type { Group } from "./decide/place.js";
 
 export interface PendingGroup extends Group {
@@ -58,9 +59,10 @@ export class Pending {
       this.#groups.set(key, group);
     }
     group.tasks.add(task.id);
-    const replaces = task.restart?.replaces ?? "";
+    const replaces = replacedIdOf(task);
     if (replaces !== "") group.replaces = (group.replaces ?? new Map<string, string>()).set(task.id, replaces);
-    if (task.targetNodeId) group.targets = (group.targets ?? new Map<string, string>()).set(task.id, task.targetNodeId);
+    const target = targetNodeOf(task);
+    if (target) group.targets = (group.targets ?? new Map<string, string>()).set(task.id, target);
     this.#groupOf.set(task.id, group);
     this.wake(group);
   }

@@ -3,7 +3,15 @@
 import { invariant } from "../base/index.js";
 import { type Network, type Node, type Revision, type Service, type Task, TaskState } from "../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
-import { autoscalingOf, isOnNode, isWanted, nodeName, replicasOf, withAutoscaledReplicas } from "../model/index.js";
+import {
+  autoscalingOf,
+  isOnNode,
+  isWanted,
+  nodeName,
+  replacedIdOf,
+  replicasOf,
+  withAutoscaledReplicas,
+} from "../model/index.js";
 import { mayWrite } from "./format.js";
 import { revisionId, slotKey } from "./schema.js";
 import type { View } from "./view.js";
@@ -38,7 +46,7 @@ export function predecessorOf(
   view: View,
   task: Task,
 ): { readonly task: Task; readonly taskSpec: ServiceSpec; readonly node: Node | undefined } | undefined {
-  const replaced = view.table("task").get(task.restart?.replaces ?? "") ?? stoppingTaskInSlot(view, task);
+  const replaced = view.table("task").get(replacedIdOf(task)) ?? stoppingTaskInSlot(view, task);
   return (
     replaced && { task: replaced, taskSpec: taskSpecOf(view, replaced), node: view.table("node").get(replaced.nodeId) }
   );

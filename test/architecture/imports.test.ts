@@ -78,6 +78,13 @@ describe("a planted violation is found", () => {
       tree: { "store/certificate-bundle.ts": 'import "node:fs";' },
       says: /imports node:fs/,
     },
+    ...["task.restart?.replaces", "task.targetNodeId", "task.replacement?.of", "const { targetNodeId } = task"].map(
+      (code) => ({
+        title: `${code} beside the one reader of replacements`,
+        tree: { "model/replacements.ts": code },
+        says: /only model\/replacement\.ts reads what replaces what/,
+      }),
+    ),
     { title: "a dynamic import", tree: { "store/a.ts": 'const x = await import("level");' }, says: /imports level/ },
     { title: "a re-export", tree: { "store/a.ts": 'export * from "pino";' }, says: /imports pino/ },
     { title: "a clock read in a core", tree: { "scheduler/a.ts": "const t = Date.now();" }, says: /uses Date\.now\(/ },

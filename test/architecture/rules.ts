@@ -125,6 +125,7 @@ const rules: readonly ((file: SourceFile) => Violation[])[] = [
   usesGrpcInRpc,
   indexExplains,
   keepsMigrationOut,
+  readsReplacementsInOnePlace,
 ];
 
 /** `store/log.ts` → `store`; a folder of manager is an area of its own. */
@@ -213,6 +214,16 @@ function keepsMigrationOut({ path, imports, code }: SourceFile): Violation[] {
     .map(({ target }) => `${path} imports ${target}: the migration plugs in only at the files of migrationEntries`);
   const read = part !== undefined || path === "model/services/staging.ts" ? null : MIGRATION_FIELDS.exec(code);
   return read === null ? entered : [...entered, `${path} reads ${read[0]}: the core asks model/services/staging.ts`];
+}
+
+/** A read of the stored fields that say which task replaces which, also by destructuring. */
+const REPLACEMENT_FIELDS =
+  /\brestart\??\.replaces\b|(?<!"task|\.\.)\.(?:replacement|targetNodeId)\b|\{[^{}]*\b(?:replaces|replacement|targetNodeId)\b[^{}]*\}(?: = \w*\.?(?:task|restart)\b|: Task\b)/;
+
+/** The fields differ between the stored formats. The simulator checks the stored fields themselves. */
+function readsReplacementsInOnePlace({ path, code }: SourceFile): Violation[] {
+  const read = /^(gen\/|sim\/|model\/replacement\.ts)/.test(path) ? null : REPLACEMENT_FIELDS.exec(code);
+  return read === null ? [] : [`${path} reads ${read[0]}: only model/replacement.ts reads what replaces what`];
 }
 
 function isService(path: string): boolean {

@@ -2,7 +2,7 @@
 // again from the waiting tasks, while the addresses are quarantined again.
 
 import { type Network, type Task, TaskState } from "../../gen/skep/v1/objects.js";
-import { isWanted, stateOf } from "../../model/index.js";
+import { isWanted, replacedIdOf, stateOf } from "../../model/index.js";
 import { networkIdsOf, slotKeyOf, taskSpecOf, type View } from "../../store/index.js";
 import { otherTasksInSlot } from "./unplaced.js";
 
@@ -15,7 +15,7 @@ export class SlotAddresses {
   /** A task waits: it asks for the addresses of the earlier tasks of its slot. */
   claim(view: View, task: Task): void {
     // The row of the replaced task may be gone.
-    for (const id of [task.restart?.replaces ?? "", ...otherTasksInSlot(view, task).map((other) => other.id)]) {
+    for (const id of [replacedIdOf(task), ...otherTasksInSlot(view, task).map((other) => other.id)]) {
       for (const address of view.table("address").by("owner", id)) this.#slots.set(address.id, slotKeyOf(task));
     }
   }

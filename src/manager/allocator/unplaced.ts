@@ -4,7 +4,7 @@
 
 import { getOrInsert } from "../../base/index.js";
 import { type Task, TaskState, WaitStage } from "../../gen/skep/v1/objects.js";
-import { isOnNode, roleOf, stateOf } from "../../model/index.js";
+import { isOnNode, replacedIdOf, roleOf, stateOf } from "../../model/index.js";
 import { slotKey, type View } from "../../store/index.js";
 
 /** Tasks that the allocator treats alike: those of one revision and one rank. */
@@ -15,7 +15,7 @@ export interface Group {
 }
 
 export function allocationGroupOf(view: View, task: Task): Group {
-  const replaces = task.restart?.replaces ?? "";
+  const replaces = replacedIdOf(task);
   // A short task history may have lost the replaced task already.
   const isReplacement =
     (replaces !== "" && view.table("task").get(replaces) === undefined) ||

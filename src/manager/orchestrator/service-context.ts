@@ -26,6 +26,7 @@ import {
   isUpdating,
   isWanted,
   placementConstraints,
+  replacedIdOf,
   replicasOf,
   roleOf,
   runsEachReplica,
@@ -252,7 +253,13 @@ export function isRollingBack(service: Service): boolean {
 export function isCreatedByUpdate(context: ServiceContext, task: Task): boolean {
   const { service } = context;
   const restart = task.restart;
-  if (context.canary || roleOf(task) === "canary" || task.revision !== service.revision || !restart?.replaces)
+  if (
+    context.canary ||
+    roleOf(task) === "canary" ||
+    task.revision !== service.revision ||
+    !restart ||
+    !replacedIdOf(task)
+  )
     return false;
   if (restart.starts.length > 0 || restart.backoffMs > 0) return false;
   return createdAtMs(task) >= millis(service.updateStatus?.startedAt);
@@ -268,8 +275,8 @@ export function byAge(a: Task, b: Task): number {
  * between. Otherwise the time decides, then the id, so that the order is total.
  */
 export function isYounger(a: Task, b: Task): boolean {
-  if (a.restart?.replaces === b.id) return true;
-  if (b.restart?.replaces === a.id) return false;
+  if (replacedIdOf(a) === b.id) return true;
+  if (replacedIdOf(b) === a.id) return false;
   const byTime = createdAtMs(a) - createdAtMs(b);
   return byTime > 0 || (byTime === 0 && a.id > b.id);
 }

@@ -2,7 +2,7 @@
 
 import { type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import type { Volume } from "../../gen/skep/v1/volume.js";
-import { createdAtMs, isOnNode, isWanted, stateOf } from "../../model/index.js";
+import { createdAtMs, isOnNode, isWanted, replacedIdOf, stateOf } from "../../model/index.js";
 import { slotKey, type View } from "../../store/index.js";
 
 /** The youngest other task of the slot that got a node. A task that its node rejected wrote nothing there. */
@@ -15,8 +15,7 @@ export function lastPlacedTask(
   for (const other of view.table("task").by("slot", slotKey(task.serviceId, task.slot, ""))) {
     if (other.id === task.id || other.nodeId === "" || stateOf(other) === TaskState.REJECTED || !counts(other))
       continue;
-    if (last === undefined || createdAtMs(other) > createdAtMs(last) || other.restart?.replaces === last.id)
-      last = other;
+    if (last === undefined || createdAtMs(other) > createdAtMs(last) || replacedIdOf(other) === last.id) last = other;
   }
   return last;
 }

@@ -16,8 +16,10 @@ import {
   placementConstraints,
   predecessorWait,
   type RequiredNode,
+  replacedIdOf,
   requiredNodeOf,
   satisfiesAll,
+  targetNodeOf,
 } from "../../model/index.js";
 import {
   type DataUser,
@@ -403,7 +405,7 @@ class Decision {
 
   /** The slot's last node, or a node that has the data. A node on which such tasks keep failing is not preferred. */
   #choosePreferred(): Choice | undefined {
-    if (this.#context.task?.targetNodeId !== undefined) return undefined;
+    if (targetNodeOf(this.#context.task) !== undefined) return undefined;
     const { nodes, group, nowMs } = this.#context;
     const holders = [...this.inputs.findings.values()].filter(({ isShared }) => !isShared).map((each) => each.holders);
     const lastId = this.#isRebalanced() ? undefined : this.#last?.nodeId;
@@ -435,7 +437,7 @@ class Decision {
     const { group, task } = this.#context;
     return group.filters.find((filter) => {
       if (filter.passes(info, group) || waived.includes(filter.name)) return false;
-      return filter.name !== "max replicas" || !mayExceedLimit(info, group, task?.restart?.replaces ?? "");
+      return filter.name !== "max replicas" || !mayExceedLimit(info, group, replacedIdOf(task));
     });
   }
 }

@@ -2,7 +2,16 @@
 // that waits for room must not take its place during a restart, an update, a restore or a move.
 
 import type { Task } from "../../gen/skep/v1/objects.js";
-import { claimGeneric, createdAtMs, isJob, isOnNode, isTerminal, isWanted, stateOf } from "../../model/index.js";
+import {
+  claimGeneric,
+  createdAtMs,
+  isJob,
+  isOnNode,
+  isTerminal,
+  isWanted,
+  replacedIdOf,
+  stateOf,
+} from "../../model/index.js";
 import { boundVolumesOf, dataUserOf, slotKey, taskSpecOf, type View } from "../../store/index.js";
 import type { Needs } from "../decide/needs.js";
 import type { NodeInfo, Occupant } from "../decide/node-info.js";
@@ -21,7 +30,7 @@ export function reservedRoomOf(view: View, { serviceId, slot }: SlotOfService): 
   const service = view.table("service").get(serviceId);
   const room = new Map<string, Task>();
   if (current === undefined || service === undefined) return room;
-  const last = lastPlacedTask(view, { id: "", serviceId, slot }) ?? (current.restart?.replaces ? current : undefined);
+  const last = lastPlacedTask(view, { id: "", serviceId, slot }) ?? (replacedIdOf(current) ? current : undefined);
   const next = { ...current, revision: service.revision };
   for (const { home, stale, move, arrival } of last === undefined ? [] : boundVolumesOf(view, current)) {
     if (last?.nodeId === home) room.set(home, last);

@@ -5,7 +5,15 @@
 // context with the previous revision, so restarts and scaling make old tasks.
 
 import { type Task, TaskState, UpdateState } from "../../../gen/skep/v1/objects.js";
-import { endedInOutage, isStaged, isTerminal, isUnhealthy, readSlot, stateOf } from "../../../model/index.js";
+import {
+  endedInOutage,
+  isStaged,
+  isTerminal,
+  isUnhealthy,
+  readSlot,
+  replacedIdOf,
+  stateOf,
+} from "../../../model/index.js";
 import { isDraining, isLost, isTaskDirty, type ServiceContext } from "../service-context.js";
 import { deadlineLeftMs, overdueText, slotName } from "../update/deadline.js";
 import { mayOverlap } from "./order.js";
@@ -39,7 +47,7 @@ function wasRolledBack({ service }: ServiceContext): boolean {
 /** Makes the canary the replacement of its slot's old task. A canary that runs takes over at once. */
 function promote(task: Task, slot: readonly Task[]): Verdict {
   const { replicas, stranded } = readSlot(slot);
-  const of = (replicas.at(-1) ?? stranded.at(-1))?.id ?? task.restart?.replaces ?? "";
+  const of = (replicas.at(-1) ?? stranded.at(-1))?.id ?? replacedIdOf(task);
   const tasks = stateOf(task) === TaskState.RUNNING ? replicas : [];
   return { kind: "stop", tasks, step: [{ kind: "promoteTask", taskId: task.id, of }] };
 }

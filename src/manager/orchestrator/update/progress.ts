@@ -8,6 +8,7 @@ import {
   isReady,
   isWanted,
   readSlot,
+  replacedIdOf,
   stateOf,
   statusAtMs,
 } from "../../../model/index.js";
@@ -135,7 +136,7 @@ function doneAtMs(task: Task): number {
 
 /** Since when a changed slot without a running task has delayed the update; undefined if it does not. */
 function downSinceMs(context: ServiceContext, slot: Slot, doneMs: readonly number[]): number | undefined {
-  if (!isDown(slot) || !slot.replica.some((task) => isWanted(task) && task.restart?.replaces)) return undefined;
+  if (!isDown(slot) || !slot.replica.some((task) => isWanted(task) && replacedIdOf(task))) return undefined;
   return doneMs.length > 0 ? Math.min(...doneMs) : millis(context.service.updateStatus?.startedAt);
 }
 
