@@ -4,7 +4,15 @@
 import { type Task, TaskState } from "../gen/skep/v1/objects.js";
 import { isOnNode, isReady, isWanted } from "./tasks/task.js";
 
-export type ReplacementCause = "canary" | "outage" | "move" | "drain" | "rebalance" | "addresses" | "update";
+export type ReplacementCause =
+  | "canary"
+  | "outage"
+  | "move"
+  | "drain"
+  | "rebalance"
+  | "addresses"
+  | "update"
+  | "restart";
 
 export interface Replacement {
   /** The id of the old task. Its row may be gone. */
@@ -86,12 +94,13 @@ function causeOf(task: Task): ReplacementCause | undefined {
 }
 
 /**
- * The cause of a task that stores none: a restart, or a task that was written below format 4. An outage, a move and a
- * drain need no inference, because their rules look at the old task.
+ * The cause of a task that stores none: an older release's restart, or a task that was written below format 4. An
+ * outage, a move and a drain need no inference, because their rules look at the old task.
  */
 function inferredCause(task: Task): ReplacementCause | undefined {
   if (task.isCanary) return "canary";
   if (task.targetNodeId !== undefined) return "rebalance";
   if (!task.restart?.replaces) return undefined;
+  if (task.restart.backoffMs > 0) return "restart";
   return task.desiredState === TaskState.READY ? "addresses" : "update";
 }

@@ -3,7 +3,7 @@
 import { describe, expect, test, vi } from "vitest";
 import type { Task } from "../../src/gen/skep/v1/objects.js";
 import { findService } from "../../src/manager/control/index.js";
-import { isRunning, isWanted, type ReplacementCause } from "../../src/model/index.js";
+import { isRunning, isWanted, type ReplacementCause, replacementOf } from "../../src/model/index.js";
 import { SimCluster, type SimServiceOptions } from "../../src/sim/cluster/index.js";
 import { Store, type Writer } from "../../src/store/index.js";
 
@@ -18,7 +18,7 @@ const update = (cluster: SimCluster) => cluster.do(cluster.user.setImage("web", 
 const startFirst = { order: "START_FIRST" } as const;
 
 /** A move has no case, because its old task stops in the write that makes the new task. */
-const cases: Readonly<Record<Exclude<ReplacementCause, "move">, Case>> = {
+const cases: Readonly<Record<Exclude<ReplacementCause, "move" | "restart">, Case>> = {
   update: { service: startFirst, begin: update },
   drain: { service: startFirst, begin: (cluster) => cluster.do(cluster.user.setAvailability("w1", "DRAIN")) },
   outage: { service: {}, begin: async (cluster) => cluster.host("w1").cutLine() },
@@ -128,4 +128,17 @@ describe.each([3, 4])("at level %i a cause takes over from a rebalance", (level)
     expect(wanted().map(isRunning)).toEqual([true, true, true]);
     expect(cluster.tasks("web").map(({ id }) => id)).not.toContain(candidate?.id);
   });
+});
+
+test("the task that follows a crash has the cause restart, also if its row stores none", async () => {
+  const cluster = await SimCluster.start();
+  await cluster.do(cluster.user.create({ name: "web" }));
+  await cluster.eventually("it runs", () => cluster.running("web").length === 1);
+  const { taskId } = cluster.killContainer("web");
+  await cluster.eventually("it is replaced", () => cluster.tasks("web").length === 2);
+  const rows = cluster
+    .tasks("web")
+    .filter(isWanted)
+    .flatMap((task) => [task, { ...task, replacement: undefined }]);
+  expect(rows.map(replacementOf)).toEqual(Array(2).fill({ of: taskId, cause: "restart" }));
 });

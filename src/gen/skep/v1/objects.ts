@@ -554,7 +554,7 @@ export interface Task {
     | undefined;
   /** The bind folders in which this task or an earlier task of its slot had content. Skep never creates them again. */
   readonly filledFolders: readonly string[];
-  /** Absent in a slot's first task, after a restart, and in rows of the formats 1 to 3. */
+  /** Absent in a slot's first task, in rows of the formats 1 to 3, and after a restart by release 0.4. */
   readonly replacement?:
     | TaskReplacement
     | undefined;
@@ -571,7 +571,7 @@ export interface Task {
 export interface TaskReplacement {
   /** The old task. */
   readonly of: string;
-  /** "canary", "outage", "move", "drain", "rebalance", "addresses" or "update". */
+  /** "canary", "outage", "move", "drain", "rebalance", "addresses", "update" or "restart". */
   readonly cause: string;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }

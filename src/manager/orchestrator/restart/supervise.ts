@@ -4,6 +4,7 @@
 import { millis } from "../../../base/index.js";
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import {
+  asReplacement,
   effectiveUpdateConfig,
   endedInOutage,
   isAttempt,
@@ -150,7 +151,7 @@ function handleExit(context: ServiceContext, task: Task, slot: readonly Task[]):
   const recordOf = task.revision === context.service.revision ? restartRecordAfterExit : recordOfNewRevision;
   const record = { ...recordOf(policy, task, context.nowMs), specVersion: context.service.specVersion };
   const next = newSlotTask(context, slotOf(task), tasksAfter(slot, stop), record);
-  return { step: [...stop, { kind: "create", task: next }] };
+  return { step: [...stop, { kind: "create", task: asReplacement(next, { of: task.id, cause: "restart" }) }] };
 }
 
 /** The task is delayed. It starts once its delay is over and no other task of its slot still stops. */
