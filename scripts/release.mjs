@@ -5,6 +5,7 @@ import { join, resolve } from "node:path";
 import process from "node:process";
 import { parseArgs } from "node:util";
 import { packDeb, packTarball } from "./release/archives.mjs";
+import { fetchRestic } from "./release/fetch-restic.mjs";
 import { architectures, readNode } from "./release/node.mjs";
 import { readRestic } from "./release/restic.mjs";
 import { layOutTree, manifest } from "./release/tree.mjs";
@@ -13,7 +14,7 @@ const usage = `Usage: npm run release -- [OPTIONS]
 
   --node-amd64 PATH   the Node for amd64: the program, or an unpacked download of nodejs.org
   --node-arm64 PATH   the Node for arm64; the running Node is the default for its own architecture
-  --restic-amd64 PATH the restic for amd64, with its LICENSE beside it; without it, each host needs its own
+  --restic-amd64 PATH the restic for amd64, with its LICENSE beside it; by default micromamba fetches conda-forge's
   --restic-arm64 PATH the restic for arm64
   --only tarball|deb  makes only this kind of file
   --out FOLDER        where the files go (release)
@@ -87,9 +88,12 @@ function chooseNodes(flags) {
 }
 
 function chooseRestic(flags, arch) {
-  const path = flags[`restic-${arch}`];
+  const path = flags[`restic-${arch}`] ?? fetchRestic(arch);
   if (path !== undefined) return readRestic(path, arch);
-  console.error(`release: the files for ${arch} have no restic, because none was given with --restic-${arch}`);
+  console.error(
+    `release: WARNING: the files for ${arch} have no restic, so each host needs its own for backups. ` +
+      `Install micromamba (https://mamba.readthedocs.io), or name a restic with --restic-${arch}.`,
+  );
   return undefined;
 }
 

@@ -52,7 +52,7 @@ export function packDeb({ tree, node, folder, isQuick }) {
   cpSync(join(root, "scripts/release/deb"), place("DEBIAN"), { recursive: true });
   run("chmod", ["-R", "+x", "DEBIAN"], stage);
   writeFileSync(place("DEBIAN/md5sums"), sums);
-  writeFileSync(place("DEBIAN/control"), control(version, node, kib));
+  writeFileSync(place("DEBIAN/control"), control(version, node, kib, restics.length > 0));
   run("chmod", ["-R", "u=rwX,go=rX,g-s", stage]);
   // Older releases of dpkg read no zstd.
   const compression = isQuick ? ["-Zgzip", "-z1"] : ["-Zxz"];
@@ -61,7 +61,7 @@ export function packDeb({ tree, node, folder, isQuick }) {
 }
 
 /** The engine is only suggested, because apt would otherwise install one beside an engine that it does not know. */
-function control(version, node, kib) {
+function control(version, node, kib, hasRestic) {
   const atomic = node.libraries.some((name) => name.startsWith("libatomic.")) ? ["libatomic1"] : [];
   const libraries = [`libc6 (>= ${node.glibc})`, "libstdc++6", ...atomic];
   return `Package: skep
@@ -70,7 +70,7 @@ Architecture: ${node.arch}
 Maintainer: The Skep project
 Installed-Size: ${kib}
 Depends: ${libraries.join(", ")}, iproute2, nftables, iptables, conntrack, haproxy, rsync
-Suggests: docker-ce | docker.io, wireguard-tools
+${hasRestic ? "" : "Recommends: restic (>= 0.17)\n"}Suggests: docker-ce | docker.io, wireguard-tools
 Section: admin
 Priority: optional
 Description: swarm-mode cluster orchestrator for plain Docker Engines

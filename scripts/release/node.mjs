@@ -5,8 +5,8 @@ import process from "node:process";
 
 /** By Debian's name. `machine` is the number in an ELF header. */
 export const architectures = {
-  amd64: { machine: 62, nodeName: "x64" },
-  arm64: { machine: 183, nodeName: "arm64" },
+  amd64: { machine: 62, nodeName: "x64", condaName: "linux-64" },
+  arm64: { machine: 183, nodeName: "arm64", condaName: "linux-aarch64" },
 };
 
 /** The libraries of glibc and GCC that every host has. */
