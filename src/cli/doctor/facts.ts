@@ -34,6 +34,8 @@ export interface SystemFacts {
   /** Those of `programNames` that the host has. */
   readonly programs: ReadonlySet<string>;
   readonly nftVersion: string | undefined;
+  /** The version of each restic that runs, in Skep's package or in PATH. */
+  readonly resticVersions: readonly string[];
   /** By part of the kernel: the error when it was tried, or "". */
   readonly trials: ReadonlyMap<string, string>;
   readonly conntrack: { readonly count: number; readonly max: number } | undefined;

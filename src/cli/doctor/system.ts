@@ -22,6 +22,11 @@ part system uname -s
 part kernel uname -r
 echo @@programs
 for name in ${programNames}; do has $name && echo $name; done
+echo @@restic
+own=$(command -v skep) && own=$(dirname "$(readlink -f "$own")") || own=
+(IFS=:; for folder in $own $PATH /usr/local/bin; do
+  case $folder in /*) [ ! -x "$folder/restic" ] || briefly "$folder/restic" version 2>/dev/null </dev/null;; esac
+done)
 part nft-version nft --version
 part conntrack cat /proc/sys/net/netfilter/nf_conntrack_count /proc/sys/net/netfilter/nf_conntrack_max
 part links ip -j -4 addr show
@@ -89,6 +94,7 @@ export function readSystem({ stdout, folders, startedMs, endedMs }: SystemRun): 
     isRoot: text("uid") === "0",
     programs: new Set(linesOf(text("programs"))),
     nftVersion: /v(\d+(\.\d+)*)/.exec(text("nft-version") ?? "")?.[1],
+    resticVersions: linesOf(text("restic")).flatMap((line) => /^restic (\d+(\.\d+)+)/.exec(line)?.[1] ?? []),
     trials: new Map(
       [...parts].flatMap(([name, said]) =>
         name.startsWith("trial ") ? [[name.slice("trial ".length), trialError(said)] as const] : [],

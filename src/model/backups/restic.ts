@@ -8,6 +8,9 @@ import { isBindFolder } from "../volumes/data.js";
 import { folderKey } from "../volumes/folders.js";
 import type { BackupTarget } from "./target.js";
 
+/** The first release with `--stdin-from-command`, and with exit codes that tell failures apart. */
+export const resticVersionMin = "0.17";
+
 /** Each method ends with its signal or when the target stalls. It throws a SwarmError that names the remedy. */
 export interface Restic {
   /**

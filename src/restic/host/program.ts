@@ -4,10 +4,9 @@ import { execFile } from "node:child_process";
 import { access, constants } from "node:fs/promises";
 import { delimiter, dirname, isAbsolute, join } from "node:path";
 import { promisify } from "node:util";
-import { SwarmError } from "../../base/index.js";
+import { compareVersions, SwarmError } from "../../base/index.js";
+import { resticVersionMin } from "../../model/index.js";
 
-/** The first release with `--stdin-from-command`, and with exit codes that tell failures apart. */
-const minorMin = 17;
 const versionTimeoutMs = 30_000;
 
 export function usualFolders(): string[] {
@@ -20,11 +19,11 @@ export async function findRestic(folders: readonly string[]): Promise<string> {
   for (const path of await programsIn(folders, "restic")) {
     const asked = promisify(execFile)(path, ["version"], { env: {}, timeout: versionTimeoutMs, killSignal: "SIGKILL" });
     const text = await asked.then(({ stdout }) => stdout).catch(() => "");
-    const [, version, major, minor] = /^restic ((\d+)\.(\d+)\S*)/.exec(text) ?? [];
-    if (Number(major) > 0 || Number(minor) >= minorMin) return path;
+    const [, version, release = "0"] = /^restic ((\d+\.\d+)\S*)/.exec(text) ?? [];
+    if (compareVersions(release, resticVersionMin) >= 0) return path;
     found = version === undefined ? `${path} does not run` : `${path} is restic ${version}`;
   }
-  const remedy = `backups need restic 0.${minorMin} or newer: put it into /usr/local/bin`;
+  const remedy = `backups need restic ${resticVersionMin} or newer: put it into /usr/local/bin`;
   throw new SwarmError("FailedPrecondition", `${found}, and ${remedy}`);
 }
 

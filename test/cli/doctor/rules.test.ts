@@ -43,6 +43,10 @@ describe("one host", () => {
     ["a Docker swarm", inDockerSwarm, /failure engine-in-swarm.*skep move/],
     ["a Docker swarm before a move", inDockerSwarm, undefined, { besideDockerSwarm: true }],
     ["a Docker swarm during a move", { ...inDockerSwarm, skep: skepWith() }, /warning engine-in-swarm/],
+    ["no restic", { resticVersions: [], skep: skepWith() }, /warning program-missing.*restic 0.17 or newer/],
+    ["Debian 12's restic", { resticVersions: ["0.14.0"], skep: skepWith() }, /warning restic-old: restic 0.14.0/],
+    ["an old and a new restic", { resticVersions: ["0.14.0", "0.17.0"], skep: skepWith() }, undefined],
+    ["no restic before Skep is installed", { resticVersions: [] }, undefined],
     ["no nft", { programs: without("nft") }, /failure program-missing.*apt-get install nftables/],
     [
       "no conntrack, with dnf",

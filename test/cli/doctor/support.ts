@@ -19,6 +19,7 @@ export function goodHost(number: number, changes: Partial<Host> = {}): Host {
     kernel: "6.1.0",
     isRoot: true,
     programs: new Set("ip bridge nft iptables iptables-restore nsenter conntrack rsync perl apt-get".split(" ")),
+    resticVersions: ["0.18.1"],
     nftVersion: "1.0.6",
     trials: new Map(["namespaces", "vxlan"].map((part) => [part, ""])),
     conntrack: { count: 10, max: 1_000 },

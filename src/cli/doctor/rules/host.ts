@@ -1,5 +1,6 @@
 // The rules for a host by itself: its engine, programs, kernel, clock and disks.
 import { compareVersions, formatBytes, humanDuration } from "../../../base/index.js";
+import { resticVersionMin } from "../../../model/index.js";
 import { type Context, type Host, hasFailed, skepOf } from "../facts.js";
 import { failure, ok, orOk, type Verdict, warning } from "../finding.js";
 
@@ -63,7 +64,18 @@ export function programs(host: Host): readonly Verdict[] {
     const remedy = "Install nftables 1.0 or newer, which Debian 12 and Ubuntu 22.04 have";
     problems.push(failure("nft-old", `nftables ${host.nftVersion} is too old for overlay networks`, remedy));
   }
-  return orOk(problems, needed.map(({ names }) => names[0]).join(", "));
+  const hasRestic = host.resticVersions.some((version) => compareVersions(version, resticVersionMin) >= 0);
+  // A host without Skep gets restic with the package.
+  if (!hasRestic && skepOf(host) !== undefined) problems.push(resticProblem(host));
+  return orOk(problems, [...needed.map(({ names }) => names[0]), ...(hasRestic ? ["restic"] : [])].join(", "));
+}
+
+function resticProblem({ resticVersions: [version] }: Host): Verdict {
+  const remedy = `Install a package of Skep that has restic, or put restic ${resticVersionMin} or newer into /usr/local/bin`;
+  const effect = "so 'skep backup' does not work on this node";
+  return version === undefined
+    ? warning("program-missing", `The program restic is missing, ${effect}`, remedy)
+    : warning("restic-old", `restic ${version} is too old, ${effect}`, remedy);
 }
 
 export function installText({ programs: found }: Host, apt: string, dnf = apt): string {
