@@ -4,7 +4,7 @@
 import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { needs, programPath } from "../support/programs.js";
+import { needs } from "../support/programs.js";
 import { BareHost } from "./support/bare-host.js";
 import { startBucket } from "./support/bucket.js";
 import { eventually, startHosts } from "./support/index.js";
@@ -28,10 +28,7 @@ onRealHosts(
       await pebble.point("shop.example.com", hosts.all);
       pebble.trustOn(hosts.host(1));
       const images = [nginxImage(imageOf("nginx")), postgresImage(imageOf("postgres"))];
-      const files = [deb, programPath("restic")];
-      const all = await Promise.all(hosts.all.map((host) => BareHost.start(hosts, host, images, files)));
-      // This package has no restic, so each host gets its own.
-      await Promise.all(all.map((host) => host.type("install restic /usr/local/bin/")));
+      const all = await Promise.all(hosts.all.map((host) => BareHost.start(hosts, host, images, [deb])));
       writeFileSync(join(hosts.host(1).folder, "compose.yaml"), /```yaml\n(.+?)```/s.exec(page)?.[1] ?? "");
       const bucket = await startBucket(hosts);
       copyFileSync(bucket.envFile, join(hosts.host(1).folder, "keys.env"));

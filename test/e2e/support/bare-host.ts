@@ -2,11 +2,9 @@
 
 import { copyFileSync, readFileSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
-import { Engine } from "./engine.js";
-import type { Host } from "./host.js";
+import type { Host, Shutdown } from "./host.js";
 import type { Hosts } from "./hosts.js";
-import { type Image, importImage } from "./images.js";
-import type { Namespaces } from "./namespaces.js";
+import type { Image } from "./images.js";
 import type { Result } from "./process.js";
 import { cgroupOf } from "./run-folder.js";
 import { Systemd } from "./systemd.js";
@@ -15,44 +13,39 @@ const path = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 export class BareHost {
   readonly host: Host;
-  readonly systemd: Systemd;
+  readonly #hosts: Hosts;
+  #systemd: Systemd;
+  #boots = 1;
 
-  private constructor(host: Host, systemd: Systemd) {
+  private constructor(hosts: Hosts, host: Host, systemd: Systemd) {
     this.host = host;
-    this.systemd = systemd;
+    this.#hosts = hosts;
+    this.#systemd = systemd;
   }
 
   /** `files` are copied into the folder in which commands are typed. */
   static async start(hosts: Hosts, host: Host, images: readonly Image[], files: readonly string[]): Promise<BareHost> {
+    // The daemon must see the engine's processes and files, so systemd starts the engine again.
     await host.engine.stop();
-    const cgroup = cgroupOf(hosts.run, `systemd${host.number}`);
-    const systemd = await Systemd.startEmpty(host, cgroup);
-    // systemd has taken the name from the machine's /etc/hostname.
-    await host.exec(["hostname", host.name]);
-    // The daemon must see the engine's processes and files, so the engine starts again beside systemd.
-    const start = (command: readonly string[], log: string, env: Readonly<Record<string, string>> = {}) =>
-      systemd.start(["env", ...Object.entries(env).map((pair) => pair.join("=")), ...command], log);
-    const namespaces = { start } as Namespaces;
-    await new Engine({ namespaces, folder: host.folder, cgroup: "/containers", isLiveRestore: false }).start([
-      "--exec-opt",
-      "native.cgroupdriver=cgroupfs",
-    ]);
-    for (const image of images) await importImage(host.engine.http, image);
+    const bare = new BareHost(hosts, host, await boot(hosts, host, 1));
+    for (const image of images) await host.importImage(image);
     for (const file of files) copyFileSync(file, join(host.folder, basename(file)));
     copyFileSync("/var/lib/dpkg/status", join(host.folder, "dpkg-status"));
-    const { code, stderr } = await systemd.run([
-      "sh",
-      "-ec",
-      strip,
-      "sh",
-      host.folder,
-      resolve("bin"),
-      resolve("dist"),
-    ]);
-    if (code !== 0) throw new Error(`${host.name} cannot be stripped: ${stderr}`);
-    const bare = new BareHost(host, systemd);
-    await bare.type("! command -v node && ! command -v npm");
+    await bare.type(strip);
+    await bare.type("! command -v node && ! command -v npm && ! command -v restic");
     return bare;
+  }
+
+  /** In an orderly shutdown, systemd first stops each unit. */
+  async shutDown(how: Shutdown): Promise<void> {
+    if (how === "orderly") await this.type("systemctl start shutdown.target");
+    await this.host.shutDown("power cut");
+  }
+
+  /** Returns when systemd has started the enabled units. */
+  async powerOn(): Promise<void> {
+    await this.host.powerOn();
+    this.#systemd = await boot(this.#hosts, this.host, ++this.#boots);
   }
 
   /** Types a line as root, and returns its output. A failure throws. */
@@ -65,20 +58,31 @@ export class BareHost {
 
   attempt(line: string): Promise<Result> {
     const env = ["env", "-i", `PATH=${path}`, `HOME=${join(this.host.folder, "home")}`];
-    return this.systemd.run([...env, "sh", "-ec", `sudo() { "$@"; }; cd "$0"; ${line}`, this.host.folder], 180_000);
+    return this.#systemd.run([...env, "sh", "-ec", `sudo() { "$@"; }; cd "$0"; ${line}`, this.host.folder], 300_000);
   }
 }
 
-/**
- * $1 is the host's folder, and the others are parts of the checkout. The first line makes sure that /usr is the host's own.
- * dpkg knows the machine's packages, but not their files and triggers.
- */
+async function boot(hosts: Hosts, host: Host, count: number): Promise<Systemd> {
+  const engine = [...host.engine.command("/containers"), "--exec-opt", "native.cgroupdriver=cgroupfs"];
+  const systemd = await Systemd.startEmpty(host, cgroupOf(hosts.run, `systemd${host.number}-${count}`), engine);
+  const { code, stderr } = await systemd.run(["sh", "-ec", hide, "sh", resolve("bin"), resolve("dist")]);
+  if (code !== 0) throw new Error(`${host.name} cannot hide the machine's files: ${stderr}`);
+  return systemd;
+}
+
+/** The arguments are parts of the checkout. */
+const hide = `
+for folder in "$@" /var/log /var/cache /etc/apt; do mount -t tmpfs tmpfs "$folder"; done
+mkdir -p /var/log/apt /etc/apt/apt.conf.d /etc/apt/preferences.d
+`;
+
+/** The first line makes sure that /usr is the host's own. dpkg knows the machine's packages, but not their files and triggers. */
 const strip = String.raw`
-grep -q "upperdir=$1/usr/" /proc/mounts
-rm -f /usr/bin/node /usr/bin/nodejs /usr/bin/npm /usr/local/bin/node /usr/local/bin/npm /usr/sbin/policy-rc.d
-for folder in "$2" "$3" /var/log /var/cache /etc/apt; do mount -t tmpfs tmpfs "$folder"; done
-mkdir -p /var/lib/dpkg/info /var/lib/dpkg/updates /var/lib/apt/lists/partial /var/log/apt /etc/apt/apt.conf.d /etc/apt/preferences.d
-awk -v RS= -v ORS='\n\n' '!/^Package: skep\n/' "$1/dpkg-status" > /var/lib/dpkg/status
+grep -q "upperdir=$0/usr/" /proc/mounts
+for name in node nodejs npm restic; do rm -f /usr/bin/$name /usr/local/bin/$name; done
+rm -f /usr/sbin/policy-rc.d
+mkdir -p /var/lib/dpkg/info /var/lib/dpkg/updates /var/lib/apt/lists/partial
+awk -v RS= -v ORS='\n\n' '!/^Package: skep\n/' dpkg-status > /var/lib/dpkg/status
 cd /var/lib/dpkg/info
 echo 1 > format
 dpkg-query --show --showformat '${"$"}{binary:Package}.list\n' | xargs touch

@@ -44,20 +44,25 @@ export class Engine {
     return this.#process?.pid;
   }
 
-  /** `extra` are further flags of `dockerd`. */
-  async start(extra: readonly string[] = []): Promise<void> {
-    const { namespaces, folder, cgroup, isLiveRestore } = this.#options;
-    // After a kill -9, these files name processes that are gone. dockerd would refuse to start or would wait.
-    for (const stale of ["docker.pid", "exec/containerd/containerd.pid", "docker.sock"])
-      rmSync(join(folder, stale), { force: true });
-    const command = [
+  /** The command that starts it. */
+  command(cgroup = this.#options.cgroup): readonly string[] {
+    const { folder, isLiveRestore } = this.#options;
+    return [
+      ...["env", ...Object.entries(this.#choice.env).map((pair) => pair.join("="))],
       ...["dockerd", "--data-root", join(folder, "docker"), "--exec-root", join(folder, "exec")],
       ...["--pidfile", join(folder, "docker.pid"), "-H", `unix://${this.socketPath}`, "--cgroup-parent", cgroup],
       ...(isLiveRestore ? ["--live-restore"] : []),
       ...this.#choice.flags,
-      ...extra,
     ];
-    const engine = await namespaces.start(command, join(folder, "docker.log"), this.#choice.env);
+  }
+
+  /** `extra` are further flags of `dockerd`. */
+  async start(extra: readonly string[] = []): Promise<void> {
+    const { namespaces, folder } = this.#options;
+    // After a kill -9, these files name processes that are gone. dockerd would refuse to start or would wait.
+    for (const stale of ["docker.pid", "exec/containerd/containerd.pid", "docker.sock"])
+      rmSync(join(folder, stale), { force: true });
+    const engine = await namespaces.start([...this.command(), ...extra], join(folder, "docker.log"));
     this.#process = engine;
     await eventually(async () => (await this.http.get("/_ping")).status === 200 || !engine.isAlive, {
       what: `the engine in ${folder} answers\n${this.log(15)}`,

@@ -170,8 +170,8 @@ export class Host {
     await this.network.unplug(this.number);
     await this.#namespaces.renew();
     // A real host has these below /run.
-    for (const path of [join(this.folder, "exec"), this.engine.socketPath, this.daemon.socketPath])
-      rmSync(path, { recursive: true, force: true });
+    for (const name of ["exec", "docker.pid", "docker.sock", "skep.sock"])
+      rmSync(join(this.folder, name), { recursive: true, force: true });
     await this.network.connect(this.#namespaces, this.number);
   }
 

@@ -111,9 +111,6 @@ async function startServer(hosts: Hosts, host: Host, key: string, options: SshOp
   const link = options.systemd === true ? "" : `ln -sfn ${host.daemon.socketPath} /run/skep/skep.sock`;
   const setUp = `mkdir -p /run/sshd; cat > /run/authorized_keys; ${ownAccounts(host.folder)}; ${link}`;
   await host.exec(["sh", "-ec", setUp], { input: key });
-  // systemd names the host after this file.
-  const ownName = "hostname > /run/hostname; [ ! -e /etc/hostname ] || mount --bind /run/hostname /etc/hostname";
-  await host.exec(["sh", "-ec", ownName]);
   const cgroup = cgroupOf(hosts.run, `systemd${host.number}`);
   const systemd = options.systemd === true ? await Systemd.startEmpty(host, cgroup) : undefined;
   const sshd = [programPath("sshd"), "-D", "-e", "-f", path("sshd_config")];

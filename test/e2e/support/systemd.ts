@@ -36,22 +36,28 @@ export class Systemd {
     return Systemd.#boot(host, cgroup, `${layUnits(host, true)}:${adminUnits}`);
   }
 
-  /** Starts systemd on a host without Skep. The host gets folders of its own, so that a test can install there. */
-  static async startEmpty(host: Host, cgroup: string): Promise<Systemd> {
+  /**
+   * Starts systemd on a host without Skep. The host gets folders of its own, so that a test can install there, and they
+   * outlast a reboot. With `engine`, that command is docker.service.
+   */
+  static async startEmpty(host: Host, cgroup: string, engine?: readonly string[]): Promise<Systemd> {
     await host.exec(["sh", "-ec", ownFolders, "sh", host.folder]);
-    return Systemd.#boot(host, cgroup, [layUnits(host, false), ...unitFolders].join(":"));
+    const units = layUnits(host, false);
+    if (engine !== undefined) layEngineUnit(host, units, engine);
+    return Systemd.#boot(host, cgroup, [units, ...unitFolders].join(":"), `--bind ${host.folder}/own/var/lib`);
   }
 
-  static async #boot(host: Host, cgroup: string, units: string): Promise<Systemd> {
+  static async #boot(host: Host, cgroup: string, units: string, varLib = "-t tmpfs tmpfs"): Promise<Systemd> {
     const log = join(host.folder, "systemd.log");
-    const shell = await host.start(["sh", "-c", boot, "boot", cgroup, units, systemdProgram], log);
+    const shell = await host.start(["sh", "-c", boot, "boot", cgroup, units, systemdProgram, varLib], log);
     const pid = await firstProcess(shell).catch((error: unknown) => {
       throw new Error(`systemd did not start: ${readFileSync(log, "utf8")}`, { cause: error });
     });
     const systemd = new Systemd(host, pid);
     await eventually(async () => (await systemd.run(["systemctl", "is-system-running"])).stdout.trim() === "running", {
       what: `systemd is up: ${readFileSync(log, "utf8")}`,
-      withinMs: 60_000,
+      withinMs: 180_000,
+      everyMs: 200,
     });
     return systemd;
   }
@@ -104,8 +110,8 @@ function logFile(host: Host): string {
 }
 
 /**
- * $1 is the cgroup, $2 the units and $3 the program. systemd sees only its own part of the cgroups and has its own
- * /var/lib.
+ * $1 is the cgroup, $2 the units, $3 the program, and $4 what is mounted at /var/lib. systemd sees only its own part of
+ * the cgroups.
  */
 const boot = `
 set -e
@@ -120,9 +126,10 @@ exec unshare --pid --fork --kill-child --mount --cgroup --mount-proc sh -ec '
   for root in /sys/fs/cgroup/* /sys/fs/cgroup; do
     [ ! -e $root/cgroup.procs ] || mount --bind $root$1 $root
   done
-  mount -t tmpfs tmpfs /var/lib
+  mount $3 /var/lib
+  mount --bind /run/boot_id /proc/sys/kernel/random/boot_id
   exec $2 --system --unit=multi-user.target --log-target=console --show-status=0
-' sh $1 $3
+' sh $1 $3 "$4"
 `;
 
 const adminUnits = "/etc/systemd/system";
@@ -134,8 +141,12 @@ for name in usr opt; do
   mkdir -p $1/$name/upper $1/$name/work
   mount -t overlay overlay -o lowerdir=/$name,upperdir=$1/$name/upper,workdir=$1/$name/work /$name
 done
-rm -rf /opt/skep /usr/lib/skep /usr/local/bin/skep /usr/bin/skep
-for folder in ${unitFolders.join(" ")}; do mkdir -p $folder; mount -t tmpfs tmpfs $folder; done
+[ -d $1/own ] || rm -rf /opt/skep /usr/lib/skep /usr/local/bin/skep /usr/bin/skep
+for folder in ${unitFolders.join(" ")}; do mkdir -p $folder $1/own$folder; mount --bind $1/own$folder $folder; done
+mkdir -p $1/own/var/lib
+# systemd names the host after this file.
+hostname > /run/hostname
+[ ! -e /etc/hostname ] || mount --bind /run/hostname /etc/hostname
 `;
 
 function layUnits(host: Host, hasSkep: boolean): string {
@@ -152,6 +163,16 @@ function layUnits(host: Host, hasSkep: boolean): string {
   const command = [...skepProgram, "daemon", "--name", host.name].join(" ");
   place(units, "skep.service.d/checkout.conf", `[Service]\nExecStart=\nExecStart=${command}\n`);
   return units;
+}
+
+/** The unit has the settings of Docker's own. */
+function layEngineUnit(host: Host, units: string, command: readonly string[]): void {
+  const lines = [
+    ...["[Service]", "Type=notify", `ExecStart=${command.map((word) => `"${word}"`).join(" ")}`, "TimeoutSec=0"],
+    ...["Restart=always", "Delegate=yes", "KillMode=process", `StandardOutput=append:${host.folder}/docker.log`],
+  ];
+  place(units, "docker.service", `${lines.join("\n")}\n`);
+  place(units, "multi-user.target", "[Unit]\nDefaultDependencies=no\nWants=docker.service\n");
 }
 
 function place(folder: string, name: string, content: string): void {

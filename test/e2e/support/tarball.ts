@@ -6,7 +6,16 @@ import { join, resolve } from "node:path";
 import { run } from "./process.js";
 
 const cache = resolve(".cache/packages");
-const inputs = ["bin", "dist/cli.js", "dist/daemon.js", "dist/names.cjs", "dist/ui", "packaging", "scripts/release"];
+const inputs = [
+  "bin",
+  "dist/cli.js",
+  "dist/daemon.js",
+  "dist/names.cjs",
+  "dist/ui",
+  "packaging",
+  "scripts/release",
+  "scripts/release.mjs",
+];
 /** Files of other builds are deleted after this time. A test that runs meanwhile may still use them. */
 const keptMs = 30 * 60_000;
 
@@ -16,8 +25,10 @@ export async function testRelease(): Promise<{ readonly folder: string; readonly
   return { folder, tarball: file };
 }
 
-/** A folder with the .deb and its SHA256SUMS. */
+/** A folder with the .deb and its SHA256SUMS. SKEP_PACKAGE names a finished .deb to test instead. */
 export async function testDeb(): Promise<{ readonly folder: string; readonly deb: string }> {
+  const given = process.env["SKEP_PACKAGE"];
+  if (given) return { folder: resolve(given, ".."), deb: resolve(given) };
   const { folder, file } = await made("deb");
   return { folder, deb: file };
 }
