@@ -7,6 +7,7 @@ import { fieldOf } from "./tags.js";
 export type Cause =
   | "noRepository"
   | "noBucket"
+  | "incomplete"
   | "crowded"
   | "throttled"
   | "undeleted"
@@ -23,7 +24,12 @@ export type Cause =
   | "failing";
 
 const detailLengthMax = 300;
-const exitCauses: Readonly<Record<number, Cause>> = { 10: "noRepository", 11: "locked", 12: "wrongPassword" };
+const exitCauses: Readonly<Record<number, Cause>> = {
+  3: "incomplete",
+  10: "noRepository",
+  11: "locked",
+  12: "wrongPassword",
+};
 
 /** Before 0.19, restic says this and still exits with 0. */
 const undeleted = /^unable to remove .* from the repository/;
@@ -61,6 +67,7 @@ const patterns: readonly (readonly [Cause, RegExp])[] = [
 const wordings: Readonly<Record<Cause, readonly [ErrorKind, (place: string) => string]>> = {
   noRepository: ["NotFound", (place) => `there is no backup repository at ${place}`],
   noBucket: ["FailedPrecondition", (place) => `the bucket of ${place} does not exist: create it, or correct its name`],
+  incomplete: ["Unknown", (place) => `restic could not read every file for ${place}`],
   crowded: ["Aborted", () => "restic's cache gave way, because this host ran short of room: try again"],
   throttled: ["DeadlineExceeded", (place) => `the backup target is overloaded, or limits the requests for ${place}`],
   undeleted: ["FailedPrecondition", (place) => `the backup target refuses deletions in ${place}`],

@@ -6,9 +6,11 @@ import {
   type BackupSnapshot,
   bySnapshotOrder,
   type CreatedRepository,
+  type DraftPass,
   isVolumeRepository,
   type Restic,
   type ResticCall,
+  type SavedDraft,
   type SnapshotFacts,
 } from "../model/index.js";
 import { placeOf, ResticFailure } from "./failures.js";
@@ -37,6 +39,8 @@ const noFolders: MemoryFolders = { read: () => new Uint8Array(), write: () => {}
 export class MemoryRestic implements Restic {
   readonly storage: Storage;
   readonly #folders: MemoryFolders;
+  /** The last draft of each repository. */
+  readonly #drafts = new Map<Stored, Uint8Array>();
 
   /** Hosts that get the same `storage` reach the same targets. */
   constructor(folders = noFolders, storage: Storage = { repositories: new Map(), before: () => {}, snapshotCount: 0 }) {
@@ -75,6 +79,23 @@ export class MemoryRestic implements Restic {
     call: ResticCall,
   ): Promise<UploadedSnapshot> {
     return this.#save(await this.#open("saveFolder", repository, call.signal), this.#folders.read(path), facts, call);
+  }
+
+  async saveDraft(repository: Repository, path: string, _pass: DraftPass, call: ResticCall): Promise<SavedDraft> {
+    const content = this.#folders.read(path);
+    this.#drafts.set(await this.#open("saveDraft", repository, call.signal), content);
+    return { id: "draft", bytes: content.length, addedBytes: content.length, isComplete: true };
+  }
+
+  async publishDraft(repository: Repository, _id: string, facts: SnapshotFacts, signal: AbortSignal): Promise<string> {
+    const stored = await this.#open("publishDraft", repository, signal);
+    const content = this.#drafts.get(stored);
+    if (content === undefined) throw new ResticFailure("noSnapshot", repository);
+    return this.#save(stored, content, facts, { signal }).id;
+  }
+
+  withCache<T>(_repository: Repository, work: () => Promise<T>): Promise<T> {
+    return work();
   }
 
   async saveStream(

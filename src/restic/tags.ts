@@ -5,28 +5,57 @@ import { type BackupSnapshot, bySnapshotOrder, type SnapshotFacts } from "../mod
 
 const kinds = ["files", "dump", "state", "claim"] as const;
 
+/** No release takes a snapshot with this tag for a backup. */
+export const draftTag = "skep=draft";
+
 /** The time is in UTC. */
-export function flagsOf(facts: SnapshotFacts): string[] {
-  const { kind, timeMs, hostname, generation, number, isUnconfirmed, writer, labels, idMapping } = facts;
-  const tags = [
+export function flagsOf(
+  { timeMs, hostname }: Pick<SnapshotFacts, "timeMs" | "hostname">,
+  tags: readonly string[],
+): string[] {
+  const time = new Date(timeMs).toISOString().replace("T", " ").replace("Z", "");
+  return [`--time=${time}`, `--host=${hostname}`, ...tags.map((tag) => `--tag=${tag}`)];
+}
+
+export function tagsOf(facts: SnapshotFacts): string[] {
+  const { kind, generation, number, isUnconfirmed, writer, labels, idMapping, tree } = facts;
+  return [
     `skep=${kind}`,
     `generation=${generation}`,
     `number=${number}`,
     ...(isUnconfirmed ? ["unconfirmed"] : []),
     ...(writer === "" ? [] : [`writer=${writer}`]),
     ...(idMapping === "" ? [] : [`userns=${idMapping}`]),
+    ...(tree ? [`tree=${tree.diskBytes}:${tree.files}:${tree.digest}`] : []),
     // A comma would end the tag.
     ...Object.entries(labels).map((pair) => `label:${pair.map(encodeURIComponent).join("=")}`),
   ];
-  const time = new Date(timeMs).toISOString().replace("T", " ").replace("Z", "");
-  return [`--time=${time}`, `--host=${hostname}`, ...tags.map((tag) => `--tag=${tag}`)];
+}
+
+/** Finds the drafts in the output of `restic snapshots --json`, and the backup that has come from `draftId`. */
+export function parseDrafts(
+  json: string,
+  draftId = "",
+): { readonly ids: string[]; readonly published: string | undefined } {
+  const list = listOf(json);
+  const drafts = list.filter((entry) => [fieldOf(entry, "tags")].flat().includes(draftTag));
+  return {
+    ids: drafts.map((entry) => fieldOf(entry, "id")).filter(isSnapshotId),
+    published: snapshotOf(list.find((entry) => fieldOf(entry, "original") === draftId))?.id,
+  };
 }
 
 /** Parses the output of `restic snapshots --json`, and leaves out the snapshots that Skep did not make. */
 export function parseSnapshots(json: string): BackupSnapshot[] {
+  return listOf(json)
+    .flatMap((entry) => snapshotOf(entry) ?? [])
+    .toSorted(bySnapshotOrder);
+}
+
+function listOf(json: string): readonly unknown[] {
   const list = tryParseJson(json);
   if (!Array.isArray(list)) throw new SwarmError("Unknown", "restic printed no list of snapshots");
-  return list.flatMap((entry) => snapshotOf(entry) ?? []).toSorted(bySnapshotOrder);
+  return list;
 }
 
 export function isSnapshotId(text: unknown): text is string {
@@ -52,6 +81,7 @@ function snapshotOf(entry: unknown): BackupSnapshot | undefined {
   const [generation = ""] = values("generation=");
   const timeMs = typeof time === "string" ? Date.parse(time) : Number.NaN;
   if (!isSnapshotId(id) || kind === undefined || !/^\d{1,15}$/.test(generation) || !(timeMs >= 0)) return undefined;
+  const [, diskBytes, files, digest] = /^(\d{1,15}):(\d{1,15}):(\w+)$/.exec(values("tree=")[0] ?? "") ?? [];
   return {
     id,
     kind,
@@ -63,6 +93,7 @@ function snapshotOf(entry: unknown): BackupSnapshot | undefined {
     writer: values("writer=")[0] ?? "",
     labels: Object.fromEntries(values("label:").flatMap(labelOf)),
     idMapping: values("userns=")[0] ?? "",
+    ...(digest && { tree: { diskBytes: Number(diskBytes), files: Number(files), digest } }),
     bytes: countOf(fieldOf(entry, "summary"), "total_bytes_processed"),
   };
 }

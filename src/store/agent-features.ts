@@ -32,6 +32,9 @@ export const firstLevels = {
   tellTime: 4,
   probes: 4,
   copyFolders: 5,
+  backUpInPlace: 5,
+  restoreHoles: 5,
+  testRestores: 5,
 } as const;
 
 export type AgentFeature = keyof typeof firstLevels;

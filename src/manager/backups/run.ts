@@ -28,7 +28,7 @@ export async function beginSnapshot(
   { store, writer, target, signal }: RunContext,
 ): Promise<Numbering & Pick<BackupRecord, "nodeKeyId">> {
   const [record, found, repository] = [backupRecordOf(store, id), { ...data, isConfirmed }, target.repositoryOf(id)];
-  const { nodeKeyId } = record.isPrepared ? record : await target.restic.create(repository, signal);
+  const nodeKeyId = await prepareRepository(id, { store, target, signal });
   const isKnown = record.isPrepared && continuesGeneration(record, found);
   const snapshots = isKnown ? undefined : await target.restic.snapshots(repository, signal);
   const begun = { ...nextNumbering(record, found, snapshots), nodeKeyId };
@@ -41,6 +41,15 @@ export async function beginSnapshot(
     change(tx, id, () => ({ ...begun, ...gone, source: data.source, isPrepared: true, isRestored: false }));
   });
   return begun;
+}
+
+/** Makes the record's repository unless it is known to exist. Resolves with the id of the nodes' key. */
+export async function prepareRepository(
+  id: string,
+  { store, target, signal }: Pick<RunContext, "store" | "target" | "signal">,
+): Promise<string> {
+  const record = backupRecordOf(store, id);
+  return (record.isPrepared ? record : await target.restic.create(target.repositoryOf(id), signal)).nodeKeyId;
 }
 
 export async function saveState({ record }: BackupPlan, context: RunContext): Promise<LastSnapshot> {

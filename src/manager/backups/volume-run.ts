@@ -1,14 +1,23 @@
 // Saves volumes of one home: their files after one shared pause, or a dump.
+//
+// A staging copy gives the shortest pause, and keeps the target out of it. Without spare room, restic reads the volumes
+// where they are.
 
-import { messageOf, newId, SwarmError, sleep, wallTime } from "../../base/index.js";
+import { isKind, isNoSpace, messageOf, newId, SwarmError, sleep, wallTime } from "../../base/index.js";
 import type { BackupSource, LastSnapshot } from "../../gen/skep/v1/backup_record.js";
-import { type DumpCommand, type TransferResult, TransferStep } from "../../gen/skep/v1/transfer.js";
-import { mayStartEmpty, nodeRepository } from "../../model/index.js";
+import {
+  type Draft,
+  type DumpCommand,
+  NewSnapshot,
+  type TransferResult,
+  TransferStep,
+} from "../../gen/skep/v1/transfer.js";
+import { dataName, hasSpareRoom, mayStartEmpty, nodeRepository } from "../../model/index.js";
 import { type BackupPlan, backupPlansOf } from "../../store/index.js";
 import { Snapshot, type StepOrder } from "../volumes/transfer/index.js";
 import type { Work } from "./due.js";
 import { dumpTaskOf } from "./dump-task.js";
-import { beginSnapshot, type RunContext } from "./run.js";
+import { beginSnapshot, prepareRepository, type RunContext } from "./run.js";
 
 /** @limit Backups: wait of a dump for a running task */
 const taskWaitMs = 120_000;
@@ -16,9 +25,11 @@ const pollMs = 500;
 
 const pauseRemedy =
   "Save a dump with the label skep.backup.dump, or keep the engine's data on XFS, which clones files.";
+const roomRemedy = "The disk has no room for a copy: free some space, or save a dump with the label skep.backup.dump.";
 
 /** Each volume gets one outcome, unless it only came along with volumes that all failed. */
-export type Report = (plan: BackupPlan, outcome: { last: LastSnapshot } | { error: unknown }) => Promise<void>;
+export type Report = (plan: BackupPlan, outcome: Outcome) => Promise<void>;
+type Outcome = { last: LastSnapshot } | { error: unknown };
 
 interface Member {
   readonly plan: BackupPlan;
@@ -51,7 +62,7 @@ export class VolumeRun {
     if (first === undefined || dump === undefined) return this.#saveFiles(claimed);
     const member = { plan: first, source: await this.#sourceOf(first) };
     await claimed;
-    await this.#report(first, { last: await this.#upload(member, { isEmpty: false, pauseMs: 0 }, dump) });
+    await this.#report(first, { last: await this.#upload(member, { isEmpty: false, pauseMs: 0 }, { dump }) });
   }
 
   /** Removes the staging copies. */
@@ -71,35 +82,103 @@ export class VolumeRun {
       );
     }
     if (!members.some(({ plan }) => due.has(plan.id))) return;
-    const pauseMs = await this.#copy(members, claimed);
-    for (const member of members) {
-      const outcome = await this.#uploadCopy(member, pauseMs).then(
-        (last) => ({ last }),
-        (error: unknown) => ({ error }),
-      );
-      await this.#report(member.plan, outcome);
-    }
+    const outcomes = await this.#saveCopies(members, claimed).catch((error: unknown) => {
+      if (!this.#needsInPlace(error)) throw error;
+      return this.#saveInPlace(members, claimed, messageOf(error));
+    });
+    for (const [{ plan }, outcome] of outcomes) await this.#report(plan, outcome);
   }
 
   async #prepare(plan: BackupPlan): Promise<BackupSource> {
-    const { copier, target } = this.#context;
-    const { id: volume } = plan;
-    const repository = nodeRepository(target.restic, target.repositoryOf(volume));
-    await this.#step(volume, { step: TransferStep.CHECK, repository });
-    const source = await this.#sourceOf(plan);
-    const { size } = await this.#step(volume, { step: TransferStep.SCAN });
-    const staging = await this.#step(volume, { step: TransferStep.PREPARE, isSnapshot: true });
-    try {
-      copier.checkFreeSpace({ volume, to: this.#home }, size, staging);
-    } catch (error) {
-      throw new SwarmError("ResourceExhausted", `${messageOf(error)}. A dump (skep.backup.dump) needs no space.`);
+    const { target } = this.#context;
+    const repository = nodeRepository(target.restic, target.repositoryOf(plan.id));
+    await this.#step(plan.id, { step: TransferStep.CHECK, repository });
+    return this.#sourceOf(plan);
+  }
+
+  #needsInPlace(error: unknown): boolean {
+    const lacksRoom = isKind(error, "ResourceExhausted") || isNoSpace(error);
+    return lacksRoom && this.#context.jobs.can(this.#home, "backUpInPlace");
+  }
+
+  /** Fails for all members if one copy loses its room, because their backups must show one moment. */
+  async #saveCopies(members: readonly Member[], claimed: Promise<void>): Promise<Map<Member, Outcome>> {
+    await this.#requireRoom(members);
+    const pauseMs = await this.#copy(members, claimed);
+    const outcomes = new Map<Member, Outcome>();
+    for (const member of members) {
+      const outcome = await outcomeOf(this.#uploadCopy(member, pauseMs));
+      if ("error" in outcome && this.#needsInPlace(outcome.error)) throw outcome.error;
+      outcomes.set(member, outcome);
     }
-    return source;
+    return outcomes;
+  }
+
+  /** Makes the empty staging copies, and throws unless all of them fit together. */
+  async #requireRoom(members: readonly Member[]): Promise<void> {
+    const { copier, jobs } = this.#context;
+    const sum = { bytes: 0, files: 0 };
+    for (const volume of members.map(({ plan }) => plan.id)) {
+      const { size } = await this.#step(volume, { step: TransferStep.SCAN });
+      const staging = await this.#step(volume, { step: TransferStep.PREPARE, isSnapshot: true });
+      sum.bytes += staging.canClone ? 0 : (size?.bytes ?? 0);
+      sum.files += size?.files ?? 0;
+      // @compat 0.4 Its nodes can only copy.
+      if (!jobs.can(this.#home, "backUpInPlace"))
+        copier.checkFreeSpace({ volume, to: this.#home, isSnapshot: true }, sum, staging);
+      else if (staging.free && !hasSpareRoom(sum, staging.free))
+        throw new SwarmError("ResourceExhausted", "a copy would leave the tasks too little room");
+    }
+  }
+
+  async #saveInPlace(
+    members: readonly Member[],
+    claimed: Promise<void>,
+    reason: string,
+  ): Promise<Map<Member, Outcome>> {
+    const { log, signal } = this.#context;
+    const volumes = members.map(({ plan }) => plan.id);
+    log.info("backing up without a copy", { volume: volumes.join(", "), reason });
+    await this.cleanUp(signal);
+    await claimed;
+    const result = await this.#draft(volumes);
+    const pauseMs = this.#pauseOf(volumes.join(", "), result);
+    const outcomes = new Map<Member, Outcome>();
+    for (const [at, member] of members.entries())
+      outcomes.set(member, await outcomeOf(this.#publish(member, result.drafts[at], pauseMs)));
+    return outcomes;
+  }
+
+  async #draft(volumes: readonly string[]): Promise<TransferResult> {
+    const { target, jobs, clock, progress } = this.#context;
+    const repositories = [];
+    for (const id of volumes)
+      repositories.push(
+        nodeRepository(target.restic, target.repositoryOf(id), await prepareRepository(id, this.#context)),
+      );
+    const [volume = "", ...companions] = volumes;
+    progress("uploading");
+    return this.#step(volume, {
+      step: TransferStep.DRAFT,
+      companions,
+      repositories,
+      snapshot: NewSnapshot.fromPartial({ timeMs: Math.floor(clock.now()), hostname: jobs.nameOf(this.#home) }),
+      onProgress: ({ doneBytes, totalBytes }) => progress("uploading", doneBytes, totalBytes),
+    }).catch((error: unknown) => {
+      const text = messageOf(error);
+      throw text.includes("pause of") ? new SwarmError("DeadlineExceeded", `${text}. ${roomRemedy}`) : error;
+    });
+  }
+
+  async #publish(member: Member, draft: Draft | undefined, pauseMs: number): Promise<LastSnapshot> {
+    if (draft?.tree === undefined) throw new SwarmError("Internal", "the node named no draft");
+    await this.#requireSameSource(member);
+    return this.#upload(member, { isEmpty: draft.tree.files <= 1, pauseMs }, { draft });
   }
 
   /** Returns the length of the pause. A target that does not answer costs the tasks no pause. */
   async #copy(members: readonly Member[], claimed: Promise<void>): Promise<number> {
-    const { random, progress, log } = this.#context;
+    const { random, progress } = this.#context;
     const [volume = "", ...companions] = members.map(({ plan }) => plan.id);
     const snapshot = new Snapshot({
       step: async (order) => {
@@ -111,18 +190,26 @@ export class VolumeRun {
       refuseStop: (why) =>
         new SwarmError("DeadlineExceeded", why.includes("pause of") ? `${why}. ${pauseRemedy}` : why),
     });
-    const { result } = await snapshot.take();
+    return this.#pauseOf(volume, (await snapshot.take()).result);
+  }
+
+  #pauseOf(volume: string, { quiescedMs, notResumed }: TransferResult): number {
+    const { log } = this.#context;
     // @log The node keeps trying to resume the container.
-    if (result.notResumed)
-      log.warn("a task may still be paused after its backup", { volume, reason: result.notResumed });
-    return result.quiescedMs;
+    if (notResumed) log.warn("a task may still be paused after its backup", { volume, reason: notResumed });
+    return quiescedMs;
+  }
+
+  async #requireSameSource({ plan, source }: Member): Promise<void> {
+    if ((await this.#sourceOf(plan)).mark !== source.mark)
+      throw new SwarmError("Aborted", `${dataName(plan.id)} was replaced during its backup`);
   }
 
   async #uploadCopy(member: Member, pauseMs: number): Promise<LastSnapshot> {
-    const { plan, source } = member;
-    if ((await this.#sourceOf(plan)).mark !== source.mark)
-      throw new SwarmError("Aborted", `volume ${plan.id} was replaced during its backup`);
-    const { size } = await this.#step(plan.id, { step: TransferStep.PREPARE, isSnapshot: true });
+    await this.#requireSameSource(member);
+    const { size, pass } = await this.#step(member.plan.id, { step: TransferStep.PREPARE, isSnapshot: true });
+    // A copy that was removed and made again must not pass for an emptied volume.
+    if (size && pass === "") throw new SwarmError("Aborted", `the staging copy of ${member.plan.id} was removed`);
     // The volume's own folder is an entry too.
     return this.#upload(member, { isEmpty: size !== undefined && size.files <= 1, pauseMs });
   }
@@ -130,23 +217,30 @@ export class VolumeRun {
   async #upload(
     { plan, source }: Member,
     { isEmpty, pauseMs }: Pick<LastSnapshot, "isEmpty" | "pauseMs">,
-    dump?: DumpCommand,
+    { dump, draft }: { readonly dump?: DumpCommand; readonly draft?: Draft } = {},
   ): Promise<LastSnapshot> {
     const { target, jobs, clock, progress } = this.#context;
-    const timeMs = Math.floor(clock.now());
+    const timeMs = draft?.timeMs ?? Math.floor(clock.now());
     const begun = await beginSnapshot(plan.record, { source, isEmpty }, this.#context);
     const { generation, number, isUnconfirmed, nodeKeyId } = begun;
     const [hostname, writer] = [jobs.nameOf(this.#home), target.settings.claim];
     const step = dump ? "dumping" : "uploading";
     progress(step);
     const { saved } = await this.#step(plan.id, {
-      ...(dump ? { step: TransferStep.DUMP, dump } : { step: TransferStep.UPLOAD }),
+      ...(dump ? { step: TransferStep.DUMP, dump } : stepOfFiles(draft)),
       repository: nodeRepository(target.restic, target.repositoryOf(plan.id), nodeKeyId),
       snapshot: { timeMs, generation, number, isUnconfirmed, hostname, writer },
       onProgress: ({ doneBytes, totalBytes }) => progress(step, doneBytes, totalBytes),
     });
     if (!saved?.id) throw new SwarmError("Internal", `node ${hostname} named no snapshot`);
-    return { id: saved.id, at: wallTime(timeMs), bytes: saved.bytes, isEmpty, pauseMs, isDump: dump !== undefined };
+    return {
+      id: saved.id,
+      at: wallTime(timeMs),
+      bytes: (draft?.saved ?? saved).bytes,
+      isEmpty,
+      pauseMs,
+      isDump: dump !== undefined,
+    };
   }
 
   /** Asks the home which copy it has, because the row may be a minute old. */
@@ -185,4 +279,16 @@ export class VolumeRun {
     const { jobs, signal } = this.#context;
     return jobs.run(this.#home, { volume, moveId: this.#moveId, ...order }, signal);
   }
+}
+
+function stepOfFiles(draft: Draft | undefined) {
+  if (!draft?.saved || !draft.tree) return { step: TransferStep.UPLOAD };
+  return { step: TransferStep.PUBLISH, snapshotId: draft.saved.id, tree: draft.tree };
+}
+
+function outcomeOf(saving: Promise<LastSnapshot>): Promise<Outcome> {
+  return saving.then(
+    (last) => ({ last }),
+    (error: unknown) => ({ error }),
+  );
 }

@@ -3,6 +3,7 @@
 export * from "./choice.js";
 export * from "./layout.js";
 export * from "./recovery-key.js";
+export * from "./room.js";
 export type * from "./service.js";
 export * from "./source.js";
 export * from "./timing.js";

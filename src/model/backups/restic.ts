@@ -3,7 +3,7 @@
 // The state and each volume have a repository of their own. The recovery key opens all of them, and stays on managers.
 // A node gets a second password, which opens only one volume's repository.
 
-import type { Repository, UploadedSnapshot } from "../../gen/skep/v1/transfer.js";
+import type { Repository, SavedTree, UploadedSnapshot } from "../../gen/skep/v1/transfer.js";
 import { isBindFolder } from "../volumes/data.js";
 import { folderKey } from "../volumes/folders.js";
 import type { BackupTarget } from "./target.js";
@@ -30,6 +30,12 @@ export interface Restic {
   snapshots(repository: Repository, signal: AbortSignal): Promise<readonly BackupSnapshot[]>;
   /** Saves a folder that nobody changes. A failure leaves no snapshot. */
   saveFolder(repository: Repository, path: string, facts: SnapshotFacts, call: ResticCall): Promise<UploadedSnapshot>;
+  /** Saves a volume's own folder as a draft: a snapshot that `snapshots` leaves out. */
+  saveDraft(repository: Repository, path: string, pass: DraftPass, call: ResticCall): Promise<SavedDraft>;
+  /** Makes a draft a backup, and forgets all drafts. The backup keeps the draft's time and host. Resolves with its id. */
+  publishDraft(repository: Repository, draftId: string, facts: SnapshotFacts, signal: AbortSignal): Promise<string>;
+  /** Lets the calls on this repository share their cache until `work` ends. */
+  withCache<T>(repository: Repository, work: () => Promise<T>): Promise<T>;
   /** Saves bytes as one file. A source that throws or is empty leaves no snapshot. */
   saveStream(
     repository: Repository,
@@ -38,21 +44,44 @@ export interface Restic {
     call: ResticCall,
   ): Promise<UploadedSnapshot>;
   /** Replaces the empty folder `path` with a saved folder. Writes nothing to the target. */
-  restoreFolder(repository: Repository, snapshotId: string, path: string, call: ResticCall): Promise<void>;
+  restoreFolder(repository: Repository, snapshotId: string, path: string, call: RestoreCall): Promise<void>;
   /** The bytes of `saveStream`. Throws at the end unless they were complete. Writes nothing. */
   readStream(repository: Repository, snapshotId: string, signal: AbortSignal): AsyncIterable<Uint8Array>;
   /** Fails while a snapshot is being saved. */
   forget(repository: Repository, snapshotIds: readonly string[], signal: AbortSignal): Promise<void>;
-  /** Frees the space of forgotten snapshots. No snapshot can be saved meanwhile. */
+  /** Frees the space of forgotten snapshots and of drafts. No snapshot can be saved meanwhile. */
   prune(repository: Repository, signal: AbortSignal): Promise<void>;
-  /** Checks the structure, and reads part `part` (from 1) of the data. Must not run beside `forget` or `prune`. */
-  check(repository: Repository, subset: { part: number; parts: number }, signal: AbortSignal): Promise<void>;
+  /** Checks the structure, and reads part `part` (from 1) of the data, if any. Must not run beside `forget` or `prune`. */
+  check(
+    repository: Repository,
+    subset: { part: number; parts: number } | undefined,
+    signal: AbortSignal,
+  ): Promise<void>;
 }
 
 export interface ResticCall {
   readonly signal: AbortSignal;
   /** `totalBytes` is 0 for a stream. */
   readonly onProgress?: ((progress: { doneBytes: number; totalBytes: number }) => void) | undefined;
+}
+
+export interface RestoreCall extends ResticCall {
+  /** The length of the files, and the space that they should take at most. Less space makes the restore keep each hole. */
+  readonly size?: { readonly lengthBytes: number; readonly diskBytesMax: number } | undefined;
+  /** Reads the restored files again, and compares their content with the snapshot. */
+  readonly verifies?: boolean;
+}
+
+export interface DraftPass extends Pick<SnapshotFacts, "timeMs" | "hostname"> {
+  /** An earlier draft. Only the files whose ctime differs from it are read. */
+  readonly parentId: string | undefined;
+  /** Tasks write meanwhile, so a file that vanishes is no failure. */
+  readonly isLive: boolean;
+}
+
+export interface SavedDraft extends UploadedSnapshot {
+  /** restic has read every file that it listed. */
+  readonly isComplete: boolean;
 }
 
 export interface CreatedRepository {
@@ -78,6 +107,8 @@ export interface SnapshotFacts {
   readonly labels: Readonly<Record<string, string>>;
   /** As in `TransferResult`. */
   readonly idMapping: string;
+  /** Absent: the snapshot has no volume's files, or release 0.4 made it. */
+  readonly tree?: SavedTree | undefined;
 }
 
 export interface BackupSnapshot extends SnapshotFacts {

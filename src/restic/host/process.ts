@@ -22,6 +22,10 @@ export interface Invocation {
   readonly isReadOnly?: boolean;
   /** The folder for restic's cache and unfinished packs. Absent: it has no cache. */
   readonly scratch?: string | undefined;
+  /** A command that runs restic. */
+  readonly wrapper?: readonly string[];
+  /** restic may go on without a file. The call then fails only at its end, as `incomplete`. */
+  readonly maySkipFiles?: boolean;
   readonly cwd?: string;
   readonly input?: string;
   /** The output of `sourceCommand`. It is read only after restic has opened the repository. */
@@ -73,14 +77,14 @@ export async function* runRestic(
 }
 
 async function start(program: string, invocation: Invocation, folder: string): Promise<ChildProcess> {
-  const { repository, args, signal, isReadOnly, scratch, cwd = "/" } = invocation;
+  const { repository, args, signal, isReadOnly, scratch, wrapper = [], cwd = "/" } = invocation;
   signal.throwIfAborted();
   const { env, option, files } = accessOf(repository, folder);
   if (Object.keys(files).length > 0) await mkdir(folder, { mode: 0o700 });
   for (const [name, text] of Object.entries(files)) await writeFile(join(folder, name), text, { mode: 0o600 });
   const cache = scratch === undefined ? "--no-cache" : `--cache-dir=${scratch}`;
   const flags = [cache, ...(isReadOnly ? ["--no-lock"] : []), ...(option ? ["--option", option] : [])];
-  const command = [...usualNiceness(getPriority()), program, ...flags, ...args];
+  const command = [...usualNiceness(getPriority()), ...wrapper, program, ...flags, ...args];
   const own = Object.fromEntries(Object.entries(process.env).filter(([name]) => inherited.test(name)));
   return spawn("sh", ["-c", supervise, "sh", folder, isReadOnly ? "" : "locks", option, program, ...command], {
     cwd,
@@ -102,7 +106,11 @@ class Run {
   readonly #cleanups: (() => void)[];
   #stopped: { readonly error: unknown } | undefined;
 
-  constructor(child: ChildProcess, { repository, signal, input, source }: Invocation, patience: Patience) {
+  constructor(
+    child: ChildProcess,
+    { repository, signal, input, source, maySkipFiles = false }: Invocation,
+    patience: Patience,
+  ) {
     this.#child = child;
     this.#repository = repository;
     this.#watchdog = new Watchdog(patience);
@@ -122,7 +130,7 @@ class Run {
     stdout.on("readable", () => undefined);
     stdin.end(input);
     const complaints = createInterface({ input: stderr }).on("error", () => undefined);
-    complaints.on("line", (line) => this.#complained(line));
+    complaints.on("line", (line) => this.#complained(line, maySkipFiles));
     this.#complaintsRead = new Promise((resolve) => complaints.once("close", resolve));
     if (source) verdict.once("data", () => void this.#feed(source).catch((error: unknown) => this.#stop(error)));
     const watch = async (): Promise<void> => this.#judge(this.#watchdog.tick(await workOf(child.pid)));
@@ -196,12 +204,12 @@ class Run {
     verdict.end("complete\n");
   }
 
-  #complained(line: string): void {
+  #complained(line: string, maySkipFiles: boolean): void {
     if (line.trim() === "") return;
     const complaint = parseComplaint(line);
     if (this.#lines.push(complaint.text.slice(0, lineLengthMax)) > linesKept) this.#lines.splice(linesKept / 2, 1);
     // Without this, restic would save a snapshot that lacks the file.
-    this.#judge(complaint.skipsFile ? "failing" : this.#watchdog.complained(complaint));
+    this.#judge(complaint.skipsFile && !maySkipFiles ? "failing" : this.#watchdog.complained(complaint));
   }
 
   #judge(verdict: Verdict | undefined): void {

@@ -1,8 +1,9 @@
 // Carries out each method of `Restic` with as few calls of restic as possible. A call derives its key for half a second.
 
 import { createHmac } from "node:crypto";
-import { lstat, mkdir, rename } from "node:fs/promises";
+import { lstat, mkdir, rename, rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
+import { StringDecoder } from "node:string_decoder";
 import { systemClock } from "../../base/host/index.js";
 import { childController, isKind, onAbort, SwarmError, sleep, tryParseJson } from "../../base/index.js";
 import type { Repository, UploadedSnapshot } from "../../gen/skep/v1/transfer.js";
@@ -11,17 +12,22 @@ import {
   type BackupTarget,
   backupTargetKind,
   type CreatedRepository,
+  type DraftPass,
   isVolumeRepository,
   nodeRepository,
   type Restic,
   type ResticCall,
+  type RestoreCall,
+  type SavedDraft,
   type SnapshotFacts,
   stateRepositoryName,
 } from "../../model/index.js";
 import { hasFailedWith, ResticFailure } from "../failures.js";
-import { countOf, fieldOf, flagsOf, isSnapshotId, parseSnapshots } from "../tags.js";
+import { countOf, draftTag, fieldOf, flagsOf, isSnapshotId, parseDrafts, parseSnapshots, tagsOf } from "../tags.js";
 import { type Patience, usualPatience } from "../watchdog.js";
 import { requireMounted } from "./folder-target.js";
+import { restoreHoles } from "./holes.js";
+import { treeName, withLiveFolder } from "./live-folder.js";
 import { type Invocation, runRestic, sourceCommand } from "./process.js";
 import { findRestic, programsIn, requireSsh, usualFolders } from "./program.js";
 import { Scratch, type ScratchPlace } from "./scratch.js";
@@ -89,13 +95,44 @@ export class HostRestic implements Restic {
   }
 
   async snapshots(repository: Repository, signal: AbortSignal): Promise<readonly BackupSnapshot[]> {
-    return parseSnapshots(await this.#text({ repository, args: ["snapshots", "--json"], isReadOnly: true, signal }));
+    return parseSnapshots(await this.#list(repository, signal));
   }
 
-  /** The folder is saved by its name, because `.` would lose its owner and its mode. */
+  /**
+   * Saves the folder by its name, because `.` would lose its owner and its mode. `--force` reads every file: a staging
+   * copy has new inodes, and sizes and times alone would miss writes.
+   */
   saveFolder(repository: Repository, path: string, facts: SnapshotFacts, call: ResticCall): Promise<UploadedSnapshot> {
-    const args = [...flagsOf(facts), "--", basename(path)];
+    const args = ["--force", ...flagsOf(facts, tagsOf(facts)), "--", basename(path)];
     return this.#save({ repository, args, cwd: dirname(path), signal: call.signal }, call);
+  }
+
+  saveDraft(repository: Repository, path: string, pass: DraftPass, call: ResticCall): Promise<SavedDraft> {
+    const parent = pass.parentId === undefined ? ["--force"] : ["--no-scan", `--parent=${checkedId(pass.parentId)}`];
+    const args = [...parent, ...flagsOf(pass, [draftTag]), "--", treeName];
+    const wrapper = withLiveFolder(path);
+    return this.#save({ repository, args, wrapper, maySkipFiles: pass.isLive, signal: call.signal }, call);
+  }
+
+  /** restic writes a new snapshot, and then deletes the draft. A target may refuse that, so the list decides. */
+  async publishDraft(
+    repository: Repository,
+    draftId: string,
+    facts: SnapshotFacts,
+    signal: AbortSignal,
+  ): Promise<string> {
+    const args = ["tag", ...tagsOf(facts).map((tag) => `--set=${tag}`), checkedId(draftId)];
+    const [tagged] = await Promise.allSettled([this.#unlocked({ repository, args, signal }, (it) => this.#text(it))]);
+    const { ids, published } = parseDrafts(await this.#list(repository, signal), draftId);
+    if (published === undefined)
+      throw tagged.status === "rejected" ? tagged.reason : new ResticFailure("noSnapshot", repository);
+    // The next prune tries again, and reports its failure.
+    await this.#forget(repository, ids, signal).catch(() => undefined);
+    return published;
+  }
+
+  withCache<T>({ name }: Repository, work: () => Promise<T>): Promise<T> {
+    return this.#scratch.keep(name, work);
   }
 
   /** With plain `--stdin`, restic would save a broken stream as a success. */
@@ -105,18 +142,23 @@ export class HostRestic implements Restic {
     facts: SnapshotFacts,
     call: ResticCall,
   ): Promise<UploadedSnapshot> {
-    const args = [...flagsOf(facts), `--stdin-filename=${streamName}`, "--stdin-from-command", "--", ...sourceCommand];
+    const args = [
+      "--force",
+      ...flagsOf(facts, tagsOf(facts)),
+      `--stdin-filename=${streamName}`,
+      "--stdin-from-command",
+      "--",
+      ...sourceCommand,
+    ];
     return this.#save({ repository, args, source, signal: call.signal }, call);
   }
 
   /** A node wrote the snapshot, so it may hold anything. Only a real folder leaves the place where restic puts it. */
-  async restoreFolder(repository: Repository, snapshotId: string, path: string, call: ResticCall): Promise<void> {
+  async restoreFolder(repository: Repository, snapshotId: string, path: string, call: RestoreCall): Promise<void> {
     const [target, name] = [`${path}.download`, basename(path)];
+    await rm(target, { recursive: true, force: true });
     await mkdir(target, { recursive: true, mode: 0o700 });
-    const args = ["restore", "--json", "--sparse", `--target=${target}`, checkedId(snapshotId)];
-    for await (const message of this.#messages({ repository, args, isReadOnly: true, signal: call.signal })) {
-      call.onProgress?.({ doneBytes: countOf(message, "bytes_restored"), totalBytes: countOf(message, "total_bytes") });
-    }
+    await this.withCache(repository, () => this.#restore(repository, checkedId(snapshotId), target, call));
     if (!(await lstat(join(target, name)).catch(() => undefined))?.isDirectory())
       throw new SwarmError("FailedPrecondition", `snapshot ${snapshotId.slice(0, 8)} does not hold a volume's files`);
     await rename(join(target, name), path);
@@ -128,26 +170,53 @@ export class HostRestic implements Restic {
 
   /** Lists the snapshots afterwards, because restic's exit code does not tell of a refused deletion. */
   async forget(repository: Repository, snapshotIds: readonly string[], signal: AbortSignal): Promise<void> {
-    for (let start = 0; start < snapshotIds.length; start += idsPerCall) {
-      const args = ["forget", "--quiet", ...snapshotIds.slice(start, start + idsPerCall).map(checkedId)];
-      await this.#unlocked({ repository, args, signal }, (it) => this.#text(it));
-    }
+    await this.#forget(repository, snapshotIds, signal);
     const left = await this.#text({ repository, args: ["list", "snapshots"], isReadOnly: true, signal });
     if (snapshotIds.some((id) => left.includes(id))) throw new ResticFailure("undeleted", repository);
   }
 
   async prune(repository: Repository, signal: AbortSignal): Promise<void> {
+    await this.#forget(repository, parseDrafts(await this.#list(repository, signal)).ids, signal);
     await this.#unlocked({ repository, args: ["prune", "--quiet"], signal }, (it) => this.#text(it));
   }
 
   /** With its lock, a long check would keep every backup out. */
-  async check(repository: Repository, subset: { part: number; parts: number }, signal: AbortSignal): Promise<void> {
-    const args = ["check", "--quiet", `--read-data-subset=${subset.part}/${subset.parts}`];
+  async check(
+    repository: Repository,
+    subset: { part: number; parts: number } | undefined,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const args = ["check", "--quiet", ...(subset ? [`--read-data-subset=${subset.part}/${subset.parts}`] : [])];
     await this.#text({ repository, args, isReadOnly: true, signal });
   }
 
-  /** `--force` reads every file. A staging copy has new inodes, and sizes and times alone would miss writes. */
-  async #save(invocation: Invocation, { onProgress }: ResticCall): Promise<UploadedSnapshot> {
+  #list(repository: Repository, signal: AbortSignal): Promise<string> {
+    return this.#text({ repository, args: ["snapshots", "--json"], isReadOnly: true, signal });
+  }
+
+  async #forget(repository: Repository, snapshotIds: readonly string[], signal: AbortSignal): Promise<void> {
+    for (let start = 0; start < snapshotIds.length; start += idsPerCall) {
+      const args = ["forget", "--quiet", ...snapshotIds.slice(start, start + idsPerCall).map(checkedId)];
+      await this.#unlocked({ repository, args, signal }, (it) => this.#text(it));
+    }
+  }
+
+  async #restore(repository: Repository, id: string, target: string, call: RestoreCall): Promise<void> {
+    const { size, verifies, signal, onProgress } = call;
+    const writtenBytes = size && Math.min(size.lengthBytes, size.diskBytesMax);
+    const reading = (...args: string[]): Command => ({ repository, args, isReadOnly: true, writtenBytes, signal });
+    if (size && size.lengthBytes > size.diskBytesMax) {
+      const entries = this.#messages(reading("ls", "--json", id));
+      await restoreHoles({ entries, read: (path) => this.#run(reading("dump", id, path)) }, target, size.diskBytesMax);
+    }
+    const flags = ["--json", "--sparse", ...(verifies ? ["--verify"] : []), `--target=${target}`];
+    for await (const message of this.#messages(reading("restore", ...flags, id))) {
+      const doneBytes = countOf(message, "bytes_restored") + countOf(message, "bytes_skipped");
+      onProgress?.({ doneBytes, totalBytes: countOf(message, "total_bytes") });
+    }
+  }
+
+  async #save(invocation: Invocation, { onProgress }: ResticCall): Promise<SavedDraft> {
     const { repository, signal, args } = invocation;
     let saved: UploadedSnapshot | undefined;
     const save = async (each: Invocation): Promise<void> => {
@@ -159,14 +228,16 @@ export class HostRestic implements Restic {
       }
     };
     try {
-      await this.#unlocked({ ...invocation, args: ["backup", "--json", "--force", ...args] }, save);
+      await this.#unlocked({ ...invocation, args: ["backup", "--json", ...args] }, save);
     } catch (error) {
       // With exit code 3, restic has saved a snapshot that lacks files.
-      if (saved) await this.forget(repository, [saved.id], signal).catch(() => undefined);
+      if (saved && invocation.maySkipFiles && hasFailedWith(error, "incomplete"))
+        return { ...saved, isComplete: false };
+      if (saved) await this.#forget(repository, [saved.id], signal).catch(() => undefined);
       throw error;
     }
     if (saved === undefined) throw new SwarmError("Unknown", "restic saved no snapshot");
-    return saved;
+    return { ...saved, isComplete: true };
   }
 
   /** Undefined: the password does not open the repository. */
@@ -221,9 +292,10 @@ export class HostRestic implements Restic {
   }
 
   async *#messages(invocation: Command): AsyncIterable<unknown> {
+    const decoder = new StringDecoder();
     let rest = "";
     for await (const chunk of this.#run(invocation)) {
-      const lines = (rest + chunk.toString("latin1")).split("\n");
+      const lines = (rest + decoder.write(chunk)).split("\n");
       rest = lines.pop() ?? "";
       yield* lines.map((line) => tryParseJson(line)).filter((message) => message !== undefined);
     }

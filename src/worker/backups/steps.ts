@@ -2,17 +2,24 @@
 
 import { SwarmError } from "../../base/index.js";
 import type { Engine, EngineVolume } from "../../engine/index.js";
-import type { Repository, TransferOrder } from "../../gen/skep/v1/transfer.js";
-import type { Restic, SnapshotFacts } from "../../model/index.js";
+import type { Repository, TransferOrder, TreeSize } from "../../gen/skep/v1/transfer.js";
+import {
+  copyReserveBytes,
+  hasSpareRoom,
+  megabytes,
+  type Restic,
+  type RestoreCall,
+  type SnapshotFacts,
+} from "../../model/index.js";
 import { taskLabel } from "../container/names.js";
-import type { ArchiveFacts, Bytes, Step, StepResult, VolumeFiles } from "../volumes/transfer/files.js";
+import type { ArchiveFacts, Bytes, Step, StepResult } from "../volumes/transfer/files.js";
+import { InPlaceBackup, type InPlaceModules } from "./in-place.js";
 
 /** The end of a failed dump's error output that its message has. */
 const complaintLengthMax = 300;
 
-export interface BackupStepsModules {
+export interface BackupStepsModules extends Omit<InPlaceModules, "restic"> {
   readonly engine: Engine;
-  readonly files: VolumeFiles;
   readonly restic?: Restic | undefined;
 }
 
@@ -31,12 +38,9 @@ export class BackupSteps {
     const { files } = this.#modules;
     const { order, signal } = step;
     const [restic, repository] = [this.#restic(), repositoryOf(order)];
-    const saved = await restic.saveFolder(
-      repository,
-      await files.snapshotPath(staging),
-      factsOf(order, "files", facts),
-      step,
-    );
+    const path = await files.snapshotPath(staging);
+    const tree = await files.describe(path, step);
+    const saved = await restic.saveFolder(repository, path, { ...factsOf(order, "files", facts), tree }, step);
     try {
       // restic does not miss the files that a prune removed before restic listed them.
       await files.snapshotPath(staging);
@@ -47,19 +51,46 @@ export class BackupSteps {
     return { saved };
   }
 
+  draft(volumes: readonly EngineVolume[], step: Step): Promise<StepResult> {
+    const { repositories } = step.order;
+    const live = volumes.map((volume, at) => ({ volume, repository: repositoryOf({ repository: repositories[at] }) }));
+    return new InPlaceBackup(live, step, { ...this.#modules, restic: this.#restic() }).run();
+  }
+
+  async publish(archive: ArchiveFacts, { order, signal }: Step): Promise<StepResult> {
+    const facts = { ...factsOf(order, "files", archive), tree: order.tree };
+    const id = await this.#restic().publishDraft(repositoryOf(order), order.snapshotId, facts, signal);
+    return { saved: { id, bytes: 0, addedBytes: 0 } };
+  }
+
   async dump(step: Step): Promise<StepResult> {
     const { order } = step;
     const facts = factsOf(order, "dump", { labels: {}, idMapping: "" });
     return { saved: await this.#restic().saveStream(repositoryOf(order), this.#dumpOutput(step), facts, step) };
   }
 
-  async download(staging: EngineVolume, step: Step): Promise<StepResult> {
+  /** `verifies`: also compares the files with what the backup saw. */
+  async download(staging: EngineVolume, step: Step, verifies = false): Promise<StepResult> {
+    const { files } = this.#modules;
     const { order, onProgress } = step;
     const [restic, repository] = [this.#restic(), repositoryOf(order)];
-    const restore = (path: string, signal: AbortSignal): Promise<void> =>
-      restic.restoreFolder(repository, order.snapshotId, path, { signal, onProgress });
-    await this.#modules.files.fill(staging, restore, step);
+    const restore = async (path: string, signal: AbortSignal): Promise<void> => {
+      const size = spaceFor(order, await files.room(staging));
+      await restic.restoreFolder(repository, order.snapshotId, path, { size, verifies, signal, onProgress });
+      if (verifies && order.tree && (await files.describe(path, step)).digest !== order.tree.digest)
+        throw new SwarmError("FailedPrecondition", "the restored files differ from the files that were saved");
+    };
+    await files.fill(staging, restore, step);
     return {};
+  }
+
+  async testRestore(staging: EngineVolume, step: Step): Promise<StepResult> {
+    const { size, tree } = step.order;
+    const needed = { bytes: tree?.diskBytes ?? size?.bytes ?? 0, files: tree?.files ?? 0 };
+    const free = await this.#modules.files.room(staging);
+    if (free === undefined || hasSpareRoom(needed, free)) return this.download(staging, step, true);
+    const text = `${megabytes(needed.bytes)} would leave its tasks too little of the ${megabytes(free.bytes)} that are free`;
+    throw new SwarmError("ResourceExhausted", text);
   }
 
   /** Throws at the end unless the command succeeded. */
@@ -99,7 +130,15 @@ export class BackupSteps {
   }
 }
 
-function repositoryOf({ repository }: TransferOrder): Repository {
+/** The space for a restore: what the files took before, and a little of the spare room, which saves time. */
+function spaceFor({ size, tree }: TransferOrder, free: TreeSize | undefined): RestoreCall["size"] {
+  if (size === undefined || free === undefined) return undefined;
+  const roomBytes = free.bytes - copyReserveBytes;
+  const diskBytes = tree?.diskBytes ?? (size.bytes <= roomBytes ? size.bytes : 0);
+  return { lengthBytes: size.bytes, diskBytesMax: diskBytes + (roomBytes - diskBytes) / 20 };
+}
+
+function repositoryOf({ repository }: Pick<TransferOrder, "repository">): Repository {
   if (repository === undefined) throw new SwarmError("InvalidArgument", "the order names no repository");
   return repository;
 }

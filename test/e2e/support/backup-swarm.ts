@@ -25,9 +25,11 @@ export class BackupSwarm {
     this.worker = hosts.host(2);
   }
 
-  static async start(images: readonly Image[]): Promise<BackupSwarm> {
+  /** `prepare` runs before the daemons start. */
+  static async start(images: readonly Image[], prepare?: (hosts: Hosts) => unknown): Promise<BackupSwarm> {
     const hosts = await startHosts(2, { images });
     try {
+      await prepare?.(hosts);
       await startSwarm(hosts, { managers: 1 });
       const swarm = new BackupSwarm(hosts, await StorageServer.start(hosts));
       await swarm.skep("swarm update --dispatcher-heartbeat 30s");
@@ -73,6 +75,22 @@ export class BackupSwarm {
     return join(this.worker.folder, "docker/volumes", volume, "_data");
   }
 
+  /** Runs a script in a volume's folder on the worker, and returns its output. */
+  async inVolume(volume: string, script: string): Promise<string> {
+    const command = ["bash", "-ec", `cd "$0"; ${script}`, this.pathOf(volume)];
+    return (await this.worker.exec(command, { timeoutMs: withinMs })).stdout;
+  }
+
+  /** Removes the service of `serve`, and its volume. */
+  async lose(name: string): Promise<void> {
+    await this.skep(`service rm ${name}`);
+    await this.until("the volume is gone", () => this.skep(`volume rm ${name}`));
+  }
+
+  async stagingCopies(host = this.worker): Promise<readonly string[]> {
+    return (await host.exec(["ls", join(host.folder, "docker/volumes")])).stdout.match(/.*skep-staging.*/g) ?? [];
+  }
+
   /** Restores the latest backup beside the volume, and removes that copy after `look`. */
   async drill<T>(volume: string, look: (copy: string) => Promise<T> | T): Promise<T> {
     const copy = `${volume}-drill${++this.#drills}`;
@@ -103,4 +121,13 @@ export class BackupSwarm {
   get #keyFile(): string {
     return join(this.manager.folder, "recovery-key");
   }
+}
+
+/** Gives the volumes of a host an empty disk of their own. Only that host sees their files then. */
+export async function mountVolumeDisk(host: Host, megabytes: number, type: "ext4" | "xfs" = "ext4"): Promise<void> {
+  const format = type === "ext4" ? "mkfs.ext4 -q -m 0 -b 4096" : "mkfs.xfs -q";
+  const script = `cd "$0"; truncate -s ${megabytes}M ${type}; ${format} ${type}; mount -o loop ${type} docker/volumes`;
+  await host.engine.stop();
+  await host.exec(["sh", "-ec", script, host.folder], { timeoutMs: withinMs });
+  await host.startEngine();
 }

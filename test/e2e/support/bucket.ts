@@ -1,7 +1,7 @@
 // A storage server on the hosts' switch, with each kind of backup target. It has no route to anywhere else.
 
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { programPath } from "../../support/programs.js";
 import { eventually } from "./eventually.js";
 import type { Hosts } from "./hosts.js";
@@ -113,6 +113,20 @@ export class StorageServer {
       return this.exec([...put, "--fail", "--data-binary", "yes", `${bucket}/ready`]);
     });
     return this.#target("s3", `s3:${bucket}/swarm`, { AWS_ACCESS_KEY_ID: accessKey, AWS_SECRET_ACCESS_KEY: secretKey });
+  }
+
+  /** The S3 server behind a relay, which `relay` steers. */
+  async startRelayedS3(): Promise<Target> {
+    const target = await this.startS3();
+    await this.#start("relay", [process.execPath, resolve("test/e2e/support/s3-relay.mjs"), address, "8400", "8333"]);
+    await this.#until("relay", () => this.relay());
+    return { ...target, url: target.url.replace(":8333", ":8400") };
+  }
+
+  /** `throttle`, `deny`: patterns of `METHOD PATH`. Returns the requests for each repository since the last call. */
+  async relay(rules: { delayMs?: string; throttle?: string; deny?: string } = {}): Promise<Record<string, number>> {
+    const url = `http://${address}:8400/_relay?${new URLSearchParams(rules)}`;
+    return JSON.parse((await this.exec(["curl", "-sS", "--noproxy", "*", url])).stdout);
   }
 
   /** With `full`, the bucket is over its quota. */

@@ -58,6 +58,12 @@ export const TransferStep = {
   DUMP: 15,
   /** DOWNLOAD - Fills an empty staging copy from a repository. */
   DOWNLOAD: 16,
+  /** DRAFT - Saves volumes where they are, without a staging copy. The drafts show one moment. */
+  DRAFT: 17,
+  /** PUBLISH - Makes a draft a backup, and forgets the other drafts. */
+  PUBLISH: 18,
+  /** TEST_RESTORE - Restores a snapshot into a staging copy, compares it, and removes it. */
+  TEST_RESTORE: 19,
 } as const;
 
 export type TransferStep = typeof TransferStep[keyof typeof TransferStep];
@@ -80,6 +86,9 @@ export namespace TransferStep {
   export type UPLOAD = typeof TransferStep.UPLOAD;
   export type DUMP = typeof TransferStep.DUMP;
   export type DOWNLOAD = typeof TransferStep.DOWNLOAD;
+  export type DRAFT = typeof TransferStep.DRAFT;
+  export type PUBLISH = typeof TransferStep.PUBLISH;
+  export type TEST_RESTORE = typeof TransferStep.TEST_RESTORE;
 }
 
 export const SendScope = {
@@ -118,7 +127,7 @@ export interface TransferOrder {
   readonly run:
     | SendRun
     | undefined;
-  /** COMMIT: the size of the pass. */
+  /** COMMIT: the size of the pass. DOWNLOAD, TEST_RESTORE: the length of the files. */
   readonly size:
     | TreeSize
     | undefined;
@@ -143,16 +152,40 @@ export interface TransferOrder {
   readonly snapshot:
     | NewSnapshot
     | undefined;
-  /** DOWNLOAD. */
+  /** PUBLISH, DOWNLOAD, TEST_RESTORE. */
   readonly snapshotId: string;
   /** DUMP. */
-  readonly dump: DumpCommand | undefined;
+  readonly dump:
+    | DumpCommand
+    | undefined;
+  /** DRAFT: of the volume, and then of each companion. */
+  readonly repositories: readonly Repository[];
+  /** PUBLISH, DOWNLOAD, TEST_RESTORE. Absent: release 0.4 made the snapshot. */
+  readonly tree: SavedTree | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
 export interface TransferOrder_LabelsEntry {
   readonly key: string;
   readonly value: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** What a node measured of the files that it saved. */
+export interface SavedTree {
+  /** Holes take no space, and hard links count once. */
+  readonly diskBytes: number;
+  readonly files: number;
+  /** A hash of the names, types, owners, modes, lengths and link targets. */
+  readonly digest: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** A snapshot that counts as no backup until PUBLISH. */
+export interface Draft {
+  readonly saved: UploadedSnapshot | undefined;
+  readonly tree: SavedTree | undefined;
+  readonly timeMs: number;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -262,8 +295,14 @@ export interface TransferResult {
   readonly notResumed: string;
   /** SNAPSHOT, PACK: the writers were paused in place of a stop, because a full disk would not let them start again. */
   readonly isPausedForSpace: boolean;
-  /** UPLOAD, DUMP. */
-  readonly saved: UploadedSnapshot | undefined;
+  /** UPLOAD, DUMP. PUBLISH: only the id. */
+  readonly saved:
+    | UploadedSnapshot
+    | undefined;
+  /** DRAFT: in the order of `repositories`. */
+  readonly drafts: readonly Draft[];
+  /** PREPARE of a snapshot: the staging copy will share its blocks with the volume. */
+  readonly canClone: boolean;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -312,6 +351,8 @@ function createBaseTransferOrder(): TransferOrder {
     snapshot: undefined,
     snapshotId: "",
     dump: undefined,
+    repositories: [],
+    tree: undefined,
   };
 }
 
@@ -379,6 +420,12 @@ export const TransferOrder = {
     }
     if (message.dump !== undefined) {
       DumpCommand.encode(message.dump, writer.uint32(1634).fork()).ldelim();
+    }
+    for (const v of message.repositories) {
+      Repository.encode(v!, writer.uint32(1642).fork()).ldelim();
+    }
+    if (message.tree !== undefined) {
+      SavedTree.encode(message.tree, writer.uint32(1650).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -541,6 +588,20 @@ export const TransferOrder = {
 
           message.dump = DumpCommand.decode(reader, reader.uint32());
           continue;
+        case 205:
+          if (tag !== 1642) {
+            break;
+          }
+
+          message.repositories.push(Repository.decode(reader, reader.uint32()));
+          continue;
+        case 206:
+          if (tag !== 1650) {
+            break;
+          }
+
+          message.tree = SavedTree.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -588,6 +649,8 @@ export const TransferOrder = {
     message.dump = (object.dump !== undefined && object.dump !== null)
       ? DumpCommand.fromPartial(object.dump)
       : undefined;
+    message.repositories = object.repositories?.map((e) => Repository.fromPartial(e)) || [];
+    message.tree = (object.tree !== undefined && object.tree !== null) ? SavedTree.fromPartial(object.tree) : undefined;
     return message;
   },
 };
@@ -646,6 +709,146 @@ export const TransferOrder_LabelsEntry = {
     copyUnknown(object, message);
     message.key = object.key ?? "";
     message.value = object.value ?? "";
+    return message;
+  },
+};
+
+function createBaseSavedTree(): SavedTree {
+  return { diskBytes: 0, files: 0, digest: "" };
+}
+
+export const SavedTree = {
+  encode(message: SavedTree, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.diskBytes !== 0) {
+      writer.uint32(8).uint64(message.diskBytes);
+    }
+    if (message.files !== 0) {
+      writer.uint32(16).uint64(message.files);
+    }
+    if (message.digest !== "") {
+      writer.uint32(26).string(message.digest);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): SavedTree {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseSavedTree() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.diskBytes = longToNumber(reader.uint64() as Long);
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.files = longToNumber(reader.uint64() as Long);
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.digest = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<SavedTree>, I>>(base?: I): SavedTree {
+    return SavedTree.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<SavedTree>, I>>(object: I): SavedTree {
+    const message = createBaseSavedTree() as any;
+    copyUnknown(object, message);
+    message.diskBytes = object.diskBytes ?? 0;
+    message.files = object.files ?? 0;
+    message.digest = object.digest ?? "";
+    return message;
+  },
+};
+
+function createBaseDraft(): Draft {
+  return { saved: undefined, tree: undefined, timeMs: 0 };
+}
+
+export const Draft = {
+  encode(message: Draft, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.saved !== undefined) {
+      UploadedSnapshot.encode(message.saved, writer.uint32(10).fork()).ldelim();
+    }
+    if (message.tree !== undefined) {
+      SavedTree.encode(message.tree, writer.uint32(18).fork()).ldelim();
+    }
+    if (message.timeMs !== 0) {
+      writer.uint32(24).uint64(message.timeMs);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): Draft {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseDraft() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.saved = UploadedSnapshot.decode(reader, reader.uint32());
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.tree = SavedTree.decode(reader, reader.uint32());
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.timeMs = longToNumber(reader.uint64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<Draft>, I>>(base?: I): Draft {
+    return Draft.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<Draft>, I>>(object: I): Draft {
+    const message = createBaseDraft() as any;
+    copyUnknown(object, message);
+    message.saved = (object.saved !== undefined && object.saved !== null)
+      ? UploadedSnapshot.fromPartial(object.saved)
+      : undefined;
+    message.tree = (object.tree !== undefined && object.tree !== null) ? SavedTree.fromPartial(object.tree) : undefined;
+    message.timeMs = object.timeMs ?? 0;
     return message;
   },
 };
@@ -1258,6 +1461,8 @@ function createBaseTransferResult(): TransferResult {
     notResumed: "",
     isPausedForSpace: false,
     saved: undefined,
+    drafts: [],
+    canClone: false,
   };
 }
 
@@ -1310,6 +1515,12 @@ export const TransferResult = {
     }
     if (message.saved !== undefined) {
       UploadedSnapshot.encode(message.saved, writer.uint32(1602).fork()).ldelim();
+    }
+    for (const v of message.drafts) {
+      Draft.encode(v!, writer.uint32(1642).fork()).ldelim();
+    }
+    if (message.canClone !== false) {
+      writer.uint32(1648).bool(message.canClone);
     }
     writeUnknown(message, writer);
     return writer;
@@ -1437,6 +1648,20 @@ export const TransferResult = {
 
           message.saved = UploadedSnapshot.decode(reader, reader.uint32());
           continue;
+        case 205:
+          if (tag !== 1642) {
+            break;
+          }
+
+          message.drafts.push(Draft.decode(reader, reader.uint32()));
+          continue;
+        case 206:
+          if (tag !== 1648) {
+            break;
+          }
+
+          message.canClone = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1475,6 +1700,8 @@ export const TransferResult = {
     message.saved = (object.saved !== undefined && object.saved !== null)
       ? UploadedSnapshot.fromPartial(object.saved)
       : undefined;
+    message.drafts = object.drafts?.map((e) => Draft.fromPartial(e)) || [];
+    message.canClone = object.canClone ?? false;
     return message;
   },
 };

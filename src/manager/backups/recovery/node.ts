@@ -4,6 +4,7 @@ import { listSome, SwarmError } from "../../../base/index.js";
 import type { Node } from "../../../gen/skep/v1/objects.js";
 import { Volume } from "../../../gen/skep/v1/volume.js";
 import {
+  type BackupSnapshot,
   copyReserveBytes,
   isBindFolder,
   isCopyLost,
@@ -20,7 +21,7 @@ const reasonsMax = 5;
 
 export interface NodeQuery {
   readonly volume: string;
-  readonly bytes: number;
+  readonly snapshot: Pick<BackupSnapshot, "bytes" | "tree">;
   /** The nodes' copies of the volume, and their room. */
   readonly answers: readonly NodeCopies[];
 }
@@ -32,7 +33,8 @@ export function chooseNode(view: View, query: NodeQuery): Node {
   if (given) return given;
   const home = view.table("node").get(group.home);
   const reasons: string[] = [];
-  for (const node of [...(home ? [home] : []), ...rankedNodes(view, group)].filter((each) => !isDown(each))) {
+  const live = [...(home ? [home] : []), ...rankedNodes(view, group)].filter((each) => !isDown(each));
+  for (const node of live.sort((a, b) => Number(mayLackRoom(a, query)) - Number(mayLackRoom(b, query)))) {
     const reason = nodeObstacle(view, group, node) ?? obstacleToDownload(node, query);
     if (reason === undefined) return node;
     reasons.push(`${nodeName(node)}: ${reason}`);
@@ -42,17 +44,27 @@ export function chooseNode(view: View, query: NodeQuery): Node {
 }
 
 /** Why the node cannot fill a staging copy. A node that did not answer has the last word in the steps. */
-export function obstacleToDownload(node: Node, { volume, bytes, answers }: NodeQuery): string | undefined {
+export function obstacleToDownload(node: Node, query: NodeQuery): string | undefined {
+  const { volume, snapshot, answers } = query;
   if (isDown(node)) return "it is down";
   if (!agentCan(node, isBindFolder(volume) ? "copyFolders" : "backups")) return "its Skep is too old";
   const answer = answers.find((each) => each.node.id === node.id);
   if (answer?.copies === undefined) return "it does not answer";
   const { copyObstacle, freeBytes = Number.POSITIVE_INFINITY } = answer;
-  const needed = bytes + copyReserveBytes;
+  const needed = spaceOf(snapshot, node) + copyReserveBytes;
   // A folder may be on another disk than the volumes. The first step of its restore measures that disk.
-  if (freeBytes < needed && !isBindFolder(volume))
-    return `the data needs ${megabytes(needed)}, and it has ${megabytes(freeBytes)} free`;
+  if (freeBytes < needed && !isBindFolder(volume)) {
+    const text = `the data needs ${megabytes(needed)}, and it has ${megabytes(freeBytes)} free`;
+    if (!holdersOf(query).some(({ id }) => id === node.id)) return text;
+    return `${text} beside the present files. To give those up, remove their service, and run 'skep volume rm ${volume}'`;
+  }
   return copyObstacle || undefined;
+}
+
+/** The space that a restore is known to need. A snapshot of release 0.4 tells only its length, so the node finds out. */
+export function spaceOf({ bytes, tree }: NodeQuery["snapshot"], node: Node): number {
+  // @compat 0.4 Its nodes would fill their disk in the attempt.
+  return tree?.diskBytes ?? (agentCan(node, "restoreHoles") ? 0 : bytes);
 }
 
 /** Why the volume's tasks will not run on a node that a user chose. */
@@ -62,7 +74,7 @@ export function obstacleToTasks(view: View, volume: string, node: Node): string 
 }
 
 /** The nodes that have files under the name. */
-export function holdersOf({ volume, answers }: Omit<NodeQuery, "bytes">): readonly Node[] {
+export function holdersOf({ volume, answers }: Omit<NodeQuery, "snapshot">): readonly Node[] {
   const hasFiles = ({ copies }: NodeCopies) => copies?.some((copy) => copy.name === volume && !isEmpty(copy));
   return answers.filter(hasFiles).map(({ node }) => node);
 }
@@ -71,6 +83,13 @@ export function holdersOf({ volume, answers }: Omit<NodeQuery, "bytes">): readon
 export function liveHome(view: View, row: Volume | undefined): Node | undefined {
   const home = view.table("node").get(row?.home ?? "");
   return row && home && !isDown(home) && !isCopyLost(row) ? home : undefined;
+}
+
+/** Whether a snapshot of release 0.4 fits only if it has holes. */
+function mayLackRoom({ id }: Node, { snapshot, answers }: NodeQuery): boolean {
+  const answer = answers.find(({ node }) => node.id === id);
+  const freeBytes = (answer?.copies && answer.freeBytes) ?? Number.POSITIVE_INFINITY;
+  return snapshot.tree === undefined && freeBytes < snapshot.bytes + copyReserveBytes;
 }
 
 function groupOf(view: View, id: string): Group {

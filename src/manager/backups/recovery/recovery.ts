@@ -44,7 +44,7 @@ import {
 import { unmetConstraints } from "./constraints.js";
 import { laterJobWarnings } from "./later-jobs.js";
 import { type Loss, lossOf, lossSince } from "./loss.js";
-import { chooseNode, holdersOf, liveHome, obstacleToDownload, obstacleToTasks } from "./node.js";
+import { chooseNode, holdersOf, liveHome, obstacleToDownload, obstacleToTasks, spaceOf } from "./node.js";
 import { dumpedVolume, undecidedVolume, unsavedVolume } from "./steps.js";
 
 /**
@@ -100,7 +100,7 @@ export class Recovery {
     return this.#modules.archives.restoreFrom(async ({ signal }) => {
       const { snapshot, node, json } = await this.#plan(request, await this.#snapshotsOf(volume, signal));
       if (node === undefined) throw dumpRefusal(volume);
-      const source = this.#sourceOf({ ...request, nodeId: node.id }, snapshot, json.Warnings);
+      const source = this.#sourceOf({ ...request, nodeId: node.id }, snapshot, node, json.Warnings);
       await source.confirm?.();
       return { volume: as, nodeId: node.id, isHomeOff, source };
     }, client);
@@ -204,7 +204,7 @@ export class Recovery {
     // Only the absence of files matters here, and the data of a home is not worth its measurement.
     const measure = liveHome(store, store.table("volume").get(volume)) === undefined;
     const answers = await volumes.list({ names: [volume], measure, asksRoom: true });
-    const query = { volume, bytes: snapshot.bytes, answers };
+    const query = { volume, snapshot, answers };
     if (request.as !== undefined) (request.isInto ? requireKnown : requireUnused)(store, query);
     const node = nodeId === undefined ? chooseNode(store, query) : store.table("node").get(nodeId);
     if (node === undefined) throw new SwarmError("NotFound", `node ${nodeId} is no longer in the swarm`);
@@ -224,8 +224,13 @@ export class Recovery {
     return { snapshot, node, json };
   }
 
-  #sourceOf(request: SnapshotRestoreRequest, snapshot: BackupSnapshot, warnings: readonly string[]): RestoreSource {
-    const { jobs } = this.#modules;
+  #sourceOf(
+    request: SnapshotRestoreRequest,
+    snapshot: BackupSnapshot,
+    node: Node,
+    warnings: readonly string[],
+  ): RestoreSource {
+    const { jobs, store } = this.#modules;
     const { volume, as } = request;
     const { restic, repository } = this.#open(volume);
     // Without Docker's own labels, the copy does not belong to the original's stack.
@@ -233,14 +238,15 @@ export class Recovery {
       ([key]) => as === undefined || !key.startsWith("com.docker."),
     );
     return {
-      totalBytes: snapshot.bytes,
+      totalBytes: spaceOf(snapshot, node),
       async fill({ nodeId, order, requireIdMapping }, { signal, progress }: ProgressReporter) {
         requireIdMapping(snapshot.idMapping);
         progress("downloading", 0, snapshot.bytes);
         const download: Order = {
           ...order,
           step: TransferStep.DOWNLOAD,
-          repository: nodeRepository(restic, repository),
+          repository: nodeRepository(restic, repository, store.table("backup").get(volume)?.nodeKeyId),
+          tree: snapshot.tree,
           snapshotId: snapshot.id,
           size: { bytes: snapshot.bytes, files: 0 },
           onProgress: ({ doneBytes }) => progress("downloading", doneBytes, snapshot.bytes),

@@ -57,7 +57,9 @@ export class Backup {
     const canQuiesce = jobs.can(this.#nodeId, "quiesce");
     if (mode === "snapshot" && isHome && moves.describe(volume).services.length > 0) {
       const outcome = await (canQuiesce ? this.#takeSnapshot() : this.#takeSnapshotOnOlderNode()).catch(withStopHint);
-      await this.#pack({ isSnapshot: true }, await this.#estimate({ step: TransferStep.PREPARE, isSnapshot: true }));
+      await this.#estimate({ step: TransferStep.PREPARE, isSnapshot: true })
+        .then((totalBytes) => this.#pack({ isSnapshot: true }, totalBytes))
+        .catch(withStopHint);
       return outcome;
     }
     await this.#step({ step: TransferStep.CHECK });
@@ -83,7 +85,7 @@ export class Backup {
     await this.#step({ step: TransferStep.CHECK });
     const { size } = await this.#step({ step: TransferStep.SCAN });
     const target = await this.#step({ step: TransferStep.PREPARE, isSnapshot: true });
-    copier.checkFreeSpace({ ...this.#key, to: this.#nodeId }, size, target);
+    copier.checkFreeSpace({ ...this.#key, to: this.#nodeId, isSnapshot: true }, size, target);
     const snapshot = new Snapshot({ step: (order) => this.#step(order), progress: this.#reporter.progress, random });
     const { result, whyStopped } = await snapshot.take();
     if (whyStopped === undefined) return outcomeOf("paused", result);

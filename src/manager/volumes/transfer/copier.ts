@@ -14,6 +14,7 @@ import {
   type CopyProgress,
   copyReserveBytes,
   megabytes,
+  roomForTasks,
   type VolumeCopier,
 } from "../../../model/index.js";
 import type { TransferJobs } from "./jobs.js";
@@ -198,19 +199,19 @@ export class Copier implements VolumeCopier {
 
   /** Throws unless a staging copy has room to grow to `size`. The last argument is the result of PREPARE. */
   checkFreeSpace(
-    { volume, to }: Pick<CopyOrder, "volume" | "to">,
+    { volume, to, isSnapshot }: Pick<PassOrder, "volume" | "to" | "isSnapshot">,
     size: TreeSize | undefined,
-    { size: staged, free }: TransferResult,
+    { size: staged, free, canClone }: TransferResult,
   ): void {
     if (!size || !free) return;
-    const neededBytes = size.bytes - (staged?.bytes ?? 0);
+    const neededBytes = canClone ? 0 : size.bytes - (staged?.bytes ?? 0);
     const neededFiles = size.files - (staged?.files ?? 0);
     const refuse = (needed: string, left: string): never => {
       const text = `volume ${volume} needs ${needed} on node ${this.#modules.jobs.nameOf(to)}, which has ${left} free`;
       throw new SwarmError("ResourceExhausted", text);
     };
-    if (neededBytes + copyReserveBytes > free.bytes)
-      refuse(megabytes(neededBytes + copyReserveBytes), megabytes(free.bytes));
+    const reserveBytes = Math.max(copyReserveBytes, isSnapshot ? roomForTasks(free).bytes : 0);
+    if (neededBytes + reserveBytes > free.bytes) refuse(megabytes(neededBytes + reserveBytes), megabytes(free.bytes));
     if (free.files > 0 && neededFiles > free.files) refuse(`${neededFiles} inodes`, String(free.files));
   }
 }

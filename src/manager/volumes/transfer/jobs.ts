@@ -27,7 +27,14 @@ const responseTimeoutMs = 20_000;
 const stepTimeoutMs = 60 * 60_000;
 
 /** The node bounds these steps, which take as long as the backup target needs. */
-const resticSteps: ReadonlySet<TransferStep> = new Set([TransferStep.UPLOAD, TransferStep.DUMP, TransferStep.DOWNLOAD]);
+const resticSteps: ReadonlySet<TransferStep> = new Set([
+  TransferStep.UPLOAD,
+  TransferStep.DUMP,
+  TransferStep.DOWNLOAD,
+  TransferStep.DRAFT,
+  TransferStep.PUBLISH,
+  TransferStep.TEST_RESTORE,
+]);
 
 export interface TransferJobsModules {
   readonly store: View;
@@ -62,6 +69,8 @@ const emptyOrder: TransferOrder = {
   snapshot: undefined,
   snapshotId: "",
   dump: undefined,
+  repositories: [],
+  tree: undefined,
 };
 
 export class TransferJobs {

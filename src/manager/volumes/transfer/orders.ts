@@ -23,7 +23,10 @@ export type StepOrder =
   | Step<TransferStep.SNAPSHOT, "isSnapshot" | "pass", "base" | "quiesce" | "companions">
   | Step<TransferStep.UPLOAD, "repository" | "snapshot">
   | Step<TransferStep.DUMP, "repository" | "snapshot" | "dump">
-  | Step<TransferStep.DOWNLOAD, "repository" | "snapshotId" | "size">;
+  | Step<TransferStep.DOWNLOAD, "repository" | "snapshotId" | "size", "tree">
+  | Step<TransferStep.DRAFT, "companions" | "repositories" | "snapshot">
+  | Step<TransferStep.PUBLISH, "repository" | "snapshot" | "snapshotId" | "tree">
+  | Step<TransferStep.TEST_RESTORE, "repository" | "snapshotId" | "size", "tree">;
 
 export type OrderOf<S extends TransferStep> = Extract<StepOrder, { readonly step: S }>;
 export type FieldsOf<S extends TransferStep> = Omit<OrderOf<S>, "step">;

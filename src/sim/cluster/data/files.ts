@@ -69,6 +69,13 @@ export function simVolumeFiles(disk: VolumeDisk, program: SimProgram): VolumeFil
       throw new SwarmError("Aborted", `the staging copy ${staging.name} was removed`);
     },
     fill: (staging, write, step) => slowly(staging, step).then(() => write(staging.name, step.signal)),
+    room: async () => undefined,
+    canClone: async () => false,
+    describe: async (name) => {
+      const content = disk.folderOf(name)?.content ?? noWrites;
+      return { diskBytes: content.count, files: 1 + Math.min(1, content.count), digest: digestOf(content) };
+    },
+    touchChanged: async () => {},
     isEmpty: async (volume) => folderOf(volume).content.count === 0,
     setAside: async (volume, aside) => rename(folderOf(volume), folderOf(aside)),
     install: async ({ staging, target, aside }, step) => {

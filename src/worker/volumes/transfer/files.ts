@@ -1,7 +1,13 @@
 // The interface through which a worker reaches the files of its volumes.
 
 import type { EngineVolume } from "../../../engine/index.js";
-import type { TransferOrder, TransferProgress, TransferResult } from "../../../gen/skep/v1/transfer.js";
+import type {
+  SavedTree,
+  TransferOrder,
+  TransferProgress,
+  TransferResult,
+  TreeSize,
+} from "../../../gen/skep/v1/transfer.js";
 import { type HostFolders } from "./folders.js";
 
 export type Bytes = AsyncIterable<Uint8Array>;
@@ -56,6 +62,14 @@ export interface VolumeFiles {
   snapshotPath(staging: EngineVolume): Promise<string>;
   /** Lets `write` replace the empty folder of a staging copy, and ends it before the disk is full. */
   fill(staging: EngineVolume, write: (path: string, signal: AbortSignal) => Promise<void>, step: Step): Promise<void>;
+  /** What is free on the volume's disk. Undefined: the host cannot tell. */
+  room(volume: EngineVolume): Promise<TreeSize | undefined>;
+  /** Whether a copy of the volume would share its blocks. */
+  canClone(volume: EngineVolume, staging: EngineVolume): Promise<boolean>;
+  /** Measures the files in a volume's folder, or in a path that `snapshotPath` or `fill` gave. */
+  describe(path: string, step: Step): Promise<SavedTree>;
+  /** Gives a new ctime to the files that the `scan` of this step found changed. Their content and mtime stay. */
+  touchChanged(volume: EngineVolume, step: Step): Promise<void>;
   isEmpty(volume: EngineVolume): Promise<boolean>;
   /** Moves all files into an empty volume. */
   setAside(volume: EngineVolume, aside: EngineVolume): Promise<void>;

@@ -68,6 +68,7 @@ export class TransferJobs {
     this.#signal = signal;
     try {
       await this.#modules.pauseGuard?.resumeLeftOver();
+      await this.#adoptScratchCopies(signal);
       for (;;) {
         await sleep(clock, sweepMs, signal);
         await this.#steps
@@ -78,6 +79,7 @@ export class TransferJobs {
       }
     } finally {
       for (const job of this.#jobs.values()) job.lease?.cancel();
+      this.#steps?.scratch.close();
     }
   }
 
@@ -95,8 +97,20 @@ export class TransferJobs {
 
   /** Ends the steps that would replace a volume, because the next leader may start a task on that volume. */
   sessionEnded(): void {
+    this.#steps?.scratch.sessionEnded();
     for (const { order, life } of this.#running.keys()) {
       if (order.step === TransferStep.INSTALL) life.abort(new SwarmError("Unavailable", "it lost the leader"));
+    }
+  }
+
+  /** Tries until the engine answers, which may start later than the daemon. */
+  async #adoptScratchCopies(signal: AbortSignal): Promise<void> {
+    for (;;) {
+      try {
+        return await this.#steps?.adoptScratchCopies(signal);
+      } catch {
+        await sleep(this.#modules.clock, leaseMs, signal);
+      }
     }
   }
 
@@ -147,6 +161,8 @@ export class TransferJobs {
           changedBytes: 0,
           quiescedMs: 0,
           runs: [],
+          drafts: [],
+          canClone: false,
           ...result,
         },
       };
@@ -169,8 +185,10 @@ export class TransferJobs {
   }
 }
 
-/** For a snapshot, one node is both the source and the target. */
+/** Whether `b` must end the earlier `a`. For a snapshot, one node is both the source and the target. */
 function jobsConflict(a: TransferKey & { step: TransferStep }, b: TransferKey & { step: TransferStep }): boolean {
+  // A real restore needs the room of its test.
+  if (a.volume === b.volume && a.step === TransferStep.TEST_RESTORE && b.step === TransferStep.PREPARE) return true;
   if (a.volume !== b.volume || a.moveId !== b.moveId) return false;
   return sourceSteps.has(a.step) === sourceSteps.has(b.step) || [a.step, b.step].includes(TransferStep.DISCARD);
 }

@@ -4,16 +4,26 @@
 // A staging copy is the volume NAME.skep-staging-ID, so it is on the right file system under any `data-root`. INSTALL
 // renames the old `_data` into the volume NAME.skep-aside-TIME, which only a user removes. Stopped containers can still
 // name the volume. The engine cannot change labels, so the volume then keeps its older labels. A staging copy goes when
-// the leader discards it, when the volume's next transfer begins, or after one to two idle hours.
+// the leader discards it, when the volume's next transfer begins, or after one to two idle hours. The copy of a
+// backup goes sooner: see worker/backups/scratch-copies.ts.
 
-import { messageOf, SwarmError } from "../../../base/index.js";
+import { isKind, messageOf, SwarmError } from "../../../base/index.js";
 import type { EngineVolume } from "../../../engine/index.js";
 import { Quiesce, TransferStep } from "../../../gen/skep/v1/transfer.js";
-import { copyName, dataName, deepEqual, isFolderPath, parseCopyName, type Restic } from "../../../model/index.js";
+import {
+  copyName,
+  copyReserveBytes,
+  dataName,
+  deepEqual,
+  isFolderPath,
+  parseCopyName,
+  type Restic,
+} from "../../../model/index.js";
+import { ScratchCopies, scratchLabels } from "../../backups/scratch-copies.js";
 import { BackupSteps } from "../../backups/steps.js";
 import type { EngineModules } from "../../engine-modules.js";
 import { toCopyUser } from "../copies.js";
-import type { Step, StepResult, TransferKey, VolumeFiles, WhileStill } from "./files.js";
+import type { ArchiveFacts, Step, StepResult, TransferKey, VolumeFiles, WhileStill } from "./files.js";
 import { replacingLabels, stagingBaseOf, VolumesAndFolders } from "./folders.js";
 import type { QuiesceOutcome, Quiescer } from "./quiescer.js";
 import { inOnePause } from "./shared-pause.js";
@@ -40,6 +50,7 @@ const stagingSteps: ReadonlySet<TransferStep> = new Set([
 ]);
 
 export class TransferSteps {
+  readonly scratch: ScratchCopies;
   readonly #modules: TransferStepsModules;
   readonly #backups: BackupSteps;
   readonly #volumes: VolumesAndFolders;
@@ -47,6 +58,7 @@ export class TransferSteps {
   constructor(modules: TransferStepsModules) {
     this.#modules = modules;
     this.#volumes = new VolumesAndFolders(modules.engine, modules.files.folders);
+    this.scratch = new ScratchCopies(modules);
     this.#backups = new BackupSteps(modules);
   }
 
@@ -62,11 +74,32 @@ export class TransferSteps {
     if (order.moveId === "" || !/^[a-zA-Z0-9]+$/.test(order.moveId + order.pass + order.base)) {
       throw new SwarmError("InvalidArgument", "the ids of a transfer have only letters and digits");
     }
-    try {
-      return await this.#carryOut(step);
-    } catch (error) {
-      throw (await this.#hasLostStaging(step, error)) ? stagingRemovedError(order) : error;
+    if (order.step === TransferStep.DISCARD) this.scratch.forget(stagingName(order));
+    return this.#watched(step, (own) =>
+      this.#carryOut(own).catch(async (error: unknown) => {
+        throw (await this.#hasLostStaging(own, error)) ? stagingRemovedError(order) : error;
+      }),
+    );
+  }
+
+  /** Watches the scratch copies that an earlier daemon left. */
+  async adoptScratchCopies(signal: AbortSignal): Promise<void> {
+    for (const name of await this.#modules.engine.volumes(scratchLabels, signal)) {
+      const copy = parseCopyName(name);
+      const staging = copy?.kind === "staging" && (await this.#find(name, signal));
+      if (staging) await this.#watch({ volume: copy.volume, moveId: copy.suffix }, staging, true);
     }
+  }
+
+  #watch(key: TransferKey, staging: EngineVolume, isOrphan = false): Promise<void> {
+    const room = () => this.#modules.files.room(staging);
+    return this.scratch.add({ name: staging.name, room, remove: (signal) => this.#discard(key, signal) }, isOrphan);
+  }
+
+  /** Ends `work` when one of the step's scratch copies must go. */
+  #watched(step: Step, work: (step: Step) => Promise<StepResult>): Promise<StepResult> {
+    const names = stepsOfVolumes(step).map(({ order }) => stagingName(order));
+    return this.scratch.during(names, (signal) => work({ ...step, signal }), step.signal);
   }
 
   /** A prune takes a staging copy at any moment. The step then fails with the words of some program or system call. */
@@ -110,7 +143,13 @@ export class TransferSteps {
       case TransferStep.DUMP:
         return this.#backups.dump(step);
       case TransferStep.DOWNLOAD:
-        return this.#backups.download(await this.#staging(step), step);
+        return this.#download(step);
+      case TransferStep.DRAFT:
+        return this.#backups.draft(await Promise.all(stepsOfVolumes(step).map((own) => this.#source(own))), step);
+      case TransferStep.PUBLISH:
+        return this.#backups.publish(factsOf(await this.#source(step)), step);
+      case TransferStep.TEST_RESTORE:
+        return this.#testRestore(step);
       case TransferStep.PULL:
         return this.#pull(step);
       case TransferStep.DISCARD:
@@ -130,7 +169,7 @@ export class TransferSteps {
     const volume = await this.#source(step);
     await this.#modules.files.check(volume);
     await this.#backups.check(step);
-    return { labels: volume.labels, idMapping: idMappingOf(volume) };
+    return factsOf(volume);
   }
 
   /** The task pulls a tag again when it starts, and falls back to this image. */
@@ -148,7 +187,7 @@ export class TransferSteps {
   async #pack(step: Step): Promise<StepResult> {
     const { files } = this.#modules;
     const volume = await this.#source(step);
-    const facts = { labels: volume.labels, idMapping: idMappingOf(volume) };
+    const facts = factsOf(volume);
     if (step.order.isSnapshot) return files.pack(await this.#staging(step), facts, step);
     const pack = (signal: AbortSignal): Promise<StepResult> => files.pack(volume, facts, { ...step, signal });
     const { value, ...outcome } = await this.#modules.quiescer.run([volume], step.order.quiesce, pack, step.signal);
@@ -158,8 +197,41 @@ export class TransferSteps {
 
   async #upload(step: Step): Promise<StepResult> {
     const volume = await this.#source(step);
-    const facts = { labels: volume.labels, idMapping: idMappingOf(volume) };
+    const facts = factsOf(volume);
     return this.#backups.upload(await this.#staging(step), facts, step);
+  }
+
+  async #download(step: Step): Promise<StepResult> {
+    const { order } = step;
+    const staging = await this.#staging(step);
+    const free = await this.#modules.files.room(staging);
+    // A snapshot of release 0.4 does not say whether its holes let it fit. So the attempt only borrows the room.
+    if (!order.tree && free && (order.size?.bytes ?? 0) + copyReserveBytes > free.bytes)
+      await this.#watch(order, staging);
+    return this.#watched(step, (own) => this.#backups.download(staging, own)).finally(() =>
+      this.scratch.forget(staging.name),
+    );
+  }
+
+  /** Leaves the volume's other staging copies alone, so it needs no lock and delays no restore or move. */
+  async #testRestore(step: Step): Promise<StepResult> {
+    const { order, signal } = step;
+    const staging = await this.#create(stagingName(order), scratchLabels, signal);
+    await this.#watch(order, staging);
+    try {
+      return await this.#watched(step, (own) => this.#backups.testRestore(staging, own));
+    } catch (error) {
+      // A prune may have taken the files, which says nothing about the backup.
+      throw isKind(error, "ResourceExhausted") || (await this.#find(staging.name, signal))
+        ? error
+        : stagingRemovedError(order);
+    } finally {
+      // After a failure, the watch removes the copy.
+      await this.#discard(order, new AbortController().signal).then(
+        () => this.scratch.forget(staging.name),
+        () => undefined,
+      );
+    }
   }
 
   async #snapshot(step: Step): Promise<StepResult> {
@@ -167,8 +239,7 @@ export class TransferSteps {
     const { order, signal } = step;
     const volumes: EngineVolume[] = [];
     const snapshots: ((whileStill: WhileStill) => Promise<StepResult>)[] = [];
-    for (const name of new Set([order.volume, ...order.companions])) {
-      const own = { ...step, order: { ...order, volume: name } };
+    for (const own of stepsOfVolumes(step)) {
       const [volume, staging] = [await this.#source(own), await this.#staging(own)];
       volumes.push(volume);
       snapshots.push((whileStill) => files.snapshot(volume, staging, own, whileStill));
@@ -213,11 +284,18 @@ export class TransferSteps {
         ({ volume, moveId }) => volume === stagingBaseOf(order.volume) && !isBusy(moveId),
         signal,
       );
-      staging = await this.#create(stagingName(order), order.isSnapshot ? {} : replacingLabels(order.volume), signal);
+      staging = await this.#create(
+        stagingName(order),
+        order.isSnapshot ? scratchLabels : replacingLabels(order.volume),
+        signal,
+      );
     }
     refuseUnmovable(staging);
     await files.check(staging);
+    if (order.isSnapshot) await this.#watch(order, staging);
+    const source = order.isSnapshot ? await this.#find(order.volume, signal) : undefined;
     return {
+      canClone: source !== undefined && (await files.canClone(source, staging)),
       ...(await files.prepare(staging, step, order.isRestore ? present : undefined)),
       idMapping: idMappingOf(staging),
     };
@@ -309,6 +387,16 @@ export class TransferSteps {
     const volume = await this.#volumes.find(name, signal);
     return volume && { ...volume, containers: await withTrueStates(volume.containers, engine, signal) };
   }
+}
+
+/** The step for its own volume, and for each companion. */
+function stepsOfVolumes(step: Step): readonly Step[] {
+  const { order } = step;
+  return [...new Set([order.volume, ...order.companions])].map((volume) => ({ ...step, order: { ...order, volume } }));
+}
+
+function factsOf(volume: EngineVolume): ArchiveFacts {
+  return { labels: volume.labels, idMapping: idMappingOf(volume) };
 }
 
 /** The result of a SNAPSHOT of several volumes. */

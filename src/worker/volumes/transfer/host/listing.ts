@@ -9,7 +9,7 @@
 import { createHash } from "node:crypto";
 import { appendFile, rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import type { TreeSize } from "../../../../gen/skep/v1/transfer.js";
+import type { SavedTree, TreeSize } from "../../../../gen/skep/v1/transfer.js";
 import { inside } from "./jail.js";
 import { type Command, run } from "./programs.js";
 
@@ -112,6 +112,14 @@ export async function digestOf(name: string, place: Omit<Place, "isLive">): Prom
 export function printDigestTo(name: string): readonly string[] {
   const print = (format: string): string[] => ["-fprintf", join(inside.notes, name), `%p %y %m %U %G %Ts${format}\\0`];
   return ["(", "-type", "d", ...print(""), "-o", ...print(" %n %s %l"), ")"];
+}
+
+/** Measures a tree for its backup. The digest leaves out sockets, which restic skips, and link counts and times. */
+export async function describe(name: string, place: Place): Promise<SavedTree> {
+  const print = (format: string): string[] => ["-fprintf", join(inside.notes, name), `%p %y %m %U %G${format}\\0`];
+  const each = ["(", "-type", "s", "-o", "-type", "f", ...print(" %s"), "-o", ...print(" %l"), ")"];
+  const { bytes: diskBytes, files } = await measure(place, each);
+  return { diskBytes, files, digest: await hashOf(join(place.notes, name), place.signal) };
 }
 
 /** Turns a file of `printDigestTo` into the digest, and removes the file. */

@@ -1,6 +1,8 @@
 // Brings a staging copy up to date with a volume on the same node. cp carries the content, because it is cheaper than
 // rsync and clones files where the file system can. rsync does the rest: folders, links, removals and hard links.
 
+import { constants, copyFile, rm, stat, writeFile } from "node:fs/promises";
+import { join } from "node:path";
 import { isKind } from "../../../../base/index.js";
 import { type Folders, inside } from "./jail.js";
 import type { Changes, NameList } from "./listing.js";
@@ -15,6 +17,20 @@ export interface LocalPass {
 }
 
 const cp = ["cp", "--archive", "--reflink=auto"] as const;
+
+/** Whether cp can clone the files of `source` into `folder`. Tries it with a file of its own. */
+export async function canClone(source: string, folder: string): Promise<boolean> {
+  const [original, clone] = [join(folder, "original"), join(folder, "clone")];
+  try {
+    await writeFile(original, "x");
+    await copyFile(original, clone, constants.COPYFILE_FICLONE_FORCE);
+    return (await stat(source)).dev === (await stat(folder)).dev;
+  } catch {
+    return false;
+  } finally {
+    for (const path of [original, clone]) await rm(path, { force: true });
+  }
+}
 
 export async function copyAll(pass: LocalPass): Promise<void> {
   if (!(await succeeds([...cp, ".", inside.copy], pass))) await rsync(["--recursive", "--delete"], pass);

@@ -5,19 +5,25 @@ import { copyReserveBytes, megabytes } from "../../../../model/index.js";
 
 const pollMs = 20;
 
-/** Aborts `work` when the disk has less than the reserve, or would have less soon at the current rate. */
+/**
+ * Aborts `work` when the disk has less than the reserve, or would have less soon at the current rate. The rate counts
+ * only up to `expectedBytes`, which the work takes in all.
+ */
 export async function whileRoomIsLeft(
   measureFree: () => Promise<{ readonly bytes: number }>,
   work: (signal: AbortSignal) => Promise<void>,
   signal: AbortSignal,
+  expectedBytes = Number.POSITIVE_INFINITY,
 ): Promise<void> {
   const bounded = childController(signal);
-  let beforeBytes = 0;
+  let { bytes: beforeBytes } = await measureFree();
+  const endBytes = beforeBytes - expectedBytes;
   const look = async (): Promise<void> => {
     const { bytes: freeBytes } = await measureFree();
     const takenBytes = beforeBytes - freeBytes;
     beforeBytes = freeBytes;
-    if (takenBytes <= 0 || freeBytes - takenBytes >= copyReserveBytes) return;
+    const soonBytes = Math.min(freeBytes, Math.max(endBytes, freeBytes - takenBytes));
+    if (takenBytes <= 0 || soonBytes >= copyReserveBytes) return;
     const text = `the disk of its volumes has no room for the staging copy: only ${megabytes(freeBytes)} were left`;
     bounded.abort(new SwarmError("ResourceExhausted", text));
   };

@@ -20,12 +20,13 @@ import { dirname, join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { SwarmError } from "../../../../base/index.js";
 import type { EngineVolume } from "../../../../engine/index.js";
-import { Quiesce, SendScope, type TreeSize } from "../../../../gen/skep/v1/transfer.js";
+import { Quiesce, type SavedTree, SendScope, type TreeSize } from "../../../../gen/skep/v1/transfer.js";
 import type { ArchiveFacts, Installation, Step, StepResult, TransferKey, VolumeFiles, WhileStill } from "../files.js";
 import { stagingTreePath } from "../files.js";
 import { hostFolders } from "./folders.js";
-import { type Changes, compare, digestOf, hashOf, list, measure, printDigestTo } from "./listing.js";
-import { copyAll, copyChanges } from "./local-copy.js";
+import { inside } from "./jail.js";
+import { type Changes, compare, describe, digestOf, hashOf, list, measure, printDigestTo } from "./listing.js";
+import { canClone, copyAll, copyChanges } from "./local-copy.js";
 import { absent, made, Notes } from "./notes.js";
 import { requirePrograms, run } from "./programs.js";
 import { whileRoomIsLeft } from "./room.js";
@@ -184,7 +185,7 @@ export class HostVolumeFiles implements VolumeFiles {
   async fill(
     staging: EngineVolume,
     write: (path: string, signal: AbortSignal) => Promise<void>,
-    { signal }: Step,
+    { order, signal }: Step,
   ): Promise<void> {
     await rm(committedPath(staging), { force: true });
     await emptyFolder(treePath(staging), signal);
@@ -192,8 +193,30 @@ export class HostVolumeFiles implements VolumeFiles {
       () => freeBytesAt(staging.mountpoint),
       (bounded) => write(treePath(staging), bounded),
       signal,
+      order.tree?.diskBytes ?? order.size?.bytes,
     );
     await whileFlushing(staging, writing, signal);
+  }
+
+  room({ mountpoint }: EngineVolume): Promise<TreeSize | undefined> {
+    return freeBytesAt(mountpoint).catch(() => undefined);
+  }
+
+  canClone(volume: EngineVolume, staging: EngineVolume): Promise<boolean> {
+    return canClone(volume.mountpoint, dirname(staging.mountpoint));
+  }
+
+  describe(volume: string, { order, signal }: Step): Promise<SavedTree> {
+    return this.#notes.use(order, (notes) => describe("description", { volume, notes, signal, isLive: true }));
+  }
+
+  /** Sets the time of the last access, as a read does. With code 123, a task has meanwhile replaced some path. */
+  touchChanged({ mountpoint: copy }: EngineVolume, { order, signal }: Step): Promise<void> {
+    const names = ["--null", "--no-run-if-empty", `--arg-file=${inside.notes}/${listingName(order.pass)}.files`];
+    const touch = ["touch", "-a", "--no-create", "--no-dereference"];
+    return this.#notes.use(order, (notes) =>
+      run(["xargs", ...names, ...touch], { folders: { copy, notes }, signal, tolerated: 123 }),
+    );
   }
 
   isEmpty({ mountpoint }: EngineVolume): Promise<boolean> {
@@ -309,8 +332,11 @@ function listingName(pass: string): string {
 
 async function empty(staging: EngineVolume, signal: AbortSignal): Promise<void> {
   await rm(committedPath(staging), { force: true });
-  await emptyFolder(treePath(staging), signal);
-  await rmdir(treePath(staging)).catch(absent);
+  // An interrupted restore leaves its files in the second folder.
+  for (const path of [treePath(staging), `${treePath(staging)}.download`]) {
+    await emptyFolder(path, signal);
+    await rmdir(path).catch(absent);
+  }
 }
 
 async function emptyFolder(copy: string, signal: AbortSignal): Promise<void> {

@@ -1,0 +1,17 @@
+// Shows restic a folder that containers write to. They control its links, and may change them while restic reads.
+
+/** The top folder of each snapshot of a volume. */
+export const treeName = "tree";
+
+/** /sys exists also on a full disk, and has no volume below it. Linux 5.10 and newer follow no link in the mount. */
+const mount = `mount -n -t tmpfs -o size=4k skep /sys
+cd /sys
+mkdir ${treeName}
+mount -n --rbind -o ro,nosymfollow,nodev,nosuid,noexec "$1" /sys/${treeName}
+shift
+exec "$@"`;
+
+/** The start of a command line whose program finds the folder, read-only, as `treeName` in its working folder. */
+export function withLiveFolder(path: string): readonly string[] {
+  return ["unshare", "--mount", "--propagation", "slave", "sh", "-ec", mount, "sh", path];
+}

@@ -1,0 +1,133 @@
+// Saves volumes without a staging copy. restic reads the live files, and then their changes, until one pass shows a
+// single moment: either nothing changed during the pass, or the writers were paused for it.
+//
+// restic skips a file whose ctime it knows from the pass before. That alone would lose this write:
+// 1. A task writes to a clean page of a mapped file, which sets the ctime.
+// 2. restic notes the ctime, and reads the file.
+// 3. The task writes to that page again, which sets nothing.
+// So each file that changed during a pass gets a new ctime afterwards.
+
+import { type Clock, isKind, orAborted, SwarmError } from "../../base/index.js";
+import type { EngineVolume } from "../../engine/index.js";
+import { type Draft, Quiesce, type Repository } from "../../gen/skep/v1/transfer.js";
+import { pauseMsMax, type Restic, type SavedDraft } from "../../model/index.js";
+import type { Step, StepResult, VolumeFiles } from "../volumes/transfer/files.js";
+import type { Quiescer } from "../volumes/transfer/quiescer.js";
+
+/** @limit Backups: passes over the live files of a volume that has no room for a copy */
+const passesMax = 5;
+/** A container that starts or ends spoils a pause, and so does a slow target. */
+const pausesMax = 2;
+
+export interface InPlaceModules {
+  readonly clock: Clock;
+  readonly files: VolumeFiles;
+  readonly quiescer: Quiescer;
+  readonly restic: Restic;
+}
+
+export interface LiveVolume {
+  readonly volume: EngineVolume;
+  readonly repository: Repository;
+}
+
+type Drafts = (Draft & { readonly saved: SavedDraft })[];
+
+export class InPlaceBackup {
+  readonly #volumes: readonly LiveVolume[];
+  readonly #step: Step;
+  readonly #modules: InPlaceModules;
+  readonly #startMs: number;
+  /** Of the last live pass. */
+  #parents: Drafts = [];
+
+  constructor(volumes: readonly LiveVolume[], step: Step, modules: InPlaceModules) {
+    this.#volumes = volumes;
+    this.#step = step;
+    this.#modules = modules;
+    this.#startMs = modules.clock.monotonic();
+  }
+
+  run(): Promise<StepResult> {
+    const { restic } = this.#modules;
+    const cached = ([first, ...rest]: readonly LiveVolume[]): Promise<StepResult> =>
+      first ? restic.withCache(first.repository, () => cached(rest)) : this.#passes();
+    return cached(this.#volumes);
+  }
+
+  async #passes(): Promise<StepResult> {
+    let failure: unknown = new SwarmError(
+      "DeadlineExceeded",
+      `the changes need a pause of more than ${pauseMsMax / 1000} s`,
+    );
+    for (let pass = 1, pauses = 0; pass <= passesMax && pauses < pausesMax; pass++) {
+      const { isStill, readMs } = await this.#livePass();
+      if (isStill) return { drafts: this.#parents };
+      // The first pass reads everything, so only a later pass tells the length of the pause.
+      if (readMs >= (pass === 1 ? pauseMsMax / 4 : pauseMsMax)) continue;
+      try {
+        pauses += 1;
+        return await this.#pausedPass();
+      } catch (error) {
+        if (this.#step.signal.aborted || !(isKind(error, "DeadlineExceeded") || isKind(error, "Aborted"))) throw error;
+        failure = error;
+      }
+    }
+    throw failure;
+  }
+
+  async #livePass(): Promise<{ readonly isStill: boolean; readonly readMs: number }> {
+    const { files, clock } = this.#modules;
+    const { signal } = this.#step;
+    for (const { volume } of this.#volumes) await files.scan(volume, this.#stepOf(volume, signal, "before"));
+    const startMs = clock.monotonic();
+    this.#parents = await this.#read(true, signal);
+    const readMs = clock.monotonic() - startMs;
+    let isStill = this.#parents.every(({ saved }) => saved.isComplete);
+    for (const { volume } of this.#volumes) {
+      const step = this.#stepOf(volume, signal, "after", "before");
+      if ((await files.scan(volume, step)).runs?.length === 0) continue;
+      isStill = false;
+      await files.touchChanged(volume, step);
+    }
+    return { isStill, readMs };
+  }
+
+  /** The tasks go on at once when the pause is cut short, while restic may take seconds to end. */
+  async #pausedPass(): Promise<StepResult> {
+    const volumes = this.#volumes.map(({ volume }) => volume);
+    let reading: Promise<Drafts> | undefined;
+    const read = (signal: AbortSignal): Promise<Drafts> => {
+      reading = this.#read(false, signal);
+      return orAborted(reading, signal);
+    };
+    try {
+      const { value, ...outcome } = await this.#modules.quiescer.run(volumes, Quiesce.PAUSE, read, this.#step.signal);
+      return { drafts: value, ...outcome };
+    } finally {
+      await reading?.catch(() => undefined);
+    }
+  }
+
+  /** Makes a draft of each volume. All calls have ended when this settles. */
+  async #read(isLive: boolean, signal: AbortSignal): Promise<Drafts> {
+    const { files, restic, clock } = this.#modules;
+    const { timeMs: orderedMs = 0, hostname = "" } = this.#step.order.snapshot ?? {};
+    const timeMs = orderedMs + Math.floor(clock.monotonic() - this.#startMs);
+    const reads = this.#volumes.map(async ({ volume, repository }, at) => {
+      const step = this.#stepOf(volume, signal);
+      const pass = { timeMs, hostname, isLive, parentId: this.#parents[at]?.saved.id };
+      const tree = await files.describe(volume.mountpoint, step);
+      const saved = await restic.saveDraft(repository, volume.mountpoint, pass, step);
+      if (!isLive && (await files.describe(volume.mountpoint, step)).digest !== tree.digest)
+        throw new SwarmError("Aborted", `${volume.name} changed during the pause: a process may still write to it`);
+      return { saved, tree, timeMs };
+    });
+    await Promise.allSettled(reads);
+    return Promise.all(reads);
+  }
+
+  #stepOf({ name }: EngineVolume, signal: AbortSignal, pass = "", base = ""): Step {
+    return { ...this.#step, order: { ...this.#step.order, volume: name, pass, base }, signal };
+  }
+}

@@ -1,0 +1,98 @@
+// For random trees on a disk that is up to 90 % full: a backup fails with a problem, or its restore on that disk equals
+// the source. SKEP_TREE_SEEDS=7..40 draws other trees.
+
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { SeededRandom } from "../../../src/sim/index.js";
+import { needs } from "../../support/programs.js";
+import { printTree, treePrograms } from "../../support/volume-tree.js";
+import { BackupSwarm, mountVolumeDisk } from "../support/backup-swarm.js";
+import { busybox } from "../support/index.js";
+import { onRealHosts } from "../support/on-real-hosts.js";
+
+const [first = 1, last = first] = (process.env["SKEP_TREE_SEEDS"] ?? "1..6").split("..").map(Number);
+const seeds = Array.from({ length: last - first + 1 }, (_, at) => first + at);
+const names = [
+  "plain",
+  "with space",
+  "line\\nbreak",
+  "caf\\xc3\\xa9",
+  "latin\\xe9",
+  "--flag",
+  "star*[a]",
+  "back\\\\slash",
+];
+/** Where the holes are may differ, as long as the files fit. */
+const print = `(${printTree.replace(/.*has holes.*/, "")}) | cat -v`;
+
+/** A script that makes a tree, and fills the disk from inside or outside that tree. */
+function treeScript(seed: number): string {
+  const random = new SeededRandom(seed);
+  const below = (end: number): number => Math.floor(random.next() * end);
+  const [folders, files] = [["."], ["first"]];
+  const file = (path: string, command: string): string => {
+    files.push(path);
+    return `${command}; chmod ${below(0o10000).toString(8)} ${path}; setfattr -n user.n -v ${below(99)} ${path}`;
+  };
+  const noise = (): string =>
+    `perl -e 'srand ${below(1e9)}; print pack "L", rand 2**32 for 1..${below(2 ** below(19))}'`;
+  const dotted = (): string =>
+    `perl -e 'for (1..${below(100)}) { seek STDOUT, ${below(2 ** (13 + below(8)))}, 1; print }'`;
+  const makers: readonly ((path: string) => string)[] = [
+    (path) => `mkdir ${folders[folders.push(path) - 1]}`,
+    (path) => file(path, `${noise()} > ${path}`),
+    (path) => file(path, `${dotted()} > ${path}`),
+    (path) => file(path, `${noise()} > ${path}; truncate -s +${below(2 ** below(29))} ${path}`),
+    (path) => `ln ${random.pick(files)} ${path}`,
+    (path) => `ln -s ${random.pick([...files, "/nowhere", ".."])} ${path}`,
+    (path) => `mkfifo ${path}`,
+    (path) => `mkdir ${path}; for n in $(seq ${below(200)}); do echo $n > ${path}/$n; done`,
+  ];
+  const entries = Array.from({ length: 5 + below(30) }, (_, at) => {
+    const path = `${random.pick(folders)}/$'${random.pick(names)}${at}'`;
+    return `${random.pick(makers)?.(path)}; chown -h ${below(70_000)}:${below(999)} ${path}; touch -h -d @${below(2 ** 31)}.5 ${path}`;
+  });
+  const percent = seed % 2 === 0 ? 90 : 15 + below(75);
+  return [
+    "echo first > first",
+    ...entries,
+    `read used free < <(df -B1 --output=used,avail . | tail -1); missing=$(( (used + free) * ${percent} / 100 - used ))`,
+    seed % 3 === 0 ? "fallocate -l $missing ../../ballast" : "yes | head -c $missing > bulk",
+  ].join("\n");
+}
+
+const programs = ["restic", "weed", "curl", "perl", "mkfs.ext4", ...treePrograms];
+
+onRealHosts(...needs(programs, "a random tree", { timeout: 900_000 }), () => {
+  let swarm: BackupSwarm;
+  const failures: string[] = [];
+
+  beforeAll(async () => {
+    swarm = await BackupSwarm.start([busybox], (hosts) => mountVolumeDisk(hosts.host(2), 450));
+    await swarm.init(await swarm.server.startS3());
+  }, 600_000);
+
+  afterAll(() => swarm?.hosts.end());
+
+  test.for(seeds)("of seed %i comes back on its disk, or its backup is a problem", async (seed, { onTestFinished }) => {
+    const name = `tree${seed}`;
+    await swarm.serve(name, busybox.name, "sleep", "99999");
+    onTestFinished(async () => {
+      await swarm.worker.exec(["rm", "-rf", swarm.pathOf(name), `${swarm.worker.folder}/docker/volumes/ballast`]);
+    });
+    await swarm.inVolume(name, treeScript(seed));
+    const source = await swarm.inVolume(name, print);
+    const saved = await swarm.skep(`backup run -q ${name}`).catch((error) => void failures.push(String(error)));
+    if (saved === undefined) {
+      const { json } = await swarm.manager.daemon.http.ok("GET", "/skep/v1/problems");
+      return expect(JSON.stringify(json)).toContain(`The backup of volume ${name} failed`);
+    }
+    await swarm.lose(name);
+    await swarm.skep(`backup restore -q ${name} --node h2`);
+    expect(await swarm.inVolume(name, print)).toBe(source);
+  });
+
+  test("is saved in most cases", () => {
+    console.log(`${failures.length} of ${seeds.length} backups failed`, ...failures);
+    expect(failures.length).toBeLessThan(seeds.length / 3);
+  });
+});
