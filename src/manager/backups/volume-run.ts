@@ -42,6 +42,7 @@ export class VolumeRun {
   readonly #report: Report;
   readonly #home: string;
   readonly #moveId: string;
+  #mayHaveRemains = false;
 
   constructor(work: Work, report: Report, context: RunContext) {
     this.#work = work;
@@ -66,10 +67,12 @@ export class VolumeRun {
   }
 
   /** Removes the staging copies. */
-  async cleanUp(leadership: AbortSignal): Promise<void> {
+  async cleanUp(signal: AbortSignal): Promise<void> {
+    if (!this.#mayHaveRemains) return;
     const [moveId, from, to] = [this.#moveId, this.#home, this.#home];
     for (const { id: volume } of this.#work.plans)
-      await this.#context.copier.discard({ volume, moveId, from, to }, leadership);
+      await this.#context.copier.discard({ volume, moveId, from, to }, signal);
+    this.#mayHaveRemains = signal.aborted;
   }
 
   async #saveFiles(claimed: Promise<void>): Promise<void> {
@@ -86,6 +89,8 @@ export class VolumeRun {
       if (!this.#needsInPlace(error)) throw error;
       return this.#saveInPlace(members, claimed, messageOf(error));
     });
+    // A script may restore as soon as it hears the outcome, and the cleanup keeps the volume locked.
+    await this.cleanUp(this.#context.signal);
     for (const [{ plan }, outcome] of outcomes) await this.#report(plan, outcome);
   }
 
@@ -277,6 +282,7 @@ export class VolumeRun {
 
   #step(volume: string, order: StepOrder): Promise<TransferResult> {
     const { jobs, signal } = this.#context;
+    this.#mayHaveRemains = true;
     return jobs.run(this.#home, { volume, moveId: this.#moveId, ...order }, signal);
   }
 }

@@ -56,6 +56,7 @@ function treeScript(seed: number): string {
     "echo first > first",
     ...entries,
     `read used free < <(df -B1 --output=used,avail . | tail -1); missing=$(( (used + free) * ${percent} / 100 - used ))`,
+    "[ $missing -lt 500000000 ]",
     seed % 3 === 0 ? "fallocate -l $missing ../../ballast" : "yes | head -c $missing > bulk",
   ].join("\n");
 }

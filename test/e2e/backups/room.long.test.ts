@@ -21,6 +21,12 @@ const untilUploading = (volume: string) =>
     new RegExp(`^${volume} .*uploading`, "m").test((await swarm.skep("backup ls")).stdout),
   );
 
+async function leaveFree(megabytes: number): Promise<void> {
+  const free = await freeMegabytes();
+  expect(free).toBeLessThan(1_100);
+  await swarm.inVolume("pg", `fallocate -l ${free - megabytes}MB ../ballast`);
+}
+
 async function startDatabase(): Promise<void> {
   await swarm.serve("pg", "--publish", "mode=host,published=5432,target=5432", postgres.name);
   await swarm.until("PostgreSQL answers", () => writer.query("create table if not exists counted (n int primary key)"));
@@ -73,7 +79,7 @@ onRealHosts(...needs(programs, "on a small disk", { timeout: 900_000 }), () => {
   test("a backup of 400 MB leaves the 444 MB that are free to the database", async () => {
     await swarm.serve("uploads", ...idle);
     await swarm.inVolume("uploads", fill("photos", 400));
-    await swarm.inVolume("pg", `fallocate -l ${(await freeMegabytes()) - 444}MB ../ballast`);
+    await leaveFree(444);
     expect(await swarm.failure("volume backup uploads -o /run/uploads.tar")).toContain("--mode stop");
     await holdUploads("uploads");
     const running = swarm.skep("backup run -q uploads");
@@ -93,7 +99,7 @@ onRealHosts(...needs(programs, "on a small disk", { timeout: 900_000 }), () => {
     const running = swarm.skep("backup run -q small");
     await untilUploading("small");
     expect(await swarm.stagingCopies()).toHaveLength(1);
-    await swarm.inVolume("pg", `fallocate -l ${(await freeMegabytes()) - 20}MB ../ballast`);
+    await leaveFree(20);
     await swarm.until("the copy is gone", async () => (await freeMegabytes()) > 80);
     await growDatabase(40);
     await swarm.server.relay();
@@ -108,7 +114,7 @@ onRealHosts(...needs(programs, "on a small disk", { timeout: 900_000 }), () => {
   test("a sparse file that is longer than the disk comes back, with its short holes too", async () => {
     await swarm.serve("image", ...idle);
     const dots = "open F, '+<', 'disk'; for (0..4000) { seek F, $_ * 262144, 0; print F $_ }";
-    await swarm.inVolume("image", `truncate -s 1100M disk; ln disk link; perl <<'END'\n${dots}\nEND`);
+    await swarm.inVolume("image", `truncate -s 1100M disk; perl <<'END'\n${dots}\nEND`);
     const print = "cksum disk; stat -c '%h %Y' disk; du -m disk";
     const before = await swarm.inVolume("image", print);
     await swarm.skep("backup run -q image");

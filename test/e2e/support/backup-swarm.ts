@@ -126,8 +126,12 @@ export class BackupSwarm {
 /** Gives the volumes of a host an empty disk of their own. Only that host sees their files then. */
 export async function mountVolumeDisk(host: Host, megabytes: number, type: "ext4" | "xfs" = "ext4"): Promise<void> {
   const format = type === "ext4" ? "mkfs.ext4 -q -m 0 -b 4096" : "mkfs.xfs -q";
-  const script = `cd "$0"; truncate -s ${megabytes}M ${type}; ${format} ${type}; mount -o loop ${type} docker/volumes`;
+  const sh = (script: string) => host.exec(["sh", "-ec", `cd "$0"; ${script}`, host.folder], { timeoutMs: withinMs });
   await host.engine.stop();
-  await host.exec(["sh", "-ec", script, host.folder], { timeoutMs: withinMs });
+  // Otherwise the engine mounts its folder on itself, which hides the new disk.
+  await sh("mount --bind docker docker; mount --make-shared docker");
+  await sh(`truncate -s ${megabytes}M ${type}; ${format} ${type}; mount -o loop ${type} docker/volumes`);
   await host.startEngine();
+  // Tests fill this disk, so it must not be the machine's own.
+  await sh(`[ $(df -m --output=size docker/volumes/. | tail -1) -le ${megabytes} ]`);
 }
