@@ -6,6 +6,7 @@
 
 export { Ages, sortableMs } from "./ages.js";
 export * from "./async.js";
+export * from "./background-jobs.js";
 export * from "./backoff.js";
 export * from "./bytes.js";
 export * from "./certificate.js";

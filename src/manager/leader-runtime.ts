@@ -3,10 +3,10 @@
 import { type AskCredentialHelper, type Random, Scope } from "../base/index.js";
 import type { AccessPki, Restic } from "../model/index.js";
 import { Scheduler } from "../scheduler/index.js";
-import { type LoopModules, type Writer } from "../store/index.js";
+import type { LoopModules, Writer } from "../store/index.js";
 import { Allocator } from "./allocator/index.js";
 import { Autoscaler, type HttpGet } from "./autoscaler/index.js";
-import { BackupLoop, restoreLostImages, type SaveState } from "./backups/index.js";
+import { BackupLoop, ImageRestorer, type SaveState } from "./backups/index.js";
 import { Recovery } from "./backups/recovery/index.js";
 import { Ca, type Pki, RootRotator } from "./ca/index.js";
 import { type Acme, CertificateIssuer } from "./certificates/index.js";
@@ -159,7 +159,7 @@ export class LeaderRuntime {
       answers: new AnswerWatcher({ ...modulesOf("traffic"), requests: proxies.requests }),
       metrics: new ServiceMetrics(modules),
       siteMetrics: { run: (signal) => offerSiteMetrics({ ...modules, proxies }, signal) },
-      imageRestorer: { run: (signal) => restoreLostImages(backupModules, signal) },
+      imageRestorer: new ImageRestorer(backupModules),
       ...imageLoops(modulesOf("images")),
     };
   }

@@ -1,14 +1,13 @@
 // The scheduler's loop. A round places the tasks that may find a node and writes that; the others learn why they wait.
 // All work is done in slices, so that a large cluster or service does not hold the process.
 
-import { type Counter, Wake, type WallTime, wallTime } from "../base/index.js";
+import { type Counter, type WallTime, wallTime } from "../base/index.js";
 import type { NodeVolumes } from "../model/index.js";
 import {
-  type ControlLoop,
   dataUserOf,
+  LeaderLoop,
   type LoopModules,
   type RowChange,
-  runControlLoop,
   type Transaction,
   type View,
 } from "../store/index.js";
@@ -36,10 +35,8 @@ export interface SchedulerModules extends LoopModules {
   readonly nextTurn?: (fn: () => void) => void;
 }
 
-export class Scheduler implements ControlLoop {
+export class Scheduler extends LeaderLoop<SchedulerModules> {
   readonly tables = ["task", "node", "revision", "volume", "service", "cluster"] as const;
-  readonly wakeup = new Wake();
-  readonly #modules: SchedulerModules;
   readonly #cluster: ClusterState;
   readonly #reasons: Reasons;
   readonly #locator: Locator;
@@ -53,7 +50,7 @@ export class Scheduler implements ControlLoop {
   #sliceBegan = 0;
 
   constructor(modules: SchedulerModules) {
-    this.#modules = modules;
+    super(modules);
     this.#cluster = new ClusterState(modules.store, (taskId) => this.#locator.started(taskId));
     const onUpdate = (id: string): void => {
       this.#cluster.localDataQueue.wake(id);
@@ -70,10 +67,9 @@ export class Scheduler implements ControlLoop {
     );
   }
 
-  /** Runs while leading: rejects with the signal's reason, or with NotLeader. */
-  async run(signal: AbortSignal): Promise<void> {
+  override async run(signal: AbortSignal): Promise<void> {
     try {
-      await runControlLoop(this.#modules.store, this.#modules.clock, this, signal);
+      await super.run(signal);
     } finally {
       this.#reasons.stop();
       this.#locator.stop();
@@ -85,12 +81,12 @@ export class Scheduler implements ControlLoop {
    * Only notes that all rows must be read. The loop does that in its next turns, since nothing may be decided on half
    * of them.
    */
-  rebuild(): Iterable<never> {
+  override rebuild(): Iterable<never> {
     this.#mustRebuild = true;
     return [];
   }
 
-  onChanges(changes: readonly RowChange[]): void {
+  override onChanges(changes: readonly RowChange[]): void {
     this.#cluster.note(changes);
     for (const change of changes) {
       this.#locator.note(change);
@@ -103,7 +99,7 @@ export class Scheduler implements ControlLoop {
 
   async work(signal: AbortSignal): Promise<void> {
     while (this.#mustRebuild) await this.#rebuild(signal);
-    this.#sliceBegan = this.#modules.clock.monotonic();
+    this.#sliceBegan = this.modules.clock.monotonic();
     for (;;) {
       this.#cluster.reservations.sync();
       this.#wakeBlocked();
@@ -126,11 +122,11 @@ export class Scheduler implements ControlLoop {
     this.#mustRebuild = false;
     this.#locator.scan();
     this.#verifier.rebuild();
-    await this.#modules.store.turns.run(this.#rebuilding(), signal);
+    await this.modules.store.turns.run(this.#rebuilding(), signal);
   }
 
   *#rebuilding(): Iterable<void> {
-    for (const _ of this.#cluster.rebuild(this.#modules.clock.now())) {
+    for (const _ of this.#cluster.rebuild(this.modules.clock.now())) {
       yield;
       // The rebuild begins again.
       if (this.#mustRebuild) return;
@@ -160,19 +156,19 @@ export class Scheduler implements ControlLoop {
   #decide(): Round {
     const { pending, preassigned } = this.#cluster;
     this.#cluster.reservations.sync();
-    const round = new Round(this.#modules.store, this.#cluster, this.#reasons);
+    const round = new Round(this.modules.store, this.#cluster, this.#reasons);
     this.#decideLocalDataTasks(round);
     if (preassigned.hasQueued) round.confirmPreassigned();
     while (!round.isFull && !this.#isSliceOver) {
       const group = pending.nextQueued();
       if (group === undefined) break;
-      round.decide(group, this.#modules.clock.now());
+      round.decide(group, this.modules.clock.now());
     }
     return round;
   }
 
   #decideLocalDataTasks(round: Round): void {
-    const { store, clock } = this.#modules;
+    const { store, clock } = this.modules;
     const { localDataQueue } = this.#cluster;
     while (localDataQueue.hasQueued && !round.isFull && !this.#isSliceOver) {
       const task = store.table("task").get(localDataQueue.nextQueued());
@@ -198,7 +194,7 @@ export class Scheduler implements ControlLoop {
   }
 
   async #write({ assignments: decided, reported, refused }: Round): Promise<void> {
-    const assignments = writersFirst(this.#modules.store, decided);
+    const assignments = writersFirst(this.modules.store, decided);
     const now = this.#now();
     const warnings: DataWarning[] = [];
     for (const { inputs, info } of assignments) inputs?.findings.forEach((_, id) => this.#locator.expect(id, info.id));
@@ -217,7 +213,7 @@ export class Scheduler implements ControlLoop {
 
   async #assign(assignments: readonly Assignment[], now: WallTime, warnings: DataWarning[]): Promise<void> {
     if (assignments.length === 0) return;
-    await this.#modules.writer.update((tx) => {
+    await this.modules.writer.update((tx) => {
       const recheck = new Recheck(tx);
       for (const assignment of assignments) assign(tx, assignment, now, { warnings, recheck });
     });
@@ -227,7 +223,7 @@ export class Scheduler implements ControlLoop {
     this.#dataWarnings.add();
     // @log A task left its home under `prefer`, or a node that may have a copy did not answer. `reason` says which.
     // Compare the copies with `skep volume inspect`.
-    this.#modules.log.warn("a task may lack its data", { volume, reason: message });
+    this.modules.log.warn("a task may lack its data", { volume, reason: message });
   }
 
   async #writeReason(reported: ReasonUpdate, now: WallTime): Promise<void> {
@@ -244,7 +240,7 @@ export class Scheduler implements ControlLoop {
   /** One transaction for all `items`. */
   async #update<T>(items: readonly T[], write: (tx: Transaction, item: T) => void): Promise<void> {
     if (items.length === 0) return;
-    await this.#modules.writer.update((tx) => {
+    await this.modules.writer.update((tx) => {
       for (const item of items) write(tx, item);
     });
   }
@@ -266,19 +262,19 @@ export class Scheduler implements ControlLoop {
   }
 
   get #isSliceOver(): boolean {
-    return this.#modules.clock.monotonic() - this.#sliceBegan > sliceMs;
+    return this.modules.clock.monotonic() - this.#sliceBegan > sliceMs;
   }
 
   /** Gives other work its turn once the slice is over. */
   async #yieldIfDue(): Promise<void> {
     if (!this.#isSliceOver) return;
-    const { clock, nextTurn = (fn) => void clock.after(0, fn) } = this.#modules;
+    const { clock, nextTurn = (fn) => void clock.after(0, fn) } = this.modules;
     await new Promise<void>((resolve) => nextTurn(resolve));
     this.#sliceBegan = clock.monotonic();
   }
 
   #now(): WallTime {
-    return wallTime(this.#modules.clock.now());
+    return wallTime(this.modules.clock.now());
   }
 }
 

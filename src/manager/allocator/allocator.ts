@@ -2,7 +2,7 @@
 // gives networks their subnets, and services and nodes their addresses. It takes back the addresses of owners that are
 // gone.
 
-import { type Timer, Wake, wallTime } from "../../base/index.js";
+import { wallTime } from "../../base/index.js";
 import {
   type Address,
   type Attachment,
@@ -14,15 +14,13 @@ import {
 } from "../../gen/skep/v1/objects.js";
 import { deepEqual, isOnNode, isTerminal, stateOf, usesMesh } from "../../model/index.js";
 import {
-  type ControlLoop,
   ingressOf,
   isMeshUsed,
+  LeaderLoop,
   type RowChange,
-  runControlLoop,
   specOf,
   type Transaction,
   type View,
-  type WriterModules,
 } from "../../store/index.js";
 import { hiddenNumbersOf, hiddenPortRestMs } from "./hidden-ports.js";
 import { Ipam } from "./ipam.js";
@@ -48,15 +46,13 @@ interface BatchResult {
   readonly left: readonly Item[];
 }
 
-export class Allocator implements ControlLoop {
+export class Allocator extends LeaderLoop {
   readonly tables = ["task", "network", "service", "node", "address", "attachment"] as const;
-  readonly wakeup = new Wake();
-  readonly #modules: WriterModules;
   readonly #queue = new WorkQueue();
   readonly #waiting = new WaitList();
   /** Networks whose waiting rows may try again, once all changes at hand are noted. */
   readonly #woken = new Set<string>();
-  readonly #pools: AddressPools;
+  readonly #pools = new AddressPools(this.modules.store);
   readonly #slotAddresses = new SlotAddresses();
   /** Networks without a subnet, and the reason. */
   readonly #subnetErrors = new Map<string, string>();
@@ -72,24 +68,9 @@ export class Allocator implements ControlLoop {
   readonly #quarantine = new Map<string, number>();
   /** Freed hidden ports, with the monotonic time at which they may be given again. */
   readonly #resting = new Map<number, number>();
-  #timer: Timer | undefined;
 
-  constructor(modules: WriterModules) {
-    this.#modules = modules;
-    this.#pools = new AddressPools(modules.store);
-  }
-
-  /** Runs while leading: rejects with the signal's reason, or with NotLeader. */
-  async run(signal: AbortSignal): Promise<void> {
-    try {
-      await runControlLoop(this.#modules.store, this.#modules.clock, this, signal);
-    } finally {
-      this.#timer?.cancel();
-    }
-  }
-
-  *rebuild(): Iterable<void> {
-    const { store } = this.#modules;
+  override *rebuild(): Iterable<void> {
+    const { store } = this.modules;
     this.#waiting.clear();
     this.#pools.clear();
     this.#slotAddresses.clear();
@@ -119,7 +100,7 @@ export class Allocator implements ControlLoop {
     }
   }
 
-  onChanges(changes: readonly RowChange[]): void {
+  override onChanges(changes: readonly RowChange[]): void {
     for (const change of changes) {
       if (change.table === "task") this.#noteTask(change.id, change.row, change.previous);
       else if (change.table === "network") this.#noteNetwork(change.id, change.row, change.previous);
@@ -134,7 +115,7 @@ export class Allocator implements ControlLoop {
   }
 
   async work(signal: AbortSignal): Promise<void> {
-    const { writer, clock, store } = this.#modules;
+    const { writer, clock, store } = this.modules;
     this.#enqueueExpired();
     while (!this.#queue.isEmpty) {
       const items = this.#queue.take(rowsMax);
@@ -155,7 +136,7 @@ export class Allocator implements ControlLoop {
       now,
       subnetErrors: this.#subnetErrors,
       portErrors: this.#portErrors,
-      isResting: (port: number) => (this.#resting.get(port) ?? 0) > this.#modules.clock.monotonic(),
+      isResting: (port: number) => (this.#resting.get(port) ?? 0) > this.modules.clock.monotonic(),
       lastNodeByOwner: this.#lastNodeByOwner,
     };
     for (const [at, item] of items.entries()) {
@@ -175,7 +156,7 @@ export class Allocator implements ControlLoop {
       if (kind === "task") this.#waiting.delete(id, awaited.get(id));
       if (kind === "endedTask" || kind === "attachment") this.#lastNodeByOwner.delete(id);
       // An address that is kept for a slot is checked again, because the slot may stop waiting.
-      if (kind === "expired" && this.#modules.store.table("address").get(id)?.endedAt) this.#quarantineAddress(id);
+      if (kind === "expired" && this.modules.store.table("address").get(id)?.endedAt) this.#quarantineAddress(id);
     }
     // The store reports these rows only later. Until then the next transaction must not search the same places again.
     for (const row of given) this.#pools.markTaken(row);
@@ -220,7 +201,7 @@ export class Allocator implements ControlLoop {
   #noteNetwork(id: string, row: Network | undefined, previous: Network | undefined): void {
     // Stopped plain containers lose their addresses with the network.
     if (row?.removedAt)
-      for (const each of this.#modules.store.table("address").by("network", id)) this.#enqueueOwner(each);
+      for (const each of this.modules.store.table("address").by("network", id)) this.#enqueueOwner(each);
     if (row === undefined) this.#pools.forget(id);
     if (row?.allocation && !previous?.allocation) this.#wake(id);
     if (previous === undefined) this.#wake("");
@@ -231,18 +212,18 @@ export class Allocator implements ControlLoop {
   #noteService(id: string, row: Service | undefined, previous: Service | undefined): void {
     for (const port of hiddenNumbersOf(previous)) {
       if (!hiddenNumbersOf(row).includes(port))
-        this.#resting.set(port, this.#modules.clock.monotonic() + hiddenPortRestMs);
+        this.#resting.set(port, this.modules.clock.monotonic() + hiddenPortRestMs);
     }
     const isSameSpec = row !== undefined && row.revision === previous?.revision;
     if (!isSameSpec || !deepEqual(row.endpoint, previous?.endpoint)) this.#wake(freePort);
     if (isSameSpec) return;
-    const service = this.#modules.store.table("service").get(id);
+    const service = this.modules.store.table("service").get(id);
     if ((service && this.#joinsNetworks(service)) || this.#hasAddress(id)) this.#queue.add("service", id);
   }
 
   /** All nodes join the ingress network with the swarm's first ingress port, and leave it with the last. */
   #noteMesh(): void {
-    const { store } = this.#modules;
+    const { store } = this.modules;
     const meshId = meshIdOf(store);
     if (meshId === this.#meshId && !this.#meshChangedDuringBatch) return;
     this.#meshChangedDuringBatch = false;
@@ -261,7 +242,7 @@ export class Allocator implements ControlLoop {
 
   #noteRemovedNode(id: string): void {
     if (this.#hasAddress(id)) this.#queue.add("node", id);
-    for (const each of this.#modules.store.table("attachment").by("node", id)) this.#queue.add("attachment", each.id);
+    for (const each of this.modules.store.table("attachment").by("node", id)) this.#queue.add("attachment", each.id);
   }
 
   #noteAddress(row: Address | undefined, previous: Address | undefined): void {
@@ -276,20 +257,19 @@ export class Allocator implements ControlLoop {
     // A node that has its address no longer needs a reserved address, so a waiting task may get that address.
     if (row === undefined || (previous === undefined && row.owner?.$case === "nodeId")) this.#wake(networkId);
     const isFreed = row === undefined || row.endedAt !== undefined;
-    if (isFreed && this.#modules.store.table("network").get(networkId)?.removedAt)
-      this.#queue.add("network", networkId);
+    if (isFreed && this.modules.store.table("network").get(networkId)?.removedAt) this.#queue.add("network", networkId);
   }
 
   #quarantineAddress(addressId: string): void {
     if (this.#quarantine.has(addressId)) return;
-    this.#quarantine.set(addressId, this.#modules.clock.monotonic() + addressQuarantineMs);
-    this.#setTimer();
+    this.#quarantine.set(addressId, this.modules.clock.monotonic() + addressQuarantineMs);
+    this.wakeWithin(addressQuarantineMs);
   }
 
   /** Checks the owner: after lost events the allocator may have missed its end. */
   #enqueueOwner({ owner }: Address): void {
     if (owner === undefined) return;
-    const { store } = this.#modules;
+    const { store } = this.modules;
     if (owner.$case === "nodeId") return this.#queue.add("node", owner.value);
     if (owner.$case === "attachmentId") return this.#queue.add("attachment", owner.value);
     if (owner.$case === "serviceId") return this.#queue.add("service", owner.value);
@@ -308,7 +288,7 @@ export class Allocator implements ControlLoop {
 
   #enqueueWoken(): void {
     for (const networkId of this.#woken) {
-      const network = this.#modules.store.table("network").get(networkId);
+      const network = this.modules.store.table("network").get(networkId);
       const count = network?.allocation && this.#pools.of(network).free;
       for (const { kind, id } of this.#waiting.wake(networkId, count)) this.#queue.add(kind, id);
     }
@@ -317,39 +297,28 @@ export class Allocator implements ControlLoop {
 
   /** Queues the released addresses that may now be reused. */
   #enqueueExpired(): void {
-    const nowMs = this.#modules.clock.monotonic();
+    const nowMs = this.modules.clock.monotonic();
     for (const [id, dueMs] of this.#quarantine) {
-      if (dueMs > nowMs) break;
+      if (dueMs > nowMs) return this.wakeWithin(dueMs - nowMs);
       this.#quarantine.delete(id);
       this.#queue.add("expired", id);
     }
-    this.#setTimer();
-  }
-
-  #setTimer(): void {
-    const [dueMs] = this.#quarantine.values();
-    if (this.#timer !== undefined || dueMs === undefined) return;
-    const { clock } = this.#modules;
-    this.#timer = clock.after(Math.max(0, dueMs - clock.monotonic()), () => {
-      this.#timer = undefined;
-      this.wakeup.notify();
-    });
   }
 
   #hasAddress(ownerId: string): boolean {
-    for (const _ of this.#modules.store.table("address").by("owner", ownerId)) return true;
+    for (const _ of this.modules.store.table("address").by("owner", ownerId)) return true;
     return false;
   }
 
   #joinsNetworks(service: Service): boolean {
-    const spec = specOf(this.#modules.store, service);
+    const spec = specOf(this.modules.store, service);
     return (
       (spec.task?.networks.length ?? 0) > 0 || usesMesh(spec) || (service.endpoint ?? service.hidden) !== undefined
     );
   }
 
   #isInOverlay({ networkIds }: Task): boolean {
-    const networks = this.#modules.store.table("network");
+    const networks = this.modules.store.table("network");
     return networkIds.some((id) => networks.get(id)?.spec !== undefined);
   }
 }

@@ -1,8 +1,8 @@
 // The loop: once in each period of the usage samples, it decides for every autoscaled service and writes the changes.
 
-import { settledWithin, sleep, Wake } from "../../base/index.js";
+import { settledWithin } from "../../base/index.js";
 import type { UsageSample } from "../../docker/index.js";
-import { type Service, type Task } from "../../gen/skep/v1/objects.js";
+import type { Service, Task } from "../../gen/skep/v1/objects.js";
 import {
   type Autoscaling,
   autoscalingOf,
@@ -20,11 +20,10 @@ import {
 } from "../../model/index.js";
 import { buildNodeSetInSteps, type NodeSet } from "../../scheduler/index.js";
 import {
-  type ControlLoop,
+  LeaderLoop,
   mayWrite,
   type RowChange,
   revisionOf,
-  runControlLoop,
   specOf,
   type Transaction,
   type WriterModules,
@@ -65,57 +64,43 @@ interface Tracked {
   starts?: Starts;
 }
 
-export class Autoscaler implements ControlLoop {
+export class Autoscaler extends LeaderLoop<AutoscalerModules> {
   readonly tables = ["service", "cluster"] as const;
-  readonly wakeup = new Wake();
-  readonly #modules: AutoscalerModules;
-  readonly #queries: QueryResults;
+  readonly #queries = new QueryResults(this.modules.clock, this.modules.httpGet ?? withoutHttp);
   /** The services that scale automatically, or still have a count from that time. */
   readonly #services = new Map<string, Tracked>();
 
-  constructor(modules: AutoscalerModules) {
-    const { clock, httpGet = () => Promise.reject(new Error("this manager cannot send HTTP requests")) } = modules;
-    this.#modules = modules;
-    this.#queries = new QueryResults(clock, httpGet);
+  override *rebuild(): Iterable<unknown> {
+    for (const { id } of this.modules.store.table("service").all()) yield this.#track(id);
   }
 
-  run(signal: AbortSignal): Promise<void> {
-    return runControlLoop(this.#modules.store, this.#modules.clock, this, signal);
-  }
-
-  *rebuild(): Iterable<unknown> {
-    for (const { id } of this.#modules.store.table("service").all()) yield this.#track(id);
-  }
-
-  onChanges(changes: readonly RowChange[]): void {
+  override onChanges(changes: readonly RowChange[]): void {
     for (const { table, id } of changes) {
       if (table === "service") this.#track(id);
-      else this.wakeup.notify();
+      else if (this.#services.size > 0) this.wakeWithin(usagePeriodMs);
     }
   }
 
-  async work(signal: AbortSignal): Promise<void> {
-    const { store, clock } = this.#modules;
-    while (this.#services.size > 0 && mayWrite(store, "service.autoscaledReplicas")) {
-      await sleep(clock, usagePeriodMs, signal);
-      await this.#round(signal);
-    }
+  async work(signal: AbortSignal): Promise<number | void> {
+    if (this.#services.size === 0 || !mayWrite(this.modules.store, "service.autoscaledReplicas")) return;
+    if (!this.isTimerSet) await this.#round(signal);
+    return usagePeriodMs;
   }
 
   /** A new spec drops the service's history. */
   #track(id: string): void {
-    const service = this.#modules.store.table("service").get(id);
+    const service = this.modules.store.table("service").get(id);
     if (service === undefined || (service.autoscaledReplicas === undefined && !this.#policyOf(service))) {
       this.#services.delete(id);
     } else if (this.#services.get(id)?.specVersion !== service.specVersion) {
       this.#services.set(id, { specVersion: service.specVersion });
-      this.wakeup.notify();
+      this.wakeWithin(usagePeriodMs);
     }
   }
 
   #policyOf(service: Service | undefined): Autoscaling | undefined {
     if (service === undefined) return undefined;
-    const { store } = this.#modules;
+    const { store } = this.modules;
     const [spec, stable] = [specOf(store, service), stableRevisionOf(service)];
     const policy = autoscalingOf(spec);
     if (policy === undefined || stable === undefined) return policy;
@@ -124,13 +109,13 @@ export class Autoscaler implements ControlLoop {
   }
 
   async #round(signal: AbortSignal): Promise<void> {
-    const { store, clock, writer } = this.#modules;
+    const { store, clock, writer } = this.modules;
     const queries = [...this.#services.keys()].flatMap(
       (id) => this.#policyOf(store.table("service").get(id))?.query ?? [],
     );
     await settledWithin(clock, queryWaitMs, this.#queries.refresh(queries, signal));
     const changes: Change[] = [];
-    await store.turns.run(this.#decideAll(await this.#modules.samples(signal), changes), signal);
+    await store.turns.run(this.#decideAll(await this.modules.samples(signal), changes), signal);
     while (changes.length > 0) {
       const batch = changes.splice(0, openWritesMax);
       await Promise.all(batch.map((change) => writer.update((tx) => write(tx, change, clock.now()))));
@@ -138,7 +123,7 @@ export class Autoscaler implements ControlLoop {
   }
 
   *#decideAll(samples: ReadonlyMap<string, UsageSample>, changes: Change[]): Iterable<void> {
-    const { store, clock } = this.#modules;
+    const { store, clock } = this.modules;
     let nodes: NodeSet | undefined;
     for (const [id, tracked] of this.#services) {
       yield;
@@ -170,7 +155,7 @@ export class Autoscaler implements ControlLoop {
     policy: Autoscaling,
     samples: ReadonlyMap<string, UsageSample>,
   ): Observation {
-    const { store, clock, sampledSinceMs, proxies } = this.#modules;
+    const { store, clock, sampledSinceMs, proxies } = this.modules;
     const tasks = [...store.table("task").by("service", service.id)];
     const wanted = tasks.filter((task) => isWanted(task) && roleOf(task) !== "canary");
     const placed = wanted.filter(({ nodeId }) => nodeId !== "");
@@ -195,6 +180,8 @@ export class Autoscaler implements ControlLoop {
     };
   }
 }
+
+const withoutHttp: HttpGet = () => Promise.reject(new Error("this manager cannot send HTTP requests"));
 
 /** A proxy that neither counts nor has a fault may have requests, so the rate may be too low. */
 function requestRateOf(proxies: ProxyFacts, serviceId: string) {

@@ -4,7 +4,7 @@
 import { exponentialMs, groupBy, isKind, messageOf, SwarmError, sleep } from "../../base/index.js";
 import type { Image } from "../../gen/skep/v1/images.js";
 import type { BackupSnapshot } from "../../model/index.js";
-import { revisionsByImage, type View } from "../../store/index.js";
+import { LeaderLoop, revisionsByImage, type View } from "../../store/index.js";
 import type { BackupModules } from "./modules.js";
 import { Target } from "./target.js";
 
@@ -51,13 +51,24 @@ export function imageSnapshots(target: Target, signal: AbortSignal): Promise<rea
   });
 }
 
-/** It only reads the target, so it also runs in a restored swarm whose backups are suspended. */
-export async function restoreLostImages(modules: BackupModules, signal: AbortSignal): Promise<void> {
-  const { store, clock, log } = modules;
-  for await (const _ of changesOfImages(modules, signal)) {
+/** Restores lost images. It only reads the target, so it also runs in a restored swarm whose backups are suspended. */
+export class ImageRestorer extends LeaderLoop<BackupModules> {
+  readonly tables = ["image"] as const;
+  readonly #jobs = this.newJobs(1);
+
+  override onChanges(): void {
+    this.wakeWithin(checkEveryMs);
+  }
+
+  async work(): Promise<void> {
+    if (lostImages(this.modules.store).length > 0) this.#jobs.start("restore", (signal) => this.#restore(signal));
+  }
+
+  async #restore(signal: AbortSignal): Promise<void> {
+    const { store, clock, log } = this.modules;
     for (let failures = 0; lostImages(store).length > 0; ) {
       const { backups } = store.cluster ?? {};
-      const errors = backups ? await restoreAll(new Target(backups, modules), modules, signal) : [];
+      const errors = backups ? await restoreAll(new Target(backups, this.modules), this.modules, signal) : [];
       signal.throwIfAborted();
       // @log The leader tries again. A deploy from the sources also brings an image back.
       for (const error of errors) log.warn("restoring images from the backup failed", { reason: messageOf(error) });
@@ -65,15 +76,6 @@ export async function restoreLostImages(modules: BackupModules, signal: AbortSig
       // The rows need a moment to show the new holder.
       await sleep(clock, exponentialMs(retry, Math.max(1, failures)), signal);
     }
-  }
-}
-
-async function* changesOfImages({ store, clock }: BackupModules, signal: AbortSignal): AsyncGenerator<void> {
-  const changes = store.watch({ tables: ["image"] }, signal);
-  yield;
-  for await (const _ of changes) {
-    yield;
-    await sleep(clock, checkEveryMs, signal);
   }
 }
 

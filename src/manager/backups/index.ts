@@ -13,6 +13,6 @@
  * Start at loop.ts. due.ts, generation.ts and retention.ts decide, and volume-run.ts gives the nodes their steps.
  */
 
-export { restoreLostImages } from "./images.js";
+export { ImageRestorer } from "./images.js";
 export { BackupLoop } from "./loop.js";
 export type { SaveState } from "./modules.js";

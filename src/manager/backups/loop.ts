@@ -1,6 +1,6 @@
 // The loop that keeps the records up to date and starts the work that is due. It also takes the users' requests.
 
-import { type Counter, childController, messageOf, SwarmError, type Timer, Wake } from "../../base/index.js";
+import { messageOf, SwarmError } from "../../base/index.js";
 import type { BackupSettings } from "../../gen/skep/v1/objects.js";
 import {
   type BackupProgress,
@@ -15,9 +15,8 @@ import {
 import {
   type BackupPlan,
   backupPlansOf,
-  type ControlLoop,
+  LeaderLoop,
   type RowChange,
-  runControlLoop,
   type Transaction,
   type View,
 } from "../../store/index.js";
@@ -37,52 +36,41 @@ const soonMs = 1_000;
 const tickMs = 30_000;
 /** Far fewer rows than an entry holds. */
 const rowsPerWrite = 500;
+/** Above all that `decide` starts. */
+const jobsMax = 100;
 
 interface Job {
   readonly work: Work;
   readonly settings: BackupSettings;
-  readonly stop: AbortController;
   progress: BackupProgress;
 }
 
-export class BackupLoop implements ControlLoop, ScheduledBackups {
+export class BackupLoop extends LeaderLoop<BackupModules> implements ScheduledBackups {
   readonly tables = ["cluster", "backup", "volume", "service", "node"] as const;
-  readonly wakeup = new Wake();
-  readonly #modules: BackupModules;
-  readonly #writes: Writes;
-  readonly #pacing: Pacing;
-  readonly #runs: Counter;
-  readonly #jobs = new Set<Job>();
-  #timer: { readonly timer: Timer; readonly atMs: number } | undefined;
+  readonly #writes = new Writes(this.modules);
+  readonly #pacing = new Pacing(this.modules.clock);
+  // @metric On the leader: `saved` or `failed`.
+  readonly #runs = this.modules.metrics.counter("skep_backup_runs_total", "Backups of a volume or of the state.", [
+    "result",
+  ]);
+  readonly #jobs = this.newJobs<Job>(jobsMax);
   #stateWaitsSinceMs: number | undefined;
   #isSettingUp = false;
 
-  constructor(modules: BackupModules) {
-    this.#modules = modules;
-    this.#writes = new Writes(modules);
-    this.#pacing = new Pacing(modules.clock);
-    // @metric On the leader: `saved` or `failed`.
-    this.#runs = modules.metrics.counter("skep_backup_runs_total", "Backups of a volume or of the state.", ["result"]);
-  }
-
-  async run(signal: AbortSignal): Promise<void> {
-    exposeBackups(this.#modules, signal);
-    try {
-      await runControlLoop(this.#modules.store, this.#modules.clock, this, signal);
-    } finally {
-      this.#timer?.timer.cancel();
-    }
+  override async run(signal: AbortSignal): Promise<void> {
+    exposeBackups(this.modules, signal);
+    return super.run(signal);
   }
 
   async probe(request: SetupRequest, signal: AbortSignal): Promise<TargetProbe> {
-    const { use, hasKey, lastWrite } = await probe(request, this.#modules, signal);
+    const { use, hasKey, lastWrite } = await probe(request, this.modules, signal);
     return { use, hasKey, ...(lastWrite && { lastWrite }) };
   }
 
   async setUp(request: SetupRequest, onStep: (step: SetupStep) => void, signal: AbortSignal): Promise<void> {
     if (this.#isSettingUp) throw new SwarmError("FailedPrecondition", "another 'skep backup init' is under way");
     this.#isSettingUp = true;
-    await setUp(request, onStep, this.#modules, signal).finally(() => {
+    await setUp(request, onStep, this.modules, signal).finally(() => {
       this.#isSettingUp = false;
     });
   }
@@ -100,52 +88,49 @@ export class BackupLoop implements ControlLoop, ScheduledBackups {
       addRequests(tx, request);
       return "";
     });
-    return new Map(
-      requestedPlans(this.#modules.store, request.volumes).map(({ id, record }) => [id, record.requested]),
-    );
+    return new Map(requestedPlans(this.modules.store, request.volumes).map(({ id, record }) => [id, record.requested]));
   }
 
   progressOf(id: string): BackupProgress | undefined {
-    return [...this.#jobs].find(({ work }) => work.plans.some((plan) => plan.id === id))?.progress;
+    return this.#jobs.running.find(({ work }) => work.plans.some((plan) => plan.id === id))?.progress;
   }
 
-  rebuild(): Iterable<void> {
-    return [];
-  }
-
-  onChanges(changes: readonly RowChange[]): void {
+  override onChanges(changes: readonly RowChange[]): void {
     if (changes.some(({ table }) => table === "cluster" || table === "backup")) this.wakeup.notify();
-    else if (this.#isUsed) this.#wakeWithin(soonMs);
+    else if (this.#isUsed) this.wakeWithin(soonMs);
   }
 
   async work(signal: AbortSignal): Promise<void> {
-    const { store, writer, clock, locks } = this.#modules;
+    const { store, writer, clock, locks } = this.modules;
     if (this.#isUsed) await this.#updateRecords();
     const settings = store.cluster?.backups;
-    for (const job of this.#jobs)
-      if (!deepEqual(job.settings, settings)) job.stop.abort(new SwarmError("Aborted", "the backup settings changed"));
+    const isOutdated = (job: Job): boolean => !deepEqual(job.settings, settings);
+    this.#jobs.cancel(new SwarmError("Aborted", "the backup settings changed"), isOutdated);
     if (settings === undefined || settings.isSuspended) return;
     const { starts, refused, isStateWaiting, isWaiting } = decide({
       plans: backupPlansOf(store).filter(({ id }) => store.table("backup").get(id)),
-      running: [...this.#jobs].map(({ work }) => work),
+      running: this.#jobs.running.map(({ work }) => work),
       mustWait: (id) => locks.has(id) || this.#pacing.isBackingOff(id),
       stateWaitedMs: clock.monotonic() - (this.#stateWaitsSinceMs ?? clock.monotonic()),
       nowMs: clock.now(),
     });
     this.#stateWaitsSinceMs = isStateWaiting ? (this.#stateWaitsSinceMs ?? clock.monotonic()) : undefined;
-    for (const work of starts) this.#start(work, settings, signal);
-    this.#wakeWithin(isWaiting ? soonMs : tickMs - (clock.now() % tickMs));
+    for (const work of starts) {
+      const job: Job = { work, settings, progress: { step: "preparing", doneBytes: 0, totalBytes: 0 } };
+      this.#jobs.start(work.plans[0]?.id ?? "", (own) => this.#run(job, own, signal), job);
+    }
+    this.wakeWithin(isWaiting ? soonMs : tickMs - (clock.now() % tickMs));
     if (refused.length > 0) await writer.update((tx) => this.#refuse(tx, refused.slice(0, rowsPerWrite)));
   }
 
   /** The records follow their volumes also while backups are off, so that a later `backup init` knows the data. */
   get #isUsed(): boolean {
-    const { store } = this.#modules;
+    const { store } = this.modules;
     return store.cluster?.backups !== undefined || store.table("backup").size > 0;
   }
 
   async #updateRecords(): Promise<void> {
-    const { store, writer, clock } = this.#modules;
+    const { store, writer, clock } = this.modules;
     const changesIn = (view: View) =>
       backupPlansOf(view)
         .map((plan) => ({ id: plan.id, next: upToDate(plan, clock.now()) }))
@@ -161,46 +146,26 @@ export class BackupLoop implements ControlLoop, ScheduledBackups {
 
   #refuse(tx: Transaction, plans: readonly BackupPlan[]): void {
     for (const { record, obstacle } of plans.filter((plan) => hasOpenRequest(plan.record)))
-      recordFailure(tx, record, `it cannot be saved, because ${obstacle?.text}`, this.#modules.clock.now());
+      recordFailure(tx, record, `it cannot be saved, because ${obstacle?.text}`, this.modules.clock.now());
   }
 
-  #start(work: Work, settings: BackupSettings, leadership: AbortSignal): void {
-    const stop = childController(leadership);
-    const job: Job = { work, settings, stop, progress: { step: "preparing", doneBytes: 0, totalBytes: 0 } };
-    this.#jobs.add(job);
-    void runJob(work, {
-      ...this.#modules,
-      target: new Target(settings, this.#modules),
-      signal: stop.signal,
+  async #run(job: Job, signal: AbortSignal, leadership: AbortSignal): Promise<void> {
+    const { work, settings } = job;
+    await runJob(work, {
+      ...this.modules,
+      target: new Target(settings, this.modules),
+      signal,
       leadership,
       pacing: this.#pacing,
       runs: this.#runs,
       progress: (step, doneBytes = 0, totalBytes = 0) => {
         job.progress = { step, doneBytes, totalBytes };
       },
-    })
-      .catch((error: unknown) => {
-        // The work is still due, so this leader or the next repeats it.
-        for (const { id } of work.plans) this.#pacing.backOff(id);
-        this.#modules.log.info("backup interrupted", { name: work.plans[0]?.id, reason: messageOf(error) });
-      })
-      .finally(() => {
-        stop.abort();
-        this.#jobs.delete(job);
-        this.wakeup.notify();
-      });
-  }
-
-  #wakeWithin(delayMs: number): void {
-    const { clock } = this.#modules;
-    const atMs = clock.monotonic() + delayMs;
-    if (this.#timer && this.#timer.atMs <= atMs) return;
-    this.#timer?.timer.cancel();
-    const timer = clock.after(delayMs, () => {
-      this.#timer = undefined;
-      this.wakeup.notify();
+    }).catch((error: unknown) => {
+      // The work is still due, so this leader or the next repeats it.
+      for (const { id } of work.plans) this.#pacing.backOff(id);
+      this.modules.log.info("backup interrupted", { name: work.plans[0]?.id, reason: messageOf(error) });
     });
-    this.#timer = { timer, atMs };
   }
 }
 

@@ -1,40 +1,27 @@
 // The loop that moves a root rotation on. The store has the whole state, so the next leader simply continues.
 
-import { type Gauge, sleep, Wake } from "../../base/index.js";
-import { type ControlLoop, runControlLoop, type Transaction } from "../../store/index.js";
+import { sleep } from "../../base/index.js";
+import { LeaderLoop, type Transaction } from "../../store/index.js";
 import type { CaModules } from "./ca.js";
 import { afterStep, dueStep, type RotationStep } from "./rotation.js";
 
 /** The least time between two checks, because each check reads all nodes. */
 const checkGapMs = 100;
 
-export class RootRotator implements ControlLoop {
+export class RootRotator extends LeaderLoop<CaModules> {
   readonly tables = ["cluster", "node"] as const;
-  readonly wakeup = new Wake();
-  readonly #modules: CaModules;
-  readonly #isRotating: Gauge;
+  // @metric A node that is down keeps it at 1.
+  readonly #isRotating = this.modules.metrics.gauge(
+    "skep_ca_rotating",
+    "1 while the root certificate is being rotated.",
+  );
 
-  constructor(modules: CaModules) {
-    this.#modules = modules;
-    // @metric A node that is down keeps it at 1.
-    this.#isRotating = modules.metrics.gauge("skep_ca_rotating", "1 while the root certificate is being rotated.");
-  }
-
-  run(signal: AbortSignal): Promise<void> {
-    const { store, clock } = this.#modules;
-    return runControlLoop(store, clock, this, signal).finally(() => this.#isRotating.set(0));
-  }
-
-  rebuild(): Iterable<never> {
-    return [];
-  }
-
-  onChanges(): void {
-    this.wakeup.notify();
+  override run(signal: AbortSignal): Promise<void> {
+    return super.run(signal).finally(() => this.#isRotating.set(0));
   }
 
   async work(signal: AbortSignal): Promise<void> {
-    const { store, writer, clock, log } = this.#modules;
+    const { store, writer, clock, log } = this.modules;
     const isRotating = store.cluster?.rootCa?.rotation !== undefined;
     this.#isRotating.set(isRotating ? 1 : 0);
     if (!isRotating) return;
@@ -47,8 +34,8 @@ export class RootRotator implements ControlLoop {
   #step(tx: Transaction): RotationStep | undefined {
     const { cluster } = tx;
     if (cluster?.rootCa === undefined) return undefined;
-    const step = dueStep(cluster.rootCa, [...tx.table("node").all()], this.#modules.pki);
-    if (step) tx.put("cluster", { ...cluster, rootCa: afterStep(cluster.rootCa, step, this.#modules) });
+    const step = dueStep(cluster.rootCa, [...tx.table("node").all()], this.modules.pki);
+    if (step) tx.put("cluster", { ...cluster, rootCa: afterStep(cluster.rootCa, step, this.modules) });
     return step;
   }
 }

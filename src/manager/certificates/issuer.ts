@@ -1,9 +1,9 @@
 // The loop that gets a certificate for each name. It runs the steps of several names at once, and no step waits for
 // the authority's work.
 
-import { Ages, asError, type Counter, messageOf, millis, type Random, Wake } from "../../base/index.js";
+import { Ages, messageOf, millis, type Random } from "../../base/index.js";
 import type { AcmeAccount, SiteCertificate } from "../../gen/skep/v1/certificates.js";
-import { type ControlLoop, type LoopModules, type RowChange, runControlLoop } from "../../store/index.js";
+import { LeaderLoop, type LoopModules, type RowChange } from "../../store/index.js";
 import type { Acme } from "./acme.js";
 import { AuthorityClock } from "./authority-clock.js";
 import { nextStep, type Step } from "./decide.js";
@@ -28,65 +28,46 @@ const lookEveryMs = 60_000;
 const askTimeEveryMs = 3_600_000;
 const rowsPerWriteMax = 100;
 
-export class CertificateIssuer implements ControlLoop {
+export class CertificateIssuer extends LeaderLoop<IssuerModules> {
   readonly tables = ["cluster", "service", "certificate"] as const;
-  readonly wakeup = new Wake();
-  readonly #modules: IssuerModules;
-  readonly #wanted: WantedNames;
-  readonly #time: AuthorityClock;
-  readonly #failureAges: Ages;
-  readonly #pacing: Pacing;
-  readonly #attempts: Counter;
-  readonly #running = new Set<string>();
+  readonly #wanted = new WantedNames(this.modules.store);
+  readonly #time = new AuthorityClock(this.modules.clock);
+  readonly #failureAges = new Ages(this.modules.clock);
+  readonly #pacing = new Pacing(this.modules.clock);
+  // @metric {outcome} On the leader: `ordered`, `issued`, or the cause of a failure.
+  readonly #attempts = this.modules.metrics.counter("skep_certificate_steps_total", "Steps towards certificates.", [
+    "outcome",
+  ]);
+  readonly #steps = this.newJobs(concurrentStepsMax);
+  readonly #timeQuestion = this.newJobs(1);
   #askTimeAtMs = 0;
-  /** A step runs beside `work`, so the next `work` throws its error. */
-  #error: Error | undefined;
 
-  constructor(modules: IssuerModules) {
-    this.#modules = modules;
-    this.#wanted = new WantedNames(modules.store);
-    this.#time = new AuthorityClock(modules.clock);
-    this.#failureAges = new Ages(modules.clock);
-    this.#pacing = new Pacing(modules.clock);
-    // @metric {outcome} On the leader: `ordered`, `issued`, or the cause of a failure.
-    this.#attempts = modules.metrics.counter("skep_certificate_steps_total", "Steps towards certificates.", [
-      "outcome",
-    ]);
+  override run(signal: AbortSignal): Promise<void> {
+    offerCertificateMetrics(this.modules, signal);
+    return super.run(signal);
   }
 
-  run(signal: AbortSignal): Promise<void> {
-    offerCertificateMetrics(this.#modules, signal);
-    return runControlLoop(this.#modules.store, this.#modules.clock, this, signal);
-  }
-
-  rebuild(): Iterable<unknown> {
+  override rebuild(): Iterable<unknown> {
     this.#wanted.forget();
     return [];
   }
 
-  onChanges(changes: readonly RowChange[]): void {
+  override onChanges(changes: readonly RowChange[]): void {
     for (const change of changes) if (change.table !== "service" || this.#wanted.note(change)) this.wakeup.notify();
   }
 
-  async work(signal: AbortSignal): Promise<void> {
-    const { acme, store, writer, clock } = this.#modules;
-    const error = this.#error;
-    this.#error = undefined;
-    if (error) throw error;
+  async work(signal: AbortSignal): Promise<number | void> {
+    const { acme, store, writer } = this.modules;
     if (acme === undefined || this.#wanted.all.size + store.table("certificate").size === 0) return;
     const account = currentAccount(store, acme);
-    if (account === undefined) await writer.update((tx) => putAccount(tx, acme));
-    else {
-      const context = { ...this.#modules, acme, view: store, time: this.#time, settings: settingsOf(store, acme) };
-      const waitMs = await this.#takeSteps({ ...context, account, signal });
-      await this.wakeup.waitAtMost(clock, waitMs, signal);
-    }
-    this.wakeup.notify();
+    if (account === undefined) return writer.update((tx) => putAccount(tx, acme)).then(() => this.wakeup.notify());
+    const settings = settingsOf(store, acme);
+    return this.#takeSteps({ ...this.modules, acme, view: store, time: this.#time, settings, account, signal });
   }
 
   /** Returns how long nothing else is due. */
   async #takeSteps(context: StepContext): Promise<number> {
-    const { store, confirmations } = this.#modules;
+    const { store, confirmations } = this.modules;
     const names = new Set([...this.#wanted.all, ...[...store.table("certificate").all()].map(({ id }) => id)]);
     for (const name of this.#failureAges.keys()) if (!names.has(name)) this.#failureAges.forget(name);
     this.#pacing.keepOnly(this.#wanted.all);
@@ -94,7 +75,7 @@ export class CertificateIssuer implements ControlLoop {
     const [due, untidy]: [SiteCertificate[], string[]] = [[], []];
     let waitMs = lookEveryMs;
     for (const name of names) {
-      if (this.#running.has(name)) continue;
+      if (this.#steps.has(name)) continue;
       const row = rowOf(store, name);
       const step = this.#stepOf(row, context.account);
       if (step.kind === "delete" || step.kind === "forget-failure") {
@@ -106,7 +87,7 @@ export class CertificateIssuer implements ControlLoop {
       else due.push(row);
     }
     due.sort((a, b) => rankOf(a) - rankOf(b));
-    for (const row of due.slice(0, concurrentStepsMax - this.#running.size)) this.#start(row, context);
+    for (const row of due) this.#steps.start(row.id, (signal) => this.#takeStep(row, { ...context, signal }));
     if (untidy.length > 0) await this.#tidy(untidy.slice(0, rowsPerWriteMax), context.account);
     return waitMs;
   }
@@ -123,22 +104,21 @@ export class CertificateIssuer implements ControlLoop {
   }
 
   /** A leader whose clock is behind learns here that certificates are due. A failure shows at the next renewal. */
-  #askTime({ acme, settings, account, signal }: StepContext): void {
-    const { store, clock, log } = this.#modules;
+  #askTime({ acme, settings, account }: StepContext): void {
+    const { store, clock, log } = this.modules;
     if (clock.monotonic() < this.#askTimeAtMs) return;
     if (![...this.#wanted.all].some((name) => rowOf(store, name).issued?.directory === settings.directory)) return;
     this.#askTimeAtMs = clock.monotonic() + askTimeEveryMs;
-    acme
-      .authority(settings, account.key, signal)
-      .then((authority) => this.#time.set(authority))
-      .then(
-        () => this.wakeup.notify(),
-        (error: unknown) => log.debug("the authority does not tell its time", { reason: messageOf(error) }),
-      );
+    this.#timeQuestion.start("time", (signal) =>
+      acme
+        .authority(settings, account.key, signal)
+        .then((authority) => this.#time.set(authority))
+        .catch((error: unknown) => log.debug("the authority does not tell its time", { reason: messageOf(error) })),
+    );
   }
 
   async #tidy(names: readonly string[], account: AcmeAccount): Promise<void> {
-    await this.#modules.writer.update((tx) => {
+    await this.modules.writer.update((tx) => {
       this.#wanted.forget();
       for (const row of names.flatMap((name) => tx.table("certificate").get(name) ?? [])) {
         const { kind } = this.#stepOf(row, account);
@@ -148,18 +128,11 @@ export class CertificateIssuer implements ControlLoop {
     });
   }
 
-  #start(row: SiteCertificate, context: StepContext): void {
-    this.#running.add(row.id);
-    void this.#attempt(row, context)
-      .then((outcome) => this.#record(row, outcome, context))
-      .catch((error: unknown) => {
-        this.#pacing.noteLostWrite(row.id);
-        this.#error = asError(error);
-      })
-      .finally(() => {
-        this.#running.delete(row.id);
-        this.wakeup.notify();
-      });
+  async #takeStep(row: SiteCertificate, context: StepContext): Promise<void> {
+    await this.#record(row, await this.#attempt(row, context), context).catch((error: unknown) => {
+      this.#pacing.noteLostWrite(row.id);
+      throw error;
+    });
   }
 
   async #attempt(row: SiteCertificate, context: StepContext): Promise<Outcome> {
@@ -174,7 +147,7 @@ export class CertificateIssuer implements ControlLoop {
   }
 
   async #record(before: SiteCertificate, outcome: Outcome, { account, signal }: StepContext): Promise<void> {
-    const { writer, clock, log } = this.#modules;
+    const { writer, clock, log } = this.modules;
     signal.throwIfAborted();
     if (outcome.kind === "waiting") return;
     const facts = { generation: account.generation, nowMs: clock.now(), authorityNowMs: this.#time.now() };
@@ -194,7 +167,7 @@ export class CertificateIssuer implements ControlLoop {
   #logFailure({ id, failure }: SiteCertificate, { message, isCheck }: Fault): void {
     if (isCheck && failure?.message === message) return;
     // @log `skep system status` names the remedy. A certificate that the site has stays in use.
-    this.#modules.log.warn("no new certificate", { site: id, reason: message });
+    this.modules.log.warn("no new certificate", { site: id, reason: message });
   }
 }
 

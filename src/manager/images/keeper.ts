@@ -1,9 +1,9 @@
 // The leader's loop for images. It asks the managers which images they have, and deletes the rows of unused images.
 
-import { childController, messageOf, readAll, SwarmError, Wake, within } from "../../base/index.js";
+import { messageOf, readAll, SwarmError, within } from "../../base/index.js";
 import { type Image, ImageHoldings } from "../../gen/skep/v1/images.js";
 import { deepEqual } from "../../model/index.js";
-import { type LoopModules, revisionsByImage, type View } from "../../store/index.js";
+import { LeaderLoop, type LoopModules, revisionsByImage, type View } from "../../store/index.js";
 import type { AskManager, ManagerAddress } from "./blobs.js";
 import type { ImageReplica } from "./replica.js";
 import { type Managers, withHoldings, withUse } from "./rows.js";
@@ -12,6 +12,7 @@ import { type Managers, withHoldings, withUse } from "./rows.js";
 const askAllMs = 30_000;
 /** A manager that lacks an image is asked often after a change, and less often later. */
 const askAgainMs = { min: 40, max: 5_000 } as const;
+const askedManagersMax = 32;
 const answerMs = 10_000;
 const answerBytesMax = 4 * 1024 * 1024;
 /** The images in one question, and the rows in one write. */
@@ -24,50 +25,37 @@ export interface KeeperModules extends LoopModules {
   readonly managers: () => readonly (ManagerAddress & { readonly isLearner?: boolean })[];
 }
 
-export class ImageKeeper {
-  readonly #modules: KeeperModules;
-  readonly #wake = new Wake();
+export class ImageKeeper extends LeaderLoop<KeeperModules> {
+  readonly tables = ["image"] as const;
   /** The managers with an open question. A silent manager holds up no other. */
-  readonly #asking = new Set<string>();
+  readonly #asking = this.newJobs(askedManagersMax);
   /** By node id: when it last answered about all images. */
   readonly #askedAllAtMs = new Map<string, number>();
-  #changedAtMs: number;
+  #changedAtMs = this.modules.clock.monotonic();
+  #askAtMs = 0;
   #reapedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(modules: KeeperModules) {
-    this.#modules = modules;
-    this.#changedAtMs = modules.clock.monotonic();
+  override onChanges(): void {
+    this.#changedAtMs = this.#askAtMs = this.modules.clock.monotonic();
+    this.wakeup.notify();
   }
 
-  async run(signal: AbortSignal): Promise<void> {
-    const stop = childController(signal);
-    await Promise.race([this.#follow(stop.signal), this.#work(stop.signal)]).finally(() => stop.abort());
-  }
-
-  async #follow(signal: AbortSignal): Promise<void> {
-    for await (const _ of this.#modules.store.watch({ tables: ["image"] }, signal)) {
-      this.#changedAtMs = this.#modules.clock.monotonic();
-      this.#wake.notify();
+  async work(): Promise<number | void> {
+    const { clock, store, managers } = this.modules;
+    const nowMs = clock.monotonic();
+    if (store.table("image").size === 0) return;
+    if (nowMs >= this.#askAtMs) {
+      this.#askAtMs = nowMs + Math.min(askAgainMs.max, askAgainMs.min + (nowMs - this.#changedAtMs) / 8);
+      for (const manager of managers()) this.#asking.start(manager.nodeId, (signal) => this.#ask(manager, signal));
     }
-  }
-
-  async #work(signal: AbortSignal): Promise<void> {
-    const { clock, store, managers } = this.#modules;
-    for (;;) {
-      if (store.table("image").size === 0) await this.#wake.wait(signal);
-      for (const manager of managers()) void this.#ask(manager, signal);
-      if (clock.monotonic() - this.#reapedAtMs >= askAllMs) await this.#reap();
-      const waitMs = Math.min(askAgainMs.max, askAgainMs.min + (clock.monotonic() - this.#changedAtMs) / 8);
-      await this.#wake.waitAtMost(clock, waitMs, signal);
-    }
+    if (nowMs - this.#reapedAtMs >= askAllMs) await this.#reap();
+    return this.#askAtMs - clock.monotonic();
   }
 
   /** Never rejects. A manager that does not answer keeps what it said last. */
   async #ask(manager: ManagerAddress, signal: AbortSignal): Promise<void> {
-    const { clock, store, log } = this.#modules;
+    const { clock, store, log } = this.modules;
     const { nodeId } = manager;
-    if (this.#asking.has(nodeId)) return;
-    this.#asking.add(nodeId);
     const nowMs = clock.monotonic();
     const isAll = nowMs - (this.#askedAllAtMs.get(nodeId) ?? Number.NEGATIVE_INFINITY) >= askAllMs;
     const ids = [...store.table("image").all()].flatMap(({ id, holders, isReady }) =>
@@ -82,20 +70,18 @@ export class ImageKeeper {
       if (isAll) this.#askedAllAtMs.set(nodeId, nowMs);
     } catch (error) {
       log.debug("a manager did not tell its images", { nodeId, error: messageOf(error) });
-    } finally {
-      this.#asking.delete(nodeId);
     }
   }
 
   async #holdings({ nodeId, addr }: ManagerAddress, imageIds: string[], signal: AbortSignal): Promise<ImageHoldings> {
-    if (nodeId === this.#modules.nodeId) return this.#modules.replica.holdings(imageIds);
-    const answer = this.#modules.askManager(addr, { request: { $case: "holdings", value: { imageIds } } }, signal);
+    if (nodeId === this.modules.nodeId) return this.modules.replica.holdings(imageIds);
+    const answer = this.modules.askManager(addr, { request: { $case: "holdings", value: { imageIds } } }, signal);
     const tooLong = (): SwarmError => new SwarmError("Unknown", "the answer is too long");
     return ImageHoldings.decode(await readAll(answer, answerBytesMax, tooLong));
   }
 
   get #managers(): Managers {
-    const all = this.#modules.managers();
+    const all = this.modules.managers();
     return {
       all: all.map(({ nodeId }) => nodeId),
       voters: all.flatMap(({ nodeId, isLearner }) => (isLearner ? [] : nodeId)),
@@ -103,7 +89,7 @@ export class ImageKeeper {
   }
 
   async #reap(): Promise<void> {
-    const { store, clock } = this.#modules;
+    const { store, clock } = this.modules;
     this.#reapedAtMs = clock.monotonic();
     const usersIn = new WeakMap<View, ReturnType<typeof revisionsByImage>>();
     const change = (image: Image, view: View): Image | undefined => {
@@ -116,7 +102,7 @@ export class ImageKeeper {
 
   /** Decides again inside the transaction, where a new revision may name the image. */
   async #write(ids: readonly string[], change: (image: Image, view: View) => Image | undefined): Promise<void> {
-    const { store, writer } = this.#modules;
+    const { store, writer } = this.modules;
     const changed = (view: View): readonly (readonly [string, Image | undefined])[] =>
       ids.flatMap((id) => {
         const before = view.table("image").get(id);

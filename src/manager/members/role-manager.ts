@@ -1,18 +1,17 @@
 // Keeps node roles and the members of the consensus as users want them. It checks them, takes one step (role-step.ts),
 // and checks again.
 
-import { newId, type Random, sleep, type Timer, Wake } from "../../base/index.js";
+import { newId, type Random, sleep } from "../../base/index.js";
 import { type ConfChange, ConfChangeKind } from "../../gen/skep/raft/v1/raft.js";
 import type { Cluster, Node } from "../../gen/skep/v1/objects.js";
 import { NodeRole } from "../../gen/skep/v1/specs.js";
 import { isOrBecomesManager } from "../../model/index.js";
 import {
   anyManager,
+  LeaderLoop,
   type LoopModules,
   mayWrite,
   type RowChange,
-  runControlLoop,
-  type TableName,
   type Transaction,
 } from "../../store/index.js";
 import { defaultIngress } from "../control/index.js";
@@ -43,42 +42,16 @@ export interface RoleManagerModules extends Omit<LoopModules, "metrics"> {
   readonly random: Random;
 }
 
-export class RoleManager {
-  readonly #modules: RoleManagerModules;
-  readonly #wakeup = new Wake();
-  #poll: Timer | undefined;
+export class RoleManager extends LeaderLoop<RoleManagerModules> {
+  readonly tables = ["node"] as const;
   #waiting: { readonly text: string; readonly sinceMs: number; isLogged: boolean } | undefined;
 
-  constructor(modules: RoleManagerModules) {
-    this.#modules = modules;
-  }
-
-  /**
-   * Runs while this manager leads. Rejects with the signal's reason, with NotLeader, or with the error that ended it.
-   */
-  async run(signal: AbortSignal): Promise<void> {
-    const { store, clock } = this.#modules;
-    const loop = {
-      tables: ["node"] satisfies TableName[],
-      wakeup: this.#wakeup,
-      rebuild: () => [],
-      onChanges: (changes: readonly RowChange[]) => this.#note(changes),
-      work: () => this.#work(signal),
-    };
-    try {
-      await runControlLoop(store, clock, loop, signal);
-    } finally {
-      this.#poll?.cancel();
-    }
-  }
-
-  #note(changes: readonly RowChange[]): void {
+  override onChanges(changes: readonly RowChange[]): void {
     const concernsManager = (row: unknown): boolean => row !== undefined && isOrBecomesManager(row as Node);
-    if (changes.some(({ row, previous }) => concernsManager(row) || concernsManager(previous))) this.#wakeup.notify();
+    if (changes.some(({ row, previous }) => concernsManager(row) || concernsManager(previous))) this.wakeup.notify();
   }
 
-  async #work(signal: AbortSignal): Promise<void> {
-    this.#poll?.cancel();
+  async work(signal: AbortSignal): Promise<void> {
     for (;;) {
       signal.throwIfAborted();
       const step = nextRoleStep(this.#readContext());
@@ -92,13 +65,13 @@ export class RoleManager {
   }
 
   #readContext(): RoleContext {
-    const { store, consensus, self } = this.#modules;
+    const { store, consensus, self } = this.modules;
     const { voters, learners } = consensus.membership;
     const peers = new Map(consensus.peers.map((peer) => [peer.member, peer]));
     const { lastIndex } = consensus.status;
     const progressOf = (raftId: number): MemberProgress => {
       const match = peers.get(raftId)?.match ?? 0;
-      const isReachable = this.#modules.peerActivity.wasActiveWithin(raftId, activeWindowMs);
+      const isReachable = this.modules.peerActivity.wasActiveWithin(raftId, activeWindowMs);
       return { isReachable, match, isCaughtUp: match > 0 && match + catchUpEntries >= lastIndex };
     };
     return {
@@ -113,7 +86,7 @@ export class RoleManager {
   }
 
   async #applyStep(step: Exclude<RoleStep, { kind: "wait" | "rest" }>, signal: AbortSignal): Promise<void> {
-    const { writer, log } = this.#modules;
+    const { writer, log } = this.modules;
     switch (step.kind) {
       case "announce":
         return writer.update((tx) => this.#announce(tx));
@@ -125,7 +98,7 @@ export class RoleManager {
         return writer.update((tx) => retireRaftIds(tx, [step.raftId]));
       case "raise level":
         log.info("stored format upgraded: all managers support it", { format: step.level });
-        return writer.update((tx) => raiseLevel(tx, newId(this.#modules.random)));
+        return writer.update((tx) => raiseLevel(tx, newId(this.modules.random)));
       case "change":
         return this.#change(step.change, signal);
       case "hand over":
@@ -137,7 +110,7 @@ export class RoleManager {
   }
 
   async #change(change: ConfChange, signal: AbortSignal): Promise<void> {
-    const { consensus, writer, log, clock, peerActivity } = this.#modules;
+    const { consensus, writer, log, clock, peerActivity } = this.modules;
     const refusal = await consensus.proposeConfChange(change, writer.term).catch(asStoreError);
     if (refusal !== undefined) return sleep(clock, pollMs, signal);
     if (change.kind === ConfChangeKind.REMOVE) peerActivity.forget(change.member);
@@ -145,13 +118,13 @@ export class RoleManager {
   }
 
   async #handOver(to: number, signal: AbortSignal): Promise<void> {
-    const { consensus, clock } = this.#modules;
+    const { consensus, clock } = this.modules;
     if (!(await consensus.handOver(to))) await sleep(clock, handOverRetryMs, signal);
     // Otherwise leadership has ended, and the signal says so.
   }
 
   #announce(tx: Transaction): void {
-    const { nodeId, raftId, addr } = this.#modules.self;
+    const { nodeId, raftId, addr } = this.modules.self;
     const node = tx.table("node").get(nodeId);
     if (node?.spec?.desiredRole !== NodeRole.MANAGER) return;
     tx.put("node", { ...node, manager: { raftId, addr } });
@@ -159,7 +132,7 @@ export class RoleManager {
 
   /** Checks again after a while, and logs the reason once if that takes long. */
   #wait({ raftId, reason }: Extract<RoleStep, { kind: "wait" }>): void {
-    const { clock, log } = this.#modules;
+    const { clock, log } = this.modules;
     const nowMs = clock.monotonic();
     const text = `${raftId} ${reason}`;
     if (this.#waiting?.text !== text) this.#waiting = { text, sinceMs: nowMs, isLogged: false };
@@ -168,7 +141,7 @@ export class RoleManager {
       // @log A promotion or a demotion waits for a manager: see `reason`. It continues by itself.
       log.warn("raft membership change is waiting", { raftId, reason });
     }
-    this.#poll = clock.after(pollMs, () => this.#wakeup.notify());
+    this.wakeWithin(pollMs);
   }
 }
 

@@ -1,10 +1,10 @@
 // The leader's loop that looks at the problems, stores the alerts and calls the webhooks.
 
-import { type Counter, type Timer, truncate, Wake, wallTime } from "../../base/index.js";
+import { truncate, wallTime } from "../../base/index.js";
 import type { Problem } from "../../docker/index.js";
 import { type Alert, Outbox, type WebhookFailure } from "../../gen/skep/v1/notifications.js";
 import { deepEqual, outboxId, type WebhookKind, webhookBody } from "../../model/index.js";
-import { type ControlLoop, type LoopModules, runControlLoop } from "../../store/index.js";
+import { LeaderLoop, type LoopModules } from "../../store/index.js";
 import type { Webhooks } from "../control/index.js";
 import { AlertTimer, afterDelivery, unsent } from "./alerts.js";
 
@@ -33,42 +33,19 @@ interface Pace {
   readonly nextMs: number;
 }
 
-export class Notifier implements ControlLoop {
+export class Notifier extends LeaderLoop<NotifierModules> {
   readonly tables = ["cluster"] as const;
-  readonly wakeup = new Wake();
-  readonly #modules: NotifierModules;
   readonly #paces = new Map<WebhookKind, Pace>();
-  readonly #requests: Counter;
+  // @metric On the leader. `webhook` is notify or monitor, and `result` is ok or failed.
+  readonly #requests = this.modules.metrics.counter("skep_webhook_requests_total", "Requests to webhooks.", [
+    "webhook",
+    "result",
+  ]);
   #alertTimer = new AlertTimer();
-  #nextLook: Timer | undefined;
 
-  constructor(modules: NotifierModules) {
-    this.#modules = modules;
-    // @metric On the leader. `webhook` is notify or monitor, and `result` is ok or failed.
-    this.#requests = modules.metrics.counter("skep_webhook_requests_total", "Requests to webhooks.", [
-      "webhook",
-      "result",
-    ]);
-  }
-
-  run(signal: AbortSignal): Promise<void> {
-    return runControlLoop(this.#modules.store, this.#modules.clock, this, signal).finally(() =>
-      this.#nextLook?.cancel(),
-    );
-  }
-
-  rebuild(): Iterable<unknown> {
-    return [];
-  }
-
-  onChanges(): void {
-    this.wakeup.notify();
-  }
-
-  async work(signal: AbortSignal): Promise<void> {
-    const { store, clock, writer } = this.#modules;
+  async work(signal: AbortSignal): Promise<number | void> {
+    const { store, writer } = this.modules;
     const { notifySecret = "", monitorSecret = "" } = store.cluster?.spec ?? {};
-    this.#nextLook?.cancel();
     if (notifySecret === "") this.#alertTimer = new AlertTimer();
     if (notifySecret === "" && monitorSecret === "") {
       if (store.table("outbox").size > 0) await writer.update((tx) => tx.delete("outbox", outboxId));
@@ -80,11 +57,11 @@ export class Notifier implements ControlLoop {
     // The monitor then raises the alarm that the webhook cannot.
     else if (this.#outbox.notifyFailure === undefined && (await this.#mayCall("monitor")))
       await this.#store({ monitorFailure: await this.#call("monitor", undefined, signal) });
-    if (!signal.aborted) this.#nextLook = clock.after(lookEveryMs, () => this.wakeup.notify());
+    return lookEveryMs;
   }
 
   async #notify(secret: string, signal: AbortSignal): Promise<void> {
-    const { store, clock } = this.#modules;
+    const { store, clock } = this.modules;
     const before = this.#outbox;
     // Another webhook knows none of the open problems.
     const stored =
@@ -103,17 +80,17 @@ export class Notifier implements ControlLoop {
   /** Undefined: the scan failed. That must not stop the leader's other loops. */
   #openProblems(): readonly Alert[] | undefined {
     try {
-      return this.#modules.problems().flatMap((problem) => (problem.Kind === "notify-failing" ? [] : alertOf(problem)));
+      return this.modules.problems().flatMap((problem) => (problem.Kind === "notify-failing" ? [] : alertOf(problem)));
     } catch (error) {
       // @log This is a bug. The webhook hears of no new problem until a scan succeeds.
-      this.#modules.log.error("the scan for notifications failed", { error });
+      this.modules.log.error("the scan for notifications failed", { error });
       return undefined;
     }
   }
 
   /** A new URL is called at once. A leader that was frozen or cut off calls nobody. */
   async #mayCall(kind: WebhookKind): Promise<boolean> {
-    const { webhooks, clock, readIndex } = this.#modules;
+    const { webhooks, clock, readIndex } = this.modules;
     if (this.#paces.get(kind)?.url !== webhooks.urlOf(kind)) this.#paces.delete(kind);
     if (clock.monotonic() < (this.#paces.get(kind)?.nextMs ?? Number.NEGATIVE_INFINITY)) return false;
     const [round] = await Promise.allSettled([readIndex()]);
@@ -121,7 +98,7 @@ export class Notifier implements ControlLoop {
   }
 
   async #call(kind: WebhookKind, json: string | undefined, signal: AbortSignal): Promise<WebhookFailure | undefined> {
-    const { webhooks, clock, log } = this.#modules;
+    const { webhooks, clock, log } = this.modules;
     const [url, startMs] = [webhooks.urlOf(kind), clock.monotonic()];
     const reason = await webhooks.call(kind, json, signal);
     const failures = reason === undefined ? 0 : (this.#paces.get(kind)?.failures ?? 0) + 1;
@@ -137,13 +114,13 @@ export class Notifier implements ControlLoop {
   }
 
   get #outbox(): Outbox {
-    return this.#modules.store.table("outbox").get(outboxId) ?? Outbox.fromPartial({ id: outboxId });
+    return this.modules.store.table("outbox").get(outboxId) ?? Outbox.fromPartial({ id: outboxId });
   }
 
   /** Only this loop writes the row, so it cannot change in between. */
   async #store(changes: Partial<Outbox>): Promise<void> {
     const row = { ...this.#outbox, ...changes };
-    if (!deepEqual(row, this.#outbox)) await this.#modules.writer.update((tx) => tx.put("outbox", row));
+    if (!deepEqual(row, this.#outbox)) await this.modules.writer.update((tx) => tx.put("outbox", row));
   }
 }
 

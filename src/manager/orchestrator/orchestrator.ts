@@ -1,9 +1,9 @@
 // The control loop of all services. It queues what a committed change concerns and reconciles it. Later it does so
 // again when a delay is over.
 
-import { newId, type Random, type Timer, Wake } from "../../base/index.js";
+import { newId, type Random, type Timer } from "../../base/index.js";
 import type { Task } from "../../gen/skep/v1/objects.js";
-import { type ControlLoop, type LoopModules, type RowChange, runControlLoop } from "../../store/index.js";
+import { LeaderLoop, type LoopModules, type RowChange } from "../../store/index.js";
 import { ChangeFilter } from "./change-filter.js";
 import { MassFailureLog } from "./mass-failure-log.js";
 import { type ReconcileResult, reconcile } from "./reconcile.js";
@@ -23,10 +23,8 @@ export interface OrchestratorModules extends Omit<LoopModules, "metrics"> {
   readonly random: Random;
 }
 
-export class Orchestrator implements ControlLoop {
+export class Orchestrator extends LeaderLoop<OrchestratorModules> {
   readonly tables = ["service", "task", "node", "volume", "cluster"] as const;
-  readonly wakeup = new Wake();
-  readonly #modules: OrchestratorModules;
   /**
    * One timer for each slot or service that must be reconciled later. The times come from the store, so a new leader
    * sets the same timers.
@@ -39,31 +37,30 @@ export class Orchestrator implements ControlLoop {
   #queue = new WorkQueue();
 
   constructor(options: SlotCachesOptions, modules: OrchestratorModules) {
-    this.#modules = modules;
+    super(modules);
     this.#changeFilter = new ChangeFilter(modules.store);
     this.#stopWaits = new StopWaits(modules.clock);
     this.#caches = new SlotCaches(options);
     this.#massFailureLog = new MassFailureLog(modules.clock, modules.log);
   }
 
-  /** Runs while leading: rejects with the signal's reason, or with NotLeader. */
-  async run(signal: AbortSignal): Promise<void> {
-    this.#caches.follow(this.#modules.store, signal);
+  override async run(signal: AbortSignal): Promise<void> {
+    this.#caches.follow(this.modules.store, signal);
     try {
-      await runControlLoop(this.#modules.store, this.#modules.clock, this, signal);
+      await super.run(signal);
     } finally {
       for (const timer of this.#timers.values()) timer.cancel();
       this.#timers.clear();
     }
   }
 
-  *rebuild(): Iterable<void> {
+  override *rebuild(): Iterable<void> {
     this.#caches.clear();
     yield* this.#changeFilter.rebuild(() => this.#queue);
-    yield* this.#stopWaits.rebuild(this.#modules.store);
+    yield* this.#stopWaits.rebuild(this.modules.store);
   }
 
-  onChanges(changes: readonly RowChange[]): void {
+  override onChanges(changes: readonly RowChange[]): void {
     this.#changeFilter.enqueue(this.#queue, changes);
     this.#stopWaits.note(changes);
     this.#massFailureLog.note(changes);
@@ -72,7 +69,7 @@ export class Orchestrator implements ControlLoop {
   }
 
   async work(signal: AbortSignal): Promise<void> {
-    const { store, writer, clock, random } = this.#modules;
+    const { store, writer, clock, random } = this.modules;
     while (!this.#queue.isEmpty) {
       const queue = this.#queue.take(batchMax);
       // Read before the transaction gets its time. So no task of an update is older than the update's start.
@@ -110,9 +107,6 @@ export class Orchestrator implements ControlLoop {
       act();
       this.wakeup.notify();
     };
-    this.#timers.set(key, this.#modules.clock.after(Math.min(afterMs, timerMaxMs), fire));
+    this.#timers.set(key, this.modules.clock.after(afterMs, fire));
   }
 }
-
-/** Longer waits are split, because a timer in Node holds at most 2^31 ms. */
-const timerMaxMs = 24 * 3_600_000;

@@ -1,18 +1,10 @@
 // The rebalancer's loop. It judges the steps under way, and then chooses the next step. It does nothing
 // while no service has a request or rebalances automatically.
 
-import { getOrInsert, type Timer, Wake } from "../../base/index.js";
+import { getOrInsert } from "../../base/index.js";
 import type { Service } from "../../gen/skep/v1/objects.js";
 import { isRebalancedAutomatically, isRunning, isWanted, replicasOf, stateOf } from "../../model/index.js";
-import {
-  type ControlLoop,
-  type LoopModules,
-  mayWrite,
-  type RowChange,
-  runControlLoop,
-  specOf,
-  type Transaction,
-} from "../../store/index.js";
+import { LeaderLoop, type LoopModules, mayWrite, type RowChange, specOf, type Transaction } from "../../store/index.js";
 import { type Choice, choose } from "./choose.js";
 import { Steadiness } from "./steadiness.js";
 import { outcomeOf } from "./step.js";
@@ -34,10 +26,8 @@ const failureMs = 3_600_000;
 /** Each service has a transaction of its own, because a service with many ports has a large row. */
 const openWritesMax = 50;
 
-export class Rebalancer implements ControlLoop {
+export class Rebalancer extends LeaderLoop<LoopModules> {
   readonly tables = ["service", "task", "node", "cluster"] as const;
-  readonly wakeup = new Wake();
-  readonly #modules: LoopModules;
   readonly #steadiness = new Steadiness();
   /** The services with a request, a step, a wait or automatic rebalancing. All times in this class are monotonic. */
   readonly #services = new Map<string, { changedAtMs: number; failedAtMs: number | undefined }>();
@@ -46,43 +36,26 @@ export class Rebalancer implements ControlLoop {
   /** When the next choice is due, and how early it may be. */
   #dueAtMs = Number.POSITIVE_INFINITY;
   #notBeforeMs = 0;
-  #timer: Timer | undefined;
 
-  constructor(modules: LoopModules) {
-    this.#modules = modules;
-  }
-
-  /** Runs while leading: rejects with the signal's reason, or with NotLeader. */
-  async run(signal: AbortSignal): Promise<void> {
-    try {
-      await runControlLoop(this.#modules.store, this.#modules.clock, this, signal);
-    } finally {
-      this.#timer?.cancel();
-    }
-  }
-
-  *rebuild(): Iterable<void> {
+  override *rebuild(): Iterable<void> {
     this.#isRead = false;
-    for (const node of this.#modules.store.table("node").all()) yield this.#steadiness.note(node.id, node, this.#nowMs);
+    for (const node of this.modules.store.table("node").all()) yield this.#steadiness.note(node.id, node, this.#nowMs);
     for (const id of this.#services.keys()) yield this.#noteService(id);
-    for (const { id } of this.#modules.store.table("service").all()) yield this.#noteService(id);
+    for (const { id } of this.modules.store.table("service").all()) yield this.#noteService(id);
     this.#isRead = true;
     this.#dueAtMs = 0;
   }
 
-  onChanges(changes: readonly RowChange[]): void {
+  override onChanges(changes: readonly RowChange[]): void {
     for (const change of changes) this.#note(change);
     if (this.#services.size > 0) this.wakeup.notify();
   }
 
-  async work(signal: AbortSignal): Promise<void> {
-    if (!this.#isRead || !mayWrite(this.#modules.store, "service.rebalance")) return;
+  async work(signal: AbortSignal): Promise<number | void> {
+    if (!this.#isRead || !mayWrite(this.modules.store, "service.rebalance")) return;
     for (const id of [...this.#steps.keys()]) await this.#advance(id);
     if (this.#nextChoiceInMs <= 0) await this.#choose(signal);
-    this.#timer?.cancel();
-    const waitMs = Math.min(this.#nextChoiceInMs, this.#steps.size > 0 ? paceMs : failureMs);
-    if (this.#services.size > 0)
-      this.#timer = this.#modules.clock.after(Math.max(1, waitMs), () => this.wakeup.notify());
+    if (this.#services.size > 0) return Math.min(this.#nextChoiceInMs, this.#steps.size > 0 ? paceMs : failureMs);
   }
 
   #note({ table, id, row, previous }: RowChange): void {
@@ -92,7 +65,7 @@ export class Rebalancer implements ControlLoop {
       if (row?.rebalance?.isRequested && !previous?.rebalance?.isRequested && this.#steps.size === 0)
         this.#notBeforeMs = 0;
     } else if (table === "cluster" && row?.spec?.rebalance !== previous?.spec?.rebalance) {
-      for (const service of this.#modules.store.table("service").all()) this.#noteService(service.id);
+      for (const service of this.modules.store.table("service").all()) this.#noteService(service.id);
     } else if (table === "task") {
       if (row === undefined || (previous && stateOf(row) === stateOf(previous) && isWanted(row) === isWanted(previous)))
         return;
@@ -103,7 +76,7 @@ export class Rebalancer implements ControlLoop {
   }
 
   #noteService(id: string): void {
-    const service = this.#modules.store.table("service").get(id);
+    const service = this.modules.store.table("service").get(id);
     const taskId = service?.rebalance?.move?.taskId;
     if (taskId === undefined) this.#steps.delete(id);
     else if (this.#steps.get(id)?.taskId !== taskId) this.#steps.set(id, { taskId, atMs: this.#nowMs });
@@ -119,13 +92,13 @@ export class Rebalancer implements ControlLoop {
   }
 
   #isAutomatic(service: Service): boolean {
-    const { store } = this.#modules;
+    const { store } = this.modules;
     const spec = specOf(store, service);
     return replicasOf(spec) !== undefined && isRebalancedAutomatically(spec, store.cluster);
   }
 
   async #advance(id: string): Promise<void> {
-    const { store, writer, clock } = this.#modules;
+    const { store, writer, clock } = this.modules;
     const [service, times] = [store.table("service").get(id), this.#steps.get(id)];
     const step = service?.rebalance?.move;
     if (service === undefined || times === undefined || step?.taskId !== times.taskId) return;
@@ -145,7 +118,7 @@ export class Rebalancer implements ControlLoop {
   }
 
   async #choose(signal: AbortSignal): Promise<void> {
-    const { store: view, clock } = this.#modules;
+    const { store: view, clock } = this.modules;
     const nowMs = this.#nowMs;
     this.#dueAtMs = Number.POSITIVE_INFINITY;
     await this.#forgetFailures();
@@ -168,7 +141,7 @@ export class Rebalancer implements ControlLoop {
   }
 
   async #carryOut({ begin: next, endedRequests = [], waits }: Choice): Promise<void> {
-    const { store, writer, clock } = this.#modules;
+    const { store, writer, clock } = this.modules;
     if (next !== undefined) {
       await writer.update((tx) => begin(tx, next.step, next.revision, clock.now()));
       this.#noteService(next.step.subject.group.serviceId);
@@ -185,7 +158,7 @@ export class Rebalancer implements ControlLoop {
 
   async #forgetFailures(): Promise<void> {
     const over = [...this.#services].filter(([id, { failedAtMs }]) => {
-      const service = failedAtMs === undefined ? undefined : this.#modules.store.table("service").get(id);
+      const service = failedAtMs === undefined ? undefined : this.modules.store.table("service").get(id);
       return service && (this.#nowMs >= (failedAtMs ?? 0) + failureMs || !this.#isAutomatic(service));
     });
     await this.#write(
@@ -196,7 +169,7 @@ export class Rebalancer implements ControlLoop {
 
   async #write(ids: readonly string[], write: (tx: Transaction, service: Service) => void): Promise<void> {
     const writeOne = (id: string): Promise<void> =>
-      this.#modules.writer.update((tx) => {
+      this.modules.writer.update((tx) => {
         const service = tx.table("service").get(id);
         if (service !== undefined) write(tx, service);
       });
@@ -207,11 +180,11 @@ export class Rebalancer implements ControlLoop {
   /** A service whose tasks keep restarting never rests for long enough. */
   #restMs(service: Service, nowMs: number): number {
     const { changedAtMs = nowMs, failedAtMs = Number.NEGATIVE_INFINITY } = this.#services.get(service.id) ?? {};
-    const steadyMs = steadyMsOf(specOf(this.#modules.store, service));
+    const steadyMs = steadyMsOf(specOf(this.modules.store, service));
     return Math.max(0, changedAtMs + steadyMs - nowMs, failedAtMs + failurePauses * steadyMs - nowMs);
   }
 
   get #nowMs(): number {
-    return this.#modules.clock.monotonic();
+    return this.modules.clock.monotonic();
   }
 }

@@ -1,7 +1,7 @@
 // The loop for the canaries of sites. It rolls back canaries that answer worse than the old tasks, and carries out
 // `promote-after` once they have answered enough requests.
 
-import { Ages, sleep, Wake } from "../../base/index.js";
+import { Ages } from "../../base/index.js";
 import type { Service } from "../../gen/skep/v1/objects.js";
 import {
   canaryPromoteAfter,
@@ -11,14 +11,7 @@ import {
   type SideCounts,
   statusAtMs,
 } from "../../model/index.js";
-import {
-  type ControlLoop,
-  type RowChange,
-  runControlLoop,
-  specOf,
-  type View,
-  type WriterModules,
-} from "../../store/index.js";
+import { LeaderLoop, type RowChange, specOf, type View, type WriterModules } from "../../store/index.js";
 import { blocksPromotion, type Finding } from "./decide.js";
 import { type AnswerVerdict, canaryRequestsMin, judgeAnswers, shareOf } from "./error-test.js";
 import type { Verdict } from "./judge.js";
@@ -46,52 +39,39 @@ interface Watch {
   blocked?: { readonly is: boolean; readonly sinceMs: number };
 }
 
-export class AnswerWatcher implements ControlLoop {
+export class AnswerWatcher extends LeaderLoop<AnswerWatcherModules> {
   readonly tables = ["service"] as const;
-  readonly wakeup = new Wake();
-  readonly #modules: AnswerWatcherModules;
   readonly #watches = new Map<string, Watch>();
   /** The age of each service's youngest canary. */
-  readonly #ages: Ages;
+  readonly #ages = new Ages(this.modules.clock);
 
-  constructor(modules: AnswerWatcherModules) {
-    this.#modules = modules;
-    this.#ages = new Ages(modules.clock);
+  override *rebuild(): Iterable<unknown> {
+    for (const { id } of this.modules.store.table("service").all()) yield this.#track(id);
   }
 
-  run(signal: AbortSignal): Promise<void> {
-    return runControlLoop(this.#modules.store, this.#modules.clock, this, signal);
-  }
-
-  *rebuild(): Iterable<unknown> {
-    for (const { id } of this.#modules.store.table("service").all()) yield this.#track(id);
-  }
-
-  onChanges(changes: readonly RowChange[]): void {
+  override onChanges(changes: readonly RowChange[]): void {
     for (const { id } of changes) this.#track(id);
   }
 
-  async work(signal: AbortSignal): Promise<void> {
-    while (this.#watches.size > 0) {
-      await sleep(this.#modules.clock, periodMs, signal);
-      for (const id of [...this.#watches.keys()]) await this.#round(id);
-    }
+  async work(): Promise<number | void> {
+    for (const id of [...this.#watches.keys()]) await this.#round(id);
+    if (this.#watches.size > 0) return periodMs;
   }
 
   #track(id: string): void {
-    const { store, clock } = this.#modules;
+    const { store, clock } = this.modules;
     const service = store.table("service").get(id);
     if (!hasServingCanaries(store, service)) {
       this.#watches.delete(id);
       this.#ages.forget(id);
     } else if (this.#watches.get(id)?.revision !== service.revision) {
       this.#watches.set(id, { revision: service.revision, beganMs: clock.monotonic() });
-      this.wakeup.notify();
+      this.wakeWithin(periodMs);
     }
   }
 
   async #round(id: string): Promise<void> {
-    const { store, clock, requests } = this.#modules;
+    const { store, clock, requests } = this.modules;
     this.#track(id);
     const [watch, nowMs, totals] = [this.#watches.get(id), clock.monotonic(), requests.totalOf(id)];
     if (watch === undefined || nowMs - watch.beganMs < settleMs) return;
@@ -115,8 +95,8 @@ export class AnswerWatcher implements ControlLoop {
   }
 
   async #write(rowIn: (view: View) => Service | undefined): Promise<void> {
-    if (rowIn(this.#modules.store) === undefined) return;
-    await this.#modules.writer.update((tx) => {
+    if (rowIn(this.modules.store) === undefined) return;
+    await this.modules.writer.update((tx) => {
       const row = rowIn(tx);
       if (row) tx.put("service", row);
     });

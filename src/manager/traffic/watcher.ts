@@ -1,18 +1,11 @@
 // The loop: while all canaries of a service run, it asks the nodes of the service's tasks for their counts.
 
-import { Ages, append, Wake } from "../../base/index.js";
+import { Ages, append } from "../../base/index.js";
 import type { UsageSample } from "../../docker/index.js";
 import type { TaskTraffic } from "../../gen/skep/v1/dispatcher.js";
 import type { Task } from "../../gen/skep/v1/objects.js";
 import { canaryPromoteAfter, type NodeCaller, roleOf, statusAtMs, trafficNoteOf } from "../../model/index.js";
-import {
-  type ControlLoop,
-  type RowChange,
-  runControlLoop,
-  specOf,
-  type View,
-  type WriterModules,
-} from "../../store/index.js";
+import { LeaderLoop, type RowChange, specOf, type View, type WriterModules } from "../../store/index.js";
 import { blocksPromotion } from "./decide.js";
 import { judgeTraffic, type Verdict } from "./judge.js";
 import { changed, isWatched, servingTasks, youngestCanary } from "./rows.js";
@@ -51,38 +44,26 @@ interface Watch {
 
 type Counts = ReadonlyMap<string, TaskTraffic | string>;
 
-export class TrafficWatcher implements ControlLoop {
+export class TrafficWatcher extends LeaderLoop<TrafficWatcherModules> {
   readonly tables = ["service"] as const;
-  readonly wakeup = new Wake();
-  readonly #modules: TrafficWatcherModules;
   readonly #watches = new Map<string, Watch>();
-  readonly #added = new Wake();
   /** The age of each service's youngest canary. It outlasts a pause, and a step of the wall clock. */
-  readonly #ages: Ages;
+  readonly #ages = new Ages(this.modules.clock);
 
-  constructor(modules: TrafficWatcherModules) {
-    this.#modules = modules;
-    this.#ages = new Ages(modules.clock);
+  override *rebuild(): Iterable<unknown> {
+    for (const { id } of this.modules.store.table("service").all()) yield this.#track(id);
   }
 
-  run(signal: AbortSignal): Promise<void> {
-    return runControlLoop(this.#modules.store, this.#modules.clock, this, signal);
-  }
-
-  *rebuild(): Iterable<unknown> {
-    for (const { id } of this.#modules.store.table("service").all()) yield this.#track(id);
-  }
-
-  onChanges(changes: readonly RowChange[]): void {
+  override onChanges(changes: readonly RowChange[]): void {
     for (const { id } of changes) this.#track(id);
   }
 
-  async work(signal: AbortSignal): Promise<void> {
-    const { clock, store } = this.#modules;
+  async work(signal: AbortSignal): Promise<number | void> {
+    const { clock, store } = this.modules;
     while (this.#watches.size > 0) {
       const watches = [...this.#watches].sort(([, a], [, b]) => a.nextMs - b.nextMs).slice(0, openRoundsMax);
       const waitMs = (watches[0]?.[1].nextMs ?? 0) - clock.monotonic();
-      if (waitMs > 0) await this.#added.waitAtMost(clock, Math.ceil(waitMs), signal);
+      if (waitMs > 0) return waitMs;
       const due = watches.filter(([, { nextMs }]) => nextMs <= clock.monotonic());
       await Promise.all(due.map(([id, watch]) => this.#round(id, watch, signal)));
       await store.turns.next(signal);
@@ -90,20 +71,19 @@ export class TrafficWatcher implements ControlLoop {
   }
 
   #track(id: string): void {
-    const { store } = this.#modules;
+    const { store } = this.modules;
     const service = store.table("service").get(id);
     if (!service?.updateStatus?.canary) this.#ages.forget(id);
     // The answers of a site say more than its packets, so the answer watcher has its canaries.
     if (!isWatched(store, service) || specOf(store, service).sites) this.#watches.delete(id);
     else if (!this.#watches.has(id)) {
       this.#watches.set(id, { nextMs: 0 });
-      this.#added.notify();
       this.wakeup.notify();
     }
   }
 
   async #round(id: string, watch: Watch, signal: AbortSignal): Promise<void> {
-    const { store, clock, writer } = this.#modules;
+    const { store, clock, writer } = this.modules;
     this.#track(id);
     const tasks = servingTasks(store, id);
     const byNode = new Map<string, string[]>();
@@ -139,7 +119,7 @@ export class TrafficWatcher implements ControlLoop {
     periodMs: number,
     signal: AbortSignal,
   ): Promise<Counts> {
-    const { store, calls } = this.#modules;
+    const { store, calls } = this.modules;
     const options = { withinMs: answerWaitMs + periodMs, signal };
     const counts = new Map<string, TaskTraffic | string>();
     const askNode = async ([nodeId, taskIds]: readonly [string, readonly string[]]): Promise<void> => {
@@ -162,7 +142,7 @@ export class TrafficWatcher implements ControlLoop {
   }
 
   #counted(before: Count | undefined, youngest: Task, tasks: readonly Task[], counts: Counts): Count {
-    const { store, clock, samplesOf } = this.#modules;
+    const { store, clock, samplesOf } = this.modules;
     const nowMs = clock.monotonic();
     const beganMs = before?.beganMs ?? nowMs;
     const isComplete = tasks.every(({ id }) => typeof counts.get(id) === "object");

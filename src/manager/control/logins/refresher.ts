@@ -1,9 +1,9 @@
 // Asks the credential helpers of the swarm's logins for new credentials. After a failure the last credentials stay.
 
-import { type Gauge, messageOf, Wake } from "../../../base/index.js";
+import { messageOf } from "../../../base/index.js";
 import type { Login } from "../../../gen/skep/v1/login.js";
 import { deepEqual } from "../../../model/index.js";
-import { type ControlLoop, type LoopModules, runControlLoop } from "../../../store/index.js";
+import { LeaderLoop, type LoopModules } from "../../../store/index.js";
 import type { Logins } from "./logins.js";
 
 const retryMs = 30_000;
@@ -13,34 +13,18 @@ interface LoginRefresherModules extends LoopModules {
   readonly logins: Logins;
 }
 
-export class LoginRefresher implements ControlLoop {
+export class LoginRefresher extends LeaderLoop<LoginRefresherModules> {
   readonly tables = ["login"] as const;
-  readonly wakeup = new Wake();
-  readonly #modules: LoginRefresherModules;
-  readonly #failing: Gauge;
+  readonly #failing = this.modules.metrics.gauge("skep_logins_failing", "Registry logins whose last refresh failed.");
   /** A new leader knows no times, so it asks every helper at once. */
   readonly #refreshedAtMs = new Map<string, number>();
 
-  constructor(modules: LoginRefresherModules) {
-    this.#modules = modules;
-    this.#failing = modules.metrics.gauge("skep_logins_failing", "Registry logins whose last refresh failed.");
+  override run(signal: AbortSignal): Promise<void> {
+    return super.run(signal).finally(() => this.#failing.set(0));
   }
 
-  run(signal: AbortSignal): Promise<void> {
-    return runControlLoop(this.#modules.store, this.#modules.clock, this, signal).finally(() => this.#failing.set(0));
-  }
-
-  /** `work` reads the whole table, which is small. */
-  rebuild(): Iterable<unknown> {
-    return [];
-  }
-
-  onChanges(): void {
-    this.wakeup.notify();
-  }
-
-  async work(signal: AbortSignal): Promise<void> {
-    const { store, clock } = this.#modules;
+  async work(signal: AbortSignal): Promise<number | void> {
+    const { store, clock } = this.modules;
     const table = store.table("login");
     for (const id of this.#refreshedAtMs.keys()) if (!table.get(id)) this.#refreshedAtMs.delete(id);
     const logins = [...table.all()]
@@ -51,8 +35,8 @@ export class LoginRefresher implements ControlLoop {
     if (next === undefined) return;
     const nowMs = clock.monotonic();
     const due = logins.filter((login) => this.#dueMs(login) <= nowMs).slice(0, concurrentHelpersMax);
-    if (due.length > 0) await Promise.all(due.map((login) => this.#refresh(login, signal)));
-    else await this.wakeup.waitAtMost(clock, this.#dueMs(next) - nowMs, signal);
+    if (due.length === 0) return this.#dueMs(next) - nowMs;
+    await Promise.all(due.map((login) => this.#refresh(login, signal)));
     this.wakeup.notify();
   }
 
@@ -64,7 +48,7 @@ export class LoginRefresher implements ControlLoop {
   }
 
   async #refresh(login: Login, signal: AbortSignal): Promise<void> {
-    const { logins, clock } = this.#modules;
+    const { logins, clock } = this.modules;
     const refreshed = await logins.credentialsOf(login, signal).then(
       (credentials) => ({ ...login, ...credentials, failure: "" }),
       (error: unknown) => ({ ...login, failure: messageOf(error) }),
@@ -75,7 +59,7 @@ export class LoginRefresher implements ControlLoop {
   }
 
   async #store({ id, meta, failure }: Login, refreshed: Login): Promise<void> {
-    const { writer, log } = this.#modules;
+    const { writer, log } = this.modules;
     await writer.update((tx) => {
       // A user may have logged in or out while the helper ran.
       if (tx.table("login").get(id)?.meta?.version === meta?.version) tx.put("login", refreshed);

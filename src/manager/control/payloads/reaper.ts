@@ -1,15 +1,8 @@
 // Deletes old versions of secrets and configs that nothing uses. The previous version stays for a rollback.
 
-import { sleep, Wake } from "../../../base/index.js";
 import type { Payload } from "../../../gen/skep/v1/objects.js";
 import { type PayloadKind, payloadKinds, payloadName } from "../../../model/index.js";
-import {
-  type ControlLoop,
-  type RowChange,
-  runControlLoop,
-  type View,
-  type WriterModules,
-} from "../../../store/index.js";
+import { LeaderLoop, type RowChange, type View } from "../../../store/index.js";
 import { unusedAmong } from "./users.js";
 import { versionsOf } from "./versions.js";
 
@@ -18,35 +11,24 @@ const versionsKept = 2;
 const recheckMs = 5_000;
 const deletedMax = 500;
 
-export class VersionReaper implements ControlLoop {
+export class VersionReaper extends LeaderLoop {
   readonly tables = payloadKinds;
-  readonly wakeup = new Wake();
-  readonly #modules: WriterModules;
   /** Names that may have more versions than are kept. */
   readonly #names = { secret: new Set<string>(), config: new Set<string>() };
 
-  constructor(modules: WriterModules) {
-    this.#modules = modules;
-  }
-
-  run(signal: AbortSignal): Promise<void> {
-    return runControlLoop(this.#modules.store, this.#modules.clock, this, signal);
-  }
-
-  *rebuild(): Iterable<unknown> {
+  override *rebuild(): Iterable<unknown> {
     for (const kind of payloadKinds)
-      for (const row of this.#modules.store.table(kind).all()) yield this.#note(kind, row);
+      for (const row of this.modules.store.table(kind).all()) yield this.#note(kind, row);
   }
 
-  onChanges(changes: readonly RowChange[]): void {
+  override onChanges(changes: readonly RowChange[]): void {
     for (const { table, row } of changes) if (row && (table === "secret" || table === "config")) this.#note(table, row);
   }
 
-  async work(signal: AbortSignal): Promise<void> {
+  async work(): Promise<number | void> {
+    if (this.isTimerSet) return;
     for (const kind of payloadKinds) await this.#reap(kind);
-    if (payloadKinds.every((kind) => this.#names[kind].size === 0)) return;
-    await sleep(this.#modules.clock, recheckMs, signal);
-    this.wakeup.notify();
+    if (payloadKinds.some((kind) => this.#names[kind].size > 0)) return recheckMs;
   }
 
   #note(kind: PayloadKind, row: Payload): void {
@@ -56,7 +38,7 @@ export class VersionReaper implements ControlLoop {
   }
 
   async #reap(kind: PayloadKind): Promise<void> {
-    const { store, writer } = this.#modules;
+    const { store, writer } = this.modules;
     if (this.#unused(store, kind).length > 0) {
       await writer.update((tx) => {
         for (const { id } of this.#unused(tx, kind).slice(0, deletedMax)) tx.delete(kind, id);

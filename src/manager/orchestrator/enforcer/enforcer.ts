@@ -1,19 +1,17 @@
 // The loop that rejects tasks whose node no longer meets their constraints or reservations, or no longer offers
 // their host access or overlay networks.
 
-import { Wake, type WallTime, wallTime } from "../../../base/index.js";
+import { type WallTime, wallTime } from "../../../base/index.js";
 import { type Node, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import { managerStatus } from "../../../model/index.js";
 import {
-  type ControlLoop,
+  LeaderLoop,
   type RowChange,
-  runControlLoop,
   specOf,
   type Transaction,
   taskSpecOf,
   volumesToMove,
-  type WriterModules,
 } from "../../../store/index.js";
 import { hasUpdate } from "../service-context.js";
 import { take } from "../take.js";
@@ -23,29 +21,18 @@ import { type Rejection, rejections } from "./violations.js";
 const nodesMax = 100;
 const rowsMax = 500;
 
-export class Enforcer implements ControlLoop {
+export class Enforcer extends LeaderLoop {
   readonly tables = ["node"] as const;
-  readonly wakeup = new Wake();
-  readonly #modules: WriterModules;
   readonly #nodes = new Set<string>();
 
-  constructor(modules: WriterModules) {
-    this.#modules = modules;
-  }
-
-  /** Runs while leading: rejects with the signal's reason, or with NotLeader. */
-  run(signal: AbortSignal): Promise<void> {
-    return runControlLoop(this.#modules.store, this.#modules.clock, this, signal);
-  }
-
-  *rebuild(): Iterable<void> {
-    for (const node of this.#modules.store.table("node").all()) {
+  override *rebuild(): Iterable<void> {
+    for (const node of this.modules.store.table("node").all()) {
       this.#nodes.add(node.id);
       yield;
     }
   }
 
-  onChanges(changes: readonly RowChange[]): void {
+  override onChanges(changes: readonly RowChange[]): void {
     for (const change of changes) {
       if (change.table === "node" && change.row && isDifferent(change.row, change.previous)) this.#nodes.add(change.id);
     }
@@ -54,7 +41,7 @@ export class Enforcer implements ControlLoop {
 
   /** Takes some nodes per transaction: one node has far fewer tasks than a transaction may change. */
   async work(signal: AbortSignal): Promise<void> {
-    const { store, writer, clock } = this.#modules;
+    const { store, writer, clock } = this.modules;
     while (this.#nodes.size > 0) {
       const ids = take(this.#nodes, nodesMax);
       const left = await writer.update((tx) => enforceBatch(tx, ids, wallTime(clock.now())));

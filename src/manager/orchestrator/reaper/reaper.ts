@@ -1,18 +1,8 @@
 // The loop that deletes: removed tasks that have stopped, history beyond the limit, and revisions that are not needed.
 
-import { type Timer, Wake } from "../../../base/index.js";
 import { type Revision, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { isOnNode, isTerminal, isWanted, stateOf, tasksMax } from "../../../model/index.js";
-import {
-  type ControlLoop,
-  type RowChange,
-  revisionId,
-  runControlLoop,
-  slotKey,
-  specOf,
-  type Transaction,
-  type WriterModules,
-} from "../../../store/index.js";
+import { LeaderLoop, type RowChange, revisionId, slotKey, specOf, type Transaction } from "../../../store/index.js";
 import { take, takeEntries } from "../take.js";
 import { excessHistory, excessRunHistory, historyLimit, isHistory } from "./history.js";
 import { unusedRevisions } from "./revisions.js";
@@ -26,34 +16,17 @@ const rowsMax = 1_000;
  */
 const revisionsAfterMs = 1_000;
 
-export class Reaper implements ControlLoop {
+export class Reaper extends LeaderLoop {
   readonly tables = ["task", "service"] as const;
-  readonly wakeup = new Wake();
-  readonly #modules: WriterModules;
   /** Tasks to delete. Each is checked again before its deletion. */
   readonly #tasks = new Set<string>();
   /** Slots whose history may be too long: key of the slot index → its service. */
   readonly #slots = new Map<string, string>();
   /** Services that may have a revision which is no longer needed. */
   readonly #services = new Set<string>();
-  /** Runs until the revisions are checked. */
-  #revisionsTimer: Timer | undefined;
 
-  constructor(modules: WriterModules) {
-    this.#modules = modules;
-  }
-
-  /** Runs while leading: rejects with the signal's reason, or with NotLeader. */
-  async run(signal: AbortSignal): Promise<void> {
-    try {
-      await runControlLoop(this.#modules.store, this.#modules.clock, this, signal);
-    } finally {
-      this.#revisionsTimer?.cancel();
-    }
-  }
-
-  *rebuild(): Iterable<void> {
-    const { store } = this.#modules;
+  override *rebuild(): Iterable<void> {
+    const { store } = this.modules;
     for (const task of store.table("task").all()) {
       if (isDeletable(task) || isHistory(task)) this.#noteTask(task);
       yield;
@@ -64,7 +37,7 @@ export class Reaper implements ControlLoop {
     }
   }
 
-  onChanges(changes: readonly RowChange[]): void {
+  override onChanges(changes: readonly RowChange[]): void {
     for (const change of changes) {
       if (change.table === "service") this.#services.add(change.id);
       if (change.table !== "task") continue;
@@ -73,17 +46,17 @@ export class Reaper implements ControlLoop {
         this.#noteTask(change.row);
     }
     if (this.#tasks.size + this.#slots.size > 0) this.wakeup.notify();
-    if (this.#services.size > 0) this.#scheduleRevisionCheck();
+    if (this.#services.size > 0) this.wakeWithin(revisionsAfterMs);
   }
 
   async work(signal: AbortSignal): Promise<void> {
-    let turn = await this.#modules.store.turns.next(signal);
+    let turn = await this.modules.store.turns.next(signal);
     while (this.#tasks.size + this.#slots.size > 0 || this.#areRevisionsDue) {
       const tasks = take(this.#tasks, deletionsMax);
       const slots = takeEntries(this.#slots, deletionsMax);
       const services = this.#areRevisionsDue ? take(this.#services, deletionsMax) : [];
-      const left = await this.#modules.writer.update((tx) => {
-        const reap = new ReapBatch(tx, this.#modules.clock.now());
+      const left = await this.modules.writer.update((tx) => {
+        const reap = new ReapBatch(tx, this.modules.clock.now());
         for (const id of tasks) reap.task(id);
         for (const [key, serviceId] of slots) reap.history(key, serviceId);
         for (const id of services) reap.revisions(id);
@@ -92,19 +65,12 @@ export class Reaper implements ControlLoop {
       for (const [key, serviceId] of left.slotsLeft) this.#slots.set(key, serviceId);
       for (const id of left.tasksLeft) this.#tasks.add(id);
       for (const id of left.servicesLeft) this.#services.add(id);
-      if (turn.isOver(left.rowsRead)) turn = await this.#modules.store.turns.next(signal);
+      if (turn.isOver(left.rowsRead)) turn = await this.modules.store.turns.next(signal);
     }
   }
 
   get #areRevisionsDue(): boolean {
-    return this.#services.size > 0 && this.#revisionsTimer === undefined;
-  }
-
-  #scheduleRevisionCheck(): void {
-    this.#revisionsTimer ??= this.#modules.clock.after(revisionsAfterMs, () => {
-      this.#revisionsTimer = undefined;
-      this.wakeup.notify();
-    });
+    return this.#services.size > 0 && !this.isTimerSet;
   }
 
   #noteTask(task: Task): void {

@@ -1,7 +1,7 @@
 // The loop that starts and ends the runs of scheduled jobs. It writes only the service's row, and the orchestrator
 // makes and stops the tasks. At rest it has one timer and reads no rows.
 
-import { Deadlines, millis, type Timer, Wake } from "../../../base/index.js";
+import { Deadlines, millis } from "../../../base/index.js";
 import type { Service } from "../../../gen/skep/v1/objects.js";
 import {
   isScheduled,
@@ -11,15 +11,7 @@ import {
   scheduleSettingsOf,
   withSchedule,
 } from "../../../model/index.js";
-import {
-  type ControlLoop,
-  type LoopModules,
-  mayWrite,
-  type RowChange,
-  runControlLoop,
-  specOf,
-  type View,
-} from "../../../store/index.js";
+import { LeaderLoop, type LoopModules, mayWrite, type RowChange, specOf, type View } from "../../../store/index.js";
 import { serviceContextOf } from "../service-context.js";
 import { take } from "../take.js";
 import { exposeSchedules } from "./metrics.js";
@@ -39,38 +31,26 @@ interface Decision {
   readonly againInMs?: number | undefined;
 }
 
-export class Cron implements ControlLoop {
+export class Cron extends LeaderLoop<LoopModules> {
   readonly tables = ["service", "task", "node", "cluster"] as const;
-  readonly wakeup = new Wake();
-  readonly #modules: LoopModules;
   readonly #queued = new Set<string>();
   /** On the monotonic clock. */
   readonly #deadlines = new Deadlines<string>();
   /** The present run of each job, with its start on the monotonic clock. */
   readonly #runs = new Map<string, { readonly number: number | undefined; readonly startedMs: number }>();
-  #timer: Timer | undefined;
   /** The wall clock minus the monotonic clock, when the deadlines were computed. */
   #clockOffsetMs = 0;
 
-  constructor(modules: LoopModules) {
-    this.#modules = modules;
+  override async run(signal: AbortSignal): Promise<void> {
+    exposeSchedules(this.modules, signal);
+    return super.run(signal);
   }
 
-  /** Runs while leading: rejects with the signal's reason, or with NotLeader. */
-  async run(signal: AbortSignal): Promise<void> {
-    exposeSchedules(this.#modules, signal);
-    try {
-      await runControlLoop(this.#modules.store, this.#modules.clock, this, signal);
-    } finally {
-      this.#timer?.cancel();
-    }
+  override *rebuild(): Iterable<void> {
+    for (const service of this.modules.store.table("service").all()) yield this.#queueIfJob(service);
   }
 
-  *rebuild(): Iterable<void> {
-    for (const service of this.#modules.store.table("service").all()) yield this.#queueIfJob(service);
-  }
-
-  onChanges(changes: readonly RowChange[]): void {
+  override onChanges(changes: readonly RowChange[]): void {
     for (const { table, row, previous } of changes) {
       if (table === "service") this.#queueIfJob(row ?? previous);
       else if (table === "task") {
@@ -83,8 +63,8 @@ export class Cron implements ControlLoop {
     if (this.#queued.size > 0) this.wakeup.notify();
   }
 
-  async work(signal: AbortSignal): Promise<void> {
-    const { store, writer, clock } = this.#modules;
+  async work(signal: AbortSignal): Promise<number | void> {
+    const { store, writer, clock } = this.modules;
     this.#queueDue();
     while (this.#queued.size > 0) {
       const changing = take(this.#queued, jobsMax).filter((id) => {
@@ -101,7 +81,8 @@ export class Cron implements ControlLoop {
       if (this.#queued.size > 0) await store.turns.next(signal);
       this.#queueDue();
     }
-    this.#setTimer();
+    const { firstMs } = this.#deadlines;
+    if (firstMs !== undefined) return Math.min(firstMs - clock.monotonic(), sleepMaxMs);
   }
 
   #queueIfJob(service: Service | undefined): void {
@@ -109,23 +90,13 @@ export class Cron implements ControlLoop {
   }
 
   #queueDue(): void {
-    const { clock } = this.#modules;
+    const { clock } = this.modules;
     const offsetMs = clock.now() - clock.monotonic();
     if (Math.abs(offsetMs - this.#clockOffsetMs) >= clockStepMinMs) {
       this.#clockOffsetMs = offsetMs;
       for (const id of this.#deadlines.keys()) this.#queued.add(id);
     }
     for (const id of this.#deadlines.takeDue(clock.monotonic())) this.#queued.add(id);
-  }
-
-  #setTimer(): void {
-    const { clock } = this.#modules;
-    const { firstMs } = this.#deadlines;
-    this.#timer?.cancel();
-    if (firstMs === undefined) return;
-    this.#timer = clock.after(Math.min(Math.max(1, firstMs - clock.monotonic()), sleepMaxMs), () =>
-      this.wakeup.notify(),
-    );
   }
 
   #decide(view: View, id: string): Decision {
@@ -135,7 +106,7 @@ export class Cron implements ControlLoop {
     if (service === undefined || settings === undefined || !mayWrite(view, "service.schedule")) return {};
     // Another program may still use the data of a staged service.
     if (isStaged(service)) return {};
-    const nowMs = this.#modules.clock.now();
+    const nowMs = this.modules.clock.now();
     const tasks = () => view.table("task").by("service", id);
     // An earlier release stored the label without a schedule.
     if (!isScheduled(service)) return { row: withSchedule(service, tasks(), { settings, nowMs }) };
@@ -159,7 +130,7 @@ export class Cron implements ControlLoop {
 
   /** A leader reads the wall clock only when it first sees a run, so a later step of that clock ends no run. */
   #runAgeMs(id: string, service: Service | undefined): number | undefined {
-    const { clock } = this.#modules;
+    const { clock } = this.modules;
     const run = service && runIn(service, "running");
     if (run === undefined) return void this.#runs.delete(id);
     const known = this.#runs.get(id);

@@ -37,6 +37,7 @@ export interface MoveModules extends Omit<LoopModules, "metrics"> {
 export type MoveResult = "moved" | "failed" | "dropped";
 
 export class Move {
+  readonly id: string;
   readonly from: string;
   readonly #move: VolumeMove;
   readonly #names: readonly string[];
@@ -51,6 +52,7 @@ export class Move {
   /** `signal` ends with the leadership. */
   constructor(move: VolumeMove, modules: MoveModules, signal: AbortSignal) {
     const volumes = volumesOfMove(modules.store, move.id);
+    this.id = move.id;
     this.from = volumes[0]?.home ?? "";
     this.#names = volumes.map(({ id }) => id);
     this.#move = move;

@@ -1,27 +1,10 @@
 // The loop that begins the moves which drains and constraints call for, and runs every move that is in the rows.
 
-import {
-  type Counter,
-  type Metrics,
-  messageOf,
-  millis,
-  newId,
-  type Random,
-  type Timer,
-  Wake,
-  wallTime,
-} from "../../../base/index.js";
+import { type Metrics, messageOf, millis, newId, type Random, sleep, wallTime } from "../../../base/index.js";
 import { NodeState, type Task } from "../../../gen/skep/v1/objects.js";
 import { MovePhase, type Volume, type VolumeMove } from "../../../gen/skep/v1/volume.js";
 import { type CopyProgress, hasLocalMounts, isJob, type VolumeMoves } from "../../../model/index.js";
-import {
-  type ControlLoop,
-  type RowChange,
-  runControlLoop,
-  specOf,
-  type Transaction,
-  type View,
-} from "../../../store/index.js";
+import { LeaderLoop, type RowChange, specOf, type Transaction, type View } from "../../../store/index.js";
 import { type RequestHooks, Writes } from "../../control/index.js";
 import { judgeArrival } from "./arrival.js";
 import { dueMoves, isBeforeUpdate } from "./due.js";
@@ -37,6 +20,8 @@ import { plannedMove } from "./target.js";
 const recheckMs = 1_000;
 /** Time between two searches for a node while no node and no service changes. */
 const noTargetRetryMs = 10_000;
+/** The moves that run at a time, and the services about which the nodes are asked. Further ones wait. */
+const jobsMax = 1_000;
 const stepsPerService = 16;
 /** The slots of one service about which the nodes are asked at a time. */
 const askedGroupsMax = 8;
@@ -55,45 +40,28 @@ interface AskedFacts {
   readonly ids: readonly string[];
 }
 
-export class Mover implements ControlLoop, VolumeMoves {
+export class Mover extends LeaderLoop<MoverModules> implements VolumeMoves {
   readonly tables = ["cluster", "node", "service", "task", "volume"] as const;
-  readonly wakeup = new Wake();
-  readonly #modules: MoverModules;
-  readonly #writes: Writes;
-  readonly #quiesces: Quiesces;
-  readonly #ended: Counter;
+  readonly #writes = new Writes(this.modules);
+  readonly #quiesces = new Quiesces(this.modules, () => this.wakeup.notify());
+  // @metric On the leader: `moved`, `failed` or `dropped`.
+  readonly #ended = this.modules.metrics.counter("skep_volume_moves_total", "Moves of volumes that ended.", ["result"]);
   /** The services that name a local volume or a bind folder. */
   readonly #withVolumes = new Set<string>();
   /** The services to check. A service stays here while one of its volumes must leave. */
   readonly #due = new Set<string>();
   /** The volumes with a move, an arrival or a failure. */
   readonly #withMoveOrFailure = new Set<string>();
-  readonly #moves = new Map<string, Move>();
+  readonly #moves = this.newJobs<Move>(jobsMax);
+  readonly #questions = this.newJobs(jobsMax);
   /** When no node could take a volume. The search reads all tasks, so it is not repeated at each check. */
   readonly #noTargetAtMs = new Map<string, number>();
-  readonly #facts = new Map<string, AskedFacts | "asking">();
+  readonly #facts = new Map<string, AskedFacts>();
   #isScanDue = false;
   #nextScanMs = Number.NEGATIVE_INFINITY;
-  #recheck: Timer | undefined;
-
-  constructor(modules: MoverModules) {
-    this.#modules = modules;
-    this.#writes = new Writes(modules);
-    this.#quiesces = new Quiesces(modules, () => this.wakeup.notify());
-    // @metric On the leader: `moved`, `failed` or `dropped`.
-    this.#ended = modules.metrics.counter("skep_volume_moves_total", "Moves of volumes that ended.", ["result"]);
-  }
-
-  async run(signal: AbortSignal): Promise<void> {
-    try {
-      await runControlLoop(this.#modules.store, this.#modules.clock, this, signal);
-    } finally {
-      this.#recheck?.cancel();
-    }
-  }
 
   begin(requestId: string, volume: string, node: string): Promise<string> {
-    const { random, clock } = this.#modules;
+    const { random, clock } = this.modules;
     const request = { id: newId(random), volume, node, now: wallTime(clock.now()) };
     return this.#writes.once(requestId, (tx) => requestMove(tx, request));
   }
@@ -110,22 +78,22 @@ export class Mover implements ControlLoop, VolumeMoves {
   }
 
   describe(name: string): ReturnType<VolumeMoves["describe"]> {
-    const { store } = this.#modules;
+    const { store } = this.modules;
     const volume = homedVolume(store, name);
     const users = moveGroupOf(store, volume).users.filter(({ spec, task }) => task !== undefined && !isJob(spec));
     return { volume, services: [...new Set(users.map(({ service }) => service))] };
   }
 
   progressOf(moveId: string): CopyProgress | undefined {
-    return this.#moves.get(moveId)?.progress;
+    return this.#moves.running.find(({ id }) => id === moveId)?.progress;
   }
 
-  *rebuild(): Iterable<void> {
-    for (const { id } of this.#modules.store.table("service").all()) yield this.#noteService(id);
-    for (const volume of this.#modules.store.table("volume").all()) yield this.#noteVolume(volume);
+  override *rebuild(): Iterable<void> {
+    for (const { id } of this.modules.store.table("service").all()) yield this.#noteService(id);
+    for (const volume of this.modules.store.table("volume").all()) yield this.#noteVolume(volume);
   }
 
-  onChanges(changes: readonly RowChange[]): void {
+  override onChanges(changes: readonly RowChange[]): void {
     let concernsAll = false;
     for (const change of changes) {
       if (change.table === "task") {
@@ -144,9 +112,9 @@ export class Mover implements ControlLoop, VolumeMoves {
     if (this.#hasWork && changes.some(({ table, previous }) => table !== "task" || !previous)) this.wakeup.notify();
   }
 
-  async work(signal: AbortSignal): Promise<void> {
-    const { store, clock } = this.#modules;
-    for (const move of this.#moves.values()) move.review();
+  async work(signal: AbortSignal): Promise<number | void> {
+    const { store, clock } = this.modules;
+    for (const move of this.#moves.running) move.review();
     if (this.#isScanDue && clock.monotonic() >= this.#nextScanMs) this.#scan();
     let turn = await store.turns.next(signal);
     for (const id of [...this.#due]) {
@@ -154,28 +122,24 @@ export class Mover implements ControlLoop, VolumeMoves {
       if (turn.isOver(stepsPerService)) turn = await store.turns.next(signal);
     }
     for (const id of [...this.#withMoveOrFailure]) await this.#reconcileVolume(id, signal);
-    if (!this.#hasWork) return;
-    this.#recheck ??= clock.after(recheckMs, () => {
-      this.#recheck = undefined;
-      this.wakeup.notify();
-    });
+    if (this.#hasWork) return recheckMs;
   }
 
   get #hasWork(): boolean {
-    if (this.#moves.size > 0) return true;
+    if (this.#moves.running.length > 0) return true;
     return (this.#isScanDue && this.#withVolumes.size > 0) || this.#due.size > 0 || this.#withMoveOrFailure.size > 0;
   }
 
   /** Queues every service with a volume, at most once in `recheckMs`. */
   #scan(): void {
     this.#isScanDue = false;
-    this.#nextScanMs = this.#modules.clock.monotonic() + recheckMs;
+    this.#nextScanMs = this.modules.clock.monotonic() + recheckMs;
     this.#noTargetAtMs.clear();
     for (const id of this.#withVolumes) this.#due.add(id);
   }
 
   #noteService(id: string): void {
-    const { store } = this.#modules;
+    const { store } = this.modules;
     const service = store.table("service").get(id);
     if (service === undefined || !hasLocalMounts(specOf(store, service))) return void this.#withVolumes.delete(id);
     this.#withVolumes.add(id);
@@ -192,29 +156,28 @@ export class Mover implements ControlLoop, VolumeMoves {
   }
 
   async #reconcileService(serviceId: string): Promise<void> {
-    const { store, writer, clock } = this.#modules;
+    const { store, writer, clock } = this.modules;
     const service = store.table("service").get(serviceId);
     const due = service && dueMoves(store, service, clock.now());
     if (!due?.isWaiting) this.#due.delete(serviceId);
     const ready = due?.ready.filter(({ id }) => this.#maySearchTarget(id)) ?? [];
     const asked = this.#facts.get(serviceId);
-    if (asked === "asking") return;
+    if (this.#questions.has(serviceId)) return;
     this.#facts.delete(serviceId);
     if (ready.length === 0) return;
     if (asked !== undefined) return writer.update((tx) => this.#begin(tx, serviceId, asked));
     // The loop goes on meanwhile, because a node may take seconds to answer.
-    this.#facts.set(serviceId, "asking");
     const groups = ready.slice(0, askedGroupsMax).map((volume) => moveGroupOf(store, volume));
-    void askForMoves(this.#modules.volumes, groups).then((facts) => {
+    this.#questions.start(serviceId, async () => {
+      const facts = await askForMoves(this.modules.volumes, groups);
       this.#facts.set(serviceId, { facts, ids: groups.flatMap((group) => group.volumes.map(({ id }) => id)) });
       this.#due.add(serviceId);
-      this.wakeup.notify();
     });
   }
 
   /** Begins the first move that is possible, and records why the moves before it are not. */
   #begin(tx: Transaction, serviceId: string, { facts, ids }: AskedFacts): void {
-    const { clock, random, log } = this.#modules;
+    const { clock, random, log } = this.modules;
     const service = tx.table("service").get(serviceId);
     if (service === undefined) return;
     const now = wallTime(clock.now());
@@ -233,11 +196,11 @@ export class Mover implements ControlLoop, VolumeMoves {
 
   #maySearchTarget(volumeId: string): boolean {
     const atMs = this.#noTargetAtMs.get(volumeId);
-    return atMs === undefined || this.#modules.clock.monotonic() - atMs >= noTargetRetryMs;
+    return atMs === undefined || this.modules.clock.monotonic() - atMs >= noTargetRetryMs;
   }
 
   async #reconcileVolume(id: string, signal: AbortSignal): Promise<void> {
-    const { store, writer } = this.#modules;
+    const { store, writer } = this.modules;
     const volume = store.table("volume").get(id);
     const move = volume?.move;
     if (volume === undefined || (!move && !volume.failure && !volume.arrival)) this.#withMoveOrFailure.delete(id);
@@ -249,7 +212,7 @@ export class Mover implements ControlLoop, VolumeMoves {
   }
 
   async #followArrival(volume: Volume): Promise<void> {
-    const { store, writer, clock, random, log } = this.#modules;
+    const { store, writer, clock, random, log } = this.modules;
     const judge = (view: View, row: Volume | undefined) =>
       row?.arrival && judgeArrival(view, row, row.arrival, clock.now());
     if (judge(store, volume)?.kind === "wait") return;
@@ -266,22 +229,23 @@ export class Mover implements ControlLoop, VolumeMoves {
   }
 
   #run(stored: VolumeMove, signal: AbortSignal): void {
-    if (this.#moves.has(stored.id)) return;
-    const move = new Move(stored, this.#modules, signal);
-    this.#moves.set(stored.id, move);
-    void move
-      .run()
-      .then(
-        (result) => this.#ended.add(1, { result }),
+    if (this.#moves.has(stored.id) || this.#moves.running.length >= jobsMax) return;
+    const move = new Move(stored, this.modules, signal);
+    const run = async (): Promise<void> => {
+      try {
+        this.#ended.add(1, { result: await move.run() });
+      } catch (error) {
         // The move is still in the rows, so this leader or the next repeats its step.
-        (error: unknown) => this.#modules.log.info("volume move interrupted", { reason: messageOf(error) }),
-      )
-      .finally(() => this.#moves.delete(stored.id));
+        this.modules.log.info("volume move interrupted", { reason: messageOf(error) });
+        await sleep(this.modules.clock, recheckMs, signal);
+      }
+    };
+    this.#moves.start(stored.id, run, move);
   }
 
   /** A failure stays as long as the volume must leave, because it lets the tasks run at home. */
   async #forgetFailure({ id, home, failure }: Volume): Promise<void> {
-    const { store, writer, clock } = this.#modules;
+    const { store, writer, clock } = this.modules;
     const ageMs = Math.abs(clock.now() - millis(failure?.at));
     if (ageMs < (failure?.isRequested ? failureShownMs : recheckMs)) return;
     if (store.table("node").get(home)?.status?.state === NodeState.DOWN) return;
