@@ -306,7 +306,7 @@ export class MemberStarter {
   async #startMember(parts: Parts): Promise<Member> {
     const { state } = this.#modules;
     try {
-      const workerState = await LevelState.open(join(state.dataDir, folders.worker));
+      const workerState = await LevelState.open(join(state.dataDir, folders.worker), this.#modules.log);
       const member = new Member(this.#options, { ...this.#modules, ...parts, workerState });
       member.start();
       return member;

@@ -2,8 +2,9 @@
 // and `interrupted/<task id>`. `network/<network id>` holds a network's head, and each of its rows has a key below that.
 // Registry logins are never stored. `login/<task id>` marks a task whose login was left out.
 
+import { mkdir, rm } from "node:fs/promises";
 import { Level } from "level";
-import { SwarmError } from "../../base/index.js";
+import { isRecord, type Log, messageOf, SwarmError } from "../../base/index.js";
 import { MigrationState, NetworkHead, TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { TaskState, TaskStatus } from "../../gen/skep/v1/objects.js";
 import type { LocalChange, LocalContent, LocalState, LocalTask } from "../state.js";
@@ -32,11 +33,22 @@ export class LevelState implements LocalState {
     this.#mark = mark;
   }
 
-  /** Opens or creates the database in `folder`. It holds the specs of tasks, so the caller keeps the folder private. */
-  static async open(folder: string): Promise<LevelState> {
-    const db = new Level<string, Uint8Array>(folder, { valueEncoding: "view" });
-    await db.open();
-    await checkFormat(db, folder);
+  /**
+   * Opens or creates the database in `folder`. It holds the specs of tasks, so the caller keeps the folder private.
+   * A corrupt database is replaced with an empty one, because the leader and the engine know what it held.
+   */
+  static async open(folder: string, log?: Log): Promise<LevelState> {
+    const db = await openChecked(folder).catch(async (error: unknown) => {
+      const corruption = [error, (error as Error).cause].find(
+        (each) => isRecord(each) && each["code"] === "LEVEL_CORRUPTION",
+      );
+      if (corruption === undefined) throw error;
+      // @log The node gets its tasks from the leader again, and keeps their containers. Check the disk.
+      log?.warn("corrupt task database replaced", { folder, error: messageOf(corruption) });
+      await rm(folder, { recursive: true });
+      await mkdir(folder, { mode: 0o700 });
+      return openChecked(folder);
+    });
     return new LevelState(db, await OutdatedMark.open(folder));
   }
 
@@ -121,11 +133,24 @@ export class LevelState implements LocalState {
   }
 }
 
+/** Opens the database and reads all keys, because LevelDB notices a corrupt table only when it reads the table. */
+async function openChecked(folder: string): Promise<Level<string, Uint8Array>> {
+  const db = new Level<string, Uint8Array>(folder, { valueEncoding: "view" });
+  await db.open();
+  try {
+    await checkFormat(db, folder);
+    await db.keys().all();
+    return db;
+  } catch (error) {
+    await db.close();
+    throw error;
+  }
+}
+
 async function checkFormat(db: Level<string, Uint8Array>, folder: string): Promise<void> {
   const stored = await db.get("format");
   const found = stored === undefined ? 0 : Number(decodeText(stored));
   if (found > localFormat) {
-    await db.close();
     throw new SwarmError(
       "FailedPrecondition",
       `the node's state in ${folder} has format ${found}; this version reads up to ${localFormat}: use a newer skep`,

@@ -1,4 +1,4 @@
-import { mkdtemp, readdir, readFile, rm } from "node:fs/promises";
+import { mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Level } from "level";
@@ -130,4 +130,28 @@ test("the mark of an outdated state outlives the daemon, until it is cleared", a
     expect((await next.load()).isOutdated ?? false).toBe(isOutdated);
     await next.close();
   }
+});
+
+test.each([/^MANIFEST-/, /^CURRENT$/, /\.ldb$/])(
+  "a state whose file %s is full of zeros starts empty",
+  async (pattern) => {
+    const state = await LevelState.open(folder);
+    await state.write([{ kind: "boot", bootId: "first" }]);
+    await state.load();
+    await state.close();
+    for (const path of (await readdir(folder)).filter((name) => pattern.test(name)).map((name) => join(folder, name)))
+      await writeFile(path, (await readFile(path)).fill(0));
+
+    const next = await LevelState.open(folder);
+    expect((await next.load()).bootId).toBeUndefined();
+    await next.write([{ kind: "boot", bootId: "second" }]);
+    expect((await next.load()).bootId).toBe("second");
+    await next.close();
+  },
+);
+
+test("a state that is only in use stays as it is", async () => {
+  const state = await LevelState.open(folder);
+  await expect(LevelState.open(folder)).rejects.toMatchObject({ cause: { code: "LEVEL_LOCKED" } });
+  await state.close();
 });
