@@ -12,6 +12,7 @@ import process from "node:process";
  * - `only` names a group that is installed only on request: `bench` for benchmarks, `machine` for the emulated machine.
  */
 export const programs = {
+  actionlint: { conda: "actionlint=1", file: "actionlint" },
   "ansible-playbook": { debian: "ansible" },
   bash: { debian: "bash" },
   // The plain busybox cannot run in an image of its own.

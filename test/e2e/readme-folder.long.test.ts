@@ -1,45 +1,43 @@
-// Types the example of the README's first screen, in a folder with a Dockerfile.
+// Types the example of the README's first screen, in a folder with a Dockerfile, on one host that gets only the package.
+// Only the address and the authority are replaced. `.ci/packages` runs it with the finished .deb.
 
 import { readFileSync } from "node:fs";
+import { dirname } from "node:path";
 import { expect, test } from "vitest";
-import { needs } from "../support/programs.js";
+import { needs, programPath } from "../support/programs.js";
+import { BareHost } from "./support/bare-host.js";
 import { Project } from "./support/builds.js";
-import { skepProgram } from "./support/daemon.js";
-import { startHosts, web } from "./support/index.js";
+import { busybox, startHosts } from "./support/index.js";
 import { onRealHosts } from "./support/on-real-hosts.js";
 import { Pebble } from "./support/pebble.js";
-import { setHeartbeat, startSwarm } from "./support/swarm.js";
+import { testDeb } from "./support/tarball.js";
 
 const [, compose = "", command = ""] =
   /```yaml\n(.+?)```\s+```sh\n(.+?)```/s.exec(readFileSync("README.md", "utf8")) ?? [];
 
-onRealHosts(...needs(["docker-buildx", "haproxy", "pebble"], "the README's first example"), () => {
-  test("turns a folder into an HTTPS site on every node", { timeout: 600_000 }, async () => {
-    await using hosts = await startHosts(2, { images: [] });
-    const [h1, image, pebble] = [hosts.host(1), web("1"), await Pebble.start(hosts)];
-    await h1.importImage(image);
-    await pebble.point("hello.example.com", hosts.all);
-    await startSwarm(hosts);
-    await setHeartbeat(h1, "4s");
-    await h1.skep(["swarm", "update", ...pebble.flags]);
-    const Dockerfile = `FROM ${image.name}\nRUN echo built > /built\nCMD ["httpd", "-f", "-p", "8080", "-h", "/"]\n`;
-    const folder = new Project(h1, "hello").write({ "compose.yaml": compose, Dockerfile });
+const Dockerfile = `FROM ${busybox.name}
+RUN mkdir /www && echo built > /www/index.html
+USER nobody
+CMD ["httpd", "-f", "-p", "8080", "-h", "/www"]
+`;
 
-    const { stdout } = await folder.exec(["sh", "-ec", `skep() { ${skepProgram.join(" ")} "$@"; }\n${command}`]);
+onRealHosts(
+  ...needs(["systemd", "dpkg-deb", "docker-buildx", "haproxy", "pebble"], "the README's first example"),
+  () => {
+    test("turns a folder into an HTTPS site", { timeout: 600_000 }, async () => {
+      const { deb } = await testDeb();
+      await using hosts = await startHosts(1, { images: [] });
+      const pebble = await Pebble.start(hosts);
+      await pebble.point("hello.example.com", hosts.all);
+      const h1 = await BareHost.start(hosts, hosts.host(1), [busybox], [deb]);
+      expect(await h1.type("sudo apt-get install ./skep_*.deb; sudo skep doctor")).toMatch(/programs +ok .*restic/);
+      await h1.type(`skep swarm init --advertise-addr ${h1.host.address} ${pebble.flags.join(" ")}`);
+      new Project(h1.host, "hello").write({ "compose.yaml": compose, Dockerfile });
 
-    expect(stdout).toContain("https://hello.example.com");
-    for (const { address } of hosts.all) {
-      const curl = [
-        "curl",
-        "-sS",
-        "--noproxy",
-        "*",
-        "--cacert",
-        pebble.rootFile,
-        "--resolve",
-        `hello.example.com:443:${address}`,
-      ];
-      expect((await pebble.machine.run([...curl, "https://hello.example.com/built"])).stdout).toBe("built\n");
-    }
-  });
-});
+      const output = await h1.type(`cd hello; PATH=$PATH:${dirname(programPath("docker-buildx"))}\n${command}`);
+
+      expect(output).toContain("https://hello.example.com");
+      expect(await pebble.fetch("hello.example.com", h1.host)).toBe("built\n");
+    });
+  },
+);

@@ -1,0 +1,28 @@
+name: Long tests
+on:
+  schedule:
+    - cron: 17 2 * * *
+  workflow_dispatch:
+permissions:
+  contents: read
+jobs:
+  long:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 360
+    container:
+      image: node:20-bookworm
+      # The test hosts keep their engines' data in /tmp, which therefore must not be an overlay.
+      options: --privileged --init --cgroupns host --volume /tmp --volume /lib/modules:/lib/modules:ro --shm-size 1g
+    steps:
+      # The upgrade tests build earlier releases from the history.
+      - uses: actions/checkout@v4
+        with: { fetch-depth: 0, persist-credentials: false }
+      - run: git config --global --add safe.directory "$PWD"
+      - uses: mamba-org/setup-micromamba@v2
+        with: { init-shell: none }
+      - run: npm run programs
+      - run: npm ci
+      - run: npm run test:long
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with: { name: logs, path: .cache/week, include-hidden-files: true, if-no-files-found: ignore }

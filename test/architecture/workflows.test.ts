@@ -1,0 +1,33 @@
+// The workflows run only on a forge. So they are linted here, and their logic stays in scripts.
+
+import { spawnSync } from "node:child_process";
+import { accessSync, constants, readdirSync, readFileSync } from "node:fs";
+import { describe, expect, test } from "vitest";
+import { needs, programPath } from "../support/programs.js";
+
+const files = readdirSync(".github/workflows").map((name) => `.github/workflows/${name}`);
+
+describe(...needs(["actionlint"], "actionlint"), () => {
+  const lint = (input: string) => spawnSync(programPath("actionlint"), ["-"], { input, encoding: "utf8" });
+
+  test.each(files)("accepts %s, but not with a wrong key", (file) => {
+    const text = readFileSync(file, "utf8");
+    expect(lint(text)).toMatchObject({ status: 0, stdout: "" });
+    expect(lint(text.replace("runs-on", "run-on")).status).toBe(1);
+  });
+});
+
+test.each(files)("%s runs scripts that exist", (file) => {
+  const { scripts } = JSON.parse(readFileSync("package.json", "utf8"));
+  const calls = [...readFileSync(file, "utf8").matchAll(/run: (?:npm run (\S+)|(\.ci\/\S+))/g)];
+  expect(calls).not.toEqual([]);
+  for (const [, name, path] of calls) {
+    if (path === undefined) expect(Object.keys(scripts)).toContain(name);
+    else accessSync(path, constants.X_OK);
+  }
+});
+
+test("a tag that is not the version makes no packages", () => {
+  const { status, stderr } = spawnSync(".ci/packages", ["v0.0.0"], { encoding: "utf8" });
+  expect([status, stderr]).toEqual([1, expect.stringContaining("the tag is v0.0.0, but package.json has")]);
+});
