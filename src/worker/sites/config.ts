@@ -4,7 +4,7 @@
 import { parseRange } from "../../base/index.js";
 import type { ProxyRoute, ProxySite } from "../../gen/skep/v1/sites.js";
 import { canaryBackend, fallbackServer, stableBackend } from "./backends.js";
-import { drawMax, frontendLines, routeFields } from "./frontend.js";
+import { drawMax, routeFields, routingLines, siteLines } from "./frontend.js";
 import type { SiteSet } from "./proxy.js";
 
 /** Where the proxy listens, and where it sends requests. */
@@ -24,12 +24,15 @@ export interface ProxyFacts extends ProxyAddresses {
   readonly connectionsMax: number;
   /** Absent: `reuseRequestsPerSecond`. */
   readonly reuseRate?: number | undefined;
-  /** The empty folder in which the process locks itself. Absent: the daemon is not root. */
+  /** The path of `jailFolder`, in which the process locks itself. Absent: the daemon is not root. */
   readonly chroot?: string | undefined;
 }
 
 export const configFile = "haproxy.cfg";
 export const controlFile = "control.sock";
+/** All processes share this folder. It has only the socket between the two frontends. */
+export const jailFolder = "jail";
+export const hopFile = "hop.sock";
 /** This variable of the environment has the name of the folder, so equal sites give equal files. */
 export const folderVariable = "SKEP_FOLDER";
 
@@ -37,6 +40,9 @@ export const folderVariable = "SKEP_FOLDER";
 const reuseRequestsPerSecond = 200;
 /** A connection takes requests for at most this long, so a task that left the balancer soon gets none. */
 const reuseMs = 250;
+/** @limit Sites: seconds that a request waits for a task to accept it */
+const holdSeconds = 60;
+const once = "pool-max-conn 0 max-reuse 0";
 const nobody = 65_534;
 
 /** The files by name. Paths are relative to the folder of the files, in which the process starts. */
@@ -55,7 +61,20 @@ export function proxyFiles({ sites, certificates, settings }: SiteSet, facts: Pr
       ...(hasTls
         ? bindLines(facts, facts.httpsPort, " ssl crt-list certificates.list strict-sni alpn h2,http/1.1")
         : []),
-      ...frontendLines({ thumbprint, hasTrusted: trusted.length > 0, hasCanaries: routes.some((each) => each.canary) }),
+      `maxconn ${facts.connectionsMax}`,
+      ...siteLines({ thumbprint, hasTrusted: trusted.length > 0 }),
+      "default_backend hop",
+    ]),
+    ...section("backend hop", [
+      // Otherwise a connection would stay with its client after a task has asked for NTLM.
+      "option http-server-close",
+      // The second frontend must give up first, because only its answer is safe.
+      "timeout server 65m",
+      `server routes unix@${facts.chroot === undefined ? `../${jailFolder}` : ""}/${hopFile} ${once}`,
+    ]),
+    ...section("frontend routes", [
+      `bind unix@../${jailFolder}/${hopFile} mode 600${facts.chroot === undefined ? "" : ` uid ${nobody}`}`,
+      ...routingLines(routes.some(({ canary }) => canary)),
     ]),
     ...[...new Map(routes.flatMap((route) => backendsOf(route, facts)))].flatMap(([name, lines]) =>
       section(`backend ${name}`, lines),
@@ -83,7 +102,8 @@ function headLines({ threads, connectionsMax, chroot }: ProxyFacts): readonly st
     ...section("global", [
       ...(chroot === undefined ? [] : [`chroot '${chroot}'`, `uid ${nobody}`, `gid ${nobody}`]),
       `nbthread ${threads}`,
-      `maxconn ${connectionsMax}`,
+      // Each open request also has a connection to the second frontend.
+      `maxconn ${2 * connectionsMax}`,
       // Otherwise another HAProxy on the same port would silently get half of the clients.
       "noreuseport",
       // With the path of the process before it, a process would take over that socket and open none in its own folder.
@@ -103,7 +123,7 @@ function headLines({ threads, connectionsMax, chroot }: ProxyFacts): readonly st
       "option clitcpka",
       "http-reuse always",
       // Only a connection that failed is tried again, once a second. So no request is sent twice.
-      "retries 30",
+      `retries ${holdSeconds}`,
       "option redispatch 1",
       "timeout connect 2s",
       "timeout http-request 30s",
@@ -132,10 +152,15 @@ function packed(route: ProxyRoute): string {
   return routeFields.flatMap((name) => fields[name] ?? []).join(",");
 }
 
+/** Keeps gRPC's answers whole over HTTP/1: trailers need chunks, and an answer with only a status must have none. */
+const grpcLines = [
+  "http-response del-header content-length if { res.hdr(content-type) -m beg application/grpc }",
+  "http-response set-header content-length 0 if { res.hdr(grpc-status) -m found }",
+];
+
 function backendsOf(route: ProxyRoute, facts: ProxyFacts): readonly (readonly [string, readonly string[]])[] {
   const server = (name: string, port: number, options: string): string =>
     `server ${name} ${facts.balancer}:${port} source ${facts.source}${route.isH2c ? " proto h2" : ""} ${options}`;
-  const once = "pool-max-conn 0 max-reuse 0";
   // HAProxy reuses only connections with the same name, and this name changes with the time. Before version 3 the name
   // is the SNI, also without TLS.
   const poolName = `${facts.majorVersion >= 3 ? "pool-conn-name" : "sni"} date(0,ms),div(${reuseMs})`;
@@ -143,10 +168,12 @@ function backendsOf(route: ProxyRoute, facts: ProxyFacts): readonly (readonly [s
     `use-server reused if { be_sess_rate gt ${facts.reuseRate ?? reuseRequestsPerSecond} }`,
     server("reused", port, `weight 0 pool-purge-delay 100ms ${poolName}`),
   ];
-  const stable = [stableBackend(route), [...reusing(route.port), server("once", route.port, once)]] as const;
+  const rules = route.isH2c ? grpcLines : [];
+  const stable = [stableBackend(route), [...rules, ...reusing(route.port), server("once", route.port, once)]] as const;
   if (!route.canary) return [stable];
   // The canaries' port closes when they are promoted or removed. A second try goes to the only server with a weight.
   const ofCanary = [
+    ...rules,
     ...reusing(route.canary.port),
     "use-server once if TRUE",
     server("once", route.canary.port, `weight 0 ${once}`),

@@ -1,10 +1,13 @@
 // HAProxy's rules for a request, in their order. They look everything up in the maps that config.ts writes.
+//
+// A request passes two frontends. When a task closes a connection without an answer, HAProxy tells the client to send
+// the request again. It answers 502 only for the first request of an HTTP/1 connection, and no option changes that. So
+// the frontend `sites` gives each request a connection of its own to the frontend `routes`, which talks to the tasks.
 
-export interface FrontendOptions {
+export interface SiteOptions {
   /** Absent: challenges go to the site. */
   readonly thumbprint: string | undefined;
   readonly hasTrusted: boolean;
-  readonly hasCanaries: boolean;
 }
 
 /** A client draws a number below this. It gets the canaries while its number is below their share of it. */
@@ -14,16 +17,33 @@ const cookie = "skep_canary";
 export const routeFields = ["backend", "scheme", "depth", "canaryShare", "canaryBackend"] as const;
 const siteFields = { name: 'field(1,",")', certificate: 'field(2,",")' };
 
-export function frontendLines({ thumbprint, hasTrusted, hasCanaries }: FrontendOptions): readonly string[] {
+/** Carries `tls:NAME` or `plain:NAME` between the frontends. In an upgrade, the next release reads it. */
+const hopHeader = "skep-hop";
+
+/** Writes the rules that need the client's connection. */
+export function siteLines({ thumbprint, hasTrusted }: SiteOptions): readonly string[] {
   const rules = [
     ...siteRules,
     ...(thumbprint === undefined ? [] : [challengeRule(thumbprint)]),
     ...forwardingRules(hasTrusted),
-    ...routeRules,
-    ...(hasCanaries ? canaryRules : []),
+    `set-header ${hopHeader} %[ssl_fc,iif(tls,plain)]:%[var(txn.host)]`,
   ];
   return [
     hasTrusted ? "acl trusted src -f trusted.list" : "acl trusted always_false",
+    ...rules.map((rule) => `http-request ${rule}`),
+  ];
+}
+
+/** Writes the rules that choose a backend. The newest process runs them, also for the clients of older processes. */
+export function routingLines(hasCanaries: boolean): readonly string[] {
+  const rules = [
+    `set-var(txn.host) req.fhdr(${hopHeader}),field(2,:)`,
+    ...siteOfHost,
+    ...routeRules,
+    ...(hasCanaries ? canaryRules : []),
+    `del-header ${hopHeader}`,
+  ];
+  return [
     ...rules.map((rule) => `http-request ${rule}`),
     ...(hasCanaries ? [cookieLine] : []),
     "use_backend %[var(txn.backend)]",
@@ -44,12 +64,16 @@ function lookUp(name: string, entry: string): readonly string[] {
   ];
 }
 
-const siteRules = [
-  // Case, a port and a last dot do not make another name.
-  "set-var(txn.host) req.fhdr(host),field(1,:),lower,rtrim(.) if { req.fhdr(host) -m reg '^[A-Za-z0-9_.-]{1,254}(:[0-9]*)?$' }",
+const siteOfHost = [
   ...lookUp("host", "entry"),
   `${refuse(404, "No site has this name.")} if !${has("entry")}`,
   `set-var(txn.site) 'var(txn.entry),${siteFields.name}'`,
+];
+
+const siteRules = [
+  // Case, a port and a last dot do not make another name.
+  "set-var(txn.host) req.fhdr(host),field(1,:),lower,rtrim(.) if { req.fhdr(host) -m reg '^[A-Za-z0-9_.-]{1,254}(:[0-9]*)?$' }",
+  ...siteOfHost,
   // A browser may use a connection for all names of its certificate, but not for a site with another certificate.
   "set-var(txn.sni) ssl_fc_sni,lower if { ssl_fc_has_sni } !{ ssl_fc_sni,lower,strcmp(txn.host) eq 0 } !trusted",
   ...lookUp("sni", "sni_entry"),
@@ -99,7 +123,7 @@ const routeRules = [
   // The service of /api may resolve /api/../admin, and would then serve a path that has no route to it.
   `${refuse(400, "The path leaves its route.")} if { '${field("depth")}' -m str below } { path_reg -i '(${slash})([.]|%2e){2}($|${slash}|[;#]|%3b)' }`,
   // Only a trusted proxy can have set this header.
-  `redirect prefix https://%[var(txn.host)] code 308 if !{ ssl_fc } { '${field("scheme")}' -m str tls } !{ req.hdr(x-forwarded-proto,1) -i https }`,
+  `redirect prefix https://%[var(txn.host)] code 308 if !{ req.fhdr(${hopHeader}) -m beg tls: } { '${field("scheme")}' -m str tls } !{ req.hdr(x-forwarded-proto,1) -i https }`,
   `set-var(txn.backend) '${field("backend")}'`,
 ];
 

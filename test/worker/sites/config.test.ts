@@ -18,7 +18,7 @@ test("the folder example has the files of a shop with an API, canaries, a redire
   ];
   const settings = { acmeThumbprint: "THUMBPRINT", trustedProxies: ["10.0.0.0/24"] };
   const set = { sites, certificates: [{ id: "shop", pem: "" }], settings };
-  for (const [name, text] of proxyFiles(set, { ...facts, chroot: "/run/skep-proxy/empty" })) {
+  for (const [name, text] of proxyFiles(set, { ...facts, chroot: "/run/skep-proxy/jail" })) {
     if (!name.endsWith(".pem")) await expect(text).toMatchFileSnapshot(`example/${name}`);
   }
 });

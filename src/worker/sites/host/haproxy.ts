@@ -3,13 +3,13 @@
 
 import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
-import { mkdir, readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
+import { chmod, mkdir, readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { type Log, onAbort } from "../../../base/index.js";
 import { type ProxyCertificate, SiteChange, type SiteRequests } from "../../../gen/skep/v1/sites.js";
 import { balancerAddress, uplinkAddress } from "../../network/uplink.js";
-import { controlFile, type ProxyAddresses, type ProxyFacts, proxyFiles } from "../config.js";
+import { controlFile, jailFolder, type ProxyAddresses, type ProxyFacts, proxyFiles } from "../config.js";
 import { type ConnectOutcome, noSites, type Proxy, type SiteFaults, type SiteSet } from "../proxy.js";
 import { alertOf, refusedOf, takenPortText } from "../refusals.js";
 import { checkedSites } from "../site-checks.js";
@@ -192,8 +192,10 @@ export class Haproxy implements Proxy {
   }
 
   async #facts(program: Program, root: string): Promise<ProxyFacts> {
-    const chroot = process.geteuid?.() === 0 ? join(root, "empty") : undefined;
-    if (chroot !== undefined) await mkdir(chroot, { recursive: true, mode: 0o555 });
+    const chroot = process.geteuid?.() === 0 ? join(root, jailFolder) : undefined;
+    await mkdir(join(root, jailFolder), { recursive: true });
+    // The process must reach its socket whatever the daemon's umask is.
+    await chmod(join(root, jailFolder), 0o755);
     const addresses = this.#options.addresses ?? {
       listen: existsSync("/proc/net/if_inet6") ? ["0.0.0.0", "::"] : ["0.0.0.0"],
       httpPort: 80,

@@ -1,13 +1,15 @@
 // The HAProxy processes of one daemon. The newest takes the connections, and the older ones finish theirs. There is no
 // master process: a new process gets the listening sockets from the one before it.
 
+import { once } from "node:events";
 import { rm } from "node:fs/promises";
+import { connect } from "node:net";
 import { totalmem } from "node:os";
 import { basename, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Log } from "../../../base/index.js";
 import type { SiteRequests } from "../../../gen/skep/v1/sites.js";
-import { controlFile } from "../config.js";
+import { controlFile, hopFile, jailFolder } from "../config.js";
 import { RequestCounter } from "../requests.js";
 import { Control } from "./control.js";
 import { folderOf, memoryOf, processesOf, signalProcess } from "./program.js";
@@ -89,6 +91,8 @@ export class Processes {
 
   async takeRequests(): Promise<readonly SiteRequests[]> {
     await Promise.all([this.#current && this.#count(this.#current), ...this.#old.map((old) => this.#checkOld(old))]);
+    // A start that fails beside an unknown process replaces that process's socket. Only a new process mends that.
+    if (this.#current && (await this.#hasLostHop(this.#current))) await this.#kill(this.#current);
     return this.#requests.splice(0);
   }
 
@@ -118,6 +122,17 @@ export class Processes {
     if (!control?.isOpen) return;
     const requests = await counter.take((command) => control.ask(command)).catch(() => []);
     this.#requests.push(...requests);
+  }
+
+  async #hasLostHop({ control }: Process): Promise<boolean> {
+    const socket = connect(join(this.#root, jailFolder, hopFile));
+    const isLost = await once(socket, "connect").then(
+      () => false,
+      ({ code }: NodeJS.ErrnoException) => code === "ECONNREFUSED" || code === "ENOENT",
+    );
+    socket.destroy();
+    // @compat 0.4: its process has no such socket, and serves on while a new process cannot start.
+    return isLost && /^hop$/m.test((await control?.ask("show backend").catch(() => "")) ?? "");
   }
 
   async #checkOld(old: Process): Promise<void> {

@@ -51,8 +51,8 @@ export async function findProgram(folders: readonly string[], signal: AbortSigna
     path,
     majorVersion: Number(major),
     threads: Math.min(threadsMax, availableParallelism()),
-    // A connection may also have two pipes.
-    connectionsMax: Math.min(connectionsMax, Math.floor((filesMax - spareFiles) / 3) || connectionsMax),
+    // A request has four sockets, and may also have pipes.
+    connectionsMax: Math.min(connectionsMax, Math.floor((filesMax - spareFiles) / 6) || connectionsMax),
   };
 }
 

@@ -1,7 +1,7 @@
 // How the processes of the real HAProxy start, follow each other and end.
 
 import { once } from "node:events";
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { deferred } from "../../../../src/base/index.js";
@@ -54,7 +54,7 @@ describe(...needs(["haproxy", "openssl"], "the proxy's processes"), () => {
     const [pid = 0] = await pids();
     if (process.geteuid?.() === 0) {
       await expect.poll(() => readFileSync(`/proc/${pid}/status`, "utf8")).toMatch(/^Uid:(\t65534){4}$/m);
-      expect(readdirSync(`/proc/${pid}/root`)).toEqual([]);
+      expect(readdirSync(`/proc/${pid}/root`)).toEqual(["hop.sock"]);
     }
     proxy.watch(() => {}, AbortSignal.abort());
 
@@ -98,6 +98,15 @@ describe(...needs(["haproxy", "openssl"], "the proxy's processes"), () => {
     expect(isSignalled).toBe(true);
     const answers = await Promise.all(Array.from({ length: 20 }, () => get("new.test")));
     expect(answers.map(({ status }) => status)).toEqual(Array(20).fill(200));
+  });
+
+  test("a process that has lost the socket between its frontends is replaced", async () => {
+    const [{ serve, get, proxy, root }, { port }] = [await startProxy(), await startTask("a")];
+    await serve([site("a.test", [route(port)])]);
+    rmSync(`${root}/jail/hop.sock`);
+    await proxy.takeRequests();
+    await serve([site("a.test", [route(port)])]);
+    expect((await get("a.test")).body).toBe("a");
   });
 
   test("a missing program is a fault with its remedy", async () => {
