@@ -89,7 +89,14 @@ export type * from "./sites/proxy-facts.js";
 export * from "./sites/routes.js";
 export * from "./sites/sites.js";
 export { misplacedTraefikLabels, pinnedConnectionsHint } from "./sites/traefik.js";
-export { drainingSuffix, drainMsOf, requestedDrainMs } from "./tasks/connection-draining.js";
+export {
+  drainingSuffix,
+  drainMsOf,
+  lastTaskDrainMs,
+  longDrainMs,
+  requestedDrainMs,
+  siteDrainMs,
+} from "./tasks/connection-draining.js";
 export { engineCrashedTwiceError, hasCrashedEngine } from "./tasks/engine-crashes.js";
 export * from "./tasks/exec.js";
 export { crashesEngine, validateHealthTest } from "./tasks/health.js";

@@ -167,6 +167,7 @@ export class Worker {
         contact,
         onWriteErrorChange: () => this.#diskWatch.update(),
         askNodes: (nodeIds) => this.#agent.askNodes(nodeIds),
+        isServed: (serviceId) => this.#networks.isServed(serviceId),
         setIdle: (task, isIdle) => this.#networks.setIdle(task, isIdle),
         publishPorts: (container, signal) => this.#attachments.publishPorts(container, signal),
         joining: async (task, signal) => {

@@ -7,6 +7,7 @@ import type { SimServiceOptions } from "../../src/sim/cluster/spec.js";
 /** One task on w1 with a published port, for which w2 balances, too. */
 async function serving(serviceOptions: Partial<SimServiceOptions> = {}): Promise<SimCluster> {
   const cluster = await SimCluster.start({ hosts: 2, isSilent: true });
+  if (serviceOptions.labels) cluster.host("w1").sockets = { tcp: "0: 00000000:0050 00000000:0000 0A \n", udp: "" };
   await cluster.do(cluster.user.createNetwork("back"));
   await cluster.do(
     cluster.user.create({ name: "web", ports: [8080], constraints: ["node.hostname==w1"], ...serviceOptions }),
@@ -20,6 +21,7 @@ function untilStopped(cluster: SimCluster): Promise<number> {
   return cluster.eventually("it stops", () => cluster.running("web").length === 0, 120_000);
 }
 
+const site = { ports: [], labels: { "skep.http": "http://a.test:80" } };
 const calm = (): void => {};
 const busy = (cluster: SimCluster): void => {
   cluster.host("w1").connections = 3;
@@ -38,6 +40,9 @@ describe("a task that should stop (R-1122, R-1123)", () => {
     ["its label asks for no time", 0, { containerLabels: { "skep.drain": "0" } }, busy],
     ["its stop grace period is short", 1_000, { stopGraceMs: 1_000 }, busy],
     ["clients may have cached its address", 1_500, { ports: [], networks: ["back"], isDnsrr: true }, calm],
+    ["it has a site without requests", 0, site, calm],
+    ["it is the last task of a site with requests", 15_000, site, busy],
+    ["the label of a site asks for less time", 1_000, { ...site, containerLabels: { "skep.drain": "1s" } }, busy],
     ["it has no overlay network", 0, { ports: [] }, busy],
   ])("when %s, waits %i ms", async (_title, waitMs, serviceOptions, prepare) => {
     const cluster = await serving(serviceOptions);
@@ -46,6 +51,18 @@ describe("a task that should stop (R-1122, R-1123)", () => {
     const tookMs = await untilStopped(cluster);
     expect(tookMs).toBeGreaterThanOrEqual(waitMs);
     expect(tookMs).toBeLessThan(waitMs + 200);
+  });
+
+  test("gives the requests of a site 30 s while another task serves", async () => {
+    const cluster = await serving(site);
+    await cluster.do(cluster.user.scale("web", 2));
+    await cluster.advance(5_000);
+    busy(cluster);
+    await cluster.do(cluster.user.scale("web", 1));
+    await cluster.advance(29_900);
+    expect(cluster.running("web")).toHaveLength(2);
+    await cluster.advance(400);
+    expect(cluster.running("web")).toHaveLength(1);
   });
 
   test("does not wait for a node that is down", async () => {

@@ -22,6 +22,11 @@ test.each([
   expect(clientConnections(listOf(socket, "00000000:0050 00000000:0000 0A"))).toBe(count);
 });
 
+test("a count for some ports leaves out the clients of other ports", () => {
+  const list = listOf("0B01000A:0050 FB01000A:9C40 01", "00000000:0050 00000000:0000 0A");
+  expect([clientConnections(list, [80]), clientConnections(list, [50])]).toEqual([1, 0]);
+});
+
 test("other lines in a list of sockets change nothing", () => {
   const list = listOf("00000000:0050 00000000:0000 0A", "0B01000A:0050 FB01000A:9C40 01");
   const isOne = (before: string, after: string): boolean => clientConnections(`${before}\n${list}${after}`) === 1;

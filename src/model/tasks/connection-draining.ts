@@ -7,6 +7,10 @@ import { parseDurationMs } from "../labels/values.js";
 import { defaultStopGracePeriod } from "../services/defaults.js";
 
 const drainDefaultMs = 2_000;
+/** @limit Sites: time for an old task to finish its requests */
+export const siteDrainMs = 30_000;
+/** @limit Sites: time for an old task to finish its requests while no other task serves, so that new requests wait */
+export const lastTaskDrainMs = 15_000;
 
 export const drainTime = defineLabel({
   name: "skep.drain",
@@ -14,7 +18,7 @@ export const drainTime = defineLabel({
   on: "container",
   values: "a duration from 0s to the stop grace period",
   placeholder: "duration",
-  default: `${drainDefaultMs / 1000}s`,
+  default: `${drainDefaultMs / 1000}s, and up to ${siteDrainMs / 1000}s for the requests of a site`,
   help: "Time for a task to finish its connections before the stop signal",
   level: 2,
   parse: parseDurationMs,
@@ -31,6 +35,11 @@ export function drainMsOf(container: ContainerSpec | undefined): number {
 export function requestedDrainMs(container: ContainerSpec | undefined): number | undefined {
   const text = container?.labels[drainTime.name];
   return text === undefined ? undefined : drainTime.parse(text);
+}
+
+/** Returns the draining time that a wait for the task's end must add. Such a wait has room for the short default. */
+export function longDrainMs(spec: ServiceSpec | undefined): number {
+  return requestedDrainMs(spec?.task?.container) ?? (spec?.sites ? siteDrainMs : 0);
 }
 
 function rangeFault({ task }: ServiceSpec): string {

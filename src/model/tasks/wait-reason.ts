@@ -6,7 +6,7 @@ import { type Network, type Node, NodeState, type Service, type Task, TaskState 
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { defaultStopGracePeriod } from "../services/defaults.js";
 import { isStaged, stagedText } from "../services/staging.js";
-import { requestedDrainMs } from "./connection-draining.js";
+import { longDrainMs } from "./connection-draining.js";
 import { createdAtMs, isOnNode, isWanted, stateOf } from "./task.js";
 
 /** The extra time that a replacement waits, after the drain time and the stop grace period of the old task. */
@@ -15,9 +15,7 @@ const stopWaitMaxMs = 60_000;
 /** The total wait for a task made from this spec. Docker waits a minute, however long the grace period is. */
 export function stopTimeoutMs(taskSpec: ServiceSpec | undefined): number {
   const container = taskSpec?.task?.container;
-  return (
-    stopWaitMaxMs + (requestedDrainMs(container) ?? 0) + millis(container?.stopGracePeriod ?? defaultStopGracePeriod)
-  );
+  return stopWaitMaxMs + longDrainMs(taskSpec) + millis(container?.stopGracePeriod ?? defaultStopGracePeriod);
 }
 
 export interface WaitReason {

@@ -3,7 +3,7 @@
 import { type Clock, exponentialMs, sleep } from "../../base/index.js";
 import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { EndpointMode } from "../../gen/skep/v1/specs.js";
-import { drainingSuffix, drainMsOf } from "../../model/index.js";
+import { drainingSuffix, drainMsOf, lastTaskDrainMs, requestedDrainMs, siteDrainMs } from "../../model/index.js";
 
 /** Time between two counts. It grows, because each count makes the kernel go through all sockets of the host. */
 const pollBackoff = { firstMs: 25, maxMs: 250 };
@@ -13,24 +13,31 @@ const dnsCacheMs = 1_500;
 const reportAfterMs = 200;
 
 /** Counts the open connections from clients to the container with this process. Never rejects. */
-export type CountConnections = (pid: number) => Promise<number>;
+export type CountConnections = (pid: number, ports?: readonly number[]) => Promise<number>;
 
 export interface DrainModules {
   readonly clock: Clock;
-  readonly count: () => Promise<number>;
+  /** Without `ports`, the connections to all ports count. */
+  readonly count: (ports?: readonly number[]) => Promise<number>;
+  /** Whether another task takes the new requests of the service's sites. */
+  readonly hasOtherTasks: () => boolean;
   /** Tells users what the task waits for. It is called at most once. */
   readonly report: (message: string) => void;
 }
 
 /** Returns the number of connections that are still open at the end. */
 export async function drain(task: TaskAssignment, modules: DrainModules, signal: AbortSignal): Promise<number> {
-  const { clock, count, report } = modules;
+  const { clock, count, hasOtherTasks, report } = modules;
   const beganMs = clock.monotonic();
-  const limitMs = drainMsOf(task.spec?.container);
-  if (task.endpoint?.mode === EndpointMode.DNSRR) await sleep(clock, Math.min(dnsCacheMs, limitMs), signal);
+  const drainMs = drainMsOf(task.spec?.container);
+  const sitePorts = requestedDrainMs(task.spec?.container) === undefined ? task.routed?.ports : undefined;
+  if (task.endpoint?.mode === EndpointMode.DNSRR) await sleep(clock, Math.min(dnsCacheMs, drainMs), signal);
+  const siteLimitMs = (): number => (hasOtherTasks() ? siteDrainMs : lastTaskDrainMs);
   let isReported = false;
   for (let polls = 1; ; polls++) {
-    const open = await count();
+    // The proxy keeps no idle connection, so the connections to a site's ports get more time.
+    const open = await count(clock.monotonic() - beganMs < drainMs ? undefined : sitePorts);
+    const limitMs = sitePorts ? siteLimitMs() : drainMs;
     const passedMs = clock.monotonic() - beganMs;
     if (open === 0 || passedMs >= limitMs) return open;
     if (!isReported && passedMs >= reportAfterMs) {

@@ -7,14 +7,14 @@ const closedStates: ReadonlySet<string> = new Set(["05", "06", "07"]);
 
 /**
  * The open connections to ports on which the container listens. Its own connections do not count: those to a database,
- * and those of a healthcheck to the container itself.
+ * and those of a healthcheck to the container itself. With `ports`, only connections to these ports count.
  */
-export function clientConnections(list: string): number {
+export function clientConnections(list: string, ports?: readonly number[]): number {
   const listening = new Set<string>();
   const open: string[] = [];
   for (const [, local, port = "", remote, state = ""] of list.matchAll(socketLine)) {
     if (state === listenState) listening.add(port);
     else if (!closedStates.has(state) && local !== remote) open.push(port);
   }
-  return open.filter((port) => listening.has(port)).length;
+  return open.filter((port) => listening.has(port) && (ports?.includes(Number.parseInt(port, 16)) ?? true)).length;
 }

@@ -119,6 +119,11 @@ export class Networks {
     return this.#reconciler.hasFrontend(`tcp/${port}`);
   }
 
+  /** Whether the ingress network leads to a task of this service. */
+  isServed(serviceId: string): boolean {
+    return [...this.rows.values()].some(({ head, index }) => head.ingress && index.serving(serviceId)?.length);
+  }
+
   /** Loads the node's saved networks. Call it before `run`. */
   recall(networks: readonly LocalNetwork[]): void {
     this.#set.load(networks);

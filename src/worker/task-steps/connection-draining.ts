@@ -4,7 +4,7 @@ import { TaskState } from "../../gen/skep/v1/objects.js";
 import { drain } from "../drain/drain.js";
 import type { MakeTaskStep } from "./task-step.js";
 
-export const connectionDrainingStep: MakeTaskStep = (task, { connections, clock, log }) => {
+export const connectionDrainingStep: MakeTaskStep = (task, { connections, isServed, clock, log }) => {
   if (!connections || task.assignment.addresses.length === 0) return undefined;
   let hasWaited = false;
   return {
@@ -16,7 +16,9 @@ export const connectionDrainingStep: MakeTaskStep = (task, { connections, clock,
       if ("kind" in observed || observed.state.kind !== "running") return;
       const { pid } = observed.state;
       const report = (message: string): void => task.announce({ message });
-      const open = await drain(task.assignment, { clock, count: () => connections(pid), report }, signal);
+      const count = (ports?: readonly number[]) => connections(pid, ports);
+      const hasOtherTasks = (): boolean => isServed?.(task.assignment.serviceId) === true;
+      const open = await drain(task.assignment, { clock, count, hasOtherTasks, report }, signal);
       if (open > 0) log.info("stopping task with open connections", { task: task.name, connections: open });
     },
   };

@@ -25,6 +25,8 @@ export interface TaskModules extends RemovalModules, Omit<RequiredDataModules, "
   readonly publishPorts: ((container: string, signal: AbortSignal) => Promise<void>) | undefined;
   /** Undefined: tasks do not wait for their connections. */
   readonly connections: CountConnections | undefined;
+  /** Whether the ingress network leads to a task of this service. */
+  readonly isServed?: ((serviceId: string) => boolean) | undefined;
   /** Undefined: tasks do not report their closed ports. */
   readonly readSockets?: ReadSockets | undefined;
   /** Undefined: the health of a task with a probe stays unknown. */

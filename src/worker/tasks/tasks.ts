@@ -58,6 +58,7 @@ export interface TasksModules extends World {
   readonly readSockets?: TaskModules["readSockets"];
   readonly runProbe?: TaskModules["runProbe"];
   readonly contact?: TaskModules["contact"];
+  readonly isServed?: TaskModules["isServed"];
   readonly setIdle?: TaskModules["setIdle"];
   readonly askNodes?: OtherContainersModules["askNodes"];
   readonly engineWatch: EngineWatch;
@@ -250,6 +251,7 @@ export class Tasks {
       apiSocket: this.#modules.apiSocket,
       roleSockets: this.#modules.roleSockets,
       contact: this.#modules.contact,
+      isServed: this.#modules.isServed,
       setIdle: this.#modules.setIdle ?? (() => {}),
       restarted: (assignment) => {
         restarts.add();

@@ -18,6 +18,7 @@ createServer({ requestTimeout: 0 }, (request, response) => {
   if (request.url === "/page") return void response.setHeader("content-type", "text/html").end("<h1>Shop</h1>");
   if (request.url === "/headers") return void response.end(JSON.stringify(request.headers));
   if (request.url.startsWith("/event/")) for (const each of listeners) each.write(`data: ${request.url.slice(7)}\n\n`);
+  if (/^\/(slow|close|crash)\//.test(request.url)) return void request.resume().on("end", () => act(request, response));
   let bytes = 0;
   request.on("data", (chunk) => (bytes += chunk.length)).on("end", () => response.end(`${task} ${bytes}`));
 })
@@ -30,6 +31,15 @@ createH2cServer()
     stream.on("wantTrailers", () => stream.sendTrailers({ "grpc-status": "0" })).pipe(stream);
   })
   .listen(50051);
+
+/** Logs the request. Then it answers after 12 s, closes the connection, or crashes. */
+function act({ url, socket }, response) {
+  process.stdout.write(`ran ${url}\n`, () => {
+    if (url.startsWith("/slow")) setTimeout(() => response.end(task), 12_000);
+    else if (url.startsWith("/close")) socket.destroy();
+    else process.exit(1);
+  });
+}
 
 /** Returns each short text. */
 function echoWebsocket({ headers }, socket) {
