@@ -70,6 +70,7 @@ export function proxyFiles({ sites, certificates, settings }: SiteSet, facts: Pr
       "option http-server-close",
       // The second frontend must give up first, because only its answer is safe.
       "timeout server 65m",
+      `http-response set-status 200 if { status 204 } ${isGrpcStatus}`,
       `server routes unix@${facts.chroot === undefined ? `../${jailFolder}` : ""}/${hopFile} ${once}`,
     ]),
     ...section("frontend routes", [
@@ -131,6 +132,7 @@ function headLines({ threads, connectionsMax, chroot }: ProxyFacts): readonly st
       "timeout client 1h",
       "timeout client-fin 30s",
       "timeout server 1h",
+      "timeout server-fin 30s",
       "timeout tunnel 24h",
     ]),
   ];
@@ -152,10 +154,15 @@ function packed(route: ProxyRoute): string {
   return routeFields.flatMap((name) => fields[name] ?? []).join(",");
 }
 
-/** Keeps gRPC's answers whole over HTTP/1: trailers need chunks, and an answer with only a status must have none. */
+const isGrpcStatus = "{ res.hdr(grpc-status) -m found } { res.hdr(content-type) -m reg '^application/grpc($|[+;])' }";
+/**
+ * Keeps gRPC's answers whole over the HTTP/1 between the frontends. Trailers need chunks, which only a compression
+ * enforces. An answer that has only a status must stay one frame, so it travels as 204.
+ */
 const grpcLines = [
-  "http-response del-header content-length if { res.hdr(content-type) -m beg application/grpc }",
-  "http-response set-header content-length 0 if { res.hdr(grpc-status) -m found }",
+  "compression algo identity",
+  "compression type application/grpc",
+  `http-response set-status 204 if { status 200 } ${isGrpcStatus}`,
 ];
 
 function backendsOf(route: ProxyRoute, facts: ProxyFacts): readonly (readonly [string, readonly string[]])[] {

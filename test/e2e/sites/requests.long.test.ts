@@ -64,7 +64,7 @@ onRealHosts(...needs(["haproxy", "openssl", "curl"], "requests to sites"), () =>
   });
 
   test("an event stream that never ends does not block an update, and no request fails", long, async () => {
-    const stream = visitor.get(hosts.host(2), "https://files.sites.test/events").catch(() => "cut");
+    const stream = visitor.get(hosts.host(2), "https://files.sites.test/events", "--http1.1").catch(() => "cut");
     const load = await visitor.startPosts(hosts.host(2), "files.sites.test", {
       rate: 2,
       seconds: 200,

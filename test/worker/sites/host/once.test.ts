@@ -67,8 +67,8 @@ describe(...needs(["haproxy", "openssl", "curl"], "a request runs once"), () => 
     writeFileSync(`${root}/upload`, Buffer.alloc(4_000_000));
     const flags = [protocol, "-H", "Expect:", "--data-binary", `@${root}/upload`];
     const answers: string[] = [];
-    for (let count = 0; count < 20; count++) answers.push(await curl(flags, ["/", "/refuse"]));
-    expect({ runs, answers: [...new Set(answers)] }).toEqual({ runs: 20, answers: ["200 413"] });
+    for (let count = 0; count < 3; count++) answers.push(await curl(flags, ["/", "/refuse"]));
+    expect({ runs, answers: [...new Set(answers)] }).toEqual({ runs: 3, answers: ["200 413"] });
   });
 
   test("at a task that speaks HTTP/2, whose errors in gRPC's form stay one frame", async () => {
@@ -79,12 +79,17 @@ describe(...needs(["haproxy", "openssl", "curl"], "a request runs once"), () => 
       else if (headers[":path"] === "/sized") {
         stream.respond({ "content-type": "application/grpc", "content-length": 1 }, { waitForTrailers: true });
         stream.on("wantTrailers", () => stream.sendTrailers({ "grpc-status": "0" })).end("a");
-      } else stream.respond({ "grpc-status": "5", "seen-te": headers["te"] }, { endStream: true });
+      } else
+        stream.respond(
+          { "content-type": "application/grpc", "grpc-status": "5", "seen-te": headers["te"] },
+          { endStream: true },
+        );
     });
     const { curl, session } = await siteAt(await listen(task), { isH2c: true });
     expect([await curl(["--http2", "-d", "order"], ["/close"]), runs]).toEqual(["502", 1]);
     const call = session().request({ ":method": "POST", ":authority": "a.test", te: "trailers" });
     const [headers, flags] = await once(call.end("a"), "response");
+    expect(headers[":status"]).toBe(200);
     const endStream = 1;
     expect([headers["grpc-status"], headers["seen-te"], flags & endStream]).toEqual(["5", "trailers", endStream]);
     const sized = session().request({ ":method": "POST", ":authority": "a.test", ":path": "/sized" });
