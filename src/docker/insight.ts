@@ -287,6 +287,8 @@ export interface PlannedRollout {
   /** The number of tasks that are replaced. */
   readonly Slots: number;
   readonly Order: "stop-first" | "start-first";
+  /** Skep chose start-first. An old task stops first if no node has room for both tasks. */
+  readonly IsDefaultOrder?: boolean;
   /** The number replaced at a time. If the spec says 0, that is all of them. */
   readonly Parallelism: number;
   /** Nanoseconds, as all durations. */

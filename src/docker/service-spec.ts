@@ -5,7 +5,7 @@
 
 import { SwarmError } from "../base/index.js";
 import type { ServiceSpec as ServiceModel, TaskSpec as TaskModel } from "../gen/skep/v1/specs.js";
-import { deepEqual } from "../model/index.js";
+import { deepEqual, httpRoutes } from "../model/index.js";
 import { annotations } from "./annotations.js";
 import { endpointModeNames, failureActionNames, orderNames, protocolNames, publishModeNames } from "./enum-names.js";
 import {
@@ -112,14 +112,45 @@ export const serviceSpec = table("swarm.ServiceSpec", {
 export type ServiceSpec = JsonOf<typeof serviceSpec>;
 
 export function decodeService(from: Reader): ServiceModel {
-  const spec = decode(serviceSpec, from);
+  const spec = withUnsetMarks(decode(serviceSpec, from), from);
   const networks = decodeTopLevelNetworks(from);
   return networks.length > 0 && deepEqual(networks, spec.task?.networks)
     ? { ...spec, showsTopLevelNetworks: true }
     : spec;
 }
 
-export const encodeServiceSpec = (spec: ServiceModel): ServiceSpec => encode(serviceSpec, spec);
+export function encodeServiceSpec(spec: ServiceModel): ServiceSpec {
+  const json = encode(serviceSpec, spec);
+  return {
+    ...json,
+    ...(json.UpdateConfig && { UpdateConfig: withoutUnset(json.UpdateConfig, spec.update) }),
+    ...(json.RollbackConfig && { RollbackConfig: withoutUnset(json.RollbackConfig, spec.rollback) }),
+  };
+}
+
+/** Notes which update settings a service with a site leaves out, because its defaults are not Docker's. */
+function withUnsetMarks(spec: ServiceModel, from: Reader): ServiceModel {
+  if (httpRoutes.textIn(spec) === undefined) return spec;
+  const marked = (config: ServiceModel["update"], json: Reader | undefined): ServiceModel["update"] =>
+    config && {
+      ...config,
+      ...(!json?.text("Order") && { isOrderUnset: true }),
+      ...(!json?.text("FailureAction") && { isFailureActionUnset: true }),
+    };
+  return {
+    ...spec,
+    update: marked(spec.update, from.object("UpdateConfig")),
+    rollback: marked(spec.rollback, from.object("RollbackConfig")),
+  };
+}
+
+/** Leaves out what the user left out, so that a client which sends the spec back changes nothing. */
+function withoutUnset(json: UpdateConfig, config: ServiceModel["update"]): UpdateConfig {
+  const shown = { ...json };
+  if (config?.isOrderUnset) delete shown.Order;
+  if (config?.isFailureActionUnset) delete shown.FailureAction;
+  return shown;
+}
 
 function decodeTemplate(from: Reader, name: string): TaskModel | undefined {
   const task = decode(taskSpec, from.object(name) ?? from.none(name));

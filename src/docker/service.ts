@@ -135,6 +135,8 @@ export interface ServiceRevision {
   /** `Current`: the service's current spec. `Previous`: the one to which `service rollback` returns. */
   readonly Current: boolean;
   readonly Previous: boolean;
+  /** Set in the last revision that has worked. */
+  readonly LastGood?: boolean;
   /** The user whose request made the revision; absent if an older release stored it. */
   readonly Author?: string;
   /** Only in the current revision, if a rollback returned to it. */

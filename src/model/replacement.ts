@@ -7,6 +7,7 @@ import { isOnNode, isReady, isWanted } from "./tasks/task.js";
 export type ReplacementCause =
   | "canary"
   | "outage"
+  | "fallback"
   | "move"
   | "drain"
   | "rebalance"

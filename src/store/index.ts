@@ -60,6 +60,7 @@ export {
   specOf,
   taskSpecOf,
 } from "./joins.js";
+export { lastGoodRevisionOf } from "./last-good.js";
 export { LeaderLoop } from "./leader-loop.js";
 export { isLeadershipLost, NotLeader, type ReplicatedLog, UnknownOutcome } from "./log.js";
 export { mappedView } from "./mapped-view.js";

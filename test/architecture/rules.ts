@@ -33,6 +33,7 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
     "manager/orchestrator",
     "manager/rebalancer",
   ],
+  "manager/orchestrator": [...manager, "scheduler"],
   "manager/autoscaler": [...manager, "docker", "scheduler", "manager/orchestrator"],
   "manager/volumes": [...manager, "scheduler", "manager/control"],
   "manager/rebalancer": [...manager, "scheduler", "manager/orchestrator"],

@@ -20,7 +20,7 @@ const history = {
   ServiceName: "web",
   Revisions: [
     revision(6, "nginx:1.29", { Changes: ["image"], Current: true, Author: "ci", RolledBack: { Automatic: true } }),
-    revision(5, "nginx:1.28", { Changes: ["env", "replicas 1 → 3"], Previous: true, Author: "ana" }),
+    revision(5, "nginx:1.28", { Changes: ["env", "replicas 1 → 3"], Previous: true, LastGood: true, Author: "ana" }),
     revision(3, "nginx:1.28", {}),
   ],
 };
@@ -40,10 +40,10 @@ async function run(argv: readonly string[], answers: Readonly<Record<string, unk
 it("shows the kept revisions, and marks those in use", async () => {
   const { out } = await run(["service", "history", "web"], { "GET /skep/v1/services/web/history": history });
   expect(out).toBe(
-    "REV       CREATED             IMAGE        CHANGED               MARK       AUTHOR\n" +
-      "6         about an hour ago   nginx:1.29   image                 CURRENT    ci (automatic rollback)\n" +
-      "5         about an hour ago   nginx:1.28   env, replicas 1 → 3   PREVIOUS   ana\n" +
-      "3         about an hour ago   nginx:1.28   -                                -\n",
+    "REV       CREATED             IMAGE        CHANGED               MARK       AUTHOR                    STATUS\n" +
+      "6         about an hour ago   nginx:1.29   image                 CURRENT    ci (automatic rollback)   \n" +
+      "5         about an hour ago   nginx:1.28   env, replicas 1 → 3   PREVIOUS   ana                       last good\n" +
+      "3         about an hour ago   nginx:1.28   -                                -                         \n",
   );
 });
 

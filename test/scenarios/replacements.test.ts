@@ -18,7 +18,7 @@ const update = (cluster: SimCluster) => cluster.do(cluster.user.setImage("web", 
 const startFirst = { order: "START_FIRST" } as const;
 
 /** A move has no case, because its old task stops in the write that makes the new task. */
-const cases: Readonly<Record<Exclude<ReplacementCause, "move" | "restart">, Case>> = {
+const cases: Readonly<Record<Exclude<ReplacementCause, "move" | "restart" | "fallback">, Case>> = {
   update: { service: startFirst, begin: update },
   drain: { service: startFirst, begin: (cluster) => cluster.do(cluster.user.setAvailability("w1", "DRAIN")) },
   outage: { service: {}, begin: async (cluster) => cluster.host("w1").cutLine() },

@@ -62,6 +62,10 @@ test("an old version stays while a task runs with it, and the next leader remove
   expect(stored(cluster)).toBe("a b c");
   await cluster.restartManager(500);
   await until(cluster, "c c c c c c");
+  await cluster.advance(12_000);
+  // The update to b never converged, so a rollback needs a until the next change.
+  expect(stored(cluster)).toBe("a b c");
+  await cluster.do(cluster.user.scale("web", 5));
   await cluster.eventually("two versions are left", () => stored(cluster) === "b c", 6_000);
 });
 

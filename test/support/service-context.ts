@@ -36,6 +36,10 @@ export function aServiceContext(options: ContextOptions = {}): ServiceContext {
     spec,
     nowMs: atMs,
     storesOutages: true,
+    storesLastGood: false,
+    canRun: () => true,
+    isDown: () => false,
+    needsRoomOf: () => false,
     now: wallTime(atMs),
     network: () => undefined,
     waitsForDisk: () => false,
@@ -78,6 +82,7 @@ function line(action: Action): string {
     case "updateStatus":
     case "rollback":
       return `${action.kind} ${action.status.message} ${action.status.done}/${action.status.total}`;
+    case "lastGood":
     case "promote":
     case "promoteTask":
     case "rebalancing":

@@ -9,7 +9,7 @@ export function encodeHistory({ id, name, rolledBack }: Service, kept: readonly 
 }
 
 function encodeRevision(
-  { revision, isCurrent, isPrevious, changes }: HistoryEntry,
+  { revision, isCurrent, isPrevious, isLastGood, changes }: HistoryEntry,
   rolledBack: Service["rolledBack"],
 ): readonly ServiceRevision[] {
   const { spec } = revision;
@@ -22,6 +22,7 @@ function encodeRevision(
       ...(changes && { Changes: changes }),
       Current: isCurrent,
       Previous: isPrevious,
+      ...(isLastGood && { LastGood: true }),
       ...(revision.author && { Author: revision.author }),
       ...(isCurrent && rolledBack && { RolledBack: { Automatic: rolledBack.isAutomatic, User: rolledBack.user } }),
       Spec: encodeServiceSpec(spec),

@@ -73,7 +73,7 @@ function stableRevisionFor(view: View, before: Service, after: Service): number 
 }
 
 /** Whether the step from one spec to the other replaces a task. */
-function changesTasks(view: View, before: Service, after: Service): boolean {
+export function changesTasks(view: View, before: Service, after: Service): boolean {
   const [from, to] = [specOf(view, before), specOf(view, after)];
   if (replacesAllTasks(from, to)) return true;
   if (deepEqual(from.task?.placement, to.task?.placement)) return false;

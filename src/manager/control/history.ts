@@ -2,7 +2,7 @@
 
 import { rpcError, SwarmError, type WallTime, wallTime } from "../../base/index.js";
 import type { Revision, Service } from "../../gen/skep/v1/objects.js";
-import type { Transaction, View } from "../../store/index.js";
+import { lastGoodRevisionOf, type Transaction, type View } from "../../store/index.js";
 import { findService } from "./find.js";
 import { specChanges } from "./spec-changes.js";
 import { returnToRevision } from "./update.js";
@@ -15,6 +15,8 @@ export interface HistoryEntry {
   readonly isCurrent: boolean;
   /** Whether `service rollback` goes back to this one. */
   readonly isPrevious: boolean;
+  /** Whether this is the last revision that has worked. */
+  readonly isLastGood: boolean;
   /** The differences from the kept spec before it; undefined for the oldest. */
   readonly changes: readonly string[] | undefined;
 }
@@ -22,11 +24,13 @@ export interface HistoryEntry {
 /** The kept specs of a service, newest first. */
 export function historyOf(view: View, service: Service): readonly HistoryEntry[] {
   const kept = storedRevisions(view, service);
+  const lastGood = lastGoodRevisionOf(view, service);
   return kept
     .map((revision, at) => ({
       revision,
       isCurrent: revision.number === service.revision,
       isPrevious: revision.number === service.previousRevision,
+      isLastGood: revision.number === lastGood,
       changes: changesBetween(kept[at - 1], revision),
     }))
     .reverse();

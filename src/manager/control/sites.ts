@@ -19,6 +19,7 @@ import {
   siteClaimsOf,
   stackOf,
   validateLabels,
+  withoutUnsetMarks,
 } from "../../model/index.js";
 import {
   checkOwnCertificate,
@@ -47,7 +48,7 @@ export function withCheckedEndpoint(
   stored?: ServiceSpec,
 ): ServiceSpec {
   refuseContainerLabel(asked, stored);
-  const { sites: _, ...plain } = asked;
+  const { sites: _, ...plain } = withStorableSettings(view, asked);
   if (httpRoutes.of(asked) !== undefined && mayWrite(view, "revision.spec.sites")) {
     const spec = { ...plain, sites: { certificate: certificateName(view, asked, stored) } };
     const isInherited = stored !== undefined && stored.sites === undefined && hasSameLabels(stored, asked);
@@ -93,6 +94,16 @@ export function otherClaims(view: View, serviceId: string): readonly ServiceClai
   return [...view.table("service").all()].flatMap((service) =>
     service.id === serviceId ? [] : revisionsInForce(view, service).flatMap((n) => claimsOfRevision(view, service, n)),
   );
+}
+
+/**
+ * Gives the update settings that a site leaves out Docker's defaults, while an older manager may lead.
+ * @compat 0.4
+ */
+function withStorableSettings(view: View, spec: ServiceSpec): ServiceSpec {
+  if (mayWrite(view, "revision.spec.update.isOrderUnset")) return spec;
+  const { update, rollback } = spec;
+  return { ...spec, update: update && withoutUnsetMarks(update), rollback: rollback && withoutUnsetMarks(rollback) };
 }
 
 function hasSameLabels(a: ServiceSpec, b: ServiceSpec): boolean {

@@ -20,6 +20,7 @@ import { withRollout } from "./canaries.js";
 import { checkTaskCapacity } from "./capacity.js";
 import { checkRollbackImage, withStoredImage } from "./images.js";
 import { withJobState } from "./jobs.js";
+import { withLastGood, withRunningUpdate } from "./last-good.js";
 import { checkNetworksExist, withNetworkIds } from "./networks.js";
 import { withStoredOrder } from "./payloads/order.js";
 import { checkPayloadsExist, checkRollbackPayloads } from "./payloads/users.js";
@@ -85,13 +86,14 @@ export function putSpec(
   const spec = withTaskSocket(tx, keepingStoredReplicas(asked, stored), stored);
   const autoscaledReplicas = autoscalingOf(spec) && service.autoscaledReplicas;
   const touched = { ...service, specVersion: tx.version + 1, updateStatus, autoscaledReplicas };
-  if (deepEqual(stored, spec)) return tx.put("service", withRollout(tx, service, touched));
+  const put = (row: Service): void => tx.put("service", withRunningUpdate(tx, service, withRollout(tx, service, row)));
+  if (deepEqual(stored, spec)) return put(touched);
   const revision = service.lastRevision + 1;
   putRevision(tx, service.id, revision, spec);
   const previous = isJob(spec) ? {} : { previousRevision: service.revision };
   const notes = notesAfterUpdate(service, current, spec);
   const revised = { ...touched, ...previous, notes, revision, lastRevision: revision, rolledBack: undefined };
-  tx.put("service", withRollout(tx, service, revised));
+  put(withLastGood(tx, service, revised));
 }
 
 function rollBack(tx: Transaction, service: Service, now: WallTime): void {
@@ -108,7 +110,7 @@ export function returnToRevision(tx: Transaction, service: Service, revision: nu
   checkRollbackImage(tx, spec, specOf(tx, service));
   checkNetworksExist(tx, spec);
   checkEndpoint(tx, service.id, spec);
-  const returned = {
+  const returned = withLastGood(tx, service, {
     ...service,
     specVersion: tx.version + 1,
     revision,
@@ -117,7 +119,7 @@ export function returnToRevision(tx: Transaction, service: Service, revision: nu
     updateStatus: rollbackStarted(now),
     rolledBack: { isAutomatic: false, user: tx.author ?? "" },
     autoscaledReplicas: autoscaledReplicasAfterRollback(tx, service, spec),
-  };
+  });
   tx.put("service", service.updateStatus?.canary ? withCanariesRolledBack(returned, millis(now)) : returned);
 }
 

@@ -2,14 +2,14 @@
 
 import type { ImageQuestion, NeededImages } from "../../gen/skep/v1/dispatcher.js";
 import { MountType } from "../../gen/skep/v1/specs.js";
-import { askedImageKeysMax, imageKey, imageMatcher, stableRevisionOf } from "../../model/index.js";
+import { askedImageKeysMax, imageKey, imageMatcher } from "../../model/index.js";
 import { revisionId, type View } from "../../store/index.js";
 
 export function neededImages(view: View, { number, keys }: ImageQuestion): NeededImages {
   if (keys.length > askedImageKeysMax) return { number, keys };
   const images = new Set<string>();
   for (const service of view.table("service").all()) {
-    for (const revision of [service.revision, service.previousRevision, stableRevisionOf(service)]) {
+    for (const revision of [service.revision, service.previousRevision, service.lastGoodRevision]) {
       const row = revision === undefined ? undefined : view.table("revision").get(revisionId(service.id, revision));
       const task = row?.spec?.task;
       if (task?.container) images.add(task.container.image);

@@ -40,6 +40,8 @@ export type Action =
   /** Without a note, the canaries no longer wait. */
   | { readonly kind: "canaryNote"; readonly serviceId: string; readonly note: Note | undefined; readonly nowMs: number }
   | { readonly kind: "updateStatus"; readonly serviceId: string; readonly status: UpdateStatus }
+  /** Notes the last revision that has worked. If it is not the current revision, a rollback goes there. */
+  | { readonly kind: "lastGood"; readonly serviceId: string; readonly revision: number }
   /** Returns to the previous revision, and sets the status that says so. */
   | { readonly kind: "rollback"; readonly serviceId: string; readonly status: UpdateStatus };
 
@@ -143,6 +145,11 @@ function applyAction(tx: Transaction, action: Action): void {
     }
     case "updateStatus":
       return tx.put("service", { ...existingService(tx, action.serviceId), updateStatus: action.status });
+    case "lastGood": {
+      const [service, { revision }] = [existingService(tx, action.serviceId), action];
+      const previous = revision !== service.revision && { previousRevision: revision };
+      return tx.put("service", { ...service, ...previous, lastGoodRevision: revision });
+    }
     case "rollback":
       return rollBack(tx, action);
     default:

@@ -6,6 +6,7 @@ import { NodeAvailability } from "../../gen/skep/v1/specs.js";
 import type { Volume } from "../../gen/skep/v1/volume.js";
 import {
   deepEqual,
+  fallbackRevisionOf,
   hasDiskFault,
   hasLocalMounts,
   isDeferred,
@@ -70,6 +71,9 @@ export class ChangeFilter {
 
   /** The default policy decides whether a task waits for its data's move. */
   #cluster(queue: WorkQueue, row: Cluster | undefined, previous: Cluster | undefined): void {
+    // A paused update gets its last good revision once the store can keep it.
+    if (row?.level !== previous?.level)
+      for (const service of this.#view.table("service").all()) if (hasUpdate(service)) queue.addRecount(service.id);
     if (row?.spec?.dataPolicy === previous?.spec?.dataPolicy) return;
     for (const service of this.#view.table("service").all()) {
       if (hasLocalMounts(specOf(this.#view, service))) queue.addService(service.id);
@@ -152,6 +156,7 @@ function isProgressOnly(row: Service, previous: Service): boolean {
     (now.canary === undefined) === (before.canary === undefined) &&
     millis(now.startedAt) === millis(before.startedAt) &&
     row.revision === previous.revision &&
+    row.lastGoodRevision === previous.lastGoodRevision &&
     row.specVersion === previous.specVersion &&
     deepEqual(row.jobStatus, previous.jobStatus)
   );
@@ -172,9 +177,11 @@ function mattersToService(service: Service, row: Task | undefined, previous: Tas
     stateOf(row) !== stateOf(previous) ||
     isUnhealthy(row) !== isUnhealthy(previous) ||
     row.desiredState !== previous.desiredState ||
+    row.wait?.stage !== previous.wait?.stage ||
+    !deepEqual(row.status?.container?.closedPorts, previous.status?.container?.closedPorts) ||
     (roleOf(row) === "canary") !== (roleOf(previous) === "canary") ||
     (roleOf(row) === "canary" && row.status?.err !== previous.status?.err);
-  return hasChanged && hasUpdate(service);
+  return hasChanged && (hasUpdate(service) || fallbackRevisionOf(service) !== undefined);
 }
 
 /** Whether a task of a replicated job ended or was deleted, so that the next one may run. */

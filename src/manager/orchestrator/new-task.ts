@@ -17,6 +17,7 @@ import {
   stateOf,
 } from "../../model/index.js";
 import { nodeEligibility } from "./global/place.js";
+import { revisionFor } from "./replacement/fallback.js";
 import {
   isFromEarlierIteration,
   isLost,
@@ -49,14 +50,14 @@ export function newSlotTask(
     ...(isJob(context.spec) ? { jobIteration: iterationOf(context) } : {}),
     id: context.newId(),
     serviceId: context.service.id,
-    revision: context.service.revision,
+    revision: revisionFor(context, others),
     slot: place.slot,
     nodeId: place.nodeId,
     now: context.now,
     desired: isDelayed ? TaskState.READY : targetState(context),
     ...(restart ? { restart } : {}),
   });
-  return { ...task, ...earlierCounts(context, others) };
+  return task.revision === context.service.revision ? { ...task, ...earlierCounts(context, others) } : task;
 }
 
 /** The new task carries the slot's counts on, because the reaper deletes the rows of older tasks. */

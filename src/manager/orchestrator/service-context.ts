@@ -22,6 +22,7 @@ import {
   isJob,
   isOnlyAttempt,
   isOnNode,
+  isRunning,
   isStaged,
   isUpdating,
   isWanted,
@@ -50,6 +51,7 @@ import {
   type View,
   volumesToMove,
 } from "../../store/index.js";
+import { canRun, needsRoomOf } from "./replacement/fit.js";
 import { diskWaits } from "./update/disks.js";
 
 export { isUpdating };
@@ -64,6 +66,14 @@ export interface ServiceContext {
   readonly nowMs: number;
   /** False while a manager of an earlier release could lead. That release stops the tasks of a DOWN node at once. */
   readonly storesOutages: boolean;
+  /** False while a manager of an earlier release could lead. @compat 0.4 */
+  readonly storesLastGood: boolean;
+  /** Whether an earlier revision could start in the slot: it has its networks, secrets and configs, and its data. */
+  canRun(revision: number, slot: number): boolean;
+  /** Whether no task of the service runs, also none that is stopping. */
+  isDown(): boolean;
+  /** Whether the candidate fits on the old task's node only without that task, and no task is about to free its room. */
+  needsRoomOf(candidate: Task, old: Task): boolean;
   /** The spec a task was made from. */
   specOfTask(task: Task): ServiceSpec;
   node(id: string): Node | undefined;
@@ -138,6 +148,13 @@ function contextWithSpec(view: View, service: Service, spec: ServiceSpec, inputs
     now: wallTime(nowMs),
     nowMs,
     storesOutages: mayWrite(view, "task.outage"),
+    storesLastGood: mayWrite(view, "service.lastGoodRevision"),
+    canRun: (revision, slot) => canRun(view, service, revision, slot),
+    isDown: () => {
+      for (const task of view.table("task").by("service", service.id)) if (isRunning(task)) return false;
+      return true;
+    },
+    needsRoomOf: (candidate, old) => needsRoomOf(view, candidate, old),
     specOfTask: (task) => taskSpecOf(view, task),
     node: (id) => nodes.get(id),
     nodes: () => nodes.all(),
@@ -247,19 +264,13 @@ export function isRollingBack(service: Service): boolean {
 }
 
 /**
- * Whether the update under way made the task, and not a restart since. Such a task has the current revision, replaces
+ * Whether the update under way made the task, and not a restart since. Such a task has the current spec, replaces
  * another one, has no restarts behind it, and is younger than the update.
  */
 export function isCreatedByUpdate(context: ServiceContext, task: Task): boolean {
   const { service } = context;
   const restart = task.restart;
-  if (
-    context.canary ||
-    roleOf(task) === "canary" ||
-    task.revision !== service.revision ||
-    !restart ||
-    !replacedIdOf(task)
-  )
+  if (context.canary || roleOf(task) === "canary" || isTaskDirty(context, task) || !restart || !replacedIdOf(task))
     return false;
   if (restart.starts.length > 0 || restart.backoffMs > 0) return false;
   return createdAtMs(task) >= millis(service.updateStatus?.startedAt);

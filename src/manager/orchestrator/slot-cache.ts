@@ -6,6 +6,7 @@ import type { Task } from "../../gen/skep/v1/objects.js";
 import { isDeferred, isJob } from "../../model/index.js";
 import { slotKeyOf, type View } from "../../store/index.js";
 import { mayUpdate } from "./global/nodes.js";
+import { isHalted } from "./replacement/fallback.js";
 import { bySlot, bySlotId, type DeadSlot, type Slot, type Slots, slotOfTasks } from "./replicated/slots.js";
 import { iterationOf, type ServiceContext } from "./service-context.js";
 import type { SlotRef } from "./slot-ref.js";
@@ -167,5 +168,5 @@ function factsOf(context: ServiceContext, { ref, tasks }: Entry): SlotFacts {
 function serviceFingerprint(context: ServiceContext): string {
   const { revision, updateStatus } = context.service;
   const update = [updateStatus?.state ?? "", millis(updateStatus?.startedAt), context.canary !== undefined];
-  return [revision, iterationOf(context), ...update].join(" ");
+  return [revision, iterationOf(context), isHalted(context), ...update].join(" ");
 }

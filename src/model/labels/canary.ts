@@ -1,7 +1,7 @@
 // The labels of canary updates.
 
-import { PublishMode, type ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { isGlobal, replicasOf } from "../services/policy.js";
+import { type ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { fixedHostPortOf, isGlobal, replicasOf } from "../services/policy.js";
 import { dataName } from "../volumes/data.js";
 import { dataWriters, singleWriterDataOf } from "../volumes/one-writer.js";
 import { httpRoutes } from "./http.js";
@@ -65,9 +65,4 @@ function whyNotTwice(spec: ServiceSpec): string | undefined {
   const port = isGlobal(spec) ? fixedHostPortOf(spec) : undefined;
   if (port === undefined) return undefined;
   return `needs a second task on a node, but this global service holds the host port ${port} on each: remove the label, or publish the port in the mode ingress`;
-}
-
-export function fixedHostPortOf({ endpoint }: ServiceSpec): number | undefined {
-  return endpoint?.ports.find(({ publishMode, publishedPort }) => publishMode === PublishMode.HOST && publishedPort > 0)
-    ?.publishedPort;
 }

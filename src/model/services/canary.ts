@@ -3,8 +3,9 @@
 
 import { type Service, UpdateState } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { canaryCount, canaryPromoteAfter, fixedHostPortOf } from "../labels/canary.js";
+import { canaryCount, canaryPromoteAfter } from "../labels/canary.js";
 import { type Note, withNote } from "./notes.js";
+import { fixedHostPortOf } from "./policy.js";
 
 /** The revision that the old tasks keep; undefined if the service has no canaries that wait. */
 export function stableRevisionOf({ updateStatus, previousRevision }: Service): number | undefined {

@@ -13,6 +13,7 @@ import {
   UpdateOrder,
 } from "../../gen/skep/v1/specs.js";
 import { seconds } from "../duration.js";
+import { effectiveUpdateConfig } from "./policy.js";
 
 export const defaultStopGracePeriod = seconds(10);
 
@@ -37,13 +38,24 @@ export function withDefaults(spec: ServiceSpec): ServiceSpec {
   return {
     ...spec,
     task: spec.task && taskWithDefaults(spec.task),
-    update: updateWithDefaults(spec.update),
-    rollback: updateWithDefaults(spec.rollback),
+    update: updateWithDefaults(spec, false),
+    rollback: updateWithDefaults(spec, true),
   };
 }
 
-function updateWithDefaults(config: UpdateConfig = update): UpdateConfig {
-  return { ...config, monitor: config.monitor ?? update.monitor };
+function updateWithDefaults(spec: ServiceSpec, isRollback: boolean): UpdateConfig {
+  const config = withoutUnsetMarks((isRollback ? spec.rollback : spec.update) ?? update);
+  const { failureAction, order, isDefaultOrder } = effectiveUpdateConfig(spec, isRollback);
+  return { ...config, monitor: config.monitor ?? update.monitor, failureAction, ...(isDefaultOrder && { order }) };
+}
+
+/** The settings with Docker's defaults in the fields that the user left out. */
+export function withoutUnsetMarks({
+  isOrderUnset: _,
+  isFailureActionUnset: __,
+  ...config
+}: UpdateConfig): UpdateConfig {
+  return config;
 }
 
 function taskWithDefaults(task: TaskSpec): TaskSpec {

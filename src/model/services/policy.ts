@@ -3,9 +3,11 @@
 import { millis, type WallTime } from "../../base/index.js";
 import { type Service, UpdateState, type UpdateStatus } from "../../gen/skep/v1/objects.js";
 import {
+  PublishMode,
   RestartCondition,
   type RestartPolicy,
   type ServiceSpec,
+  type UpdateConfig,
   UpdateFailureAction,
   UpdateOrder,
 } from "../../gen/skep/v1/specs.js";
@@ -50,22 +52,45 @@ export interface EffectiveUpdate {
   readonly maxFailureRatio: number;
   readonly failureAction: UpdateFailureAction;
   readonly order: UpdateOrder;
+  /** Skep chose the order. A start-first slot then turns stop-first if no node has room for both tasks. */
+  readonly isDefaultOrder: boolean;
+  readonly isDefaultAction: boolean;
 }
 
 /**
- * The settings of an update or, while rolling back, those of a rollback. Both have the same defaults.
+ * The settings of an update or, while rolling back, those of a rollback. Without settings, a site starts first and
+ * rolls back, and a rollback has the order of updates.
  * A task with an only copy is replaced stop-first, whatever the spec says.
  */
 export function effectiveUpdateConfig(spec: ServiceSpec, rollingBack: boolean): EffectiveUpdate {
   const config = rollingBack ? spec.rollback : spec.update;
+  const action = config?.isFailureActionUnset ? undefined : config?.failureAction;
+  const order = askedOrder(config) ?? defaultOrder(spec);
   return {
     parallelism: config?.parallelism ?? 1,
     delayMs: millis(config?.delay),
     monitorMs: config?.monitor === undefined ? defaultMonitorMs : millis(config.monitor),
     maxFailureRatio: config?.maxFailureRatio ?? 0,
-    failureAction: config?.failureAction ?? UpdateFailureAction.PAUSE,
-    order: (singleWriterDataOf(spec) === undefined ? config?.order : undefined) ?? UpdateOrder.STOP_FIRST,
+    failureAction: action ?? (spec.sites && !rollingBack ? UpdateFailureAction.ROLLBACK : UpdateFailureAction.PAUSE),
+    order: singleWriterDataOf(spec) === undefined ? order : UpdateOrder.STOP_FIRST,
+    isDefaultOrder: askedOrder(config) === undefined,
+    isDefaultAction: action === undefined,
   };
+}
+
+function askedOrder(config: UpdateConfig | undefined): UpdateOrder | undefined {
+  return config?.isOrderUnset ? undefined : config?.order;
+}
+
+function defaultOrder(spec: ServiceSpec): UpdateOrder {
+  if (fixedHostPortOf(spec) !== undefined) return UpdateOrder.STOP_FIRST;
+  return askedOrder(spec.update) ?? (spec.sites ? UpdateOrder.START_FIRST : UpdateOrder.STOP_FIRST);
+}
+
+/** A port that a task binds on its host, so that no second task fits there. */
+export function fixedHostPortOf({ endpoint }: ServiceSpec): number | undefined {
+  return endpoint?.ports.find(({ publishMode, publishedPort }) => publishMode === PublishMode.HOST && publishedPort > 0)
+    ?.publishedPort;
 }
 
 /** The replicas of a replicated service; undefined for the other modes. */
@@ -87,6 +112,25 @@ export function isGlobal({ mode }: ServiceSpec): boolean {
 export function isUpdating(service: Service): boolean {
   const state = service.updateStatus?.state;
   return state === UpdateState.UPDATING || state === UpdateState.ROLLBACK_STARTED;
+}
+
+/** Whether a failure has paused the update or the rollback. Users and canaries pause updates, too. */
+export function isPausedByFailure({ updateStatus: status }: Service): boolean {
+  const isPaused = status?.state === UpdateState.PAUSED || status?.state === UpdateState.ROLLBACK_PAUSED;
+  return isPaused && !status.isPausedByUser && !status.canary;
+}
+
+/** The last good revision, while the current revision has not worked yet. */
+export function fallbackRevisionOf({ revision, lastGoodRevision }: Service): number | undefined {
+  return lastGoodRevision === revision ? undefined : lastGoodRevision;
+}
+
+/** Whether a failure of the update would roll it back. Unasked, Skep returns only to a revision that has worked. */
+export function rollsBackOnFailure(service: Service, spec: ServiceSpec): boolean {
+  const { failureAction, isDefaultAction } = effectiveUpdateConfig(spec, false);
+  if (failureAction !== UpdateFailureAction.ROLLBACK || service.previousRevision === undefined) return false;
+  if (service.updateStatus?.state === UpdateState.ROLLBACK_STARTED) return false;
+  return !isDefaultAction || service.lastGoodRevision !== undefined;
 }
 
 /** The status of an update or rollback that begins now. */

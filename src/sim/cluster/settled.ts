@@ -20,7 +20,7 @@ import { isJob, type SimServiceOptions, serviceSpec } from "./spec.js";
 
 const historyMax = 5;
 /** The number of older specs kept per service, besides those that tasks use. */
-const revisionsMax = 10;
+const revisionsMax = 20;
 
 /** The hosts on which the service may run when all are healthy. */
 export function eligible(serviceOptions: SimServiceOptions, cluster: SimCluster): readonly SimHost[] {

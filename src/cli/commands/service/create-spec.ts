@@ -89,15 +89,16 @@ export function createSpec(
   resolved: Resolved,
 ): ServiceSpec {
   const mode = serviceMode(flags);
-  const updateConfig = updateConfigFromFlags("update", flags);
-  const rollbackConfig = updateConfigFromFlags("rollback", flags);
+  const labels = withLabelFlags(keyValues(flags.label ?? []), flags);
+  const updateConfig = updateConfigFromFlags("update", flags, labels);
+  const rollbackConfig = updateConfigFromFlags("rollback", flags, labels);
   const isJob = mode.ReplicatedJob !== undefined || mode.GlobalJob !== undefined;
   if (isJob && (updateConfig ?? rollbackConfig) !== undefined) {
     throw new CliError("update and rollback configuration is not supported for jobs");
   }
   return {
     ...(flags.name ? { Name: flags.name } : {}),
-    Labels: withLabelFlags(keyValues(flags.label ?? []), flags),
+    Labels: labels,
     TaskTemplate: taskTemplate(flags, image, args, resolved),
     Mode: mode,
     ...(updateConfig ? { UpdateConfig: updateConfig } : {}),

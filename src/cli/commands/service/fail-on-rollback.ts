@@ -1,4 +1,7 @@
 // The flag with which a script learns of an automatic rollback. Without it the exit code is 0, as in Docker.
+
+import { type ServiceSpec } from "../../../docker/index.js";
+import { httpRoutes } from "../../../model/index.js";
 import { CliError } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
 import type { FlagValues } from "../../flags/flag.js";
@@ -12,4 +15,10 @@ export function onRollbackOf(
   if (flags["fail-on-rollback"] !== true) return "explain";
   if (flags.detach === true) throw new CliError("--fail-on-rollback conflicts with --detach, which does not wait");
   return "fail";
+}
+
+/** Whether Skep, and not the user, chose to roll back. Such a rollback fails the command, as the pause of an update does. */
+export function rollsBackUnasked({ Labels, UpdateConfig }: ServiceSpec): boolean {
+  const isSite = Labels?.[httpRoutes.name] !== undefined;
+  return isSite && !UpdateConfig?.FailureAction;
 }

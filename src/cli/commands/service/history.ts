@@ -22,8 +22,16 @@ export const history = verb({
 function listing(nowMs: number): Listing<ServiceRevision> {
   return {
     typeName: "*service.revisionContext",
-    headers: { Rev: "REV", Created: "CREATED", Image: "IMAGE", Changed: "CHANGED", Mark: "MARK", Author: "AUTHOR" },
-    table: "{{.Rev}}\t{{.Created}}\t{{.Image}}\t{{.Changed}}\t{{.Mark}}\t{{.Author}}",
+    headers: {
+      Rev: "REV",
+      Created: "CREATED",
+      Image: "IMAGE",
+      Changed: "CHANGED",
+      Mark: "MARK",
+      Author: "AUTHOR",
+      Status: "STATUS",
+    },
+    table: "{{.Rev}}\t{{.Created}}\t{{.Image}}\t{{.Changed}}\t{{.Mark}}\t{{.Author}}\t{{.Status}}",
     quiet: "{{.Rev}}",
     columns: ({ Number: number, CreatedAt, Image, Changes, Current, Previous, ...revision }) => ({
       Rev: () => number,
@@ -33,6 +41,7 @@ function listing(nowMs: number): Listing<ServiceRevision> {
       Changed: () => (Changes === undefined ? "-" : Changes.join(", ")),
       Mark: () => (Current ? "CURRENT" : Previous ? "PREVIOUS" : ""),
       Author: () => authorText(revision),
+      Status: () => (revision.LastGood ? "last good" : ""),
     }),
   };
 }

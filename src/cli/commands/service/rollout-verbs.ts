@@ -4,7 +4,7 @@ import { segment } from "../../client.js";
 import { type CommandContext, oneArgument, verb } from "../../command.js";
 import { detach, quietProgress } from "../../flags/shared.js";
 import { waitOnService } from "../../progress/wait.js";
-import { onRollbackOf, rollbackFlags } from "./fail-on-rollback.js";
+import { onRollbackOf, rollbackFlags, rollsBackUnasked } from "./fail-on-rollback.js";
 
 export const promote = continuing("promote", "Accept the canaries of a service, and continue its update");
 export const resume = continuing("resume", "Continue a paused update or rollback");
@@ -31,18 +31,20 @@ function continuing(action: "promote" | "resume", about: string) {
     offers: { names: ["service"] },
     flags: { detach, quiet: quietProgress, ...rollbackFlags },
     async run({ flags, args: [name = ""], client, world }) {
-      const onRollback = onRollbackOf(flags);
-      const id = await send(action, name, { client, world });
+      const asked = onRollbackOf(flags);
+      const { ID: id, Spec, UpdateStatus } = await send(action, name, { client, world });
       if (flags.detach === true) return undefined;
+      const isUpdate = !UpdateStatus?.State?.startsWith("rollback");
+      const onRollback = isUpdate && rollsBackUnasked(Spec) ? "fail" : asked;
       return waitOnService({ id, name, quiet: flags.quiet ?? false, onRollback }, { client, world });
     },
   });
 }
 
-/** Returns the service's id. */
-async function send(action: string, name: string, { client, world }: CommandContext): Promise<string> {
-  const { ID } = await client.get<Service>(`/services/${segment(name)}`);
-  await client.post(`/skep/v1/services/${ID}/${action}`);
+/** Returns the service as it was before. */
+async function send(action: string, name: string, { client, world }: CommandContext): Promise<Service> {
+  const service = await client.get<Service>(`/services/${segment(name)}`);
+  await client.post(`/skep/v1/services/${service.ID}/${action}`);
   world.stdout.write(`${name}\n`);
-  return ID;
+  return service;
 }

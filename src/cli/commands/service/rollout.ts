@@ -2,6 +2,7 @@
 
 import { definedFields } from "../../../base/index.js";
 import type { HealthConfig, RestartPolicy, UpdateConfig } from "../../../docker/index.js";
+import { httpRoutes } from "../../../model/index.js";
 import { CliError } from "../../errors.js";
 import type { FlagValues } from "../../flags/flag.js";
 import { withoutZeros } from "../../flags/zeros.js";
@@ -30,6 +31,7 @@ export function restartPolicyFromFlags(
 export function updateConfigFromFlags(
   name: "update" | "rollback",
   flags: CommonValues,
+  labels: Readonly<Record<string, string>>,
   before?: UpdateConfig | null,
 ): UpdateConfig | null | undefined {
   const parallelism = flags[`${name}-parallelism`];
@@ -39,7 +41,7 @@ export function updateConfigFromFlags(
   const ratio = flags[`${name}-max-failure-ratio`];
   const order = flags[`${name}-order`];
   if ((parallelism ?? delay ?? monitor ?? action ?? ratio ?? order) === undefined) return before;
-  const base = before ?? defaultUpdateConfig;
+  const base = before ?? (httpRoutes.name in labels ? siteUpdateConfig : defaultUpdateConfig);
 
   return {
     Parallelism: parallelism ?? base.Parallelism,
@@ -51,13 +53,9 @@ export function updateConfigFromFlags(
   };
 }
 
-const defaultUpdateConfig: UpdateConfig = {
-  Parallelism: 1,
-  FailureAction: "pause",
-  Monitor: 5 * second,
-  MaxFailureRatio: 0,
-  Order: "stop-first",
-};
+/** The managers choose the order and the failure action of a site. */
+const siteUpdateConfig: UpdateConfig = { Parallelism: 1, Monitor: 5 * second, MaxFailureRatio: 0 };
+const defaultUpdateConfig: UpdateConfig = { ...siteUpdateConfig, FailureAction: "pause", Order: "stop-first" };
 
 export function healthcheckFromFlags(
   flags: CommonValues,

@@ -39,16 +39,17 @@ export interface UpdateResolved {
 
 export function updatedSpec(spec: ServiceSpec, flags: UpdateValues, resolved: UpdateResolved): ServiceSpec {
   const { Networks: deprecated, ...rest } = spec;
-  const update = updateConfigFromFlags("update", flags, spec.UpdateConfig);
-  const rollback = updateConfigFromFlags("rollback", flags, spec.RollbackConfig);
+  const labels = withLabelFlags(
+    changedRecord(spec.Labels ?? {}, keyValues(flags["label-add"] ?? []), flags["label-rm"] ?? []),
+    flags,
+  );
+  const update = updateConfigFromFlags("update", flags, labels, spec.UpdateConfig);
+  const rollback = updateConfigFromFlags("rollback", flags, labels, spec.RollbackConfig);
   const endpoint = endpointSpec(spec, flags);
   return inGoFieldOrder<ServiceSpec>("swarm.ServiceSpec", {
     ...rest,
     ...(deprecated && resolved.networks === undefined ? { Networks: deprecated } : {}),
-    Labels: withLabelFlags(
-      changedRecord(spec.Labels ?? {}, keyValues(flags["label-add"] ?? []), flags["label-rm"] ?? []),
-      flags,
-    ),
+    Labels: labels,
     TaskTemplate: taskTemplate(spec.TaskTemplate, flags, resolved),
     Mode: updatedMode(spec.Mode, flags),
     ...(update ? { UpdateConfig: update } : {}),

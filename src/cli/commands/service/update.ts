@@ -1,7 +1,9 @@
 // `skep service update`
+
+import { canaryCount } from "../../../model/index.js";
 import { oneArgument, verb } from "../../command.js";
 import { waitOnService } from "../../progress/wait.js";
-import { onRollbackOf } from "./fail-on-rollback.js";
+import { onRollbackOf, rollsBackUnasked } from "./fail-on-rollback.js";
 import { updateFlags } from "./update-flags.js";
 import { sendUpdate, updateRequest } from "./update-request.js";
 
@@ -13,12 +15,15 @@ export const update = verb({
   offers: { names: ["service"] },
   flags: updateFlags,
   async run({ flags, args: [name = ""], client, world }) {
-    const onRollback = onRollbackOf(flags);
+    const asked = onRollbackOf(flags);
     const request = await updateRequest(flags, name, { client, world });
     const answer = await sendUpdate(client, request, flags.rollback === true);
     for (const warning of answer.Warnings ?? []) world.stderr.write(`${warning}\n`);
     world.stdout.write(`${name}\n`);
     if (flags.detach === true) return undefined;
+    // The label of canaries asks for a rollback.
+    const hasCanaries = request.spec.Labels?.[canaryCount.name] !== undefined;
+    const onRollback = !hasCanaries && rollsBackUnasked(request.spec) ? "fail" : asked;
     const wait = { id: request.service.ID, name, quiet: flags.quiet ?? false };
     return waitOnService(flags.rollback === true ? wait : { ...wait, onRollback }, { client, world });
   },

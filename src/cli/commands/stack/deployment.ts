@@ -250,7 +250,8 @@ function statusText({ State, Reason, Update, Mode, Done, Total, Error }: Converg
   if (Reason === "held") return "held, so it does not run in Skep: 'skep move start' releases it";
   if (Reason === "update-paused" || Update?.Canary || Update?.State === "rollback_started")
     return Update?.Message ?? "";
-  if (State === "failed" && Update?.State === "rollback_completed") return "the update failed and was rolled back";
+  if (State === "failed" && Update?.State === "rollback_completed")
+    return `the update failed and was rolled back${escapeControls(/: .*/.exec(Update.Message ?? "")?.[0] ?? "")}`;
   if (Reason === "scheduled") return "scheduled";
   if (Reason === "tasks-ended") return State === "failed" ? `failed: ${escapeControls(Error ?? "")}` : "completed";
   const counts = `${Done}/${Total} ${(Mode.ReplicatedJob ?? Mode.GlobalJob) ? "completed" : "running"}`;

@@ -36,8 +36,9 @@ function serviceLoss(
   }
   // Tasks that already wait for a node are no loss. Under start-first, an old task stays until its replacement runs.
   const stops = plan.Rollout?.Order === "stop-first" || (Removed > 0 && !spec.Mode.Replicated);
-  const isLoss = stops && After - plan.Unplaced < Math.min(Running, After);
-  return isLoss ? `the deploy would stop running tasks, but ${unplaced}` : undefined;
+  if (After - plan.Unplaced >= Math.min(Running, After)) return undefined;
+  if (stops) return `the deploy would stop running tasks, but ${unplaced}`;
+  return plan.Rollout?.IsDefaultOrder ? `the deploy would replace running tasks, but ${unplaced}` : undefined;
 }
 
 const runningCount = ({ ServiceStatus }: Service): number => ServiceStatus?.RunningTasks ?? 0;

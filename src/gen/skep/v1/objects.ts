@@ -357,7 +357,11 @@ export interface Service {
     | Confinement
     | undefined;
   /** Absent: the service has no sites. */
-  readonly hidden?: HiddenPorts | undefined;
+  readonly hidden?:
+    | HiddenPorts
+    | undefined;
+  /** The last revision that has worked. Absent: the service was never updated, or none has. See src/store/last-good.ts. */
+  readonly lastGoodRevision?: number | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -498,7 +502,7 @@ export interface UpdateStatus {
   readonly isPausedByUser?:
     | boolean
     | undefined;
-  /** Why a canary failed. The rollback keeps it. */
+  /** Why a canary failed, or which deadline a task missed. The rollback keeps it. */
   readonly cause?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
@@ -571,7 +575,7 @@ export interface Task {
 export interface TaskReplacement {
   /** The old task. */
   readonly of: string;
-  /** "canary", "outage", "move", "drain", "rebalance", "addresses", "update" or "restart". */
+  /** "canary", "outage", "fallback", "move", "drain", "rebalance", "addresses", "update" or "restart". */
   readonly cause: string;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
@@ -2362,6 +2366,7 @@ function createBaseService(): Service {
     rolledBack: undefined,
     confinement: undefined,
     hidden: undefined,
+    lastGoodRevision: undefined,
   };
 }
 
@@ -2420,6 +2425,9 @@ export const Service = {
     }
     if (message.hidden !== undefined) {
       HiddenPorts.encode(message.hidden, writer.uint32(2002).fork()).ldelim();
+    }
+    if (message.lastGoodRevision !== undefined) {
+      writer.uint32(4160).uint64(message.lastGoodRevision);
     }
     writeUnknown(message, writer);
     return writer;
@@ -2558,6 +2566,13 @@ export const Service = {
 
           message.hidden = HiddenPorts.decode(reader, reader.uint32());
           continue;
+        case 520:
+          if (tag !== 4160) {
+            break;
+          }
+
+          message.lastGoodRevision = longToNumber(reader.uint64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2609,6 +2624,7 @@ export const Service = {
     message.hidden = (object.hidden !== undefined && object.hidden !== null)
       ? HiddenPorts.fromPartial(object.hidden)
       : undefined;
+    message.lastGoodRevision = object.lastGoodRevision ?? undefined;
     return message;
   },
 };

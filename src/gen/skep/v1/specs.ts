@@ -206,6 +206,9 @@ export interface UpdateConfig {
   readonly monitor: Duration | undefined;
   readonly maxFailureRatio: number;
   readonly order: UpdateOrder;
+  /** Only in a service with a site: the user left the field out, so the default of sites applies. */
+  readonly isOrderUnset?: boolean | undefined;
+  readonly isFailureActionUnset?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1438,6 +1441,8 @@ function createBaseUpdateConfig(): UpdateConfig {
     monitor: undefined,
     maxFailureRatio: 0,
     order: 0,
+    isOrderUnset: undefined,
+    isFailureActionUnset: undefined,
   };
 }
 
@@ -1460,6 +1465,12 @@ export const UpdateConfig = {
     }
     if (message.order !== 0) {
       writer.uint32(48).int32(message.order);
+    }
+    if (message.isOrderUnset !== undefined) {
+      writer.uint32(4160).bool(message.isOrderUnset);
+    }
+    if (message.isFailureActionUnset !== undefined) {
+      writer.uint32(4168).bool(message.isFailureActionUnset);
     }
     writeUnknown(message, writer);
     return writer;
@@ -1514,6 +1525,20 @@ export const UpdateConfig = {
 
           message.order = reader.int32() as any;
           continue;
+        case 520:
+          if (tag !== 4160) {
+            break;
+          }
+
+          message.isOrderUnset = reader.bool();
+          continue;
+        case 521:
+          if (tag !== 4168) {
+            break;
+          }
+
+          message.isFailureActionUnset = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1539,6 +1564,8 @@ export const UpdateConfig = {
       : undefined;
     message.maxFailureRatio = object.maxFailureRatio ?? 0;
     message.order = object.order ?? 0;
+    message.isOrderUnset = object.isOrderUnset ?? undefined;
+    message.isFailureActionUnset = object.isFailureActionUnset ?? undefined;
     return message;
   },
 };

@@ -49,9 +49,11 @@ export function* planPlacements(
   const needingNodes = [...data.move(service, spec, diff.added), ...replaced];
   data.moveIdle(service, spec);
   const tried = tasksToPlace(draft, change, needingNodes.slice(0, placedMax));
-  const startFirst = effectiveUpdateConfig(spec, isRollingBack(service)).order === UpdateOrder.START_FIRST;
+  const { order, isDefaultOrder } = effectiveUpdateConfig(spec, isRollingBack(service));
+  const startFirst = order === UpdateOrder.START_FIRST;
   // Under start-first, the new tasks need room beside the old ones, for as many slots as change at a time.
-  const blockedSurge = startFirst ? placeSurgeTasks(draft, change, nodes, nowMs).filter(isUnplaced) : [];
+  const crowded = startFirst ? placeSurgeTasks(draft, change, nodes, nowMs).filter(isUnplaced) : [];
+  const blockedSurge = isDefaultOrder ? [] : crowded;
   const leaving = [...diff.removed, ...replaced].map(({ id }) => id);
   const placements = place(draft, tried, { nodes, leaving, nowMs });
   data.placed(tried, placements);
@@ -74,6 +76,7 @@ export function* planPlacements(
       diff,
       unschedulable: unschedulable.length,
       blockedSurge: blockedSurge.length,
+      makesRoom: isDefaultOrder && crowded.length > 0,
       startFirst,
       mayStartFirst: singleWriterDataOf(spec) === undefined,
       requested: needingNodes.length,
@@ -149,6 +152,7 @@ function warnings(found: {
   readonly diff: TaskDiff;
   readonly unschedulable: number;
   readonly blockedSurge: number;
+  readonly makesRoom: boolean;
   readonly startFirst: boolean;
   readonly mayStartFirst: boolean;
   readonly requested: number;
@@ -161,6 +165,9 @@ function warnings(found: {
       ? [
           "With order stop-first an old task is stopped before its replacement has a node. With --update-order start-first the old task would keep running.",
         ]
+      : []),
+    ...(unschedulable === 0 && found.makesRoom
+      ? ["There is no room for a new task beside the old tasks, so an old task would stop first."]
       : []),
     ...(unschedulable === 0 && blockedSurge > 0
       ? [

@@ -4,7 +4,13 @@
 import type { NodeRoom, PlannedRollout } from "../../../docker/index.js";
 import { type Service } from "../../../gen/skep/v1/objects.js";
 import { type ServiceSpec, UpdateFailureAction, UpdateOrder } from "../../../gen/skep/v1/specs.js";
-import { type EffectiveUpdate, effectiveUpdateConfig, isReady, nodeName } from "../../../model/index.js";
+import {
+  type EffectiveUpdate,
+  effectiveUpdateConfig,
+  isReady,
+  nodeName,
+  rollsBackOnFailure,
+} from "../../../model/index.js";
 import { type NodeInfo, placementRequest } from "../../../scheduler/index.js";
 import { networkIdsOf, type View } from "../../../store/index.js";
 import { isRollingBack } from "../../orchestrator/index.js";
@@ -20,11 +26,12 @@ export function rolloutOf(view: View, service: Service, spec: ServiceSpec, diff:
   return {
     Slots: diff.replaced.length,
     Order: startFirst ? "start-first" : "stop-first",
+    ...(startFirst && config.isDefaultOrder && { IsDefaultOrder: true }),
     Parallelism: config.parallelism === 0 ? diff.replaced.length : config.parallelism,
     Delay: config.delayMs * 1e6,
     Monitor: config.monitorMs * 1e6,
     KeepsRunning: keepsRunning(config, diff),
-    FailureAction: actionOf(config, service),
+    FailureAction: actionOf(config, service, spec),
     MaxFailureRatio: config.maxFailureRatio,
     ...(startFirst ? { Room: nodesWithCapacity(view, service, spec) } : {}),
   };
@@ -43,10 +50,13 @@ function keepsRunning({ order, parallelism }: EffectiveUpdate, { replaced, remov
 }
 
 /** An update without an earlier spec pauses instead of rolling back. So does a rollback that fails. */
-function actionOf({ failureAction }: EffectiveUpdate, service: Service): PlannedRollout["FailureAction"] {
+function actionOf(
+  { failureAction }: EffectiveUpdate,
+  service: Service,
+  spec: ServiceSpec,
+): PlannedRollout["FailureAction"] {
   if (failureAction === UpdateFailureAction.CONTINUE) return "continue";
-  const rollsBack = failureAction === UpdateFailureAction.ROLLBACK && !isRollingBack(service);
-  return rollsBack && service.previousRevision !== undefined ? "rollback" : "pause";
+  return rollsBackOnFailure(service, spec) ? "rollback" : "pause";
 }
 
 function nodesWithCapacity(view: View, service: Service, spec: ServiceSpec): readonly NodeRoom[] {

@@ -1,9 +1,19 @@
 // What `plan`, `explain` and a waiting command say about the labels and the ports of sites.
 
-import { millis } from "../../../base/index.js";
 import { type Service, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
-import { httpRoutes, isWanted, type Note, routeUrl, siteClaimsOf, stateOf, statusAtMs } from "../../../model/index.js";
+import {
+  closedRouteWaitMs,
+  httpRoutes,
+  isUpdating,
+  isWanted,
+  type Note,
+  rollsBackOnFailure,
+  routeUrl,
+  siteClaimsOf,
+  stateOf,
+  statusAtMs,
+} from "../../../model/index.js";
 import { certificateFor, specOf, type View } from "../../../store/index.js";
 import { isUpToDate } from "../../control/index.js";
 import { bySlot, slotName } from "../names.js";
@@ -11,12 +21,6 @@ import { closedPortRemedy } from "../networks/closed-ports.js";
 
 /** A command names a closed port after this time. */
 const tellAfterMs = 10_000;
-/** @limit Sites: a command's wait for a task that listens on its routed port, but only on a loopback address */
-const loopbackWaitMs = 20_000;
-/** @limit Sites: the same for a task that listens on other ports, plus its healthcheck's start period */
-const otherPortWaitMs = 90_000;
-/** @limit Sites: the same for a task that listens on no port, plus its healthcheck's start period */
-const noPortWaitMs = 300_000;
 
 export interface ClosedRoute {
   /** Whole sentences. */
@@ -32,14 +36,14 @@ export function closedRouteOf(view: View, service: Service, nowMs: number): Clos
   if (spec.sites === undefined) return undefined;
   const isClosed = (task: Task): boolean =>
     isWanted(task) && stateOf(task) === TaskState.STARTING && task.status?.container?.closedPorts !== undefined;
-  const startPeriodMs = millis(spec.task?.container?.healthcheck?.startPeriod);
+  // The update gives the task up at the same time, and a command waits for the rollback.
+  const rollsBack = isUpdating(service) && !service.updateStatus?.canary && rollsBackOnFailure(service, spec);
   const found = [...view.table("task").by("service", service.id)]
     .filter((task) => isClosed(task) && isUpToDate(view, task) && nowMs - statusAtMs(task) >= tellAfterMs)
     .sort(bySlot)
     .map((task) => {
       const { ports = [], listening = [] } = task.status?.container?.closedPorts ?? {};
-      const isLoopback = listening.some((socket) => ports.some((port) => socket.endsWith(`:${port}`)));
-      const waitMs = startPeriodMs + (isLoopback ? loopbackWaitMs : listening.length ? otherPortWaitMs : noPortWaitMs);
+      const waitMs = (closedRouteWaitMs(task, spec) ?? 0) + (rollsBack ? tellAfterMs : 0);
       const remedy = listening.length > 0 ? closedPortRemedy(ports, listening) : "The program listens on no port yet.";
       const text = `${slotName(view, service.name, task)} gets no requests, because it does not answer on port ${ports.join(", ")} of ${httpRoutes.name}. ${remedy}`;
       return { text, isOverdue: nowMs - statusAtMs(task) >= waitMs, sinceMs: statusAtMs(task) };

@@ -1,9 +1,11 @@
 // Decides which revisions of a service are deleted (R-605).
 
 import type { Revision, Service } from "../../../gen/skep/v1/objects.js";
+import { deepEqual } from "../../../model/index.js";
 
 /**
- * The number of newest revisions kept for history and rollback, whether a task uses them or not.
+ * The number of newest revisions kept for history and rollback, whether a task uses them or not. As many specs that differ
+ * in more than a restart or a scaling are kept, too.
  * @limit Services: specs in `service history`
  */
 export const revisionsKept = 10;
@@ -15,9 +17,16 @@ export function unusedRevisions(
   isUsed: (revision: Revision) => boolean,
 ): readonly Revision[] {
   const newestFirst = [...revisions].sort((a, b) => b.number - a.number);
-  const old = service === undefined ? newestFirst : newestFirst.slice(revisionsKept);
-  return old.filter(
-    (revision) =>
-      revision.number !== service?.revision && revision.number !== service?.previousRevision && !isUsed(revision),
+  const kept = service === undefined ? [] : [...newestFirst.slice(0, revisionsKept), ...distinct(newestFirst)];
+  const own = [service?.revision, service?.previousRevision, service?.lastGoodRevision];
+  return newestFirst.filter(
+    (revision) => !kept.includes(revision) && !own.includes(revision.number) && !isUsed(revision),
   );
+}
+
+/** The newest revisions, without those that a restart or a scaling has followed. */
+function distinct(newestFirst: readonly Revision[]): readonly Revision[] {
+  if (newestFirst.length <= revisionsKept) return [];
+  const specs = newestFirst.map(({ spec }) => ({ ...spec, mode: undefined, task: { ...spec?.task, forceUpdate: 0 } }));
+  return newestFirst.filter((_, at) => !deepEqual(specs[at], specs[at - 1])).slice(0, revisionsKept);
 }

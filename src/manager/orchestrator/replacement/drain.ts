@@ -6,6 +6,7 @@ import { millis } from "../../../base/index.js";
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { createdAtMs, isWanted, replicasOf, roleOf, stateOf } from "../../../model/index.js";
 import { isLost, isYounger, mayStay, remainingMs, type ServiceContext } from "../service-context.js";
+import { isGivenUp } from "./fallback.js";
 import { startsFirst } from "./order.js";
 import type { Verdict } from "./verdict.js";
 
@@ -28,7 +29,9 @@ export function judgeDrain(context: ServiceContext, task: Task, slot: readonly T
   const node = context.node(task.nodeId);
   const younger = slot.filter((other) => other.id !== task.id && isYounger(other, task));
   const sinceMs = millis(node?.drainingSince);
-  const tried = younger.filter((other) => isWanted(other) || createdAtMs(other) >= sinceMs);
+  const tried = younger.filter(
+    (other) => isWanted(other) || (createdAtMs(other) >= sinceMs && !isGivenUp(context, other, slot)),
+  );
   const timeout = node?.spec?.drainTimeout;
   const timeoutMs = timeout === undefined ? drainTimeoutDefaultMs : millis(timeout);
   if (tried.length === 0) return { kind: "begin", requeueAfterMs: timeoutMs };

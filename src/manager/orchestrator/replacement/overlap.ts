@@ -2,12 +2,32 @@
 // task of the current spec runs. A stop-first slot has several only if its order changed during a replacement. The task
 // that got further then stays, and the other is made again when it is due.
 
-import { type Task } from "../../../gen/skep/v1/objects.js";
-import { isJob, isLive, isReady, readSlot, stateOf } from "../../../model/index.js";
-import { isTaskDirty, isUnreachable, isYounger, mayStay, type ServiceContext } from "../service-context.js";
+import { type Task, TaskState, WaitStage } from "../../../gen/skep/v1/objects.js";
+import {
+  effectiveUpdateConfig,
+  fallbackRevisionOf,
+  isJob,
+  isLive,
+  isReady,
+  readSlot,
+  stateOf,
+} from "../../../model/index.js";
+import {
+  isRollingBack,
+  isTaskDirty,
+  isUnreachable,
+  isUpdating,
+  isYounger,
+  mayStay,
+  type ServiceContext,
+} from "../service-context.js";
 import { needsFolder } from "./drain.js";
+import { isGivenUp, isHalted } from "./fallback.js";
 import { isSlotStartFirst } from "./order.js";
 import { stop, type Verdict, wait } from "./verdict.js";
+
+/** Room that another slot frees sends this slot no event, so a candidate without a node looks again after this time. */
+const roomRecheckMs = 1_000;
 
 /** A task that waits to leave a drained node with its folder is no rival. The rule for drains stops it. */
 export function hasRival(context: ServiceContext, task: Task, slot: readonly Task[]): boolean {
@@ -19,11 +39,35 @@ export function hasRival(context: ServiceContext, task: Task, slot: readonly Tas
 export function judgeOverlap(context: ServiceContext, _task: Task, slot: readonly Task[]): Verdict {
   const rivals = rivalsIn(context, slot);
   const live = rivals.filter(isLive);
-  const kept =
-    live.length > 1 && !isSlotStartFirst(context, slot)
-      ? live.reduce((best, task) => preferredTask(context, best, task))
-      : live.find((task) => isReady(task) && isCurrentAndMayStay(context, task));
-  return kept === undefined ? wait : stop(...rivals.filter((task) => task !== kept));
+  const keep = (kept: Task): Verdict => stop(...rivals.filter((task) => task !== kept));
+  // A paused update makes old tasks too, such as the candidate of a drain that has ended.
+  const areAllOld = isHalted(context) && live.every((task) => isTaskDirty(context, task) && mayStay(context, task));
+  if (live.length > 1 && (areAllOld || !isSlotStartFirst(context, slot)))
+    return keep(live.reduce((best, task) => preferredTask(context, best, task)));
+  const ready = live.find(
+    (task) => isReady(task) && isCurrentAndMayStay(context, task) && !isGivenUp(context, task, slot),
+  );
+  if (ready === undefined) return makeRoom(context, live);
+  const requeueAfterMs = probationLeftMs(context, ready, live);
+  return requeueAfterMs > 0 ? { kind: "wait", requeueAfterMs } : keep(ready);
+}
+
+/** How much longer the old task stays, because the candidate's spec has failed in this slot before. */
+function probationLeftMs(context: ServiceContext, candidate: Task, live: readonly Task[]): number {
+  if (!candidate.earlierFailures || fallbackRevisionOf(context.service) === undefined) return 0;
+  if (!live.some((task) => isReady(task) && isTaskDirty(context, task))) return 0;
+  return context.waitLeftMs(candidate, effectiveUpdateConfig(context.spec, isRollingBack(context.service)).monitorMs);
+}
+
+/** Stops the old task if its candidate needs its room, unless the user asked for start-first. */
+function makeRoom(context: ServiceContext, live: readonly Task[]): Verdict {
+  const { service, spec } = context;
+  if (!isUpdating(service) || isHalted(context) || !effectiveUpdateConfig(spec, isRollingBack(service)).isDefaultOrder)
+    return wait;
+  const candidate = live.find((task) => task.wait?.stage === WaitStage.SCHEDULER && !isTaskDirty(context, task));
+  const old = live.find((task) => isTaskDirty(context, task));
+  if (candidate === undefined || old === undefined || stateOf(candidate) !== TaskState.PENDING) return wait;
+  return context.needsRoomOf(candidate, old) ? stop(old) : { kind: "wait", requeueAfterMs: roomRecheckMs };
 }
 
 /** The replicas that compete for the slot. The rule for outages decides about a task that has lost its node. */

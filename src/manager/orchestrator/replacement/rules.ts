@@ -15,6 +15,7 @@ import {
   asReplacement,
   isGlobal,
   isLive,
+  isReady,
   isWanted,
   type ReplacementCause,
   replacementOf,
@@ -37,6 +38,7 @@ import { slotOf } from "../slot-ref.js";
 import { judgeAddresses, waitsForAddresses } from "./addresses.js";
 import { judgeCanary } from "./canary.js";
 import { judgeDrain } from "./drain.js";
+import { isGivenUp, judgeFallback, revisionFor } from "./fallback.js";
 import { startsFirst } from "./order.js";
 import { judgeOutage } from "./outage.js";
 import { hasRival, judgeOverlap } from "./overlap.js";
@@ -62,6 +64,8 @@ const rules: readonly Rule[] = [
   { cause: "canary", claims: (_, task) => roleOf(task) === "canary", judge: judgeCanary, onFailure: "rollBack" },
   // The old task stops when the candidate runs. If its node returns first, the candidate goes.
   { cause: "outage", claims: isUnreachable, judge: judgeOutage, onFailure: "restart" },
+  // The task of a failed update stops at once, and the slot keeps or gets a task of the last good revision.
+  { cause: "fallback", claims: isGivenUp, judge: judgeFallback, onFailure: "restart" },
   // The old task stops at once, for the last pass of its volume's copy.
   { cause: "move", claims: isSwitching, judge: () => ({ kind: "replace" }), onFailure: "restart" },
   // The old task stops at once. Under start-first it stops when the candidate runs, or at the drain's timeout.
@@ -95,10 +99,12 @@ export function isOnTrial(context: ServiceContext, task: Task, slot: readonly Ta
 export function beginUpdate(context: ServiceContext, slot: Slot): Step {
   // An earlier update may have left two tasks. Only one stays, so that the slot never runs three.
   const wanted = slot.replica.filter(isWanted).sort(youngestFirst);
-  const running = wanted.find((task) => stateOf(task) === TaskState.RUNNING);
+  const runs = wanted.filter((task) => stateOf(task) === TaskState.RUNNING);
+  const running = runs.find((task) => isReady(task) && mayStay(context, task) && !task.earlierFailures) ?? runs[0];
   const isStartFirst = startsFirst(context, slot.tasks, isRollingBack(context.service));
   const isCrowded = !isStartFirst && running !== undefined && context.mayLackAddresses();
-  const kept = isStartFirst || isCrowded ? (running ?? wanted[0]) : undefined;
+  const kept =
+    isStartFirst || isCrowded ? (running ?? (isRollingBack(context.service) ? undefined : wanted[0])) : undefined;
   const stops = slot.replica.filter((task) => task !== kept).flatMap(stopStep);
   const of = (kept ?? slot.replica.at(-1))?.id ?? "";
   const task = newSlotTask(context, slot, tasksAfter(slot.tasks, stops), freshRecord(of));
@@ -130,6 +136,11 @@ export function replaceAtOnce(
   stop = stopStep(old),
 ): Step {
   return [...stop, ...begin(context, cause, old, tasksAfter(slot, stop))];
+}
+
+/** Applies the rule `fallback` to a task that has ended. Its restart policy does not count. */
+export function fallBack(context: ServiceContext, task: Task, slot: readonly Task[]): Step {
+  return carryOut(context, judgeFallback(context, task, slot), "fallback", task, slot);
 }
 
 function ruleFor(context: ServiceContext, task: Task, slot: readonly Task[]): Rule | undefined {
@@ -182,15 +193,19 @@ function begin(
   fields?: Partial<Task>,
 ): Step {
   if (isGlobal(context.spec) || isLastAttempt(context, old) || hasSuccessor(context, old, slot)) return [];
-  return create({ ...newSlotTask(context, slotOf(old), slot, recordFor(context, old)), ...fields }, old.id, cause);
+  return create(
+    { ...newSlotTask(context, slotOf(old), slot, recordFor(context, old, slot)), ...fields },
+    old.id,
+    cause,
+  );
 }
 
 function create(task: Task, of: string, cause: ReplacementCause): Step {
   return [{ kind: "create", task: asReplacement(task, { of, cause }) }];
 }
 
-function recordFor(context: ServiceContext, old: Task): RestartRecord {
-  return old.revision === context.service.revision ? recordAfterReplacement(old) : freshRecord(old.id);
+function recordFor(context: ServiceContext, old: Task, slot: readonly Task[]): RestartRecord {
+  return old.revision === revisionFor(context, slot) ? recordAfterReplacement(old) : freshRecord(old.id);
 }
 
 function isSwitching(context: ServiceContext, task: Task): boolean {

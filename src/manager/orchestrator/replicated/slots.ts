@@ -11,6 +11,7 @@ import {
   serviceRestartPolicy,
   stateOf,
 } from "../../../model/index.js";
+import { isGivenUp } from "../replacement/fallback.js";
 import {
   isFromEarlierIteration,
   isLastAttempt,
@@ -99,7 +100,8 @@ function replicaOf(context: ServiceContext, members: readonly Task[]): readonly 
   const youngest = tasks
     .filter((task) => task.desiredState < TaskState.REMOVE)
     .reduce<Task | undefined>(younger, undefined);
-  return youngest !== undefined && isPermanentlyFinished(context, youngest) ? [youngest] : [];
+  if (youngest === undefined || isGivenUp(context, youngest, members)) return [];
+  return isPermanentlyFinished(context, youngest) ? [youngest] : [];
 }
 
 /** Whether the task ended by itself and its policy allows no restart, or it was a job's only attempt. */

@@ -7,17 +7,21 @@ import {
   asReplacement,
   effectiveUpdateConfig,
   endedInOutage,
+  fixedHostPortOf,
   isAttempt,
   isJob,
   isLive,
+  isOnNode,
   isStaged,
   isTerminal,
   isWanted,
   mayRestart,
   recordAfterDeploy,
+  replacementOf,
   restartRecordAfterExit,
   roleOf,
   serviceRestartPolicy,
+  singleWriterDataOf,
   stateOf,
   statusAtMs,
   stopTimeoutMs,
@@ -28,8 +32,10 @@ import { correctWaitingTask } from "../jobs/correction.js";
 import { delaysUnplaced, hasSuccessor, newSlotTask, remainingDelayMs } from "../new-task.js";
 import { unaddressedIn } from "../replacement/addresses.js";
 import { needsFolder } from "../replacement/drain.js";
+import { isGivenUp, isHalted, revisionFor } from "../replacement/fallback.js";
+import { startsFirst } from "../replacement/order.js";
 import { endOutage } from "../replacement/outage.js";
-import { decideReplacement, isOnTrial, replaceAtOnce } from "../replacement/rules.js";
+import { decideReplacement, fallBack, isOnTrial, replaceAtOnce } from "../replacement/rules.js";
 import {
   isCreatedByUpdate,
   isFromEarlierIteration,
@@ -102,6 +108,8 @@ function handleEnd(context: ServiceContext, task: Task, slot: readonly Task[]): 
   const state = stateOf(task);
   if (isJob(context.spec) && (state === TaskState.COMPLETE || isFromEarlierIteration(context, task)))
     return { step: finishJobRun(context, task) };
+  if (isTerminal(state) && isGivenUp(context, task, slot))
+    return { step: [...countEarlyEnd(context, task), ...fallBack(context, task, slot)] };
   // An orphan's node was removed while the task ran there.
   if (state === TaskState.ORPHANED || (isTerminal(state) && endedInOutage(task)))
     return { step: replaceAtOnce(context, "outage", task, slot) };
@@ -144,11 +152,10 @@ function handleExit(context: ServiceContext, task: Task, slot: readonly Task[]):
   const delayMs = task.desiredState === TaskState.READY ? remainingDelayMs(context, task.restart) : 0;
   if (delayMs > 0) return { step: [], requeueAfterMs: delayMs };
   const policy = serviceRestartPolicy(context.specOfTask(task));
-  const counted: Step = endedEarly(context, task) ? [{ kind: "countFailure", serviceId: context.service.id }] : [];
-  const stop = [...counted, ...stopStep(task)];
+  const stop = [...countEarlyEnd(context, task), ...stopStep(task)];
   const mayFollow = mayReplaceOn(context, task.nodeId) && mayRestart(policy, task);
   if (!mayFollow || hasSuccessor(context, task, slot)) return { step: stop };
-  const recordOf = task.revision === context.service.revision ? restartRecordAfterExit : recordOfNewRevision;
+  const recordOf = task.revision === revisionFor(context, slot) ? restartRecordAfterExit : recordOfNewRevision;
   const record = { ...recordOf(policy, task, context.nowMs), specVersion: context.service.specVersion };
   const next = newSlotTask(context, slotOf(task), tasksAfter(slot, stop), record);
   return { step: [...stop, { kind: "create", task: asReplacement(next, { of: task.id, cause: "restart" }) }] };
@@ -159,7 +166,7 @@ function handleDelayed(context: ServiceContext, task: Task, slot: readonly Task[
   if (slot.some((other) => needsFolder(context, other))) return { step: [] };
   if (targetState(context) === TaskState.READY) return { step: [] };
   if (unaddressedIn(context, slot) === task) return monitorTask(context, task, true);
-  const stopping = slot.filter((other) => isStopping(context, other));
+  const stopping = mayHurry(context, task, slot) ? [] : slot.filter((other) => isStopping(context, other));
   // This is called even during the restart delay, so that both waits pass at the same time.
   const waits = stopping.map((other) => context.waitLeftMs(other, stopTimeoutMs(context.specOfTask(other))));
   const waitMs = Math.max(remainingDelayMs(context, task.restart), ...waits);
@@ -168,13 +175,30 @@ function handleDelayed(context: ServiceContext, task: Task, slot: readonly Task[
   return { step: [{ kind: "desire", taskId: task.id, desired: targetState(context) }] };
 }
 
+/** Whether a start-first slot that goes back may start the task beside one that stops. Nothing serves meanwhile. */
+function mayHurry(context: ServiceContext, task: Task, slot: readonly Task[]): boolean {
+  const isRollback = isRollingBack(context.service);
+  if (!isRollback && replacementOf(task)?.cause !== "fallback") return false;
+  const others = slot.filter((other) => other !== task && isOnNode(other));
+  const isExclusive = (each: Task): boolean => {
+    const spec = context.specOfTask(each);
+    return (fixedHostPortOf(spec) ?? singleWriterDataOf(spec)) !== undefined;
+  };
+  return others.length === 1 && startsFirst(context, slot, isRollback) && ![task, ...others].some(isExclusive);
+}
+
 /** Stores since when a task runs, if a restart delay or an update's monitor counts from that time. */
 function recordRunningSince(context: ServiceContext, task: Task): Step {
   const restart = task.restart;
   if (stateOf(task) !== TaskState.RUNNING || restart === undefined || restart.runningSince !== undefined) return [];
-  if (restart.backoffMs === 0 && !(isUpdating(context.service) && isCreatedByUpdate(context, task))) return [];
+  const isWatched = isHalted(context) || (isUpdating(context.service) && isCreatedByUpdate(context, task));
+  if (restart.backoffMs === 0 && !isWatched) return [];
   const runningSince = task.status?.appliedAt ?? task.status?.timestamp ?? context.now;
   return [{ kind: "record", taskId: task.id, restart: { ...restart, runningSince } }];
+}
+
+function countEarlyEnd(context: ServiceContext, task: Task): Step {
+  return endedEarly(context, task) ? [{ kind: "countFailure", serviceId: context.service.id }] : [];
 }
 
 /** Whether the update under way made the task, and it ended before it had run longer than `monitor` (R-406). */

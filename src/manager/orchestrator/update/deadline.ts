@@ -3,11 +3,16 @@
 
 import { millis } from "../../../base/index.js";
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
+import { UpdateOrder } from "../../../gen/skep/v1/specs.js";
 import {
+  closedRouteWaitMs,
   createdAtMs,
   effectiveUpdateConfig,
+  httpRoutes,
   isUnhealthy,
   isWanted,
+  rollsBackOnFailure,
+  siteDownWaitMs,
   stateOf,
   statusAtMs,
 } from "../../../model/index.js";
@@ -30,7 +35,23 @@ export function overdueInMs(context: ServiceContext, task: Task, isUnplaced = fa
   if (isWanted(task) && isUnhealthy(task) && isMonitored(context, task)) return 0;
   const isDelayed = task.desiredState < TaskState.RUNNING && !isUnplaced;
   if (!isWanted(task) || isDelayed || stateOf(task) >= TaskState.RUNNING) return undefined;
-  return deadlineLeftMs(context, task);
+  const siteMs = siteDeadlineOf(context, task);
+  return siteMs === undefined
+    ? deadlineLeftMs(context, task)
+    : Math.max(0, siteMs - context.ageMs(task, millis(task.meta?.updatedAt)));
+}
+
+/** The shorter deadline of a site that can roll back, for a task on a wrong port or without a node. */
+function siteDeadlineOf(context: ServiceContext, task: Task): number | undefined {
+  const { service, spec } = context;
+  if (spec.sites === undefined || service.updateStatus?.canary || !rollsBackOnFailure(service, spec)) return undefined;
+  const fitsNoNode =
+    stateOf(task) === TaskState.PENDING && /^no suitable node|insufficient resources/.test(task.wait?.reason ?? "");
+  if (!fitsNoNode) return task.status?.container?.closedPorts && closedRouteWaitMs(task, spec, context.isDown());
+  // Under start-first the wait began while the old task still had the room.
+  return effectiveUpdateConfig(spec, false).order === UpdateOrder.STOP_FIRST && context.isDown()
+    ? siteDownWaitMs
+    : undefined;
 }
 
 /** A task that stays although it is unhealthy fails its update as long as its end would. */
@@ -64,8 +85,18 @@ export function isOverdue(task: Task): boolean {
 export function overdueText(context: ServiceContext, task: Task): string {
   if (isUnhealthy(task)) return `task ${slotName(context, task)} is ${task.status?.err}`;
   const reason = task.wait?.reason || task.status?.err || task.status?.message || "no word from its node";
+  const siteMs = siteDeadlineOf(context, task);
+  if (siteMs !== undefined)
+    return `task ${slotName(context, task)} ${siteFaultText(task, Math.round(siteMs / 1000), reason)}`;
   const minutes = Math.round(deadlineOf(context, task) / 60_000);
   return `task ${slotName(context, task)} made no progress for ${minutes}m: ${reason}`;
+}
+
+function siteFaultText(task: Task, seconds: number, reason: string): string {
+  const closed = task.status?.container?.closedPorts;
+  if (closed === undefined) return `made no progress for ${seconds}s: ${reason}`;
+  const instead = closed.listening.length > 0 ? `, only on ${closed.listening.join(", ")}` : "";
+  return `did not listen on ${closed.ports.join(", ")} within ${seconds}s${instead}: check the port of ${httpRoutes.name}, or give a slow program a healthcheck with a start period`;
 }
 
 /** A running container is STARTING until it is healthy. So its start period is added to the deadline. */

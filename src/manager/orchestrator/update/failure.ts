@@ -3,8 +3,16 @@
 import { invariant, millis } from "../../../base/index.js";
 import { type Task, UpdateState } from "../../../gen/skep/v1/objects.js";
 import { UpdateFailureAction } from "../../../gen/skep/v1/specs.js";
-import { effectiveUpdateConfig, isTerminal, newUpdateStatus, stateOf, statusAtMs } from "../../../model/index.js";
+import {
+  effectiveUpdateConfig,
+  isTerminal,
+  newUpdateStatus,
+  rollsBackOnFailure,
+  stateOf,
+  statusAtMs,
+} from "../../../model/index.js";
 import type { Step } from "../action.js";
+import { hasTooManyFailures } from "../replacement/fallback.js";
 import { isCreatedByUpdate, isRollingBack, type ServiceContext } from "../service-context.js";
 import { isOverdue, overdueText } from "./deadline.js";
 import { failedMove } from "./moves.js";
@@ -14,9 +22,9 @@ import type { SlotProgress } from "./progress.js";
 export function failureStep(context: ServiceContext, slots: readonly SlotProgress[]): Step | undefined {
   const status = context.service.updateStatus;
   const rollingBack = isRollingBack(context.service);
-  const { failureAction, maxFailureRatio } = effectiveUpdateConfig(context.spec, rollingBack);
+  const { failureAction } = effectiveUpdateConfig(context.spec, rollingBack);
   if (status === undefined) return undefined;
-  const tooMany = status.failed / Math.max(1, status.total) > maxFailureRatio;
+  const tooMany = hasTooManyFailures(context);
   const move = failedMove(context, slots);
   if (move === undefined && (failureAction === UpdateFailureAction.CONTINUE || !tooMany)) return undefined;
   const why = move === undefined ? failureCauseText(context, slots) : `: ${move}`;
@@ -25,7 +33,9 @@ export function failureStep(context: ServiceContext, slots: readonly SlotProgres
     // Docker's texts: "rollback paused" appears only if a failed rollback was told to roll back.
     return pause(context, UpdateState.ROLLBACK_PAUSED, `${rollsBack ? "rollback" : "update"} paused${why}`);
   }
-  if (rollsBack && context.service.previousRevision !== undefined) return rollBack(context, `update rolled back${why}`);
+  // No task keeps the cause of a missed deadline, so the rollback keeps it.
+  const cause = why.startsWith(": ") ? why.slice(2) : undefined;
+  if (rollsBackOnFailure(context.service, context.spec)) return rollBack(context, `update rolled back${why}`, cause);
   return pause(context, UpdateState.PAUSED, `update paused${why}`);
 }
 
@@ -42,8 +52,8 @@ function pause(context: ServiceContext, state: UpdateState, message: string): St
   return [{ kind: "updateStatus", serviceId: context.service.id, status: { ...status, state, message } }];
 }
 
-function rollBack(context: ServiceContext, message: string): Step {
-  const status = newUpdateStatus(UpdateState.ROLLBACK_STARTED, context.now, message);
+function rollBack(context: ServiceContext, message: string, cause: string | undefined): Step {
+  const status = { ...newUpdateStatus(UpdateState.ROLLBACK_STARTED, context.now, message), ...(cause && { cause }) };
   return [{ kind: "rollback", serviceId: context.service.id, status }];
 }
 

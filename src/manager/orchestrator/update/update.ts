@@ -10,6 +10,7 @@ import { beginUpdate } from "../replacement/rules.js";
 import type { Slot } from "../replicated/slots.js";
 import { isRollingBack, isUpdating, type ServiceContext } from "../service-context.js";
 import { failureStep } from "./failure.js";
+import { markCompleted, markRunning } from "./last-good.js";
 import { waitsForMove } from "./moves.js";
 import { type SlotProgress, type UpdateProgress, updateProgressOf } from "./progress.js";
 
@@ -33,16 +34,22 @@ const nothing: UpdateResult = { steps: [], requeueAfterMs: undefined };
 
 /** Decides about the slots of a service, in order. */
 export function update(context: ServiceContext, slots: readonly SlotProgress[]): UpdateResult {
-  if (isPaused(context)) return nothing;
+  if (isPaused(context)) return rest(context, slots);
   const progress = updateProgressOf(context, slots);
   if (!isUpdating(context.service)) {
-    return pendingSlotCount(progress) === 0 ? nothing : { ...nothing, steps: [start(context, progress)] };
+    return pendingSlotCount(progress) === 0 ? rest(context, slots) : { ...nothing, steps: [start(context, progress)] };
   }
   const backdated = backdate(context);
   if (backdated) return { ...nothing, steps: [backdated] };
   const failure = failureStep(context, slots);
   if (failure) return { ...nothing, steps: [failure] };
-  return advance(context, progress);
+  return advance(context, progress, slots);
+}
+
+/** No slot changes, but the revision may prove to be good. */
+function rest(context: ServiceContext, slots: readonly SlotProgress[]): UpdateResult {
+  const { step, requeueAfterMs } = markRunning(context, slots);
+  return { steps: step.length > 0 ? [step] : [], requeueAfterMs };
 }
 
 /** Whether an update or a rollback was paused. It continues only with `service resume` or an update (R-410). */
@@ -75,12 +82,16 @@ function start(context: ServiceContext, progress: UpdateProgress): Step {
  * Starts as many slots as `parallelism` allows and counts the progress. The update ends when all slots are changed and
  * were monitored.
  */
-function advance(context: ServiceContext, progress: UpdateProgress): UpdateResult {
-  const ends = progress.remaining === 0 && progress.busy === 0 && progress.monitorLeftMs === 0;
+function advance(context: ServiceContext, progress: UpdateProgress, slots: readonly SlotProgress[]): UpdateResult {
+  const isMonitored = progress.remaining === 0 && progress.monitorLeftMs === 0;
+  const ends = isMonitored && progress.busy === 0;
+  // A command calls the service converged before the delay after its last slot is over.
+  const marked = isMonitored ? markCompleted(context, slots) : [];
   const next = nextSlots(context, progress);
   const retryMs = next.waitsForDisk ? diskRetryMs : 0;
   function* steps(): Iterable<Step> {
     for (const slot of next.slots) yield beginUpdate(context, slot);
+    if (marked.length > 0) yield marked;
     yield* ends ? [complete(context)] : progressSteps(context, progress);
   }
   return { steps: steps(), requeueAfterMs: earliest(progress.nextFreeInMs, progress.monitorLeftMs, retryMs) };

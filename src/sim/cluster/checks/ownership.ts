@@ -54,6 +54,7 @@ const owners: Readonly<
       specVersion: ["control", "orchestrator"],
       revision: ["control", "orchestrator"],
       previousRevision: ["control", "orchestrator"],
+      lastGoodRevision: ["control", "orchestrator"],
       lastRevision: ["control"],
       imported: ["control"],
       confinement: ["control"],

@@ -153,5 +153,7 @@ function allowedTaskCount(task: Task, view: View): number {
   const specs = [task.revision, service?.revision].map((number) =>
     number === undefined ? undefined : view.table("revision").get(revisionId(task.serviceId, number))?.spec,
   );
-  return specs.some((spec) => spec?.update?.order === UpdateOrder.START_FIRST) ? 2 : 1;
+  const startsFirst = ({ update, sites }: ServiceSpec): boolean =>
+    update === undefined || update.isOrderUnset ? sites !== undefined : update.order === UpdateOrder.START_FIRST;
+  return specs.some((spec) => spec && startsFirst(spec)) ? 2 : 1;
 }

@@ -1,0 +1,118 @@
+// While an update is paused, a slot keeps the revision that last served there, until the new revision has worked there.
+//
+// A slot that the update has not reached gets its old revision again after a crash, a reboot, a drain or an outage. A
+// start-first slot also gives up a new revision that has failed. A stop-first slot never does that by itself, because the
+// new task may have changed its data.
+
+import { millis } from "../../../base/index.js";
+import { type Task, TaskState, UpdateState } from "../../../gen/skep/v1/objects.js";
+import { RestartCondition, UpdateFailureAction } from "../../../gen/skep/v1/specs.js";
+import {
+  effectiveUpdateConfig,
+  endedByItself,
+  endedInOutage,
+  fallbackRevisionOf,
+  isLive,
+  isReady,
+  isStaged,
+  neverRuns,
+  readSlot,
+  roleOf,
+  serviceRestartPolicy,
+  stateOf,
+  statusAtMs,
+} from "../../../model/index.js";
+import {
+  hasUpdate,
+  isRollingBack,
+  isTaskDirty,
+  isUnreachable,
+  isUpdating,
+  mayStay,
+  type ServiceContext,
+  youngestFirst,
+} from "../service-context.js";
+import { startsFirst } from "./order.js";
+import { stop, type Verdict } from "./verdict.js";
+
+/** The revision of the next task of a slot with these tasks. */
+export function revisionFor(context: ServiceContext, slot: readonly Task[]): number {
+  const { revision, lastGoodRevision = revision } = context.service;
+  if (!isHalted(context)) return revision;
+  const last = ownTasks(slot).find((task) => isTaskDirty(context, task) || !neverRuns(task));
+  const isUntouched = last !== undefined && isTaskDirty(context, last);
+  const wanted = givesUp(context, slot) ? lastGoodRevision : isUntouched ? last.revision : revision;
+  return wanted === revision || context.canRun(wanted, last?.slot ?? 0) ? wanted : revision;
+}
+
+/** Whether the task has the new revision, and its slot gives that revision up. */
+export function isGivenUp(context: ServiceContext, task: Task, slot: readonly Task[]): boolean {
+  if (!isHalted(context) || isTaskDirty(context, task) || !givesUp(context, slot)) return false;
+  return revisionFor(context, slot) !== context.service.revision;
+}
+
+/** Stops the task. A task of the last good revision follows, unless the slot still has an old task. */
+export function judgeFallback(context: ServiceContext, task: Task, slot: readonly Task[]): Verdict {
+  const old = readSlot(slot).replicas.filter(
+    (other) =>
+      isLive(other) && isTaskDirty(context, other) && !isUnreachable(context, other) && mayStay(context, other),
+  );
+  return old.length > 0 ? stop(task) : { kind: "replace" };
+}
+
+/** Whether more tasks of the update have failed than it tolerates. */
+export function hasTooManyFailures({ service, spec }: ServiceContext): boolean {
+  const { failed = 0, total = 0 } = service.updateStatus ?? {};
+  return failed / Math.max(1, total) > effectiveUpdateConfig(spec, isRollingBack(service)).maxFailureRatio;
+}
+
+/** Whether an update away from the last good revision is paused, or is about to pause or to roll back. */
+export function isHalted(context: ServiceContext): boolean {
+  const { service, spec } = context;
+  if (fallbackRevisionOf(service) === undefined || !hasUpdate(service)) return false;
+  if (service.updateStatus?.canary || isStaged(service)) return false;
+  if (!isUpdating(service)) return true;
+  const { failureAction } = effectiveUpdateConfig(spec, isRollingBack(service));
+  return failureAction !== UpdateFailureAction.CONTINUE && hasTooManyFailures(context);
+}
+
+function givesUp(context: ServiceContext, slot: readonly Task[]): boolean {
+  const { state, isPausedByUser } = context.service.updateStatus ?? {};
+  if (!startsFirst(context, slot, isRollingBack(context.service) || state === UpdateState.ROLLBACK_PAUSED)) {
+    // The candidate waits for its addresses, and has not started.
+    return (
+      !isPausedByUser &&
+      readSlot(slot).replicas.length > 1 &&
+      slot.some((task) => isOld(context, task) && isReady(task))
+    );
+  }
+  for (const task of ownTasks(slot)) {
+    const worked = isTaskDirty(context, task) ? undefined : hasWorked(context, task, slot);
+    if (worked !== undefined) return !worked;
+  }
+  // A user's pause lets begun replacements finish.
+  return !isPausedByUser;
+}
+
+/** Whether the task has outlived `monitor`, or has taken over its slot and still runs. Undefined: it shows nothing. */
+function hasWorked(context: ServiceContext, task: Task, slot: readonly Task[]): boolean | undefined {
+  const { service, spec } = context;
+  const hasOld = slot.some((other) => isOld(context, other));
+  if (isReady(task)) return hasOld ? undefined : true;
+  if (statusAtMs(task) < millis(service.updateStatus?.startedAt)) return undefined;
+  if (stateOf(task) === TaskState.COMPLETE && serviceRestartPolicy(spec).condition !== RestartCondition.ANY)
+    return true;
+  const since = task.restart?.runningSince;
+  if (since && statusAtMs(task) - millis(since) > effectiveUpdateConfig(spec, false).monitorMs)
+    return hasOld ? undefined : true;
+  return endedByItself(stateOf(task)) && !endedInOutage(task) ? false : undefined;
+}
+
+function isOld(context: ServiceContext, task: Task): boolean {
+  return roleOf(task) === "replica" && isLive(task) && isTaskDirty(context, task);
+}
+
+/** The youngest task comes first. */
+function ownTasks(slot: readonly Task[]): readonly Task[] {
+  return slot.filter((task) => roleOf(task) !== "canary").sort(youngestFirst);
+}

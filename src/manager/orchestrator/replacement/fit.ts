@@ -1,0 +1,40 @@
+// Reads from the store whether a replacement could start.
+
+import { type Service, type Task } from "../../../gen/skep/v1/objects.js";
+import {
+  isOnNode,
+  isResponsive,
+  isWanted,
+  payloadUses,
+  placementConstraints,
+  satisfiesAll,
+} from "../../../model/index.js";
+import { firstFilterFailure, nodeInfoOf, placementRequestOfTask } from "../../../scheduler/index.js";
+import { dataUserForSpec, homedVolumesOf, revisionOf, type View } from "../../../store/index.js";
+
+/** Whether all that the revision names still exists, and its constraints allow the homes of the slot's data. */
+export function canRun(view: View, { id: serviceId }: Service, revision: number, slot: number): boolean {
+  const { spec } = revisionOf(view, serviceId, revision);
+  const networks = spec.task?.networks.map(({ target }) => view.table("network").get(target)) ?? [];
+  const homes = homedVolumesOf(view, dataUserForSpec(view, { serviceId, slot }, spec)).flatMap(
+    ({ home, move }) => view.table("node").get(move?.to ?? home) ?? [],
+  );
+  return (
+    networks.every((network) => network !== undefined && network.removedAt === undefined) &&
+    payloadUses(spec.task?.container).every(({ kind, id }) => view.table(kind).get(id) !== undefined) &&
+    homes.every((node) => satisfiesAll(node, placementConstraints(spec)))
+  );
+}
+
+/** Whether only the old task keeps its candidate off its node. False while another task of the service is stopping. */
+export function needsRoomOf(view: View, candidate: Task, old: Task): boolean {
+  const node = view.table("node").get(old.nodeId);
+  if (node === undefined) return false;
+  const [request, info] = [placementRequestOfTask(view, candidate), nodeInfoOf(view, node)];
+  if (firstFilterFailure(request, info) === undefined) return false;
+  info.remove(old.id);
+  if (firstFilterFailure(request, info) !== undefined) return false;
+  return ![...view.table("task").by("service", old.serviceId)].some(
+    (task) => !isWanted(task) && isOnNode(task) && isResponsive(view.table("node").get(task.nodeId)),
+  );
+}

@@ -1,0 +1,49 @@
+// Decides when a revision has worked, and so becomes the last good revision.
+
+import type { Task } from "../../../gen/skep/v1/objects.js";
+import {
+  effectiveUpdateConfig,
+  fallbackRevisionOf,
+  isPausedByFailure,
+  isRunning,
+  statusAtMs,
+} from "../../../model/index.js";
+import type { Decision, Step } from "../action.js";
+import { hasTooManyFailures } from "../replacement/fallback.js";
+import { isTaskDirty, type ServiceContext } from "../service-context.js";
+import type { SlotProgress } from "./progress.js";
+
+/** @limit Services: time that a restarted task must run, before the revision of a failed update counts as good */
+const recoveredMs = 60_000;
+
+/** Marks the revision of an update that completes, unless it went on past its failures or none of its tasks runs. */
+export function markCompleted(context: ServiceContext, slots: readonly SlotProgress[]): Step {
+  const runs = slots.some(({ slot }) => slot.replica.some((task) => isRunning(task) && !isTaskDirty(context, task)));
+  return runs && !hasTooManyFailures(context) ? mark(context, context.service.revision) : [];
+}
+
+/**
+ * Marks a revision that runs in all slots although no update has proven it. Its tasks may have recovered after a failure,
+ * or the service had no replicas when it changed.
+ */
+export function markRunning(context: ServiceContext, slots: readonly SlotProgress[]): Decision {
+  const { service, spec } = context;
+  const isUnknown = service.lastGoodRevision === undefined && isPausedByFailure(service);
+  if (!context.storesLastGood || (!isUnknown && fallbackRevisionOf(service) === undefined)) return { step: [] };
+  const tasks = slots.flatMap(({ slot }) => slot.replica);
+  // An old task that still serves shows what worked before the update, if no row says so.
+  const old = isUnknown ? tasks.find((task) => isRunning(task) && isTaskDirty(context, task)) : undefined;
+  if (old === undefined && (tasks.length === 0 || tasks.some((task) => !isRunning(task) || isTaskDirty(context, task))))
+    return { step: [] };
+  const { monitorMs } = effectiveUpdateConfig(spec, false);
+  const leftMs = (task: Task): number =>
+    Math.max(monitorMs, task.restart?.backoffMs ? recoveredMs : 0) - context.ageMs(task, statusAtMs(task));
+  const requeueAfterMs = (old ? [old] : tasks).reduce((most, task) => Math.max(most, leftMs(task)), 0);
+  return requeueAfterMs > 0 ? { step: [], requeueAfterMs } : { step: mark(context, (old ?? service).revision) };
+}
+
+function mark({ service, storesLastGood }: ServiceContext, revision: number): Step {
+  return storesLastGood && revision !== service.lastGoodRevision
+    ? [{ kind: "lastGood", serviceId: service.id, revision }]
+    : [];
+}

@@ -1,0 +1,31 @@
+// How long an update and a command wait for a task that does not listen on the ports of its routes.
+
+import { millis } from "../../base/index.js";
+import { type Task, TaskState } from "../../gen/skep/v1/objects.js";
+import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { stateOf } from "../tasks/task.js";
+
+/** @limit Sites: wait for a task that listens on its routed port, but only on a loopback address */
+const loopbackWaitMs = 20_000;
+/** @limit Sites: the same for a task that listens on other ports, plus its healthcheck's start period */
+const otherPortWaitMs = 90_000;
+/** @limit Sites: the same for a task that listens on no port, plus its healthcheck's start period */
+const noPortWaitMs = 300_000;
+/**
+ * The proxy holds requests meanwhile, and the old release must be back before they time out.
+ * @limit Sites: wait for a task on a wrong port or without a node, while no other task serves the site
+ */
+export const siteDownWaitMs = 15_000;
+
+/** The wait, counted from the task's last status. Undefined: the task does not wait for a port. */
+export function closedRouteWaitMs(task: Task, spec: ServiceSpec, isSiteDown = false): number | undefined {
+  const closed = task.status?.container?.closedPorts;
+  if (closed === undefined || spec.sites === undefined || stateOf(task) !== TaskState.STARTING) return undefined;
+  const { ports, listening } = closed;
+  const startPeriodMs = millis(spec.task?.container?.healthcheck?.startPeriod);
+  const isLoopback = listening.some((socket) => ports.some((port) => socket.endsWith(`:${port}`)));
+  // A loopback socket on another port is often that of a helper, which starts before the server.
+  const isWrong = isLoopback || listening.some((socket) => !socket.includes(":") && socket.endsWith("/tcp"));
+  if (isSiteDown && isWrong) return startPeriodMs + siteDownWaitMs;
+  return startPeriodMs + (isLoopback ? loopbackWaitMs : listening.length > 0 ? otherPortWaitMs : noPortWaitMs);
+}

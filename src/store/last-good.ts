@@ -1,0 +1,30 @@
+// The last revision of a service that has worked. A rollback goes there, and the slots of a failed update fall back on it.
+//
+// The orchestrator stores the number when an update has succeeded. A service's first revision has no update, so its
+// tasks tell, and control stores the answer with the next spec.
+
+import { type Service, type Task, TaskState, UpdateState } from "../gen/skep/v1/objects.js";
+import { createdAtMs, endedInOutage, isJob, isReady, replacesAllTasks, stateOf, statusAtMs } from "../model/index.js";
+import { specOf, taskSpecOf } from "./joins.js";
+import type { View } from "./view.js";
+
+/** No start takes this long. */
+const longRunMs = 3_600_000;
+
+/** Undefined: no revision is known to have worked, or the service is a job. */
+export function lastGoodRevisionOf(view: View, service: Service): number | undefined {
+  if (service.lastGoodRevision !== undefined) return service.lastGoodRevision;
+  const spec = specOf(view, service);
+  const { state = UpdateState.COMPLETED } = service.updateStatus ?? {};
+  if (isJob(spec) || (state !== UpdateState.COMPLETED && state !== UpdateState.ROLLBACK_COMPLETED)) return undefined;
+  for (const task of view.table("task").by("service", service.id))
+    if (hasServed(task) && !replacesAllTasks(taskSpecOf(view, task), spec)) return service.revision;
+  return undefined;
+}
+
+/** Whether the task runs, ran until a drain or a reboot ended it, or crashed only after a long time. */
+function hasServed(task: Task): boolean {
+  const hasRun =
+    stateOf(task) === TaskState.SHUTDOWN || endedInOutage(task) || statusAtMs(task) - createdAtMs(task) > longRunMs;
+  return isReady(task) || (hasRun && !task.earlierFailures && Boolean(task.status?.container?.containerId));
+}
