@@ -90,6 +90,8 @@ export const additions = {
   address: 2,
   secret: 2,
   config: 2,
+  "secret.removedAt": 5,
+  "config.removedAt": 5,
   attachment: 2,
   login: 2,
   image: 4,

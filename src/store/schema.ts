@@ -66,7 +66,7 @@ export interface Indexes {
   request: never;
   /** `owner`: the id of the task, service, node or attachment that has the address. */
   address: "network" | "owner";
-  /** All versions with this name, through `nameKey`. */
+  /** All versions with this name, through `nameKey`. Versions that were removed are not in it. */
   secret: "name";
   config: "name";
   attachment: "node";
@@ -129,8 +129,8 @@ export const indexRules: { readonly [T in TableName]: RulesOf<T> } = {
     network: byField((address) => address.networkId),
     owner: byField((address) => address.owner?.value ?? ""),
   },
-  secret: { name: byField((secret) => nameKey(payloadName(secret))) },
-  config: { name: byField((config) => nameKey(payloadName(config))) },
+  secret: { name: byField((secret) => (secret.removedAt ? "" : nameKey(payloadName(secret)))) },
+  config: { name: byField((config) => (config.removedAt ? "" : nameKey(payloadName(config)))) },
   attachment: { node: byField((attachment) => attachment.nodeId) },
   login: {},
   image: { repository: byField((image) => image.id.split("@", 1)[0] ?? "") },

@@ -1,8 +1,10 @@
 // Secrets in whole clusters: rotations, old versions, and nodes that restart.
 
 import { expect, test } from "vitest";
+import { currentPayloads, findPayload } from "../../src/manager/control/index.js";
 import { explain } from "../../src/manager/insight/explain/explain.js";
 import { SimCluster } from "../../src/sim/cluster/index.js";
+import { serviceSpec } from "../../src/sim/cluster/spec.js";
 
 /** The secrets of the running containers, sorted. */
 function contents(cluster: SimCluster, service = "web"): string {
@@ -103,4 +105,36 @@ test("a task gets its secret although a prune deletes its bridge just before the
   await until(cluster, "a");
   expect(engine.containers.map(({ name }) => name)).toEqual([first?.name]);
   expect(engine.containers[0]?.id).not.toBe(first?.id);
+});
+
+test("a removed secret stays unseen while a paused update needs it, and is erased afterwards", async () => {
+  const cluster = await SimCluster.start({ hosts: 1 });
+  const web = { name: "web", order: "START_FIRST" } as const;
+  const deploy = (sim: string) => cluster.do(cluster.user.update("web", () => serviceSpec({ ...web, sim })));
+  await cluster.do(cluster.user.create({ ...web, secret: "a" }));
+  await cluster.advance(6_000);
+  const { id } = findPayload(cluster.store, "secret", "web");
+  await deploy("fail=start");
+  await cluster.advance(1_000);
+  const control = cluster.leading?.control;
+  if (control === undefined) throw new Error("nobody leads");
+  expect(await cluster.do(control.payloads.remove("r1", "secret", "web"))).toEqual(["web"]);
+  expect(currentPayloads(cluster.store, "secret")).toEqual([]);
+  for (const input of ["web", id, id.slice(0, 9)])
+    expect(() => findPayload(cluster.store, "secret", input)).toThrow("not found");
+  const other = { ...serviceSpec(web, id), annotations: { name: "other", labels: {} } };
+  await expect(cluster.do(control.services.create("r2", other))).rejects.toThrow("secret not found: web");
+  expect(explain(cluster.store, "web", cluster.clock.now()).Notes?.[0]?.Message).toContain("web was removed, but");
+
+  await cluster.restartManager(500);
+  cluster.killContainer("web");
+  await cluster.advance(12_000);
+  expect(contents(cluster)).toBe("a");
+  await cluster.do(cluster.user.rollback("web"));
+  await cluster.do(cluster.user.scale("web", 2));
+  await until(cluster, "a a");
+
+  await deploy("start=1s");
+  await cluster.eventually("the value is erased", () => stored(cluster) === "");
+  await expect(cluster.do(cluster.user.rollback("web"))).rejects.toThrow("that was removed");
 });

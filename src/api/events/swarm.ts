@@ -56,9 +56,9 @@ function payloadEvent(
   now: WallTime,
 ): SwarmEvent | undefined {
   const known = row ?? previous;
-  if (known === undefined) return undefined;
+  if (known === undefined || previous?.removedAt) return undefined;
   const event = { type, id: known.id, attributes: { name: payloadName(known) } };
-  if (row === undefined) return { ...event, action: "remove", time: now };
+  if (row === undefined || row.removedAt) return { ...event, action: "remove", time: now };
   return { ...event, action: previous ? "update" : "create", time: row.meta?.updatedAt ?? now };
 }
 

@@ -1,5 +1,6 @@
 // /secrets and /configs
 
+import { listSome } from "../../base/index.js";
 import { decodePayloadSpec, encodePayload, isBelow, type Reader, toJson } from "../../docker/index.js";
 import type { Rights } from "../../gen/skep/v1/access.js";
 import type { Payload } from "../../gen/skep/v1/objects.js";
@@ -57,8 +58,9 @@ async function update(kind: PayloadKind, { control, id, query, request }: Leader
 }
 
 async function remove(kind: PayloadKind, { control, id, request }: LeaderCall): Promise<ApiResponse> {
-  await control.payloads.remove(request.id, kind, id);
-  return done(204);
+  const keepers = await control.payloads.remove(request.id, kind, id);
+  // Docker's answer has no body.
+  return keepers.length === 0 ? done(204) : { ...done(204), headers: { "Skep-Kept-For": listSome(keepers, 3) } };
 }
 
 export function specBody(kind: PayloadKind, request: ApiRequest): Reader {

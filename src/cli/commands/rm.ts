@@ -15,7 +15,13 @@ export function rm(kind: PayloadKind | "service"): Verb {
     flags: {},
     async run({ args, client, world }) {
       await forEach(args, async (name) => {
-        await client.delete(`/${kind}s/${segment(name)}`);
+        const { headers, body } = await client.stream(`/${kind}s/${segment(name)}`, {}, "DELETE");
+        for await (const _ of body) continue;
+        const keepers = headers["skep-kept-for"];
+        if (keepers)
+          world.stderr.write(
+            `WARNING: The old tasks of ${keepers} still need the ${kind} ${name}. Skep erases its value once an update has replaced them.\n`,
+          );
         world.stdout.write(`${name}\n`);
       });
     },

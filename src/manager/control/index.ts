@@ -48,7 +48,7 @@ export type { ManagerStatus, ManagerStatuses } from "./manager-statuses.js";
 export { predefinedNetworks } from "./networks.js";
 export { VersionReaper } from "./payloads/reaper.js";
 export type { RotationResult } from "./payloads/rotations.js";
-export { servicesUsing } from "./payloads/users.js";
+export { servicesKeeping, servicesUsing } from "./payloads/users.js";
 export { currentPayloads, findCurrent, findPayload, versionsOf } from "./payloads/versions.js";
 export type { ServiceRequest, StackRequest } from "./services.js";
 export { specChanges } from "./spec-changes.js";

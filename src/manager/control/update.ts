@@ -54,7 +54,7 @@ export function updateService(
   if (options.rollback) return rollBack(tx, service, wallTime(options.nowMs));
   checkServiceLimits(asked, current);
   checkTaskCapacity(tx, asked, current);
-  checkPayloadsExist(tx, asked);
+  checkPayloadsExist(tx, asked, current);
   validateHealthTest(asked, current);
   const resolved = withNetworkIds(tx, withStoredImage(tx, withStoredOrder(asked, current), current));
   const completed = withRegistryAuth(tx, service, resolved, options);

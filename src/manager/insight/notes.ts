@@ -9,7 +9,7 @@ import { idleSocketLabelText } from "./access.js";
 import { backupNote } from "./backups/backups.js";
 import { forecastSchedule, lostTaskNotes } from "./jobs.js";
 import { timeText } from "./names.js";
-import { oldPayloadNotes } from "./payload-notes.js";
+import { oldPayloadNotes, removedPayloadNotes } from "./payload-notes.js";
 import { affinityNote, rebalanceForecast, rebalanceObstacleNote } from "./placement-notes.js";
 import { autoscaleForecast } from "./plan/autoscale.js";
 import { canaryForecast } from "./plan/canary.js";
@@ -49,6 +49,7 @@ export function explainNotes(view: View, service: Service): readonly ExplainedNo
       .map((note) => explained(note, millis(meta?.createdAt))),
     ...lostTaskNotes(view, service).map(({ note, atMs }) => explained(note, atMs)),
     ...anonymousNotes(view, service).map((note) => explained(note, millis(meta?.createdAt))),
+    ...removedPayloadNotes(view, service).map((note) => explained(note, millis(meta?.updatedAt))),
     ...oldPayloadNotes(view, spec).map((note) => explained(note, millis(service.meta?.updatedAt))),
     ...labelWarnings(spec).map((warning) => aboutLabel("no-effect", warning)),
     ...(idleSocket === undefined ? [] : [aboutLabel("no-effect", idleSocket)]),

@@ -1,9 +1,10 @@
 // Warns of a service that missed a rotation. A rollback of the service, or of its canaries, goes back to the old value.
 
+import { type Service } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { type Note, referencesOf } from "../../model/index.js";
+import { type Note, payloadKinds, payloadName, referencesOf } from "../../model/index.js";
 import type { View } from "../../store/index.js";
-import { versionsOf } from "../control/index.js";
+import { servicesKeeping, versionsOf } from "../control/index.js";
 
 export function oldPayloadNotes(view: View, { task }: ServiceSpec): readonly Note[] {
   return (["secret", "config"] as const).flatMap((kind) => {
@@ -17,4 +18,18 @@ export function oldPayloadNotes(view: View, { task }: ServiceSpec): readonly Not
       message: `The service has an old version of the ${kind} ${name}. Deploy its stack again, or repeat 'skep ${kind} rotate ${name}' with the current value.`,
     }));
   });
+}
+
+/** Names the removed secrets and configs whose values stay for the service. */
+export function removedPayloadNotes(view: View, service: Service): readonly Note[] {
+  return payloadKinds.flatMap((kind) =>
+    [...view.table(kind).all()]
+      .filter((row) => row.removedAt && servicesKeeping(view, kind, row).includes(service.name))
+      .map((row) => ({
+        feature: kind,
+        kind: "warning",
+        reason: "removed",
+        message: `The ${kind} ${payloadName(row)} was removed, but tasks still need it. Skep erases its value once an update has replaced them.`,
+      })),
+  );
 }

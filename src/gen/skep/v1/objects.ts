@@ -759,6 +759,8 @@ export interface Payload {
     | undefined;
   /** The version with the highest number is the current version. A rollback gives an old version the next number. */
   readonly number: number;
+  /** When a user removed it. From then on only tasks get it, and it is deleted when no slot needs it. */
+  readonly removedAt?: Timestamp | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -5372,7 +5374,7 @@ export const Address = {
 };
 
 function createBasePayload(): Payload {
-  return { id: "", meta: undefined, spec: undefined, number: 0 };
+  return { id: "", meta: undefined, spec: undefined, number: 0, removedAt: undefined };
 }
 
 export const Payload = {
@@ -5388,6 +5390,9 @@ export const Payload = {
     }
     if (message.number !== 0) {
       writer.uint32(32).uint64(message.number);
+    }
+    if (message.removedAt !== undefined) {
+      Timestamp.encode(message.removedAt, writer.uint32(4162).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -5428,6 +5433,13 @@ export const Payload = {
 
           message.number = longToNumber(reader.uint64() as Long);
           continue;
+        case 520:
+          if (tag !== 4162) {
+            break;
+          }
+
+          message.removedAt = Timestamp.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -5449,6 +5461,9 @@ export const Payload = {
       ? PayloadSpec.fromPartial(object.spec)
       : undefined;
     message.number = object.number ?? 0;
+    message.removedAt = (object.removedAt !== undefined && object.removedAt !== null)
+      ? Timestamp.fromPartial(object.removedAt)
+      : undefined;
     return message;
   },
 };

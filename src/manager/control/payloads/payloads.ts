@@ -1,14 +1,14 @@
 // Secrets or configs: create, update, remove, prune.
 
-import { newId, rpcError } from "../../../base/index.js";
+import { newId, rpcError, wallTime } from "../../../base/index.js";
 import type { Payload } from "../../../gen/skep/v1/objects.js";
 import { PayloadSpec } from "../../../gen/skep/v1/specs.js";
 import { type PayloadKind, payloadKinds, payloadName, validatePayload, webhookUsing } from "../../../model/index.js";
-import { requireWritable, type Transaction } from "../../../store/index.js";
+import { mayWrite, requireWritable, type Transaction } from "../../../store/index.js";
 import { outOfSequence } from "../version.js";
 import type { PartModules } from "../write.js";
 import { certificateUsers } from "./certificate-users.js";
-import { servicesNeeding, unusedAmong } from "./users.js";
+import { servicesKeeping, servicesNeeding, unusedAmong } from "./users.js";
 import { findPayload, versionsOf } from "./versions.js";
 
 /**
@@ -58,9 +58,13 @@ export class Payloads {
     });
   }
 
-  /** Removes all versions. The id of an old version removes only that version. Running tasks keep their files. */
-  async remove(requestId: string, kind: PayloadKind, input: string): Promise<void> {
-    await this.#modules.writes.once(requestId, (tx) => {
+  /**
+   * Removes all versions. The id of an old version removes only that version. A value stays, unseen, while the slots of
+   * an unfinished update need it. Returns the names of their services.
+   */
+  async remove(requestId: string, kind: PayloadKind, input: string): Promise<readonly string[]> {
+    const removedAt = wallTime(this.#modules.clock.now());
+    const keepers = await this.#modules.writes.once(requestId, (tx) => {
       const row = findPayload(tx, kind, input);
       const versions = versionsOf(tx, kind, payloadName(row));
       const removed = versions[0]?.id === row.id ? versions : [row];
@@ -76,9 +80,9 @@ export class Payloads {
         const services = `service${users.length > 1 ? "s" : ""}: ${users.join(", ")}`;
         throw rpcError("InvalidArgument", `${kind} '${payloadName(row)}' is in use by the following ${services}`);
       }
-      for (const { id } of removed) tx.delete(kind, id);
-      return "";
+      return [...new Set(removed.flatMap((each) => removeVersion(tx, kind, { ...each, removedAt })))].join(" ");
     });
+    return keepers === "" ? [] : keepers.split(" ");
   }
 
   /** Removes the old versions that are kept only for a rollback. Returns their ids. */
@@ -91,6 +95,15 @@ export class Payloads {
     });
     return removed === "" ? [] : removed.split(" ");
   }
+}
+
+/** Deletes the row, or stores it as removed. Returns the services that keep it. */
+function removeVersion(tx: Transaction, kind: PayloadKind, removed: Payload): readonly string[] {
+  // @compat 0.4
+  const keepers = mayWrite(tx, `${kind}.removedAt`) ? servicesKeeping(tx, kind, removed) : [];
+  if (keepers.length > 0) tx.put(kind, removed);
+  else tx.delete(kind, removed.id);
+  return keepers;
 }
 
 export function hasData({ spec }: Payload, data: Uint8Array): boolean {

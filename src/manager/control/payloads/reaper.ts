@@ -1,9 +1,9 @@
-// Deletes old versions of secrets and configs that nothing uses. The previous version stays for a rollback.
+// Deletes old and removed versions of secrets and configs that nothing uses. The previous version stays for a rollback.
 
 import type { Payload } from "../../../gen/skep/v1/objects.js";
 import { type PayloadKind, payloadKinds, payloadName } from "../../../model/index.js";
 import { LeaderLoop, type RowChange, type View } from "../../../store/index.js";
-import { unusedAmong } from "./users.js";
+import { servicesKeeping, unusedAmong } from "./users.js";
 import { versionsOf } from "./versions.js";
 
 const versionsKept = 2;
@@ -15,6 +15,8 @@ export class VersionReaper extends LeaderLoop {
   readonly tables = payloadKinds;
   /** Names that may have more versions than are kept. */
   readonly #names = { secret: new Set<string>(), config: new Set<string>() };
+  /** The ids of removed versions. */
+  readonly #removed = { secret: new Set<string>(), config: new Set<string>() };
 
   override *rebuild(): Iterable<unknown> {
     for (const kind of payloadKinds)
@@ -28,12 +30,13 @@ export class VersionReaper extends LeaderLoop {
   async work(): Promise<number | void> {
     if (this.isTimerSet) return;
     for (const kind of payloadKinds) await this.#reap(kind);
-    if (payloadKinds.some((kind) => this.#names[kind].size > 0)) return recheckMs;
+    if (payloadKinds.some((kind) => this.#names[kind].size + this.#removed[kind].size > 0)) return recheckMs;
   }
 
   #note(kind: PayloadKind, row: Payload): void {
-    if (row.number <= versionsKept) return;
-    this.#names[kind].add(payloadName(row));
+    if (row.removedAt) this.#removed[kind].add(row.id);
+    else if (row.number > versionsKept) this.#names[kind].add(payloadName(row));
+    else return;
     this.wakeup.notify();
   }
 
@@ -44,12 +47,17 @@ export class VersionReaper extends LeaderLoop {
         for (const { id } of this.#unused(tx, kind).slice(0, deletedMax)) tx.delete(kind, id);
       });
     }
+    for (const id of this.#removed[kind]) if (!store.table(kind).get(id)) this.#removed[kind].delete(id);
     const names = this.#names[kind];
     for (const name of names) if (versionsOf(store, kind, name).length <= versionsKept) names.delete(name);
   }
 
   #unused(view: View, kind: PayloadKind): readonly Payload[] {
     const old = [...this.#names[kind]].flatMap((name) => versionsOf(view, kind, name).slice(versionsKept));
-    return unusedAmong(view, kind, old, { keepsRollback: true });
+    const removed = [...this.#removed[kind]].flatMap((id) => view.table(kind).get(id) ?? []);
+    return [
+      ...removed.filter((row) => servicesKeeping(view, kind, row).length === 0),
+      ...unusedAmong(view, kind, old, { keepsRollback: true }),
+    ];
   }
 }

@@ -4,6 +4,7 @@ import { rpcError } from "../../../base/index.js";
 import { type Payload, type Revision, type Service, UpdateState } from "../../../gen/skep/v1/objects.js";
 import type { PayloadReference, ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import {
+  isLive,
   isTerminal,
   isWanted,
   type PayloadKind,
@@ -13,7 +14,7 @@ import {
   stableRevisionOf,
   stateOf,
 } from "../../../model/index.js";
-import { revisionOf, specOf, type View } from "../../../store/index.js";
+import { revisionId, revisionOf, specOf, type View } from "../../../store/index.js";
 
 /** The services whose present spec names one of these versions, sorted by name. */
 export function servicesUsing(view: View, kind: PayloadKind, versions: readonly Payload[]): readonly Service[] {
@@ -41,10 +42,12 @@ function servicesNaming(
     .sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-/** Each reference must match a stored version by id and by name. */
-export function checkPayloadsExist(view: View, spec: ServiceSpec): void {
+/** Each reference must match a stored version by id and by name. A removed version may only stay in the `stored` spec. */
+export function checkPayloadsExist(view: View, spec: ServiceSpec, stored?: ServiceSpec): void {
   for (const kind of payloadKinds) {
-    const names = unknownReferences(view, kind, spec).map(({ name }) => name);
+    const isKept = (row: Payload): boolean =>
+      referencesOf(stored?.task?.container, kind).some(({ id }) => id === row.id);
+    const names = unknownReferences(view, kind, spec, isKept).map(({ name }) => name);
     if (names.length === 0) continue;
     throw rpcError("InvalidArgument", `${kind}${names.length > 1 ? "s" : ""} not found: ${names.join(", ")}`);
   }
@@ -53,7 +56,7 @@ export function checkPayloadsExist(view: View, spec: ServiceSpec): void {
 /** Refuses a rollback to a spec whose tasks could not start. */
 export function checkRollbackPayloads(view: View, spec: ServiceSpec | undefined): void {
   for (const kind of payloadKinds) {
-    const [removed] = unknownReferences(view, kind, spec);
+    const [removed] = unknownReferences(view, kind, spec, (row) => servicesKeeping(view, kind, row).length > 0);
     if (removed === undefined) continue;
     throw rpcError(
       "FailedPrecondition",
@@ -62,10 +65,16 @@ export function checkRollbackPayloads(view: View, spec: ServiceSpec | undefined)
   }
 }
 
-function unknownReferences(view: View, kind: PayloadKind, spec: ServiceSpec | undefined): readonly PayloadReference[] {
+/** `isKept`: whether a version counts although it was removed. */
+function unknownReferences(
+  view: View,
+  kind: PayloadKind,
+  spec: ServiceSpec | undefined,
+  isKept: (row: Payload) => boolean,
+): readonly PayloadReference[] {
   return referencesOf(spec?.task?.container, kind).filter(({ id, name }) => {
     const row = view.table(kind).get(id);
-    return row === undefined || payloadName(row) !== name;
+    return row === undefined || payloadName(row) !== name || (row.removedAt !== undefined && !isKept(row));
   });
 }
 
@@ -90,7 +99,7 @@ export function unusedAmong(
 
 function isNeeded(view: View, { id, serviceId, number }: Revision, keepsRollback: boolean): boolean {
   const service = view.table("service").get(serviceId);
-  if (number === service?.revision) return true;
+  if (service && isInForce(view, service, number)) return true;
   const status = service?.updateStatus;
   const mayRollBack =
     keepsRollback || status?.state === UpdateState.UPDATING || status?.canary || status?.isPausedByUser;
@@ -98,5 +107,27 @@ function isNeeded(view: View, { id, serviceId, number }: Revision, keepsRollback
   for (const task of view.table("task").by("revision", id)) {
     if (isWanted(task) && !isTerminal(stateOf(task))) return true;
   }
+  return false;
+}
+
+/** The names of the services with a slot that has the version, or may fall back on it. */
+export function servicesKeeping(view: View, kind: PayloadKind, { id }: Payload): readonly string[] {
+  const names = new Set<string>();
+  for (const { serviceId, number, spec } of view.table("revision").all()) {
+    if (!referencesOf(spec?.task?.container, kind).some((each) => each.id === id)) continue;
+    const service = view.table("service").get(serviceId);
+    if (service && isInForce(view, service, number)) names.add(service.name);
+  }
+  return [...names].sort();
+}
+
+/** Whether a slot has the revision, or may get it without a user's request. */
+function isInForce(view: View, service: Service, number: number): boolean {
+  if (number === service.revision) return true;
+  const { state = UpdateState.COMPLETED } = service.updateStatus ?? {};
+  const isOver = state === UpdateState.COMPLETED || state === UpdateState.ROLLBACK_COMPLETED;
+  if (number === service.lastGoodRevision && !isOver) return true;
+  for (const task of view.table("task").by("revision", revisionId(service.id, number)))
+    if (task.jobIteration === undefined ? isWanted(task) : isLive(task)) return true;
   return false;
 }

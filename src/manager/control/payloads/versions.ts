@@ -12,14 +12,16 @@ export function versionsOf(view: View, kind: PayloadKind, name: string): readonl
 }
 
 export function currentPayloads(view: View, kind: PayloadKind): Payload[] {
-  return [...view.table(kind).all()].filter((row) => currentOf(view, kind, row).id === row.id);
+  return [...view.table(kind).all()].filter((row) => !row.removedAt && currentOf(view, kind, row).id === row.id);
 }
 
 /** A name finds the current version. An id finds any version. */
 export function findPayload(view: View, kind: PayloadKind, input: string): Payload {
   const table = view.table(kind);
   const named = () => versionsOf(view, kind, input).filter((row, at) => at === 0 && payloadName(row) === input);
-  return find(kind, input, table.get(input), named, () => table.byPrefix(input));
+  const exact = table.get(input);
+  const prefixed = () => [...table.byPrefix(input)].filter(({ removedAt }) => !removedAt);
+  return find(kind, input, exact?.removedAt ? undefined : exact, named, prefixed);
 }
 
 export function findCurrent(view: View, kind: PayloadKind, input: string): Payload {

@@ -98,7 +98,7 @@ const owners: Readonly<
   secret: {
     creates: ["control"],
     deletes: ["control", "versions"],
-    fields: { spec: ["control"], number: ["control"] },
+    fields: { spec: ["control"], number: ["control"], removedAt: ["control"] },
   },
   outbox: {
     creates: ["notifier"],
@@ -150,7 +150,7 @@ const owners: Readonly<
   config: {
     creates: ["control"],
     deletes: ["control", "versions"],
-    fields: { spec: ["control"], number: ["control"] },
+    fields: { spec: ["control"], number: ["control"], removedAt: ["control"] },
   },
   volume: {
     creates: ["scheduler", "mover"],
