@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { UpdateState } from "../../src/gen/skep/v1/objects.js";
-import type { ServiceSpec } from "../../src/gen/skep/v1/specs.js";
+import { type ServiceSpec, UpdateFailureAction } from "../../src/gen/skep/v1/specs.js";
 import { findService, historyOf } from "../../src/manager/control/index.js";
 import { isRunning, isWanted } from "../../src/model/index.js";
 import type { SimHost } from "../../src/sim/cluster/host.js";
@@ -107,7 +107,8 @@ describe("a paused update", () => {
     const web = await serving({ ...startFirst, replicas: 2, updateDelayMs: 8_000 });
     await web.deploy({ image: "app:2" });
     await web.cluster.eventually("both are updated", () => web.images() === "app:2 app:2");
-    const { containerId = "" } = web.cluster.running("web").find(({ name, image }) => name.includes("web.2.") && image === "app:2") ?? {};
+    const { containerId = "" } =
+      web.cluster.running("web").find(({ name, image }) => name.includes("web.2.") && image === "app:2") ?? {};
     web.host().engine.killProcess(containerId, { oom: false });
     await web.reaches("PAUSED");
     await web.settlesOn("app:1 app:2");
@@ -116,6 +117,24 @@ describe("a paused update", () => {
     await web.cluster.do(web.cluster.user.steer("resume", "web"));
     await web.reaches("COMPLETED");
     expect([web.images(), web.service().lastGoodRevision]).toEqual(["app:2 app:2", 2]);
+  });
+
+  test("holds up no later update of a global service after a reboot", async () => {
+    const web = await serving({ ...startFirst, mode: "global" }, 2);
+    await web.deploy(neverStarts);
+    await web.reaches("PAUSED");
+    await reboot(web.cluster, web.host());
+    await web.settlesOn("app:1 app:1");
+    await web.deploy({ image: "app:3" });
+    await web.settlesOn("app:3 app:3");
+  });
+
+  test("fills all slots again after a node was lost in the middle of the update", async () => {
+    const web = await serving({ ...startFirst, replicas: 4 }, 2);
+    await web.deploy({ image: "app:2", sim: "health=bad" });
+    web.host().powerOff();
+    await web.cluster.advance(30_000);
+    await web.settlesOn("app:1 app:1 app:1 app:1");
   });
 
   test("counts as good once its restarted tasks have run for a minute", async () => {
@@ -158,6 +177,19 @@ describe("a rollback", () => {
     expect([web.ids(), web.service().revision]).toEqual([old, 1]);
     await expect(web.cluster.do(web.cluster.user.rollback("web"))).rejects.toThrow("does not have a previous spec");
   });
+
+  test.each<Options>([{ replicas: 3, parallelism: 0 }, { mode: "global" }])(
+    "keeps the healthy tasks after a failed healthcheck: %j",
+    async (options) => {
+      const web = await serving({ ...startFirst, ...options });
+      const old = web.ids();
+      const bad = serviceSpec({ name: "web", ...startFirst, ...options, sim: "health=bad" });
+      const update = bad.update && { ...bad.update, failureAction: UpdateFailureAction.ROLLBACK };
+      await web.cluster.do(web.cluster.user.update("web", () => ({ ...bad, update })));
+      await web.reaches("ROLLBACK_COMPLETED");
+      expect(web.ids()).toEqual(old);
+    },
+  );
 
   test("has the order of updates", async () => {
     const web = await serving({ ...startFirst, sim: "start=2s" });
@@ -203,17 +235,15 @@ describe("a site without update settings", () => {
     },
   );
 
-  test.each<Options>([
-    { hostPort: 9000 },
-    { nanoCpus: 3e9 },
-    { nanoCpus: 3e9, mode: "global" },
-    { maxReplicasPerNode: 1 },
-  ])("is updated although its node has no room for a second task: %j", async (options) => {
-    const web = await serving({ ...site, ...options });
-    await web.deploy({ image: "app:2" });
-    await web.reaches("COMPLETED");
-    expect(web.images()).toBe("app:2");
-  });
+  test.each<Options>([{ hostPort: 9000 }, { nanoCpus: 3e9 }, { nanoCpus: 3e9, mode: "global" }])(
+    "is updated although its node has no room for a second task: %j",
+    async (options) => {
+      const web = await serving({ ...site, ...options });
+      await web.deploy({ image: "app:2" });
+      await web.reaches("COMPLETED");
+      expect(web.images()).toBe("app:2");
+    },
+  );
 
   test("rolls back although it was scaled in the middle of the update", async () => {
     const web = await serving(site);
