@@ -292,6 +292,8 @@ export interface Operations {
   };
   /** Tries a backup target, and stores it. The answer is a stream of JSON lines. A dry run only says how the target is used. */
   "POST /backups/init": { query: DryRun; body: api.BackupSetup; answer: api.BackupSetupLine };
+  /** Sets how the backups are verified. */
+  "POST /backups/update": { body: api.BackupUpdate; status: 200 };
   /** Forgets the backup target and its keys. */
   "POST /backups/off": { status: 200 };
   /** Requests backups. They run after the answer. */

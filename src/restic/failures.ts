@@ -87,7 +87,7 @@ const wordings: Readonly<Record<Cause, readonly [ErrorKind, (place: string) => s
     (place) => `the repository ${place} is damaged: other snapshots may be whole, and restic check names the repair`,
   ],
   unreachable: ["DeadlineExceeded", (place) => `the backup target is unreachable at ${place}`],
-  failing: ["Unknown", (place) => `the backup target keeps failing requests for ${place}, and may be full`],
+  failing: ["DeadlineExceeded", (place) => `the backup target keeps failing requests for ${place}, and may be full`],
 };
 
 export class ResticFailure extends SwarmError {
@@ -151,7 +151,7 @@ export function failureOf(repository: Repository, code: number | undefined, line
 function shown(text: string, { env, password }: Repository): string {
   const secrets = [
     password,
-    ...Object.entries(env).flatMap(([key, value]) => (/REGION|NO_PROXY|COMPRESSION|SIZE/.test(key) ? [] : value)),
+    ...Object.entries(env).flatMap(([key, value]) => (/REGION|NO_PROXY|COMPRESSION|SIZE|ROLE/.test(key) ? [] : value)),
   ];
   return secrets
     .filter((secret) => secret.length >= 4)

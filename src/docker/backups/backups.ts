@@ -1,6 +1,6 @@
 // /skep/v1/backups, the scheduled backups of the state and the volumes. Docker has no such calls.
 
-import type { BackupProgress, SetupStep, TargetProbe } from "../../model/index.js";
+import type { BackupProgress, SetupStep, TargetProbe, VerifyMode } from "../../model/index.js";
 
 export interface BackupList {
   /** The leader's time. */
@@ -9,6 +9,7 @@ export interface BackupList {
   readonly State: "on" | "off" | "suspended";
   /** Only for an admin. */
   readonly Target?: string;
+  readonly Verify?: VerifyMode;
   readonly Backups: readonly BackupStatus[];
   /** The data that no backup holds. Absent in an answer about named volumes. */
   readonly Unsaved?: readonly UnsavedData[];
@@ -45,6 +46,12 @@ export interface BackupStatus {
   readonly Error?: string;
   /** Why the last check failed. */
   readonly CheckError?: string;
+  /** When a restore test last passed. */
+  readonly RestoreTestedAt?: string;
+  /** Why the last restore test failed. */
+  readonly RestoreTestError?: string;
+  /** Why the last restore test could not run. */
+  readonly RestoreTestObstacle?: string;
   /** Why old backups were not removed. */
   readonly CleanupError?: string;
   /** Why no run can start now. */
@@ -95,6 +102,13 @@ export interface BackupRunRequest {
   readonly Accept?: boolean;
   /** Reads all data of the repositories afterwards. */
   readonly Check?: boolean;
+  /** Restores the latest backups to a scratch place afterwards. */
+  readonly TestRestore?: boolean;
+}
+
+export interface BackupUpdate {
+  /** `restore`: a restore test each month. `read`: a quarter of the data each week. `off`: only the structure. */
+  readonly Verify: VerifyMode;
 }
 
 /** A run has ended when its `Answered` has reached this number. */

@@ -7,10 +7,11 @@
  *     user confirms it.
  * B2  snapshots are forgotten only after a successful run, and only in that run's generation.
  * B3  the swarm writes to a target only while the target's newest claim is its own.
- * B4  a run never stops a task.
+ * B4  a run never stops a task, and a copy gives its room back before a task lacks it.
  * B5  the recovery key reaches no node, no log and no answer.
  *
  * Start at loop.ts. due.ts, generation.ts and retention.ts decide, and volume-run.ts gives the nodes their steps.
+ * check.ts proves the backups.
  */
 
 export { ImageRestorer } from "./images.js";

@@ -4,10 +4,11 @@ import { type Counter, isKind, messageOf } from "../../base/index.js";
 import { TaskState } from "../../gen/skep/v1/objects.js";
 import { isWanted, stateOf } from "../../model/index.js";
 import { type BackupPlan, isLeadershipLost, type View } from "../../store/index.js";
+import { checkRepository } from "./check.js";
 import type { Work } from "./due.js";
 import type { Pacing } from "./pacing.js";
 import { answer, change, recordFailure, recordSuccess, requestStateRun } from "./records.js";
-import { checkRepository, forgetExpired, type RunContext, saveState } from "./run.js";
+import { forgetExpired, type RunContext, saveState } from "./run.js";
 import { Displaced } from "./target.js";
 import { type Report, VolumeRun } from "./volume-run.js";
 
@@ -37,7 +38,7 @@ async function checkIfReachable(id: string, modules: JobModules): Promise<void> 
     if (signal.aborted || error instanceof Displaced) throw error;
     return writer.update((tx) => requestStateRun(tx));
   }
-  await checkRepository(id, "quarter", modules);
+  await checkRepository(id, "weekly", modules);
 }
 
 /** Returns the plans that have a new snapshot. */
@@ -104,8 +105,8 @@ async function fail(
 
 async function followUp(plan: BackupPlan, modules: JobModules): Promise<void> {
   const { writer, pacing } = modules;
-  if (plan.record.wantsCheck) {
-    await checkRepository(plan.id, "all", modules);
+  if (plan.record.wantsCheck || plan.record.wantsRestoreTest) {
+    await checkRepository(plan.id, plan.record, modules);
     await writer.update((tx) => answer(tx, plan.record));
   }
   if (plan.record.forgetFailure || pacing.mayForget(plan.id)) await forgetExpired(plan, modules);

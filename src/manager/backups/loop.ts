@@ -11,12 +11,14 @@ import {
   type SetupRequest,
   type SetupStep,
   type TargetProbe,
+  type VerifyMode,
 } from "../../model/index.js";
 import {
   type BackupPlan,
   backupPlansOf,
   LeaderLoop,
   type RowChange,
+  requireWritable,
   type Transaction,
   type View,
 } from "../../store/index.js";
@@ -72,6 +74,16 @@ export class BackupLoop extends LeaderLoop<BackupModules> implements ScheduledBa
     this.#isSettingUp = true;
     await setUp(request, onStep, this.modules, signal).finally(() => {
       this.#isSettingUp = false;
+    });
+  }
+
+  async setVerify(requestId: string, verify: VerifyMode): Promise<void> {
+    await this.#writes.once(requestId, (tx) => {
+      const { cluster } = tx;
+      requireWritable(tx, "cluster.backups.verify", "backup update");
+      requireActive(cluster?.backups);
+      if (cluster?.backups) tx.put("cluster", { ...cluster, backups: { ...cluster.backups, verify } });
+      return "";
     });
   }
 

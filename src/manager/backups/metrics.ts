@@ -1,22 +1,28 @@
 // Offers the last backup of the state and of each volume to Prometheus.
 
 import { type Collect, millis } from "../../base/index.js";
-import type { LastSnapshot } from "../../gen/skep/v1/backup_record.js";
+import type { BackupRecord, LastSnapshot } from "../../gen/skep/v1/backup_record.js";
 import type { LoopModules } from "../../store/index.js";
 
 /** The series end with the leadership. */
 export function exposeBackups({ store, metrics }: LoopModules, signal: AbortSignal): void {
   const ofLast =
-    (figureOf: (last: LastSnapshot) => number): Collect =>
+    (figureOf: (last: LastSnapshot, record: BackupRecord) => number): Collect =>
     () =>
-      (signal.aborted || !store.cluster?.backups ? [] : [...store.table("backup").all()]).flatMap(({ id, last }) =>
-        last ? { labels: { name: id }, value: figureOf(last) } : [],
+      (signal.aborted || !store.cluster?.backups ? [] : [...store.table("backup").all()]).flatMap((record) =>
+        record.last ? { labels: { name: record.id }, value: figureOf(record.last, record) } : [],
       );
   // @metric {name} On the leader. The name is a volume's, or `@state`.
   metrics.collected(
     "skep_backup_last_success_timestamp_seconds",
     "When the last backup was taken.",
     ofLast(({ at }) => millis(at) / 1000),
+  );
+  // @metric {name} 0: no test has passed.
+  metrics.collected(
+    "skep_backup_last_restore_test_timestamp_seconds",
+    "When a restore test last passed.",
+    ofLast((_, { check }) => millis(check?.restoreTest?.passedAt) / 1000),
   );
   // @metric {name}
   metrics.collected(

@@ -1,9 +1,16 @@
 // The writes to the table `backup`.
 
 import { SwarmError, truncate, wallTime } from "../../base/index.js";
-import type { BackupRecord, LastSnapshot } from "../../gen/skep/v1/backup_record.js";
+import { type BackupRecord, type LastSnapshot, RepositoryCheck } from "../../gen/skep/v1/backup_record.js";
 import { deepEqual, hasOpenRequest, isCopyLost, type RunRequest, stateId } from "../../model/index.js";
-import { type BackupPlan, backupPlansOf, backupRecordOf, type Transaction, type View } from "../../store/index.js";
+import {
+  type BackupPlan,
+  backupPlansOf,
+  backupRecordOf,
+  requireWritable,
+  type Transaction,
+  type View,
+} from "../../store/index.js";
 
 /** Bounds the size of a row, because the message may come from a program on a node. */
 const messageMax = 1_000;
@@ -30,12 +37,14 @@ function sourceOf({ source }: BackupRecord, row: BackupPlan["row"]): BackupRecor
   return { ...source, mark: row.copy?.mark ?? "" };
 }
 
-export function addRequests(tx: Transaction, { volumes, confirms, checks }: RunRequest): void {
+export function addRequests(tx: Transaction, { volumes, confirms, checks, testsRestore = false }: RunRequest): void {
+  if (testsRestore) requireWritable(tx, "backup.wantsRestoreTest", "a restore test");
   for (const { id } of requestedPlans(tx, volumes)) {
     change(tx, id, (record) => ({
       requested: record.requested + 1,
       wantsConfirmation: record.wantsConfirmation || confirms,
       wantsCheck: record.wantsCheck || checks,
+      wantsRestoreTest: record.wantsRestoreTest || testsRestore,
     }));
   }
 }
@@ -57,10 +66,10 @@ export function recordSuccess(tx: Transaction, begun: BackupRecord, last: LastSn
     last,
     failure: undefined,
     handledUntil: wallTime(startMs),
-    check: check ?? { at: last.at, quarter: 0, failure: "", pruneFailure: "", hasReadAll: false },
+    check: check ?? RepositoryCheck.fromPartial({ at: last.at }),
   }));
   if (begun.id !== stateId) requestStateRun(tx);
-  if (!begun.wantsCheck) answer(tx, begun);
+  if (!begun.wantsCheck && !begun.wantsRestoreTest) answer(tx, begun);
 }
 
 export function requestStateRun(tx: Transaction): void {
@@ -82,6 +91,6 @@ export function storedText(message: string): string {
 export function answer(tx: Transaction, begun: BackupRecord): void {
   change(tx, begun.id, ({ requested, answered }) => ({
     answered: Math.max(answered, begun.requested),
-    ...(requested === begun.requested && { wantsConfirmation: false, wantsCheck: false }),
+    ...(requested === begun.requested && { wantsConfirmation: false, wantsCheck: false, wantsRestoreTest: false }),
   }));
 }

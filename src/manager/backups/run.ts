@@ -1,18 +1,17 @@
-// The parts that all runs share: numbers a snapshot, saves the state, forgets, checks and prunes.
+// The parts that all runs share: numbers a snapshot, saves the state and forgets.
 
-import { asError, isKind, SwarmError, wallTime } from "../../base/index.js";
+import { asError, SwarmError, wallTime } from "../../base/index.js";
 import type { BackupRecord, LastSnapshot } from "../../gen/skep/v1/backup_record.js";
 import type { Repository } from "../../gen/skep/v1/transfer.js";
 import { type BackupProgress, periodMs, stateId } from "../../model/index.js";
 import { type BackupPlan, backupRecordOf } from "../../store/index.js";
+import { isDamaged } from "./check-scope.js";
 import { continuesGeneration, type FoundData, type Numbering, nextNumbering } from "./generation.js";
 import { imageSnapshots, saveImages } from "./images.js";
 import type { BackupModules } from "./modules.js";
 import { change, storedText } from "./records.js";
 import { expiredSnapshots } from "./retention.js";
 import { Displaced, type Target } from "./target.js";
-
-const quarters = 4;
 
 export interface RunContext extends BackupModules {
   readonly target: Target;
@@ -66,11 +65,11 @@ export async function saveState({ record }: BackupPlan, context: RunContext): Pr
   return { id: saved.id, at: wallTime(facts.timeMs), bytes: saved.bytes, isEmpty: false, pauseMs: 0, isDump: false };
 }
 
-/** A repository with a failed check keeps all snapshots, because the newer ones may be the damaged ones. */
+/** A damaged repository keeps all snapshots, because the newer ones may be the damaged ones. */
 export async function forgetExpired({ id, pattern, keepMs }: BackupPlan, context: RunContext): Promise<void> {
   const { store, writer, clock, log, target, signal, progress } = context;
   const { generation, check, forgetFailure: before } = backupRecordOf(store, id);
-  if (check?.failure || pattern === undefined) return;
+  if (isDamaged(check) || check?.restoreTest?.failure || pattern === undefined) return;
   progress("pruning");
   const error = await errorOf(context, async () => {
     const needed = new Set([...store.table("image").all()].map(({ backupSnapshot }) => backupSnapshot));
@@ -90,48 +89,18 @@ export async function forgetExpired({ id, pattern, keepMs }: BackupPlan, context
   if (forgetFailure !== before) await writer.update((tx) => change(tx, id, () => ({ forgetFailure })));
 }
 
-/** Reads all data, or the next quarter. Only a sound repository is pruned. */
-export async function checkRepository(id: string, scope: "all" | "quarter", context: RunContext): Promise<void> {
-  const { store, writer, clock, log, target, signal, progress } = context;
-  const before = backupRecordOf(store, id).check;
-  // A sound quarter says nothing about the damage that an earlier check has found.
-  const hasReadAll = scope === "all" || !!before?.failure;
-  const quarter = hasReadAll ? (before?.quarter ?? 0) : ((before?.quarter ?? 0) % quarters) + 1;
-  const subset = hasReadAll ? { part: 1, parts: 1 } : { part: quarter, parts: quarters };
-  progress("checking");
-  const error = await errorOf(context, async () => {
-    for (const repository of await repositoriesOf(id, context)) await target.restic.check(repository, subset, signal);
-  });
-  // A user may delete the repository of a volume that has left the swarm. The claim shows that the target is there.
-  const isRemoved = isKind(error, "NotFound") && id !== stateId && store.table("volume").get(id) === undefined;
-  if (isRemoved && !(await errorOf(context, () => target.requireClaim(signal))))
-    return writer.update((tx) => tx.delete("backup", id));
-  // @log The repository is damaged, or the target failed.
-  if (error) log.warn("backup check failed", { name: id, reason: error.message });
-  const mayPrune = error === undefined && (scope === "quarter" || !!before?.pruneFailure);
-  const pruneFailure = mayPrune
-    ? textOf(await errorOf(context, () => prune(id, context)))
-    : (before?.pruneFailure ?? "");
-  const check = { at: wallTime(clock.now()), quarter, hasReadAll, failure: textOf(error), pruneFailure };
-  await writer.update((tx) => change(tx, id, () => ({ check })));
-}
-
-async function prune(id: string, context: RunContext): Promise<void> {
-  const { target, signal, progress } = context;
-  progress("pruning");
-  await target.requireClaim(signal);
-  for (const repository of await repositoriesOf(id, context)) await target.restic.prune(repository, signal);
-}
-
 /** The images belong to the state. A swarm without stored images leaves their repository alone. */
-async function repositoriesOf(id: string, { store, target, signal }: RunContext): Promise<readonly Repository[]> {
+export async function repositoriesOf(
+  id: string,
+  { store, target, signal }: RunContext,
+): Promise<readonly Repository[]> {
   const hasImages =
     id === stateId && store.table("image").size > 0 && (await imageSnapshots(target, signal)) !== undefined;
   return [target.repositoryOf(id), ...(hasImages ? [target.images] : [])];
 }
 
 /** Undefined: the work succeeded. It still throws what ends the whole job. */
-async function errorOf({ signal }: RunContext, work: () => Promise<unknown>): Promise<Error | undefined> {
+export async function errorOf({ signal }: RunContext, work: () => Promise<unknown>): Promise<Error | undefined> {
   try {
     await work();
     return undefined;
@@ -141,6 +110,6 @@ async function errorOf({ signal }: RunContext, work: () => Promise<unknown>): Pr
   }
 }
 
-function textOf(error: Error | undefined): string {
+export function textOf(error: Error | undefined): string {
   return error ? storedText(error.message) : "";
 }

@@ -10,8 +10,9 @@ import {
   type SetupStep,
   stateId,
   type TargetProbe,
+  usesInstanceRole,
 } from "../../model/index.js";
-import { backupPlansOf, requireWritable, type Transaction } from "../../store/index.js";
+import { backupPlansOf, requireLevel, requireWritable, type Transaction } from "../../store/index.js";
 import type { BackupModules } from "./modules.js";
 import { change } from "./records.js";
 import { Target } from "./target.js";
@@ -25,6 +26,7 @@ interface Found extends TargetProbe {
 export async function probe(request: SetupRequest, modules: BackupModules, signal: AbortSignal): Promise<Found> {
   const { store, random } = modules;
   requireWritable(store, "cluster.backups", "backup init");
+  if (usesInstanceRole(request.target.env)) requireLevel(store, 5, "AWS_INSTANCE_ROLE");
   const stored = store.cluster?.backups;
   const hasKey = stored !== undefined;
   // Any key tells whether a repository exists.
@@ -76,7 +78,8 @@ export async function setUp(
   if (Buffer.from(bytes).toString().trim() !== claim) throw damaged();
   signal.throwIfAborted();
   await writer.update((tx) => {
-    if (tx.cluster) tx.put("cluster", { ...tx.cluster, backups: target.settings });
+    if (tx.cluster)
+      tx.put("cluster", { ...tx.cluster, backups: { ...target.settings, verify: tx.cluster.backups?.verify } });
     restartRecords(tx, { isOwn, hasBackups: use === "taken" }, clock.now());
   });
   log.info("backups set up", { target: request.target.url });

@@ -7,3 +7,4 @@ export * from "./room.js";
 export type * from "./service.js";
 export * from "./source.js";
 export * from "./timing.js";
+export * from "./verify.js";

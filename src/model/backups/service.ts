@@ -1,12 +1,14 @@
 // The interface through which the API reaches the leader's scheduled backups.
 
 import type { BackupTarget } from "./target.js";
+import type { VerifyMode } from "./verify.js";
 
 export interface ScheduledBackups {
   /** Writes nothing. */
   probe(request: SetupRequest, signal: AbortSignal): Promise<TargetProbe>;
   /** Stores the settings after the target has taken a snapshot and given it back. */
   setUp(request: SetupRequest, onStep: (step: SetupStep) => void, signal: AbortSignal): Promise<void>;
+  setVerify(requestId: string, mode: VerifyMode): Promise<void>;
   turnOff(requestId: string): Promise<void>;
   /** Resolves with the number of each record's request. The runs outlive the caller and the leader. */
   request(requestId: string, request: RunRequest): Promise<ReadonlyMap<string, number>>;
@@ -42,10 +44,12 @@ export interface RunRequest {
   readonly confirms: boolean;
   /** All data in the repositories is read afterwards. */
   readonly checks: boolean;
+  /** The latest backups are restored to a scratch place afterwards. */
+  readonly testsRestore?: boolean;
 }
 
 export interface BackupProgress {
-  readonly step: "preparing" | "copying" | "uploading" | "dumping" | "checking" | "pruning";
+  readonly step: "preparing" | "copying" | "uploading" | "dumping" | "checking" | "testing" | "pruning";
   readonly doneBytes: number;
   /** 0: unknown. */
   readonly totalBytes: number;

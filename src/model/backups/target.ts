@@ -21,10 +21,10 @@ const commonVariables = ["RESTIC_COMPRESSION", "RESTIC_PACK_SIZE"];
 
 /** Other variables could make every node run a program, or read a file. */
 const variables: Readonly<Record<BackupTargetKind, { required: readonly string[]; optional: readonly string[] }>> = {
-  // Without keys, restic would ask the cloud's metadata address.
+  // Without keys, restic would ask the cloud's metadata address. Only AWS_INSTANCE_ROLE allows that.
   s3: {
     required: ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"],
-    optional: ["AWS_DEFAULT_REGION", "AWS_REGION", "AWS_SESSION_TOKEN", ...httpVariables],
+    optional: ["AWS_DEFAULT_REGION", "AWS_REGION", "AWS_SESSION_TOKEN", "AWS_INSTANCE_ROLE", ...httpVariables],
   },
   sftp: { required: ["SFTP_PRIVATE_KEY", "SFTP_HOST_KEY"], optional: [] },
   rest: { required: [], optional: ["RESTIC_REST_USERNAME", "RESTIC_REST_PASSWORD", ...httpVariables] },
@@ -72,9 +72,16 @@ export function parseBackupTarget(address: string, env: Readonly<Record<string, 
     if (value.length > valueLengthMax || value.includes("\0"))
       refuse(`${name} must be a text of at most ${valueLengthMax} characters`);
   }
-  const missing = required.filter((name) => !env[name]);
+  if (usesInstanceRole(env) && [...required, "AWS_SESSION_TOKEN"].some((name) => env[name]))
+    refuse("AWS_INSTANCE_ROLE replaces the keys: remove either it or them");
+  const missing = usesInstanceRole(env) ? [] : required.filter((name) => !env[name]);
   if (missing.length > 0) refuse(`this backup target needs ${missing.join(" and ")} in the file of --env-file`);
   return { url, env: Object.fromEntries(given.map(([name, value]) => [name, checkedValue(name, value)])) };
+}
+
+/** Whether each host gets its keys from its cloud. */
+export function usesInstanceRole(env: BackupTarget["env"]): boolean {
+  return Boolean(env["AWS_INSTANCE_ROLE"]);
 }
 
 export function backupTargetKind(url: string): BackupTargetKind {
@@ -106,6 +113,8 @@ function checkedValue(name: string, value: string): string {
         value.match(/\b(?:ssh-ed25519|ssh-rsa|ecdsa-sha2-nistp\d+) AAAA[A-Za-z0-9+/]+=*/g)?.join("\n") ??
         refuse(`${name} must be the server's public key, such as "ssh-ed25519 AAAA…" from ssh-keyscan`)
       );
+    case "AWS_INSTANCE_ROLE":
+      return value === "true" ? value : refuse(`${name} must be true, or be left out`);
     case "RESTIC_COMPRESSION":
       return ["auto", "off", "max"].includes(value) ? value : refuse(`${name} must be auto, off or max`);
     case "RESTIC_PACK_SIZE":

@@ -2,7 +2,7 @@
 // that lies in the future counts as long ago.
 
 import { millis, type WallTime } from "../../base/index.js";
-import type { BackupRecord } from "../../gen/skep/v1/backup_record.js";
+import type { BackupRecord, RestoreTest } from "../../gen/skep/v1/backup_record.js";
 import { dueAfter } from "../jobs/schedule/due-times.js";
 import type { CronPattern } from "../jobs/schedule/pattern.js";
 
@@ -15,10 +15,13 @@ const retryFirstMs = 30_000;
 const retryMaxMs = 6 * hourMs;
 /** @limit Backups: time from a due time until the backup is late */
 const lateMs = 2 * hourMs;
-/** @limit Backups: time between two checks of a quarter of the data */
+/** @limit Backups: time between two checks */
 const checkEveryMs = 7 * 24 * hourMs;
-/** @limit Backups: time from a failed check to a check of all data */
+/** @limit Backups: time from a failed check to the next check */
 const recheckMs = 24 * hourMs;
+
+/** @limit Backups: time between two restore tests */
+const restoreTestEveryMs = 4 * checkEveryMs;
 
 export function hasOpenRequest({ requested, answered }: BackupRecord): boolean {
   return requested > answered;
@@ -45,6 +48,12 @@ export function lateSinceMs(record: BackupRecord, pattern: CronPattern | undefin
 export function isCheckDue({ check, last }: BackupRecord, nowMs: number): boolean {
   if (last === undefined || check === undefined) return false;
   return nowMs - pastMs(check.at, nowMs) >= (check.failure === "" ? checkEveryMs : recheckMs);
+}
+
+export function isRestoreTestDue(test: RestoreTest | undefined, nowMs: number): boolean {
+  return (
+    test?.passedAt === undefined || test.failure !== "" || nowMs - pastMs(test.passedAt, nowMs) >= restoreTestEveryMs
+  );
 }
 
 /** The time between the next two due times. */

@@ -77,6 +77,8 @@ export class ScratchCopies {
       for (const unlisten of unlistens) unlisten();
       for (const watch of watches) {
         watch.steps.delete(running);
+        // The leader has ended the step, or has fallen silent.
+        watch.isOrphan ||= parent.aborted;
         watch.usedMs = this.#modules.clock.monotonic();
       }
     }

@@ -337,6 +337,10 @@ export const rows: Record<KindName, Row> = {
     says: "The backups of volume data failed their check.",
     cause: (scene) => putBackup(scene, "data", { check: { failure: "damaged" } }),
   },
+  "backup-restore-test-failed": {
+    says: "The backup of volume data failed its restore test.",
+    cause: (scene) => putBackup(scene, "data", { check: { restoreTest: { failure: "differs" } } }),
+  },
   "backup-cleanup-failed": {
     says: "Old backups of volume data could not be removed.",
     cause: (scene) => putBackup(scene, "data", { forgetFailure: "forbidden" }),

@@ -77,3 +77,11 @@ test("a mutated address is refused, or is a target that parses to itself", () =>
     expect(parseBackupTarget(target.url, target.env)).toEqual(target);
   }
 });
+
+test("an instance role replaces the keys only on request", () => {
+  const parse = (env: Record<string, string>) => () => parseBackupTarget("s3:s3.example.com/acme", env);
+  expect(parse({})).toThrow("needs AWS_ACCESS_KEY_ID");
+  expect(parse({ AWS_INSTANCE_ROLE: "true" })).not.toThrow();
+  expect(parse({ AWS_INSTANCE_ROLE: "false" })).toThrow("must be true");
+  expect(parse({ AWS_INSTANCE_ROLE: "true", AWS_ACCESS_KEY_ID: "key" })).toThrow("replaces the keys");
+});

@@ -5,6 +5,7 @@ import { SwarmError, sleep } from "../../../src/base/index.js";
 import { TransferResult, TransferStep } from "../../../src/gen/skep/v1/transfer.js";
 import { createInsight } from "../../../src/manager/insight/index.js";
 import { latestSnapshot, type Restic } from "../../../src/model/index.js";
+import { MemoryRestic } from "../../../src/restic/index.js";
 import { contentOf } from "../../../src/sim/cluster/data/files.js";
 import { homeHost, prune } from "../../../src/sim/cluster/data/workload.js";
 import { SimCluster, type SimClusterOptions, type SimServiceOptions } from "../../../src/sim/cluster/index.js";
@@ -239,6 +240,7 @@ describe("faults", () => {
   test("each week checks the next quarter and prunes, and damage stops all removals until a check passes", async () => {
     const w = await start({ labels: { "skep.backup.keep": "2d" } });
     await w.init();
+    await w.skep("backup update --verify read");
     const calls: string[] = [];
     let isDamaged = false;
     w.storage.before = (method, { name }) => {
@@ -275,6 +277,62 @@ describe("faults", () => {
     expect([exit, err]).toEqual([130, expect.stringContaining("the backups go on")]);
     await w.cluster.advance(10_000);
     expect(w.snapshots()).toHaveLength(2);
+  });
+});
+
+describe("the proof of a backup", () => {
+  /** `week` lets a week pass, and returns what was downloaded from the volume's repository. */
+  async function watched() {
+    const w = await start({ labels: { "skep.backup.keep": "2d" } });
+    await w.init();
+    const checks = vi.spyOn(MemoryRestic.prototype, "check");
+    const restores = vi.spyOn(MemoryRestic.prototype, "restoreFolder");
+    const week = async (): Promise<string> => {
+      for (const spy of [checks, restores]) spy.mockClear();
+      await w.jump(7 * dayMs);
+      const subsets = checks.mock.calls.flatMap(([{ name }, subset]) => (name === "volume-data" && subset) || []);
+      return [
+        ...restores.mock.calls.map(() => "restore"),
+        ...subsets.map((each) => Object.values(each).join("/")),
+      ].join();
+    };
+    return { ...w, checks, restores, week };
+  }
+
+  test("is a restore in every fourth week, which replaces the quarters until a user turns it off", async () => {
+    const w = await watched();
+    const tested = async () => (await w.skep("backup ls --format {{.LastRestoreTest}}")).out;
+    expect(await tested()).toBe("never\nnever\n");
+    for (const downloads of ["restore", "", "", "", "restore"]) expect(await w.week()).toBe(downloads);
+    expect(await tested()).toMatch(/^(\d+ seconds ago\n){2}$/);
+    expect((await w.skep("backup update --verify no")).err).toContain("--verify must be one of restore, read, off");
+    await w.skep("backup update --verify off");
+    await w.init("/mnt/other");
+    expect([await w.week(), await w.problems()]).toEqual(["", []]);
+    expect((await w.skep("backup ls")).out).toContain("The restore tests are off");
+  });
+
+  test("fails if other files come back, and no backup expires until a test passes", async () => {
+    const w = await watched();
+    w.restores.mockResolvedValue();
+    expect(await w.week()).toBe("restore,1/1");
+    expect([await w.state(), await w.problems()]).toEqual(["check failed", ["backup-restore-test-failed"]]);
+    expect((await w.skep("backup ls")).out).toMatch(/data: the restore test failed: .*files differ/);
+    for (let day = 0; day < 3; day++) await w.jump(dayMs);
+    expect(w.snapshots()).toHaveLength(5);
+    w.restores.mockRestore();
+    expect((await w.skep("backup run --test-restore data")).out).toContain("restore tested");
+    expect(await w.problems()).toEqual([]);
+  });
+
+  test("reads a quarter if the home lacks room, and repeats only that quarter after a throttle", async () => {
+    const w = await watched();
+    w.restores.mockRejectedValue(new SwarmError("ResourceExhausted", "no room"));
+    expect([await w.week(), await w.problems()]).toEqual(["restore,1/4", []]);
+    expect((await w.skep("backup ls")).out).toMatch(/data: the restore test could not run: .*no room/);
+    w.checks.mockRejectedValue(new SwarmError("DeadlineExceeded", "the backup target is overloaded"));
+    for (let count = 0; count < 3; count++) expect(await w.week()).toBe("restore,2/4");
+    expect([w.snapshots().length, (await w.problems())[0]]).toEqual([3, "backup-check-failed"]);
   });
 });
 

@@ -21,6 +21,7 @@ import {
   type SetupRequest,
   type SetupStep,
   type TargetProbe,
+  verifyModes,
 } from "../../../model/index.js";
 import { backsUpVolumes } from "../../access/deployer-rules.js";
 import type { LeaderCall } from "../../call.js";
@@ -34,6 +35,7 @@ import { whileLeading } from "../../to-leader.js";
 export const scheduledBackupRoutes: readonly Route[] = [
   atLeader("GET", "/skep/v1/backups", ["read", "backups", "view"], list),
   streamAtLeader("POST", "/skep/v1/backups/init", ["set-up", "backups", "admin"], setUp),
+  atLeader("POST", "/skep/v1/backups/update", ["update", "backups", "admin"], update),
   atLeader("POST", "/skep/v1/backups/off", ["turn-off", "backups", "admin"], turnOff),
   atLeader("POST", "/skep/v1/backups/run", ["run-job", "backups", "deploy", backsUpVolumes], run),
 ];
@@ -74,6 +76,8 @@ function asSeenBy({ rights, control: { view } }: LeaderCall, status: BackupStatu
     ...status,
     ...(status.Error && !(service && seesService(rights, view, service)) && { Error: hiddenValue }),
     ...(status.CheckError && { CheckError: hiddenValue }),
+    ...(status.RestoreTestError && { RestoreTestError: hiddenValue }),
+    ...(status.RestoreTestObstacle && { RestoreTestObstacle: hiddenValue }),
     ...(status.CleanupError && { CleanupError: hiddenValue }),
   };
 }
@@ -134,6 +138,14 @@ function encodeUse({ use, hasKey, lastWrite }: TargetProbe): BackupTargetUse {
   return { Use: use, HasKey: hasKey, ...(LastWrite && { LastWrite }) };
 }
 
+async function update(call: LeaderCall): Promise<ApiResponse> {
+  const text = readBody(call.request, "BackupUpdate").text("Verify");
+  const mode = verifyModes.find((each) => each === text);
+  if (mode === undefined) throw invalid(`Verify must be one of ${verifyModes.join(", ")}`);
+  await requireBackups(call).setVerify(call.request.id, mode);
+  return done();
+}
+
 async function turnOff(call: LeaderCall): Promise<ApiResponse> {
   await requireBackups(call).turnOff(call.request.id);
   return done();
@@ -141,7 +153,12 @@ async function turnOff(call: LeaderCall): Promise<ApiResponse> {
 
 async function run(call: LeaderCall): Promise<ApiResponse> {
   const body = readBody(call.request, "BackupRunRequest");
-  const request = { volumes: body.texts("Volumes"), confirms: body.flag("Accept"), checks: body.flag("Check") };
+  const request = {
+    volumes: body.texts("Volumes"),
+    confirms: body.flag("Accept"),
+    checks: body.flag("Check"),
+    testsRestore: body.flag("TestRestore"),
+  };
   if (request.confirms && request.volumes.length === 0) throw invalid("--accept needs the names of the volumes");
   const numbers = await requireBackups(call).request(call.request.id, request);
   const answer: BackupRequests = [...numbers].map(([Name, number]) => ({ Name, Number: number }));

@@ -5,9 +5,10 @@ import { ls } from "./ls.js";
 import { restore } from "./restore.js";
 import { run } from "./run.js";
 import { snapshots } from "./snapshots.js";
+import { update } from "./update.js";
 
 export const backup: Noun = {
   name: "backup",
   about: "Manage the scheduled backups of volumes and of the swarm's state",
-  verbs: [init, ls, off, restore, run, snapshots],
+  verbs: [init, ls, off, restore, run, snapshots, update],
 };

@@ -14,9 +14,13 @@ import { fileFailure } from "../../text-file.js";
 import type { World } from "../../world.js";
 import { confirm } from "../confirm.js";
 import { ByteProgress } from "../volumes/progress.js";
+import { warn } from "../volumes/words.js";
 import { readRecoveryKey, readTargetEnv } from "./keys.js";
 
 const yes = toggle("Do not prompt for confirmation", { short: "y" });
+
+const tokenWarning =
+  "AWS_SESSION_TOKEN expires, usually within hours, and the backups then fail: use lasting keys, or AWS_INSTANCE_ROLE=true";
 
 const stepTexts: Readonly<Record<SetupStep, string>> = {
   opening: "opening the target",
@@ -41,6 +45,7 @@ export const init = verb({
     const isFileMissing = file !== undefined && !(await world.exists(file));
     const source = { file: isFileMissing ? undefined : file, fromEnv };
     const base = { Target: checkedAddress(address, env), Env: env };
+    if (env["AWS_SESSION_TOKEN"]) warn([tokenWarning], world);
     const bar = new ByteProgress(world.stderr);
     const send = (more: Partial<BackupSetup>, dryRun: boolean) =>
       setUp({ ...base, ...more }, dryRun, bar, { client, world });

@@ -8,7 +8,7 @@ import { type Listing, renderListing } from "../../format.js";
 import { alignTable } from "../../table.js";
 import { humanDuration, parseTimeMs } from "../../words.js";
 import { humanSize } from "../volumes/words.js";
-import { errorsOf, pauseText } from "./words.js";
+import { errorsOf, pauseText, skippedTestText } from "./words.js";
 
 export const ls = verb({
   name: "ls",
@@ -26,7 +26,10 @@ export const ls = verb({
   },
 });
 
-function remarksOn({ State, Target, Backups, Unsaved = [] }: BackupList, isForPeople: boolean): string {
+function remarksOn(
+  { State, Target, Verify = "restore", Backups, Unsaved = [] }: BackupList,
+  isForPeople: boolean,
+): string {
   if (State === "off") return "\nThe swarm makes no backups. 'skep backup init TARGET' turns them on.\n";
   const errors = Backups.flatMap((status) => errorsOf(status).map((text) => `${status.Name}: ${text}`));
   const rows = Unsaved.map(({ Name, Services, Reason }) => [Name, Services.join(","), Reason].join("\t"));
@@ -34,6 +37,8 @@ function remarksOn({ State, Target, Backups, Unsaved = [] }: BackupList, isForPe
   return [
     State === "suspended" ? `${suspended}\n'skep backup init ${Target ?? "TARGET"}' resumes them.` : "",
     errors.join("\n"),
+    Backups.flatMap(({ Name, RestoreTestObstacle: why }) => (why ? `${Name}: ${skippedTestText(why)}` : [])).join("\n"),
+    isForPeople && Verify !== "restore" ? `The restore tests are off (--verify ${Verify}).` : "",
     rows.length > 0 ? alignTable(["NOT BACKED UP\tUSED BY\tREASON", ...rows]).trimEnd() : "",
     isForPeople && Target !== undefined ? `Target: ${Target}` : "",
   ]
@@ -56,13 +61,15 @@ function listing(nowMs: number): Listing<BackupStatus> {
       Size: "SIZE",
       Pause: "PAUSE",
       LastCheck: "LAST CHECK",
+      LastRestoreTest: "LAST RESTORE TEST",
       Schedule: "SCHEDULE",
       Keep: "KEEP",
       NextRunAt: "NEXT RUN AT",
       Generation: "GENERATION",
       Error: "ERROR",
     },
-    table: "{{.Name}}\t{{.Node}}\t{{.State}}\t{{.LastBackup}}\t{{.Size}}\t{{.Pause}}\t{{.LastCheck}}\t{{.Schedule}}",
+    table:
+      "{{.Name}}\t{{.Node}}\t{{.State}}\t{{.LastBackup}}\t{{.Size}}\t{{.Pause}}\t{{.LastCheck}}\t{{.Schedule}}\t{{.LastRestoreTest}}",
     quiet: "{{.Name}}",
     columns: (status) => ({
       Name: () => status.Name,
@@ -74,6 +81,7 @@ function listing(nowMs: number): Listing<BackupStatus> {
       Size: () => (status.Last ? humanSize(status.Last.Size) : ""),
       Pause: () => (status.Last ? pauseText(status.Last) : ""),
       LastCheck: () => ago(status.CheckedAt),
+      LastRestoreTest: () => ago(status.RestoreTestedAt),
       Schedule: () => status.Schedule,
       Keep: () => `${status.KeepDays}d`,
       NextRunAt: () => status.NextRunAt ?? "",

@@ -7,7 +7,7 @@ import { quietProgress } from "../../flags/shared.js";
 import { dataIdOf } from "../volumes/data-id.js";
 import { ByteProgress } from "../volumes/progress.js";
 import { humanSize } from "../volumes/words.js";
-import { pauseText, unconfirmedText } from "./words.js";
+import { pauseText, skippedTestText, unconfirmedText } from "./words.js";
 
 const pollMs = 200;
 /** @limit Backups: `backup run` without an answer of a leader */
@@ -21,6 +21,7 @@ const stepTexts: Readonly<Record<NonNullable<BackupStatus["Progress"]>["Step"], 
   uploading: "uploading",
   dumping: "saving the dump",
   checking: "checking the repository",
+  testing: "testing a restore",
   pruning: "waiting for the removal of old backups",
 };
 
@@ -35,11 +36,17 @@ export const run = verb({
     check: toggle("Read all data of the backups afterwards"),
     detach: toggle("Exit immediately instead of waiting for the backups", { short: "d" }),
     quiet: quietProgress,
+    "test-restore": toggle("Restore the backups to a scratch place afterwards, and compare them"),
   },
-  async run({ flags: { accept, check = false, detach, quiet = false }, args, client, world }) {
+  async run({
+    flags: { accept, check = false, detach, quiet = false, "test-restore": isTested },
+    args,
+    client,
+    world,
+  }) {
     const requests = await client
       .post<BackupRequests>("/skep/v1/backups/run", {
-        body: { Volumes: args.map(dataIdOf), Accept: accept, Check: check },
+        body: { Volumes: args.map(dataIdOf), Accept: accept, Check: check, TestRestore: isTested },
       })
       .catch(needsNewerManagers("backup run"));
     if (detach) return world.stdout.write(requests.map(({ Name }) => `${Name}\n`).join(""));
@@ -51,8 +58,13 @@ export const run = verb({
     try {
       for await (const status of endedRuns(requests, { quiet, signal: stop.signal }, { client, world })) {
         const { Name, Last } = status;
+        const untested = isTested ? whyUntested(status) : undefined;
+        const tested = isTested && !untested && !status.RestoreTestError ? ", restore tested" : "";
+        if (untested && !status.Error) failures.push(`${Name}: ${skippedTestText(untested)}`);
         if (Last && !status.Error)
-          world.stdout.write(`${Name}: saved ${savedText(Last)}${check && !status.CheckError ? ", checked" : ""}\n`);
+          world.stdout.write(
+            `${Name}: saved ${savedText(Last)}${check && !status.CheckError ? ", checked" : ""}${tested}\n`,
+          );
         failures.push(...faultsOf(status).map((text) => `${Name}: ${text}`));
       }
     } finally {
@@ -67,10 +79,18 @@ function savedText(last: NonNullable<BackupStatus["Last"]>): string {
   return `${last.Dump ? "a dump of " : ""}${humanSize(last.Size)} as ${last.ID.slice(0, 8)}${pause}`;
 }
 
-function faultsOf({ Name, State, Error: error, CheckError }: BackupStatus): readonly string[] {
+function whyUntested({ RestoreTestedAt, RestoreTestError, RestoreTestObstacle }: BackupStatus): string | undefined {
+  // @compat 0.4 Its managers ignore the request.
+  return (
+    RestoreTestObstacle ?? (RestoreTestedAt || RestoreTestError ? undefined : "it needs a newer Skep on the managers")
+  );
+}
+
+function faultsOf({ Name, State, Error: error, CheckError, RestoreTestError }: BackupStatus): readonly string[] {
   if (error) return [error];
   return [
     ...(State === "unconfirmed" ? [unconfirmedText(Name)] : []),
+    ...(RestoreTestError ? [`the restore test failed: ${RestoreTestError}`] : []),
     ...(CheckError ? [`the check failed: ${CheckError}`] : []),
   ];
 }

@@ -13,12 +13,17 @@ export function unconfirmedText(name: string): string {
   );
 }
 
+export function skippedTestText(obstacle: string): string {
+  return `the restore test could not run: ${obstacle}`;
+}
+
 export function errorsOf({
   Name,
   State,
   Error: error,
   Obstacle,
   CheckError,
+  RestoreTestError,
   CleanupError,
 }: BackupStatus): readonly string[] {
   return [
@@ -26,6 +31,7 @@ export function errorsOf({
     State === "late" && Obstacle ? `the backup is late, because ${Obstacle}` : undefined,
     State === "unconfirmed" ? unconfirmedText(Name) : undefined,
     CheckError && `the check failed: ${CheckError}`,
+    RestoreTestError && `the restore test failed: ${RestoreTestError}`,
     CleanupError && `old backups were not removed: ${CleanupError}`,
   ].flatMap((text) => text || []);
 }

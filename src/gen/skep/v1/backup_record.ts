@@ -61,6 +61,8 @@ export interface BackupRecord {
   readonly labels: { [key: string]: string };
   /** Why expired snapshots were not forgotten after the last run. Empty: they were. */
   readonly forgetFailure: string;
+  /** An open request asks for a restore test. */
+  readonly wantsRestoreTest?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -113,6 +115,29 @@ export interface RepositoryCheck {
   /** Why the last prune failed. Empty: it succeeded. */
   readonly pruneFailure: string;
   readonly hasReadAll: boolean;
+  /** The failure is the target's or the host's, and no sign of damage. */
+  readonly isInconclusive?:
+    | boolean
+    | undefined;
+  /** A check has run, perhaps without reading any data. */
+  readonly hasRun?:
+    | boolean
+    | undefined;
+  /** Absent: no test was tried. */
+  readonly restoreTest: RestoreTest | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** A restore of the latest backup to a scratch place. */
+export interface RestoreTest {
+  /** Absent: no test has passed. */
+  readonly passedAt:
+    | Timestamp
+    | undefined;
+  /** Why the last test that ran failed. Empty: it passed. */
+  readonly failure: string;
+  /** Why the last test could not run. Empty: it ran. */
+  readonly obstacle: string;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -137,6 +162,7 @@ function createBaseBackupRecord(): BackupRecord {
     wantsCheck: false,
     labels: {},
     forgetFailure: "",
+    wantsRestoreTest: undefined,
   };
 }
 
@@ -198,6 +224,9 @@ export const BackupRecord = {
     });
     if (message.forgetFailure !== "") {
       writer.uint32(154).string(message.forgetFailure);
+    }
+    if (message.wantsRestoreTest !== undefined) {
+      writer.uint32(160).bool(message.wantsRestoreTest);
     }
     writeUnknown(message, writer);
     return writer;
@@ -346,6 +375,13 @@ export const BackupRecord = {
 
           message.forgetFailure = reader.string();
           continue;
+        case 20:
+          if (tag !== 160) {
+            break;
+          }
+
+          message.wantsRestoreTest = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -395,6 +431,7 @@ export const BackupRecord = {
       return acc;
     }, {});
     message.forgetFailure = object.forgetFailure ?? "";
+    message.wantsRestoreTest = object.wantsRestoreTest ?? undefined;
     return message;
   },
 };
@@ -687,7 +724,16 @@ export const BackupFailure = {
 };
 
 function createBaseRepositoryCheck(): RepositoryCheck {
-  return { at: undefined, quarter: 0, failure: "", pruneFailure: "", hasReadAll: false };
+  return {
+    at: undefined,
+    quarter: 0,
+    failure: "",
+    pruneFailure: "",
+    hasReadAll: false,
+    isInconclusive: undefined,
+    hasRun: undefined,
+    restoreTest: undefined,
+  };
 }
 
 export const RepositoryCheck = {
@@ -706,6 +752,15 @@ export const RepositoryCheck = {
     }
     if (message.hasReadAll !== false) {
       writer.uint32(40).bool(message.hasReadAll);
+    }
+    if (message.isInconclusive !== undefined) {
+      writer.uint32(48).bool(message.isInconclusive);
+    }
+    if (message.hasRun !== undefined) {
+      writer.uint32(56).bool(message.hasRun);
+    }
+    if (message.restoreTest !== undefined) {
+      RestoreTest.encode(message.restoreTest, writer.uint32(66).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -753,6 +808,27 @@ export const RepositoryCheck = {
 
           message.hasReadAll = reader.bool();
           continue;
+        case 6:
+          if (tag !== 48) {
+            break;
+          }
+
+          message.isInconclusive = reader.bool();
+          continue;
+        case 7:
+          if (tag !== 56) {
+            break;
+          }
+
+          message.hasRun = reader.bool();
+          continue;
+        case 8:
+          if (tag !== 66) {
+            break;
+          }
+
+          message.restoreTest = RestoreTest.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -773,6 +849,82 @@ export const RepositoryCheck = {
     message.failure = object.failure ?? "";
     message.pruneFailure = object.pruneFailure ?? "";
     message.hasReadAll = object.hasReadAll ?? false;
+    message.isInconclusive = object.isInconclusive ?? undefined;
+    message.hasRun = object.hasRun ?? undefined;
+    message.restoreTest = (object.restoreTest !== undefined && object.restoreTest !== null)
+      ? RestoreTest.fromPartial(object.restoreTest)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseRestoreTest(): RestoreTest {
+  return { passedAt: undefined, failure: "", obstacle: "" };
+}
+
+export const RestoreTest = {
+  encode(message: RestoreTest, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.passedAt !== undefined) {
+      Timestamp.encode(message.passedAt, writer.uint32(10).fork()).ldelim();
+    }
+    if (message.failure !== "") {
+      writer.uint32(18).string(message.failure);
+    }
+    if (message.obstacle !== "") {
+      writer.uint32(26).string(message.obstacle);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): RestoreTest {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseRestoreTest() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.passedAt = Timestamp.decode(reader, reader.uint32());
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.failure = reader.string();
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.obstacle = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<RestoreTest>, I>>(base?: I): RestoreTest {
+    return RestoreTest.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<RestoreTest>, I>>(object: I): RestoreTest {
+    const message = createBaseRestoreTest() as any;
+    copyUnknown(object, message);
+    message.passedAt = (object.passedAt !== undefined && object.passedAt !== null)
+      ? Timestamp.fromPartial(object.passedAt)
+      : undefined;
+    message.failure = object.failure ?? "";
+    message.obstacle = object.obstacle ?? "";
     return message;
   },
 };

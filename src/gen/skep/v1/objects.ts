@@ -842,6 +842,8 @@ export interface BackupSettings {
   readonly claim: string;
   /** The swarm was restored, and writes nothing to the target until `backup init`. */
   readonly isSuspended: boolean;
+  /** A `VerifyMode` of model/backups/verify.ts. Absent: the default. */
+  readonly verify?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -5953,7 +5955,7 @@ export const Cluster = {
 };
 
 function createBaseBackupSettings(): BackupSettings {
-  return { target: "", env: {}, recoveryKey: "", claim: "", isSuspended: false };
+  return { target: "", env: {}, recoveryKey: "", claim: "", isSuspended: false, verify: undefined };
 }
 
 export const BackupSettings = {
@@ -5972,6 +5974,9 @@ export const BackupSettings = {
     }
     if (message.isSuspended !== false) {
       writer.uint32(40).bool(message.isSuspended);
+    }
+    if (message.verify !== undefined) {
+      writer.uint32(50).string(message.verify);
     }
     writeUnknown(message, writer);
     return writer;
@@ -6022,6 +6027,13 @@ export const BackupSettings = {
 
           message.isSuspended = reader.bool();
           continue;
+        case 6:
+          if (tag !== 50) {
+            break;
+          }
+
+          message.verify = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -6047,6 +6059,7 @@ export const BackupSettings = {
     message.recoveryKey = object.recoveryKey ?? "";
     message.claim = object.claim ?? "";
     message.isSuspended = object.isSuspended ?? false;
+    message.verify = object.verify ?? undefined;
     return message;
   },
 };

@@ -13,6 +13,7 @@ import {
   localDataOf,
   type Note,
   nextRunMs,
+  verifyModeOf,
 } from "../../../model/index.js";
 import {
   type BackupPlan,
@@ -40,7 +41,7 @@ export function listBackups(view: View, nowMs: number, names?: readonly string[]
   return {
     At: timeText(nowMs),
     State,
-    ...(settings && { Target: settings.target }),
+    ...(settings && { Target: settings.target, Verify: verifyModeOf(settings) }),
     Backups: shown.map((plan) => backupStatusOf(view, plan, nowMs)).sort((a, b) => compareNatural(a.Name, b.Name)),
     ...(names === undefined && { Unsaved: unsavedData(view, plans) }),
   };
@@ -67,7 +68,8 @@ function backupStatusOf(view: View, plan: BackupPlan, nowMs: number): BackupStat
   const pattern = areBackupsOn(view) ? plan.pattern : undefined;
   const nextMs = pattern && nextRunMs(record, pattern, nowMs);
   const cleanupFailure = record.forgetFailure || check?.pruneFailure;
-  const isChecked = check && (check.quarter > 0 || check.failure !== "" || check.hasReadAll);
+  const test = check?.restoreTest;
+  const isChecked = check && (check.hasRun || check.quarter > 0 || check.failure !== "" || check.hasReadAll);
   return {
     Name: id,
     ...(row?.home && { Node: view.table("node").get(row.home) ? nodeNameById(view, row.home) : row.hostname }),
@@ -89,6 +91,9 @@ function backupStatusOf(view: View, plan: BackupPlan, nowMs: number): BackupStat
     ...(isChecked && { CheckedAt: timeText(millis(check.at)) }),
     ...(failure && { Error: failure.message }),
     ...(check?.failure && { CheckError: check.failure }),
+    ...(test?.passedAt && { RestoreTestedAt: timeText(millis(test.passedAt)) }),
+    ...(test?.failure && { RestoreTestError: test.failure }),
+    ...(test?.obstacle && { RestoreTestObstacle: test.obstacle }),
     ...(cleanupFailure && { CleanupError: cleanupFailure }),
     ...(obstacle && { Obstacle: obstacle.text }),
     Answered: record.answered,
@@ -100,7 +105,7 @@ function stateOf(plan: BackupPlan, nowMs: number): BackupStatus["State"] {
   if (pattern && record.failure) return "failed";
   if (lateSinceMs(record, pattern, nowMs) !== undefined) return "late";
   if (hasUnconfirmedData(plan)) return "unconfirmed";
-  if (record.check?.failure) return "check failed";
+  if (record.check?.failure || record.check?.restoreTest?.failure) return "check failed";
   if (record.last === undefined) return "none";
   return pattern ? "ok" : "kept";
 }

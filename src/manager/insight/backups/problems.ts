@@ -63,10 +63,24 @@ export const swarmBackupKinds = {
       [...plansOf(swarm).values()]
         .filter(({ record }) => record.check?.failure)
         .map(({ id, record }) => ({
-          severity: "failure",
-          message: `The backups of ${subjectOf(id)} failed their check. They may be damaged.`,
+          severity: record.check?.isInconclusive ? "warning" : "failure",
+          message: record.check?.isInconclusive
+            ? `The check of the backups of ${subjectOf(id)} could not finish. It is repeated each day.`
+            : `The backups of ${subjectOf(id)} failed their check. They may be damaged.`,
           remedies: [seeError, `'skep backup run --check ${id}' after the repair`],
           sinceMs: millis(record.check?.at),
+          key: id,
+        })),
+  },
+  "backup-restore-test-failed": {
+    about: "A latest backup did not come back in its restore test.",
+    find: (_, swarm) =>
+      [...plansOf(swarm).values()]
+        .filter(({ record }) => record.check?.restoreTest?.failure)
+        .map(({ id }) => ({
+          severity: "failure",
+          message: `The backup of ${subjectOf(id)} failed its restore test. Its older backups stay until a test passes.`,
+          remedies: [seeError, `'skep backup run --test-restore ${id}' to save and test it again`],
           key: id,
         })),
   },

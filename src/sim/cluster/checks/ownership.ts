@@ -193,6 +193,7 @@ const owners: Readonly<
       requested: ["backups", "mover"],
       answered: ["backups"],
       wantsConfirmation: ["backups"],
+      wantsRestoreTest: ["backups"],
       wantsCheck: ["backups"],
       labels: ["backups"],
       forgetFailure: ["backups"],

@@ -1,0 +1,82 @@
+// Proves a record's backups: tests a restore, checks the repository, and prunes a sound repository.
+
+import { isKind, wallTime } from "../../base/index.js";
+import type { RepositoryCheck } from "../../gen/skep/v1/backup_record.js";
+import { isRestoreTestDue, stateId, verifyModeOf } from "../../model/index.js";
+import { backupRecordOf, mayWrite } from "../../store/index.js";
+import { isDamaged, isInconclusive, quarters, subsetToRead } from "./check-scope.js";
+import { change } from "./records.js";
+import { testRestore } from "./restore-test.js";
+import { errorOf, type RunContext, repositoriesOf, textOf } from "./run.js";
+
+/** `weekly`, or what a user has asked for. */
+export type CheckOccasion =
+  | "weekly"
+  | { readonly wantsCheck: boolean; readonly wantsRestoreTest?: boolean | undefined };
+
+export async function checkRepository(id: string, occasion: CheckOccasion, context: RunContext): Promise<void> {
+  const { store, writer, clock, log, target, signal, progress } = context;
+  const before = backupRecordOf(store, id).check;
+  const { restoreTest, ...wishes } = await testIfDue(id, occasion, before, context);
+  const subset = subsetToRead({ before, ...wishes });
+  progress("checking");
+  const error = await errorOf(context, async () => {
+    for (const repository of await repositoriesOf(id, context)) await target.restic.check(repository, subset, signal);
+  });
+  // A user may delete the repository of a volume that has left the swarm. The claim shows that the target is there.
+  const isRemoved = isKind(error, "NotFound") && id !== stateId && store.table("volume").get(id) === undefined;
+  if (isRemoved && !(await errorOf(context, () => target.requireClaim(signal))))
+    return writer.update((tx) => tx.delete("backup", id));
+  // @log The repository is damaged, or the target failed.
+  if (error) log.warn("backup check failed", { name: id, reason: error.message });
+  const mayPrune = error === undefined && (occasion === "weekly" || !!before?.pruneFailure);
+  const pruneFailure = mayPrune
+    ? textOf(await errorOf(context, () => prune(id, context)))
+    : (before?.pruneFailure ?? "");
+  const check: RepositoryCheck = {
+    at: wallTime(clock.now()),
+    quarter: subset?.parts === quarters && error === undefined ? subset.part : (before?.quarter ?? 0),
+    hasReadAll: subset?.parts === 1,
+    hasRun: true,
+    failure: textOf(error),
+    isInconclusive: error !== undefined && isInconclusive(error) && !isDamaged(before),
+    pruneFailure,
+    restoreTest,
+  };
+  await writer.update((tx) => change(tx, id, () => ({ check })));
+}
+
+/** Runs the restore test if it is due, and says what is then left for the check to read. */
+async function testIfDue(
+  id: string,
+  occasion: CheckOccasion,
+  before: RepositoryCheck | undefined,
+  context: RunContext,
+) {
+  const { store, clock, target } = context;
+  const mode = verifyModeOf(target.settings);
+  const isWeekly = occasion === "weekly";
+  const isInSwarm = id === stateId || store.table("volume").get(id) !== undefined;
+  const isTested = mode === "restore" && isInSwarm && mayWrite(store, "backup.check.restoreTest");
+  // A failure that no later test can clear would stop the expiry for good.
+  const earlier = before?.restoreTest && {
+    ...before.restoreTest,
+    ...(isWeekly && !isTested && { failure: "", obstacle: "" }),
+  };
+  const isDue = isWeekly ? isTested && isRestoreTestDue(earlier, clock.now()) : occasion.wantsRestoreTest;
+  const restoreTest = isDue ? await testRestore(id, earlier, context) : earlier;
+  // The state's test leaves out its images.
+  const isProven = isTested && id !== stateId && !isRestoreTestDue(restoreTest, clock.now());
+  return {
+    restoreTest,
+    wantsAll: (!isWeekly && occasion.wantsCheck) || (!!restoreTest?.failure && !earlier?.failure),
+    wantsQuarter: isWeekly && mode !== "off" && !isProven,
+  };
+}
+
+async function prune(id: string, context: RunContext): Promise<void> {
+  const { target, signal, progress } = context;
+  progress("pruning");
+  await target.requireClaim(signal);
+  for (const repository of await repositoriesOf(id, context)) await target.restic.prune(repository, signal);
+}

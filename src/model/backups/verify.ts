@@ -1,0 +1,11 @@
+// How much Skep downloads to prove its backups. Each mode checks the structure of the repositories every week.
+
+import type { BackupSettings } from "../../gen/skep/v1/objects.js";
+
+/** `restore`: a restore test each month. `read`: a quarter of the data each week. `off`: no data. */
+export const verifyModes = ["restore", "read", "off"] as const;
+export type VerifyMode = (typeof verifyModes)[number];
+
+export function verifyModeOf({ verify }: Pick<BackupSettings, "verify">): VerifyMode {
+  return verifyModes.find((mode) => mode === verify) ?? "restore";
+}
