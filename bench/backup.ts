@@ -1,10 +1,11 @@
-// Compares `backup run` with a local copy plus plain restic, on a volume of which 1 % changes. Both use the same S3 server.
+// Compares a backup, a check and a restore with those of plain restic, which keeps its cache. The volume has 2,000
+// folders, and each request to the S3 server waits 30 ms. Skep's backup of its own state is not counted.
 // It also compares the daemon's memory during backups of that volume and of a volume with a tenth of its size.
 //   npm run bench -- backup [--rounds 5] [--megabytes 1000]
 // Exits 1 when a bar is missed. Meant for a quiet machine.
 
-import { randomBytes, randomInt } from "node:crypto";
-import { closeSync, openSync, readFileSync, writeFileSync, writeSync } from "node:fs";
+import { randomBytes } from "node:crypto";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { BackupSwarm } from "../test/e2e/support/backup-swarm.js";
@@ -17,15 +18,18 @@ const { values: flags } = parseArgs({
   options: { rounds: { type: "string", default: "5" }, megabytes: { type: "string", default: "1000" } },
 });
 const [rounds, megabytes] = [Number(flags.rounds), Number(flags.megabytes)];
-const files = 10;
-const ratioMax = 1.5;
+const folders = 2_000;
+const ratioMax = 1.3;
 /** The heap varies by this much without any backup. */
 const growthMibMax = 20;
 
-interface Volume {
-  readonly name: string;
-  readonly fileBytes: number;
+interface Cost {
+  readonly seconds: number;
+  readonly requests: number;
 }
+
+/** Of Skep and of plain restic, by the name of the work. */
+type Round = Record<string, readonly [Cost, Cost]>;
 
 const found = realHosts();
 if (!found.ok) {
@@ -34,82 +38,102 @@ if (!found.ok) {
 }
 const swarm = await BackupSwarm.start([busybox]);
 try {
-  await compare(await swarm.server.startS3());
+  await compare(await swarm.server.startRelayedS3());
 } finally {
   await swarm.hosts.end();
 }
 
 async function compare(target: Target): Promise<void> {
   await swarm.init(target);
-  const small = await startVolume("small", megabytes / 10);
+  await swarm.serve("small", busybox.name, "sleep", "99999");
+  write("small", megabytes / 10, 1);
   const smallMib = await peakMibDuring(async () => {
-    for (let round = 1; round <= rounds; round++) await secondsOf(small, () => swarm.skep("backup run -q small"));
+    for (let round = 1; round <= rounds; round++) await swarm.skep("backup run -q small");
   });
-  const large = await startVolume("large", megabytes);
-  const plain = (script: string) => {
-    const env = { ...target.env, RESTIC_REPOSITORY: `${target.url}/plain`, RESTIC_PASSWORD: "plain" };
-    const command = ["sh", "-ec", `cd "$0"; ${script}`, swarm.worker.folder, swarm.pathOf(large.name)];
-    return swarm.worker.exec(command, { env, timeoutMs: 600_000 });
-  };
-  const copyAndSave = () => plain('cp --archive --reflink=auto "$1" copy; restic backup -q copy; rm -r copy');
-  await plain("restic init");
-  await copyAndSave();
-  const [own, peer]: [number[], number[]] = [[], []];
+  const all: Round[] = [];
   const largeMib = await peakMibDuring(async () => {
-    for (let round = 1; round <= rounds; round++) {
-      own.push(await secondsOf(large, () => swarm.skep("backup run -q large")));
-      // Each side uploads only one round's changes.
-      peer.push(await secondsOf(undefined, copyAndSave));
-      console.log(`round ${round}: Skep ${own.at(-1)?.toFixed(2)} s, plain ${peer.at(-1)?.toFixed(2)} s`);
-    }
+    for (let round = 1; round <= rounds; round++) all.push(await runRound(`large${round}`, target));
   });
-  const ratio = median(own) / median(peer);
   const verdict = (isMet: boolean): string => (isMet ? "met" : "MISSED");
+  const costRow = (work: string, unit: keyof Cost): string[] => {
+    const [own = 0, peer = 0] = [0, 1].map((side) => median(all.map((round) => round[work]?.[side]?.[unit] ?? 0)));
+    const figures = [own, peer].map((figure) => figure.toFixed(unit === "seconds" ? 1 : 0));
+    return [
+      `${work}: ${unit}`,
+      ...figures,
+      `${(own / peer).toFixed(2)} <= ${ratioMax}: ${verdict(own <= ratioMax * peer)}`,
+    ];
+  };
   const rows = [
-    ["measure", "Skep", "compared with", "bar"],
-    [
-      `${megabytes} MB, 1 % changed`,
-      `${median(own).toFixed(2)} s`,
-      `cp and restic: ${median(peer).toFixed(2)} s`,
-      `${ratio.toFixed(2)}× ≤ ${ratioMax}× ${verdict(ratio <= ratioMax)}`,
-    ],
-    ...["leader", "worker"].map((name, at) => {
-      const [before = 0, after = 0] = [smallMib[at], largeMib[at]];
-      const bar = `< ${growthMibMax} MiB more ${verdict(after - before < growthMibMax)}`;
-      return [
-        `most memory of the ${name}`,
-        `${after.toFixed(0)} MiB`,
-        `a tenth of the data: ${before.toFixed(0)} MiB`,
-        bar,
-      ];
+    ["", "Skep", "plain restic", "bar"],
+    ...Object.keys(all[0] ?? {}).flatMap((work) => [costRow(work, "seconds"), costRow(work, "requests")]),
+    ...["manager", "worker"].map((name, at) => {
+      const growthMib = (largeMib[at] ?? 0) - (smallMib[at] ?? 0);
+      const bar = `<= ${growthMibMax}: ${verdict(growthMib <= growthMibMax)}`;
+      return [`${name}: more MiB than with a tenth`, growthMib.toFixed(0), "", bar];
     }),
   ];
   console.log(`\n${align(rows)}`);
   if (rows.flat().some((cell) => cell.includes("MISSED"))) process.exitCode = 1;
 }
 
-async function startVolume(name: string, totalMegabytes: number): Promise<Volume> {
-  const fileBytes = Math.round((totalMegabytes * 1e6) / files);
+/** Both sides begin with a repository that has one empty snapshot. */
+async function runRound(name: string, target: Target): Promise<Round> {
+  const env = { ...target.env, RESTIC_REPOSITORY: `${target.url}/plain-${name}`, RESTIC_PASSWORD: "plain" };
+  const sh = (script: string) => {
+    const command = ["sh", "-ec", `cd "$0"; export RESTIC_CACHE_DIR=$0/cache; ${script}`, swarm.worker.folder];
+    return swarm.worker.exec([...command, swarm.pathOf(name)], { env, timeoutMs: 600_000 });
+  };
+  const plain = (line: string) => costOf(`plain-${name}`, () => sh(`restic -q ${line}`));
+  const skep = (line: string) => costOf(`volume-${name}`, () => swarm.skep(`backup ${line} -q ${name}`));
+  const backUp = async () => [await skep("run"), await plain('backup "$1"')] as const;
   await swarm.serve(name, busybox.name, "sleep", "99999");
-  for (let file = 0; file < files; file++) writeFileSync(join(swarm.pathOf(name), `f${file}`), randomBytes(fileBytes));
-  await swarm.skep(`backup run -q ${name}`);
-  return { name, fileBytes };
+  await sh("restic init");
+  await backUp();
+  write(name, megabytes, 1);
+  const first = await backUp();
+  write(name, megabytes, 100);
+  const next = await backUp();
+  // Skep checks only after a backup, so the check costs the difference.
+  const [[unchecked], checked] = [await backUp(), await skep("run --check")];
+  const check = { seconds: checked.seconds - unchecked.seconds, requests: checked.requests - unchecked.requests };
+  await sh('restic -q backup "$1"');
+  const round: Round = {
+    "backup of new data": first,
+    "backup with 1 % changed": next,
+    "check of all data": [check, await plain("check --read-data")],
+    restore: [await skep("restore --as restored --node h2"), await plain("restore latest --target restored")],
+  };
+  console.log(name, JSON.stringify(round));
+  await Promise.all([sh("rm -r restored"), swarm.remove("restored"), swarm.lose(name)]);
+  return round;
 }
 
-/** First changes 1 % of each file of `volume`, and lets the disk and the leader's own restic finish. */
-async function secondsOf(volume: Volume | undefined, work: () => Promise<unknown>): Promise<number> {
-  for (let file = 0; volume && file < files; file++) {
-    const bytes = randomBytes(Math.round(volume.fileBytes / 100));
-    const descriptor = openSync(join(swarm.pathOf(volume.name), `f${file}`), "r+");
-    writeSync(descriptor, bytes, 0, bytes.length, randomInt(volume.fileBytes - bytes.length));
-    closeSync(descriptor);
+/** Gives the file of every `step`th folder a new content. */
+function write(volume: string, totalMegabytes: number, step: number): void {
+  for (let at = 0; at < folders; at += step) {
+    const folder = join(swarm.pathOf(volume), `folder${at}`);
+    mkdirSync(folder, { recursive: true });
+    writeFileSync(join(folder, "file"), randomBytes(Math.round((totalMegabytes * 1e6) / folders)));
   }
-  const rest =
-    "sync; calm=0; while [ $calm -lt 10 ]; do sleep 0.2; calm=$((calm + 1)); pgrep -x restic && calm=0; done; :";
-  await swarm.manager.exec(["sh", "-c", rest], { timeoutMs: 600_000 });
+}
+
+async function costOf(repository: string, work: () => Promise<unknown>): Promise<Cost> {
+  await restThenCount();
   const startMs = performance.now();
   await work();
-  return (performance.now() - startMs) / 1000;
+  const seconds = (performance.now() - startMs) / 1000;
+  const counts = await restThenCount();
+  // The volume's run reads the claim once, and so does the state's.
+  return { seconds, requests: (counts[repository] ?? 0) + (counts["claims"] ?? 0) / 2 };
+}
+
+/** Lets the disk and the leader's own restic finish. Returns the requests since the last call. */
+async function restThenCount(): Promise<Record<string, number>> {
+  const rest =
+    "sync; calm=0; while [ $calm -lt 8 ]; do sleep 0.2; calm=$((calm + 1)); pgrep -x restic && calm=0; done; :";
+  await swarm.manager.exec(["sh", "-c", rest], { timeoutMs: 600_000 });
+  return swarm.server.relay({ delayMs: "30" });
 }
 
 /** Of each daemon, without restic. */
