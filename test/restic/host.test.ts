@@ -129,6 +129,24 @@ describe(...needs(["restic"], "restic", { timeout: 240_000 }), () => {
     await expect(buffer(restic.readStream(node, id, signal))).rejects.toThrow("the snapshot is not in");
   });
 
+  test(...needs(["rclone"], "notices that a target refuses deletions"), async () => {
+    const args = ["serve", "restic", "--config=/dev/null", "--append-only", "--addr=127.0.0.1:0", volume.url];
+    const server = spawn(programPath("rclone"), args);
+    onTestFinished(() => void server.kill("SIGKILL"));
+    let log = "";
+    server.stderr.on("data", (chunk) => {
+      log += chunk;
+    });
+    const address = /http:\/\/127\.0\.0\.1:\d+/;
+    await expect.poll(() => log, patiently).toMatch(address);
+    const appendOnly = { ...node, url: `rest:${address.exec(log)?.[0]}` };
+    const { id } = await restic.saveStream(appendOnly, bytesOf(randomBytes(100_000)), facts, call);
+    await expect(restic.forget(appendOnly, [id], signal)).rejects.toThrow("refuses");
+    const published = await restic.publishDraft(appendOnly, id, { ...facts, number: 8 }, signal);
+    await restic.forget(node, [id, published], signal);
+    await expect(restic.prune(appendOnly, signal)).rejects.toThrow("refuses");
+  });
+
   test("refuses a folder that is not the mounted target", async () => {
     const create = (url: string) => restic.create(repository("volume-a", url), signal);
     await expect(create(join(folder, "missing"))).rejects.toThrow("does not exist on this host");

@@ -1,0 +1,96 @@
+// A backup without a staging copy, with the real restic and a real file system.
+
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import { systemClock } from "../../../src/base/host/index.js";
+import type { EngineVolume } from "../../../src/engine/index.js";
+import { type Repository, TransferOrder } from "../../../src/gen/skep/v1/transfer.js";
+import { managerRepository } from "../../../src/model/index.js";
+import { HostRestic } from "../../../src/restic/host/index.js";
+import { InPlaceBackup } from "../../../src/worker/backups/in-place.js";
+import { HostVolumeFiles } from "../../../src/worker/host/index.js";
+import type { Quiescer } from "../../../src/worker/volumes/transfer/quiescer.js";
+import { needs, programPath } from "../../support/programs.js";
+import { sh } from "../../support/transfers.js";
+import { makeTree, printTree, treePrograms } from "../../support/volume-tree.js";
+
+const { signal } = new AbortController();
+const newRestic = () => new HostRestic({ folders: [dirname(programPath("restic"))] });
+let repository: Repository;
+
+function rig(script: string) {
+  const folder = mkdtempSync("/var/tmp/skep-test-");
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const [mountpoint, restored, restic] = [join(folder, "data"), join(folder, "tree"), newRestic()];
+  mkdirSync(mountpoint);
+  sh(mountpoint, script);
+  const pause = vi.fn();
+  const run: Quiescer["run"] = async (_volumes, _how, work) => {
+    await pause();
+    return { value: await work(signal), quiescedMs: 1, notResumed: "" };
+  };
+  const modules = {
+    // Each pass counts as quick, also on a busy machine.
+    clock: { ...systemClock, monotonic: () => 0 },
+    files: new HostVolumeFiles(join(folder, "notes"), async () => join(folder, "memory")),
+    quiescer: { run } as Quiescer,
+    restic,
+  };
+  const step = { order: TransferOrder.fromPartial({ moveId: "m" }), signal, pipe: () => expect.unreachable() };
+  const expectEqualBackup = async (): Promise<void> => {
+    const volume = { name: "data", mountpoint } as EngineVolume;
+    const { drafts } = await new InPlaceBackup([{ volume, repository }], step, modules).run();
+    await restic.restoreFolder(repository, drafts?.[0]?.saved?.id ?? "", restored, { signal });
+    expect(sh(restored, printTree)).toBe(sh(mountpoint, printTree));
+  };
+  return { mountpoint, restic, pause, expectEqualBackup };
+}
+
+const programs = ["restic", "python3-docker", ...treePrograms];
+
+describe.skipIf(process.geteuid?.() !== 0)(...needs(programs, "a backup in place, as root"), () => {
+  beforeAll(async () => {
+    repository = managerRepository({ url: mkdtempSync("/dev/shm/skep-test-"), env: {} }, "state", "key");
+    await newRestic().create(repository, signal);
+  });
+
+  afterAll(() => rmSync(repository.url, { recursive: true }));
+
+  test("pauses nothing while no file changes, and its draft counts as no backup", async () => {
+    const { restic, pause, expectEqualBackup } = rig(makeTree);
+    await expectEqualBackup();
+    expect([pause.mock.calls, await restic.snapshots(repository, signal)]).toEqual([[], []]);
+  });
+
+  test("has a write through a memory mapping that changed no ctime", async () => {
+    const { mountpoint, restic, expectEqualBackup } = rig("echo 0 > mapped");
+    const script = `import mmap, os
+m = mmap.mmap(os.open("mapped", os.O_RDWR), 0)
+while True: m[0] = ord(input()); print(flush=True)`;
+    const task = spawn(programPath("python3-docker"), ["-c", script], { cwd: mountpoint });
+    onTestFinished(() => void task.kill());
+    const write = (digit: number) => Promise.all([once(task.stdout, "data"), task.stdin.write(`${digit}\n`)]);
+    const save = restic.saveDraft.bind(restic);
+    vi.spyOn(restic, "saveDraft").mockImplementationOnce(async (...args) => {
+      await write(1);
+      return save(...args).finally(() => write(2));
+    });
+    await expectEqualBackup();
+  });
+
+  test("goes on while a task makes and removes files", async () => {
+    const { mountpoint, pause, expectEqualBackup } = rig("true");
+    const script = `import itertools, os
+for n in itertools.count():
+  open(str(n), "w").write("x")
+  if n >= 50: os.remove(str(n - 50))`;
+    const task = spawn(programPath("python3-docker"), ["-c", script], { cwd: mountpoint, timeout: 120_000 });
+    onTestFinished(() => void task.kill());
+    pause.mockImplementationOnce(() => Promise.all([once(task, "exit"), task.kill()]));
+    await expectEqualBackup();
+    expect(pause).toHaveBeenCalledOnce();
+  });
+});
