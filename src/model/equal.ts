@@ -7,6 +7,7 @@ import { parseConstraints, satisfiesAll } from "./placement/constraints.js";
 import { effectiveRestartPolicy } from "./services/policy.js";
 import { routedPortsOf } from "./sites/sites.js";
 import { stateOf } from "./tasks/task.js";
+import { gathersReplicas } from "./volumes/data.js";
 
 /**
  * Whether two values have the same content: primitives, arrays, byte arrays and plain objects. An absent field equals
@@ -81,7 +82,11 @@ function compare(taskSpec: ServiceSpec, current: ServiceSpec): Differences {
     auth: differs(({ task }) => task?.container?.registryAuth),
     createdSources: differs((spec) => mountsOf(spec).map(({ bind }) => bind?.createMountpoint === true)),
     aliases: differs(({ task }) => task?.networks.map(({ aliases }) => aliases)),
-    rest: differs(normalizedTaskSpec) || differs(normalizedEndpoint) || differs(routedPortsOf),
+    rest:
+      differs(normalizedTaskSpec) ||
+      differs(normalizedEndpoint) ||
+      differs(routedPortsOf) ||
+      gathersReplicas(taskSpec, current),
   };
 }
 

@@ -10,6 +10,7 @@ import { acceptsTasks, isOnlyPaused } from "./decide/node-info.js";
 import type { Placement } from "./decide/place.js";
 import { type DecisionInputs, isDecisionCurrent } from "./homes/placement.js";
 import { type DataWarning, filledFoldersOn, recordHomes } from "./homes/record.js";
+import { localFoldersOn } from "./homes/split.js";
 
 /** A placement, with the task's needs. */
 export interface Assignment extends Placement {
@@ -43,6 +44,7 @@ export function assign(
     assignedGeneric: assignment.generic,
     wait: undefined,
     filledFolders: inputs ? filledFoldersOn(tx, task, info.id, inputs) : [],
+    localFolders: inputs ? localFoldersOn(tx, task, info.id, inputs) : [],
     status: {
       timestamp: now,
       state: TaskState.ASSIGNED,

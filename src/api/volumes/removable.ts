@@ -41,6 +41,7 @@ export function copiesToRemove(
   if (!force && copies.some((copy) => isUnexamined(volume, copy))) throw refuse(`${unexamined}. --force removes it`);
   if (volume.Warning && !home && !force && copies.some(isOlderCopy))
     throw refuse(`${volume.Warning.Message}. 'skep volume dismiss ${volume.Name}' accepts that, or --force removes it`);
+  if (!home && !force && copies.some((copy) => isSplit(volume, copy))) throw refuse(`${splitText}. --force removes it`);
   if (risk) throw refuse(`${risk}, so this may be the last copy. --force removes it`);
   return copies;
 }
@@ -72,6 +73,8 @@ function reasonToKeep(volume: SwarmVolume, copy: SwarmVolumeCopy): string | unde
   const problem = homeProblem(volume);
   if (problem !== undefined || !isOlderCopy(copy)) return problem;
   if (isUnexamined(volume, copy)) return unexamined;
+  if (isSplit(volume, copy) && copy.Usage?.Files !== 0)
+    return `${splitText}. 'skep volume dismiss ${volume.Name}' gives them up`;
   if (volume.Warning) return `a task started without its data, and 'skep volume dismiss ${volume.Name}' accepts that`;
   const [own, home] = [copy.Usage, volume.Copies[0]?.Usage];
   if (own?.LastWrite === undefined || home === undefined) return undefined;
@@ -95,6 +98,12 @@ const unexamined = "its node was given up, and may have written since";
 
 function isUnexamined({ Abandoned = [] }: SwarmVolume, { Node }: SwarmVolumeCopy): boolean {
   return Abandoned.some(({ ID }) => ID === Node.ID);
+}
+
+const splitText = "a replica wrote this copy, so it may have files that the home lacks";
+
+function isSplit({ Split = [] }: SwarmVolume, { Node }: SwarmVolumeCopy): boolean {
+  return Split.some(({ ID }) => ID === Node.ID);
 }
 
 function isSpare(copy: SwarmVolumeCopy): boolean {

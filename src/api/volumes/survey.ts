@@ -13,7 +13,7 @@ import {
 } from "../../docker/index.js";
 import { VolumeCopy } from "../../gen/skep/v1/copies.js";
 import { Volume } from "../../gen/skep/v1/volume.js";
-import { nestedVolumes, type View, type VolumeUser, volumeUsers } from "../../manager/control/index.js";
+import { nestedVolumes, nodesWriting, type View, type VolumeUser, volumeUsers } from "../../manager/control/index.js";
 import { isLocalVolume, type NodeCopies, parseCopyName } from "../../model/index.js";
 
 interface FoundCopy {
@@ -42,7 +42,7 @@ export function buildSurvey(
       encodeCopy(
         each,
         encodeVolumeNode(each.nodeId, nodes, each.nodeId === stored?.home ? stored.hostname : ""),
-        each.copy.name === name ? copyRole(each, stored, named) : extraCopyRole(each, stored),
+        each.copy.name === name ? copyRole(view, each, stored, named) : extraCopyRole(each, stored),
       ),
     );
     const services = named.map(({ service }) => service.name).sort();
@@ -78,12 +78,18 @@ function copiesByVolume(
   return byVolume;
 }
 
-function copyRole({ nodeId, copy }: FoundCopy, row: Volume | undefined, users: readonly VolumeUser[]): CopyRole {
+function copyRole(
+  view: View,
+  { nodeId, copy }: FoundCopy,
+  row: Volume | undefined,
+  users: readonly VolumeUser[],
+): CopyRole {
   if (!isLocalVolume(copy.driver, copy.options)) return "remote";
   if (row?.home === nodeId) return "home";
   // A service that has grown to several replicas writes the copy of each of its nodes.
   const isShared = users.length > 0 && !users.some(({ isOnlyCopy }) => isOnlyCopy);
-  return row?.stale.includes(nodeId) && !isShared ? "stale" : "local";
+  if (!row?.stale.includes(nodeId) || isShared) return "local";
+  return users.some(({ service }) => nodesWriting(view, service.id, copy.name).includes(nodeId)) ? "local" : "stale";
 }
 
 function extraCopyRole({ nodeId, copy }: FoundCopy, row: Volume | undefined): CopyRole {

@@ -21,6 +21,12 @@ export interface VolumeRecord {
   readonly Stale?: readonly { readonly Node: VolumeNode; readonly LastWrite: string }[];
   /** The former homes that were down when their data was given up, and have not been looked at since. */
   readonly Abandoned?: readonly VolumeNode[];
+  /** The nodes on which replicas have written copies of their own. The home lacks those files. */
+  readonly Split?: readonly VolumeNode[];
+  /** The volume that has taken this folder's place. */
+  readonly ConvertedTo?: string;
+  /** The last service that wrote a folder which no service names. */
+  readonly FormerService?: string;
   /** The services that name it. */
   readonly Services: readonly string[];
   readonly Move?: {

@@ -56,6 +56,7 @@ export { countTasks, isTaskRunning, isUpToDate, type ServiceCounts } from "./sta
 export { hasOlderManagers, requireStorableCluster, requireStorableNode, requireStorableSpec } from "./storable.js";
 export type { UpdateOptions } from "./update.js";
 export { type RemovedCopy, requireForgettable } from "./volumes/records.js";
-export { type VolumeUser, volumeUsers } from "./volumes/users.js";
+export { rivalOf, rivalRemedies } from "./volumes/rivals.js";
+export { nodesWriting, type VolumeUser, volumeUsers } from "./volumes/users.js";
 export type { CallWebhook, Webhooks } from "./webhooks.js";
 export { lostLeadership, noLeaderMessage, Writes } from "./write.js";

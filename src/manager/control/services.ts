@@ -15,6 +15,7 @@ import { checkPayloadsExist } from "./payloads/users.js";
 import { putRevision } from "./revisions.js";
 import { withCheckedEndpoint } from "./sites.js";
 import { type UpdateOptions, updateService } from "./update.js";
+import { checkMountedData } from "./volumes/mounts.js";
 import type { PartModules } from "./write.js";
 
 /** How often a free name is looked for; after that the name gets a number. */
@@ -129,7 +130,14 @@ export class Services {
   }
 }
 
-export function createService(tx: Transaction, id: string, asked: ServiceSpec, now: WallTime): string {
+/** `running`: the spec with which the service already runs in Docker's swarm. */
+export function createService(
+  tx: Transaction,
+  id: string,
+  asked: ServiceSpec,
+  now: WallTime,
+  running?: ServiceSpec,
+): string {
   const name = asked.annotations?.name ?? "";
   if (isTaken(tx, name)) {
     throw rpcError("AlreadyExists", `name conflicts with an existing object: service ${name} already exists`);
@@ -137,6 +145,7 @@ export function createService(tx: Transaction, id: string, asked: ServiceSpec, n
   checkServiceLimits(asked);
   checkTaskCapacity(tx, asked);
   checkPayloadsExist(tx, asked);
+  checkMountedData(tx, asked, running);
   const spec = withCheckedEndpoint(
     tx,
     id,

@@ -27,6 +27,7 @@ import { checkPayloadsExist, checkRollbackPayloads } from "./payloads/users.js";
 import { previousSpecOf, putRevision } from "./revisions.js";
 import { checkEndpoint, withCheckedEndpoint } from "./sites.js";
 import { checkVersion } from "./version.js";
+import { checkMountedData } from "./volumes/mounts.js";
 
 export interface UpdateOptions {
   /** Whether to go back to the spec before this one. Then the spec in the request does not count. */
@@ -55,6 +56,7 @@ export function updateService(
   checkServiceLimits(asked, current);
   checkTaskCapacity(tx, asked, current);
   checkPayloadsExist(tx, asked, current);
+  checkMountedData(tx, asked, current);
   validateHealthTest(asked, current);
   const resolved = withNetworkIds(tx, withStoredImage(tx, withStoredOrder(asked, current), current));
   const completed = withRegistryAuth(tx, service, resolved, options);
@@ -109,6 +111,7 @@ export function returnToRevision(tx: Transaction, service: Service, revision: nu
   checkRollbackPayloads(tx, spec);
   checkRollbackImage(tx, spec, specOf(tx, service));
   checkNetworksExist(tx, spec);
+  checkMountedData(tx, spec, specOf(tx, service));
   checkEndpoint(tx, service.id, spec);
   const returned = withLastGood(tx, service, {
     ...service,

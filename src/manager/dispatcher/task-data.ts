@@ -18,7 +18,7 @@ import { boundVolumesOf, isSingleWriterSlot, mayWrite, specOf, taskSpecOf, type 
 /** Undefined: the task has no mounts, or will not start. */
 export function taskData(view: View, task: Task, spec: ServiceSpec): TaskData | undefined {
   if (!spec.task?.container?.mounts.length || !isWanted(task)) return undefined;
-  const onlyCopies = dataOf(view, task).flatMap(({ id, isOnlyCopy }) => (isOnlyCopy ? [id] : []));
+  const onlyCopies = dataOf(view, task).flatMap(({ id, isOwn, isOnlyCopy }) => (isOwn && isOnlyCopy ? [id] : []));
   return {
     startsFirst: startsFirst(view, task),
     onlyCopies,

@@ -4,7 +4,7 @@
 import { type ServiceSpec, UpdateOrder } from "../../gen/skep/v1/specs.js";
 import { labelWarnings } from "../labels/index.js";
 import { misplacedTraefikLabels, traefikWarning } from "../sites/traefik.js";
-import { dataName, localDataOf, withReplicas } from "../volumes/data.js";
+import { dataLabel, dataName, keepsReplicasTogether, localDataOf, withReplicas } from "../volumes/data.js";
 import { dataWriters, singleWriterDataOf } from "../volumes/one-writer.js";
 import { canaryWarning } from "./canary.js";
 import { isJob, replicasOf } from "./policy.js";
@@ -44,7 +44,11 @@ function separateDataWarning(spec: ServiceSpec, { before, hasHome }: SpecHistory
     ({ id, isOnlyCopy }) => isOnlyCopy && shared.some((each) => each.id === id) && (wasAlone || hasHome?.(id)),
   );
   if (data === undefined) return undefined;
-  return `The replicas of ${spec.annotations?.name} do not share the ${dataName(data.id)}: a replica on another node starts without its data, and replicas on one node write to the same files. Put {{.Task.Slot}} into its name to give each replica its own, or accept this with the label ${dataWriters.name}=many.`;
+  if (keepsReplicasTogether(spec))
+    return wasAlone
+      ? `The replicas of ${spec.annotations?.name} all write to the ${dataName(data.id)} on its home. That suits uploads, and destroys a database.`
+      : undefined;
+  return `The replicas of ${spec.annotations?.name} do not share the ${dataName(data.id)}: a replica on another node starts without its data, and replicas on one node write to the same files. The label ${dataLabel}=pin keeps all replicas with the data. For a database, put {{.Task.Slot}} into its name to give each replica its own.`;
 }
 
 /** A mistyped name gives the task a new volume, and nothing else would tell. */

@@ -2,7 +2,7 @@
 
 import { rpcError } from "../../base/index.js";
 import type { Cluster } from "../../gen/skep/v1/objects.js";
-import { type Mount, MountType, type ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { type Mount, MountType, type PortConfig, PublishMode, type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { defineLabel } from "../labels/label.js";
 import { oneOfWords } from "../labels/values.js";
 import { expandSource } from "../tasks/templates.js";
@@ -54,14 +54,22 @@ export interface LocalData {
   /** True: no other slot of the service names it. */
   readonly isOwn: boolean;
   readonly isWritten: boolean;
-  /** True: the slot writes it and no other slot of the service names it, so it gets a home. */
+  /** True: it gets a home, because only this slot writes it, or because the service keeps its replicas together. */
   readonly isOnlyCopy: boolean;
   /** The folder that the engine creates if a node lacks it, or that the volume's options bind. */
   readonly folder: string | undefined;
 }
 
-/** The named local volumes and the bind folders of one slot, without those whose name differs by node or by task. */
-export function localDataOf(spec: ServiceSpec, serviceId: string, slot: number): readonly LocalData[] {
+/**
+ * The named local volumes and the bind folders of one slot, without those whose name differs by node or by task.
+ * `isTogether`: all replicas run on one node.
+ */
+export function localDataOf(
+  spec: ServiceSpec,
+  serviceId: string,
+  slot: number,
+  isTogether = keepsReplicasTogether(spec),
+): readonly LocalData[] {
   const mounts = spec.task?.container?.mounts.filter(isLocalMount) ?? [];
   const found = new Map<string, LocalData>();
   for (const mount of mounts) {
@@ -72,7 +80,8 @@ export function localDataOf(spec: ServiceSpec, serviceId: string, slot: number):
     const isOwn = hasOneSlot(spec) || (slot > 0 && id !== sourceIn(slot + 1, "a"));
     const isCreatedOnNode = mount.type === MountType.VOLUME || mount.bind?.createMountpoint === true;
     const isWritten = !mount.readOnly || (found.get(id)?.isWritten ?? false);
-    const isOnlyCopy = (isOwn && isCreatedOnNode && !mount.readOnly) || (found.get(id)?.isOnlyCopy ?? false);
+    const hasOneCopy = isOwn || (isTogether && holdsData(id));
+    const isOnlyCopy = (hasOneCopy && isCreatedOnNode && !mount.readOnly) || (found.get(id)?.isOnlyCopy ?? false);
     const ownFolder = isCreatedOnNode && isBindFolder(id) && holdsData(id) ? id : undefined;
     const folder = ownFolder ?? boundFolderOf(mount.volume?.driver?.options ?? {}) ?? found.get(id)?.folder;
     found.set(id, { id, isOwn, isWritten, isOnlyCopy, folder });
@@ -100,7 +109,34 @@ export function sourceOfSlot(
 
 /** Whether each slot writes data that has the slot in its name. */
 export function hasSlotData(spec: ServiceSpec): boolean {
-  return localDataOf(withReplicas(spec, 2), "", 1).some(({ isOnlyCopy }) => isOnlyCopy);
+  return localDataOf(withReplicas(spec, 2), "", 1, false).some(({ isOnlyCopy }) => isOnlyCopy);
+}
+
+/** Whether the label `pin` keeps several replicas on the home of the data that they share. */
+export function keepsReplicasTogether(spec: ServiceSpec): boolean {
+  return (
+    spec.mode?.$case === "replicated" && !hasOneSlot(spec) && isPinned(spec) && whyReplicasSpread(spec) === undefined
+  );
+}
+
+/** Names the setting that gives the replicas their own nodes, as for the members of a database cluster. */
+export function whyReplicasSpread(spec: ServiceSpec): string | undefined {
+  if (spec.task?.placement?.maxReplicas) return "the limit of replicas per node";
+  const isOnHost = ({ publishMode, publishedPort }: PortConfig) =>
+    publishMode === PublishMode.HOST && publishedPort > 0;
+  if (spec.endpoint?.ports.some(isOnHost)) return "the port in host mode";
+  return hasSlotData(spec) ? "the data with {{.Task.Slot}} in its name" : undefined;
+}
+
+/** The data that several replicas write under one name. */
+export function sharedDataOf(spec: ServiceSpec, serviceId: string): readonly LocalData[] {
+  if (spec.mode?.$case !== "replicated" || hasOneSlot(spec) || !hasLocalMounts(spec)) return [];
+  return localDataOf(spec, serviceId, 1).filter(({ id, isOwn, isWritten }) => isWritten && !isOwn && holdsData(id));
+}
+
+/** Whether the tasks of the earlier spec may be on other nodes, and the later spec brings them to one. */
+export function gathersReplicas(earlier: ServiceSpec, later: ServiceSpec): boolean {
+  return keepsReplicasTogether(later) && !keepsReplicasTogether(earlier) && sharedDataOf(earlier, "").length > 0;
 }
 
 export function withReplicas(spec: ServiceSpec, replicas: number): ServiceSpec {

@@ -1,5 +1,6 @@
 // The paths of bind folders, and the names that stand for them where a path cannot.
 
+import { type VolumeCopy } from "../../gen/skep/v1/copies.js";
 import { networkRowHash } from "../networks/rows.js";
 
 /** @limit Volumes: characters in the path of a folder that Skep backs up, restores or converts */
@@ -42,4 +43,9 @@ export function bringsSettings(target: string): boolean {
   return /\.(conf|cnf|cfg|ini|toml|ya?ml|sh|sql|env|template)$|\/(Caddyfile|conf\.d|docker-entrypoint[\w-]*\.d)(\/|$)/.test(
     target,
   );
+}
+
+/** Whether a node's bind folder holds no data. */
+export function isBlankFolder({ isEmpty, hasOnlyPlaceholders = false }: VolumeCopy): boolean {
+  return isEmpty || hasOnlyPlaceholders;
 }

@@ -3,8 +3,20 @@
 
 import type { VolumeCopy } from "../../gen/skep/v1/copies.js";
 import type { Node, Task } from "../../gen/skep/v1/objects.js";
-import { isResponsive, type LocalData, placementConstraints, satisfiesAll } from "../../model/index.js";
-import { type DataUser, dataUserOf, nodeNameById, type View } from "../../store/index.js";
+import { type Volume } from "../../gen/skep/v1/volume.js";
+import {
+  holdsData,
+  isBindFolder,
+  isBlankFolder,
+  isPinned,
+  isResponsive,
+  isWithin,
+  type LocalData,
+  lastNameOf,
+  placementConstraints,
+  satisfiesAll,
+} from "../../model/index.js";
+import { agentCan, type DataUser, dataUserOf, nodeNameById, type View } from "../../store/index.js";
 
 /** By the id of each node that answered. Undefined: the node has no such folder. */
 export type FolderAnswers = ReadonlyMap<string, VolumeCopy | undefined>;
@@ -68,4 +80,22 @@ function holderOf(view: View, query: FolderQuery): string | undefined {
 function isEligible(view: View, { user, last }: FolderQuery, nodeId: string): boolean {
   const node = view.table("node").get(nodeId);
   return nodeId === last?.nodeId || (node !== undefined && satisfiesAll(node, placementConstraints(user.spec)));
+}
+
+/**
+ * Whether a folder that exists on the task's node gets its home there. Most such folders belong to the host, or come
+ * with the project. A home is for a folder that the service pins, a blank folder that no other node has, and a folder
+ * that a user has moved.
+ */
+export function adoptsFolder(view: View, user: DataUser, node: Node, answers: FolderAnswers | undefined): boolean {
+  const copy = answers?.get(node.id);
+  if (copy === undefined || copy.isFile || !holdsData(copy.name) || !agentCan(node, "copyFolders")) return false;
+  if (isPinned(user.spec)) return true;
+  if ([...(answers ?? [])].some(([nodeId, other]) => nodeId !== node.id && other !== undefined)) return false;
+  const isFormerPath = ({ id, service }: Volume): boolean =>
+    isBindFolder(id) &&
+    (lastNameOf(id) === lastNameOf(copy.name) || isWithin(copy.name, id)) &&
+    service === user.serviceName &&
+    !user.data.some((data) => data.id === id);
+  return isBlankFolder(copy) || [...view.table("volume").by("home", node.id)].some(isFormerPath);
 }

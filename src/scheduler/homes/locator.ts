@@ -3,7 +3,15 @@
 
 import { type Log, wallTime } from "../../base/index.js";
 import { type Node, type Task, TaskState } from "../../gen/skep/v1/objects.js";
-import { hasLocalMounts, isBindFolder, isResponsive, isWanted, type LocalData, stateOf } from "../../model/index.js";
+import {
+  hasLocalMounts,
+  isBindFolder,
+  isPinned,
+  isResponsive,
+  isWanted,
+  type LocalData,
+  stateOf,
+} from "../../model/index.js";
 import { dataUserOf, mayWrite, type RowChange, specOf, type Transaction, type Writer } from "../../store/index.js";
 import type { FolderAnswers } from "./folders.js";
 import { lastPlacedTask } from "./history.js";
@@ -11,6 +19,7 @@ import type { Finding } from "./placement.js";
 import { type DataWarning, putRow, recordStart } from "./record.js";
 import { canListCopies } from "./rejoin.js";
 import { type HomeQuery, needsVerification, resolveHome } from "./resolve.js";
+import { rowsSplitBy } from "./split.js";
 import { Survey, type SurveyModules } from "./survey.js";
 
 /** The tasks, and the rows, that one step checks. */
@@ -155,16 +164,17 @@ export class Locator {
     for (const task of store.table("task").by("service", id)) if (isRunning(task)) this.#started.add(task.id);
   }
 
-  /** Opens a question for each volume of the task without a row. True: a home moves after the task. */
+  /** Opens a question for each volume of the task without a row. True: its start changes a row. */
   #checkStartedTask(taskId: string): boolean {
     const { store } = this.#modules;
     const task = store.table("task").get(taskId);
     if (task === undefined || !mayWrite(store, "volume")) return false;
-    const { data } = dataUserOf(store, task);
+    const { data, spec } = dataUserOf(store, task);
     for (const { id, isOnlyCopy } of data) {
-      const isNew = isOnlyCopy && !isBindFolder(id) && store.table("volume").get(id) === undefined;
+      const isNew = isOnlyCopy && (!isBindFolder(id) || isPinned(spec)) && store.table("volume").get(id) === undefined;
       if (isNew && isRunning(task)) this.#reopen(id, taskId);
     }
+    if (isWanted(task) && rowsSplitBy(store, task).length > 0) return true;
     return data.some(({ id }) => store.table("volume").get(id)?.successor === taskId);
   }
 

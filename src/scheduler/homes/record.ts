@@ -32,8 +32,10 @@ import {
   type Transaction,
   type View,
 } from "../../store/index.js";
+import { adoptsFolder } from "./folders.js";
 import { lastPlacedTask, successorNode } from "./history.js";
-import { type DecisionInputs, type Finding, listedNodesMax } from "./placement.js";
+import { type DecisionInputs, listedNodesMax } from "./placement.js";
+import { rowsSplitBy, withSplitCopies } from "./split.js";
 import { homesText } from "./waits.js";
 
 /** A task starts without its data, or may do so. */
@@ -54,8 +56,7 @@ export function recordHomes(
   return user.data.flatMap((data) => {
     const row = tx.table("volume").get(data.id);
     const start = { view: tx, user, data, node, task };
-    const next =
-      row === undefined ? rowForFirstStart(start, inputs.findings.get(data.id)) : rowForLaterStart(start, row, inputs);
+    const next = row === undefined ? rowForFirstStart(start, inputs) : rowForLaterStart(start, row, inputs);
     return next === undefined ? [] : putRow(tx, next, now);
   });
 }
@@ -123,15 +124,18 @@ interface Start {
   readonly task: Task;
 }
 
-/** A folder gets a home only if the node has said that it lacks the folder, because Skep then creates it. */
-function rowForFirstStart({ view, user, data, node }: Start, finding: Finding | undefined): RowUpdate | undefined {
+/** A folder gets a home if the node has said that it lacks the folder, because Skep then creates it. */
+function rowForFirstStart({ view, user, data, node }: Start, inputs: DecisionInputs): RowUpdate | undefined {
+  const finding = inputs.findings.get(data.id);
   if (!data.isOnlyCopy || finding === undefined || finding.isShared) return undefined;
   const { holders, silent } = finding;
   const isFolder = isBindFolder(data.id);
-  if (isFolder && (holders.includes(node.id) || silent.includes(node.id))) return undefined;
+  const isAdopted = isFolder && adoptsFolder(view, user, node, inputs.folders.get(data.id));
+  if (isFolder && !isAdopted && (holders.includes(node.id) || silent.includes(node.id))) return undefined;
   const unasked = silent.filter((id) => id !== node.id);
   const homed = { ...withHome(view, newVolumeRow(user, data.id), node), unasked, copy: optionalCopy };
-  const row = withStale(view, homed, holders);
+  const row = withSplitCopies(view, withStale(view, homed, holders));
+  if (isAdopted) return { row };
   const begins = `${taskName(user)} was placed on ${nodeName(node)} with a new ${dataName(data.id)}`;
   const [holder] = holders;
   if (isFolder && holder !== undefined)
@@ -169,6 +173,7 @@ export function recordStart(tx: Transaction, taskId: string): void {
     const next = isSuperseded(start, row) ? row : withHome(tx, withOwner(start, row), node);
     tx.put("volume", { ...next, successor: "" });
   }
+  if (isWanted(task)) for (const row of rowsSplitBy(tx, task)) tx.put("volume", row);
 }
 
 /** The home returned and kept the slot's task, and its replacement started before it got the order to stop. */
@@ -181,6 +186,7 @@ function isSuperseded({ view, task }: Start, { home }: Volume): boolean {
 function withOwner({ view, user, data }: Start, row: Volume): Volume {
   const owner = ownerSpec(view, row);
   const isOwner = row.service === user.serviceName;
+  if (isOwner && data.isOnlyCopy && !data.isOwn) return row;
   const succeeds = data.isOnlyCopy && !isJob(user.spec) && (owner === undefined || isJob(owner));
   return isOwner || succeeds ? { ...row, service: user.serviceName, slot: user.slot } : row;
 }

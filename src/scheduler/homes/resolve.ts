@@ -18,10 +18,12 @@ import {
   stateOf,
 } from "../../model/index.js";
 import { agentCan, boundVolumesOf, dataUserOf, mayWrite, nodeNameById, type View } from "../../store/index.js";
+import { adoptsFolder } from "./folders.js";
 import { lastPlacedTask } from "./history.js";
 import type { Finding } from "./placement.js";
 import { newVolumeRow, type RowUpdate, unansweredText, withHome, withStale } from "./record.js";
 import { canListCopies, isNewerNamesake, rejoinedNodes } from "./rejoin.js";
+import { withSplitCopies } from "./split.js";
 import { type Answers, surveyTickMs } from "./survey.js";
 import { homeName } from "./waits.js";
 
@@ -115,6 +117,11 @@ function resolveNewVolume(view: View, { id, task }: HomeQuery, evidence: Evidenc
   const { nodeCopies, silent, waitedMs } = evidence;
   const isBriefWaitOver = waitedMs >= surveyTickMs || !silent.some(canListCopies);
   if (!isOnlyCopy && evidence.isMeasured) return resolveForReader(evidence);
+  const host = stateOf(task) === TaskState.RUNNING ? view.table("node").get(task.nodeId) : undefined;
+  if (isOnlyCopy && isBindFolder(id) && isBriefWaitOver && host && adoptsFolder(view, user, host, evidence.copies)) {
+    const row = withStale(view, withHome(view, newVolumeRow(user, id), host), nodeIdsOf(nodeCopies));
+    return resolution(evidence, true, { row: withSplitCopies(view, row) });
+  }
   if (!isOnlyCopy || (isBindFolder(id) && nodeCopies.length > 0)) return resolution(evidence, isBriefWaitOver);
   const required = isBindFolder(id) ? undefined : firstRequiredNode(view, task);
   const own = isBindFolder(id) ? undefined : (required ?? nodeThatUsed(view, task, id));
@@ -125,7 +132,7 @@ function resolveNewVolume(view: View, { id, task }: HomeQuery, evidence: Evidenc
     // The slot may never have run on its required node.
     const copy = required !== undefined && ownCopy === undefined ? optionalCopy : undefined;
     const homed = { ...withHome(view, newVolumeRow(user, id), node), unasked, copy };
-    const row = withStale(view, homed, nodeIdsOf(nodeCopies));
+    const row = withSplitCopies(view, withStale(view, homed, nodeIdsOf(nodeCopies)));
     const isGuess = node !== own && unasked.length > 0;
     const warning = `${dataName(id)} has its home on ${nodeName(node)}, although ${unansweredText(view, unasked)}`;
     return resolution(evidence, true, { row, warning: isGuess ? warning : undefined });

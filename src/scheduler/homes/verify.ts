@@ -8,6 +8,7 @@ import {
   dataName,
   hasLocalMounts,
   isBindFolder,
+  isBlankFolder,
   isCopyLost,
   isWanted,
   localDataOf,
@@ -46,7 +47,7 @@ export function verifiedCopy(view: View, row: Volume, answer: HomeAnswer, isName
 
 /** Without marks, a copy that follows a loss is a new one. A folder that has content again was mounted or put back. */
 function isAnotherCopy(row: Volume, copy: VolumeCopy): boolean {
-  if (isBindFolder(row.id)) return isCopyLost(row) && copy.isEmpty;
+  if (isBindFolder(row.id) && !isBlankFolder(copy)) return false;
   return row.copy?.mark && copy.mark !== undefined ? copy.mark !== row.copy.mark : isCopyLost(row);
 }
 

@@ -13,6 +13,7 @@ import {
   isGlobal,
   isJob,
   isWanted,
+  keepsReplicasTogether,
   type LocalData,
   localDataOf,
 } from "../../model/index.js";
@@ -55,18 +56,24 @@ export function dataUserForSpec(
   spec: ServiceSpec,
   taskSpec = spec,
 ): DataUser {
-  const data = localDataOf(taskSpec === spec ? taskSpec : { ...taskSpec, mode: spec.mode }, serviceId, slot);
+  const data = localDataOf(
+    taskSpec === spec ? taskSpec : { ...taskSpec, mode: spec.mode },
+    serviceId,
+    slot,
+    keepsReplicasTogether(spec),
+  );
   const policy = dataPolicyOf(spec, view.cluster);
   return { serviceId, serviceName: spec.annotations?.name ?? "", slot, spec, policy, data };
 }
 
 /**
  * Whether the slot belongs on the row's home. A global service has a copy on each node. A service that was scaled up
- * leaves the data to one slot, because two databases on one volume destroy it.
+ * leaves the data to one slot, because two databases on one volume destroy it. The label `pin` binds all slots.
  */
 export function isBoundToHome(view: View, user: DataUser, data: LocalData, row: Volume): boolean {
   if (isGlobal(user.spec)) return false;
-  if (data.isOwn || !data.isWritten || isJob(user.spec) || row.service !== user.serviceName) return true;
+  if (data.isOwn || data.isOnlyCopy || !data.isWritten || isJob(user.spec) || row.service !== user.serviceName)
+    return true;
   return user.slot === owningSlot(view, user.serviceId, row);
 }
 
@@ -82,7 +89,8 @@ export function slotWithHome(view: View, service: Service): number | undefined {
 /** Whether the slot kept a home when its service was scaled up. Its tasks never overlap, as when it was alone. */
 export function isSingleWriterSlot(view: View, service: Service, slot: number): boolean {
   const spec = specOf(view, service);
-  return slot > 0 && hasLocalMounts(spec) && dataWriters.of(spec) !== "many" && writesHome(view, service, slot);
+  if (slot === 0 || !hasLocalMounts(spec) || keepsReplicasTogether(spec)) return false;
+  return dataWriters.of(spec) !== "many" && writesHome(view, service, slot);
 }
 
 function writesHome(view: View, service: Service, slot: number): boolean {

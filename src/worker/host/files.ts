@@ -66,13 +66,24 @@ export const remoteFiles: HostFiles = {
 async function factsOf(path: string): Promise<FolderFacts> {
   const real = await realpath(path);
   const isShared = isOnSharedFileSystem(await readFile("/proc/self/mountinfo", "utf8").catch(() => ""), real);
+  const found = await stat(real, { bigint: true });
+  const facts = { isShared, ...(real !== path && { realPath: real }) };
   // A file, and a folder that the daemon may not read, count as content.
-  const folder = await opendir(real).catch(() => undefined);
-  try {
-    return { isShared, isEmpty: (await folder?.read()) === null };
-  } finally {
-    await folder?.close();
+  if (!found.isDirectory()) return { ...facts, isEmpty: false, isFile: true };
+  // A file system may give a new folder the inode of the folder that was just removed.
+  const mark = (found.birthtimeNs || found.ino).toString(36);
+  return { ...facts, mark, ...(await contentOf(real).catch(() => ({ isEmpty: false }))) };
+}
+
+const placeholders: ReadonlySet<string> = new Set([".gitkeep", ".keep", ".gitignore"]);
+
+async function contentOf(folder: string): Promise<Pick<FolderFacts, "isEmpty" | "hasOnlyPlaceholders">> {
+  let isEmpty = true;
+  for await (const { name } of await opendir(folder)) {
+    if (!placeholders.has(name)) return { isEmpty: false };
+    isEmpty = false;
   }
+  return isEmpty ? { isEmpty } : { isEmpty, hasOnlyPlaceholders: true };
 }
 
 /** Follows no link below the root, and enters no other file system. */

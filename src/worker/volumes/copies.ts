@@ -38,7 +38,10 @@ export interface HostFiles {
   submounts?(path: string): Promise<readonly HostMount[] | undefined>;
 }
 
-export type FolderFacts = Pick<VolumeCopy, "isShared" | "isEmpty">;
+export type FolderFacts = Pick<
+  VolumeCopy,
+  "isShared" | "isEmpty" | "hasOnlyPlaceholders" | "isFile" | "realPath" | "mark"
+>;
 
 interface Modules {
   readonly engine: Engine;

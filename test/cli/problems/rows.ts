@@ -251,6 +251,37 @@ export const rows: Record<KindName, Row> = {
     says: "web.1 started without its data.",
     cause: (scene) => putData(scene, { warning: { message: "web.1 started without its data", at: wallTime(1_000) } }),
   },
+  "data-split": {
+    says: "The replicas of web write separate copies of the volume data, on h2, h3.",
+    cause(scene) {
+      scene.tx.put("node", Node.fromPartial({ id: "third", description: { hostname: "h3" } }));
+      putWeb(scene, { ...withData({}), replicas: 2 });
+      putTask(scene, { id: "t2", slot: 2, nodeId: "third" });
+    },
+  },
+  "data-shared": {
+    says: "both write the volume data.",
+    cause(scene) {
+      const inStack = (stack: string) => withData({ "com.docker.stack.namespace": stack });
+      putWeb(scene, inStack("shop"));
+      putService(scene.tx, aService({ id: "s2", name: "staging_web", ...inStack("staging") }));
+    },
+  },
+  "data-unsaved": {
+    says: "No backup holds all that web writes to /srv/db, because it is a bind mount without a home.",
+    cause(scene) {
+      scene.tx.put("cluster", Cluster.fromPartial({ ...scene.tx.cluster, backups: { target: "/mnt/backups" } }));
+      const mounts = [{ type: MountType.BIND, source: "/srv/db", target: "/data" }];
+      putWeb(scene, { spec: { task: { container: { image: "web", mounts } } } });
+    },
+  },
+  "volume-split": {
+    says: "Replicas wrote their own copies of the volume data on h3.",
+    cause(scene) {
+      scene.tx.put("node", Node.fromPartial({ id: "third", description: { hostname: "h3" } }));
+      putData(scene, { stale: ["third"], split: ["third"] });
+    },
+  },
   "volume-move-failed": {
     says: "The volume data cannot move: no room.",
     cause: (scene) => putData(scene, { failure: { message: "no room", count: 1, at: wallTime(1_000) } }),

@@ -69,6 +69,16 @@ export interface VolumeCopy {
   readonly isShared: boolean;
   /** A bind folder without entries. */
   readonly isEmpty: boolean;
+  /** A bind folder whose only entries keep it in a Git repository, such as `.gitkeep`. */
+  readonly hasOnlyPlaceholders?:
+    | boolean
+    | undefined;
+  /** The bound path is no folder. */
+  readonly isFile?:
+    | boolean
+    | undefined;
+  /** The bind folder's path without links. Absent: it has no links. */
+  readonly realPath?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -352,6 +362,9 @@ function createBaseVolumeCopy(): VolumeCopy {
     mark: undefined,
     isShared: false,
     isEmpty: false,
+    hasOnlyPlaceholders: undefined,
+    isFile: undefined,
+    realPath: undefined,
   };
 }
 
@@ -389,6 +402,15 @@ export const VolumeCopy = {
     }
     if (message.isEmpty !== false) {
       writer.uint32(816).bool(message.isEmpty);
+    }
+    if (message.hasOnlyPlaceholders !== undefined) {
+      writer.uint32(1200).bool(message.hasOnlyPlaceholders);
+    }
+    if (message.isFile !== undefined) {
+      writer.uint32(1208).bool(message.isFile);
+    }
+    if (message.realPath !== undefined) {
+      writer.uint32(1218).string(message.realPath);
     }
     writeUnknown(message, writer);
     return writer;
@@ -484,6 +506,27 @@ export const VolumeCopy = {
 
           message.isEmpty = reader.bool();
           continue;
+        case 150:
+          if (tag !== 1200) {
+            break;
+          }
+
+          message.hasOnlyPlaceholders = reader.bool();
+          continue;
+        case 151:
+          if (tag !== 1208) {
+            break;
+          }
+
+          message.isFile = reader.bool();
+          continue;
+        case 152:
+          if (tag !== 1218) {
+            break;
+          }
+
+          message.realPath = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -522,6 +565,9 @@ export const VolumeCopy = {
     message.mark = object.mark ?? undefined;
     message.isShared = object.isShared ?? false;
     message.isEmpty = object.isEmpty ?? false;
+    message.hasOnlyPlaceholders = object.hasOnlyPlaceholders ?? undefined;
+    message.isFile = object.isFile ?? undefined;
+    message.realPath = object.realPath ?? undefined;
     return message;
   },
 };

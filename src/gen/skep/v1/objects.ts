@@ -558,6 +558,8 @@ export interface Task {
     | undefined;
   /** The bind folders in which this task or an earlier task of its slot had content. Skep never creates them again. */
   readonly filledFolders: readonly string[];
+  /** The bind folders without a home that the task writes on its node's own disk. */
+  readonly localFolders: readonly string[];
   /** Absent in a slot's first task, in rows of the formats 1 to 3, and after a restart by release 0.4. */
   readonly replacement?:
     | TaskReplacement
@@ -3865,6 +3867,7 @@ function createBaseTask(): Task {
     isCanary: undefined,
     targetNodeId: undefined,
     filledFolders: [],
+    localFolders: [],
     replacement: undefined,
     earlierFailures: undefined,
     earlierAttempts: undefined,
@@ -3926,6 +3929,9 @@ export const Task = {
     }
     for (const v of message.filledFolders) {
       writer.uint32(802).string(v!);
+    }
+    for (const v of message.localFolders) {
+      writer.uint32(1258).string(v!);
     }
     if (message.replacement !== undefined) {
       TaskReplacement.encode(message.replacement, writer.uint32(1122).fork()).ldelim();
@@ -4073,6 +4079,13 @@ export const Task = {
 
           message.filledFolders.push(reader.string());
           continue;
+        case 157:
+          if (tag !== 1258) {
+            break;
+          }
+
+          message.localFolders.push(reader.string());
+          continue;
         case 140:
           if (tag !== 1122) {
             break;
@@ -4133,6 +4146,7 @@ export const Task = {
     message.isCanary = object.isCanary ?? undefined;
     message.targetNodeId = object.targetNodeId ?? undefined;
     message.filledFolders = object.filledFolders?.map((e) => e) || [];
+    message.localFolders = object.localFolders?.map((e) => e) || [];
     message.replacement = (object.replacement !== undefined && object.replacement !== null)
       ? TaskReplacement.fromPartial(object.replacement)
       : undefined;

@@ -92,6 +92,10 @@ export interface Volume {
     | undefined;
   /** The anonymous volumes that the last task of each service had below this volume. */
   readonly anonymous: readonly AnonymousPath[];
+  /** The ids of the nodes in `stale` on which a replica has written a copy of its own. The home lacks those files. */
+  readonly split: readonly string[];
+  /** The named volume that has taken this folder's place. No task starts on the folder. */
+  readonly convertedTo?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -200,6 +204,8 @@ function createBaseVolume(): Volume {
     staleWrites: [],
     arrival: undefined,
     anonymous: [],
+    split: [],
+    convertedTo: undefined,
   };
 }
 
@@ -258,6 +264,12 @@ export const Volume = {
     }
     for (const v of message.anonymous) {
       AnonymousPath.encode(v!, writer.uint32(1042).fork()).ldelim();
+    }
+    for (const v of message.split) {
+      writer.uint32(1202).string(v!);
+    }
+    if (message.convertedTo !== undefined) {
+      writer.uint32(1210).string(message.convertedTo);
     }
     writeUnknown(message, writer);
     return writer;
@@ -396,6 +408,20 @@ export const Volume = {
 
           message.anonymous.push(AnonymousPath.decode(reader, reader.uint32()));
           continue;
+        case 150:
+          if (tag !== 1202) {
+            break;
+          }
+
+          message.split.push(reader.string());
+          continue;
+        case 151:
+          if (tag !== 1210) {
+            break;
+          }
+
+          message.convertedTo = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -437,6 +463,8 @@ export const Volume = {
       ? VolumeArrival.fromPartial(object.arrival)
       : undefined;
     message.anonymous = object.anonymous?.map((e) => AnonymousPath.fromPartial(e)) || [];
+    message.split = object.split?.map((e) => e) || [];
+    message.convertedTo = object.convertedTo ?? undefined;
     return message;
   },
 };

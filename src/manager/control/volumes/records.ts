@@ -6,7 +6,7 @@ import { HomeCopyState, type Volume } from "../../../gen/skep/v1/volume.js";
 import { abandonedWith, isCopyLost } from "../../../model/index.js";
 import { nameKey, type Transaction, type View } from "../../../store/index.js";
 import type { Writes } from "../write.js";
-import { volumeUsers } from "./users.js";
+import { nodesWriting, volumeUsers } from "./users.js";
 
 /** Far fewer rows than an entry holds. */
 const rowsPerWrite = 500;
@@ -46,7 +46,7 @@ export class VolumeRecords {
   /**
    * Accepts that a task started without the data, a copy that replaced the home's, and the failure of a move that a
    * user asked for. Another failure stays, because it lets the tasks run on a home that they must leave.
-   * It also forgets the anonymous volumes of removed services.
+   * It also forgets the anonymous volumes of removed services, and the split copies that no replica writes any more.
    */
   async dismiss(requestId: string, name: string): Promise<void> {
     await this.#writes.once(requestId, (tx) => {
@@ -58,8 +58,15 @@ export class VolumeRecords {
       const anonymous = row.anonymous.filter(
         ({ service }) => [...tx.table("service").by("name", nameKey(service))].length > 0,
       );
-      if (row.warning || isReplaced || failure !== row.failure || anonymous.length < row.anonymous.length)
-        tx.put("volume", { ...row, failure, copy, anonymous, warning: undefined });
+      const split = row.split.filter((nodeId) => isWrittenOn(tx, name, nodeId));
+      if (
+        row.warning ||
+        isReplaced ||
+        split.length < row.split.length ||
+        failure !== row.failure ||
+        anonymous.length < row.anonymous.length
+      )
+        tx.put("volume", { ...row, failure, copy, anonymous, split, warning: undefined });
       else if (isCopyLost(row))
         throw new SwarmError("FailedPrecondition", `volume ${name} is missing: restore it, or forget it`);
       else if (failure) {
@@ -96,6 +103,12 @@ export function requireForgettable(view: View, name: string, { force, home }: Fo
   );
 }
 
+function isWrittenOn(view: View, name: string, nodeId: string): boolean {
+  return (volumeUsers(view).get(name) ?? []).some(({ service }) =>
+    nodesWriting(view, service.id, name).includes(nodeId),
+  );
+}
+
 function withoutHome(row: Volume): Volume {
   const settled = {
     failure: undefined,
@@ -116,5 +129,6 @@ function dropCopy(tx: Transaction, { name, nodeId }: RemovedCopy, isNamed: boole
   const stale = row.stale.filter((id) => id !== nodeId && tx.table("node").get(id) !== undefined);
   if (home === "" && stale.length === 0 && !isNamed) tx.delete("volume", name);
   else if (home !== row.home) tx.put("volume", { ...withoutHome(row), stale });
-  else if (stale.length !== row.stale.length) tx.put("volume", { ...row, stale });
+  else if (stale.length !== row.stale.length)
+    tx.put("volume", { ...row, stale, split: row.split.filter((id) => stale.includes(id)) });
 }

@@ -1,10 +1,10 @@
 // Finds the services that name each volume and bind folder.
 
 import { append } from "../../../base/index.js";
-import type { Service } from "../../../gen/skep/v1/objects.js";
+import { type Service, type Task } from "../../../gen/skep/v1/objects.js";
 import { MountType } from "../../../gen/skep/v1/specs.js";
-import { expandSource, isWanted, localDataOf, taskName } from "../../../model/index.js";
-import { slotsWithData, specOf, type View } from "../../../store/index.js";
+import { expandSource, isOnNode, isWanted, localDataOf, taskName } from "../../../model/index.js";
+import { dataUserOf, slotsWithData, specOf, type View } from "../../../store/index.js";
 
 export interface VolumeUser {
   readonly service: Service;
@@ -19,6 +19,15 @@ export function volumeUsers(view: View): ReadonlyMap<string, readonly VolumeUser
     for (const [name, isOnlyCopy] of namedBy(view, service)) append(users, name, { service, isOnlyCopy });
   }
   return users;
+}
+
+/** The ids of the nodes on which the service's wanted tasks write a volume or a folder. */
+export function nodesWriting(view: View, serviceId: string, id: string): readonly string[] {
+  const writes = (task: Task): boolean => dataUserOf(view, task).data.some((data) => data.id === id && data.isWritten);
+  const nodeIds = new Set<string>();
+  for (const task of view.table("task").by("service", serviceId))
+    if (!nodeIds.has(task.nodeId) && isWanted(task) && isOnNode(task) && writes(task)) nodeIds.add(task.nodeId);
+  return [...nodeIds];
 }
 
 function namedBy(view: View, service: Service): ReadonlyMap<string, boolean> {

@@ -8,6 +8,7 @@ import { migrationConflicts, migrationText } from "../../../migration/insight/in
 import { swarmBackupKinds, volumeBackupKinds } from "../backups/problems.js";
 import { massFailureKinds } from "../mass-failure.js";
 import { unchosenRiskText } from "../volumes/data.js";
+import { splitVolumeKinds } from "../volumes/problems.js";
 import type { Finding, ProblemKinds } from "./kind.js";
 import { webhookProblemKinds } from "./webhook-kinds.js";
 
@@ -33,6 +34,7 @@ export const volumeKinds = {
     about: "An anonymous volume lies below a volume, so its files neither move nor get into a backup.",
     find: (record) => volumeFinding(record, "anonymous volume", "failure", undefined),
   },
+  ...splitVolumeKinds,
   ...volumeBackupKinds,
 } satisfies ProblemKinds<VolumeRecord>;
 

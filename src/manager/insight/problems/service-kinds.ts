@@ -33,6 +33,7 @@ import { hostname, slotName } from "../names.js";
 import { closedPortHints, listensElsewhere } from "../networks/closed-ports.js";
 import { siteKinds } from "../sites/problems.js";
 import { dataWaitIn } from "../volumes/help.js";
+import { serviceDataKinds } from "../volumes/problems.js";
 import { type Finding, type ProblemKinds, type SwarmFacts, startGraceMs } from "./kind.js";
 import type { ServiceFacts } from "./service-facts.js";
 
@@ -272,6 +273,7 @@ export const serviceKinds = {
     },
   },
   ...certificateKinds,
+  ...serviceDataKinds,
   ...siteKinds,
   ...imageKinds,
 } satisfies ProblemKinds<ServiceFacts>;

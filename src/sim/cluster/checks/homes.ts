@@ -2,7 +2,7 @@
 // forms that workloads use, in the simplest way: one volume, and at most the slot in its name.
 
 import { NodeState, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
-import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import { PublishMode, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import { HomeCopyState, MovePhase, type Volume } from "../../../gen/skep/v1/volume.js";
 import { isOnNode } from "../../../model/index.js";
 import { mayWrite, type RowChange, specOf, taskSpecOf, type View } from "../../../store/index.js";
@@ -50,6 +50,7 @@ export function hasOneWriter(task: Task, view: View): boolean {
   const spec = currentSpec(task, view);
   const mount = spec.task?.container?.mounts[0];
   if (!mount?.source || mount.readOnly || spec.annotations?.labels["skep.data.writers"] === "many") return false;
+  if (volumeUse(task, view, spec)?.isTogether) return false;
   const row = view.table("volume").get(mount.source);
   const keptHome = row !== undefined && row.service === spec.annotations?.name && task.slot === Math.max(1, row.slot);
   return keptHome || spec.mode?.$case === "global" || volumeUse(task, view, spec)?.isOnlyCopy === true;
@@ -100,6 +101,8 @@ interface VolumeUse {
   readonly isReplicated: boolean;
   readonly isWritten: boolean;
   readonly isOnlyCopy: boolean;
+  /** Several replicas share the volume on its home. */
+  readonly isTogether: boolean;
 }
 
 function volumeUse(task: Task, view: View, mounting = taskSpecOf(view, task)): VolumeUse | undefined {
@@ -111,12 +114,17 @@ function volumeUse(task: Task, view: View, mounting = taskSpecOf(view, task)): V
   if ((mode?.$case !== "replicated" && mode?.$case !== "replicatedJob") || (hasSlot && task.slot === 0))
     return undefined;
   const slots = mode.$case === "replicated" ? mode.value.replicas : mode.value.totalCompletions;
+  const hasHostPort = spec.endpoint?.ports.some((port) => port.publishMode === PublishMode.HOST && port.publishedPort);
+  const spreads = hasSlot || hasHostPort || !!spec.task?.placement?.maxReplicas;
+  const isTogether =
+    mode.$case === "replicated" && slots > 1 && spec.annotations?.labels["skep.data"] === "pin" && !spreads;
   return {
+    isTogether,
     name: mount.source.replace(slotTemplate, String(task.slot)),
     spec,
     isReplicated: mode.$case === "replicated",
     isWritten: !mount.readOnly,
-    isOnlyCopy: !mount.readOnly && (hasSlot || slots <= 1),
+    isOnlyCopy: !mount.readOnly && (hasSlot || slots <= 1 || isTogether),
   };
 }
 

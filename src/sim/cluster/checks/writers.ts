@@ -49,7 +49,7 @@ export class WritersCheck {
 
   #recordCreation(task: Task, view: View): void {
     const data = localDataOf(taskSpecOf(view, task), task.serviceId, shownSlot(task));
-    const onlyCopies = data.filter(({ isOnlyCopy }) => isOnlyCopy).map(({ id }) => id);
+    const onlyCopies = data.filter(({ isOwn, isOnlyCopy }) => isOwn && isOnlyCopy).map(({ id }) => id);
     if (onlyCopies.length === 0) return;
     this.#owners.set(task.id, { serviceId: task.serviceId, onlyCopies, createdAt: view.version });
   }

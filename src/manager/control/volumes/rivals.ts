@@ -1,0 +1,118 @@
+// Finds the same service in another stack that writes the same files, as when one Compose file is deployed under two
+// names. Two database servers destroy the folder that they share. Different programs may share a folder. Pure.
+
+import { getOrInsert, isStoredImage, parseImage, SwarmError } from "../../../base/index.js";
+import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import {
+  boundFolderOf,
+  bringsSettings,
+  cleanPath,
+  dataName,
+  dataWriters,
+  deepEqual,
+  hasOneSlot,
+  holdsData,
+  isBindFolder,
+  isJob,
+  isLocalMount,
+  lastNameOf,
+  placementConstraints,
+  satisfiesAll,
+  sourceOfSlot,
+  stackOf,
+} from "../../../model/index.js";
+import { specOf, type View } from "../../../store/index.js";
+
+export interface Rival {
+  /** The name of the other service. */
+  readonly service: string;
+  /** The folder or the volume that both write. */
+  readonly id: string;
+}
+
+/** Refuses a spec that gets a rival. `before`: the spec that it replaces, whose rivals are only a problem. */
+export function requireNoRival(view: View, spec: ServiceSpec, before?: ServiceSpec): void {
+  const known = before ? [...rivalsOf(view, before)] : [];
+  const rival = [...rivalsOf(view, spec)].find(
+    ({ service, id }) => !known.some((each) => each.service === service && each.id === id),
+  );
+  if (rival === undefined) return;
+  const text = `${rival.service} already writes the ${dataName(rival.id)}, and ${spec.annotations?.name} would change or destroy its data. Choose one:`;
+  throw new SwarmError("FailedPrecondition", [text, ...rivalRemedies(rival)].join("\n  - "));
+}
+
+export function rivalOf(view: View, spec: ServiceSpec): Rival | undefined {
+  const [first] = rivalsOf(view, spec);
+  return first;
+}
+
+export function rivalRemedies({ id }: Rival): readonly [string, ...string[]] {
+  const share = `to share the files, mount them read-only, or set the label ${dataWriters.name}=many`;
+  if (!isBindFolder(id)) return [`remove the volume's "name" or "external", so that each stack gets its own`, share];
+  return [
+    `give each stack a named volume: 'skep volume convert ${id}' keeps the present data`,
+    `give each stack a folder, such as ./${lastNameOf(id)}/\${COMPOSE_PROJECT_NAME}`,
+    share,
+  ];
+}
+
+function* rivalsOf(view: View, spec: ServiceSpec): Iterable<Rival> {
+  const own = writtenBy(spec);
+  if (own.size === 0) return;
+  for (const service of view.table("service").all()) {
+    const other = specOf(view, service);
+    for (const [id, target] of writtenBy(other)) {
+      if (!own.has(id) || stackOf(other) === stackOf(spec) || service.name === spec.annotations?.name) continue;
+      const isSameUse = own.get(id) === target && !!view.table("volume").get(id)?.home;
+      if (isSameService(spec, other, isSameUse) && mayMeet(view, spec, other)) yield { service: service.name, id };
+    }
+  }
+}
+
+/**
+ * Two of three signs must agree: the key in the file, the program, and the use of data that has a home. The name of a
+ * built image does not tell its program.
+ */
+function isSameService(a: ServiceSpec, b: ServiceSpec, isSameUse: boolean): boolean {
+  const images = [a, b].map(({ task }) => task?.container?.image ?? "");
+  const [first, second] = images.map((image) => lastNameOf(parseImage(image)?.path ?? image));
+  if (keyOf(a) === keyOf(b)) return first === second || images.some(isStoredImage) || isSameUse;
+  return first === second && isSameUse && deepEqual(commandOf(a), commandOf(b));
+}
+
+function commandOf({ task }: ServiceSpec): unknown {
+  return [task?.container?.command, task?.container?.args];
+}
+
+function keyOf(spec: ServiceSpec): string {
+  const [name = "", prefix] = [spec.annotations?.name, `${stackOf(spec)}_`];
+  return name.startsWith(prefix) ? name.slice(prefix.length) : name;
+}
+
+/** Constraints may give each stack its own nodes. Constraints that no node meets yet say nothing. */
+function mayMeet(view: View, a: ServiceSpec, b: ServiceSpec): boolean {
+  const [first = [], second = []] = [a, b].map((spec) => {
+    const constraints = placementConstraints(spec);
+    return [...view.table("node").all()].filter((node) => satisfiesAll(node, constraints));
+  });
+  return first.length === 0 || second.length === 0 || first.some((node) => second.includes(node));
+}
+
+const writtenBySpec = new WeakMap<ServiceSpec, ReadonlyMap<string, string>>();
+
+/** The path in the container, by folder or volume. Replicas that share a volume can also share it with another stack. */
+function writtenBy(spec: ServiceSpec): ReadonlyMap<string, string> {
+  return getOrInsert(writtenBySpec, spec, () => {
+    if (stackOf(spec) === undefined || isJob(spec) || dataWriters.of(spec) === "many") return new Map();
+    const name = spec.annotations?.name ?? "";
+    const written = (spec.task?.container?.mounts ?? []).flatMap((mount) => {
+      const { source, target, readOnly, volume } = mount;
+      const named = sourceOfSlot(spec, source, { serviceId: name, slot: 1, node: "NODE", task: name }) ?? "";
+      const id = boundFolderOf(volume?.driver?.options ?? {}) ?? named;
+      if (readOnly || !isLocalMount(mount) || !holdsData(id) || bringsSettings(target) || volume?.subpath) return [];
+      if (isBindFolder(id)) return [[cleanPath(id), target] as const];
+      return hasOneSlot(spec) ? [[id, target] as const] : [];
+    });
+    return new Map(written);
+  });
+}

@@ -1,0 +1,109 @@
+// The kinds of problems of a service's data: it is split, another stack writes it, or no backup holds it.
+
+import { listSome } from "../../../base/index.js";
+import type { VolumeRecord } from "../../../docker/index.js";
+import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import {
+  backupSchedule,
+  dataLabel,
+  dataName,
+  hasChosenPrefer,
+  isBindFolder,
+  isWanted,
+  keepsReplicasTogether,
+  type LocalData,
+  sharedDataOf,
+  whyReplicasSpread,
+} from "../../../model/index.js";
+import { nameKey, nodeNameById, specOf, type View } from "../../../store/index.js";
+import { nodesWriting, rivalOf, rivalRemedies } from "../../control/index.js";
+import { areBackupsOn } from "../backups/backups.js";
+import { unsavedOfService } from "../backups/unsaved-data.js";
+import { compareNatural } from "../names.js";
+import type { Finding, ProblemKinds } from "../problems/kind.js";
+import type { ServiceFacts } from "../problems/service-facts.js";
+
+const namesMax = 5;
+
+export const serviceDataKinds = {
+  "data-split": {
+    about: "Replicas on several nodes write a volume or a folder, so each node has other files.",
+    find(facts, { view }) {
+      const { service, spec } = facts;
+      const shared = sharedDataOf(spec, service.id);
+      if (shared.length === 0 || hasChosenPrefer(spec, view.cluster)) return undefined;
+      return shared.flatMap((data): Finding | readonly [] => {
+        const names = nodesWithCopies(view, facts, data).map((id) => nodeNameById(view, id));
+        if (names.length < 2) return [];
+        const nodes = listSome(names.sort(compareNatural), namesMax);
+        const message = `The replicas of ${service.name} write separate copies of the ${dataName(data.id)}, on ${nodes}. A file in one copy is missing in the others.`;
+        return { severity: "failure", message, remedies: splitRemedies(spec), key: data.id };
+      });
+    },
+  },
+  "data-shared": {
+    about: "The same service of two stacks writes one folder or volume.",
+    find({ service, spec }, { view }) {
+      const rival = rivalOf(view, spec);
+      const message = `${service.name} and ${rival?.service} both write the ${dataName(rival?.id ?? "")}. That destroys a database.`;
+      return rival && { severity: "failure", message, remedies: rivalRemedies(rival) };
+    },
+  },
+  "data-unsaved": {
+    about: "Backups are on, and none holds some data that a service writes.",
+    find({ service, spec, running, waiting }, { view }) {
+      // Data gets its home when the first task is placed.
+      const isStarting = running === 0 && waiting.length > 0;
+      if (!areBackupsOn(view) || backupSchedule.of(spec) === "off" || isStarting) return undefined;
+      const off = `the label ${backupSchedule.name}=off if none of the service's data needs a backup`;
+      return unsavedOfService(view, service).map(({ name, reason, remedies: [first, ...others] }) => ({
+        severity: "warning",
+        message: `No backup holds all that ${service.name} writes to ${name}, because ${reason}.`,
+        remedies: first === undefined ? [off] : [first, ...others, off],
+        key: name,
+      }));
+    },
+  },
+} satisfies ProblemKinds<ServiceFacts>;
+
+export const splitVolumeKinds = {
+  "volume-split": {
+    about: "Replicas have left copies on other nodes, whose files the home may lack.",
+    find({ Name, Services, Split = [] }, { view }) {
+      if (Split.length === 0) return undefined;
+      const services = Services.flatMap((name) => [...view.table("service").by("name", nameKey(name))]);
+      if (services.every((service) => hasChosenPrefer(specOf(view, service), view.cluster))) return undefined;
+      const written = services.flatMap(({ id }) => nodesWriting(view, id, Name));
+      const left = Split.flatMap(({ ID, Hostname }) => (written.includes(ID) ? [] : Hostname)).sort(compareNatural);
+      if (left.length === 0) return undefined;
+      return {
+        severity: "warning",
+        message: `Replicas wrote their own copies of the ${dataName(Name)} on ${listSome(left, namesMax)}. The tasks do not see those files.`,
+        remedies: [
+          `'skep volume backup ${Name} --node ${left[0]} -o FILE' to get the files of a copy`,
+          `'skep volume dismiss ${Name}' once you need the copies no longer`,
+        ],
+      };
+    },
+  },
+} satisfies ProblemKinds<VolumeRecord>;
+
+/** A folder without a home may be on a network file system, and so is pinned data without a home. */
+function nodesWithCopies(view: View, { service, tasks }: ServiceFacts, data: LocalData): readonly string[] {
+  const { id, folder, isOnlyCopy } = data;
+  const home = view.table("volume").get(id)?.home;
+  if (home) return [...new Set([home, ...nodesWriting(view, service.id, id)])];
+  if (!isBindFolder(id)) return isOnlyCopy || folder !== undefined ? [] : nodesWriting(view, service.id, id);
+  return [...new Set(tasks.flatMap((task) => (isWanted(task) && task.localFolders.includes(id) ? task.nodeId : [])))];
+}
+
+function splitRemedies(spec: ServiceSpec): Finding["remedies"] {
+  if (keepsReplicasTogether(spec))
+    return [`'skep service update --force ${spec.annotations?.name}' to bring all replicas to the home`];
+  const obstacle = whyReplicasSpread(spec);
+  return [
+    `the label ${dataLabel}=pin to keep all replicas on one node${obstacle ? `, without ${obstacle}` : ""}`,
+    `the label ${dataLabel}=prefer if each node may have its own copy, or the nodes share the storage`,
+    "a read-only mount if the replicas only read",
+  ];
+}

@@ -1,0 +1,40 @@
+// Records where replicas write copies of their own, so that nobody takes those copies for old data.
+
+import type { Task } from "../../gen/skep/v1/objects.js";
+import type { Volume } from "../../gen/skep/v1/volume.js";
+import { hasChosenPrefer, sharedDataOf } from "../../model/index.js";
+import { dataUserOf, mayWrite, taskSpecOf, type View } from "../../store/index.js";
+import type { DecisionInputs } from "./placement.js";
+
+/** The rows that do not know yet that the task writes a copy away from their home. Each comes with that change. */
+export function rowsSplitBy(view: View, task: Task): readonly Volume[] {
+  if (!mayWrite(view, "volume.split")) return [];
+  return splittingIdsOf(view, task).flatMap((id) => {
+    const row = view.table("volume").get(id);
+    if (!row?.home || row.home === task.nodeId || row.split.includes(task.nodeId)) return [];
+    return { ...row, stale: [...new Set([...row.stale, task.nodeId])], split: [...row.split, task.nodeId] };
+  });
+}
+
+/** Marks the stale copies of a new row that replicas have written. */
+export function withSplitCopies(view: View, row: Volume): Volume {
+  const hasReplica = (nodeId: string): boolean =>
+    [...view.table("task").by("node", nodeId)].some((task) => splittingIdsOf(view, task).includes(row.id));
+  return { ...row, split: row.stale.filter(hasReplica) };
+}
+
+/** The folders without a home that the task will write on its node's own disk. */
+export function localFoldersOn(view: View, task: Task, nodeId: string, { folders }: DecisionInputs): readonly string[] {
+  if (folders.size === 0) return [];
+  return dataUserOf(view, task).data.flatMap(({ id, isWritten }) => {
+    const answers = folders.get(id);
+    const { isShared, isFile } = answers?.get(nodeId) ?? {};
+    return isWritten && answers?.has(nodeId) && !isShared && !isFile ? id : [];
+  });
+}
+
+function splittingIdsOf(view: View, task: Task): readonly string[] {
+  const shared = task.serviceId === "" ? [] : sharedDataOf(taskSpecOf(view, task), task.serviceId);
+  if (shared.length === 0 || hasChosenPrefer(dataUserOf(view, task).spec, view.cluster)) return [];
+  return shared.map(({ id }) => id);
+}
