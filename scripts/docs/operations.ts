@@ -69,6 +69,8 @@ type ConfirmedRestore = SnapshotRestore & {
   replace?: boolean;
   /** Refuses unless the nodes say that the data is lost. */
   ifLost?: boolean;
+  /** `as` names an existing volume or folder, whose data is replaced. */
+  into?: boolean;
 };
 type Input = { query: AtOffset; body: Bytes; answer: { Offset: number } };
 type Rebalance = {
@@ -377,6 +379,10 @@ export interface Operations {
   };
   /** Dismisses the warning of a volume. */
   "POST /volumes/{id}/dismiss": { status: 200 };
+  /** Copies the bind folder with this path into a new volume for its services. The answer has the frames of a backup. */
+  "POST /volumes/{id}/convert": { query: { name?: string }; answer: Bytes };
+  /** Asks the nodes whether bind folders or volumes hold files. */
+  "POST /folders/inspect": { body: { Names: string[] }; answer: api.FolderContent[] };
   /** Starts to move a volume to a node. */
   "POST /volumes/{id}/move": { query: Required<OnNode>; answer: api.MoveStarted };
   /** Shows the progress of a volume's move. */

@@ -57,6 +57,7 @@ export const actions = {
   rotate: "rotated",
   retry: "certificate requested",
   prune: "pruned",
+  convert: "conversion requested",
   exec: "exec requested",
   backup: "backup requested",
   restore: "restore requested",

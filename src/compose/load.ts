@@ -3,7 +3,7 @@ import { Budget } from "./budget.js";
 import { ComposeError, quoted, refuse, suggestion, Warnings } from "./messages.js";
 import { folderOf, resolvePath } from "./paths.js";
 import { type Quirk, withoutIgnoredKeys } from "./quirks.js";
-import { mergeDocuments, parseFiles, type ReadContext, withDotenv } from "./read/documents.js";
+import { mergeDocuments, parseFiles, type ReadContext, readDotenvFiles, withDotenv } from "./read/documents.js";
 import { Files, type ReadFile } from "./read/files.js";
 import { Includes } from "./read/includes.js";
 import { interpolate, type Lookup } from "./read/interpolate.js";
@@ -75,6 +75,7 @@ export async function loadProject(
   const reading: ReadContext = {
     ...start,
     folder,
+    chosenValues: await readDotenvFiles(envFiles, start),
     lookup: (variable) => (variable === "COMPOSE_PROJECT_NAME" ? name : lookup(variable)),
     isActive: (service) => isActive(activeProfiles(service), profiles),
   };

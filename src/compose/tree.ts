@@ -22,6 +22,8 @@ export interface Scalar extends Placed {
   readonly isUnquoted?: boolean;
   /** For a path that is printed as it was typed. */
   readonly absolute?: string;
+  /** For the source of a bind mount: the path before it was made absolute. */
+  readonly typed?: string | undefined;
 }
 
 export interface List extends Placed {

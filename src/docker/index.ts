@@ -66,6 +66,7 @@ export * from "./task.js";
 export * from "./task-spec.js";
 export type * from "./usage.js";
 export * from "./volumes/archive.js";
+export type * from "./volumes/folders.js";
 export * from "./volumes/move.js";
 export { withNestedProblems } from "./volumes/problems.js";
 export * from "./volumes/record.js";

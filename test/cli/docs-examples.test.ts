@@ -22,6 +22,8 @@ const wholeBlocks = blocks.filter(({ text }) => /^services:/m.test(text));
 /** The files and variables that the pages ask the reader to make. */
 const prepared = {
   "token.txt": "token",
+  "shop.env": "POSTGRES_PASSWORD=a",
+  "staging.env": "POSTGRES_PASSWORD=b",
   "password.txt": "password",
   ".env": "DB_PASSWORD=password\nAPI_TOKEN=token\n",
   "../../../packaging/alerts.yml": read("packaging/alerts.yml"),

@@ -39,6 +39,7 @@ import { taskRoutes } from "./tasks.js";
 import { usageRoutes } from "./usage.js";
 import { volumeArchiveRoutes } from "./volumes/archives.js";
 import { volumeRoutes } from "./volumes/engine.js";
+import { folderRoutes } from "./volumes/folders.js";
 import { volumeMoveRoutes } from "./volumes/moves.js";
 import { swarmVolumeRoutes } from "./volumes/swarm.js";
 
@@ -65,6 +66,7 @@ export const routes: readonly Route[] = [
   ...Object.values(swarmNetworks),
   ...volumeRoutes,
   ...swarmVolumeRoutes,
+  ...folderRoutes,
   ...volumeMoveRoutes,
   ...volumeArchiveRoutes,
   ...backupRestoreRoutes,

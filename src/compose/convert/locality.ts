@@ -1,6 +1,8 @@
 // Warns where a file assumes one host. A service with constraints gets no warning, because its author chose its nodes.
 import type { Mount, ServiceSpec } from "../../docker/index.js";
-import { textAt } from "../tree.js";
+import { bringsSettings, dataLabel } from "../../model/index.js";
+import { resolvePath } from "../paths.js";
+import { child, entriesOf, itemsOf, textAt } from "../tree.js";
 import type { Scope } from "./scope.js";
 
 /** `services`: by their keys. */
@@ -14,7 +16,8 @@ export function warnOfLocalData(
     const { Placement, ContainerSpec } = spec.TaskTemplate;
     if (Placement?.Constraints?.length) continue;
     const mounts = ContainerSpec?.Mounts ?? [];
-    const bind = mounts.find(isInProject);
+    // The first deploy of a written folder gives the advice for data.
+    const bind = mounts.find((mount) => isInProject(mount) && (mount.ReadOnly || bringsSettings(mount.Target ?? "")));
     const volumes = root.at("services").at(key).at("volumes");
     if (bind)
       volumes.warn(
@@ -26,17 +29,31 @@ export function warnOfLocalData(
   for (const [, volume] of root.at("volumes").entries) {
     const keys = [...(users.get(textAt(volume.tree, "name")) ?? [])];
     // Services with one task meet on the volume's home. Other tasks may be placed before the volume has a home.
-    const spread = keys.find((key) => hasSeveralTasks(services.get(key)?.spec));
+    const spread = keys.find((key) => spreadsTasks(services.get(key)?.spec));
     const other = keys.find((key) => key !== spread);
     if (spread && other)
       volume.warn(
-        `${spread} has several tasks, which share its data with ${other} only on the same node. Add placement constraints`,
+        `${spread} has several tasks, which share its data with ${other} only on the same node. Give it the label ${dataLabel}=pin`,
         "shared volume",
       );
   }
 }
 
-function hasSeveralTasks(spec: ServiceSpec | undefined): boolean {
+/** The bind mounts whose paths depend on the place of the project. Each has the end that is the same in every checkout. */
+export function projectFoldersOf({ root, reading }: Scope): ReadonlyMap<string, string> {
+  const mounts = entriesOf(child(root.tree, "services")).flatMap(([, service]) => itemsOf(child(service, "volumes")));
+  const folders = new Map<string, string>();
+  for (const source of mounts.map((mount) => child(mount, "source"))) {
+    if (source?.kind !== "scalar" || source.typed === undefined) continue;
+    const path = String(source.value);
+    if (path.startsWith(`${reading.folder}/`)) folders.set(path, path.slice(reading.folder.length));
+    else if (/^[.~]/.test(source.typed)) folders.set(path, resolvePath("/", source.typed.replace(/^~/, ".")));
+  }
+  return new Map([...folders].filter(([, end]) => end !== "/"));
+}
+
+function spreadsTasks(spec: ServiceSpec | undefined): boolean {
+  if (spec?.Mode.Replicated && spec.Labels?.[dataLabel] === "pin") return false;
   const { Replicated, ReplicatedJob, Global, GlobalJob } = spec?.Mode ?? {};
   return Boolean(Global ?? GlobalJob) || (Replicated?.Replicas ?? ReplicatedJob?.TotalCompletions ?? 1) > 1;
 }

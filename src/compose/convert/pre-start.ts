@@ -35,7 +35,7 @@ export function withPreStart(key: string, owner: StackService, scope: Scope): re
   return [...jobs, { ...owner, dependencies: [...owner.dependencies, ...earlier] }];
 }
 
-function checkMounts(steps: Value, { TaskTemplate, Mode }: ServiceSpec): void {
+function checkMounts(steps: Value, { Labels, TaskTemplate, Mode }: ServiceSpec): void {
   const mounts = TaskTemplate.ContainerSpec?.Mounts ?? [];
   const template = mounts.find(({ Source }) => Source?.includes("{{"));
   if (template) {
@@ -47,7 +47,8 @@ function checkMounts(steps: Value, { TaskTemplate, Mode }: ServiceSpec): void {
     const isShared = VolumeOptions?.DriverConfig?.Options ?? (VolumeOptions?.DriverConfig?.Name ?? "local") !== "local";
     return Type === "volume" && !ReadOnly && !isShared;
   });
-  if (written?.Source && (Mode.Global || (Mode.Replicated?.Replicas ?? 1) > 1))
+  const spreads = (Mode.Replicated?.Replicas ?? 1) > 1 && Labels?.["skep.data"] !== "pin";
+  if (written?.Source && (Mode.Global || spreads))
     steps.warn(
       `the steps run on one node, and tasks on other nodes have their own volume ${written.Source}`,
       "one node",

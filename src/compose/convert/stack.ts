@@ -8,7 +8,7 @@ import { checkSources } from "../schema/project.js";
 import { child, mapping, withDefaults, withKeys } from "../tree.js";
 import { convertBuilds, type StackBuild } from "./build.js";
 import { stackServicesMax, startOrder } from "./dependencies.js";
-import { warnOfLocalData } from "./locality.js";
+import { projectFoldersOf, warnOfLocalData } from "./locality.js";
 import { serviceNameOf } from "./names.js";
 import { convertNetworks, mustLeaveBridge, type StackNetwork, serviceNames } from "./networks.js";
 import { convertPayloads, type StackPayload } from "./payloads.js";
@@ -25,6 +25,8 @@ export interface Stack {
   /** A service comes after its dependencies. */
   readonly services: readonly StackService[];
   readonly builds: readonly StackBuild[];
+  /** `/home/alice/shop/data` → `/data`, for each bind mount that another checkout would give another path. */
+  readonly folders: ReadonlyMap<string, string>;
 }
 
 /** Adds a warning for each key that the objects do not carry. @throws ComposeError */
@@ -66,7 +68,7 @@ export async function convertStack(
   // Loading has applied the name, and the specification gives the version no meaning.
   for (const key of ["name", "version"]) root.at(key);
   root.warnOfUnread();
-  return { name, networks, payloads, services: all, builds };
+  return { name, networks, payloads, services: all, builds, folders: projectFoldersOf(scope) };
 }
 
 function withSteps(services: ReadonlyMap<string, StackService>, scope: Scope): readonly StackService[] {

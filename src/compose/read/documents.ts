@@ -33,6 +33,8 @@ export interface ReadContext extends Context {
   /** The files that include the present file. */
   readonly includers: readonly string[];
   readonly includes: Includes;
+  /** The values of the files that `--env-file` names. */
+  readonly chosenValues?: ReadonlyMap<string, DotenvValue>;
   /** Whether the chosen profiles switch the service on. */
   readonly isActive: (service: Tree) => boolean;
 }
@@ -88,18 +90,28 @@ export async function withDotenv(given: readonly Source[], reading: ReadContext)
   const readsDefault = given.length === 0 && !reading.quirks?.has("dotenv");
   const sources: readonly Source[] =
     readsDefault && (await files.exists(defaultPath)) ? [{ path: defaultPath }] : given;
-  const values = new Map<string, DotenvValue>();
-  const inFiles = { ...reading, lookup: (name: string) => reading.lookup(name) ?? values.get(name)?.text };
-  for (const { path, from } of sources) {
-    const read = parseDotenv(await readDotenvText(files, path, from), files.name(path), inFiles);
-    for (const [name, value] of read) values.set(name, value);
-  }
+  const values = await readDotenvFiles(sources, reading);
   const lookup: Lookup = (name) => {
     const value = values.get(name);
     return reading.lookup(name) ?? (value && usedText(value));
   };
   // With the same function, `Includes` sees that the variables are the same.
   return [...values.keys()].every((name) => reading.lookup(name) !== undefined) ? reading.lookup : lookup;
+}
+
+/** A later file wins over an earlier file. */
+export async function readDotenvFiles(
+  sources: readonly Source[],
+  reading: ReadContext,
+): Promise<ReadonlyMap<string, DotenvValue>> {
+  const { files } = reading;
+  const values = new Map<string, DotenvValue>();
+  const inFiles = { ...reading, lookup: (name: string) => reading.lookup(name) ?? values.get(name)?.text };
+  for (const { path, from } of sources) {
+    const read = parseDotenv(await readDotenvText(files, path, from), files.name(path), inFiles);
+    for (const [name, value] of read) values.set(name, value);
+  }
+  return values;
 }
 
 function longForm(document: Tree, reading: ReadContext): Tree {

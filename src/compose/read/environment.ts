@@ -18,6 +18,7 @@ import type { Variables } from "./interpolate.js";
 
 interface EnvironmentContext extends Variables {
   readonly files: Files;
+  readonly chosenValues?: ReadonlyMap<string, DotenvValue>;
 }
 
 export async function withEnvironment(
@@ -35,6 +36,7 @@ export async function withEnvironment(
     const args = inherited(child(build, "args"), parts);
     const own = inherited(child(service, "environment"), parts);
     const environment = await mergeEnvFiles(own, child(service, "env_file"), parts);
+    warnOfOtherValues(environment, own, parts);
     const resolved = withKeys(service, {
       environment: parts.quirks?.has("emptyValue") ? resolveVariables(environment, parts) : environment,
       labels: await mergeEnvFiles(child(service, "labels"), child(service, "label_file"), parts),
@@ -48,6 +50,30 @@ export async function withEnvironment(
     entries.set(key, resolved);
   }
   return withKeys(project, { services: { ...services, entries } });
+}
+
+/**
+ * Warns of each variable that `env_file` and `--env-file` set differently. Users expect the flag to win, and then a
+ * staging copy reaches the production database. The warning quotes no value, because values may be secret.
+ */
+function warnOfOtherValues(
+  environment: Tree | undefined,
+  own: Tree | undefined,
+  { chosenValues, warnings }: EnvironmentContext,
+): void {
+  for (const [name, value] of entriesOf(environment)) {
+    const chosen = chosenValues?.get(name);
+    if (
+      chosen === undefined ||
+      child(own, name) ||
+      chosen.place.file === value.place.file ||
+      chosen.text === scalarText(value)
+    )
+      continue;
+    const remedy = `--env-file only fills \${…} in the Compose file. Name ${chosen.place.file} under env_file too`;
+    const message = `the containers get this value through env_file, and not the value in ${chosen.place.file}. ${remedy}`;
+    warnings.add(value.place, message, { kind: "two env files", subject: name });
+  }
 }
 
 function inherited(pairs: Tree | undefined, { lookup }: Variables): Tree | undefined {

@@ -35,7 +35,10 @@ const longMount: Shape = {
     const mount = withDefaults(fields.expand(tree, context), { type: mountType(textAt(tree, "source")) });
     if (textAt(mount, "type") !== "bind") return mount;
     const source = child(mount, "source") ?? refuse(tree.place, 'a bind mount needs the key "source"');
-    return withKeys(mount, { source: expand(path, source, context) });
+    const absolute = expand(path, source, context);
+    return withKeys(mount, {
+      source: absolute.kind === "scalar" ? { ...absolute, typed: scalarText(source) } : absolute,
+    });
   },
 };
 

@@ -70,6 +70,8 @@ export interface UnsavedData {
   readonly Name: string;
   readonly Services: readonly string[];
   readonly Reason: string;
+  /** A service writes the data, and none of its labels accepts that it has no backup. */
+  readonly Problem?: boolean;
 }
 
 export interface BackupSetup {

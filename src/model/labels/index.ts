@@ -8,3 +8,4 @@ export * from "./http.js";
 export type { SkepLabel } from "./label.js";
 export * from "./placement.js";
 export { skepLabels } from "./table.js";
+export { backupUnsaved } from "./unsaved.js";

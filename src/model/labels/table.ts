@@ -13,6 +13,7 @@ import { cronLabels } from "./cron.js";
 import { httpLabels } from "./http.js";
 import type { SkepLabel } from "./label.js";
 import { placementLabels } from "./placement.js";
+import { backupUnsaved } from "./unsaved.js";
 
 export const skepLabels: readonly SkepLabel<unknown>[] = [
   // Each feature keeps its rows in its own file.
@@ -31,6 +32,7 @@ export const skepLabels: readonly SkepLabel<unknown>[] = [
   ...httpLabels,
   ...cronLabels,
   ...backupLabels,
+  backupUnsaved,
   ...placementLabels,
   ...autoscaleLabels,
 ];

@@ -26,6 +26,14 @@ export interface ArchiveRequest {
   readonly isHomeOff?: boolean;
 }
 
+/** A bind folder that becomes a named volume on its node. */
+export interface Conversion {
+  readonly folder: string;
+  readonly volume: string;
+  readonly nodeId: string;
+  readonly labels: Readonly<Record<string, string>>;
+}
+
 export interface ArchiveProgress extends CopyProgress {
   readonly step: "preparing" | "copying" | "stopping" | "sending" | "receiving" | "flushing" | "asking" | "downloading";
 }
@@ -56,6 +64,8 @@ export interface VolumeArchives {
     totalBytes: number,
     signal: AbortSignal,
   ): { readonly id: string; readonly events: AsyncIterable<ArchiveEvent> };
+  /** `commit` runs when the volume is complete, while the folder's tasks are stopped. */
+  convert<T>(conversion: Conversion, commit: () => Promise<T>, signal: AbortSignal): AsyncIterable<ArchiveEvent<T>>;
   /** Offers the bytes from `offset` on. Resolves with the count of all bytes taken, which stays while the node is busy. */
   write(id: string, offset: number, bytes: Uint8Array, signal: AbortSignal): Promise<number>;
   /** Refuses unless exactly `length` bytes were taken. */

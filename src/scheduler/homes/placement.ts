@@ -181,6 +181,8 @@ class Decision {
     const moving = named.find(({ row }) => row !== undefined && this.#waitsForMove(row))?.row;
     if (moving?.move)
       return waiting("moving", moving.id, `${dataName(moving.id)} is moving to ${nodeNameById(view, moving.move.to)}`);
+    const old = named.find(({ row }) => row?.convertedTo !== undefined)?.row;
+    if (old) return waiting("converted", old.id, `${dataName(old.id)} has become the volume ${old.convertedTo}`);
     if (isGlobal(this.#user.spec)) return anywhere;
     // All are looked up before the task waits for the first, so that the nodes get one question.
     const [unknown] = named.flatMap(({ data, row }) =>

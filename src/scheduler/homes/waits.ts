@@ -32,6 +32,8 @@ export type DataCause =
   /** The task's volumes have different homes. */
   | "split"
   | "moving"
+  /** A named volume has taken the place of the task's folder. */
+  | "converted"
   /** The data was forgotten, and only nodes with a stale copy fit. */
   | "stale"
   /** The nodes are being asked for their copies. */

@@ -87,7 +87,8 @@ export function dumpedVolumeOf(spec: ServiceSpec, serviceId: string, slot: numbe
   const path = backupDumpPath.of(spec);
   const source = spec.task?.container?.mounts.find(({ target }) => target === path)?.source;
   if (source !== undefined) return sourceOfSlot(spec, source, { serviceId, slot, node: "", task: "" });
-  const [only] = dumpableMounts(spec).filter(isLocalMount);
+  const [only, ...others] = dumpableMounts(spec).filter(isLocalMount);
+  if (others.some((other) => other.source !== only?.source)) return undefined;
   return only && sourceOfSlot(spec, only.source, { serviceId, slot, node: "", task: "" });
 }
 

@@ -76,6 +76,8 @@ export const examples: readonly (readonly [RegExp, (context: Context) => Example
   [/\/exec\//, () => ({ query: { h: "24", w: "80", offset: "0" } })],
   [/^POST .*\/volumes\/.*\/move$/, ({ known }) => ({ query: { node: known("nodes").id } })],
   [/\/volumes\/.*\/backup$/, ({ random }) => ({ query: some(random, { mode: "live", node: "h2" }) })],
+  [/\/volumes\/.*\/convert$/, () => ({ query: { name: "converted" } })],
+  [/\/folders\/inspect$/, () => ({ body: { Names: ["/srv/data", "data"] } })],
   [/\/volumes\/.*\/restore$/, () => ({ query: { size: "1024" } })],
   [
     /\/backups\/.*\/(plan|restore|dump)$/,

@@ -46,7 +46,7 @@ const stepRepeatMs = 500;
 
 async function list(call: LeaderCall): Promise<ApiResponse> {
   const { control, query, rights, shared } = call;
-  const names = query.get("names") === "" ? undefined : query.get("names").split(",");
+  const names = query.get("names") === "" ? undefined : splitNames(call, query.get("names"));
   const insight = await shared.modules.insight();
   const homeless = names ? [] : await volumesWithoutService(call);
   const { Target, Backups, Unsaved, ...rest } = insight.backups(control.view, shared.modules.clock.now(), names);
@@ -57,6 +57,12 @@ async function list(call: LeaderCall): Promise<ApiResponse> {
     ...(Unsaved && { Unsaved: [...Unsaved, ...homeless] }),
   };
   return jsonText(JSON.stringify(answer));
+}
+
+/** The path of a folder may have commas of its own. */
+function splitNames({ control }: LeaderCall, text: string): readonly string[] {
+  const ids = [...control.view.table("backup").all()].map(({ id }) => id);
+  return [...text.split(","), ...ids.filter((id) => id.includes(",") && `,${text},`.includes(`,${id},`))];
 }
 
 function withProgress({ shared }: LeaderCall, status: BackupStatus): BackupStatus {

@@ -1,5 +1,5 @@
 // `skep backup run`. The request is stored, so the runs outlive this command and an election.
-import type { BackupList, BackupRequests, BackupStatus } from "../../../docker/index.js";
+import { type BackupList, type BackupRequests, type BackupStatus } from "../../../docker/index.js";
 import { anyArguments, type CommandContext, verb } from "../../command.js";
 import { CliError, needsNewerManagers } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
@@ -70,9 +70,17 @@ export const run = verb({
     } finally {
       forget();
     }
+    if (args.length === 0) failures.push(...unsavedTexts(await client.get<BackupList>("/skep/v1/backups")));
     if (failures.length > 0) throw new CliError(failures.join("\n"));
   },
 });
+
+function unsavedTexts({ Unsaved = [] }: BackupList): readonly string[] {
+  const texts = Unsaved.flatMap(({ Name, Reason, Problem }) =>
+    Problem ? `${Name}: not saved, because ${Reason}` : [],
+  );
+  return texts.length === 0 ? [] : [...texts, "'skep system status' shows the remedies."];
+}
 
 function savedText(last: NonNullable<BackupStatus["Last"]>): string {
   const pause = last.Pause > 0 ? `, paused for ${pauseText(last)}` : "";

@@ -11,6 +11,7 @@ import type { FlagValues } from "../../flags/flag.js";
 import { ConvergencePoller } from "../../progress/convergence.js";
 import { requireKnownLabels } from "../service/label-flags.js";
 import type { ReadStack } from "./files.js";
+import { withKeptFolders } from "./folders.js";
 import { Images } from "./images.js";
 import { byName, listStackObjects, objectName } from "./members.js";
 import { withErrorOrigin } from "./origin.js";
@@ -79,7 +80,8 @@ export async function stackChanges(
   const resources = await resourceChanges(stack, parts);
   const images = new Images({ resolve, sendsAuth: flags["with-registry-auth"] === true }, parts);
   const known = new Map(members.map((service) => [objectName(service), service]));
-  const candidates = await Promise.all(stack.services.map((service) => toCandidate(service, known, images)));
+  const kept = await withKeptFolders(stack, members, parts);
+  const candidates = await Promise.all(kept.services.map((service) => toCandidate(service, known, images)));
   const wanted = new Map(stack.services.map(({ name, spec }) => [name, spec]));
   const changing = members.filter((service) => flags.prune === true || wanted.has(objectName(service)));
   const verdicts = await new ConvergencePoller({ stack: stack.name }, parts).poll();

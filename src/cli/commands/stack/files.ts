@@ -15,7 +15,9 @@ export const fileFlags = {
     offers: "files",
     shown: "compose.yaml",
   }),
-  "env-file": list("Read variables from this file instead of .env", { offers: "files" }),
+  "env-file": list("File with the variables for interpolation, in place of .env; a service's env_file still applies", {
+    offers: "files",
+  }),
   profile: words("Switch on the services of a profile"),
 };
 

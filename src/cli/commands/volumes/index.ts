@@ -1,6 +1,7 @@
 // `skep volume …`
 import type { Noun } from "../../command.js";
 import { backup } from "./backup.js";
+import { convert } from "./convert.js";
 import { dismiss } from "./dismiss.js";
 import { forget } from "./forget.js";
 import { inspect } from "./inspect.js";
@@ -13,5 +14,5 @@ import { rm } from "./rm.js";
 export const volume: Noun = {
   name: "volume",
   about: "Manage the volumes of all nodes",
-  verbs: [backup, dismiss, forget, inspect, ls, move, prune, restore, rm],
+  verbs: [backup, convert, dismiss, forget, inspect, ls, move, prune, restore, rm],
 };

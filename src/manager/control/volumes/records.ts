@@ -1,11 +1,13 @@
 // Keeps the rows of volumes true when a user gives data up, or removes copies.
 
 import { SwarmError } from "../../../base/index.js";
+import { type FolderConversion } from "../../../docker/index.js";
 import { NodeState } from "../../../gen/skep/v1/objects.js";
 import { HomeCopyState, type Volume } from "../../../gen/skep/v1/volume.js";
-import { abandonedWith, isCopyLost } from "../../../model/index.js";
+import { abandonedWith, type Conversion, isCopyLost } from "../../../model/index.js";
 import { nameKey, type Transaction, type View } from "../../../store/index.js";
 import type { Writes } from "../write.js";
+import { finishConversion } from "./conversion.js";
 import { nodesWriting, volumeUsers } from "./users.js";
 
 /** Far fewer rows than an entry holds. */
@@ -47,11 +49,17 @@ export class VolumeRecords {
    * Accepts that a task started without the data, a copy that replaced the home's, and the failure of a move that a
    * user asked for. Another failure stays, because it lets the tasks run on a home that they must leave.
    * It also forgets the anonymous volumes of removed services, and the split copies that no replica writes any more.
+   * A converted folder gets its home back.
    */
   async dismiss(requestId: string, name: string): Promise<void> {
     await this.#writes.once(requestId, (tx) => {
       const row = tx.table("volume").get(name);
       if (row === undefined) throw new SwarmError("NotFound", `volume ${name} has no home`);
+      if (row.convertedTo !== undefined) {
+        const [home = "", ...stale] = row.stale;
+        tx.put("volume", { ...row, home, stale, convertedTo: undefined });
+        return name;
+      }
       const failure = row.failure?.isRequested ? undefined : row.failure;
       const isReplaced = row.copy?.state === HomeCopyState.REPLACED;
       const copy = isReplaced ? { state: HomeCopyState.PRESENT, mark: "" } : row.copy;
@@ -75,6 +83,10 @@ export class VolumeRecords {
       }
       return name;
     });
+  }
+
+  convert(requestId: string, conversion: Conversion): Promise<FolderConversion> {
+    return this.#writes.step((tx) => finishConversion(tx, conversion), requestId);
   }
 
   /** A row goes with its last copy. It stays while a stale copy remains, so that no task takes that for the data. */

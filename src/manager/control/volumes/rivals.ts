@@ -84,8 +84,9 @@ function commandOf({ task }: ServiceSpec): unknown {
   return [task?.container?.command, task?.container?.args];
 }
 
-function keyOf(spec: ServiceSpec): string {
-  const [name = "", prefix] = [spec.annotations?.name, `${stackOf(spec)}_`];
+/** The key of a service or a volume in the Compose file of the spec's stack. */
+export function keyOf(spec: ServiceSpec, name = spec.annotations?.name ?? ""): string {
+  const prefix = `${stackOf(spec)}_`;
   return name.startsWith(prefix) ? name.slice(prefix.length) : name;
 }
 

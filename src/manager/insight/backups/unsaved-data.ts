@@ -3,9 +3,12 @@
 import { groupBy } from "../../../base/index.js";
 import type { UnsavedData } from "../../../docker/index.js";
 import type { Service } from "../../../gen/skep/v1/objects.js";
-import { type Mount, MountType } from "../../../gen/skep/v1/specs.js";
+import { type Mount, MountType, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import {
   backupSchedule,
+  backupUnsaved,
+  bringsSettings,
+  cleanPath,
   dataLabel,
   holdsData,
   isBindFolder,
@@ -23,6 +26,8 @@ import { compareNatural } from "../names.js";
 
 interface Unsaved {
   readonly name: string;
+  /** The path in the container. */
+  readonly target: string;
   readonly reason: string;
   readonly remedies: readonly string[];
 }
@@ -30,17 +35,22 @@ interface Unsaved {
 export function unsavedData(view: View, plans: readonly BackupPlan[]): readonly UnsavedData[] {
   const homed = new Set(plans.flatMap(({ id, row }) => (row?.home ? id : [])));
   const ofServices = [...view.table("service").all()].flatMap((service) =>
-    unsavedOfService(view, service).map((each) => ({ ...each, service: service.name })),
+    unsavedOfService(view, service).map((each) => ({
+      ...each,
+      service: service.name,
+      isProblem: !isAccepted(specOf(view, service), each),
+    })),
   );
   const ofPlans = plans.flatMap((plan) => {
     const reason = homed.has(plan.id) ? reasonOf(plan) : undefined;
-    return reason === undefined ? [] : { name: plan.id, reason, service: plan.service?.name };
+    return reason === undefined ? [] : { name: plan.id, reason, service: plan.service?.name, isProblem: false };
   });
   return [...groupBy([...ofServices, ...ofPlans], ({ name, reason }) => `${name} ${reason}`).values()]
     .map((alike) => ({
       Name: alike[0]?.name ?? "",
       Services: [...new Set(alike.flatMap(({ service }) => service ?? []))].sort(compareNatural),
       Reason: alike[0]?.reason ?? "",
+      ...(alike.some(({ isProblem }) => isProblem) && { Problem: true }),
     }))
     .sort((a, b) => compareNatural(a.Name, b.Name));
 }
@@ -52,10 +62,17 @@ export function unsavedOfService(view: View, service: Service): readonly Unsaved
   const { nested, others } = anonymousVolumesOf(view, service, spec);
   const anonymous = [...nested.map(({ path }) => path), ...others].map((name) => ({
     name,
+    target: name,
     reason: "it is an anonymous volume",
     remedies: [`mount a named volume at ${name}`],
   }));
   return [...named, ...anonymous];
+}
+
+/** Whether the service's labels accept that no backup holds the data. A settings file comes with the project. */
+export function isAccepted(spec: ServiceSpec, { name, target }: Unsaved): boolean {
+  if (backupSchedule.of(spec) === "off" || (isBindFolder(name) && bringsSettings(target))) return true;
+  return backupUnsaved.of(spec)?.some((path) => cleanPath(path) === cleanPath(target)) ?? false;
 }
 
 function unsavedMount(view: View, service: Service, mount: Mount): Unsaved | undefined {
@@ -63,7 +80,12 @@ function unsavedMount(view: View, service: Service, mount: Mount): Unsaved | und
   if (readOnly || !holdsData(source) || (type !== MountType.VOLUME && type !== MountType.BIND)) return undefined;
   const spec = specOf(view, service);
   const id = sourceOfSlot(spec, source, { serviceId: service.id, slot: 1, node: "", task: "" }) ?? source;
-  const because = (reason: string, ...remedies: readonly string[]): Unsaved => ({ name: source, reason, remedies });
+  const because = (reason: string, ...remedies: readonly string[]): Unsaved => ({
+    name: source,
+    target: mount.target,
+    reason,
+    remedies,
+  });
   if (!isLocalMount(mount)) return because("it is not on a node's own disk");
   if (Object.keys(volume?.driver?.options ?? {}).length > 0) return { ...because("it has driver options"), name: id };
   const home = view.table("volume").get(id)?.home;

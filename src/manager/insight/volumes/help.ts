@@ -42,6 +42,8 @@ export function dataHelp(view: View, { cause, volume }: DataWait, nowMs: number)
     case "unfit":
     case "split":
       return move;
+    case "converted":
+      return [`mount the volume ${row?.convertedTo}`, `'skep volume dismiss ${volume}' to use the old files again`];
     case "stale":
       return [`'skep volume rm --node NODE ${volume}' to delete a stale copy`];
     case "imported":

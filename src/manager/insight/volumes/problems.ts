@@ -5,6 +5,7 @@ import type { VolumeRecord } from "../../../docker/index.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import {
   backupSchedule,
+  backupUnsaved,
   dataLabel,
   dataName,
   hasChosenPrefer,
@@ -18,7 +19,7 @@ import {
 import { nameKey, nodeNameById, specOf, type View } from "../../../store/index.js";
 import { nodesWriting, rivalOf, rivalRemedies } from "../../control/index.js";
 import { areBackupsOn } from "../backups/backups.js";
-import { unsavedOfService } from "../backups/unsaved-data.js";
+import { isAccepted, unsavedOfService } from "../backups/unsaved-data.js";
 import { compareNatural } from "../names.js";
 import type { Finding, ProblemKinds } from "../problems/kind.js";
 import type { ServiceFacts } from "../problems/service-facts.js";
@@ -54,14 +55,15 @@ export const serviceDataKinds = {
     find({ service, spec, running, waiting }, { view }) {
       // Data gets its home when the first task is placed.
       const isStarting = running === 0 && waiting.length > 0;
-      if (!areBackupsOn(view) || backupSchedule.of(spec) === "off" || isStarting) return undefined;
-      const off = `the label ${backupSchedule.name}=off if none of the service's data needs a backup`;
-      return unsavedOfService(view, service).map(({ name, reason, remedies: [first, ...others] }) => ({
-        severity: "warning",
-        message: `No backup holds all that ${service.name} writes to ${name}, because ${reason}.`,
-        remedies: first === undefined ? [off] : [first, ...others, off],
-        key: name,
-      }));
+      if (!areBackupsOn(view) || isStarting) return undefined;
+      return unsavedOfService(view, service)
+        .filter((each) => !isAccepted(spec, each))
+        .map(({ name, target, reason, remedies }): Finding => {
+          const accept = `the label ${backupUnsaved.name}=${target} to accept that, or ${backupSchedule.name}=off to save nothing of the service`;
+          const [first = accept, ...others] = [...remedies, accept];
+          const message = `No backup holds all that ${service.name} writes to ${name}, because ${reason}.`;
+          return { severity: "warning", message, remedies: [first, ...others], key: name };
+        });
     },
   },
 } satisfies ProblemKinds<ServiceFacts>;

@@ -21,7 +21,11 @@ export function requestMove(tx: Transaction, request: MoveRequest): string {
   requireWritable(tx, "volume", "moving a volume");
   const volume = homedVolume(tx, request.volume);
   const node = findNode(tx, request.node);
-  if (isBindFolder(volume.id)) throw cannotMoveError(volume, "it is a bind folder, and bind folders are never copied");
+  if (isBindFolder(volume.id))
+    throw cannotMoveError(
+      volume,
+      `it is a bind folder, and bind folders are never copied to other nodes: 'skep volume convert ${volume.id}' makes it a volume`,
+    );
   if (volume.move === undefined && volume.home === node.id) return "";
   if (volume.move?.to === node.id && volume.home !== node.id) return volume.move.id;
   const group = moveGroupOf(tx, volume);

@@ -10,6 +10,7 @@ import {
   type ArchiveRequest,
   type ArchiveResult,
   type BackupMode,
+  type Conversion,
   isBindFolder,
   isCopyLost,
   type NodeVolumes,
@@ -19,6 +20,7 @@ import {
 } from "../../../model/index.js";
 import { archiveSource } from "./archive-source.js";
 import { Backup } from "./backup.js";
+import { convertFolder } from "./convert.js";
 import { type ProgressReporter, streamEvents } from "./events.js";
 import { VolumeLocks } from "./locks.js";
 import { Restore, type RestoreModules, type RestoreOrder } from "./restore.js";
@@ -102,6 +104,14 @@ export class Archives implements VolumeArchives {
       return this.locks.during([order.volume], () => begun.run(reporter));
     };
     return explained(this.follow(work, signal), () => restore);
+  }
+
+  convert<T>(conversion: Conversion, commit: () => Promise<T>, signal: AbortSignal): AsyncIterable<ArchiveEvent<T>> {
+    const ids = [conversion.folder, conversion.volume];
+    return this.follow(
+      (reporter) => this.locks.during(ids, () => convertFolder(conversion, commit, reporter, this.#modules)),
+      signal,
+    );
   }
 
   write(id: string, offset: number, bytes: Uint8Array, signal: AbortSignal): Promise<number> {

@@ -30,8 +30,8 @@ export interface CopierModules extends Omit<World, "metrics"> {
   readonly readIndex: () => Promise<unknown>;
 }
 
-/** `isSnapshot`: the staging copy stays a staging copy, for a backup. */
-export type PassOrder = CopyOrder & { readonly isSnapshot?: boolean };
+/** `isSnapshot`: the staging copy stays a staging copy, for a backup. `folder`: the source, in place of the volume. */
+export type PassOrder = CopyOrder & { readonly isSnapshot?: boolean; readonly folder?: string };
 type OnProgress = (progress: CopyProgress) => void;
 
 type PassResult =
@@ -131,10 +131,11 @@ export class Copier implements VolumeCopier {
     const { volume, moveId, from, to, isFinal, isSnapshot = false } = order;
     const pass = newId(random);
     const common = { volume, moveId, isFinal, isSnapshot, pass };
-    const source = await jobs.run(from, { ...common, step: TransferStep.CHECK }, signal);
+    const atSource = { ...common, volume: order.folder ?? volume };
+    const source = await jobs.run(from, { ...atSource, step: TransferStep.CHECK }, signal);
     const target = await jobs.run(to, { ...common, step: TransferStep.PREPARE, isFresh }, signal);
-    this.#checkIdMapping(order, source.idMapping, target.idMapping);
-    const scan = await jobs.run(from, { ...common, step: TransferStep.SCAN, base: target.pass }, signal);
+    if (from !== to) this.#checkIdMapping(order, source.idMapping, target.idMapping);
+    const scan = await jobs.run(from, { ...atSource, step: TransferStep.SCAN, base: target.pass }, signal);
     if (target.isInstalled) {
       return scan.runs.length === 0 ? { kind: "installed" } : this.#pass(order, { isFresh: true, onProgress }, signal);
     }
@@ -154,7 +155,7 @@ export class Copier implements VolumeCopier {
 
     const [copy, original] = await Promise.all([
       jobs.run(to, { ...common, step: TransferStep.COMMIT, size: scan.size }, signal),
-      isFinal ? jobs.run(from, { ...common, step: TransferStep.DIGEST }, signal) : undefined,
+      isFinal ? jobs.run(from, { ...atSource, step: TransferStep.DIGEST }, signal) : undefined,
     ]);
     if (original && original.digest !== copy.digest) {
       const reason = `the copy of volume ${volume} differs from the original: a process may still write to it`;
@@ -166,7 +167,7 @@ export class Copier implements VolumeCopier {
 
   /** Connects the rsync of the source with the rsync of the target. */
   async #send(
-    { from, to }: PassOrder,
+    { from, to, volume, folder }: PassOrder,
     order: TransferKey & FieldsOf<TransferStep.SEND>,
     onBytes: (count: number) => void,
     signal: AbortSignal,
@@ -181,7 +182,9 @@ export class Copier implements VolumeCopier {
       pipes.fail(error);
     };
     const [sent] = await Promise.all([
-      jobs.run(from, { ...order, step: TransferStep.SEND }, pipes.signal, sender).catch(failed),
+      jobs
+        .run(from, { ...order, volume: folder ?? volume, step: TransferStep.SEND }, pipes.signal, sender)
+        .catch(failed),
       jobs.run(to, { ...order, step: TransferStep.RECEIVE }, pipes.signal, receiver).catch(failed),
     ]);
     pipes.close();

@@ -154,8 +154,8 @@ const owners: Readonly<
     fields: { spec: ["control"], number: ["control"], removedAt: ["control"] },
   },
   volume: {
-    creates: ["scheduler", "mover"],
-    deletes: ["control", "scheduler"],
+    creates: ["scheduler", "mover", "control"],
+    deletes: ["control", "scheduler", "mover"],
     fields: {
       copy: ["scheduler", "mover", "control"],
       abandoned: ["scheduler", "mover", "control"],

@@ -1,0 +1,39 @@
+// `skep volume convert`
+import type { FolderConversion } from "../../../docker/index.js";
+import { segment } from "../../client.js";
+import { verb } from "../../command.js";
+import { CliError, needsNewerManagers } from "../../errors.js";
+import { quietProgress } from "../../flags/shared.js";
+import { waitOnService } from "../../progress/wait.js";
+import { ConnectionLost, followArchive } from "./archive-stream.js";
+import { dataIdOf } from "./data-id.js";
+
+export const convert = verb({
+  name: "convert",
+  use: "[OPTIONS] FOLDER [VOLUME]",
+  about: "Copy a bind folder into a new volume, and give that volume to its services",
+  args: { min: 1, max: 2 },
+  offers: "files",
+  flags: { quiet: quietProgress },
+  async run({ flags: { quiet = false }, args: [given = "", name], client, world }) {
+    if (given === "" || name === "") throw new CliError("the folder and the name of the volume must not be empty");
+    const folder = dataIdOf(given.startsWith("/") ? given : `./${given}`);
+    const { body } = await client
+      .stream(`/skep/v1/volumes/${segment(folder)}/convert`, { query: { name } }, "POST")
+      .catch(needsNewerManagers("volume convert"));
+    const last = await followArchive<FolderConversion>(body, { world, quiet })
+      .next()
+      .catch((error: unknown) => {
+        if (!(error instanceof ConnectionLost)) throw error;
+        throw new CliError(`${error.message}: the conversion may or may not have happened, so run it again`);
+      });
+    if (!last.done) throw new CliError("the daemon's answer is not that of a conversion");
+    const { Volume, Hostname, Services, Compose } = last.value;
+    const lines = [
+      `The folder ${folder} is now the volume ${Volume} on ${Hostname}. The folder stays until you delete it.`,
+      ...(Compose.length > 0 ? ["Replace its mount in the Compose file:", "", ...Compose] : []),
+    ];
+    world.stdout.write(`${lines.join("\n")}\n`);
+    for (const { ID, Name } of Services) await waitOnService({ id: ID, name: Name, quiet: true }, { client, world });
+  },
+});

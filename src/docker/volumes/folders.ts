@@ -1,0 +1,24 @@
+// Bind folders: what they hold, and their conversion to volumes. Docker has no such objects.
+
+/** An entry in the answer of POST /skep/v1/folders/inspect. */
+export interface FolderContent {
+  /** The absolute path of a folder, or the name of a volume. */
+  readonly Name: string;
+  /**
+   * The fullest copy on any node. `blank`: it is empty, or has only files such as `.gitkeep`. `unknown`: a node that may
+   * have it did not answer. A volume that exists counts as `files`.
+   */
+  readonly Content: "files" | "unknown" | "blank" | "missing";
+  /** The path without links. */
+  readonly RealPath?: string;
+}
+
+/** The result of POST /skep/v1/volumes/{id}/convert. */
+export interface FolderConversion {
+  readonly Volume: string;
+  readonly Hostname: string;
+  /** The services that now mount the volume, without the jobs. */
+  readonly Services: readonly { readonly ID: string; readonly Name: string }[];
+  /** The lines of a Compose file that name the volume. Empty: no service belongs to a stack. */
+  readonly Compose: readonly string[];
+}

@@ -1,0 +1,152 @@
+// Decides whether a bind folder can become a named volume, and gives its services that volume.
+
+import { listSome, SwarmError } from "../../../base/index.js";
+import type { FolderConversion } from "../../../docker/index.js";
+import { type Node, type Service } from "../../../gen/skep/v1/objects.js";
+import { Mount, MountType, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import { HomeCopyState, Volume } from "../../../gen/skep/v1/volume.js";
+import {
+  type Conversion,
+  canaryCount,
+  isBlankFolder,
+  isCopyLost,
+  isGlobal,
+  isJob,
+  isVolumeName,
+  isWithin,
+  lastNameOf,
+  type NodeCopies,
+  parseCopyName,
+  stackLabel,
+  stackOf,
+} from "../../../model/index.js";
+import { agentCan, nodeNameById, requireWritable, specOf, type Transaction, type View } from "../../../store/index.js";
+import { putSpec } from "../update.js";
+import { composeLinesFor } from "./mounts.js";
+import { nodesWriting, volumeUsers } from "./users.js";
+
+const namesMax = 5;
+
+/** An empty `volume` gets the name that Compose would give it. `look` asks the nodes. @throws SwarmError */
+export async function planConversion(
+  view: View,
+  { folder, volume: asked }: Pick<Conversion, "folder" | "volume">,
+  look: (names: readonly string[]) => Promise<readonly NodeCopies[]>,
+): Promise<Conversion> {
+  requireWritable(view, "volume.convertedTo", "volume convert");
+  const users = convertibleUsersOf(view, folder);
+  const [stack, ...otherStacks] = new Set(users.map((service) => stackOf(specOf(view, service))));
+  const own = otherStacks.length === 0 ? stack : undefined;
+  const key = lastNameOf(folder)
+    .replace(/[^\w.-]/g, "-")
+    .replace(/^[_.-]+/, "");
+  const volume = asked || (own ? `${own}_${key}` : key);
+  if (!isVolumeName(volume) || parseCopyName(volume)) {
+    const rule = "at most 200 of the characters [a-zA-Z0-9][a-zA-Z0-9_.-]";
+    throw new SwarmError("InvalidArgument", `invalid volume name ${JSON.stringify(volume.slice(0, 80))}: use ${rule}`);
+  }
+  const answers = await look([folder, volume]);
+  requireFreeName(view, volume, answers);
+  const { id: nodeId } = sourceNodeOf(view, folder, users, answers);
+  return { folder, volume, nodeId, labels: own ? { [stackLabel]: own } : {} };
+}
+
+/** Switches all services of the folder to the finished volume. Their tasks must be stopped. */
+export function finishConversion(tx: Transaction, { folder, volume, nodeId }: Conversion): FolderConversion {
+  const users = convertibleUsersOf(tx, folder);
+  const row = tx.table("volume").get(folder);
+  if (row?.home !== nodeId || row.move === undefined)
+    throw refusal(folder, "its tasks may have run during the last copy");
+  requireFreeName(tx, volume, []);
+  const specs = users.map((service) => specOf(tx, service));
+  for (const service of users)
+    putSpec(tx, service, specOf(tx, service), withVolume(specOf(tx, service), folder, volume));
+  const { hostname, service, slot } = row;
+  const copy = { state: HomeCopyState.PRESENT, mark: "" };
+  tx.put("volume", Volume.fromPartial({ id: volume, home: nodeId, hostname, service, slot, copy }));
+  tx.put("volume", {
+    ...row,
+    home: "",
+    stale: [nodeId, ...row.stale],
+    copy: undefined,
+    move: undefined,
+    failure: undefined,
+    convertedTo: volume,
+  });
+  return {
+    Volume: volume,
+    Hostname: nodeNameById(tx, nodeId),
+    Services: users.filter((each) => !isJob(specOf(tx, each))).map(({ id, name }) => ({ ID: id, Name: name })),
+    Compose: composeLinesFor(specs, folder, volume),
+  };
+}
+
+function convertibleUsersOf(view: View, folder: string): readonly Service[] {
+  const converted = view.table("volume").get(folder)?.convertedTo;
+  if (converted) throw refusal(folder, `it has become the volume ${converted} already`);
+  const users = [...view.table("service").all()].filter((service) => {
+    const spec = specOf(view, service);
+    const sources = (spec.task?.container?.mounts ?? [])
+      .map(({ source }) => source)
+      .filter((source) => isWithin(source, folder));
+    if (sources.length === 0) return false;
+    const part = sources.find((source) => source !== folder);
+    if (part) throw refusal(folder, `${service.name} mounts ${part}, which would stay behind`);
+    if (isGlobal(spec)) throw refusal(folder, `the global service ${service.name} uses it on each node`);
+    if (canaryCount.of(spec) !== undefined)
+      throw refusal(
+        folder,
+        `all tasks of ${service.name} must change at once, so remove its label ${canaryCount.name} first`,
+      );
+    return true;
+  });
+  if (users.length > 0) return users;
+  throw new SwarmError("NotFound", `no service mounts the folder ${folder}: 'skep service inspect' shows the paths`);
+}
+
+function requireFreeName(view: View, volume: string, answers: readonly NodeCopies[]): void {
+  const exists = answers.some(({ copies }) => copies?.some(({ name }) => name === volume));
+  if (!exists && !view.table("volume").get(volume) && !volumeUsers(view).has(volume)) return;
+  throw new SwarmError(
+    "AlreadyExists",
+    `volume ${volume} exists: give another name, or remove it with 'skep volume rm ${volume}'`,
+  );
+}
+
+/** The one node that has the data: the home, the node of the writers, or the only node with files. */
+function sourceNodeOf(view: View, folder: string, users: readonly Service[], answers: readonly NodeCopies[]): Node {
+  const row = view.table("volume").get(folder);
+  const copyIn = ({ copies }: NodeCopies) => copies?.find(({ name }) => name === folder);
+  const used = [...(row?.home ? [row.home] : []), ...users.flatMap(({ id }) => nodesWriting(view, id, folder))];
+  const holders = answers.filter(({ copies }) => copies?.some((copy) => copy.name === folder && !isBlankFolder(copy)));
+  const nodeIds = [...new Set(used.length > 0 ? used : holders.map(({ node }) => node.id))];
+  const names = listSome(nodeIds.map((id) => nodeNameById(view, id)).sort(), namesMax);
+  if (nodeIds.length === 0) throw refusal(folder, "no node that answers has files in it");
+  if (nodeIds.length > 1) throw refusal(folder, `it is on ${names}, so run its tasks on one node first`);
+  const answer = answers.find(({ node }) => node.id === nodeIds[0]);
+  if (answer?.copies === undefined) throw refusal(folder, `its node ${names} does not answer`);
+  const copy = copyIn(answer);
+  if (!agentCan(answer.node, "copyFolders")) throw refusal(folder, `Skep on ${names} is too old`);
+  if (copy === undefined || (row && isCopyLost(row))) throw refusal(folder, `its data is missing on ${names}`);
+  if (copy.isFile) throw refusal(folder, "it is a file");
+  if (copy.isShared) throw refusal(folder, "it is on a network file system, where other hosts may write it");
+  return answer.node;
+}
+
+/** The mount equals that of a Compose file, so the next deploy replaces no task. */
+function withVolume(spec: ServiceSpec, folder: string, source: string): ServiceSpec {
+  const { task } = spec;
+  if (task?.container === undefined) return spec;
+  const stack = stackOf(spec);
+  const volume = stack === undefined ? undefined : { labels: { [stackLabel]: stack } };
+  const mounts = task.container.mounts.map((mount) =>
+    mount.source === folder
+      ? Mount.fromPartial({ ...mount, type: MountType.VOLUME, source, bind: undefined, volume })
+      : mount,
+  );
+  return { ...spec, task: { ...task, container: { ...task.container, mounts } } };
+}
+
+function refusal(folder: string, reason: string): SwarmError {
+  return new SwarmError("FailedPrecondition", `folder ${folder} cannot become a volume: ${reason}`);
+}

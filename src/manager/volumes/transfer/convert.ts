@@ -1,0 +1,65 @@
+// Copies a bind folder into a new volume on the same node. The folder stays as it is, so its tasks return to it after
+// any failure.
+
+import { newId, SwarmError } from "../../../base/index.js";
+import { Volume } from "../../../gen/skep/v1/volume.js";
+import type { Conversion } from "../../../model/index.js";
+import type { ProgressReporter } from "./events.js";
+import type { RestoreModules } from "./restore.js";
+import { requireWholeBackup } from "./whole-volume.js";
+
+/** `commit` gives the services the volume. */
+export async function convertFolder<T>(
+  conversion: Conversion,
+  commit: () => Promise<T>,
+  { signal, progress }: ProgressReporter,
+  modules: RestoreModules,
+): Promise<T> {
+  const { store, copier, moves, random, log, signal: leadership } = modules;
+  const { folder, volume, nodeId, labels } = conversion;
+  const order = { volume, folder, moveId: newId(random), from: nodeId, to: nodeId, isSnapshot: true };
+  const copy = (step: "copying" | "stopping"): Promise<void> =>
+    copier.copy(
+      { ...order, isFinal: step === "stopping" },
+      ({ doneBytes, totalBytes }) => progress(step, doneBytes, totalBytes),
+      signal,
+    );
+  const finish = async (home: string): Promise<T> => {
+    if (home !== nodeId) throw new SwarmError("Aborted", `folder ${folder} got another home during the copy`);
+    await copy("stopping");
+    await copier.install(nodeId, { volume, moveId: order.moveId, labels }, leadership);
+    return commit();
+  };
+  requireWholeBackup(store, folder);
+  try {
+    await copy("copying");
+    // The second pass brings what the tasks wrote during the first, so they stop for a shorter time.
+    await copy("copying");
+    progress("stopping");
+    const result = await withHome(conversion, () => moves.quiesce(folder, finish, signal), modules);
+    log.info("folder converted to a volume", { folder, volume });
+    return result;
+  } finally {
+    for (const each of [volume, folder]) await copier.discard({ ...order, volume: each }, leadership);
+  }
+}
+
+/** Lends a home to a folder that has none, because only a row can keep tasks stopped. */
+async function withHome<T>(
+  { folder, nodeId }: Conversion,
+  work: () => Promise<T>,
+  { writer, jobs }: RestoreModules,
+): Promise<T> {
+  const isLent = await writer.update((tx) => {
+    if (tx.table("volume").get(folder)) return false;
+    tx.put("volume", Volume.fromPartial({ id: folder, home: nodeId, hostname: jobs.nameOf(nodeId) }));
+    return true;
+  });
+  return work().catch(async (error: unknown) => {
+    if (isLent)
+      await writer.update((tx) => {
+        if (tx.table("volume").get(folder)?.home) tx.delete("volume", folder);
+      });
+    throw error;
+  });
+}

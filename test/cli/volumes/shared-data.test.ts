@@ -1,0 +1,82 @@
+// Replicas and stacks that name the same data, on whole clusters in memory.
+import { describe, expect, test } from "vitest";
+import { SimCluster } from "../../../src/sim/cluster/index.js";
+import { commandLineOf } from "../support/cluster.js";
+
+async function start() {
+  const cluster = await SimCluster.start({ hosts: 3 });
+  const skep = commandLineOf(cluster);
+  const deploy = (stack: string, service: string) => {
+    const file = `services:\n  ${service}\nvolumes: {own: , fixed: {name: rows}}`;
+    return skep(`stack deploy --resolve-image=never ${stack}`, { files: { "compose.yaml": file } });
+  };
+  const status = async () => {
+    await cluster.advance(30_000);
+    const { out, err } = await skep("system status");
+    return `${out}${err}`.replace(/\s+/g, " ");
+  };
+  return { skep, deploy, status, hosts: () => new Set(cluster.running("web").map(({ host }) => host)).size };
+}
+
+describe("beside shop_db on ./data and the volume rows", () => {
+  const on = (host: string) => `deploy: {placement: {constraints: [node.hostname==${host}]}}`;
+
+  test.each([
+    ["the same service", "db: {image: 'postgres:18', volumes: [./data/:/other]}", 1],
+    ["the same program under another key", "pg: {image: postgres, volumes: [./data:/data]}", 1],
+    ["another image under the same key", "db: {image: postgis, volumes: [./data:/data]}", 1],
+    ["the same service on a volume with a fixed name", "db: {image: postgres, volumes: [fixed:/rows]}", 1],
+    ["another program", "indexer: {image: indexer, volumes: [./data:/data]}", 0],
+    ["a reader", "db: {image: postgres, volumes: ['./data:/data:ro']}", 0],
+    ["a volume of its own", "db: {image: postgres, volumes: [own:/data]}", 0],
+    ["the same settings file", "db: {image: postgres, volumes: [./pg.conf:/etc/pg.conf]}", 0],
+    ["many writers", "db: {image: postgres, volumes: [./data:/data], deploy: {labels: [skep.data.writers=many]}}", 0],
+    ["a host folder on the same node", `db: {image: postgres, volumes: [{source: /srv, target: /s}], ${on("w1")}}`, 1],
+    ["a host folder on another node", `db: {image: postgres, volumes: [{source: /srv, target: /s}], ${on("w2")}}`, 0],
+  ])("the deploy of a second stack with %s", async (_, service, exit) => {
+    const { deploy } = await start();
+    const mounts = "./data:/data, fixed:/rows, ./pg.conf:/etc/pg.conf, {source: /srv, target: /s}";
+    expect(await deploy("shop", `db: {image: postgres, volumes: [${mounts}], ${on("w1")}}`)).toMatchObject({ exit: 0 });
+    const err = expect.stringContaining(exit === 1 ? "shop_db already writes the" : "");
+    expect(await deploy("staging", service)).toMatchObject({ exit, err });
+  });
+});
+
+describe("three replicas that write one volume", () => {
+  const create = "service create --no-resolve-image --name web --replicas 3 --mount src=uploads,dst=/u";
+  const split = "write separate copies of the volume uploads";
+
+  test.each([
+    ["", 3, true],
+    [" --data-policy prefer", 3, false],
+    [" --data-policy pin", 1, false],
+    [" --data-policy pin --replicas-max-per-node 1", 3, true],
+    [" --data-policy pin --mount src=own{{.Task.Slot}},dst=/o", 3, true],
+    [",readonly", 3, false],
+  ])("with '%s' run on %i nodes, as a problem: %s", async (flags, count, isSplit) => {
+    const { skep, status, hosts } = await start();
+    expect(await skep(`${create}${flags} web`)).toMatchObject({ exit: 0 });
+    expect([hosts(), (await status()).includes(split)]).toEqual([count, isSplit]);
+  });
+
+  test.each(["--data-policy pin", "--replicas 1"])("leave protected copies after %s", async (flags) => {
+    const { skep, status, hosts } = await start();
+    await skep(`${create} web`);
+    expect(await skep(`service update ${flags} web`)).toMatchObject({ exit: 0 });
+    const [, node] = /wrote their own copies of the volume uploads on (w\d), w\d\./.exec(await status()) ?? [];
+    expect(hosts()).toBe(1);
+    expect((await skep("volume prune --force")).err).toContain(`uploads on ${node} stays: a replica wrote this copy`);
+    expect((await skep(`volume rm --node ${node} uploads`)).err).toContain("a replica wrote this copy");
+    await skep("volume dismiss uploads");
+    expect(await status()).not.toContain("their own copies");
+    expect(await skep(`volume rm --node ${node} uploads`)).toMatchObject({ exit: 0 });
+  });
+
+  test("have no stale copy while a second service has the home", async () => {
+    const { skep } = await start();
+    await skep(`${create} web`);
+    await skep("service create --no-resolve-image --name worker --mount src=uploads,dst=/u web");
+    const { out } = await skep("volume ls --format {{.State}}");
+    expect(out.trim().split("\n").sort()).toEqual(["home", "local", "local"]);
+  });
+});

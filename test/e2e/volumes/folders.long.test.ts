@@ -1,0 +1,139 @@
+// PostgreSQL in ./data keeps its rows through the mistakes of a team. Each test goes on from the one before.
+
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { needs } from "../../support/programs.js";
+import { Checkout, databaseFile, dataProblems, sql } from "../support/checkout.js";
+import { DataSwarm } from "../support/data-swarm.js";
+import { CountingWriter, postgres } from "../support/databases.js";
+import { onRealHosts } from "../support/on-real-hosts.js";
+import { serviceContainers } from "../support/swarm.js";
+
+const deploy = "skep stack deploy -q --resolve-image never";
+const perStack = `./data/\${COMPOSE_PROJECT_NAME}`;
+
+onRealHosts(...needs(["postgres", "rsync"], "a database in ./data", { timeout: 400_000 }), () => {
+  let s: DataSwarm;
+  let alice: Checkout;
+  let bob: Checkout;
+  const rows = () => sql(s.h(1), "select count(*) from orders");
+  const containers = async () => (await serviceContainers(s.hosts, "shop_db")).map(({ id }) => id);
+  const checkout = (name: string) => new Checkout(s.h(1), `/srv/${name}`).write({ "compose.yaml": databaseFile() });
+
+  beforeAll(async () => {
+    s = await DataSwarm.start(1, [postgres]);
+    await s.skep("swarm update --dispatcher-heartbeat 30s");
+    [alice, bob] = [await checkout("alice"), await checkout("bob")];
+  }, 400_000);
+
+  afterAll(() => s?.hosts.end());
+
+  test("only the first deploy names the command that makes a volume", async () => {
+    expect(await alice.run(`${deploy} shop`)).toContain("'skep volume convert /srv/alice/data'");
+    await sql(s.h(1), "create table orders as select generate_series(1, 100) n");
+    expect(await alice.run(`${deploy} shop`)).not.toContain("WARNING");
+  });
+
+  test("a second stack from the same folder is refused before anything is made", async () => {
+    const text = await alice.refusal(`export PORT=5433; ${deploy} staging`);
+    expect(text).toContain("shop_db already writes the folder /srv/alice/data");
+    expect(text).toContain(perStack);
+    expect(await alice.run("skep service ls; skep network ls")).not.toContain("staging");
+    expect(await rows()).toBe("100");
+  });
+
+  test.each([perStack, "data"])("the remedy %s does not start production empty", async (source) => {
+    await alice.write({ "next.yaml": databaseFile(source) });
+    expect(await alice.refusal(`${deploy} -c next.yaml shop`)).toContain("shop_db would start empty");
+  });
+
+  test("a deploy from another checkout keeps the folder and the container", async () => {
+    const before = await containers();
+    expect(await bob.run(`${deploy} shop`)).toContain("shop_db keeps its data in /srv/alice/data");
+    await bob.write({ "data/.gitkeep": "" });
+    expect(await bob.run(`${deploy} shop`)).toContain("shop_db keeps its data in /srv/alice/data");
+    expect([await containers(), await rows()]).toEqual([before, "100"]);
+  });
+
+  test("a deploy is refused if both folders hold files", async () => {
+    await bob.write({ "data/PG_VERSION": "15" });
+    expect(await bob.refusal(`${deploy} shop`)).toContain("in /srv/alice/data, but /srv/bob/data holds files too");
+    await bob.run("rm -r data");
+  });
+
+  test("another checkout finds the rows after the stack was removed", async () => {
+    await bob.run("skep stack rm shop");
+    await s.untilGone("shop_db");
+    await bob.run(`${deploy} shop`);
+    expect(await rows()).toBe("100");
+  });
+
+  test("the task waits if a new clone replaces the folder, and runs when the folder is back", async () => {
+    const before = await containers();
+    await alice.run("mv data saved; mkdir data; skep service update -d --force shop_db");
+    expect(await s.outcomeOf("shop_db", before)).toContain("folder /srv/alice/data was replaced on h1");
+    await s.until("the loss is a problem", async () => (await dataProblems(s.h(1))).includes("volume-lost"));
+    await s.until("the old server has stopped", async () => (await containers()).length === 0);
+    await alice.run("mv -T saved data");
+    expect(await rows()).toBe("100");
+  });
+
+  test("the data follows a user who moves it, and keeps a home", async () => {
+    await bob.run("skep service scale shop_db=0");
+    await s.until("the server has stopped", async () => (await containers()).length === 0);
+    await bob.run(`mv ../alice/data data; ${deploy} shop`);
+    expect([await rows(), (await s.record("/srv/bob/data"))?.Home?.Hostname]).toEqual(["100", "h1"]);
+  });
+
+  test("a conversion that fails leaves the database on its folder", async () => {
+    await s.engine(s.h(1), `run -d --name stray --network none -v /srv/bob/data:/d ${postgres.name} sleep 600`);
+    expect(await bob.refusal("skep volume convert ./data")).toContain("container stray runs on folder /srv/bob/data");
+    await s.engine(s.h(1), "rm -f stray");
+    expect(await rows()).toBe("100");
+    expect(await bob.run("skep volume ls")).not.toContain("shop_data");
+  });
+
+  test("volume convert loses no commit, and the printed lines change nothing more", async () => {
+    const writer = new CountingWriter(s.h(1), 5432);
+    await sql(s.h(1), "create table counted (n int primary key)");
+    await writer.start();
+    await s.until("the writer commits", () => writer.committed().length > 3);
+    expect(await bob.run("skep volume convert ./data")).toContain("      - data:/data\nvolumes:\n  data:\n");
+    const count = writer.committed().length;
+    await s.until("the writer commits again", () => writer.committed().length > count + 3);
+    await writer.stop();
+    const before = await containers();
+
+    expect(await bob.refusal(`${deploy} shop`)).toContain("has become the volume shop_data");
+    expect(await bob.refusal("skep service rollback shop_db")).toContain("has become the volume shop_data");
+    expect(await alice.refusal(`${deploy} shop`)).toContain("is now in the volume shop_data");
+    await bob.write({ "compose.yaml": databaseFile("data") });
+    await bob.run(`rm -r data; ${deploy} shop; skep volume ls`);
+
+    expect([await containers(), await rows(), await writer.lost()]).toEqual([before, "100", []]);
+    expect(await dataProblems(s.h(1))).toEqual([]);
+  });
+
+  test("volume convert also takes a folder without a home, with its replicas and readers", async () => {
+    const common = `image: ${postgres.name}, command: sleep 600, stop_signal: KILL, user: "999"`;
+    const file = `services:
+      web: { ${common}, volumes: [./files:/f], deploy: { replicas: 2, update_config: { monitor: 1ms } } }
+      reader: { ${common}, volumes: ["./files:/f:ro"] }`;
+    await alice.write({ "files.yaml": file, "files/old": "" });
+    await alice.run(`chown 999 files; ${deploy} -c files.yaml site; skep volume convert files; rm -r files`);
+    await alice.run("skep service exec site_web.1 touch /f/one; skep service exec site_web.2 touch /f/two");
+    expect(await alice.run("skep service exec site_reader ls /f")).toContain("old\none\ntwo\n");
+  });
+
+  test("--env-file warns when env_file gives the containers another value", async () => {
+    const file = `services: { app: { image: ${postgres.name}, command: sleep 600, stop_signal: KILL, env_file: .env } }`;
+    await alice.write({
+      "app.yaml": file,
+      ".env": "DATABASE_URL=live-secret",
+      "staging.env": "DATABASE_URL=test-secret",
+    });
+    const text = await alice.run(`${deploy} -c app.yaml --env-file staging.env staging`);
+    expect(text).toMatch(/WARNING: .env:1: DATABASE_URL: the containers get this value .* staging.env/);
+    expect(text).not.toContain("secret");
+    expect(await alice.run("skep service exec staging_app env")).toContain("DATABASE_URL=live-secret");
+  });
+});
