@@ -120,6 +120,7 @@ export const additions = {
   "volume.arrival": 4,
   "volume.anonymous": 4,
   "volume.split": 5,
+  "revision.spec.isPinned": 5,
   "volume.convertedTo": 5,
   journal: 3,
   credential: 3,

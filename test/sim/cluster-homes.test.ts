@@ -54,7 +54,7 @@ describe("a task stays with its volume", () => {
   });
 
   test("R-518 when it is scaled to 3, loses its home for a while, and is scaled to 1", async () => {
-    const cluster = await started({ dataPolicy: "pin" });
+    const cluster = await started({ dataPolicy: "pin", maxReplicasPerNode: 1 });
     const home = homeOf(cluster) ?? "";
     await after(cluster, cluster.user.scale("db", 3));
     expect(hostsOf(cluster)).toEqual(["w1", "w2", "w3"]);

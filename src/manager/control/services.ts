@@ -15,7 +15,7 @@ import { checkPayloadsExist } from "./payloads/users.js";
 import { putRevision } from "./revisions.js";
 import { withCheckedEndpoint } from "./sites.js";
 import { type UpdateOptions, updateService } from "./update.js";
-import { checkMountedData } from "./volumes/mounts.js";
+import { checkMountedData, withStoredPin } from "./volumes/mounts.js";
 import type { PartModules } from "./write.js";
 
 /** How often a free name is looked for; after that the name gets a number. */
@@ -149,7 +149,7 @@ export function createService(
   const spec = withCheckedEndpoint(
     tx,
     id,
-    withTaskSocket(tx, withNetworkIds(tx, withStoredImage(tx, asked))),
+    withTaskSocket(tx, withNetworkIds(tx, withStoredImage(tx, withStoredPin(tx, asked)))),
     millis(now),
   );
   putRevision(tx, id, 1, spec);

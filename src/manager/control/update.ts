@@ -27,7 +27,7 @@ import { checkPayloadsExist, checkRollbackPayloads } from "./payloads/users.js";
 import { previousSpecOf, putRevision } from "./revisions.js";
 import { checkEndpoint, withCheckedEndpoint } from "./sites.js";
 import { checkVersion } from "./version.js";
-import { checkMountedData } from "./volumes/mounts.js";
+import { checkMountedData, withStoredPin } from "./volumes/mounts.js";
 
 export interface UpdateOptions {
   /** Whether to go back to the spec before this one. Then the spec in the request does not count. */
@@ -85,7 +85,7 @@ export function putSpec(
   updateStatus?: UpdateStatus,
 ): void {
   const stored = revisionOf(tx, service.id, service.revision).spec;
-  const spec = withTaskSocket(tx, keepingStoredReplicas(asked, stored), stored);
+  const spec = withTaskSocket(tx, keepingStoredReplicas(withStoredPin(tx, asked, stored), stored), stored);
   const autoscaledReplicas = autoscalingOf(spec) && service.autoscaledReplicas;
   const touched = { ...service, specVersion: tx.version + 1, updateStatus, autoscaledReplicas };
   const put = (row: Service): void => tx.put("service", withRunningUpdate(tx, service, withRollout(tx, service, row)));

@@ -4,7 +4,7 @@ import { parseBytes } from "../../base/index.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { replicasOf } from "../services/policy.js";
 import { replicasMax } from "../validation/limits.js";
-import { dataName, localDataOf, withReplicas } from "../volumes/data.js";
+import { dataName, localDataOf, withPin, withReplicas } from "../volumes/data.js";
 import { httpRoutes } from "./http.js";
 import { defineLabel, type SkepLabel } from "./label.js";
 import { durationMs, wholeNumber } from "./values.js";
@@ -220,7 +220,7 @@ function missingTarget(spec: ServiceSpec): string | undefined {
 /** A second replica must not write the data of the first. */
 function sharedData(spec: ServiceSpec): string | undefined {
   const onlyCopies = (replicas: number) =>
-    localDataOf(withReplicas(spec, replicas), "", 1).flatMap(({ id, isOnlyCopy }) => (isOnlyCopy ? id : []));
+    localDataOf(withReplicas(withPin(spec), replicas), "", 1).flatMap(({ id, isOnlyCopy }) => (isOnlyCopy ? id : []));
   const shared = onlyCopies(1).find((id) => !onlyCopies(2).includes(id));
   return (
     shared &&

@@ -4,7 +4,7 @@
 import { type ServiceSpec, UpdateOrder } from "../../gen/skep/v1/specs.js";
 import { labelWarnings } from "../labels/index.js";
 import { misplacedTraefikLabels, traefikWarning } from "../sites/traefik.js";
-import { dataLabel, dataName, keepsReplicasTogether, localDataOf, withReplicas } from "../volumes/data.js";
+import { dataLabel, dataName, keepsReplicasTogether, localDataOf, withPin, withReplicas } from "../volumes/data.js";
 import { dataWriters, singleWriterDataOf } from "../volumes/one-writer.js";
 import { canaryWarning } from "./canary.js";
 import { isJob, replicasOf } from "./policy.js";
@@ -21,7 +21,7 @@ export function specWarnings(spec: ServiceSpec, history: SpecHistory = {}): read
     traefikWarning(spec),
     misplacedTraefikLabels(spec),
     stopFirstWarning(spec),
-    separateDataWarning(spec, history),
+    separateDataWarning(withPin(spec, history.before), history),
     otherDataWarning(spec, history),
     canaryWarning(spec),
   ].filter((warning) => warning !== undefined);

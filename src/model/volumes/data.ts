@@ -33,9 +33,30 @@ export function hasChosenPrefer(spec: ServiceSpec, cluster: Cluster | undefined)
   return (dataPolicy.of(spec) ?? cluster?.spec?.dataPolicy) === "prefer";
 }
 
-/** Whether the service itself asks for `pin`. */
+/** Whether the service's own label `pin` binds all its replicas and folders. */
 export function isPinned(spec: ServiceSpec): boolean {
-  return dataPolicy.of(spec) === "pin";
+  return spec.isPinned === true;
+}
+
+/**
+ * Gives the label `pin` its full effect, unless release 0.4 stored that label. Such a service may be a database cluster
+ * with a volume on each node, and its members would destroy a volume that they shared.
+ */
+export function withPin(asked: ServiceSpec, stored?: ServiceSpec): ServiceSpec {
+  const pins = dataPolicy.of(asked) === "pin" && !(stored && hasOlderPin(stored));
+  return pins === isPinned(asked) ? asked : { ...asked, isPinned: pins || undefined };
+}
+
+/** The remedy that keeps a service's data on one node. */
+export function pinRemedy(spec: ServiceSpec): string {
+  const obstacle = hasOneSlot(spec) ? undefined : whyReplicasSpread(spec);
+  const label = `the label ${dataLabel}=pin`;
+  const how = hasOlderPin(spec) ? `remove ${label} of the earlier release, and set it again` : label;
+  return `${how} to keep all tasks on one node${obstacle ? `, without ${obstacle}` : ""}`;
+}
+
+function hasOlderPin(stored: ServiceSpec): boolean {
+  return dataPolicy.of(stored) === "pin" && !isPinned(stored);
 }
 
 /** `field`: the swarm's setting, for the error. */
@@ -120,7 +141,7 @@ export function keepsReplicasTogether(spec: ServiceSpec): boolean {
 }
 
 /** Names the setting that gives the replicas their own nodes, as for the members of a database cluster. */
-export function whyReplicasSpread(spec: ServiceSpec): string | undefined {
+function whyReplicasSpread(spec: ServiceSpec): string | undefined {
   if (spec.task?.placement?.maxReplicas) return "the limit of replicas per node";
   const isOnHost = ({ publishMode, publishedPort }: PortConfig) =>
     publishMode === PublishMode.HOST && publishedPort > 0;

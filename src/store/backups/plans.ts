@@ -105,7 +105,9 @@ function volumePlan(view: View, id: string, row: Volume | undefined, writers: re
   const slot = Math.max(1, row?.slot ?? 0);
   // A job may outlast its service, and must not undo that service's labels.
   const labels = spec && (!isJob(spec) || isLabelled(spec)) ? lastingLabelsOf(spec) : record.labels;
-  const obstacle = service && hasDriverOptions(view, service, id, slot) ? driverOptions : obstacleOf(view, row);
+  const isGivenUp = service === undefined && row !== undefined && isBindFolder(id) && isCopyLost(row);
+  const ofRow = isGivenUp ? goneFolder : obstacleOf(view, row);
+  const obstacle = service && hasDriverOptions(view, service, id, slot) ? driverOptions : ofRow;
   return {
     id,
     record,
@@ -140,6 +142,7 @@ function patternOf(labels: Readonly<Record<string, string>>): CronPattern | unde
   return schedule === "off" ? undefined : schedule;
 }
 
+const goneFolder: BackupObstacle = { kind: "nothing", text: "it is gone, and no service writes it" };
 const driverOptions: BackupObstacle = { kind: "nothing", text: "it has driver options" };
 
 function hasDriverOptions(view: View, service: Service, id: string, slot: number): boolean {

@@ -59,9 +59,15 @@ test.each([
   ["env_file: [.env, staging.env]", 0],
   ["env_file: .env, environment: [URL]", 0],
 ])("--env-file beside '%s' gives %i warnings", async (keys, count) => {
-  const files = { "compose.yaml": `services: {a: {image: a, ${keys}}}`, ".env": "SAME=1\nURL=a", "staging.env": "SAME=1\nURL=b" };
+  const files = {
+    "compose.yaml": `services: {a: {image: a, ${keys}}}`,
+    ".env": "SAME=1\nURL=a",
+    "staging.env": "SAME=1\nURL=b",
+  };
   const { warnings } = await load(files, { envFiles: ["staging.env"] });
-  expect(warnings.all).toEqual(Array(count).fill(expect.stringContaining(".env:2: URL: the containers get this value")));
+  expect(warnings.all).toEqual(
+    Array(count).fill(expect.stringContaining(".env:2: URL: the containers get this value")),
+  );
 });
 
 test("a folder's backups keep their name, and similar paths get different names", () => {

@@ -1,5 +1,8 @@
 // Replicas and stacks that name the same data, on whole clusters in memory.
 import { describe, expect, test } from "vitest";
+import { ServiceSpec } from "../../../src/gen/skep/v1/specs.js";
+import { scan } from "../../../src/manager/insight/problems/scan.js";
+import { keepsReplicasTogether, withPin } from "../../../src/model/index.js";
 import { SimCluster } from "../../../src/sim/cluster/index.js";
 import { commandLineOf } from "../support/cluster.js";
 
@@ -12,8 +15,8 @@ async function start() {
   };
   const status = async () => {
     await cluster.advance(30_000);
-    const { out, err } = await skep("system status");
-    return `${out}${err}`.replace(/\s+/g, " ");
+    const found = scan({ view: cluster.store, managers: new Map(), nowMs: cluster.clock.now() });
+    return found.map(({ message }) => message).join(" ");
   };
   return { skep, deploy, status, hosts: () => new Set(cluster.running("web").map(({ host }) => host)).size };
 }
@@ -31,8 +34,16 @@ describe("beside shop_db on ./data and the volume rows", () => {
     ["a volume of its own", "db: {image: postgres, volumes: [own:/data]}", 0],
     ["the same settings file", "db: {image: postgres, volumes: [./pg.conf:/etc/pg.conf]}", 0],
     ["many writers", "db: {image: postgres, volumes: [./data:/data], deploy: {labels: [skep.data.writers=many]}}", 0],
-    ["a host folder on the same node", `db: {image: postgres, volumes: [{source: /srv, target: /s}], ${on("w1")}}`, 1],
-    ["a host folder on another node", `db: {image: postgres, volumes: [{source: /srv, target: /s}], ${on("w2")}}`, 0],
+    [
+      "a host folder on the same node",
+      `db: {image: postgres, volumes: [own:/data, {source: /srv, target: /s}], ${on("w1")}}`,
+      1,
+    ],
+    [
+      "a host folder on another node",
+      `db: {image: postgres, volumes: [own:/data, {source: /srv, target: /s}], ${on("w2")}}`,
+      0,
+    ],
   ])("the deploy of a second stack with %s", async (_, service, exit) => {
     const { deploy } = await start();
     const mounts = "./data:/data, fixed:/rows, ./pg.conf:/etc/pg.conf, {source: /srv, target: /s}";
@@ -79,4 +90,18 @@ describe("three replicas that write one volume", () => {
     const { out } = await skep("volume ls --format {{.State}}");
     expect(out.trim().split("\n").sort()).toEqual(["home", "local", "local"]);
   });
+});
+
+test("a label pin from release 0.4 keeps replicas together only after it was removed and set again", () => {
+  const labelled = (labels: Record<string, string>) =>
+    ServiceSpec.fromPartial({ annotations: { labels }, mode: { $case: "replicated", value: { replicas: 3 } } });
+  const [old, bare] = [labelled({ "skep.data": "pin" }), labelled({})];
+  const specs = [
+    old,
+    withPin(old, old),
+    withPin(old, bare),
+    withPin(old, withPin(old)),
+    withPin({ ...bare, isPinned: true }),
+  ];
+  expect(specs.map(keepsReplicasTogether)).toEqual([false, false, true, true, false]);
 });

@@ -47,7 +47,7 @@ volumes: { uploads: }`;
     expect(await hostsOf(web)).toEqual(["h1", "h2", "h3"]);
     await project.run(`for n in 3 2 1; do skep service exec ${web}.$n touch /app/uploads/a$n /app/uploads/b$n; done`);
     await expectProblems("data-split");
-    await project.attempt("skep system status");
+    expect((await project.attempt("skep system status")).text).not.toContain("0 problems");
     expect(await project.run("skep volume ls")).not.toContain("stale");
 
     await deploy(stack, source, "replicas: 3, labels: { skep.data: pin }");

@@ -47,7 +47,7 @@ test("gives an empty folder no last write, and a missing folder no usage", async
   expect(await files.measure(root, never)).toEqual({ bytes: 0, diskBytes: 0, files: 0, isPartial: false });
   expect(await files.measure(join(root, "missing"), never)).toBeUndefined();
   expect([await files.look(root), await files.look(join(root, "missing"))]).toEqual([
-    { isShared: false, isEmpty: true },
+    { isShared: false, isEmpty: true, mark: expect.stringMatching(/^\w+$/) },
     undefined,
   ]);
 });

@@ -88,5 +88,5 @@ function keptText({ service, from, to }: FolderChange): string {
 }
 
 function addedText(path: string): string {
-  return `the folder ${path} cannot move to another node, and goes if someone deletes it with the project. 'skep volume convert ${path}' turns it into a named volume.`;
+  return `the folder ${path} cannot move to another node, and is lost if someone deletes the project. 'skep volume convert ${path}' turns it into a named volume.`;
 }

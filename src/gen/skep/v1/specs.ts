@@ -169,7 +169,11 @@ export interface ServiceSpec {
     | boolean
     | undefined;
   /** Control has checked the labels skep.http.*. Without this field they have no effect. No client can set it. */
-  readonly sites?: CheckedSites | undefined;
+  readonly sites?:
+    | CheckedSites
+    | undefined;
+  /** The label skep.data=pin also binds replicas and existing folders, unlike in format 4. No client can set it. */
+  readonly isPinned?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1033,6 +1037,7 @@ function createBaseServiceSpec(): ServiceSpec {
     endpoint: undefined,
     showsTopLevelNetworks: undefined,
     sites: undefined,
+    isPinned: undefined,
   };
 }
 
@@ -1072,6 +1077,9 @@ export const ServiceSpec = {
     }
     if (message.sites !== undefined) {
       CheckedSites.encode(message.sites, writer.uint32(2002).fork()).ldelim();
+    }
+    if (message.isPinned !== undefined) {
+      writer.uint32(2056).bool(message.isPinned);
     }
     writeUnknown(message, writer);
     return writer;
@@ -1161,6 +1169,13 @@ export const ServiceSpec = {
 
           message.sites = CheckedSites.decode(reader, reader.uint32());
           continue;
+        case 257:
+          if (tag !== 2056) {
+            break;
+          }
+
+          message.isPinned = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1205,6 +1220,7 @@ export const ServiceSpec = {
     message.sites = (object.sites !== undefined && object.sites !== null)
       ? CheckedSites.fromPartial(object.sites)
       : undefined;
+    message.isPinned = object.isPinned ?? undefined;
     return message;
   },
 };

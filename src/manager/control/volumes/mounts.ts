@@ -1,12 +1,17 @@
-// Refuses a spec whose mounts would cost data.
+// Checks and completes what a spec says about its data.
 
 import { SwarmError } from "../../../base/index.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
-import { stackOf } from "../../../model/index.js";
-import type { View } from "../../../store/index.js";
+import { stackOf, withPin } from "../../../model/index.js";
+import { mayWrite, type View } from "../../../store/index.js";
 import { keyOf, requireNoRival } from "./rivals.js";
 
-/** `before`: the spec that this spec replaces. */
+/** An older manager would not keep the replicas together. @compat 0.4 */
+export function withStoredPin(view: View, spec: ServiceSpec, stored?: ServiceSpec): ServiceSpec {
+  return mayWrite(view, "revision.spec.isPinned") ? withPin(spec, stored) : spec;
+}
+
+/** Refuses mounts that would cost data. `before`: the spec that this spec replaces. */
 export function checkMountedData(view: View, spec: ServiceSpec, before?: ServiceSpec): void {
   requireNoRival(view, spec, before);
   for (const { source } of spec.task?.container?.mounts ?? []) {

@@ -9,7 +9,6 @@ import {
   backupUnsaved,
   bringsSettings,
   cleanPath,
-  dataLabel,
   holdsData,
   isBindFolder,
   isFolderPath,
@@ -19,6 +18,7 @@ import {
   isPinned,
   isWanted,
   localDataOf,
+  pinRemedy,
   sourceOfSlot,
 } from "../../../model/index.js";
 import { anonymousVolumesOf, type BackupPlan, savesFolder, specOf, type View } from "../../../store/index.js";
@@ -90,7 +90,7 @@ function unsavedMount(view: View, service: Service, mount: Mount): Unsaved | und
   if (Object.keys(volume?.driver?.options ?? {}).length > 0) return { ...because("it has driver options"), name: id };
   const home = view.table("volume").get(id)?.home;
   const placed = [...view.table("task").by("service", service.id)].filter((task) => isWanted(task) && isOnNode(task));
-  const pin = isGlobal(spec) || isPinned(spec) ? [] : [`the label ${dataLabel}=pin to keep its tasks on one node`];
+  const pin = isGlobal(spec) || isPinned(spec) ? [] : [pinRemedy(spec)];
   if (isBindFolder(id) && !home) {
     const remedies = [`'skep volume convert ${id}'`, ...(mount.bind?.createMountpoint ? pin : [])];
     return because("it is a bind mount without a home", ...remedies, `mount ${id} read-only if it holds no data`);

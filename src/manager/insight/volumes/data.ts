@@ -25,6 +25,7 @@ import {
 import { anonymousVolumesOf, nestedVolumes, specOf, type View } from "../../../store/index.js";
 import { volumeUsers } from "../../control/index.js";
 import { compareNatural } from "../names.js";
+import { countWriterProblems } from "./problems.js";
 
 /**
  * The most volumes in an explanation, and the most problems and services in a summary.
@@ -87,7 +88,7 @@ export function summarizeData(view: View): { summary: DataSummary; warnings: rea
     summary: {
       Volumes: records.length,
       Moving: records.filter((record) => stateOfHome(record) === "moving").length,
-      Problems: problems.length,
+      Problems: problems.length + countWriterProblems(view, records),
       AtRisk: atRisk.map(({ name }) => name),
     },
     warnings: [

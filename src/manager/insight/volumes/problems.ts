@@ -2,6 +2,7 @@
 
 import { listSome } from "../../../base/index.js";
 import type { VolumeRecord } from "../../../docker/index.js";
+import { type Service } from "../../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import {
   backupSchedule,
@@ -13,28 +14,30 @@ import {
   isWanted,
   keepsReplicasTogether,
   type LocalData,
+  pinRemedy,
   sharedDataOf,
-  whyReplicasSpread,
 } from "../../../model/index.js";
 import { nameKey, nodeNameById, specOf, type View } from "../../../store/index.js";
 import { nodesWriting, rivalOf, rivalRemedies } from "../../control/index.js";
 import { areBackupsOn } from "../backups/backups.js";
 import { isAccepted, unsavedOfService } from "../backups/unsaved-data.js";
 import { compareNatural } from "../names.js";
-import type { Finding, ProblemKinds } from "../problems/kind.js";
+import { type Finding, type ProblemKinds, type SwarmFacts } from "../problems/kind.js";
 import type { ServiceFacts } from "../problems/service-facts.js";
 
 const namesMax = 5;
 
+type Subject = Pick<ServiceFacts, "service" | "spec">;
+type Rows = Pick<SwarmFacts, "view">;
+
 export const serviceDataKinds = {
   "data-split": {
     about: "Replicas on several nodes write a volume or a folder, so each node has other files.",
-    find(facts, { view }) {
-      const { service, spec } = facts;
+    find({ service, spec }: Subject, { view }: Rows) {
       const shared = sharedDataOf(spec, service.id);
       if (shared.length === 0 || hasChosenPrefer(spec, view.cluster)) return undefined;
       return shared.flatMap((data): Finding | readonly [] => {
-        const names = nodesWithCopies(view, facts, data).map((id) => nodeNameById(view, id));
+        const names = nodesWithCopies(view, service, data).map((id) => nodeNameById(view, id));
         if (names.length < 2) return [];
         const nodes = listSome(names.sort(compareNatural), namesMax);
         const message = `The replicas of ${service.name} write separate copies of the ${dataName(data.id)}, on ${nodes}. A file in one copy is missing in the others.`;
@@ -44,7 +47,7 @@ export const serviceDataKinds = {
   },
   "data-shared": {
     about: "The same service of two stacks writes one folder or volume.",
-    find({ service, spec }, { view }) {
+    find({ service, spec }: Subject, { view }: Rows) {
       const rival = rivalOf(view, spec);
       const message = `${service.name} and ${rival?.service} both write the ${dataName(rival?.id ?? "")}. That destroys a database.`;
       return rival && { severity: "failure", message, remedies: rivalRemedies(rival) };
@@ -60,7 +63,7 @@ export const serviceDataKinds = {
         .filter((each) => !isAccepted(spec, each))
         .map(({ name, target, reason, remedies }): Finding => {
           const accept = `the label ${backupUnsaved.name}=${target} to accept that, or ${backupSchedule.name}=off to save nothing of the service`;
-          const [first = accept, ...others] = [...remedies, accept];
+          const [first, ...others] = [...remedies, accept];
           const message = `No backup holds all that ${service.name} writes to ${name}, because ${reason}.`;
           return { severity: "warning", message, remedies: [first, ...others], key: name };
         });
@@ -71,7 +74,7 @@ export const serviceDataKinds = {
 export const splitVolumeKinds = {
   "volume-split": {
     about: "Replicas have left copies on other nodes, whose files the home may lack.",
-    find({ Name, Services, Split = [] }, { view }) {
+    find({ Name, Services, Split = [] }, { view }: Rows) {
       if (Split.length === 0) return undefined;
       const services = Services.flatMap((name) => [...view.table("service").by("name", nameKey(name))]);
       if (services.every((service) => hasChosenPrefer(specOf(view, service), view.cluster))) return undefined;
@@ -90,22 +93,33 @@ export const splitVolumeKinds = {
   },
 } satisfies ProblemKinds<VolumeRecord>;
 
+/** Counts split and shared data for the line `data` of `system status`. */
+export function countWriterProblems(view: View, records: readonly VolumeRecord[]): number {
+  const kinds = [serviceDataKinds["data-split"], serviceDataKinds["data-shared"]];
+  const ofServices = [...view.table("service").all()].flatMap((service) =>
+    kinds.flatMap(
+      (kind): Finding | readonly Finding[] => kind.find({ service, spec: specOf(view, service) }, { view }) ?? [],
+    ),
+  );
+  return ofServices.length + records.filter((record) => splitVolumeKinds["volume-split"].find(record, { view })).length;
+}
+
 /** A folder without a home may be on a network file system, and so is pinned data without a home. */
-function nodesWithCopies(view: View, { service, tasks }: ServiceFacts, data: LocalData): readonly string[] {
+function nodesWithCopies(view: View, service: Service, data: LocalData): readonly string[] {
   const { id, folder, isOnlyCopy } = data;
   const home = view.table("volume").get(id)?.home;
   if (home) return [...new Set([home, ...nodesWriting(view, service.id, id)])];
   if (!isBindFolder(id)) return isOnlyCopy || folder !== undefined ? [] : nodesWriting(view, service.id, id);
+  const tasks = [...view.table("task").by("service", service.id)];
   return [...new Set(tasks.flatMap((task) => (isWanted(task) && task.localFolders.includes(id) ? task.nodeId : [])))];
 }
 
 function splitRemedies(spec: ServiceSpec): Finding["remedies"] {
   if (keepsReplicasTogether(spec))
     return [`'skep service update --force ${spec.annotations?.name}' to bring all replicas to the home`];
-  const obstacle = whyReplicasSpread(spec);
   return [
-    `the label ${dataLabel}=pin to keep all replicas on one node${obstacle ? `, without ${obstacle}` : ""}`,
-    `the label ${dataLabel}=prefer if each node may have its own copy, or the nodes share the storage`,
+    pinRemedy(spec),
+    `the label ${dataLabel}=prefer for a cache or for network storage`,
     "a read-only mount if the replicas only read",
   ];
 }

@@ -79,6 +79,7 @@ const serviceFields: Decisions<ServiceSpec> = {
   rollback: harmless,
   endpoint: ({ ports }, context) => ports.flatMap((port) => decide(portFields, port, context)),
   showsTopLevelNetworks: harmless,
+  isPinned: harmless,
   // The labels need the grants, and control decides on the secret.
   sites: harmless,
 };

@@ -115,9 +115,11 @@ function volumeUse(task: Task, view: View, mounting = taskSpecOf(view, task)): V
     return undefined;
   const slots = mode.$case === "replicated" ? mode.value.replicas : mode.value.totalCompletions;
   const hasHostPort = spec.endpoint?.ports.some((port) => port.publishMode === PublishMode.HOST && port.publishedPort);
-  const spreads = hasSlot || hasHostPort || !!spec.task?.placement?.maxReplicas;
-  const isTogether =
-    mode.$case === "replicated" && slots > 1 && spec.annotations?.labels["skep.data"] === "pin" && !spreads;
+  const hasSlotData = spec.task?.container?.mounts.some(
+    ({ source, readOnly }) => !readOnly && source.includes(slotTemplate),
+  );
+  const spreads = hasSlotData || hasHostPort || !!spec.task?.placement?.maxReplicas;
+  const isTogether = mode.$case === "replicated" && slots > 1 && spec.isPinned === true && !spreads;
   return {
     isTogether,
     name: mount.source.replace(slotTemplate, String(task.slot)),
