@@ -4,6 +4,7 @@
 import { chmod, lstat, mkdir, readdir, realpath } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { type Log, messageOf } from "../../base/index.js";
+import { folders } from "./state.js";
 
 const others = 0o077;
 const othersWrite = 0o022;
@@ -11,7 +12,7 @@ const othersEnter = 0o011;
 /** The maximum number of paths named in the log. */
 const loggedPathsMax = 5;
 
-/** Removes all rights of others to the folder, then to its contents. Warns if others could have used these rights. */
+/** Removes all rights of others to the folder, then to the state in it. Warns if others could have used them. */
 export async function makePrivate(folder: string, log: Log): Promise<void> {
   const corrected: string[] = [];
   let rootMode = 0;
@@ -19,10 +20,8 @@ export async function makePrivate(folder: string, log: Log): Promise<void> {
     const root = await realpath(folder);
     rootMode = (await lstat(root)).mode;
     if (await clearModeBits(root, others)) corrected.push(root);
-    for (const entry of await readdir(root, { recursive: true, withFileTypes: true })) {
-      const path = join(entry.parentPath, entry.name);
-      if (await clearModeBits(path, others)) corrected.push(path);
-    }
+    for (const path of await privatePaths(root)) if (await clearModeBits(path, others)) corrected.push(path);
+    await reopenResolvFiles(join(root, folders.resolv));
   } catch (error) {
     // @log The file system may not support file modes. Move the data folder.
     log.error("cannot restrict the permissions of the data folder: other users may read it", {
@@ -36,6 +35,34 @@ export async function makePrivate(folder: string, log: Log): Promise<void> {
   // @log Other users could enter the folder and use `paths`. They may know registry logins and environment variables.
   if (wasOpen) log.warn("data folder was accessible to other users: permissions corrected", fields);
   else log.debug("permissions in the data folder corrected", fields);
+}
+
+/**
+ * Lists the files and folders that only the daemon reads. Running containers may have mounted anything else: their
+ * resolv.conf, or the files of a `--secrets-dir` below the data folder.
+ */
+async function privatePaths(root: string): Promise<readonly string[]> {
+  const names = ["node", ...Object.values(folders)].filter((name) => name !== folders.resolv);
+  const paths: string[] = [];
+  for (const entry of await readdir(root, { withFileTypes: true })) {
+    if (!names.includes(entry.name)) continue;
+    const path = join(root, entry.name);
+    paths.push(path);
+    if (!entry.isDirectory()) continue;
+    for (const { parentPath, name } of await readdir(path, { recursive: true, withFileTypes: true }))
+      paths.push(join(parentPath, name));
+  }
+  return paths;
+}
+
+/**
+ * Lets every user of a container read its resolv.conf again. Release 0.4 made these files private at each start.
+ * @compat 0.4
+ */
+async function reopenResolvFiles(folder: string): Promise<void> {
+  for (const entry of await readdir(folder, { withFileTypes: true }).catch(() => [])) {
+    if (entry.isFile()) await chmod(join(folder, entry.name), 0o644);
+  }
 }
 
 /**

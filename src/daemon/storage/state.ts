@@ -51,6 +51,8 @@ export const folders = {
   /** The layers of the stored images. */
   images: "images",
   worker: "worker",
+  /** The resolv.conf files that tasks have mounted. */
+  resolv: "resolv",
 } as const;
 
 const membershipKey = "membership";

@@ -70,3 +70,16 @@ test("all users can enter a socket's folder, but only the owner can write to Ske
   expect(modeOf(made)).toBe("755");
   expect(lines).toEqual([{ folder: made }]);
 });
+
+test.each([
+  ["resolv", "644", "644"],
+  ["resolv", "600", "644"],
+  ["secrets-dir", "444", "444"],
+])("a mounted file in %s with mode %s has mode %s after a start", async (folder, before, after) => {
+  const file = join(root, folder, "task");
+  mkdirSync(join(root, folder));
+  writeFileSync(file, "");
+  chmodSync(file, before);
+  await makePrivate(root, log);
+  expect([root, file].map(modeOf)).toEqual(["700", after]);
+});
