@@ -42,6 +42,5 @@ export * from "./text.js";
 export * from "./throttled-log.js";
 export * from "./time-merge.js";
 export { Upload } from "./upload.js";
-export * from "./usual-priority.js";
 export * from "./wake.js";
 export type * from "./world.js";

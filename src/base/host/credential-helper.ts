@@ -1,10 +1,10 @@
 // Runs one of Docker's credential helpers. No error quotes the helper's output, which may contain a secret.
 
-import { spawn } from "node:child_process";
 import type { Clock } from "../clock.js";
 import { SwarmError } from "../errors.js";
 import { parseGoFields } from "../json.js";
 import type { AskCredentialHelper, RegistryCredentials } from "../registry-credentials.js";
+import { runProgram } from "./run-program.js";
 
 /** @limit Images: running a credential helper */
 const helperTimeoutMs = 10_000;
@@ -23,44 +23,14 @@ export function credentialHelpers(clock: Clock): AskCredentialHelper {
       );
     }
     const program = `docker-credential-${helper}`;
-    const { code, output } = await run(program, server, clock, signal);
+    const options = { input: server, timeoutMs: helperTimeoutMs, outputBytesMax: answerBytesMax, clock, signal };
+    const { code, stdout: output, fault } = await runProgram([program, "get"], options);
+    if (fault?.kind === "slow") throw helperError(program, `did not answer within ${helperTimeoutMs / 1000} s`);
+    if (fault) throw helperError(program, fault.kind === "missing" ? "is not in PATH" : fault.text);
     if (code === 0) return parseCredentials(output, program);
     if (output.trim() === notFoundOutput) return undefined;
     throw helperError(program, `failed (${code}): 'echo ${server} | ${program} get' shows why`);
   };
-}
-
-interface HelperResult {
-  /** The exit code, or the name of a signal. */
-  readonly code: number | string | null;
-  readonly output: string;
-}
-
-function run(program: string, input: string, clock: Clock, signal: AbortSignal | undefined): Promise<HelperResult> {
-  return new Promise((resolve, reject) => {
-    const child = spawn(program, ["get"], { stdio: ["pipe", "pipe", "ignore"], signal, killSignal: "SIGKILL" });
-    const timeout = clock.after(helperTimeoutMs, () => fail(`did not answer within ${helperTimeoutMs / 1000} s`));
-    const fail = (text: string): void => {
-      child.kill("SIGKILL");
-      // A child of the helper may keep the pipe open.
-      child.stdout?.destroy();
-      reject(helperError(program, text));
-    };
-    let output = Buffer.alloc(0);
-    child.on("error", ({ code }: NodeJS.ErrnoException) =>
-      fail(code === "ENOENT" ? "is not in PATH" : `did not run (${code})`),
-    );
-    child.on("close", (code, signalName) => {
-      timeout.cancel();
-      resolve({ code: code ?? signalName, output: output.toString() });
-    });
-    child.stdout.on("data", (chunk: Buffer) => {
-      output = Buffer.concat([output, chunk]);
-      if (output.length > answerBytesMax) fail(`printed more than ${answerBytesMax} bytes`);
-    });
-    // A helper may end without reading its input.
-    child.stdin.on("error", () => undefined).end(input);
-  });
 }
 
 function parseCredentials(output: string, program: string): RegistryCredentials | undefined {

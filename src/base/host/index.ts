@@ -1,7 +1,9 @@
-/** The real clock and random source. The real disk, log and metrics are in files beside this one. */
+/** The real clock, random source, disk, log and metrics, and the programs of this machine. */
 export { systemClock } from "./clock.js";
 export { credentialHelpers } from "./credential-helper.js";
 export { openDisk } from "./disk.js";
 export { type LogFormat, type LogLevel, openLog } from "./log.js";
 export { type MetricsRegistry, openMetrics } from "./metrics.js";
 export { systemRandom } from "./random.js";
+export { findPrograms, type ProgramEnd, pathFolders, runProgram } from "./run-program.js";
+export { killGroup, startSupervised, withUsualPriority } from "./supervised.js";

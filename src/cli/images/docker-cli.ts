@@ -4,6 +4,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
+import { type ProgramEnd, runProgram } from "../../base/host/index.js";
 import { isDigest, isRecord, readAll, truncate, tryParseJson } from "../../base/index.js";
 import { CliError } from "../errors.js";
 import { withoutLogins } from "../words.js";
@@ -101,20 +102,10 @@ export class DockerCli {
     return result.value;
   }
 
-  async #output(command: readonly string[]): Promise<{ code: number; stdout: string; stderr: string }> {
-    const child = this.#spawn(command, { env: this.#env, stdio: ["ignore", "pipe", "pipe"] });
-    // The option `timeout` would keep this process alive after a program that is not installed.
-    const timer = setTimeout(() => child.kill(), answerMs);
-    const [code, stdout, stderr] = await Promise.all([
-      exitCodeOf(child, command),
-      textOf(child.stdout),
-      textOf(child.stderr),
-    ]).finally(() => clearTimeout(timer));
-    return {
-      code,
-      stdout,
-      stderr: child.killed ? `it did not answer within ${answerMs / 1000} s` : truncate(stderr, 1_000),
-    };
+  async #output(command: readonly string[]): Promise<ProgramEnd> {
+    const { code, stdout, stderr, fault } = await runProgram(command, { env: this.#env, timeoutMs: answerMs });
+    if (fault?.kind === "missing") throw notInstalled(command[0]);
+    return { code, stdout: stdout.trim(), stderr: fault ? `it ${fault.text}` : truncate(stderr.trim(), 1_000) };
   }
 
   #spawn([program = "", ...args]: readonly string[], options: Parameters<typeof spawn>[2]): ChildProcess {
@@ -128,8 +119,12 @@ async function exitCodeOf(child: ChildProcess, [program]: readonly string[]): Pr
     return code ?? 128;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
-    throw new CliError(`${program} is not installed on this machine. Install Docker's CLI and its buildx plugin.`);
+    throw notInstalled(program);
   }
+}
+
+function notInstalled(program = ""): CliError {
+  return new CliError(`${program} is not installed on this machine. Install Docker's CLI and its buildx plugin.`);
 }
 
 async function textOf(stream: Readable | null): Promise<string> {

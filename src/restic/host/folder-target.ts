@@ -1,10 +1,8 @@
 // Refuses a folder target that this host has not mounted. restic would fill the host's own disk instead.
 
-import { spawn } from "node:child_process";
 import { readFile } from "node:fs/promises";
-import { text } from "node:stream/consumers";
-import { systemClock } from "../../base/host/index.js";
-import { atMost, orAborted, SwarmError } from "../../base/index.js";
+import { runProgram } from "../../base/host/index.js";
+import { SwarmError } from "../../base/index.js";
 
 /** @limit Backups: a target's folder that does not answer */
 const lookMsMax = 30_000;
@@ -20,10 +18,9 @@ export async function requireMounted(
   };
   // A dead file server blocks the process that asks, so that is not the daemon.
   const script = 'cd "$1" && pwd -P && if [ -e "$2/config" ]; then echo found; fi';
-  const child = spawn("sh", ["-c", script, "sh", folder, repository ?? "."], { stdio: ["ignore", "pipe", "ignore"] });
-  child.on("error", () => undefined);
-  const looked = orAborted(atMost(systemClock, lookMsMax, text(child.stdout)), signal);
-  const output = (await looked.finally(() => child.kill("SIGKILL"))) ?? refuse("does not answer");
+  const command = ["sh", "-c", script, "sh", folder, repository ?? "."];
+  const { stdout: output, fault } = await runProgram(command, { timeoutMs: lookMsMax, signal });
+  if (fault) refuse("does not answer");
   const [path = "", found] = output.split("\n");
   if (path === "") refuse("does not exist on this host");
   if (!mountPoints(await readFile("/proc/self/mountinfo", "utf8")).some((each) => `${path}/`.startsWith(`${each}/`)))

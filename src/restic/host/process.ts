@@ -1,14 +1,13 @@
 // Runs restic once, and ends it with its caller, with the daemon, or when it stalls.
 
-import { type ChildProcess, spawn } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
-import { getPriority } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { Duplex, Readable } from "node:stream";
-import { systemClock } from "../../base/host/index.js";
-import { atMost, drained, onAbort, SwarmError, usualNiceness, usualPriorityScript } from "../../base/index.js";
+import { killGroup, startSupervised, systemClock } from "../../base/host/index.js";
+import { atMost, drained, onAbort, SwarmError } from "../../base/index.js";
 import type { Repository } from "../../gen/skep/v1/transfer.js";
 import { accessOf, sshLogName } from "../access.js";
 import { failureOf, parseComplaint, ResticFailure } from "../failures.js";
@@ -44,10 +43,9 @@ const inherited = /^(PATH|TMPDIR|SSL_CERT_(FILE|DIR)|(HTTPS?|NO)_PROXY|(https?|n
  * The shell becomes restic. Its child acts when file descriptor 4 closes, as it does when the daemon dies. That child
  * ends restic, and removes its lock and its key files. Other hosts would have to wait 30 minutes for that lock.
  */
-const supervise = `
+const supervisor = `
 folder=$1 locks=$2 option=$3 restic=$4
 shift 4
-${usualPriorityScript}
 {
   trap '' TERM HUP
   read -r _ <&4
@@ -84,12 +82,12 @@ async function start(program: string, invocation: Invocation, folder: string): P
   for (const [name, text] of Object.entries(files)) await writeFile(join(folder, name), text, { mode: 0o600 });
   const cache = scratch === undefined ? "--no-cache" : `--cache-dir=${scratch}`;
   const flags = [cache, ...(isReadOnly ? ["--no-lock"] : []), ...(option ? ["--option", option] : [])];
-  const command = [...usualNiceness(getPriority()), ...wrapper, program, ...flags, ...args];
+  const command = [...wrapper, program, ...flags, ...args];
   const own = Object.fromEntries(Object.entries(process.env).filter(([name]) => inherited.test(name)));
-  return spawn("sh", ["-c", supervise, "sh", folder, isReadOnly ? "" : "locks", option, program, ...command], {
+  return startSupervised([folder, isReadOnly ? "" : "locks", option, program, ...command], {
     cwd,
     env: { ...(scratch && { TMPDIR: scratch }), ...own, ...env, TZ: "UTC", LC_ALL: "C", RESTIC_PROGRESS_FPS: "1" },
-    detached: true,
+    supervisor,
     stdio: ["pipe", "pipe", "pipe", "pipe", "pipe", "pipe"],
   });
 }
@@ -162,11 +160,7 @@ class Run {
     for (const cleanup of this.#cleanups) cleanup();
     const { pid, exitCode } = this.#child;
     const isClean = pid === undefined || (exitCode !== null && this.#stopped === undefined);
-    try {
-      if (isClean && pid !== undefined) process.kill(-pid, "SIGKILL");
-    } catch {
-      // The group has ended.
-    }
+    if (isClean) killGroup(this.#child);
     this.#stop(new SwarmError("Aborted", "restic has ended"));
     // A process that waits for a dead file server cannot be killed.
     await atMost(systemClock, 10 * tickMs, this.#exit);

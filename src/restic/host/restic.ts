@@ -4,7 +4,7 @@ import { createHmac } from "node:crypto";
 import { lstat, mkdir, rename, rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { StringDecoder } from "node:string_decoder";
-import { systemClock } from "../../base/host/index.js";
+import { findPrograms, systemClock } from "../../base/host/index.js";
 import { childController, isKind, onAbort, SwarmError, sleep, tryParseJson } from "../../base/index.js";
 import type { Repository, UploadedSnapshot } from "../../gen/skep/v1/transfer.js";
 import {
@@ -29,7 +29,7 @@ import { requireMounted } from "./folder-target.js";
 import { restoreHoles } from "./holes.js";
 import { treeName, withLiveFolder } from "./live-folder.js";
 import { type Invocation, runRestic, sourceCommand } from "./process.js";
-import { findRestic, programsIn, requireSsh, usualFolders } from "./program.js";
+import { findRestic, requireSsh, usualFolders } from "./program.js";
 import { Scratch, type ScratchPlace } from "./scratch.js";
 
 /** @limit Backups: the wait for a repository that another restic has locked */
@@ -322,7 +322,7 @@ export class HostRestic implements Restic {
   /** A restic that is installed or removed later needs no restart of the daemon. */
   async #findProgram(): Promise<string> {
     const known = this.#program;
-    if (known !== undefined && (await programsIn([dirname(known)], "restic")).length > 0) return known;
+    if (known !== undefined && (await findPrograms("restic", [dirname(known)])).length > 0) return known;
     this.#program = await findRestic(this.#options.folders);
     return this.#program;
   }

@@ -123,7 +123,7 @@ async function carryOut(plan: Plan): Promise<readonly string[]> {
 async function failuresOf(batch: Batch): Promise<readonly string[]> {
   if (batch.unless && (await execute(batch.unless)).code === 0) return [];
   const { code, stderr } = await execute(batch);
-  return code === 0 || batch.mayFail ? [] : [`${batch.command[0]}: ${firstLine(stderr) || `exit code ${code}`}`];
+  return code === 0 || batch.mayFail ? [] : [`${batch.command[0]}: ${firstLine(stderr)}`];
 }
 
 async function hostNetwork({ towards }: DataPath): Promise<HostNetwork> {

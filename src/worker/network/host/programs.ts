@@ -1,6 +1,6 @@
 // Runs the programs that read and change the kernel.
 
-import { execFile } from "node:child_process";
+import { runProgram } from "../../../base/host/index.js";
 import { SwarmError } from "../../../base/index.js";
 import type { Batch, Result } from "../batch.js";
 import { despiteNativeRules } from "../host-firewall/native-rules.js";
@@ -10,7 +10,6 @@ import { despiteNativeRules } from "../host-firewall/native-rules.js";
  * stuck.
  */
 const commandMs = 30_000;
-const outputBytesMax = 256 * 1024 * 1024;
 
 /**
  * "" when an optional command finds nothing to list. Rejects if the program could not run, because the state is then
@@ -22,7 +21,7 @@ export async function output(batch: Batch): Promise<string> {
   if (code > 0 && batch.mayFail) return "";
   // A program that crashes or is missing has another code than 1.
   if (code > 0 && batch.exists && (await execute(batch.exists)).code === 1) return "";
-  throw new SwarmError("Unknown", `${batch.command.join(" ")}: ${firstLine(stderr) || `exit code ${code}`}`);
+  throw new SwarmError("Unknown", `${batch.command.join(" ")}: ${firstLine(stderr)}`);
 }
 
 /**
@@ -33,24 +32,14 @@ export function execute(batch: Batch, after?: Promise<unknown>): Promise<Result>
   return despiteNativeRules(batch, (each) => run(each, after));
 }
 
-function run({ command: [program, ...arguments_], input = "" }: Batch, after?: Promise<unknown>): Promise<Result> {
-  return new Promise((resolve) => {
-    const options = { timeout: commandMs, killSignal: "SIGKILL", maxBuffer: outputBytesMax } as const;
-    const child = execFile(program, arguments_, options, (error, stdout, stderr) => {
-      if (!error) return resolve({ code: 0, stdout, stderr });
-      const why = error.code === "ENOENT" ? "not installed" : error.killed ? `no end in ${commandMs / 1000} s` : "";
-      resolve({
-        code: typeof error.code === "number" ? error.code : -1,
-        stdout,
-        stderr: why || stderr || (error.signal ? `ended by ${error.signal}` : error.message),
-      });
-    });
-    // A program that ends early does not read its input.
-    child.stdin?.on("error", () => undefined);
-    const feed = (): unknown => child.stdin?.end(input);
-    if (after) void after.then(feed, feed);
-    else feed();
-  });
+async function run({ command, input = "" }: Batch, after?: Promise<unknown>): Promise<Result> {
+  async function* delayed(): AsyncGenerator<string> {
+    await Promise.allSettled([after]);
+    yield input;
+  }
+  const { code, stdout, stderr, fault } = await runProgram(command, { timeoutMs: commandMs, input: delayed() });
+  const reason = fault?.kind === "killed" ? stderr || fault.text : (fault?.text ?? stderr);
+  return { code, stdout, stderr: reason || (code === 0 ? "" : `exit code ${code}`) };
 }
 
 export function firstLine(text: string): string {

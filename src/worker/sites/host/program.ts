@@ -1,9 +1,9 @@
 // Runs the host's `haproxy`, and finds its processes.
 
-import { spawn } from "node:child_process";
-import { access, constants, readdir, readFile, readlink } from "node:fs/promises";
-import { availableParallelism, getPriority } from "node:os";
+import { readdir, readFile, readlink } from "node:fs/promises";
+import { availableParallelism } from "node:os";
 import { basename, join } from "node:path";
+import { findPrograms, pathFolders, runProgram, withUsualPriority } from "../../../base/host/index.js";
 import { configFile, folderVariable, type ProxyFacts } from "../config.js";
 
 /** The longest start. A thousand certificates take seconds. */
@@ -27,18 +27,12 @@ export interface Outcome {
 
 /** The places in which `haproxy` is looked for. A service's PATH may lack the folders for administrators. */
 export function programFolders(): readonly string[] {
-  return [
-    ...(process.env["PATH"] ?? "").split(":").filter((each) => each.startsWith("/")),
-    "/usr/local/sbin",
-    "/usr/sbin",
-  ];
+  return [...pathFolders(), "/usr/local/sbin", "/usr/sbin"];
 }
 
 /** Rejects with the remedy. */
 export async function findProgram(folders: readonly string[], signal: AbortSignal): Promise<Program> {
-  const paths = folders.map((folder) => join(folder, "haproxy"));
-  const found = await Promise.allSettled(paths.map((path) => access(path, constants.X_OK)));
-  const path = paths.find((_, at) => found[at]?.status === "fulfilled");
+  const [path] = await findPrograms("haproxy", folders);
   if (path === undefined) throw new Error(`haproxy is not installed: ${installText}`);
   const { output } = await run([path, "-v"], "/", signal);
   const [, major, minor] = /version (\d+)\.(\d+)/.exec(output) ?? [];
@@ -59,22 +53,17 @@ export async function findProgram(folders: readonly string[], signal: AbortSigna
 /** Resolves when the process listens, in a session of its own. It does not inherit the daemon's priority. */
 export function start({ path }: Program, folder: string, sockets: string | undefined, signal: AbortSignal) {
   const words = ["-D", "-f", join(folder, configFile), ...(sockets === undefined ? [] : ["-x", sockets])];
-  return run(["nice", "-n", String(Math.max(0, -getPriority())), path, ...words], folder, signal);
+  return run(withUsualPriority([path, ...words]), folder, signal);
 }
 
 export function check({ path }: Program, folder: string, signal: AbortSignal): Promise<Outcome> {
   return run([path, "-c", "-f", configFile], folder, signal);
 }
 
-function run([program = "", ...words]: readonly string[], cwd: string, signal: AbortSignal): Promise<Outcome> {
-  return new Promise((resolve, reject) => {
-    const env = { PATH: process.env["PATH"], LC_ALL: "C", [folderVariable]: basename(cwd) };
-    const options = { cwd, env, signal, detached: true, timeout: startMs, killSignal: "SIGKILL" } as const;
-    const child = spawn(program, words, { ...options, stdio: ["ignore", "pipe", "pipe"] });
-    let output = "";
-    child.on("error", reject).on("close", (code) => resolve({ isOk: code === 0, output }));
-    for (const stream of [child.stdout, child.stderr]) stream?.on("data", (chunk) => (output += String(chunk)));
-  });
+async function run(command: readonly string[], cwd: string, signal: AbortSignal): Promise<Outcome> {
+  const env = { PATH: process.env["PATH"], LC_ALL: "C", [folderVariable]: basename(cwd) };
+  const { code, stdout, stderr } = await runProgram(command, { cwd, env, signal, detached: true, timeoutMs: startMs });
+  return { isOk: code === 0, output: stdout + stderr };
 }
 
 /** The folder below `root` with which this process was started. Undefined: it has ended, or is another program. */

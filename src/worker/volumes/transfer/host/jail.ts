@@ -1,10 +1,8 @@
-// Builds the command line that runs a program apart from the daemon, and apart from the host's files.
+// Builds the command line that runs a program apart from the host's files.
 //
 // Containers control the links in a volume, and may change them while a program reads. So such a program gets a private
 // mount namespace and a root folder in memory. That root has the host's programs, read-only, and the given folders under
 // fixed names. Linux 5.10 and newer follow no link in those folders. On older kernels, a link leads nowhere else.
-
-import { usualNiceness, usualPriorityScript } from "../../../../base/index.js";
 
 /** The folders that a confined program sees. It starts in `volume`, or else in `copy`. */
 export interface Folders {
@@ -34,20 +32,6 @@ numeric ids = yes
 munge symlinks = no`;
 
 /**
- * Kills the process group when file descriptor 4 closes, as it does when the daemon dies. The program gets the usual
- * umask and priority.
- */
-const supervise = `
-{ read -r _ <&4; kill -KILL 0; } >/dev/null 2>&1 3>&- &
-umask 022
-${usualPriorityScript}
-"$@" 4<&-
-code=$?
-kill $!
-wait $! 2>/dev/null
-exit $code`;
-
-/**
  * The new root covers /sys, because that folder exists also on a full disk, and has no volume below it. tar reads the
  * names in ACLs from /etc, and sets modes through /proc/self/fd.
  */
@@ -75,11 +59,8 @@ if [ "$1" = tar ]; then
 fi
 exec chroot $root sh -c 'cd "$0" && exec "$@"' $start "$@"`;
 
-/** The arguments of `sh`. `niceness` is the daemon's, and the program does not inherit a raised priority. */
-export function shellArguments(command: readonly string[], folders: Folders | undefined, niceness: number): string[] {
-  const nice = usualNiceness(niceness);
-  const paths = [folders?.volume ?? "", folders?.copy ?? "", folders?.notes ?? ""];
+/** Wraps a command, so that it sees only these folders. */
+export function confined(command: readonly string[], { volume = "", copy = "", notes = "" }: Folders): string[] {
   // The host's unmounts reach a slave, so a long copy keeps no container's file system busy.
-  const jail = folders ? ["unshare", "--mount", "--propagation", "slave", "sh", "-c", confine, "sh", ...paths] : [];
-  return ["-c", supervise, "sh", ...nice, ...jail, ...command];
+  return ["unshare", "--mount", "--propagation", "slave", "sh", "-c", confine, "sh", volume, copy, notes, ...command];
 }

@@ -1,13 +1,11 @@
 // Runs the programs that read and write the files of volumes. They end with their step and with the daemon.
 
-import { spawn } from "node:child_process";
-import { access, constants } from "node:fs/promises";
-import { getPriority } from "node:os";
-import { delimiter, join } from "node:path";
+import { delimiter } from "node:path";
 import type { Duplex, Readable, Writable } from "node:stream";
+import { findPrograms, killGroup, pathFolders, startSupervised } from "../../../../base/host/index.js";
 import { drained, isNoSpace, SwarmError } from "../../../../base/index.js";
 import type { Bytes } from "../files.js";
-import { type Folders, shellArguments, systemFolders } from "./jail.js";
+import { confined, type Folders, systemFolders } from "./jail.js";
 
 /** Each program with the package that has it. */
 const packages = {
@@ -52,21 +50,19 @@ export interface ProgramOptions {
 export async function requirePrograms(): Promise<void> {
   const folders = searchPath();
   for (const [program, source] of Object.entries(packages)) {
-    await Promise.any(folders.map((folder) => access(join(folder, program), constants.X_OK))).catch(() => {
-      const text = `${program} is not installed, and volumes need it to be copied: install the package ${source}`;
-      throw new SwarmError("FailedPrecondition", text);
-    });
+    if ((await findPrograms(program, folders)).length > 0) continue;
+    const text = `${program} is not installed, and volumes need it to be copied: install the package ${source}`;
+    throw new SwarmError("FailedPrecondition", text);
   }
 }
 
 /** The environment is not passed on, because variables such as TAR_OPTIONS would change the result. */
 export function start(command: Command, { signal, folders, usesSocket = false }: ProgramOptions): Running {
   signal.throwIfAborted();
-  const child = spawn("sh", shellArguments(command, folders, getPriority()), {
+  const child = startSupervised(folders ? confined(command, folders) : command, {
     cwd: "/",
     // Without TZ, find looks for the time zone's file for each entry, which doubles its time.
     env: { PATH: searchPath().join(delimiter), LC_ALL: "C", TZ: "UTC0" },
-    detached: true,
     stdio: usesSocket ? ["ignore", "ignore", "pipe", "pipe", "pipe"] : ["pipe", "pipe", "pipe", "ignore", "pipe"],
   });
   const input = child.stdio[usesSocket ? 3 : 0] as Duplex;
@@ -75,18 +71,13 @@ export function start(command: Command, { signal, folders, usesSocket = false }:
   input.on("error", () => undefined);
   // Node drops the output of an ended program unless somebody listens.
   output.on("readable", () => undefined).on("error", () => undefined);
-  (child.stdio[4] as Duplex).on("error", () => undefined).resume();
   let stderrText = "";
   child.stderr?.on("data", (chunk: Buffer) => {
     if (stderrText.length < messageLengthMax) stderrText += chunk.toString();
   });
   const kill = (): void => {
     output.destroy();
-    try {
-      if (child.pid !== undefined) process.kill(-child.pid, "SIGKILL");
-    } catch {
-      // The group has ended.
-    }
+    killGroup(child);
   };
   signal.addEventListener("abort", kill, { once: true });
   const exit = new Promise<Exit>((resolve) => {
@@ -115,7 +106,7 @@ export async function run(
 /** The part of PATH that a confined program sees. A user's PATH often lacks the folder of chroot. */
 function searchPath(): string[] {
   const isVisible = (folder: string): boolean => systemFolders.some((top) => `${folder}/`.startsWith(`${top}/`));
-  return [...(process.env["PATH"] ?? "").split(delimiter).filter(isVisible), "/usr/sbin", "/sbin"];
+  return [...pathFolders().filter(isVisible), "/usr/sbin", "/sbin"];
 }
 
 /** Connects a program with a pipe to the leader, and returns its exit. The program has ended when this settles. */
