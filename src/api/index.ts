@@ -31,14 +31,13 @@ export type {
   EngineResponse,
   InitOptions,
   JoinOptions,
+  LeaderParts,
   LeaderProxy,
-  Logs,
   NetworkInterface,
   NotLeading,
   RestoreOptions,
   SwarmNode,
   SwarmNodeState,
-  UsageSource,
 } from "./modules.js";
 export type { RelayedRequest } from "./relay/manager.js";
 export { TaskApi } from "./relay/task-api.js";

@@ -1,30 +1,30 @@
 // The interfaces through which the API reaches this node, its engine and the managers.
 
 import type { Clock, Log, Metrics } from "../base/index.js";
-import {
-  type BackupList,
-  type Convergence,
-  type DrainPlan,
-  type Explanation,
-  type LostVolume,
-  type OverviewChange,
-  type Planned,
-  type PlannedRebalance,
-  type ProblemFilter,
-  type ProblemList,
-  type RestorePlan,
-  type SiteRoute,
-  type SnapshotList,
-  type SystemStatus,
-  type TaskOutput,
-  type UnmetConstraint,
-  type Usage,
-  type UsageHistory,
+import type {
+  BackupList,
+  Convergence,
+  DrainPlan,
+  Explanation,
+  LostVolume,
+  OverviewChange,
+  Planned,
+  PlannedRebalance,
+  ProblemFilter,
+  ProblemList,
+  RestorePlan,
+  SiteRoute,
+  SnapshotList,
+  SystemStatus,
+  TaskOutput,
+  UnmetConstraint,
+  Usage,
+  UsageHistory,
 } from "../docker/index.js";
 import type { LogReadOptions } from "../gen/skep/v1/logs.js";
 import type { Service } from "../gen/skep/v1/objects.js";
 import type { ClusterSpec, NodeAvailability, NodeSpec } from "../gen/skep/v1/specs.js";
-import { type Control, type ServiceRequest, type StackRequest, type View } from "../manager/control/index.js";
+import type { Control, ServiceRequest, StackRequest, View } from "../manager/control/index.js";
 import type {
   ArchiveEvent,
   Execs,
@@ -148,26 +148,10 @@ export interface SwarmNode {
   state(): SwarmNodeState;
   /** Control, while this node leads. */
   control(): Control | undefined;
-  /** The volumes of all nodes, while this node leads. */
-  volumes(): NodeVolumes | undefined;
-  /** Moves of volumes, while this node leads. */
-  moves(): VolumeMoves | undefined;
-  /** Backups and restores of volumes, while this node leads. */
-  archives(): VolumeArchives | undefined;
-  /** Restores from the backup target, while this node leads. */
-  backupRestores?(): BackupRestores | undefined;
-  /** The scheduled backups, while this node leads. */
-  backups?(): ScheduledBackups | undefined;
-  /** Uploads of images, while this node leads. */
-  imageIntake?(): ImageIntake | undefined;
-  /** Logs of services and tasks, while this node leads. */
-  logs(): Logs | undefined;
-  /** Commands in the containers of tasks, while this node leads. */
-  execs(): Execs | undefined;
+  /** Undefined unless this node leads. */
+  leading(): Partial<LeaderParts> | undefined;
   /** Addresses for plain containers, while this node is a member with a real engine. */
   attacher(): NetworkAttacher | undefined;
-  /** The usage of tasks, while this node leads. */
-  usage(): UsageSource | undefined;
   /** The connection to the leader, while another node is known to lead. */
   leader(): LeaderProxy | undefined;
   /** The refusal of all requests to the leader, while the swarm has managers of a release that is too old. */
@@ -204,6 +188,20 @@ export interface SwarmNode {
   restore(options: RestoreOptions, backup: AsyncIterable<Uint8Array>): Promise<string>;
 }
 
+/** What routes need from the leader beside control. */
+export interface LeaderParts {
+  readonly volumes: NodeVolumes;
+  readonly mover: VolumeMoves;
+  readonly archives: VolumeArchives;
+  readonly recovery: BackupRestores;
+  readonly backups: ScheduledBackups;
+  /** Undefined: this manager stores no images. */
+  readonly imageIntake: ImageIntake | undefined;
+  readonly logs: Logs;
+  readonly execs: Execs;
+  readonly usage: UsageSource;
+}
+
 /** The work begins when the events are read, and ends with the signal. */
 export interface BackupRestores {
   /** `id`: a volume's name, or `stateId`. */
@@ -215,14 +213,14 @@ export interface BackupRestores {
   unmetConstraints(nodeId: string): readonly UnmetConstraint[];
 }
 
-export interface UsageSource {
+interface UsageSource {
   /** Counts only the tasks that match the filter. */
   current(filter: { readonly serviceId: string | undefined; readonly nodeId: string | undefined }): Usage;
   history(table: "node" | "service" | "task", id: string): UsageHistory;
 }
 
 /** Reads the logs of containers on all nodes. */
-export interface Logs {
+interface Logs {
   /**
    * Throws a SwarmError when too many requests are served already. Read the result once: a slow reader slows down only
    * its own request. It ends when the signal aborts, or when the reader stops.

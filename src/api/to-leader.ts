@@ -17,10 +17,10 @@ import { withChangeLog } from "./changes.js";
 import { collect } from "./collect.js";
 import type { ApiRequest, ApiResponse, ForwardedRequest } from "./http.js";
 import { currentLeader, isSameLeader, type LeaderTarget } from "./leader-watch.js";
-import type { NotLeading, SwarmNode } from "./modules.js";
+import type { LeaderParts, NotLeading, SwarmNode } from "./modules.js";
 import { noLeaderText } from "./no-leader.js";
 import { awaitReadIndex, isLinearizable, isReadOnly, StaleLeaderError } from "./reads.js";
-import { type LeaderRoute } from "./route.js";
+import type { LeaderRoute } from "./route.js";
 import { lockedText, managerStarting, notInSwarm, unavailable, workerOnly } from "./texts.js";
 
 /**
@@ -208,8 +208,9 @@ export async function readFromLeader<T>(
   return within(clock, limitMs, read, request.closed()).catch(() => undefined);
 }
 
-/** For the parts of a node that exist only while it leads. */
-export function whileLeading<T>(part: T | undefined): T {
+/** Gives a part that exists only while this node leads, or refuses the request. */
+export function leaderPart<Name extends keyof LeaderParts>({ shared }: Pick<Call, "shared">, name: Name) {
+  const part = shared.modules.node.leading()?.[name];
   if (part === undefined) throw unavailable("this request needs the leader, and there is none: try again");
   return part;
 }

@@ -1,31 +1,20 @@
 // The relation of this host to a swarm, with its transitions: inactive → pending → active → inactive.
 
-import type { ApiResponse, BackupRestores, ForwardedRequest } from "../api/index.js";
+import type { ApiResponse, ForwardedRequest, LeaderParts } from "../api/index.js";
 import {
   type InitOptions,
   type JoinOptions,
   joinTimeout,
   type LeaderProxy,
-  type Logs,
   managerStarting,
   type RestoreOptions,
   type SwarmNode,
   type SwarmNodeState,
-  type UsageSource,
 } from "../api/index.js";
 import { type Clock, exponentialMs, type Log, messageOf, ProblemLog, SwarmError, sleep } from "../base/index.js";
 import { parseUnlockKey } from "../manager/ca/index.js";
 import type { Control } from "../manager/control/index.js";
-import type {
-  Execs,
-  ImageIntake,
-  NetworkAttacher,
-  NodeVolumes,
-  Quorum,
-  ScheduledBackups,
-  VolumeArchives,
-  VolumeMoves,
-} from "../model/index.js";
+import type { NetworkAttacher, Quorum } from "../model/index.js";
 import { hostOf } from "./connection/address.js";
 import { LeaderRoute } from "./connection/leader-route.js";
 import { NodeLockedError } from "./keys/index.js";
@@ -127,40 +116,8 @@ export class LocalNode implements SwarmNode {
     return this.member?.control();
   }
 
-  volumes(): NodeVolumes | undefined {
-    return this.member?.manager?.leading?.dispatcher.volumes;
-  }
-
-  moves(): VolumeMoves | undefined {
-    return this.member?.manager?.leading?.mover;
-  }
-
-  backups(): ScheduledBackups | undefined {
-    return this.member?.manager?.leading?.backups;
-  }
-
-  archives(): VolumeArchives | undefined {
-    return this.member?.manager?.leading?.archives;
-  }
-
-  backupRestores(): BackupRestores | undefined {
-    return this.member?.manager?.leading?.recovery;
-  }
-
-  imageIntake(): ImageIntake | undefined {
-    return this.member?.manager?.leading?.imageIntake;
-  }
-
-  execs(): Execs | undefined {
-    return this.member?.manager?.leading?.execs;
-  }
-
-  usage(): UsageSource | undefined {
-    return this.member?.manager?.leading?.usage;
-  }
-
-  logs(): Logs | undefined {
-    return this.member?.manager?.leading?.logs;
+  leading(): LeaderParts | undefined {
+    return this.member?.manager?.leading;
   }
 
   attacher(): NetworkAttacher | undefined {

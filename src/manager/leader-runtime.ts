@@ -1,7 +1,7 @@
 // Puts together everything that runs only while this manager leads: the loops, the dispatcher, the CA and control.
 
 import { type AskCredentialHelper, type Random, Scope } from "../base/index.js";
-import type { AccessPki, Restic } from "../model/index.js";
+import type { AccessPki, NodeVolumes, Restic } from "../model/index.js";
 import { Scheduler } from "../scheduler/index.js";
 import type { LoopModules, Writer } from "../store/index.js";
 import { Allocator } from "./allocator/index.js";
@@ -64,6 +64,7 @@ export interface LeaderRuntimeModules extends LoopModules {
 export class LeaderRuntime {
   readonly control: Control;
   readonly dispatcher: Dispatcher;
+  readonly volumes: NodeVolumes;
   readonly ca: Ca;
   readonly members: Members;
   readonly logs: LogBroker;
@@ -91,6 +92,7 @@ export class LeaderRuntime {
     const usageReported = this.usage.report.bind(this.usage);
     const disksReported = this.usage.reportDisks.bind(this.usage);
     this.dispatcher = new Dispatcher({ ...modulesOf("dispatcher"), ...agentSources, usageReported, disksReported });
+    this.volumes = this.dispatcher.volumes;
     const proxies = this.dispatcher.sites;
     this.transfers = new TransferJobs({ ...modules, calls: this.dispatcher.calls });
     this.copier = new Copier({ ...modules, jobs: this.transfers });

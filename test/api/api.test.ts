@@ -24,7 +24,7 @@ const bytes = (text: string): ApiResponse => ({
 /** Makes the node follow a leader that records the requests it gets. */
 function follow(answer: (request: ForwardedRequest) => Promise<ApiResponse>): ForwardedRequest[] {
   const asked: ForwardedRequest[] = [];
-  fixture.node.leading = undefined;
+  fixture.node.ownControl = undefined;
   fixture.node.following = {
     forward: (request) => {
       asked.push(request);
@@ -81,16 +81,16 @@ describe("a manager that does not lead", () => {
   });
 
   test("waits for a leader to be elected, and uses it", async () => {
-    const { leading } = fixture.node;
-    fixture.node.leading = undefined;
+    const { ownControl: leading } = fixture.node;
+    fixture.node.ownControl = undefined;
     fastClock.after(500, () => {
-      fixture.node.leading = leading;
+      fixture.node.ownControl = leading;
     });
     expect((await fixture.ask("GET", "/nodes")).json).toHaveLength(2);
   });
 
   test("returns Docker's error after three seconds without a leader", async () => {
-    fixture.node.leading = undefined;
+    fixture.node.ownControl = undefined;
     const reply = await fixture.ask("GET", "/nodes");
     expect(reply.status).toBe(500);
     expect(reply.at("message")).toMatch(/^rpc error: code = Unknown desc = The swarm does not have a leader\./);

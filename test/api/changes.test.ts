@@ -103,12 +103,12 @@ test("an exec that passes to the engine is logged without its command", async ()
 
 test("a follower sends the caller of a read to the leader, and not the client's claim", async () => {
   const { node, server } = fixture;
-  const control = node.leading;
-  node.leading = undefined;
+  const control = node.ownControl;
+  node.ownControl = undefined;
   node.following = {
     forward: async ({ id, method, path, query, headers, body }) => {
       const closed = () => new AbortController().signal;
-      node.leading = control;
+      node.ownControl = control;
       const answer = await server.answer({ id, method, path, query, headers, body, closed });
       if ("notLeading" in answer) throw new Error("the node leads");
       return answer;

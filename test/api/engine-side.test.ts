@@ -35,7 +35,7 @@ beforeAll(async () => {
   leader = await apiFixture();
   follower = await apiFixture({ engine: address });
   const { control, node } = follower;
-  node.leading = undefined;
+  node.ownControl = undefined;
   node.localControl = () => leader.control;
   // Only the follower has the engine whose ids are used.
   node.following = { forward: async (request: ApiRequest) => (await leader.server.answer(request)) as never } as never;

@@ -9,6 +9,7 @@ import type {
   ApiModules,
   InitOptions,
   JoinOptions,
+  LeaderParts,
   LeaderProxy,
   SwarmNode,
   SwarmNodeState,
@@ -60,18 +61,14 @@ export class FakeNode implements SwarmNode {
     manager: "ready",
     managers: [{ nodeId: managerId, addr: "10.0.0.1:2377" }],
   };
-  leading: Control | undefined;
+  ownControl: Control | undefined;
   following: LeaderProxy | undefined;
   /** A test sets the parts that it needs. */
+  parts: { -readonly [Name in keyof LeaderParts]?: LeaderParts[Name] } = {};
+  leading: SwarmNode["leading"] = () => this.parts;
   quorum: SwarmNode["quorum"] = absent;
   localControl: SwarmNode["localControl"] = absent;
-  logs: SwarmNode["logs"] = absent;
-  volumes: SwarmNode["volumes"] = absent;
-  moves: SwarmNode["moves"] = absent;
-  archives: SwarmNode["archives"] = absent;
-  execs: SwarmNode["execs"] = absent;
   attacher: SwarmNode["attacher"] = absent;
-  usage: SwarmNode["usage"] = absent;
   readIndex: SwarmNode["readIndex"] = async () => undefined;
   backup: SwarmNode["backup"] = unavailable;
   restore: SwarmNode["restore"] = unavailable;
@@ -82,7 +79,7 @@ export class FakeNode implements SwarmNode {
     return this.current;
   }
   control(): Control | undefined {
-    return this.leading;
+    return this.ownControl;
   }
   leader(): LeaderProxy | undefined {
     return this.following;
@@ -116,7 +113,7 @@ export async function apiFixture(options: FixtureOptions = {}): Promise<Fixture>
   const leading = new AbortController();
   const { store, writer, control } = await swarmOfTwo(leading.signal);
   const node = new FakeNode();
-  node.leading = control;
+  node.ownControl = control;
   const { engine: _, ...modules } = options.modules ?? {};
   const server = createApiServer(
     {

@@ -48,7 +48,7 @@ describe("explain", () => {
   test("answers from this manager's own store when there is no leader", async () => {
     await withWeb();
     fixture.node.localControl = () => fixture.control;
-    fixture.node.leading = undefined;
+    fixture.node.ownControl = undefined;
     fixture.node.quorum = () => ({ hasLeader: false, noLeaderForMs: 60_000, managers: [] });
     const reply = await fixture.ask("GET", "/skep/v1/services/web/explain");
     expect(reply.status).toBe(200);

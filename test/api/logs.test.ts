@@ -32,12 +32,12 @@ afterAll(() => fixture.close());
 beforeEach(() => {
   subscriptions = [];
   parts = [];
-  fixture.node.logs = () => ({
+  fixture.node.parts.logs = {
     async *subscribe(selector, read) {
       subscriptions.push({ selector, read });
       yield* parts;
     },
-  });
+  };
 });
 
 const get = (path: string) => fixture.ask("GET", path);
@@ -100,13 +100,13 @@ describe("log requests", () => {
   });
 
   test("fail before the first byte when there are too many readers or there is no leader", async () => {
-    fixture.node.logs = () => ({
+    fixture.node.parts.logs = {
       subscribe() {
         throw new SwarmError("ResourceExhausted", "too many");
       },
-    });
+    };
     expect(await get("/services/web/logs?stdout=1")).toMatchObject({ status: 500, json: { message: "too many" } });
-    fixture.node.logs = () => undefined;
+    fixture.node.parts = {};
     expect((await get("/services/web/logs?stdout=1")).status).toBe(503);
   });
 });
@@ -159,8 +159,8 @@ describe("lines", () => {
   });
 
   test("an interrupted stream also ends with a system error, whatever its cause", async () => {
-    const leading = fixture.node.leading;
-    fixture.node.leading = undefined;
+    const leading = fixture.node.ownControl;
+    fixture.node.ownControl = undefined;
     fixture.node.following = {
       forward: async () => ({
         status: 200,
@@ -175,7 +175,7 @@ describe("lines", () => {
       }),
     };
     const { text } = await get("/services/web/logs?stdout=1");
-    [fixture.node.leading, fixture.node.following] = [leading, undefined];
+    [fixture.node.ownControl, fixture.node.following] = [leading, undefined];
     expect(text.startsWith("\x01\0\0\0\0\0\0\x02a\n\x03\0")).toBe(true);
     expect(text).toMatch(/Error grabbing logs: .* the connection to the leader was lost: request the logs again/);
   });

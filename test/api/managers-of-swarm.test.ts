@@ -47,7 +47,7 @@ describe("leaving as a manager", () => {
   });
 
   test("uses the leader's count of managers, also on a follower", async () => {
-    fixture.node.leading = undefined;
+    fixture.node.ownControl = undefined;
     fixture.node.quorum = () => quorum(true, true, true);
     const managers = ["reachable", "unreachable", "reachable"].map((Reachability) => ({
       ManagerStatus: { Reachability },
@@ -63,7 +63,7 @@ describe("leaving as a manager", () => {
   });
 
   test("uses its own count of managers when there is no leader", async () => {
-    fixture.node.leading = undefined;
+    fixture.node.ownControl = undefined;
     fixture.node.quorum = () => quorum(true, false, false);
     expect((await fixture.ask("POST", "/swarm/leave")).at("message")).toBe(leaving + left(0, 3) + restore);
   });
@@ -79,7 +79,7 @@ describe("leaving as a manager", () => {
   });
 
   test("with force contacts no other manager", async () => {
-    fixture.node.leading = undefined;
+    fixture.node.ownControl = undefined;
     expect((await fixture.ask("POST", "/swarm/leave?force=1")).status).toBe(200);
     expect(fixture.node.calls).toEqual([["leave", true]]);
   });
@@ -117,7 +117,7 @@ describe("--force-new-cluster", () => {
   });
 
   test("recovers a failed member, but not a locked member", async () => {
-    fixture.node.leading = undefined;
+    fixture.node.ownControl = undefined;
     fixture.node.current = { local: "error", nodeId: "n", nodeAddr: "", error: "disk" };
     expect((await force({})).status).toBe(200);
     fixture.node.current = { local: "locked", nodeAddr: "" };
@@ -153,7 +153,7 @@ describe("locking", () => {
   });
 
   test("makes every other request report that the node is locked", async () => {
-    fixture.node.leading = undefined;
+    fixture.node.ownControl = undefined;
     fixture.node.current = { local: "locked", nodeAddr: "10.0.0.1" };
     for (const [method, path] of [
       ["GET", "/nodes"],

@@ -6,6 +6,7 @@ import {
   type ApiRequest,
   type ApiResponse,
   type ForwardedRequest,
+  type LeaderParts,
   type SwarmNode,
   type SwarmNodeState,
 } from "../../src/api/index.js";
@@ -201,13 +202,9 @@ export class ManagerNode implements SwarmNode {
   noLeaderForMs = 0;
   readIndex: (signal: AbortSignal) => Promise<void> = async () => undefined;
   readonly unreachable = new Set<number>();
-  volumes = () => undefined;
-  moves = () => undefined;
-  archives = () => undefined;
-  logs = () => undefined;
-  execs: SwarmNode["execs"] = () => undefined;
+  parts: { -readonly [Name in keyof LeaderParts]?: LeaderParts[Name] } = {};
+  leading: SwarmNode["leading"] = () => this.parts;
   attacher = () => undefined;
-  usage = () => undefined;
   backup: SwarmNode["backup"] = () => Promise.reject(new Error("not here"));
   restore = () => Promise.reject(new Error("not here"));
 

@@ -93,12 +93,12 @@ const bridges = engine.networks;
 beforeAll(async () => {
   manager = await apiFixture({ engine: engine.address });
   follower = await apiFixture({ engine: engine.address });
-  follower.node.leading = undefined;
+  follower.node.ownControl = undefined;
   follower.node.following = {
     forward: async (request: ApiRequest) => (await manager.server.answer(request)) as ApiResponse,
   };
   worker = await apiFixture({ engine: engine.address });
-  worker.node.leading = undefined;
+  worker.node.ownControl = undefined;
   worker.node.current = { local: "active", nodeId: workerId, nodeAddr: "10.0.0.2", manager: "no", managers: [] };
 });
 afterAll(async () => {

@@ -74,7 +74,7 @@ describe("a follower whose leader may be older", () => {
   beforeEach(async () => {
     await fixture.writer.update((tx) => tx.cluster && tx.put("cluster", { ...tx.cluster, level: 2 }));
     forwarded = [];
-    fixture.node.leading = undefined;
+    fixture.node.ownControl = undefined;
     fixture.node.localControl = () => fixture.control;
     fixture.node.following = {
       forward: async ({ path }) => {

@@ -163,14 +163,14 @@ describe("the quirks of Docker's API", () => {
     const data = Buffer.from("hello");
     const line = { taskId: "t1", timestamp: "2026-11-20T14:43:29.777974851Z", isStderr: true, data, details: "" };
     const content = { $case: "line", line } as const;
-    fixture.node.logs = () => ({
+    fixture.node.parts.logs = {
       async *subscribe() {
         yield {
           kind: "lines",
           lines: [{ timestamp: line.timestamp, nodeId: "n1", serviceId: "s1", taskId: "t1", content }],
         };
       },
-    });
+    };
     const { text, headers } = await ask("GET", "/services/Web/logs?stdout=1&details=1");
     const ids = "com.docker.swarm.node.id=n1,com.docker.swarm.service.id=s1,com.docker.swarm.task.id=t1";
     expect(headers["content-type"]).toBe("application/vnd.docker.multiplexed-stream");
@@ -197,9 +197,9 @@ describe("the quirks of Docker's API", () => {
     ["starting", "Manager is being prepared"],
     ["locked", "Swarm is encrypted"],
   ])("19: a node that is not a manager answers 503: %s", async (kind, words) => {
-    const { current, leading } = fixture.node;
+    const { current, ownControl: leading } = fixture.node;
     const active = { local: "active", nodeId: "n", nodeAddr: "10.0.0.2", managers: [] } as const;
-    fixture.node.leading = undefined;
+    fixture.node.ownControl = undefined;
     if (kind === "inactive") fixture.node.current = { local: "inactive" };
     else if (kind === "locked") fixture.node.current = { local: "locked", nodeAddr: "10.0.0.2" };
     else fixture.node.current = { ...active, manager: kind === "worker" ? "no" : "starting" };
@@ -210,7 +210,7 @@ describe("the quirks of Docker's API", () => {
       expect(reply.at("message")).toContain(words);
     }
     fixture.node.current = current;
-    fixture.node.leading = leading;
+    fixture.node.ownControl = leading;
   });
 
   test("20: a missing network is named in an error with status 500", async () => {

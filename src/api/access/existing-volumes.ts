@@ -59,7 +59,7 @@ async function askNodes(
   // A path would make the nodes look at a folder. No volume has such a name.
   const query = { names: names && [...new Set(names)].filter((name) => !isBindFolder(name)), withinMs: askMs };
   for (;;) {
-    const answers = await node.volumes()?.list(query);
+    const answers = await node.leading()?.volumes?.list(query);
     if (answers === undefined) throw new SwarmError("Unavailable", "this request needs the leader: try again");
     const missing = answers.find((each) => each.unanswered && takesTasks(each.node));
     if (missing?.unanswered === undefined) return answers;

@@ -3,16 +3,16 @@
 
 import { frameOf, messageOf } from "../../base/index.js";
 import { findService } from "../../manager/control/index.js";
-import { type ExecHandle, type ExecOutput, type Execs, permissionDenied } from "../../model/index.js";
+import { type ExecHandle, type ExecOutput, permissionDenied } from "../../model/index.js";
 import { ownExecOnly, runsCommand } from "../access/deployer-rules.js";
-import { type LeaderCall } from "../call.js";
+import type { LeaderCall } from "../call.js";
 import type { Caller } from "../caller.js";
 import { callerFields } from "../changes.js";
 import { printable } from "../decode/body.js";
 import { decodeExec, decodeOffset, decodeSize } from "../decode/exec.js";
 import { type ApiResponse, bytesOf, done, jsonText } from "../http.js";
 import { atLeader, type Route, streamAtLeader } from "../route.js";
-import { whileLeading } from "../to-leader.js";
+import { leaderPart } from "../to-leader.js";
 
 export const execRoutes: readonly Route[] = [
   atLeader("POST", "/skep/v1/services/{id}/exec", ["exec", "service", "exec", runsCommand], create),
@@ -33,7 +33,7 @@ function create(call: LeaderCall): ApiResponse {
   const { id: serviceId, name } = findService(control.view, service);
   const claimedName = printable(query.get("by"));
   const requester = { ...callerFields(request.caller, call.shared), ...(claimedName && { claimedName }) };
-  const { id, taskId } = requireExecs(call).create({
+  const { id, taskId } = leaderPart(call, "execs").create({
     serviceId,
     slot: slot.join("."),
     command,
@@ -70,7 +70,7 @@ function resize(call: LeaderCall): ApiResponse {
 }
 
 function ownExec(call: LeaderCall): ExecHandle {
-  const exec = requireExecs(call).get(call.id);
+  const exec = leaderPart(call, "execs").get(call.id);
   if (exec.owner === ownerOf(call.request.caller)) return exec;
   throw permissionDenied("only the caller that created an exec may use its streams");
 }
@@ -79,10 +79,6 @@ function ownExec(call: LeaderCall): ExecHandle {
 function ownerOf(caller: Caller): string {
   if (caller.kind === "task") return `task ${caller.taskId}`;
   return (caller.kind === "remote" && caller.credentialId) || "";
-}
-
-function requireExecs({ shared }: LeaderCall): Execs {
-  return whileLeading(shared.modules.node.execs());
 }
 
 async function* toFrames(output: AsyncIterable<ExecOutput>): AsyncGenerator<Uint8Array, void, void> {

@@ -1,6 +1,6 @@
 // /skep/v1/images: the images that the managers store. Docker has no such calls.
 
-import { isDigest, parseImage, SwarmError, storedRepository } from "../../base/index.js";
+import { isDigest, parseImage, storedRepository } from "../../base/index.js";
 import { NodeAvailability } from "../../gen/skep/v1/specs.js";
 import { findImage, requireRoomForImage } from "../../manager/control/index.js";
 import {
@@ -22,7 +22,7 @@ import { encodeImages } from "../encode/image.js";
 import { type ApiResponse, jsonText } from "../http.js";
 import { atLeader, type Route } from "../route.js";
 import { invalid } from "../texts.js";
-import { whileLeading } from "../to-leader.js";
+import { leaderPart } from "../to-leader.js";
 
 /** The layers and configs of all platforms of an image. */
 const digestsMax = 2_000;
@@ -129,10 +129,8 @@ function checkedDigests(field: string, digests: readonly string[], max: number):
 }
 
 function intakeOf({ shared, control }: LeaderCall): ImageIntake {
-  const { node } = shared.modules;
-  if (node.imageIntake === undefined) throw new SwarmError("FailedPrecondition", "this manager stores no images");
   requireRoomForImage(control.view);
-  return whileLeading(node.imageIntake());
+  return leaderPart({ shared }, "imageIntake");
 }
 
 function json(value: unknown): ApiResponse {

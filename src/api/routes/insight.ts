@@ -16,12 +16,12 @@ import {
   withoutCleared,
   withoutIgnoredFields,
 } from "../../docker/index.js";
-import { type Service } from "../../gen/skep/v1/objects.js";
+import type { Service } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability, NodeSpec, type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { findNode, findService, type ServiceRequest, specOf } from "../../manager/control/index.js";
 import { withDefaults } from "../../model/index.js";
 import { plansService, plansStack } from "../access/deployer-rules.js";
-import { type LeaderCall } from "../call.js";
+import type { LeaderCall } from "../call.js";
 import { readBody } from "../decode/body.js";
 import { type ApiResponse, jsonText } from "../http.js";
 import { seesService, viewWithPublicErrors } from "../redact/sight.js";
@@ -71,7 +71,7 @@ async function explain(call: LeaderCall): Promise<ApiResponse> {
   const routes = insight.sites(control, nowMs).routesOf(findService(control.view, id));
   const explanation = { ...insight.explain(visible, id, nowMs), ...unlessEmpty(routes), Problems, OtherProblems };
   const mayReadLogs = seesService(rights, control.view, findService(control.view, id));
-  const logs = query.flag("output") && mayReadLogs ? node.logs() : undefined;
+  const logs = query.flag("output") && mayReadLogs ? node.leading()?.logs : undefined;
   if (logs === undefined) return jsonText(toJson(explanation));
   const Outputs = await insight.outputs(control.view, explanation, (taskId, options) =>
     logs.subscribe({ kind: "task", id: taskId }, options, request.closed()),
@@ -84,7 +84,7 @@ async function plan(call: LeaderCall): Promise<ApiResponse> {
   const insight = await call.shared.modules.insight();
   const nowMs = clock.now();
   const request = decodeServiceChange(call, readBody(call.request, "PlanRequest"), nowMs);
-  const planned = await insight.plan(call.control, request, nowMs, call.shared.modules.node.volumes());
+  const planned = await insight.plan(call.control, request, nowMs, call.shared.modules.node.leading()?.volumes);
   return jsonText(toJson(await answerOf(call, planned)));
 }
 
@@ -99,7 +99,7 @@ async function planStack(call: LeaderCall): Promise<ApiResponse> {
     call.control,
     { removals: body.texts("Remove"), changes },
     nowMs,
-    call.shared.modules.node.volumes(),
+    call.shared.modules.node.leading()?.volumes,
   );
   const answer: StackPlan = { Plans: await Promise.all(planned.map((each) => answerOf(call, each))) };
   return jsonText(toJson(answer));
@@ -119,7 +119,9 @@ async function planNode({ control, id, shared }: LeaderCall, spec: NodeSpec): Pr
   const { clock } = shared.modules;
   const insight = await shared.modules.insight();
   return jsonText(
-    JSON.stringify(await insight.planNode(control, { node: id, spec }, clock.now(), shared.modules.node.volumes())),
+    JSON.stringify(
+      await insight.planNode(control, { node: id, spec }, clock.now(), shared.modules.node.leading()?.volumes),
+    ),
   );
 }
 

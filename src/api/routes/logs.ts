@@ -4,12 +4,12 @@ import { isBelow } from "../../docker/index.js";
 import { findService, findTask, revisionId, specOf } from "../../manager/control/index.js";
 import type { LogPart, LogSelector } from "../../model/index.js";
 import { readsService, readsTask } from "../access/deployer-rules.js";
-import { type LeaderCall } from "../call.js";
+import type { LeaderCall } from "../call.js";
 import { decodeLogQuery } from "../decode/log-query.js";
 import { encodeErrorFrame, encodeLogLine, type LogFormat } from "../encode/log-lines.js";
 import type { ApiResponse } from "../http.js";
 import { atLeader, type Route } from "../route.js";
-import { whileLeading } from "../to-leader.js";
+import { leaderPart } from "../to-leader.js";
 
 export const logRoutes: readonly Route[] = [
   logRoute("service", (call) => {
@@ -63,7 +63,7 @@ const framesSince = "1.42";
 
 function logs({ request, query, shared, version }: LeaderCall, selector: LogSelector, isTty: boolean): ApiResponse {
   const { read, timestamps, details } = decodeLogQuery(query);
-  const logBroker = whileLeading(shared.modules.node.logs());
+  const logBroker = leaderPart({ shared }, "logs");
   const format = { framed: !isTty, timestamps, details };
   const parts = logBroker.subscribe(selector, read, request.closed());
   const kind = format.framed && !isBelow(version, framesSince) ? "multiplexed" : "raw";

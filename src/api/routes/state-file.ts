@@ -11,7 +11,7 @@ import {
   stateRepositoryName,
 } from "../../model/index.js";
 import { advertiseAddress, dataPathAddress, listenAddress, parseTcpAddress } from "../addresses.js";
-import { type Call } from "../call.js";
+import type { Call } from "../call.js";
 import { readBody } from "../decode/body.js";
 import { decodeSnapshotChoice } from "../decode/snapshot-choice.js";
 import { type ApiResponse, jsonText } from "../http.js";
@@ -65,7 +65,7 @@ async function restoreFromTarget(call: Call): Promise<ApiResponse> {
     const snapshot = chooseSnapshot(snapshots, choice, { subject: "the swarm's state" });
     if (node.state().local !== "inactive") throw unavailable(alreadyInSwarm);
     const NodeID = await node.restore(options, restic.readStream(repository, snapshot.id, reading.signal));
-    const UnmetConstraints = node.backupRestores?.()?.unmetConstraints(NodeID) ?? [];
+    const UnmetConstraints = node.leading()?.recovery?.unmetConstraints(NodeID) ?? [];
     return jsonText(
       JSON.stringify({ NodeID, Snapshot: encodeSnapshot(snapshot), UnmetConstraints } satisfies RestoredSwarm),
     );

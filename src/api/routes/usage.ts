@@ -1,11 +1,10 @@
 // /skep/v1/usage and /skep/v1/{nodes,services,tasks}/{id}/usage: the newest samples, and the last hour of one object.
 
 import { findNode, findService, findTask } from "../../manager/control/index.js";
-import { type LeaderCall } from "../call.js";
+import type { LeaderCall } from "../call.js";
 import { type ApiResponse, jsonText } from "../http.js";
-import type { UsageSource } from "../modules.js";
 import { atLeader, type Route } from "../route.js";
-import { whileLeading } from "../to-leader.js";
+import { leaderPart } from "../to-leader.js";
 
 const finders = { node: findNode, service: findService, task: findTask };
 
@@ -22,15 +21,11 @@ function current(call: LeaderCall): ApiResponse {
     return name === "" ? undefined : finders[table](call.control.view, name).id;
   };
   return jsonText(
-    JSON.stringify(requireUsageSource(call).current({ serviceId: idOf("service"), nodeId: idOf("node") })),
+    JSON.stringify(leaderPart(call, "usage").current({ serviceId: idOf("service"), nodeId: idOf("node") })),
   );
 }
 
 function history(table: keyof typeof finders, call: LeaderCall): ApiResponse {
   const { id } = finders[table](call.control.view, call.id);
-  return jsonText(JSON.stringify(requireUsageSource(call).history(table, id)));
-}
-
-function requireUsageSource({ shared }: LeaderCall): UsageSource {
-  return whileLeading(shared.modules.node.usage());
+  return jsonText(JSON.stringify(leaderPart(call, "usage").history(table, id)));
 }

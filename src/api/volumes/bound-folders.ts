@@ -19,7 +19,9 @@ export async function boundFolderWarnings(
   );
   if (bound.length === 0) return [];
   const query = { names: bound.map(({ folder }) => folder), withinMs: lookTimeoutMs };
-  const copies = ((await call.shared.modules.node.volumes()?.list(query)) ?? []).flatMap(({ copies }) => copies ?? []);
+  const copies = ((await call.shared.modules.node.leading()?.volumes?.list(query)) ?? []).flatMap(
+    ({ copies }) => copies ?? [],
+  );
   return bound
     .filter(({ folder }) => !copies.some(({ name, isShared }) => name === folder && isShared))
     .map(

@@ -5,7 +5,7 @@ import type { RemovedCopy } from "../../manager/control/index.js";
 import { isBindFolder, type NodeCopies, type NodeVolumes, redactOptions } from "../../model/index.js";
 import type { LeaderCall } from "../call.js";
 import { seesLabelled } from "../redact/sight.js";
-import { whileLeading } from "../to-leader.js";
+import { leaderPart } from "../to-leader.js";
 import { isReachable } from "./removable.js";
 import { buildSurvey } from "./survey.js";
 
@@ -18,7 +18,7 @@ const listTimeoutMs = 8_000;
 const measureTimeoutMs = 14_000;
 
 export function requireNodeVolumes({ shared }: LeaderCall): NodeVolumes {
-  return whileLeading(shared.modules.node.volumes());
+  return leaderPart({ shared }, "volumes");
 }
 
 export interface SurveyRequest {

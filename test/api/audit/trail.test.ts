@@ -106,7 +106,7 @@ describe("a change", () => {
 
 test("an exec is answered only after its record is stored", async () => {
   await swarm.create(1, "web");
-  for (const node of swarm.nodes) node.execs = () => ({ create: () => ({ id: "e", taskId: "t" }) }) as unknown as Execs;
+  for (const node of swarm.nodes) node.parts.execs = { create: () => ({ id: "e", taskId: "t" }) } as unknown as Execs;
   const exec = () => swarm.ask(1, "POST", "/skep/v1/services/web/exec", { json: { Cmd: ["cat", "hunter2"] } });
   swarm.writeOutcomes.push({ isApplied: false, fail: new UnknownOutcome() });
   swarm.clock.after(1, () => swarm.elect(2));

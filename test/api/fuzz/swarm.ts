@@ -116,23 +116,16 @@ export class FuzzedSwarm {
       restic: new MemoryRestic(),
     });
     const intake = fuzzedIntake({ ...loops, signal: leading.signal });
-    const leaderParts = {
-      imageIntake: () => intake,
-      backups: () => backups,
-      execs: () => execs,
-      usage: () => usage,
-      moves: () => moves,
-      archives: () => archives,
-      volumes: () => volumes,
-      backupRestores: () => new Recovery({ ...world, archives, volumes }),
-    };
+    const recovery = new Recovery({ ...world, archives, volumes });
+    const logs = { subscribe: nothing };
+    const parts = { imageIntake: intake, backups, execs, usage, mover: moves, archives, volumes, recovery, logs };
     const engine = new EmbeddedEngine({}, { clock, random });
     this.#api = new Api(
       { version: "0" },
       {
         clock,
         metrics,
-        node: Object.assign(this.#node, daemonParts, leaderParts),
+        node: Object.assign(this.#node, daemonParts, { parts }),
         engine: engineHttp({ kind: "handler", address: "embedded:", handle: (asked) => handleEmbedded(engine, asked) }),
         log: { ...silentLog, error: (text, fields) => this.#errors.push(`${text}: ${String(fields?.["error"])}`) },
         interfaces: () => [{ name: "eth0", addresses: ["10.0.0.1"] }],
@@ -163,7 +156,7 @@ export class FuzzedSwarm {
   /** Throws if the answer never comes. */
   async ask(input: Input): Promise<Reply> {
     this.#node.current = input.state === undefined ? this.#active : { local: input.state, nodeAddr: "" };
-    this.#node.leading = input.state === undefined ? this.#control : undefined;
+    this.#node.ownControl = input.state === undefined ? this.#control : undefined;
     return this.#loops.clock.finish(this.#answer(input), hangTimeoutMs, "the answer");
   }
 
@@ -219,7 +212,6 @@ export class FuzzedSwarm {
 
 /** These parts are behind the API, in the daemon. Here they do no work. */
 const daemonParts = {
-  logs: () => ({ subscribe: nothing }),
   attacher: () => ({
     bridges: new Map<string, string>(),
     reserve: () => Promise.reject(new SwarmError("NotFound", "no such network")),

@@ -35,7 +35,7 @@ describe("invalid input", () => {
   beforeAll(async () => {
     [fixture, outside] = await Promise.all([apiFixture(), apiFixture()]);
     outside.node.current = { local: "inactive" };
-    outside.node.leading = undefined;
+    outside.node.ownControl = undefined;
     outside.node.restore = async () => "restored";
     expect((await fixture.ask("POST", "/services/create", serviceBody("present"))).status).toBe(201);
     for (const each of cases) rows.push(await answerTo(fixture, each));

@@ -66,11 +66,11 @@ export async function plant(fixture: Fixture): Promise<void> {
   await plantErrors(fixture, { web, job, networkId });
   const copy = VolumeCopy.fromPartial({ name: "shop_data", labels: Labels, options: { o: "PLANTED-volume" } });
   const node = fixture.store.table("node").get(workerId);
-  fixture.node.volumes = () => ({
+  fixture.node.parts.volumes = {
     list: async ({ nodeIds }) => (node && !nodeIds ? [{ node, copies: [copy] }] : []),
     remove: () => Promise.reject(new Error("not in this test")),
     prune: async () => [],
-  });
+  };
 }
 
 function plantSettings({ writer }: Fixture): Promise<void> {

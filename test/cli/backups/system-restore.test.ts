@@ -38,7 +38,7 @@ async function restore(flags: string, options: Partial<FakeWorldOptions> & { rea
   let state = "";
   const node = Object.assign(new FakeNode(), {
     state: () => ({ ...new FakeNode().state(), local: "inactive" }),
-    backupRestores: () => ({ unmetConstraints: (id: string) => unmetConstraints(store, id) }) as BackupRestores,
+    parts: { recovery: { unmetConstraints: (id: string) => unmetConstraints(store, id) } as BackupRestores },
     restore: async (given: RestoreOptions, backup: AsyncIterable<Uint8Array>) => {
       if (options.isLocked && given.unlockKey !== unlockKey)
         throw new SwarmError("FailedPrecondition", "it needs its unlock key", { code: "needs-unlock-key" });

@@ -95,18 +95,18 @@ test("a silent leader makes the board stale, and the next connection drops the r
 
 test("without a leader the board keeps its rows and says so", async () => {
   const { feed, clock, node, control } = await withWeb();
-  node.leading = undefined;
+  node.ownControl = undefined;
   node.localControl = () => control;
   await clock.advance(5_000);
   expect([feed.board.stale, feed.board.tasks.size]).toEqual([expect.stringContaining("no leader"), 2]);
-  node.leading = control;
+  node.ownControl = control;
   await clock.advance(1_500);
   expect(feed.board.stale).toBe("");
 });
 
 test("a node outside of a swarm gives no board", async () => {
   const { node, openFeed } = await boardFixture();
-  node.leading = undefined;
+  node.ownControl = undefined;
   node.current = { local: "inactive" };
   await expect(openFeed()).rejects.toThrow("not a swarm manager");
 });

@@ -21,7 +21,7 @@ export async function boardFixture(status?: () => Promise<SystemStatus>, memory?
   const clock = memory?.clock ?? new VirtualClock();
   const swarm = await swarmOfTwo(over.signal, memory);
   const node = new FakeNode();
-  node.leading = swarm.control;
+  node.ownControl = swarm.control;
   const absent = () => Promise.reject(new Error("not in this test"));
   const api = new Api(
     { version: "0.1.0" },

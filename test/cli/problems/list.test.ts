@@ -173,7 +173,7 @@ test("doctor fails for a broken node, and only warns about a broken service", as
 
 test("without a leader the status gives no number", async () => {
   const { node, client } = await healthySwarm();
-  node.leading = undefined;
+  node.ownControl = undefined;
   const status = await client.get<SystemStatus>("/skep/v1/status");
   expect(statusText(status, 0)).toContain("health  unknown: the leader is of an earlier release, or does not answer");
   const { Leader: _, ...Swarm } = ownStatus.Swarm;

@@ -54,11 +54,7 @@ export function transportOf(cluster: SimCluster, isOlderLeader: boolean): HttpTr
     {
       node: Object.assign(new FakeNode(), {
         control: () => cluster.leading?.control,
-        volumes: () => cluster.leading?.dispatcher.volumes,
-        logs: () => cluster.leading?.logs,
-        backupRestores: () => cluster.leading?.recovery,
-        backups: () => cluster.leading?.backups,
-        moves: () => cluster.leading?.mover,
+        leading: () => cluster.leading,
       }),
       engine: { address: "none", fetch: absent },
       clock: cluster.clock,

@@ -17,7 +17,6 @@ import {
   nodeName,
   parseBackupTarget,
   parseCopyName,
-  type ScheduledBackups,
   type SetupRequest,
   type SetupStep,
   type TargetProbe,
@@ -30,7 +29,7 @@ import { type ApiResponse, bytesOf, done, jsonText } from "../../http.js";
 import { seesHost, seesService } from "../../redact/sight.js";
 import { atLeader, type Route, streamAtLeader } from "../../route.js";
 import { invalid } from "../../texts.js";
-import { whileLeading } from "../../to-leader.js";
+import { leaderPart } from "../../to-leader.js";
 
 export const scheduledBackupRoutes: readonly Route[] = [
   atLeader("GET", "/skep/v1/backups", ["read", "backups", "view"], list),
@@ -66,7 +65,7 @@ function splitNames({ control }: LeaderCall, text: string): readonly string[] {
 }
 
 function withProgress({ shared }: LeaderCall, status: BackupStatus): BackupStatus {
-  const progress = shared.modules.node.backups?.()?.progressOf(status.Name);
+  const progress = shared.modules.node.leading()?.backups?.progressOf(status.Name);
   if (progress === undefined) return status;
   return {
     ...status,
@@ -90,7 +89,7 @@ function asSeenBy({ rights, control: { view } }: LeaderCall, status: BackupStatu
 
 /** Only the nodes know the volumes of plain containers. */
 async function volumesWithoutService({ control: { view }, shared }: LeaderCall): Promise<readonly UnsavedData[]> {
-  const answers = (await shared.modules.node.volumes()?.list({ withinMs: listTimeoutMs })) ?? [];
+  const answers = (await shared.modules.node.leading()?.volumes?.list({ withinMs: listTimeoutMs })) ?? [];
   const users = volumeUsers(view);
   return answers.flatMap(({ node, copies = [] }) =>
     copies
@@ -111,7 +110,7 @@ function setUp(call: LeaderCall): ApiResponse {
     recoveryKey: body.text("RecoveryKey") === "" ? undefined : checkedRecoveryKey(body.text("RecoveryKey")),
     takesOver: body.flag("TakeOver"),
   };
-  const [backups, isTrial] = [requireBackups(call), query.flag("dryRun")];
+  const [backups, isTrial] = [leaderPart(call, "backups"), query.flag("dryRun")];
   async function* lines(): AsyncGenerator<Uint8Array, void, void> {
     const lifetime = childController(request.closed());
     let step: SetupStep = "opening";
@@ -148,12 +147,12 @@ async function update(call: LeaderCall): Promise<ApiResponse> {
   const text = readBody(call.request, "BackupUpdate").text("Verify");
   const mode = verifyModes.find((each) => each === text);
   if (mode === undefined) throw invalid(`Verify must be one of ${verifyModes.join(", ")}`);
-  await requireBackups(call).setVerify(call.request.id, mode);
+  await leaderPart(call, "backups").setVerify(call.request.id, mode);
   return done();
 }
 
 async function turnOff(call: LeaderCall): Promise<ApiResponse> {
-  await requireBackups(call).turnOff(call.request.id);
+  await leaderPart(call, "backups").turnOff(call.request.id);
   return done();
 }
 
@@ -166,11 +165,7 @@ async function run(call: LeaderCall): Promise<ApiResponse> {
     testsRestore: body.flag("TestRestore"),
   };
   if (request.confirms && request.volumes.length === 0) throw invalid("--accept needs the names of the volumes");
-  const numbers = await requireBackups(call).request(call.request.id, request);
+  const numbers = await leaderPart(call, "backups").request(call.request.id, request);
   const answer: BackupRequests = [...numbers].map(([Name, number]) => ({ Name, Number: number }));
   return { ...jsonText(JSON.stringify(answer)), logFields: [{ name: request.volumes.join(", ") || undefined }] };
-}
-
-function requireBackups({ shared }: LeaderCall): ScheduledBackups {
-  return whileLeading(shared.modules.node.backups?.());
 }

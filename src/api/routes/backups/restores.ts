@@ -14,10 +14,9 @@ import type { LeaderCall } from "../../call.js";
 import { printable } from "../../decode/body.js";
 import { decodeSnapshotChoice } from "../../decode/snapshot-choice.js";
 import type { ApiResponse } from "../../http.js";
-import type { BackupRestores } from "../../modules.js";
 import { type Route, streamAtLeader } from "../../route.js";
 import { invalid } from "../../texts.js";
-import { whileLeading } from "../../to-leader.js";
+import { leaderPart } from "../../to-leader.js";
 
 export const backupRestoreRoutes: readonly Route[] = [
   streamAtLeader("GET", "/skep/v1/backups/{id}/snapshots", ["read", "volume", "admin"], snapshots),
@@ -29,25 +28,28 @@ export const backupRestoreRoutes: readonly Route[] = [
 
 function snapshots(call: LeaderCall): ApiResponse {
   const id = call.id === stateId ? stateId : checkedName(call.id);
-  return archiveAnswer(call, restoresOf(call).snapshots(id, call.request.closed()));
+  return archiveAnswer(call, leaderPart(call, "recovery").snapshots(id, call.request.closed()));
 }
 
 function plan(call: LeaderCall): ApiResponse {
-  return archiveAnswer(call, restoresOf(call).plan(decodeRequest(call), call.request.closed()));
+  return archiveAnswer(call, leaderPart(call, "recovery").plan(decodeRequest(call), call.request.closed()));
 }
 
 function restore(call: LeaderCall): ApiResponse {
-  const events = restoresOf(call).restore(decodeRequest(call), call.request.closed());
+  const events = leaderPart(call, "recovery").restore(decodeRequest(call), call.request.closed());
   return archiveAnswer(call, events, (result) => encodeArchiveResult(result, call));
 }
 
 function dump(call: LeaderCall): ApiResponse {
   const { id, query, request } = call;
-  return archiveAnswer(call, restoresOf(call).dump(checkedName(id), decodeSnapshotChoice(query), request.closed()));
+  return archiveAnswer(
+    call,
+    leaderPart(call, "recovery").dump(checkedName(id), decodeSnapshotChoice(query), request.closed()),
+  );
 }
 
 function lostVolumes(call: LeaderCall): ApiResponse {
-  return archiveAnswer(call, restoresOf(call).lostVolumes(call.query.flag("wait"), call.request.closed()));
+  return archiveAnswer(call, leaderPart(call, "recovery").lostVolumes(call.query.flag("wait"), call.request.closed()));
 }
 
 function decodeRequest({ id, query, control }: LeaderCall): SnapshotRestoreRequest {
@@ -71,8 +73,4 @@ function checkedName(name: string): string {
   if (isVolumeName(name) || isFolderPath(name)) return name;
   const rule = "at most 200 of the characters [a-zA-Z0-9][a-zA-Z0-9_.-], or the absolute path of a folder";
   throw invalid(`invalid volume name ${JSON.stringify(printable(name))}: use ${rule}`);
-}
-
-function restoresOf({ shared }: LeaderCall): BackupRestores {
-  return whileLeading(shared.modules.node.backupRestores?.());
 }

@@ -2,15 +2,15 @@
 // forward them (docs/internals/volumes.md). Docker has no such calls.
 
 import { findNode } from "../../../manager/control/index.js";
-import { type ArchiveEvent, type ArchiveRequest, backupModes, type VolumeArchives } from "../../../model/index.js";
+import { type ArchiveEvent, type ArchiveRequest, backupModes } from "../../../model/index.js";
 import { archiveAnswer, encodeArchiveResult } from "../../archive-answer.js";
-import { type LeaderCall } from "../../call.js";
+import type { LeaderCall } from "../../call.js";
 import { printable } from "../../decode/body.js";
 import { decodeOffset } from "../../decode/exec.js";
 import { type ApiResponse, done, jsonText } from "../../http.js";
 import { atLeader, type Route, streamAtLeader } from "../../route.js";
 import { invalid } from "../../texts.js";
-import { whileLeading } from "../../to-leader.js";
+import { leaderPart } from "../../to-leader.js";
 
 export const volumeArchiveRoutes: readonly Route[] = [
   streamAtLeader("POST", "/skep/v1/volumes/{id}/backup", ["backup", "volume", "admin"], backup),
@@ -23,25 +23,28 @@ async function backup(call: LeaderCall): Promise<ApiResponse> {
   const requested = call.query.get("mode") || "snapshot";
   const mode = backupModes.find((each) => each === requested);
   if (!mode) throw invalid(`invalid mode ${printable(requested)}: use ${backupModes.join(", ")}`);
-  return answer(call, await requireArchives(call).backup(decodeArchiveRequest(call), mode, call.request.closed()));
+  return answer(
+    call,
+    await leaderPart(call, "archives").backup(decodeArchiveRequest(call), mode, call.request.closed()),
+  );
 }
 
 function restore(call: LeaderCall): ApiResponse {
   const size = call.query.get("size") || "0";
   if (!/^\d{1,15}$/.test(size)) throw invalid(`invalid size ${printable(size)}: use bytes`);
   const request = { ...decodeArchiveRequest(call), isHomeOff: call.query.flag("homeIsOff") };
-  const { id, events } = requireArchives(call).restore(request, Number(size), call.request.closed());
+  const { id, events } = leaderPart(call, "archives").restore(request, Number(size), call.request.closed());
   return answer(call, events, id);
 }
 
 async function input(call: LeaderCall): Promise<ApiResponse> {
   const { id, query, request } = call;
-  const Offset = await requireArchives(call).write(id, decodeOffset(query), request.body, request.closed());
+  const Offset = await leaderPart(call, "archives").write(id, decodeOffset(query), request.body, request.closed());
   return jsonText(JSON.stringify({ Offset }));
 }
 
 function close(call: LeaderCall): ApiResponse {
-  requireArchives(call).end(call.id, decodeOffset(call.query));
+  leaderPart(call, "archives").end(call.id, decodeOffset(call.query));
   return done();
 }
 
@@ -51,10 +54,6 @@ function decodeArchiveRequest({ id, query, control }: LeaderCall): ArchiveReques
     throw invalid(`invalid volume name ${JSON.stringify(printable(id))}: use ${rule}`);
   }
   return { volume: id, nodeId: query.get("node") === "" ? undefined : findNode(control.view, query.get("node")).id };
-}
-
-function requireArchives({ shared }: LeaderCall): VolumeArchives {
-  return whileLeading(shared.modules.node.archives());
 }
 
 function answer(call: LeaderCall, events: AsyncIterable<ArchiveEvent>, id?: string): ApiResponse {

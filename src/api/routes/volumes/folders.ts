@@ -18,7 +18,7 @@ import { printable, readBody } from "../../decode/body.js";
 import { type ApiResponse, jsonText } from "../../http.js";
 import { atLeader, type Route, streamAtLeader } from "../../route.js";
 import { invalid } from "../../texts.js";
-import { whileLeading } from "../../to-leader.js";
+import { leaderPart } from "../../to-leader.js";
 import { requireNodeVolumes } from "../../volumes/nodes.js";
 
 /** @limit Volumes: folders that one deploy compares with their earlier paths */
@@ -75,5 +75,5 @@ async function convert(call: LeaderCall): Promise<ApiResponse> {
   const look = (names: readonly string[]) => requireNodeVolumes(call).list({ names, withinMs: lookTimeoutMs });
   const plan = await planConversion(control.view, { folder, volume: query.get("name") }, look);
   const commit = () => control.volumeRecords.convert(request.id, plan);
-  return archiveAnswer(call, whileLeading(shared.modules.node.archives()).convert(plan, commit, request.closed()));
+  return archiveAnswer(call, leaderPart(call, "archives").convert(plan, commit, request.closed()));
 }

@@ -3,13 +3,13 @@
 import { type MoveStarted, type MoveStatus, toJson } from "../../../docker/index.js";
 import { MovePhase, type VolumeMove } from "../../../gen/skep/v1/volume.js";
 import { findNode } from "../../../manager/control/index.js";
-import { nodeName, type VolumeMoves } from "../../../model/index.js";
+import { nodeName } from "../../../model/index.js";
 import { movesVolume } from "../../access/deployer-rules.js";
-import { type LeaderCall } from "../../call.js";
+import type { LeaderCall } from "../../call.js";
 import { type ApiResponse, jsonText } from "../../http.js";
 import { atLeader, type Route } from "../../route.js";
 import { invalid } from "../../texts.js";
-import { whileLeading } from "../../to-leader.js";
+import { leaderPart } from "../../to-leader.js";
 
 export const volumeMoveRoutes: readonly Route[] = [
   atLeader("POST", "/skep/v1/volumes/{id}/move", ["move", "volume", "deploy", movesVolume], begin),
@@ -21,7 +21,7 @@ async function begin(call: LeaderCall): Promise<ApiResponse> {
   const { control, id, query, request } = call;
   if (query.get("node") === "") throw invalid("node is required: name the volume's next home");
   const node = findNode(control.view, query.get("node"));
-  const moveId = await requireMoves(call).begin(request.id, id, node.id);
+  const moveId = await leaderPart(call, "mover").begin(request.id, id, node.id);
   const together = moveId === "" ? [] : [...control.view.table("volume").by("move", moveId)].map((row) => row.id);
   const begun: MoveStarted = {
     ID: moveId,
@@ -33,7 +33,7 @@ async function begin(call: LeaderCall): Promise<ApiResponse> {
 }
 
 function status(call: LeaderCall): ApiResponse {
-  const moves = requireMoves(call);
+  const moves = leaderPart(call, "mover");
   const { volume, services } = moves.describe(call.id);
   const { home, move, arrival, failure } = volume;
   const { doneBytes = 0, totalBytes = 0 } = (move && moves.progressOf(move.id)) ?? {};
@@ -55,10 +55,6 @@ function phaseOf(move: VolumeMove | undefined): NonNullable<MoveStatus["Move"]>[
 }
 
 async function cancel(call: LeaderCall): Promise<ApiResponse> {
-  await requireMoves(call).cancel(call.request.id, call.id);
+  await leaderPart(call, "mover").cancel(call.request.id, call.id);
   return { ...jsonText("{}"), logFields: [{ name: call.id }] };
-}
-
-function requireMoves({ shared }: LeaderCall): VolumeMoves {
-  return whileLeading(shared.modules.node.moves());
 }

@@ -34,7 +34,7 @@ async function serveExecs({ node, store, writer }: Swarm): Promise<void> {
   await writer.update((tx) => tx.put("node", Node.fromPartial({ ...row, description: { level: 3 } })));
   const world = { clock: systemClock, random: systemRandom, log: silentLog, metrics: silentMetrics };
   const broker = new ExecBroker({ ...world, store, offer: () => false });
-  node.execs = () => broker;
+  node.parts.execs = broker;
 }
 
 describe("routes", () => {

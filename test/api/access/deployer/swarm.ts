@@ -45,8 +45,8 @@ export async function twoStacks() {
     onList: async () => {},
   };
   const node = new FakeNode();
-  node.leading = control;
-  node.volumes = () => ({
+  node.ownControl = control;
+  node.parts.volumes = {
     async list({ names }) {
       await worker.onList();
       const row = store.table("node").get(workerId);
@@ -56,7 +56,7 @@ export async function twoStacks() {
     },
     remove: async (_, removed) => ({ removed, errors: [] }),
     prune: async () => [],
-  });
+  };
   const engineChanges: string[] = [];
   /** The engine's answers, by the path without its version. */
   const engine: { answer?: (path: string, request: EngineRequest) => readonly [number, unknown] | undefined } = {};
