@@ -8,26 +8,17 @@ import type { SessionState } from "../gen/skep/v1/dispatcher.js";
 import { NodeRole } from "../gen/skep/v1/specs.js";
 import type { Control } from "../manager/control/index.js";
 import type { Manager } from "../manager/index.js";
-import type { NetworkAttacher, Restic } from "../model/index.js";
+import type { NetworkAttacher } from "../model/index.js";
 import { LeaderLink } from "../rpc/index.js";
 import { newestLevel, releaseCan } from "../store/index.js";
 import {
   type ApiSocket,
   type DataPath,
-  type HostDisks,
-  type HostFiles,
-  type HostNetwork,
   type Leftover,
   type LocalState,
-  type PauseGuard,
-  type PayloadFolder,
-  type Proxy,
-  type ReadHostCounters,
-  type RoleSockets,
   type TaskSummary,
-  type VolumeFiles,
-  type VolumeMarks,
   Worker,
+  type WorkerHost,
 } from "../worker/index.js";
 import { hostOf } from "./connection/address.js";
 import type { Connector } from "./connection/connector.js";
@@ -54,25 +45,14 @@ export interface MemberOptions {
   readonly version: string;
 }
 
-export interface MemberModules extends World {
+export interface MemberModules extends World, Partial<WorkerHost> {
   readonly record: MembershipRecord;
   readonly identity: NodeIdentity;
   readonly connector: Connector;
   /** Already started if the node is a manager. */
   readonly supervisor: ManagerSupervisor;
   readonly engine: Engine;
-  readonly network?: HostNetwork;
-  readonly payloadFolder?: PayloadFolder | undefined;
-  readonly files?: HostFiles | undefined;
-  readonly disks?: HostDisks | undefined;
-  readonly readHostCounters?: ReadHostCounters | undefined;
-  readonly marks?: VolumeMarks | undefined;
-  readonly volumeFiles?: VolumeFiles | undefined;
-  readonly proxy?: Proxy | undefined;
-  readonly pauseGuard?: PauseGuard | undefined;
-  readonly restic?: Restic | undefined;
   readonly apiSocket?: () => ApiSocket | undefined;
-  readonly roleSockets?: RoleSockets | undefined;
   readonly workerState: LocalState & { close(): Promise<void> };
 }
 
@@ -264,29 +244,14 @@ export class Member {
   }
 
   #newWorker({ bootId, name, version }: MemberOptions): Worker {
-    const { engine, network, workerState: state, clock, random, log, metrics, identity, connector } = this.#modules;
+    const { workerState: state, identity, connector } = this.#modules;
     const { nodeId, clusterId, advertiseAddr } = this.membership;
     return new Worker(
       { nodeId, clusterId, bootId, advertiseAddr: advertiseAddr === "" ? "" : hostOf(advertiseAddr) },
       {
-        engine,
+        ...this.#modules,
         state,
-        clock,
-        random,
-        log,
-        metrics,
-        ...network,
-        payloadFolder: this.#modules.payloadFolder,
-        files: this.#modules.files,
-        disks: this.#modules.disks,
-        readHostCounters: this.#modules.readHostCounters,
-        marks: this.#modules.marks,
-        volumeFiles: this.#modules.volumeFiles,
-        proxy: this.#modules.proxy,
-        pauseGuard: this.#modules.pauseGuard,
-        restic: this.#modules.restic,
         apiSocket: this.#modules.apiSocket?.(),
-        roleSockets: this.#modules.roleSockets,
         dataPath: () => this.#dataPath,
         connect: (signal, patience) => connector.connect(signal, patience),
         releaseCan,

@@ -4,7 +4,7 @@
 import { setMaxListeners } from "node:events";
 import { readFileSync } from "node:fs";
 import type { Server } from "node:http";
-import { credentialHelpers, openDisk, openLog, openMetrics, systemClock, systemRandom } from "../base/host/index.js";
+import { openDisk, openLog, openMetrics, systemClock, systemRandom } from "../base/host/index.js";
 import { deferred, type Log, messageOf } from "../base/index.js";
 import {
   DockerEngine,
@@ -13,30 +13,12 @@ import {
   parseEngineAddress,
   type ServeImage,
 } from "../engine/index.js";
-import { httpGet } from "../manager/autoscaler/host/index.js";
-import { accessPki, createPki } from "../manager/ca/host/index.js";
-import { hostAcme } from "../manager/certificates/host/index.js";
-import { callWebhook } from "../manager/notifier/host/index.js";
-import { HostRestic } from "../restic/host/index.js";
-import {
-  Haproxy,
-  HostPauseGuard,
-  HostRoleSockets,
-  HostVolumeFiles,
-  HostVolumeMarks,
-  measureDisk,
-  memoryRoot,
-  openHostNetwork,
-  privateMemoryFolder,
-  RealFiles,
-  readHostCounters,
-  remoteFiles,
-} from "../worker/host/index.js";
-import { MemoryProxy, memoryVolumeFiles, unreadableMarks } from "../worker/index.js";
+import { createPki } from "../manager/ca/host/index.js";
+import { HostRoleSockets } from "../worker/host/index.js";
 import { type Api, serveApi } from "./api/serve.js";
-import { findApiSocket } from "./api/socket-path.js";
 import { waitForSwarmState } from "./api/startup-wait.js";
 import { type DaemonOptions, parseDaemonFlags, UsageExit } from "./flags.js";
+import { openHostModules } from "./host-modules.js";
 import { openNodeRegistry } from "./images/index.js";
 import { LocalNode } from "./node.js";
 import { type HealthResult, serveHealth } from "./process/health.js";
@@ -44,9 +26,9 @@ import { type LoopLag, lagMaxMs, watchLoopLag } from "./process/loop-lag.js";
 import { writePidfile } from "./process/pidfile.js";
 import { inheritedSockets } from "./process/socket-activation.js";
 import { machineIsStopping, notifySystemd } from "./process/systemd.js";
-import { MemberStarter } from "./start.js";
+import { MemberStarter, type MemberStarterModules } from "./start.js";
 import { retryWhileDiskFull } from "./storage/free-space.js";
-import { memoryFolderOf, openPayloadFolder } from "./storage/payload-folder.js";
+import { memoryFolderOf } from "./storage/payload-folder.js";
 import { makePrivate } from "./storage/permissions.js";
 import { openState, type State } from "./storage/state.js";
 
@@ -176,19 +158,8 @@ class Daemon {
       const roleSockets = new HostRoleSockets(memoryFolderOf(options), (taskId, name) =>
         api.taskServer({ taskId, name }),
       );
-      const marks = {
-        unix: new HostVolumeMarks(`${options.dataDir}/removed-volumes`, systemRandom),
-        tcp: unreadableMarks,
-        embedded: undefined,
-      }[address.kind];
-      const inMemory = (prefix: string) => () => privateMemoryFolder(prefix, memoryFolderOf(options));
-      const restic = new HostRestic({
-        scratch: [
-          { open: () => Promise.resolve(`${options.dataDir}/restic`), isMemory: false },
-          { open: inMemory("skep-restic-cache-"), isMemory: true },
-        ],
-      });
-      const proxyFolderPrefix = "skep-proxy-";
+      const host = await openHostModules(options, address, { roleSockets, log });
+      const modules = { ...host, engine, clock, log, metrics };
       const starter = new MemberStarter(
         {
           name: options.name,
@@ -198,45 +169,10 @@ class Daemon {
           onFatal: (error) => fatal.report(error),
         },
         {
+          ...modules,
           state,
-          engine,
-          clock,
-          log,
-          metrics,
-          marks,
-          // An engine behind a TCP address may belong to another host.
-          ...(address.kind === "unix" && {
-            network: openHostNetwork(options.dataDir),
-            apiSocket: () => findApiSocket(options),
-          }),
-          ...(address.kind !== "embedded" && { files: address.kind === "unix" ? new RealFiles() : remoteFiles }),
-          ...(address.kind === "unix" && {
-            volumeFiles: new HostVolumeFiles(`${options.dataDir}/transfers`, inMemory("skep-transfers-")),
-            pauseGuard: new HostPauseGuard(address.path, inMemory("skep-pauses-")),
-            proxy: new Haproxy({
-              locate: () => memoryRoot(proxyFolderPrefix, memoryFolderOf(options)),
-              open: inMemory(proxyFolderPrefix),
-              log,
-            }),
-          }),
-          ...(address.kind === "embedded" && { volumeFiles: memoryVolumeFiles(clock), proxy: new MemoryProxy() }),
-          ...(address.kind !== "tcp" && { roleSockets }),
-          payloadFolder: address.kind === "embedded" ? undefined : await openPayloadFolder(options),
           disk: openDisk(options.dataDir),
-          disks: {
-            dataDir: options.dataDir,
-            seesEngine: address.kind === "unix",
-            measure: measureDisk,
-            files: openDisk(options.dataDir),
-          },
-          ...(address.kind === "unix" && { readHostCounters }),
-          restic,
           pki: createPki(),
-          accessPki,
-          askCredentialHelper: credentialHelpers(systemClock),
-          httpGet,
-          callWebhook,
-          acme: hostAcme(process.env),
           random: systemRandom,
           answer: (request, signal) => api.answer({ ...request, closed: () => signal }),
           clientApi: {
@@ -245,22 +181,11 @@ class Daemon {
           },
           answerTask: ({ request, ...task }, signal) =>
             api.answerTask({ ...task, request: { ...request, closed: () => signal } }),
-        },
+        } satisfies MemberStarterModules & Record<"clientApi" | "answerTask", unknown>,
       );
       const node: LocalNode = new LocalNode({ state, starter, version, clock, log });
       const { promise: ready, resolve: open } = deferred();
-      const api: Api = await serveApi(options, {
-        restic,
-        address,
-        engine,
-        marks,
-        node,
-        version,
-        clock,
-        log,
-        metrics,
-        ready,
-      });
+      const api: Api = await serveApi(options, { ...modules, address, node, version, ready });
       opened.unshift(() => api.close());
       // Only the metrics address shows the lag, and measuring it wakes the process.
       const lag = options.metricsAddr && watchLoopLag(clock, metrics);

@@ -2,25 +2,13 @@
 
 import { join } from "node:path";
 import type { InitOptions, JoinOptions, RestoreOptions } from "../api/index.js";
-import { type AskCredentialHelper, type Metrics, messageOf, SwarmError, settledWithin } from "../base/index.js";
+import { type Metrics, messageOf, SwarmError, settledWithin } from "../base/index.js";
 import type { Engine } from "../engine/index.js";
-import type { HttpGet } from "../manager/autoscaler/index.js";
 import { parseUnlockKey } from "../manager/ca/index.js";
-import type { Acme } from "../manager/certificates/index.js";
-import type { CallWebhook } from "../manager/control/index.js";
-import type { AccessPki } from "../model/index.js";
+import type { ManagerHost } from "../manager/index.js";
 import type { ForwardHandler, RelayHandler } from "../rpc/index.js";
 import { LevelState } from "../worker/host/index.js";
-import {
-  type ApiSocket,
-  type HostDisks,
-  type HostFiles,
-  type HostNetwork,
-  type PayloadFolder,
-  type ReadHostCounters,
-  type RoleSockets,
-  type VolumeMarks,
-} from "../worker/index.js";
+import type { ApiSocket, WorkerHost } from "../worker/index.js";
 import type { ClientApi } from "./access/index.js";
 import { hostOf } from "./connection/address.js";
 import { Connector } from "./connection/connector.js";
@@ -46,25 +34,10 @@ export interface MemberStarterOptions extends MemberOptions {
   readonly onFatal: (error: Error) => void;
 }
 
-export interface MemberStarterModules extends Omit<IdentityModules, "keyAtRest"> {
+export interface MemberStarterModules extends Omit<IdentityModules, "keyAtRest">, Partial<WorkerHost & ManagerHost> {
   readonly state: State;
   readonly engine: Engine;
-  /** The network of the engine's host; absent: the node takes no part in overlay networks. */
-  readonly network?: HostNetwork;
-  /** Absent: the engine has no real containers, so secrets and configs need no real files. */
-  readonly payloadFolder?: PayloadFolder | undefined;
-  readonly files?: HostFiles | undefined;
-  readonly disks?: HostDisks | undefined;
-  readonly readHostCounters?: ReadHostCounters | undefined;
-  readonly marks?: VolumeMarks | undefined;
-  readonly restic?: MemberModules["restic"];
   readonly apiSocket?: () => ApiSocket | undefined;
-  readonly accessPki?: AccessPki;
-  readonly roleSockets?: RoleSockets | undefined;
-  readonly askCredentialHelper?: AskCredentialHelper;
-  readonly httpGet?: HttpGet;
-  readonly callWebhook?: CallWebhook;
-  readonly acme?: Acme;
   readonly metrics: Metrics;
   /** Answers an API request that another manager received. */
   readonly answer: ForwardHandler;

@@ -8,6 +8,7 @@
  */
 
 export type { NewSwarm } from "./bootstrap.js";
+export type { ManagerFiles, ManagerHost } from "./host-modules.js";
 export type { LeaderRuntime } from "./leader-runtime.js";
 export { Manager, type ManagerModules, type ManagerOptions } from "./manager.js";
 export type { KnownManager } from "./members/index.js";

@@ -1,19 +1,20 @@
 // Puts together everything that runs only while this manager leads: the loops, the dispatcher, the CA and control.
 
-import { type AskCredentialHelper, type Random, Scope } from "../base/index.js";
-import type { AccessPki, NodeVolumes, Restic } from "../model/index.js";
+import { type Random, Scope } from "../base/index.js";
+import type { NodeVolumes } from "../model/index.js";
 import { Scheduler } from "../scheduler/index.js";
 import type { LoopModules, Writer } from "../store/index.js";
 import { Allocator } from "./allocator/index.js";
-import { Autoscaler, type HttpGet } from "./autoscaler/index.js";
-import { BackupLoop, ImageRestorer, type SaveState } from "./backups/index.js";
+import { Autoscaler } from "./autoscaler/index.js";
+import { BackupLoop, ImageRestorer } from "./backups/index.js";
 import { Recovery } from "./backups/recovery/index.js";
 import { Ca, type Pki, RootRotator } from "./ca/index.js";
-import { type Acme, CertificateIssuer } from "./certificates/index.js";
-import { type CallWebhook, Control, LoginRefresher, type ManagerStatuses, VersionReaper } from "./control/index.js";
+import { CertificateIssuer } from "./certificates/index.js";
+import { Control, LoginRefresher, type ManagerStatuses, VersionReaper } from "./control/index.js";
 import { Dispatcher } from "./dispatcher/index.js";
 import { ExecBroker } from "./exec/index.js";
-import { type AskManager, type Blobs, ImageKeeper, type ImageReplica, Intake } from "./images/index.js";
+import type { ManagerFiles, ManagerHost } from "./host-modules.js";
+import { ImageKeeper, type ImageReplica, Intake } from "./images/index.js";
 import { publicProblems } from "./insight/index.js";
 import { LogBroker } from "./logs/index.js";
 import {
@@ -39,17 +40,9 @@ export interface LeaderRuntimeOptions {
   readonly onFailure: (component: string, error: Error) => void;
 }
 
-export interface LeaderRuntimeModules extends LoopModules {
+export interface LeaderRuntimeModules extends LoopModules, Partial<ManagerHost & ManagerFiles> {
   readonly random: Random;
   readonly pki: Pki;
-  readonly accessPki?: AccessPki;
-  readonly askCredentialHelper?: AskCredentialHelper;
-  readonly httpGet?: HttpGet;
-  readonly callWebhook?: CallWebhook;
-  readonly acme?: Acme;
-  readonly restic?: Restic | undefined;
-  readonly saveState?: SaveState | undefined;
-  readonly imageFiles?: { readonly blobs: Blobs; readonly askManager: AskManager };
   readonly imageReplica?: ImageReplica | undefined;
   readonly self: KnownManager;
   readonly consensus: Consensus;

@@ -1,26 +1,16 @@
 // The parts that always run on a manager: the Raft member and the store. While it leads, everything else runs too.
 
-import {
-  type AskCredentialHelper,
-  asError,
-  InvariantError,
-  messageOf,
-  SwarmError,
-  sleep,
-  type Timer,
-} from "../base/index.js";
+import { asError, InvariantError, messageOf, SwarmError, sleep, type Timer } from "../base/index.js";
 import type { Message } from "../gen/skep/raft/v1/messages.js";
 import type { Membership } from "../gen/skep/raft/v1/raft.js";
-import type { AccessPki, Quorum, Restic } from "../model/index.js";
+import type { Quorum } from "../model/index.js";
 import { RaftMember, type RaftModules, type RaftOptions, type RaftStatus, type StateMachine } from "../raft/index.js";
 import { isLeadershipLost, Store, type Writer } from "../store/index.js";
-import type { HttpGet } from "./autoscaler/index.js";
-import type { SaveState } from "./backups/index.js";
 import { bootstrapSwarm, type NewSwarm } from "./bootstrap.js";
 import type { KeyPair, Pki } from "./ca/index.js";
-import type { Acme } from "./certificates/index.js";
-import type { CallWebhook, Control, ManagerStatuses } from "./control/index.js";
-import { type AskManager, type Blobs, ImageReplica } from "./images/index.js";
+import type { Control, ManagerStatuses } from "./control/index.js";
+import type { ManagerFiles, ManagerHost } from "./host-modules.js";
+import { ImageReplica } from "./images/index.js";
 import { exposeData, watchProblems } from "./insight/index.js";
 import { LeaderRuntime } from "./leader-runtime.js";
 import { localControl } from "./local-control.js";
@@ -65,17 +55,8 @@ export interface ManagerOptions {
   >;
 }
 
-export interface ManagerModules extends Omit<RaftModules, "stateMachine"> {
+export interface ManagerModules extends Omit<RaftModules, "stateMachine">, Partial<ManagerHost & ManagerFiles> {
   readonly pki: Pki;
-  readonly accessPki?: AccessPki;
-  readonly askCredentialHelper?: AskCredentialHelper;
-  readonly httpGet?: HttpGet;
-  /** Absent: this manager stores no images. */
-  readonly imageFiles?: { readonly blobs: Blobs; readonly askManager: AskManager };
-  readonly callWebhook?: CallWebhook;
-  readonly acme?: Acme;
-  readonly restic?: Restic | undefined;
-  readonly saveState?: SaveState | undefined;
   /** This manager's certificate while it is valid, for external CAs. */
   readonly ownCertificate?: () => KeyPair | undefined;
 

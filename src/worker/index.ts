@@ -20,8 +20,8 @@
 
 export { type Connection, SessionRefused } from "./agent/session.js";
 export type { ApiSocket } from "./container/api-socket.js";
-export type { RoleSockets } from "./container/role-socket.js";
 export type { HostDisks } from "./disks.js";
+export type { WorkerHost } from "./host-modules.js";
 export type {
   Balancer,
   BalancerChange,
@@ -32,7 +32,6 @@ export type {
   FirewallRules,
   GatewayChange,
   GatewayTables,
-  HostNetwork,
   IngressIsolation,
   Kernel,
   NetworkTable,
@@ -43,15 +42,13 @@ export { bridgeName } from "./network/index.js";
 export { MemoryFolder, type PayloadFolder } from "./payloads/folder.js";
 export type { ProbeRequest, ProbeResult } from "./probe/probe.js";
 export { MemoryProxy } from "./sites/memory.js";
-export type { Proxy } from "./sites/proxy.js";
 export { type LocalContent, type LocalState, MemoryState } from "./state.js";
 export type { Leftover } from "./tasks/other-containers.js";
 export { Semaphore } from "./tasks/semaphore.js";
 export type { TaskSummary } from "./tasks/summary.js";
-export type { ReadHostCounters } from "./usage/rates.js";
 export type { HostFiles } from "./volumes/copies.js";
 export { removeOnPurpose, unreadableMarks, type VolumeMarks } from "./volumes/marks.js";
 export type { VolumeFiles } from "./volumes/transfer/files.js";
 export { memoryVolumeFiles } from "./volumes/transfer/memory.js";
-export { type PauseGuard, timerPauseGuard } from "./volumes/transfer/pause-guard.js";
+export { timerPauseGuard } from "./volumes/transfer/pause-guard.js";
 export { Worker } from "./worker.js";

@@ -5,7 +5,7 @@ import type { Engine } from "../engine/index.js";
 import { GoodbyeReason, type MigrationState, type SessionState } from "../gen/skep/v1/dispatcher.js";
 import type { NodeDescription } from "../gen/skep/v1/objects.js";
 import { DockerSwarmGuard } from "../migration/worker/index.js";
-import { type NetworkAttacher, type Restic, slackMsOf } from "../model/index.js";
+import { type NetworkAttacher, slackMsOf } from "../model/index.js";
 import { Agent } from "./agent/agent.js";
 import { type DaemonFacts, describeNode } from "./agent/description.js";
 import { LeaderContact } from "./agent/leader-contact.js";
@@ -13,43 +13,24 @@ import { Reporter } from "./agent/reporter.js";
 import { requestHandlers } from "./agent/requests.js";
 import type { Connection } from "./agent/session.js";
 import type { ApiSocket } from "./container/api-socket.js";
-import type { RoleSockets } from "./container/role-socket.js";
-import { DiskWatch, type HostDisks } from "./disks.js";
-import type { CountConnections } from "./drain/drain.js";
+import { DiskWatch } from "./disks.js";
 import { EngineWatch } from "./engine-watch.js";
 import { ExecRun } from "./exec.js";
+import type { WorkerHost } from "./host-modules.js";
 import { ImageCollector } from "./images/collector.js";
-import type { ReadSockets } from "./listeners/sockets.js";
 import { LogReaders } from "./logs/index.js";
-import type { ContainerHost, DataPath, Kernel, NameHost } from "./network/index.js";
-import {
-  Attachments,
-  Networks,
-  NodeLocalNetworks,
-  PortListeners,
-  type PortSockets,
-  type SendProbes,
-  Warnings,
-} from "./network/index.js";
-import type { PayloadFolder } from "./payloads/folder.js";
-import type { RunProbe } from "./probe/probe.js";
+import type { DataPath } from "./network/index.js";
+import { Attachments, Networks, NodeLocalNetworks, PortListeners, Warnings } from "./network/index.js";
 import { SiteFirewall } from "./sites/firewall.js";
-import type { Proxy } from "./sites/proxy.js";
 import { Sites } from "./sites/sites.js";
 import type { LocalState } from "./state.js";
 import type { Leftover } from "./tasks/other-containers.js";
 import type { TaskSummary } from "./tasks/summary.js";
 import { Tasks, type TasksOptions } from "./tasks/tasks.js";
-import type { ReadCounter } from "./traffic/count.js";
 import { exposeUsage } from "./usage/metrics.js";
-import { type ReadHostCounters } from "./usage/rates.js";
 import { UsageSampler } from "./usage/sampler.js";
 import { AnonymousKeeper } from "./volumes/anonymous/keeper.js";
-import type { HostFiles } from "./volumes/copies.js";
-import type { VolumeMarks } from "./volumes/marks.js";
-import type { VolumeFiles } from "./volumes/transfer/files.js";
 import { TransferJobs } from "./volumes/transfer/jobs.js";
-import type { PauseGuard } from "./volumes/transfer/pause-guard.js";
 
 export interface WorkerOptions extends Omit<TasksOptions, "name"> {
   /** The address at which other nodes reach this one; empty: the address that a manager sees. */
@@ -58,43 +39,13 @@ export interface WorkerOptions extends Omit<TasksOptions, "name"> {
   readonly startsMax?: number;
 }
 
-export interface WorkerModules extends World {
+export interface WorkerModules extends World, Partial<WorkerHost> {
   /** Looks a feature up in the table of releases. Absent: no earlier release takes part. */
   readonly releaseCan?: (level: number, feature: "gatewayBridges") => boolean;
   readonly engine: Engine;
-  /** Absent: the node takes no part in overlay networks. */
-  readonly kernel?: Kernel;
-  /** Absent: names of overlay networks are not served. */
-  readonly names?: NameHost;
-  /** Absent: tasks do not wait for their connections before they stop. */
-  readonly connections?: CountConnections;
-  /** Absent: tasks do not report their closed ports. */
-  readonly readSockets?: ReadSockets;
-  /** Absent: the health of a task with a probe stays unknown. */
-  readonly runProbe?: RunProbe;
-  /** Absent: the requests to canaries are not counted. */
-  readonly readCounter?: ReadCounter;
-  readonly containers?: ContainerHost;
-  readonly sendProbes?: SendProbes;
-  readonly portSockets?: PortSockets;
   readonly dataPath?: () => DataPath;
   readonly state: LocalState;
-  /** Absent: the engine has no real containers, so secrets and configs need no real files. */
-  readonly payloadFolder?: PayloadFolder | undefined;
-  readonly files?: HostFiles | undefined;
-  readonly disks?: HostDisks | undefined;
-  readonly readHostCounters?: ReadHostCounters | undefined;
-  /** Absent: the engine's volumes end with the daemon, so no task waits for a missing volume. */
-  readonly marks?: VolumeMarks | undefined;
-  /** Absent: the engine is on another host, so its volumes cannot be copied. */
-  readonly volumeFiles?: VolumeFiles | undefined;
-  /** Absent: the engine ends with the daemon. */
-  readonly pauseGuard?: PauseGuard | undefined;
-  readonly restic?: Restic | undefined;
-  /** Absent: the engine is on another host, so the node cannot serve sites. */
-  readonly proxy?: Proxy | undefined;
   readonly apiSocket?: ApiSocket | undefined;
-  readonly roleSockets?: RoleSockets | undefined;
   /**
    * Opens a stream to the manager that most likely leads; rejects with a clear error. Ends when the signal is aborted.
    */

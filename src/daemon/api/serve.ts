@@ -19,7 +19,7 @@ import { readTlsFiles } from "./tls-files.js";
 export interface ApiParts {
   readonly address: EngineAddress;
   readonly engine: DockerEngine | EmbeddedEngine;
-  readonly marks: VolumeMarks | undefined;
+  readonly marks?: VolumeMarks;
   readonly node: LocalNode;
   readonly restic: Restic;
   readonly version: string;
@@ -34,7 +34,7 @@ export type Api = Pick<ApiServer, "accept" | "answer" | "answerTask" | "close" |
 
 /** Listens on every address in the flags, or on none. */
 export async function serveApi(options: DaemonOptions, parts: ApiParts): Promise<Api> {
-  const { address, engine, marks, node, version, clock, log, metrics, ready } = parts;
+  const { address, engine, marks, node, version, clock, log, ready } = parts;
   for (const host of options.hosts) {
     if (host.kind !== "unix") continue;
     await makeSocketFolder(dirname(host.path), `unix://${host.path}` === defaults.host, log);
@@ -44,11 +44,7 @@ export async function serveApi(options: DaemonOptions, parts: ApiParts): Promise
   const server = createApiServer(
     { listen: options.hosts.map(withTlsTexts), version, nodeName: options.name },
     {
-      node,
-      clock,
-      log,
-      metrics,
-      restic: parts.restic,
+      ...parts,
       opened: ready,
       defaultAdvertiseAddr: options.defaultAdvertiseAddr,
       engine: await apiEngine(options.engine, address, engine),

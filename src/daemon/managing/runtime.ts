@@ -6,7 +6,7 @@ import { messageOf, Scope, SwarmError, sleep } from "../../base/index.js";
 import { NodeRole } from "../../gen/skep/v1/specs.js";
 import { RemovedNodes } from "../../manager/ca/index.js";
 import { BlobFolder } from "../../manager/images/host/index.js";
-import { Manager, type ManagerModules, type NewSwarm } from "../../manager/index.js";
+import { Manager, type ManagerFiles, type ManagerModules, type NewSwarm } from "../../manager/index.js";
 import { atOnce, nextTurn } from "../../raft/host/index.js";
 import {
   askForImage,
@@ -226,7 +226,7 @@ export class ManagerRuntime {
         atOnce,
         transport: this.#links,
         sealer: this.#modules.keys.newSealer(),
-      },
+      } satisfies ManagerModules & ManagerFiles,
     );
   }
 

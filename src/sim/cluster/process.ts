@@ -119,7 +119,7 @@ function newManager(options: ProcessOptions, program: SimProgram, modules: Proce
       httpGet: modules.httpGet,
       callWebhook: modules.webhook.caller(program.clock),
       acme: modules.acme,
-      restic: modules.backupTarget?.resticOf(program),
+      ...(modules.backupTarget && { restic: modules.backupTarget.resticOf(program) }),
       saveState: async () => bytesOf(manager.store.snapshot()),
       clock: program.clock,
       random,

@@ -1,0 +1,89 @@
+// Opens the programs, files and network of this host as one object, which the worker and the manager get whole.
+
+import { credentialHelpers, openDisk, systemClock, systemRandom } from "../base/host/index.js";
+import type { Log } from "../base/index.js";
+import type { EngineAddress } from "../engine/index.js";
+import { httpGet } from "../manager/autoscaler/host/index.js";
+import { accessPki } from "../manager/ca/host/index.js";
+import { hostAcme } from "../manager/certificates/host/index.js";
+import type { ManagerHost } from "../manager/index.js";
+import { callWebhook } from "../manager/notifier/host/index.js";
+import { HostRestic } from "../restic/host/index.js";
+import {
+  Haproxy,
+  HostPauseGuard,
+  HostVolumeFiles,
+  HostVolumeMarks,
+  measureDisk,
+  memoryRoot,
+  openHostNetwork,
+  privateMemoryFolder,
+  RealFiles,
+  readHostCounters,
+  remoteFiles,
+} from "../worker/host/index.js";
+import { type ApiSocket, MemoryProxy, memoryVolumeFiles, unreadableMarks, type WorkerHost } from "../worker/index.js";
+import { findApiSocket } from "./api/socket-path.js";
+import type { DaemonOptions } from "./flags.js";
+import { memoryFolderOf, openPayloadFolder } from "./storage/payload-folder.js";
+
+type Shared = ManagerHost & Pick<WorkerHost, "restic" | "disks">;
+
+/** No module is optional, so a daemon that lacks a module does not compile. */
+type HostModules = Shared &
+  (
+    | ({ readonly engineKind: "local"; readonly apiSocket: () => ApiSocket | undefined } & WorkerHost)
+    | ({ readonly engineKind: "remote" } & Pick<WorkerHost, "marks" | "files" | "payloadFolder">)
+    | ({ readonly engineKind: "embedded" } & Pick<WorkerHost, "volumeFiles" | "proxy" | "roleSockets">)
+  );
+
+const proxyFolderPrefix = "skep-proxy-";
+
+export async function openHostModules(
+  options: DaemonOptions,
+  address: EngineAddress,
+  { roleSockets, log }: Pick<WorkerHost, "roleSockets"> & { readonly log: Log },
+): Promise<HostModules> {
+  const { dataDir } = options;
+  const inMemory = (prefix: string) => () => privateMemoryFolder(prefix, memoryFolderOf(options));
+  const shared: Shared = {
+    disks: { dataDir, seesEngine: address.kind === "unix", measure: measureDisk, files: openDisk(dataDir) },
+    restic: new HostRestic({
+      scratch: [
+        { open: () => Promise.resolve(`${dataDir}/restic`), isMemory: false },
+        { open: inMemory("skep-restic-cache-"), isMemory: true },
+      ],
+    }),
+    accessPki,
+    askCredentialHelper: credentialHelpers(systemClock),
+    httpGet,
+    callWebhook,
+    acme: hostAcme(process.env),
+  };
+  if (address.kind === "embedded") {
+    const volumeFiles = memoryVolumeFiles(systemClock);
+    return { ...shared, engineKind: "embedded", volumeFiles, proxy: new MemoryProxy(), roleSockets };
+  }
+  const payloadFolder = await openPayloadFolder(options);
+  // An engine behind a TCP address may belong to another host.
+  if (address.kind === "tcp")
+    return { ...shared, engineKind: "remote", marks: unreadableMarks, files: remoteFiles, payloadFolder };
+  return {
+    ...shared,
+    ...openHostNetwork(dataDir),
+    engineKind: "local",
+    payloadFolder,
+    roleSockets,
+    readHostCounters,
+    apiSocket: () => findApiSocket(options),
+    files: new RealFiles(),
+    marks: new HostVolumeMarks(`${dataDir}/removed-volumes`, systemRandom),
+    volumeFiles: new HostVolumeFiles(`${dataDir}/transfers`, inMemory("skep-transfers-")),
+    pauseGuard: new HostPauseGuard(address.path, inMemory("skep-pauses-")),
+    proxy: new Haproxy({
+      locate: () => memoryRoot(proxyFolderPrefix, memoryFolderOf(options)),
+      open: inMemory(proxyFolderPrefix),
+      log,
+    }),
+  };
+}

@@ -1,0 +1,24 @@
+// What a manager gets from its host. A daemon has all of it. Simulations and tests have the part that they need.
+
+import type { AskCredentialHelper } from "../base/index.js";
+import type { AccessPki, Restic } from "../model/index.js";
+import type { HttpGet } from "./autoscaler/index.js";
+import type { SaveState } from "./backups/index.js";
+import type { Acme } from "./certificates/index.js";
+import type { CallWebhook } from "./control/index.js";
+import type { AskManager, Blobs } from "./images/index.js";
+
+export interface ManagerHost {
+  readonly accessPki: AccessPki;
+  readonly askCredentialHelper: AskCredentialHelper;
+  readonly httpGet: HttpGet;
+  readonly callWebhook: CallWebhook;
+  readonly acme: Acme;
+  readonly restic: Restic;
+}
+
+/** The modules that depend on the node's membership. */
+export interface ManagerFiles {
+  readonly saveState: SaveState;
+  readonly imageFiles: { readonly blobs: Blobs; readonly askManager: AskManager };
+}

@@ -1,0 +1,28 @@
+// What a worker gets from its host. A daemon beside its engine has all of it. Other engines and simulations have a part.
+
+import type { Restic } from "../model/index.js";
+import type { RoleSockets } from "./container/role-socket.js";
+import type { HostDisks } from "./disks.js";
+import type { HostNetwork } from "./network/index.js";
+import type { PayloadFolder } from "./payloads/folder.js";
+import type { Proxy } from "./sites/proxy.js";
+import type { ReadHostCounters } from "./usage/rates.js";
+import type { HostFiles } from "./volumes/copies.js";
+import type { VolumeMarks } from "./volumes/marks.js";
+import type { VolumeFiles } from "./volumes/transfer/files.js";
+import type { PauseGuard } from "./volumes/transfer/pause-guard.js";
+
+export interface WorkerHost extends HostNetwork {
+  /** Without it, secrets and configs get no real files. */
+  readonly payloadFolder: PayloadFolder;
+  readonly files: HostFiles;
+  readonly disks: HostDisks;
+  readonly readHostCounters: ReadHostCounters;
+  /** Without them, no task waits for a missing volume. */
+  readonly marks: VolumeMarks;
+  readonly volumeFiles: VolumeFiles;
+  readonly pauseGuard: PauseGuard;
+  readonly restic: Restic;
+  readonly proxy: Proxy;
+  readonly roleSockets: RoleSockets;
+}
