@@ -30,7 +30,7 @@ import { Cron, Enforcer, Orchestrator, Reaper } from "./orchestrator/index.js";
 import { Rebalancer } from "./rebalancer/index.js";
 import { ServiceMetrics } from "./service-metrics.js";
 import { offerSiteMetrics } from "./sites/index.js";
-import { AnswerWatcher, TrafficWatcher } from "./traffic/index.js";
+import { trafficLoops } from "./traffic/index.js";
 import { UsageCollector } from "./usage/index.js";
 import { Mover } from "./volumes/mover/index.js";
 import { Archives, Copier, TransferJobs } from "./volumes/transfer/index.js";
@@ -94,68 +94,58 @@ export class LeaderRuntime {
       { ...modulesOf("control"), ca: this.ca, proxies: () => proxies },
     );
     this.members = new Members({ ...modulesOf("members"), signal: this.#scope.signal });
-    this.mover = new Mover({
-      ...modulesOf("mover"),
-      copier: this.copier,
-      volumes: this.dispatcher.volumes,
-      hooks: this.control.hooks,
+    const { control, usage, volumes, copier } = this;
+    const { signal } = this.#scope;
+    const core = { signal, volumes, copier, jobs: this.transfers, hooks: control.hooks };
+    this.mover = new Mover({ ...modulesOf("mover"), ...core });
+    this.archives = new Archives({ ...modulesOf("mover"), ...core, moves: this.mover });
+    // Every feature gets these modules, and its own type names those that it uses.
+    const featureOf = (part: string) => ({
+      ...modulesOf(part),
+      ...core,
+      proxies,
+      calls: this.dispatcher.calls,
+      logins: control.logins,
+      webhooks: control.webhooks,
+      archives: this.archives,
+      locks: this.archives.locks,
+      confirmations: proxies.confirmations.bind(proxies),
+      samples: usage.samples.bind(usage),
+      sampledSinceMs: usage.sampledSinceMs.bind(usage),
+      samplesOf: (serviceId: string) => usage.current({ serviceId }).Tasks,
+      problems: () => publicProblems(control, modules.clock.now()),
     });
-    const archiving = {
-      jobs: this.transfers,
-      copier: this.copier,
-      moves: this.mover,
-      volumes: this.dispatcher.volumes,
-    };
-    this.archives = new Archives({ ...modulesOf("mover"), ...archiving, signal: this.#scope.signal });
-    this.recovery = new Recovery({ ...modules, ...archiving, archives: this.archives });
-    const { locks } = this.archives;
-    const backupModules = { ...modulesOf("backups"), ...archiving, locks, hooks: this.control.hooks };
-    this.backups = new BackupLoop(backupModules);
+    this.recovery = new Recovery(featureOf("backups"));
+    this.backups = new BackupLoop(featureOf("backups"));
     const { imageReplica: replica } = modules;
-    this.imageIntake = replica && new Intake({ ...modules, replica, signal: this.#scope.signal });
-    const sampling = {
-      samples: (signal: AbortSignal) => this.usage.samples(signal),
-      sampledSinceMs: (nodeId: string) => this.usage.sampledSinceMs(nodeId),
-    };
+    this.imageIntake = replica && new Intake({ ...modules, replica, signal });
     this.#parts = {
-      orchestrator: new Orchestrator({}, modulesOf("orchestrator")),
-      allocator: new Allocator(modulesOf("allocator")),
-      scheduler: new Scheduler({ ...modulesOf("scheduler"), volumes: this.dispatcher.volumes }),
+      orchestrator: new Orchestrator({}, featureOf("orchestrator")),
+      allocator: new Allocator(featureOf("allocator")),
+      scheduler: new Scheduler(featureOf("scheduler")),
       dispatcher: this.dispatcher,
-      enforcer: new Enforcer(modulesOf("enforcer")),
+      enforcer: new Enforcer(featureOf("enforcer")),
       mover: this.mover,
       backups: this.backups,
-      rebalancer: new Rebalancer(modulesOf("rebalancer")),
-      cron: new Cron(modulesOf("cron")),
-      reaper: new Reaper(modulesOf("reaper")),
-      versions: new VersionReaper(modulesOf("versions")),
-      logins: new LoginRefresher({ ...modulesOf("logins"), logins: this.control.logins }),
-      certificates: new CertificateIssuer({
-        ...modulesOf("certificates"),
-        confirmations: (name) => this.dispatcher.sites.confirmations(name),
-      }),
-      roles: new RoleManager(modulesOf("roles")),
+      rebalancer: new Rebalancer(featureOf("rebalancer")),
+      cron: new Cron(featureOf("cron")),
+      reaper: new Reaper(featureOf("reaper")),
+      versions: new VersionReaper(featureOf("versions")),
+      logins: new LoginRefresher(featureOf("logins")),
+      certificates: new CertificateIssuer(featureOf("certificates")),
+      roles: new RoleManager(featureOf("roles")),
       ca: this.ca,
-      rotator: new RootRotator(modulesOf("ca")),
+      rotator: new RootRotator(featureOf("ca")),
       logs: this.logs,
       execs: this.execs,
       usage: this.usage,
-      autoscaler: new Autoscaler({ ...modulesOf("autoscaler"), ...sampling, proxies }),
-      traffic: new TrafficWatcher({
-        ...modulesOf("traffic"),
-        calls: this.dispatcher.calls,
-        samplesOf: (serviceId) => this.usage.current({ serviceId }).Tasks,
-      }),
-      notifier: new Notifier({
-        ...modulesOf("notifier"),
-        webhooks: this.control.webhooks,
-        problems: () => publicProblems(this.control, modules.clock.now()),
-      }),
-      answers: new AnswerWatcher({ ...modulesOf("traffic"), requests: proxies.requests }),
+      autoscaler: new Autoscaler(featureOf("autoscaler")),
+      ...trafficLoops(featureOf("traffic")),
+      notifier: new Notifier(featureOf("notifier")),
       metrics: new ServiceMetrics(modules),
-      siteMetrics: { run: (signal) => offerSiteMetrics({ ...modules, proxies }, signal) },
-      imageRestorer: new ImageRestorer(backupModules),
-      ...imageLoops(modulesOf("images")),
+      siteMetrics: { run: (signal) => offerSiteMetrics(featureOf("sites"), signal) },
+      imageRestorer: new ImageRestorer(featureOf("backups")),
+      ...imageLoops(featureOf("images")),
     };
   }
 

@@ -25,7 +25,7 @@ const settleMs = 3_000;
 const spanMs = 5 * 60_000;
 
 export interface AnswerWatcherModules extends WriterModules {
-  readonly requests: RequestFacts;
+  readonly proxies: { readonly requests: RequestFacts };
 }
 
 /** Times are monotonic. */
@@ -71,9 +71,9 @@ export class AnswerWatcher extends LeaderLoop<AnswerWatcherModules> {
   }
 
   async #round(id: string): Promise<void> {
-    const { store, clock, requests } = this.modules;
+    const { store, clock, proxies } = this.modules;
     this.#track(id);
-    const [watch, nowMs, totals] = [this.#watches.get(id), clock.monotonic(), requests.totalOf(id)];
+    const [watch, nowMs, totals] = [this.#watches.get(id), clock.monotonic(), proxies.requests.totalOf(id)];
     if (watch === undefined || nowMs - watch.beganMs < settleMs) return;
     watch.first ??= totals;
     watch.span ??= { atMs: nowMs, totals };

@@ -11,5 +11,9 @@
  *
  * Start at judge.ts. tally.ts adds up the readings, and watcher.ts is the loop. For sites, start at error-test.ts.
  */
-export { AnswerWatcher } from "./answer-watcher.js";
-export { TrafficWatcher } from "./watcher.js";
+import { AnswerWatcher, type AnswerWatcherModules } from "./answer-watcher.js";
+import { TrafficWatcher, type TrafficWatcherModules } from "./watcher.js";
+
+export function trafficLoops(modules: TrafficWatcherModules & AnswerWatcherModules) {
+  return { traffic: new TrafficWatcher(modules), answers: new AnswerWatcher(modules) };
+}

@@ -15,6 +15,13 @@ import type { SkepLabel } from "./label.js";
 import { placementLabels } from "./placement.js";
 import { backupUnsaved } from "./unsaved.js";
 
+export { type Autoscaling, autoscaleTolerance, autoscalingOf } from "./autoscale.js";
+export * from "./backup.js";
+export { canaryCount, canaryPromoteAfter, canaryTraffic, canaryWeight } from "./canary.js";
+export * from "./http.js";
+export * from "./placement.js";
+export { backupUnsaved } from "./unsaved.js";
+
 export const skepLabels: readonly SkepLabel<unknown>[] = [
   // Each feature keeps its rows in its own file.
   dataPolicy,
