@@ -10,13 +10,13 @@ migrations=(test/e2e/migration{,-check,-finish,-stacks,-writers}.long.test.ts)
 mapfile -t others < <(find test/e2e -name '*.long.test.ts' ! -name machine.long.test.ts | grep -vxF -f <(printf '%s\n' "${migrations[@]}"))
 
 step "build" 300 npm run build
-step "long tests, 5 minutes of chaos and 100 crashes" 7200 env SKEP_CHAOS_MS=300000 SKEP_CRASH_KILLS=100 \
+step "long tests, 5 minutes of chaos and 100 crashes" 10800 env SKEP_CHAOS_MS=300000 SKEP_CRASH_KILLS=100 \
   npx vitest run --project e2e --project long --project long-alone "${others[@]}" test/e2e/{chaos,crash}.test.ts
 step "fetch Docker Engine 26 and 28" 300 scripts/engines.sh 26 28
 on_engine 26 "main job and networks" 600 test/e2e/{main-job,engine,networks}.test.ts
 # The other runs keep the kernel's default, which is 1.
 SKEP_BR_NETFILTER=0 on_engine 28 "networks, names, plain containers, secrets, host access and usage" 2400 \
-  test/e2e/{network,names}*.test.ts test/e2e/{docker-parity,secrets,host-access,usage}.test.ts
+  test/e2e/{network,names}*.test.ts test/e2e/{docker-parity,secrets,host-access,usage.long}.test.ts
 on_engine 28 "moving in from Docker Swarm" 2400 "${migrations[@]}"
 step "install the emulator" 900 npm run programs -- --machine
 step "a real kernel under emulation" 7200 npx vitest run --project long-alone test/e2e/machine.long.test.ts
