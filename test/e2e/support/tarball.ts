@@ -1,9 +1,10 @@
 // The files of `npm run release` for this machine, made from the built checkout and kept in .cache.
 
 import { createHash } from "node:crypto";
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
+import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { run } from "./process.js";
+import { releasedProgram } from "./release.js";
 
 const cache = resolve(".cache/packages");
 const inputs = [
@@ -33,6 +34,20 @@ export async function testDeb(): Promise<{ readonly folder: string; readonly deb
   return { folder, deb: file };
 }
 
+/** The .deb of an earlier release, made by that release's own script. It gets the restic of today's package. */
+export async function releasedDeb(commit: string): Promise<string> {
+  const checkout = resolve(releasedProgram(commit).at(-1) ?? "", "../..");
+  const folder = join(checkout, "release");
+  if (!existsSync(join(folder, "SHA256SUMS"))) {
+    const home = join(checkout, "today/usr/lib/skep");
+    await run(["dpkg-deb", "--extract", (await testDeb()).deb, join(checkout, "today")]);
+    copyFileSync(join(home, "RESTIC-LICENSE"), join(home, "bin/LICENSE"));
+    const { arch } = JSON.parse(readFileSync(join(home, "release.json"), "utf8"));
+    await pack(checkout, "deb", folder, [`--restic-${arch}`, join(home, "bin")]);
+  }
+  return packageIn(folder);
+}
+
 async function made(kind: string): Promise<{ readonly folder: string; readonly file: string }> {
   const digest = createHash("sha256").update(process.execPath).update(process.version);
   for (const path of inputs.flatMap(filesOf)) digest.update(readFileSync(path));
@@ -42,12 +57,18 @@ async function made(kind: string): Promise<{ readonly folder: string; readonly f
     const madeMs = statSync(other, { throwIfNoEntry: false })?.mtimeMs ?? Date.now();
     if (other !== folder && Date.now() - madeMs > keptMs) rmSync(other, { recursive: true, force: true });
   }
-  if (!existsSync(join(folder, "SHA256SUMS"))) {
-    // Test hosts have this machine's libraries.
-    const flags = ["--quick", "--allow-libraries", "--only", kind, "--out", folder];
-    await run([process.execPath, "scripts/release.mjs", ...flags], { timeoutMs: 300_000 });
-  }
-  return { folder, file: join(folder, readdirSync(folder).find((name) => name.startsWith("skep")) ?? "") };
+  if (!existsSync(join(folder, "SHA256SUMS"))) await pack(".", kind, folder);
+  return { folder, file: packageIn(folder) };
+}
+
+/** The files inside are those of a plain `npm run release`, with less compression. Test hosts have this machine's libraries. */
+async function pack(checkout: string, kind: string, folder: string, extra: readonly string[] = []): Promise<void> {
+  const flags = ["--quick", "--allow-libraries", "--only", kind, "--out", folder, ...extra];
+  await run([process.execPath, join(checkout, "scripts/release.mjs"), ...flags], { timeoutMs: 300_000 });
+}
+
+function packageIn(folder: string): string {
+  return join(folder, readdirSync(folder).find((name) => name.startsWith("skep")) ?? "");
 }
 
 function filesOf(path: string): readonly string[] {

@@ -1,0 +1,101 @@
+// A user's swarm, installed from the package, with the shop in shop/. It remembers what the shop must hold.
+// events.ts has what happens to it, and check.ts what must be true afterwards.
+
+import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
+import { programPath } from "../../../support/programs.js";
+import { BareHost } from "../bare-host.js";
+import type { Hosts } from "../hosts.js";
+import type { Result } from "../process.js";
+import { databaseImage, psqlImage } from "./images.js";
+import { Outside } from "./outside.js";
+
+/** The programs of this machine that a week needs. The package has restic, so it must be available too. */
+export const weekPrograms = [
+  "systemd",
+  "dpkg-deb",
+  "docker-buildx",
+  "haproxy",
+  "pebble",
+  "postgres",
+  "rclone",
+  "restic",
+  "rsync",
+] as const;
+
+export const password = "the-password-of-the-shop";
+
+export class Week {
+  readonly outside: Outside;
+  readonly all: readonly BareHost[];
+  /** The user types here. Only this host can build the shop's image. */
+  readonly first: BareHost;
+  /** The database starts here. */
+  readonly last: BareHost;
+  /** The hosts that are not lost. */
+  hosts: readonly BareHost[];
+  /** The release that must serve. */
+  release = 0;
+  /** The releases whose migration has run. */
+  readonly migrations: number[] = [];
+  /** The orders that the site has confirmed. */
+  readonly orders: number[] = [];
+  /** The problems that Skep must list, each as its kind and its object's name. */
+  problems: readonly string[] = [];
+
+  private constructor(outside: Outside, all: readonly BareHost[]) {
+    this.outside = outside;
+    this.all = all;
+    this.hosts = all;
+    this.first = all[0] as BareHost;
+    this.last = all.at(-1) as BareHost;
+  }
+
+  /** Returns hosts with an engine and the package's file. */
+  static async start(hosts: Hosts, deb: string, target: "rest" | "s3" = "rest"): Promise<Week> {
+    const [outside, ...all] = await Promise.all([
+      Outside.start(hosts, target),
+      ...hosts.all.map((host) => BareHost.start(hosts, host, [databaseImage], [deb])),
+    ]);
+    const week = new Week(outside, all);
+    await week.first.host.importImage(psqlImage);
+    cpSync("test/e2e/support/week/shop", join(week.first.host.folder, "shop"), { recursive: true });
+    week.write("password.txt", password);
+    return week;
+  }
+
+  async type(line: string): Promise<string> {
+    return (await this.first.type(line)).trim();
+  }
+
+  /** A column of `node ls`. */
+  nodeField({ host }: BareHost, field: string): Promise<string> {
+    return this.type(`skep node ls --filter name=${host.name} --format {{.${field}}}`);
+  }
+
+  /** Changes a file in the shop's folder. */
+  write(name: string, text: string): void {
+    writeFileSync(join(this.first.host.folder, "shop", name), text);
+  }
+
+  /** Deploys the folder as the next release. buildx belongs to the user's Docker CLI, so only this command sees it. */
+  deploy(): Promise<Result> {
+    this.migrations.push(this.migrations.length + 1);
+    this.write("release", String(this.migrations.length));
+    return this.first.attempt(`cd shop; PATH=$PATH:${dirname(programPath("docker-buildx"))} skep stack deploy shop`);
+  }
+
+  /** Saves the logs and Skep's own view, because the hosts end with the test. Returns their folder. */
+  async saveEvidence(): Promise<string> {
+    const folder = resolve(".cache/week", String(Date.now()));
+    mkdirSync(folder, { recursive: true });
+    const views = ["system status", "node ls", "stack ps --no-trunc shop", "volume ls", "site ls", "backup ls"];
+    const { stdout } = await this.first.attempt(views.map((view) => `timeout 20 skep ${view} 2>&1 || :`).join("\n"));
+    writeFileSync(join(folder, "views.txt"), stdout);
+    for (const { host } of this.all) {
+      for (const log of ["skep.log", "docker.log", "systemd.log"].filter((name) => existsSync(join(host.folder, name))))
+        writeFileSync(join(folder, `${host.name}-${log}`), readFileSync(join(host.folder, log)));
+    }
+    return folder;
+  }
+}
