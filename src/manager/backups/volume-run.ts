@@ -31,6 +31,8 @@ const roomRemedy = "The disk has no room for a copy: free some space, or save a 
 export type Report = (plan: BackupPlan, outcome: Outcome) => Promise<void>;
 type Outcome = { last: LastSnapshot } | { error: unknown };
 
+type Room = "spare" | "tight";
+
 interface Member {
   readonly plan: BackupPlan;
   readonly source: BackupSource;
@@ -85,10 +87,7 @@ export class VolumeRun {
       );
     }
     if (!members.some(({ plan }) => due.has(plan.id))) return;
-    const outcomes = await this.#saveCopies(members, claimed).catch((error: unknown) => {
-      if (!this.#needsInPlace(error)) throw error;
-      return this.#saveInPlace(members, claimed, messageOf(error));
-    });
+    const outcomes = await this.#saveInSomeWay(members, claimed);
     // A script may restore as soon as it hears the outcome, and the cleanup keeps the volume locked.
     await this.cleanUp(this.#context.signal);
     for (const [{ plan }, outcome] of outcomes) await this.#report(plan, outcome);
@@ -101,49 +100,57 @@ export class VolumeRun {
     return this.#sourceOf(plan);
   }
 
-  #needsInPlace(error: unknown): boolean {
-    const lacksRoom = isKind(error, "ResourceExhausted") || isNoSpace(error);
-    return lacksRoom && this.#context.jobs.can(this.#home, "backUpInPlace");
+  /** Tries a copy in spare room, then no copy, and last a copy that leaves the tasks no more than their room. */
+  async #saveInSomeWay(members: readonly Member[], claimed: Promise<void>): Promise<Map<Member, Outcome>> {
+    // @compat 0.4 Its nodes can only copy.
+    if (!this.#context.jobs.can(this.#home, "backUpInPlace")) return this.#saveCopies(members, claimed, "tight");
+    try {
+      return await this.#saveCopies(members, claimed, "spare");
+    } catch (error) {
+      if (!lacksRoom(error)) throw error;
+      this.#context.log.info("backing up without a copy", { volume: members[0]?.plan.id, reason: messageOf(error) });
+    }
+    try {
+      return await this.#saveInPlace(members, claimed);
+    } catch (error) {
+      if (!messageOf(error).includes("pause of")) throw error;
+      return this.#saveCopies(members, claimed, "tight").catch((last: unknown) => {
+        throw lacksRoom(last) ? new SwarmError("DeadlineExceeded", `${messageOf(error)}. ${roomRemedy}`) : last;
+      });
+    }
   }
 
   /** Fails for all members if one copy loses its room, because their backups must show one moment. */
-  async #saveCopies(members: readonly Member[], claimed: Promise<void>): Promise<Map<Member, Outcome>> {
-    await this.#requireRoom(members);
+  async #saveCopies(members: readonly Member[], claimed: Promise<void>, room: Room): Promise<Map<Member, Outcome>> {
+    await this.#requireRoom(members, room);
     const pauseMs = await this.#copy(members, claimed);
     const outcomes = new Map<Member, Outcome>();
     for (const member of members) {
       const outcome = await outcomeOf(this.#uploadCopy(member, pauseMs));
-      if ("error" in outcome && this.#needsInPlace(outcome.error)) throw outcome.error;
+      if ("error" in outcome && lacksRoom(outcome.error)) throw outcome.error;
       outcomes.set(member, outcome);
     }
     return outcomes;
   }
 
   /** Makes the empty staging copies, and throws unless all of them fit together. */
-  async #requireRoom(members: readonly Member[]): Promise<void> {
-    const { copier, jobs } = this.#context;
+  async #requireRoom(members: readonly Member[], room: Room): Promise<void> {
+    const { copier } = this.#context;
     const sum = { bytes: 0, files: 0 };
     for (const volume of members.map(({ plan }) => plan.id)) {
       const { size } = await this.#step(volume, { step: TransferStep.SCAN });
       const staging = await this.#step(volume, { step: TransferStep.PREPARE, isSnapshot: true });
       sum.bytes += staging.canClone ? 0 : (size?.bytes ?? 0);
       sum.files += size?.files ?? 0;
-      // @compat 0.4 Its nodes can only copy.
-      if (!jobs.can(this.#home, "backUpInPlace"))
-        copier.checkFreeSpace({ volume, to: this.#home, isSnapshot: true }, sum, staging);
+      if (room === "tight") copier.checkFreeSpace({ volume, to: this.#home, isSnapshot: true }, sum, staging);
       else if (staging.free && !hasSpareRoom(sum, staging.free))
         throw new SwarmError("ResourceExhausted", "a copy would leave the tasks too little room");
     }
   }
 
-  async #saveInPlace(
-    members: readonly Member[],
-    claimed: Promise<void>,
-    reason: string,
-  ): Promise<Map<Member, Outcome>> {
-    const { log, signal } = this.#context;
+  async #saveInPlace(members: readonly Member[], claimed: Promise<void>): Promise<Map<Member, Outcome>> {
+    const { signal } = this.#context;
     const volumes = members.map(({ plan }) => plan.id);
-    log.info("backing up without a copy", { volume: volumes.join(", "), reason });
     await this.cleanUp(signal);
     await claimed;
     const result = await this.#draft(volumes);
@@ -169,9 +176,6 @@ export class VolumeRun {
       repositories,
       snapshot: NewSnapshot.fromPartial({ timeMs: Math.floor(clock.now()), hostname: jobs.nameOf(this.#home) }),
       onProgress: ({ doneBytes, totalBytes }) => progress("uploading", doneBytes, totalBytes),
-    }).catch((error: unknown) => {
-      const text = messageOf(error);
-      throw text.includes("pause of") ? new SwarmError("DeadlineExceeded", `${text}. ${roomRemedy}`) : error;
     });
   }
 
@@ -285,6 +289,10 @@ export class VolumeRun {
     this.#mayHaveRemains = true;
     return jobs.run(this.#home, { volume, moveId: this.#moveId, ...order }, signal);
   }
+}
+
+function lacksRoom(error: unknown): boolean {
+  return isKind(error, "ResourceExhausted") || isNoSpace(error);
 }
 
 function stepOfFiles(draft: Draft | undefined) {
