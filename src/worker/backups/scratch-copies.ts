@@ -17,6 +17,7 @@ const idleMsMax = 30 * 60_000;
 
 export interface ScratchCopy {
   readonly name: string;
+  /** What is free on its disk. Undefined: the copy keeps its room. */
   readonly room: () => Promise<TreeSize | undefined>;
   readonly remove: (signal: AbortSignal) => Promise<void>;
 }

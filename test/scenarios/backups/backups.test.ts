@@ -280,6 +280,48 @@ describe("faults", () => {
   });
 });
 
+test.each([
+  { freeMb: 20_000, isBusy: false, steps: ["UPLOAD"], says: "data: saved" },
+  { freeMb: 2_500, isBusy: false, steps: ["DRAFT", "PUBLISH"], says: "data: saved" },
+  { freeMb: 2_500, isBusy: true, steps: ["DRAFT", "UPLOAD"], says: "data: saved" },
+  { freeMb: 1_100, isBusy: true, steps: ["DRAFT"], says: "The disk has no room for a copy" },
+])("a volume of 1 GB with $freeMb MB free, too busy for restic: $isBusy, takes $steps", async (row) => {
+  const w = await start();
+  await w.init();
+  const { transfers } = w.cluster.leading ?? expect.unreachable();
+  const run = transfers.run.bind(transfers);
+  const steps: string[] = [];
+  // Simulated disks have no size.
+  vi.spyOn(transfers, "run").mockImplementation(async (nodeId, order, ...rest) => {
+    steps.push(...(["DRAFT", "PUBLISH", "UPLOAD"] as const).filter((name) => TransferStep[name] === order.step));
+    const size = order.step === TransferStep.SCAN && { size: { bytes: 1e9, files: 2 } };
+    return { ...(await run(nodeId, order, ...rest)), ...size, free: { bytes: row.freeMb * 1e6, files: 0 } };
+  });
+  w.storage.before = async (method, _, signal) => {
+    if (method === "saveDraft" && row.isBusy) await sleep(w.cluster.clock, 11_000, signal);
+  };
+  const { out, err } = await w.skep("backup run data");
+  expect([steps, out + err]).toEqual([row.steps, expect.stringContaining(row.says)]);
+});
+
+test.each([
+  { method: "saveFolder", line: "backup run data" },
+  { method: "restoreFolder", line: "backup restore --yes data" },
+] as const)("the staging copy of $line goes although no leader returns", async ({ method, line }) => {
+  const w = await start({ constraints: ["node.role==worker"] }, { managers: 3 });
+  await w.init();
+  const { engine } = homeHost(w.cluster) ?? expect.unreachable();
+  const volumes = () => w.cluster.do(engine.volumes({}, new AbortController().signal));
+  const followers = ["m1", "m2", "m3"].filter((name) => name !== w.cluster.managers.leader?.name);
+  w.during(method, () => {
+    for (const name of followers) w.cluster.clock.after(0, () => w.cluster.host(name).powerOff());
+  });
+  await w.skep(line, { interruptAtMs: 6_000 });
+  expect(await volumes()).toHaveLength(2);
+  await w.cluster.advance(90_000);
+  expect(await volumes()).toEqual(["data"]);
+});
+
 describe("the proof of a backup", () => {
   /** `week` lets a week pass, and returns what was downloaded from the volume's repository. */
   async function watched() {

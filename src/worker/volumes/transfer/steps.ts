@@ -87,12 +87,12 @@ export class TransferSteps {
     for (const name of await this.#modules.engine.volumes(scratchLabels, signal)) {
       const copy = parseCopyName(name);
       const staging = copy?.kind === "staging" && (await this.#find(name, signal));
-      if (staging) await this.#watch({ volume: copy.volume, moveId: copy.suffix }, staging, true);
+      if (staging) await this.#watch({ volume: copy.volume, moveId: copy.suffix }, staging, { isOrphan: true });
     }
   }
 
-  #watch(key: TransferKey, staging: EngineVolume, isOrphan = false): Promise<void> {
-    const room = () => this.#modules.files.room(staging);
+  #watch(key: TransferKey, staging: EngineVolume, { isOrphan = false, keepsRoom = false } = {}): Promise<void> {
+    const room = async () => (keepsRoom ? undefined : this.#modules.files.room(staging));
     return this.scratch.add({ name: staging.name, room, remove: (signal) => this.#discard(key, signal) }, isOrphan);
   }
 
@@ -206,11 +206,11 @@ export class TransferSteps {
     const staging = await this.#staging(step);
     const free = await this.#modules.files.room(staging);
     // A snapshot of release 0.4 does not say whether its holes let it fit. So the attempt only borrows the room.
-    if (!order.tree && free && (order.size?.bytes ?? 0) + copyReserveBytes > free.bytes)
+    if (!order.tree && free && (order.size?.bytes ?? 0) + copyReserveBytes > free.bytes) {
+      this.scratch.forget(staging.name);
       await this.#watch(order, staging);
-    return this.#watched(step, (own) => this.#backups.download(staging, own)).finally(() =>
-      this.scratch.forget(staging.name),
-    );
+    }
+    return this.#watched(step, (own) => this.#backups.download(staging, own));
   }
 
   /** Leaves the volume's other staging copies alone, so it needs no lock and delays no restore or move. */
@@ -292,7 +292,8 @@ export class TransferSteps {
     }
     refuseUnmovable(staging);
     await files.check(staging);
-    if (order.isSnapshot) await this.#watch(order, staging);
+    // A restore ends with its leader too, but its user has asked for the room.
+    if (order.isSnapshot || order.isRestore) await this.#watch(order, staging, { keepsRoom: order.isRestore });
     const source = order.isSnapshot ? await this.#find(order.volume, signal) : undefined;
     return {
       canClone: source !== undefined && (await files.canClone(source, staging)),
