@@ -1,7 +1,6 @@
 // Who sent a request, and how that travels to the leader.
 //
-// A follower replaces a client's own `Skep-Asked-By` and `Skep-Asked-At`. A follower of an older release does so only
-// for changes. Until its upgrade, the caller of a read that it forwards is `unknown`, or what the client claims.
+// A follower replaces a client's own `Skep-Asked-By` and `Skep-Asked-At`.
 
 /** `unknown`: a manager of an older release forwarded the request without its caller. */
 export type Caller = (

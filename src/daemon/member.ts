@@ -10,7 +10,7 @@ import type { Control } from "../manager/control/index.js";
 import type { Manager } from "../manager/index.js";
 import type { NetworkAttacher } from "../model/index.js";
 import { LeaderLink } from "../rpc/index.js";
-import { newestLevel, releaseCan } from "../store/index.js";
+import { newestLevel } from "../store/index.js";
 import {
   type ApiSocket,
   type DataPath,
@@ -254,7 +254,6 @@ export class Member {
         apiSocket: this.#modules.apiSocket?.(),
         dataPath: () => this.#dataPath,
         connect: (signal, patience) => connector.connect(signal, patience),
-        releaseCan,
         daemonFacts: () => ({
           name,
           skepVersion: version,
@@ -290,7 +289,7 @@ export class Member {
 
   #stateChanged(state: SessionState): void {
     const reason = tooOldManagersIn(state);
-    // @log This node was upgraded past the releases that run beside 0.1. Containers keep running. Follow `reason`.
+    // @log This node was upgraded too far ahead of its managers. Containers keep running. Follow `reason`.
     if (reason && !tooOldManagersIn(this.#state)) this.#modules.log.error("the managers are too old", { reason });
     this.#state = state;
     this.#modules.connector.follow(state);

@@ -3,21 +3,19 @@
 import { listSome } from "../base/index.js";
 import type { SessionState } from "../gen/skep/v1/dispatcher.js";
 import { nodeName } from "../model/index.js";
-import { newestLevel, tooOldText, type View } from "../store/index.js";
+import { tooOldText, type View } from "../store/index.js";
 
 const namesShownMax = 10;
 
 /**
- * The refusal, if an earlier release leads a swarm of format 1. Such a leader sends no level, and stores this node's
- * description without `overlay`. The stored levels cannot tell, because they still say 1 after all nodes were upgraded
- * at once.
+ * Returns the refusal if a release before 0.3 leads. Such a leader sends no level. The stored levels cannot tell,
+ * because they stay low for a moment after all nodes were upgraded at once.
  */
 export function tooOldManagersIn(state: SessionState | undefined): string | undefined {
-  const description = state?.node?.description;
-  if (state?.level !== undefined || description?.level !== newestLevel || description.overlay) return undefined;
+  if (state === undefined || state.level !== undefined) return undefined;
   return (
-    "the swarm has managers of Skep 0.1, which cannot run beside 0.4: " +
-    "upgrade all nodes to 0.2 or 0.3 first, and install that release on this node too"
+    "the swarm has managers of Skep 0.2 or older, which cannot run beside 0.5: " +
+    "upgrade all nodes to 0.3 first, and install that release on this node too"
   );
 }
 

@@ -1,5 +1,5 @@
 // Decides whether a service has converged or is stalled, and why. The leader calls this for progress bars,
-// `stack deploy`, `explain`, the boards and the metrics. The CLI calls it only for a leader of an older release. Pure.
+// `stack deploy`, `explain`, the boards and the metrics. The CLI calls it only for Docker's own swarm. Pure.
 
 import { sortableMs } from "../base/index.js";
 import type { UpdateStatus } from "./service.js";

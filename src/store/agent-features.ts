@@ -4,13 +4,13 @@ import { isStoredImage } from "../base/index.js";
 import type { Node } from "../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
 import { keepsUnhealthy, probeOf } from "../model/index.js";
-import { nodeLevel } from "./format.js";
+import { newestLevel, nodeLevel } from "./format.js";
 
 /** A release runs beside the two before it. It still opens the data of every level. */
-export const oldestRunningLevel = 2;
+export const oldestRunningLevel = newestLevel - 2;
 
 /** The refusal of a node that runs a release below `oldestRunningLevel`. */
-export const tooOldText = "the node runs Skep 0.1, which cannot run beside 0.4: upgrade that node to 0.2 or 0.3 first";
+export const tooOldText = "the node runs Skep 0.2 or older, which cannot run beside 0.5: upgrade that node";
 
 /** The first level with each feature. An older agent ignores the orders and the fields of the feature. */
 export const firstLevels = {
@@ -19,7 +19,6 @@ export const firstLevels = {
   copyVolumes: 3,
   migrate: 3,
   roleSockets: 3,
-  gatewayBridges: 3,
   verifyVolumes: 4,
   countTraffic: 4,
   serveSites: 4,

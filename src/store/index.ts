@@ -21,7 +21,6 @@ export {
   agentRequirementOf,
   firstLevels,
   oldestRunningLevel,
-  releaseCan,
   tooOldText,
 } from "./agent-features.js";
 export { backupRecordOf, passSourceOn, raiseGeneration } from "./backups/backups.js";

@@ -40,8 +40,6 @@ export interface WorkerOptions extends Omit<TasksOptions, "name"> {
 }
 
 export interface WorkerModules extends World, Partial<WorkerHost> {
-  /** Looks a feature up in the table of releases. Absent: no earlier release takes part. */
-  readonly releaseCan?: (level: number, feature: "gatewayBridges") => boolean;
   readonly engine: Engine;
   readonly dataPath?: () => DataPath;
   readonly state: LocalState;
@@ -198,7 +196,6 @@ export class Worker {
         modules.engine.slackMs = slackMsOf(millis(state.heartbeatPeriod));
         this.#reporter.setLevel(state.level ?? 0);
         this.#imageCollector?.setLimit(state.diskLimit);
-        this.#networks.setLegacyBridges(modules.releaseCan?.(state.level ?? 0, "gatewayBridges") === false);
         this.#setMigration(state.moveIn);
         modules.stateChanged(state);
       },

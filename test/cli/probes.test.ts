@@ -7,7 +7,7 @@ import { publicError } from "../../src/model/index.js";
 import { probeTarget } from "../../src/model/tasks/probe.js";
 import { SimCluster } from "../../src/sim/cluster/index.js";
 import { SeededRandom } from "../../src/sim/index.js";
-import { agentRequirementOf, releaseCan, specOf } from "../../src/store/index.js";
+import { agentRequirementOf, firstLevels, specOf } from "../../src/store/index.js";
 import type { ProbeResult } from "../../src/worker/index.js";
 import { commandLineOf } from "./support/cluster.js";
 
@@ -48,7 +48,7 @@ test.each([
   await skep(`${create} -d ${flags} a`);
   const requirement = agentRequirementOf(specOf(cluster.store, findService(cluster.store, "web")));
   expect(requirement).toMatchObject({ feature: "probes", part });
-  expect(releaseCan(3, "probes")).toBe(false);
+  expect(firstLevels.probes).toBeGreaterThan(3);
 });
 
 test("no accepted probe can add a word or a line to its request", () => {

@@ -9,7 +9,7 @@ const files = { [`r/${tarball}`]: "", "r/SHA256SUMS": `${createHash("sha256").di
 const build = (version: string) => JSON.stringify({ version, arch: "amd64", node: "v22", digest: version });
 
 function hostOf(name: string) {
-  const flaws = { isDown: false, isConnected: true, crashes: false, isStale: false, lag: 0, id: name, isFirst: false };
+  const flaws = { isDown: false, isConnected: true, crashes: false, isStale: false, lag: 0, id: name, isTooOld: false };
   return { name, isManager: name.startsWith("m"), version: "1.0.0", pid: 7, ...flaws };
 }
 type Host = ReturnType<typeof hostOf>;
@@ -52,8 +52,7 @@ function swarmOf(names: string, after: (name: string) => void = () => {}) {
       stdin,
       transport: async (address, { path }) => {
         const host = swarm.host("target" in address ? address.target.host : "");
-        if (host.isFirst && path.startsWith("/v1.51/"))
-          return answer(400, { message: "client version 1.51 is too new." });
+        if (host.isTooOld && path.endsWith("/whoami")) return answer(404, { message: "page not found" });
         return answer(200, respond(host, path.replace(/^\/v[\d.]+|\?.*/g, "")));
       },
       runProgram: async (target, _, options) => ({
@@ -144,9 +143,9 @@ describe("swarm upgrade", () => {
     [{ pid: 0 }, "", "w1: systemd does not run its daemon"],
     [{ version: "10.0.0" }, "", "w1 runs 10.0.0, which is newer than 2.0.0"],
     [
-      { version: "0.1.0", isFirst: true },
+      { version: "0.1.0", isTooOld: true },
       "",
-      "w1 runs Skep 0.1, which cannot run beside 2.0.0. Upgrade all nodes to 0.2",
+      "w1 runs Skep 0.2 or older, which cannot run beside 2.0.0. Upgrade all nodes to 0.2",
     ],
     [{}, "--skip w9", "--skip: node w9 not found"],
     [{}, "--ssh w9=ssh://x", "--ssh: node w9 not found"],

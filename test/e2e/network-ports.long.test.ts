@@ -7,12 +7,12 @@ import { Hosts } from "./support/hosts.js";
 import { type Host, startHosts } from "./support/index.js";
 import { ask, names, serveTask, sh } from "./support/peers.js";
 import { docker, soon } from "./support/plain-containers.js";
-import { hasRelease, releasedProgram, secondRelease } from "./support/release.js";
+import { fourthRelease, hasRelease, releasedProgram, secondRelease } from "./support/release.js";
 import { setHeartbeat, startSwarm } from "./support/swarm.js";
 
 const inBalancer = "nsenter --net=/run/netns/skep-lb";
 
-describe.skipIf(!hasRelease(secondRelease))(`kept addresses beside a worker of ${secondRelease}`, () => {
+describe.skipIf(!hasRelease(secondRelease))(`kept addresses with the bridges of ${secondRelease}`, () => {
   let hosts: Hosts;
   let [h1, h2, client] = [] as unknown as [Host, Host, Host];
   let program: readonly string[];
@@ -27,6 +27,7 @@ describe.skipIf(!hasRelease(secondRelease))(`kept addresses beside a worker of $
     [h1, h2, client] = [hosts.host(1), hosts.host(2), hosts.host(3)];
     await client.engine.stop();
     ({ program } = h2.daemon);
+    h1.daemon.program = releasedProgram(fourthRelease);
     h2.daemon.program = releasedProgram(secondRelease);
     await startSwarm(new Hosts(hosts.run, [h1, h2]));
     await setHeartbeat(h1, "4s");
@@ -36,19 +37,16 @@ describe.skipIf(!hasRelease(secondRelease))(`kept addresses beside a worker of $
     const ports = "-p 8081:80 -p 8081:90/udp -p mode=host,published=9000,target=80";
     await docker(h1, `${create} node.hostname==h2 --name old --network front ${ports} busybox sleep 3000`);
     await Promise.all([serveTask(h1, "new"), serveTask(h2, "old")]);
+    await soon(async () => expect(names(await through(8081))).toEqual(["old", "old", "old", "old"]));
   }, 300_000);
   afterAll(() => hosts?.end());
 
-  test("no node keeps addresses while one node is old, and explain names that node", async () => {
-    await soon(async () => expect(names(await through(8081))).toEqual(["old", "old", "old", "old"]));
-    for (const answer of await through(8080)) expect(answer).toMatch(/^new 10\.255\./);
-    expect(await explain("new")).toContain("not kept, because the ingress network has an old bridge on h2");
-  });
-
   test("after the upgrade only the task on an old bridge does not see the client, and its host port works", async () => {
-    await h2.killDaemon("SIGTERM");
-    h2.daemon.program = program;
-    await h2.startDaemon();
+    for (const host of [h2, h1]) {
+      await host.killDaemon("SIGTERM");
+      host.daemon.program = program;
+      await host.startDaemon();
+    }
     await soon(isKept);
     for (const answer of await through(8081)) expect(answer).toMatch(/^old 10\.0\.1\./);
     expect(await explain("old")).toContain("not kept for tasks on h2, where the network front has an old bridge");

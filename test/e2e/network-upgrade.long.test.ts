@@ -1,4 +1,4 @@
-// A swarm of the last release is upgraded node by node, while a client sends requests through its overlay networks. The
+// A swarm of 0.2 is upgraded to 0.4 and to this release, while a client sends requests through its overlay networks. The
 // tests share one cluster and build on one another.
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
@@ -7,7 +7,7 @@ import { type Host, type Hosts, startHosts } from "./support/index.js";
 import { type LoadReport, loadImage } from "./support/load/image.js";
 import { containerProcesses, inside, type Place, placeOf } from "./support/overlay.js";
 import { docker, page, soon, taskOn } from "./support/plain-containers.js";
-import { hasRelease, releasedProgram, secondRelease } from "./support/release.js";
+import { fourthRelease, hasRelease, releasedProgram, secondRelease } from "./support/release.js";
 import { replaceDaemon, startSwarm } from "./support/swarm.js";
 
 const timeout = 240_000;
@@ -19,11 +19,12 @@ let [h1, h2, h3] = [] as unknown as [Host, Host, Host];
 let client: Place;
 
 describe.skipIf(!hasRelease(secondRelease))(`overlay networks of ${secondRelease}`, { timeout }, () => {
-  let old: readonly string[];
+  let between: readonly string[];
   let before: readonly string[];
 
   beforeAll(async () => {
-    old = releasedProgram(secondRelease);
+    const old = releasedProgram(secondRelease);
+    between = releasedProgram(fourthRelease);
     hosts = await startHosts(3, { images: [loadImage] });
     [h1, h2, h3] = [hosts.host(1), hosts.host(2), hosts.host(3)];
     for (const { daemon } of hosts.all) daemon.program = old;
@@ -47,22 +48,10 @@ describe.skipIf(!hasRelease(secondRelease))(`overlay networks of ${secondRelease
   });
   afterAll(() => hosts?.end());
 
-  test("a node under an old manager makes legacy bridges, so it can be downgraded", async () => {
-    await replaceDaemon(hosts, h2, skepProgram, h1);
-    await docker(h1, "network create -d overlay --subnet 10.0.2.0/24 meanwhile");
-    await docker(h1, `${service} brief --constraint node.hostname==h2 --network meanwhile ${loadImage.name}`);
-    const brief = await taskOn(h2, "brief");
-    await soon(() => page(h2, brief, "brief"));
-    expect(await legacyOn(h2)).toHaveLength(3);
-    await replaceDaemon(hosts, h2, old, h1);
-    await soon(async () => expect(await sh(h2, "ps -eo state=,comm=")).not.toMatch(/[^Z] skep-names/));
-    for (const target of ["brief", `${h3.address}:8002`]) await soon(() => page(h2, brief, target));
-    await docker(h1, "service rm brief");
-    await soon(async () => expect(await legacyOn(h2)).toHaveLength(2));
-  });
-
   test("no container restarts, no request is lost, and idle ingress bridges are replaced", async () => {
-    for (const host of hosts.all) await replaceDaemon(hosts, host, skepProgram, h1);
+    for (const program of [between, skepProgram]) {
+      for (const host of hosts.all) await replaceDaemon(hosts, host, program, h1);
+    }
     for (const host of [h1, h2]) await soon(async () => expect(await legacyOn(host)).toEqual(["10.0.1.1"]));
     expect(await legacyOn(h3)).toHaveLength(2);
     expect(await containerProcesses(hosts)).toEqual(before);

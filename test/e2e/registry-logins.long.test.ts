@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { needs } from "../support/programs.js";
 import { busybox, eventually, type Host, type Hosts, startHosts } from "./support/index.js";
 import { type RunOptions, run } from "./support/process.js";
-import { hasRelease, releasedProgram, secondRelease } from "./support/release.js";
+import { hasRelease, releasedProgram, thirdRelease } from "./support/release.js";
 import { join as joinSwarm, setHeartbeat } from "./support/swarm.js";
 
 const registry = "127.0.0.1:5000";
@@ -20,11 +20,11 @@ const registries = new Map<string, number | undefined>();
 /** Everything that the client has printed. */
 let printed = "";
 
-describe.skipIf(!hasRelease(secondRelease))(
+describe.skipIf(!hasRelease(thirdRelease))(
   ...needs(["docker-registry", "htpasswd"], "the swarm's login to a registry"),
   () => {
     beforeAll(async () => {
-      const old = releasedProgram(secondRelease);
+      const old = releasedProgram(thirdRelease);
       hosts = await startHosts(3, { images: [busybox] });
       hosts.host(3).daemon.program = old;
       await startRegistries();

@@ -12,7 +12,7 @@ import { nameServerPid, setResolvConf, startUpstreams } from "./support/names/in
 import { type Repeater, repeatImage, startRepeaters } from "./support/names/repeat.js";
 import { containerProcesses } from "./support/overlay.js";
 import { docker, page, soon, taskOn } from "./support/plain-containers.js";
-import { hasRelease, releasedProgram, thirdRelease } from "./support/release.js";
+import { fourthRelease, hasRelease, releasedProgram, thirdRelease } from "./support/release.js";
 import { leaderOf, managerStates, replaceDaemon, startSwarm } from "./support/swarm.js";
 import { WriteLoad } from "./support/write-load.js";
 
@@ -25,14 +25,14 @@ let hosts: Hosts;
 let [h1, h2, h3] = [] as unknown as [Host, Host, Host];
 let load: LoadClient;
 let repeaters: () => Promise<readonly Repeater[]>;
-const [title, options] = needs(["gcc", "musl-gcc"], `a busy swarm of ${thirdRelease}`, { timeout });
+const [title, options] = needs(["gcc", "musl-gcc"], "a busy swarm of %s", { timeout });
 
-describe.skipIf(!hasRelease(thirdRelease))(title, options, () => {
+describe.skipIf(!hasRelease(thirdRelease)).each([thirdRelease, fourthRelease])(title, options, (release) => {
   let writes: WriteLoad | undefined;
   let before: readonly string[];
 
   beforeAll(async () => {
-    const old = releasedProgram(thirdRelease);
+    const old = releasedProgram(release);
     const image = webImage("1");
     hosts = await startHosts(3, { images: [image, loadImage, repeatImage] });
     [h1, h2, h3] = [hosts.host(1), hosts.host(2), hosts.host(3)];

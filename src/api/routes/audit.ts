@@ -4,7 +4,7 @@ import { sleep, wallTime } from "../../base/index.js";
 import { type AuditLine, type AuditRecord as RecordJson, timeText } from "../../docker/index.js";
 import type { AuditRecord } from "../../gen/skep/v1/audit.js";
 import { lastRecordNumber, recordsAfter } from "../../manager/control/index.js";
-import type { Call, LeaderCall } from "../call.js";
+import type { LeaderCall } from "../call.js";
 import { printable } from "../decode/body.js";
 import type { Query } from "../decode/query.js";
 import { isWithin, readPeriod } from "../events/period.js";
@@ -14,7 +14,7 @@ import { atLeader, type Route } from "../route.js";
 import { invalid } from "../texts.js";
 
 export const auditRoutes: readonly Route[] = [
-  { ...atLeader("GET", "/skep/v1/audit", ["read", "audit trail", "admin"], read), prepare },
+  atLeader("GET", "/skep/v1/audit", ["read", "audit trail", "admin"], read),
 ];
 
 const filterKeys = ["user", "object", "action", "result", "name", "node"];
@@ -34,12 +34,6 @@ interface Selection {
   /** Wall time at which following ends. */
   readonly untilMs: number;
   readonly matches: (record: AuditRecord) => boolean;
-}
-
-/** An older leader would not know the path. */
-function prepare(call: Call): Call {
-  call.shared.modules.node.localControl()?.trail.requireKept();
-  return call;
 }
 
 function read(call: LeaderCall): ApiResponse {

@@ -103,7 +103,7 @@ async function inspectAtLeader(call: Call, id: string, isVerbose: boolean): Prom
   const query = `node=${nodeId}&verbose=${isVerbose}&status=${!isBelow(call.version, "1.52")}`;
   const answer = await requestLeader(call, swarmNetworks.inspect, { id, query });
   if (answer.status !== 200) return answer;
-  const network = JSON.parse(withEmptyVips(await collect(answer.body))) as Network;
+  const network = JSON.parse(await collect(answer.body)) as Network;
   const label = network.Driver === "overlay" ? overlayLabel : nodeLocalLabel;
   const bridge = await findBridge(call, network.Id, label).catch(() => undefined);
   // The node's own endpoint ends a moment after its last container. Compose would keep a network that lists it.
@@ -113,11 +113,6 @@ async function inspectAtLeader(call: Call, id: string, isVerbose: boolean): Prom
     ...jsonText(toJson({ ...network, Containers: all ?? null })),
     headers: answer.headers,
   };
-}
-
-/** A leader of an older release writes "<nil>", which the docker CLI 29 cannot read. */
-function withEmptyVips(text: string): string {
-  return text.replaceAll('"VIP":"<nil>"', '"VIP":""');
 }
 
 async function create(call: Call): Promise<HandlerResult> {

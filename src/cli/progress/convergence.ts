@@ -24,7 +24,7 @@ export class ConvergencePoller {
   readonly #progressAtMs = new Map<string, number>();
   /** The services whose task had to outlive its failed predecessors, and when it failed too. */
   readonly #failedAgainAtMs = new Map<string, number | undefined>();
-  /** Only for a leader of an older release: when each state was first seen, and the first task of each slot. */
+  /** Only for Docker's own swarm: when each state was first seen, and the first task of each slot. */
   readonly #seenAtMs = new Map<string, number>();
   readonly #firstTasks = new Map<string, string>();
 
@@ -66,7 +66,7 @@ export class ConvergencePoller {
   }
 
   /**
-   * A leader of an older release gives no verdict, so the managers' function runs here, on Docker's lists. The tasks
+   * Judges the services from Docker's lists, because Docker's own swarm (SKEP_ALLOW_ENGINE) gives no verdict. The tasks
    * are read first: after a rollback the old tasks are up to date, and the service must show that rollback.
    */
   async #evaluateLocally(signal: AbortSignal): Promise<readonly Convergence[]> {

@@ -14,7 +14,7 @@ import {
   type RequestKind,
   type Unanswered,
 } from "../../model/index.js";
-import { type AgentFeature, agentCan } from "../../store/index.js";
+import { agentCan } from "../../store/index.js";
 
 /** A call notices this soon that its session has ended. */
 const sessionCheckMs = 250;
@@ -29,9 +29,6 @@ export interface NodeCallsModules {
   readonly clock: Clock;
   readonly sessionOf: (nodeId: string) => AgentSession | undefined;
 }
-
-/** `feature`: for a request with a field that is newer than its kind. */
-type Options<K extends RequestKind> = CallOptions<K> & { readonly feature?: AgentFeature };
 
 type Outcome = NodeAnswer["value"] | Unanswered;
 
@@ -62,11 +59,12 @@ export class NodeCalls implements NodeCaller {
   async call<K extends RequestKind>(
     node: Node,
     { $case, value }: NewRequest<K>,
-    { withinMs, repeat, signal = new AbortController().signal, feature = nodeRequests[$case].feature }: Options<K>,
+    { withinMs, repeat, signal = new AbortController().signal }: CallOptions<K>,
   ): Promise<AnswerOf<K> | Unanswered> {
     const { clock, sessionOf } = this.#modules;
     if (!repeat && sessionOf(node.id) === undefined) return notConnected;
-    if (!agentCan(node, feature)) return { kind: "old", message: "its Skep is too old: upgrade that node" };
+    if (!agentCan(node, nodeRequests[$case].feature))
+      return { kind: "old", message: "its Skep is too old: upgrade that node" };
     const identified: object = "jobId" in value ? value : { ...value, number: ++this.#number };
     const request = { $case, value: identified } as NodeRequest;
     const call: Call = {

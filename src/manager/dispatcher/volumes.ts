@@ -4,7 +4,7 @@
 import type { VolumePrune } from "../../gen/skep/v1/dispatcher.js";
 import type { Node } from "../../gen/skep/v1/objects.js";
 import type { CopiesQuery, NodeCopies, NodeVolumes, PrunedNode, Removal } from "../../model/index.js";
-import type { AgentFeature, View } from "../../store/index.js";
+import type { View } from "../../store/index.js";
 import type { NodeCalls } from "./node-calls.js";
 
 /**
@@ -56,17 +56,17 @@ export class VolumeRequests implements NodeVolumes {
   async remove(nodeId: string, names: readonly string[]): Promise<Removal> {
     const node = this.#modules.store.table("node").get(nodeId);
     if (node === undefined) return { removed: [], errors: [`node ${nodeId} not found`] };
-    return this.#remove(node, "listVolumes", { label: "", value: "", names: [...names] });
+    return this.#remove(node, { label: "", value: "", names: [...names] });
   }
 
   prune(label: string, value: string): Promise<readonly PrunedNode[]> {
     const request = { label, value, names: [] };
     const nodes = [...this.#modules.store.table("node").all()];
-    return Promise.all(nodes.map(async (node) => ({ ...(await this.#remove(node, "pruneVolumes", request)), node })));
+    return Promise.all(nodes.map(async (node) => ({ ...(await this.#remove(node, request)), node })));
   }
 
-  async #remove(node: Node, feature: AgentFeature, value: Omit<VolumePrune, "number">): Promise<Removal> {
-    const options = { feature, withinMs: volumesTimeoutMs };
+  async #remove(node: Node, value: Omit<VolumePrune, "number">): Promise<Removal> {
+    const options = { withinMs: volumesTimeoutMs };
     const outcome = await this.#modules.calls.call(node, { $case: "pruneVolumes", value }, options);
     if ("kind" in outcome) return { removed: [], errors: [outcome.message] };
     return { removed: outcome.removed, errors: outcome.errors };

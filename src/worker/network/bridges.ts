@@ -5,10 +5,11 @@ import type { CreateNetwork, Engine } from "../../engine/index.js";
 import type { NetworkHead } from "../../gen/skep/v1/dispatcher.js";
 import { ipv6Of } from "../../model/index.js";
 import { bridgeName, type Kernel } from "./kernel.js";
-import { asLegacy, gatewayLabel } from "./legacy/config.js";
 
 /** Marks each of Skep's bridges in the engine, with the id of its overlay network. */
 export const networkLabel = "skep.network";
+/** Marks the bridges whose gateway is in the balancer. A bridge without it is a legacy bridge. */
+const gatewayLabel = "skep.gateway";
 
 const option = "com.docker.network.bridge";
 
@@ -60,8 +61,6 @@ function withUsualGatewayModes(config: CreateNetwork): CreateNetwork {
 }
 
 export class Bridges {
-  /** Whether new bridges are legacy bridges. */
-  makesLegacy = false;
   /** Whether the latest `reconcile` has begun to make or remove a bridge. */
   isChanging = false;
   readonly #engine: Engine;
@@ -188,13 +187,10 @@ export class Bridges {
     this.isChanging = true;
     try {
       const { vni, mtu } = wanted.head;
-      const isLegacy = this.makesLegacy;
       // The device comes first, because the engine deletes only the devices that it made. The end of the round
       // repeats a change that fails, and reports it.
-      if (!isLegacy && !this.mayUse(bridgeName(vni)))
-        await this.#kernel?.run([{ kind: "set bridge", vni, mtu }]).catch(() => {});
-      const bridge = await this.#create(wanted, isLegacy, signal);
-      if (isLegacy) this.#legacy.add(wanted.id);
+      if (!this.mayUse(bridgeName(vni))) await this.#kernel?.run([{ kind: "set bridge", vni, mtu }]).catch(() => {});
+      const bridge = await this.#create(wanted, signal);
       this.#devices?.set(bridge, bridgeName(vni));
       this.#known.set(wanted.id, bridge);
       this.#see(bridge, wanted.id);
@@ -220,8 +216,8 @@ export class Bridges {
    * This host may have another network of that name. A shared engine may get that network at any time, and a bridge of
    * the same name would make the engine reject the tasks of Docker's swarm.
    */
-  async #create(wanted: WantedBridge, isLegacy: boolean, signal: AbortSignal): Promise<string> {
-    const config = isLegacy ? asLegacy(bridgeConfig(wanted)) : bridgeConfig(wanted);
+  async #create(wanted: WantedBridge, signal: AbortSignal): Promise<string> {
+    const config = bridgeConfig(wanted);
     const withId = { ...config, Name: `${config.Name}.${wanted.id}` };
     if (this.#isEngineShared?.()) return this.#createAs(withId, signal);
     try {

@@ -147,9 +147,7 @@ export class Names {
     if (!host || gateway === undefined) return { nameservers: [] };
     const { upstreams, fallback, ...inherited } = await this.#read(host);
     await this.current();
-    // A node with a legacy bridge can be downgraded, and the old name server asks no outside server.
-    const isLegacy = networks().some(({ id, head }) => head.gateway === gateway && bridges.isLegacy(id));
-    const others = needsFallback || isLegacy || upstreams.length === 0 ? fallback : [];
+    const others = needsFallback || upstreams.length === 0 ? fallback : [];
     const offer = {
       nameservers: [gateway, ...others],
       inherited,

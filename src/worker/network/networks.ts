@@ -181,11 +181,6 @@ export class Networks {
     this.#reconciler.confirm();
   }
 
-  /** Legacy bridges are needed while a node can still be downgraded to a release that knows no others. */
-  setLegacyBridges(isNeeded: boolean): void {
-    this.#reconciler.setLegacyBridges(isNeeded);
-  }
-
   /** The engine is back, and its bridges may have changed meanwhile. */
   engineBack(): void {
     this.#reconciler.invalidate();

@@ -101,13 +101,6 @@ export class Reconciler {
     this.invalidate();
   }
 
-  /** Chooses the kind of bridge that this node makes. */
-  setLegacyBridges(isNeeded: boolean): void {
-    if (this.bridges.makesLegacy === isNeeded) return;
-    this.bridges.makesLegacy = isNeeded;
-    this.schedule();
-  }
-
   /** The error of the engine or the kernel, if one of them rejects this network. */
   errorOf({ id, head }: NetworkRows): string | undefined {
     return this.bridges.errorOf(id) ?? this.#tables.errorOf(head.vni);

@@ -1,4 +1,4 @@
-// If a service cannot converge, the waiting command says why, and ends. The leader is of an older release.
+// If a service cannot converge, the waiting command says why, and ends. The leader gives no verdict.
 
 import { describe, expect, it } from "vitest";
 import { runCli } from "../../../src/cli/index.js";

@@ -11,7 +11,7 @@ interface Scenario {
   readonly trouble?: { readonly status: number; readonly message: string };
 }
 
-/** A leader of an older release: each poll sees the next scene. The last scene stays. */
+/** Docker's own swarm: each poll sees the next scene. The last scene stays. */
 function play(
   scenes: readonly Scenario[],
   options: { isTerminal?: boolean; columns?: number; onLook?: (look: number) => void } = {},

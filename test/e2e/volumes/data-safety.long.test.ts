@@ -177,8 +177,9 @@ onRealHosts("a database", { timeout: 600_000 }, () => {
       "follows a drain in an upgraded swarm, before anybody has chosen a policy",
       async () => {
         const home = await start(3, {}, releasedProgram(secondRelease));
-        for (const host of s.hosts.all.toReversed()) {
-          await host.killDaemon("SIGTERM");
+        // This release does not run beside 0.2, so all daemons stop first.
+        for (const host of s.hosts.all) await host.killDaemon("SIGTERM");
+        for (const host of s.hosts.all) {
           host.daemon.program = skepProgram;
           await host.startDaemon();
         }

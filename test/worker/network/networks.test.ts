@@ -301,19 +301,6 @@ describe("a bridge of an earlier release", () => {
     expect(isLegacy(node)).toEqual([false]);
   });
 
-  test("is still made while the swarm can be downgraded, and is replaced afterwards", async () => {
-    const node = await Node.start();
-    node.networks.setLegacyBridges(true);
-    node.networks.confirm();
-    await node.tell(aWhole("n1", aHead(), [balancer]));
-    await node.clock.advance(60_000);
-    expect(isLegacy(node)).toEqual([true]);
-    expect(node.kernel.gateways.tables.bridges.size).toBe(0);
-    node.networks.setLegacyBridges(false);
-    await node.clock.advance(1_000);
-    expect(isLegacy(node)).toEqual([false]);
-  });
-
   test("stays while a stopped plain container names it", async () => {
     const node = await upgraded(balancer);
     let endpoints = [{ networkId: "n1" }];

@@ -14,7 +14,7 @@ export const labelFlags: FlagTable = Object.fromEntries(
 
 /**
  * Refuses a new label that the leader does not know. A manager of an earlier release would store it and ignore it, so
- * a scheduled job would run at once. Managers of level 2 cannot list their labels.
+ * a scheduled job would run at once. Docker's own swarm lists no labels.
  * `before`: the spec that is stored.
  */
 export async function requireKnownLabels(client: Client, spec: ServiceSpec, before?: ServiceSpec): Promise<void> {

@@ -62,7 +62,7 @@ function serviceOf({ id, name, aliases, vip, stack }: NetworkService): ZoneServi
   return { id, names: [name, ...aliases], vip, stack: stack ?? stackInName(name, aliases) };
 }
 
-/** An older leader sends no stack. `stack deploy` names a service STACK_KEY, and gives it the alias KEY. */
+/** Guesses the stack of a service without the stack's label, from the name STACK_KEY and the alias KEY. */
 function stackInName(name: string, aliases: readonly string[]): string {
   const keyLength = Math.max(0, ...aliases.map((alias) => (name.endsWith(`_${alias}`) ? alias.length : 0)));
   return keyLength > 0 ? name.slice(0, -keyLength - 1) : "";

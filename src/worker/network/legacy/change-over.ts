@@ -1,6 +1,6 @@
-// Replaces legacy bridges, which earlier releases made. A legacy bridge has the gateway's address on the host. Nodes
-// with either kind work together, and one node may have both kinds. This folder has their
-// settings, rules and replacement. bridges.ts, names.ts and reconciler.ts choose between the two kinds.
+// Replaces legacy bridges, which release 0.2 made. A legacy bridge has the gateway's address on the host. It stays
+// through every upgrade while a container uses it, so a host of a later release may still have one. Nodes with either
+// kind work together, and one node may have both kinds.
 //
 // A legacy bridge lacks the label `skep.gateway`. Each node reports such bridges in its description.
 
@@ -72,7 +72,6 @@ export class ChangeOver {
   }
 
   get #legacy(): readonly NetworkRows[] {
-    if (this.#bridges.makesLegacy) return [];
     return [...this.#modules.networks.values()].filter(({ id }) => this.#bridges.isLegacy(id));
   }
 

@@ -2,7 +2,7 @@
 import { compareVersions } from "../../../../base/index.js";
 import type { Info, Node, SystemStatus } from "../../../../docker/index.js";
 import type { CommandContext } from "../../../command.js";
-import { CliError, DaemonError } from "../../../errors.js";
+import { CliError, hasCode } from "../../../errors.js";
 import { onEachHost } from "../../../machines/each-host.js";
 import { type Build, type Installation, isSameBuild, readInstallation } from "../../../machines/installation.js";
 import { type Machine, machineOf } from "../../../machines/machine.js";
@@ -58,9 +58,9 @@ export async function surveyNodes(
       throw new CliError(
         `${name} runs ${version}, which is newer than ${build.version}. Add --allow-downgrade to go back`,
       );
-    if (compareVersions(build.version, "0.4.0") >= 0 && (await runsFirstRelease(machine, version)))
+    if (compareVersions(build.version, "0.5.0") >= 0 && (await isBeforeThirdRelease(machine, version)))
       throw new CliError(
-        `${name} runs Skep 0.1, which cannot run beside ${build.version}. Upgrade all nodes to 0.2 or 0.3 first`,
+        `${name} runs Skep 0.2 or older, which cannot run beside ${build.version}. Upgrade all nodes to 0.3 first`,
       );
     return { node, machine, installation, version, found, build };
   });
@@ -76,14 +76,14 @@ export function runsBuild({ release, runsRelease }: Installation, build: Build):
   return runsRelease && release !== undefined && isSameBuild(release.build, build);
 }
 
-/** The releases 0.1 to 0.3 all call themselves 0.1.0. Only 0.1 refuses API versions above 1.50. */
-async function runsFirstRelease(machine: Machine, version: string): Promise<boolean> {
+/** Whether the host runs 0.1 or 0.2. They call themselves 0.1.0 as 0.3 does, but lack one of its routes. */
+async function isBeforeThirdRelease(machine: Machine, version: string): Promise<boolean> {
   if (version !== "0.1.0") return false;
   try {
-    await machine.skep().get("/v1.51/skep/v1/status", { isExact: true });
+    await machine.skep().get("/skep/v1/access/whoami");
     return false;
   } catch (error) {
-    if (error instanceof DaemonError && error.message.includes("is too new")) return true;
+    if (hasCode(error, "unknown-route")) return true;
     throw error;
   }
 }

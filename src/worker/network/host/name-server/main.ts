@@ -13,7 +13,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Clock } from "../../../../base/index.js";
 import type { NameReport, NameUpdate } from "../../dns/protocol.js";
 import { NameServer } from "../../dns/server.js";
-import { isClaimedByOldRelease } from "../claim.js";
 import { controlFolder, controlPath, type Hello, lineOf, pidPath, processTitle, type Request } from "./control.js";
 import { exchange } from "./exchange.js";
 import { NameSockets, namespaceId } from "./sockets.js";
@@ -38,7 +37,6 @@ class NameProcess {
   #inherited: Promise<unknown> | undefined;
   #mayOpen = false;
   #hasSuccessor = false;
-  #isAsking = false;
 
   constructor(release: string) {
     this.#release = release;
@@ -53,7 +51,6 @@ class NameProcess {
       if (this.#hasSuccessor) continue;
       if ((statSync(controlPath, { throwIfNoEntry: false })?.ino ?? inode) !== inode) process.exit();
       if (!this.#daemon && namespaceId() === undefined) this.#end();
-      if (!this.#daemon && this.#sockets.isNeededOnHost) void this.#endAfterDowngrade();
       if (this.#mayOpen) void this.#sockets.reconcile();
     }
   }
@@ -141,14 +138,6 @@ class NameProcess {
     do await sleep(10);
     while ((!this.#server.isIdle || this.#sockets.hasConnections) && performance.now() < endMs);
     process.exit();
-  }
-
-  /** An old daemon needs the host's socket. It is asked twice, because a daemon that is killed also sends no greeting. */
-  async #endAfterDowngrade(): Promise<void> {
-    if (this.#isAsking) return;
-    this.#isAsking = true;
-    if ((await isClaimedByOldRelease()) && (await isClaimedByOldRelease())) this.#end();
-    this.#isAsking = false;
   }
 
   #end(): void {
