@@ -27,7 +27,7 @@ export class DaemonError extends CliError {
   }
 }
 
-/** Docker and older releases send no code. Their texts no longer change, and become a code here. */
+/** Docker and older releases send no code. Their texts no longer change, and become a code here. @compat 0.3 */
 const olderErrors: readonly (readonly [RegExp, ErrorCode])[] = [
   [/update out of sequence/, "stale-version"],
   [/^page not found$/, "unknown-route"],

@@ -17,13 +17,13 @@ export type OverviewLine = OverviewChange | OverviewBatchEnd;
 
 export interface OverviewBatchEnd {
   readonly At: number;
-  /** The stream has the table `problems`. Absent in the answer of an earlier release. */
+  /** The stream has the table `problems`. Absent from an older leader. @compat 0.3 */
   readonly ListsProblems?: true;
 }
 
 /** A row of an object that can have problems. */
 export interface Judged {
-  /** That of the object's worst problem. Absent in the answer of an earlier release. */
+  /** That of the object's worst problem. Absent from an older leader. @compat 0.3 */
   readonly Severity?: ProblemSeverity | "none";
 }
 

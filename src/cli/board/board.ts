@@ -11,7 +11,7 @@ export interface Board extends Tables {
   readonly usage: Usage;
   /** Why the rows may be out of date. Empty while they are current. */
   readonly stale: string;
-  /** False: the leader is of an earlier release, and `problems` is empty whatever is wrong. */
+  /** False: the leader has no list, and `problems` is empty whatever is wrong. @compat 0.3 */
   readonly listsProblems: boolean;
 }
 

@@ -1,5 +1,5 @@
 // Colours the rows of a board, and says why a row is not as asked. The leader judges each row.
-// Only the rows of an earlier release have no `Severity`, and are judged here.
+// Only the rows of an earlier release have no `Severity`, and are judged here. @compat 0.3
 
 import type { NodeOverview, ProblemObject, ServiceOverview, TaskOverview, VolumeOverview } from "../../docker/index.js";
 import { plain } from "../colour.js";
@@ -63,7 +63,7 @@ function explainedHealth({ Explanation }: ServiceOverview): Health {
   const healthy = Notes.some(({ Kind }) => Kind === "warning") ? "warning" : Running === 0 ? "idle" : "ok";
   if (Failures.length > 0 || Explanation.Move?.Conflicts.length) return problem;
   if (Verdict?.Reason === "held") return "idle";
-  // A leader of an older release gives no verdict, so all that it reports is a warning.
+  // Without a verdict, all that the leader reports is a warning.
   if (Verdict === undefined) return Waits.length > 0 || Update || (!Job && Running < Desired) ? "warning" : healthy;
   const { State, Reason } = Verdict;
   if (Reason === "tasks-missing" && Desired === 0) return "idle";

@@ -13,7 +13,7 @@ const types = ["swarm", "node", "service", "volume", "registry"];
 /** The worst problems come first. Objects that only start, roll out or move come last, as `busy`. */
 export function listProblems(board: Board): readonly Problem[] {
   const { nodes, services, volumes, atMs, listsProblems } = board;
-  // The board judges the rows itself only for a leader of an earlier release, which has no list.
+  // The board judges the rows itself only for a leader of an earlier release, which has no list. @compat 0.3
   const shown = listsProblems ? ["busy"] : ["failed", "warning", "busy"];
   const all = [
     ...leaderProblems(board),

@@ -16,7 +16,7 @@ export function overlayFault({ description }: Node): string | undefined {
   return ["", notProbedText, noKernelText].includes(missing) ? undefined : missing;
 }
 
-/** `port`: such as `5000/tcp`. Releases before 0.4 took the program's clients, and their text lacks the last clause. */
+/** `port`: such as `5000/tcp`. An older node takes the clients, and its text lacks the last clause. @compat 0.3 */
 export function portConflictWarning(port: string, address: string): string {
   return `published port ${port} on ${address} is held by another program, which keeps its clients`;
 }

@@ -39,6 +39,7 @@ export async function planTogether(
         : change;
     });
   } catch (error) {
+    // An older leader lacks the route. @compat 0.3
     if (!hasCode(error, "unknown-route") && !(error instanceof DaemonError && error.status === 413)) throw error;
     return changes.map((change) => ({ ...change, mayFitLater: mayFitLater(change, changes, pruned) }));
   }

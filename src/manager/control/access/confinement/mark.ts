@@ -25,7 +25,7 @@ export function withConfinement(
   return { ...service, confinement };
 }
 
-/** An older agent gets no task whose mounts need a check. So a task that stopped there could not return to its data. */
+/** Refuses a service on an agent that cannot check mounts, because its task could not return there. @compat 0.3 */
 function requireNewAgents(view: View, service: Service): void {
   for (const task of view.table("task").by("service", service.id)) {
     const node = isWanted(task) ? view.table("node").get(task.nodeId) : undefined;
