@@ -13,19 +13,15 @@ test.each(Object.entries(generatedPages))(
   120_000,
 );
 
-test.each([
-  { readers: "users", wordsMax: 28_000, pagesMin: 20 },
-  { readers: "developers", wordsMax: 9_000, pagesMin: 10 },
-])("the hand-written pages for $readers have fewer than $wordsMax words", ({ readers, wordsMax, pagesMin }) => {
-  const readersOf = (path: string) => (/^(CONTRIBUTING|docs\/internals)/.test(path) ? "developers" : "users");
+test("each page outside the reference has at most 1,500 words", () => {
   const below = readdirSync("docs", { recursive: true, encoding: "utf8" }).map((path) => `docs/${path}`);
-  const pages = ["README.md", "CONTRIBUTING.md", "CHANGELOG.md", "SECURITY.md", ...below].filter(
-    (path) => path.endsWith(".md") && !(path in generatedPages) && readersOf(path) === readers,
+  const pages = ["README.md", "CONTRIBUTING.md", "SECURITY.md", ...below].filter(
+    (path) => path.endsWith(".md") && !path.startsWith("docs/reference/"),
   );
   // As in `wc -w`, a word is a run of characters without a space.
-  const words = pages.flatMap((path) => readFileSync(path, "utf8").match(/\S+/g) ?? []);
-  expect(pages.length).toBeGreaterThanOrEqual(pagesMin);
-  expect(words.length).toBeLessThan(wordsMax);
+  const wordsOf = (path: string) => readFileSync(path, "utf8").match(/\S+/g)?.length ?? 0;
+  expect(pages.length).toBeGreaterThanOrEqual(30);
+  expect(pages.filter((path) => wordsOf(path) > 1_500)).toEqual([]);
 });
 
 const aSource = (...lines: string[]) => ({ path: "src/a.ts", text: lines.join("\n") });
