@@ -30,7 +30,7 @@ async function serving(options: Options, hosts = 1) {
   const tasks = () => cluster.tasks("web").filter((task) => isWanted(task) && isRunning(task));
   const images = () =>
     tasks()
-      .map((task) => taskSpecOf(cluster.store, task).task?.container?.image)
+      .map((task) => taskSpecOf(cluster.store, task).task?.container?.image ?? "")
       .sort()
       .join(" ");
   const reaches = (state: keyof typeof UpdateState, withinMs?: number) =>
