@@ -14,6 +14,7 @@ import { DetachCheck } from "./detach.js";
 import { backwardTransitions } from "./forward.js";
 import { HealthyCheck } from "./healthy.js";
 import { homeViolations } from "./homes.js";
+import { stopsForFailedRevision } from "./last-good.js";
 import { NetworkCheck, stopsWithoutAddress } from "./network.js";
 import { prematureStops } from "./outages.js";
 import { foreignWrites } from "./ownership.js";
@@ -70,6 +71,7 @@ export class Checks {
     for (const what of runViolations(changes, view))
       this.add("every due run starts exactly once or is recorded as missed", what);
     for (const what of this.#healthy.written(part, changes, view)) this.add("healthy tasks stay", what);
+    for (const what of stopsForFailedRevision(changes, view)) this.add("the last good revision stays", what);
     for (const what of unjustifiedStops(changes, view)) this.add("nothing is stopped without a reason", what);
   }
 
