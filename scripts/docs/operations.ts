@@ -366,6 +366,22 @@ export interface Operations {
     };
     answer: api.VolumeRemoval;
   };
+  /** Lists the releases of a stack, and the release that each service runs. */
+  "GET /stacks/{id}/history": { answer: api.StackHistory };
+  /** Takes the lock of a stack for 30 s. While another deploy has it, the answer is 409. */
+  "POST /stacks/{id}/lock": { body: api.ReleaseSource; answer: api.StackLockResponse };
+  /** Keeps the lock for another 30 s. */
+  "POST /stacks/{id}/renew": { query: { lock: string } };
+  /** Announces the services of a deploy. Its changes of services with `?lock=` then make a release. */
+  "POST /stacks/{id}/deploy": { query: { lock: string }; body: api.DeployStartRequest };
+  /** Frees the lock, and stores the result of the release. */
+  "POST /stacks/{id}/unlock": { query: { lock: string }; body: api.DeployEndRequest };
+  /** Takes the lock away from a deploy or a rollback. */
+  "POST /stacks/{id}/cancel": { answer: { Cancelled: string } };
+  /** Shows what a rollback would do. */
+  "POST /stacks/{id}/rollback-plan": { body: api.StackRollbackRequest; answer: api.StackRollback };
+  /** Starts a rollback, which the leader carries out. With the lock of a failed deploy, it leaves databases that have written. */
+  "POST /stacks/{id}/rollback": { query: { lock?: string }; body: api.StackRollbackRequest; answer: api.StackRollback };
   /** Removes the volumes of a stack on all nodes. */
   "POST /stacks/{id}/volumes/prune": { answer: api.NodeVolumesReport[] };
   /** Gives up the home of a volume, and answers with its record from before. */

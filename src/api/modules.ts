@@ -24,7 +24,7 @@ import type {
 import type { LogReadOptions } from "../gen/skep/v1/logs.js";
 import type { Service } from "../gen/skep/v1/objects.js";
 import type { ClusterSpec, NodeAvailability, NodeSpec } from "../gen/skep/v1/specs.js";
-import type { Control, ServiceRequest, StackRequest, View } from "../manager/control/index.js";
+import type { Control, JudgeService, ServiceRequest, StackRequest, View } from "../manager/control/index.js";
 import type {
   ArchiveEvent,
   Execs,
@@ -93,6 +93,7 @@ export interface Insight {
   explain(view: View, service: string, nowMs: number): Explanation;
   /** Judges the routes of services by the state at this moment. */
   sites(control: Control, nowMs: number): { routesOf(service: Service): readonly SiteRoute[] };
+  releaseJudge(control: Control, nowMs: number): JudgeService;
   /** Never rejects: an output says why its lines are missing. */
   outputs(
     view: View,

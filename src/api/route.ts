@@ -38,6 +38,10 @@ export const actions = {
   pass: undefined,
   /** Writes the journal of a migration. */
   record: undefined,
+  /** Takes, renews or frees the lock of a stack. The deploy between them is logged. */
+  lock: undefined,
+  deploy: "deploy started",
+  "cancel-deploy": "deploy cancelled",
   begin: "from Docker's swarm begun",
   end: "from Docker's swarm ended",
   import: "imported",

@@ -55,6 +55,8 @@ export type ErrorCode =
   | `needs-grant-${string}`
   | "outside-stacks"
   | "home-may-run"
+  | "stack-locked"
+  | "lock-lost"
   | "no-leader"
   | "outcome-unknown";
 

@@ -10,6 +10,8 @@ export interface ClientOptions {
   readonly host: string;
   /** The kind of daemon, for the same error. Skep by default. */
   readonly daemon?: "Docker" | "Skep";
+  /** Parameters for each request that may write. */
+  readonly writeQuery?: Query;
 }
 
 export interface Handshake {
@@ -65,6 +67,13 @@ export class Client {
   until(signal: AbortSignal): Client {
     const transport: World["transport"] = (address, request) => this.world.transport(address, { signal, ...request });
     return new Client(this.options, { ...this.world, transport });
+  }
+
+  /** A client for the same daemon, which adds these parameters to each request that may write. */
+  withWriteQuery(writeQuery: Query): Client {
+    const client = new Client({ ...this.options, writeQuery }, this.world);
+    client.handshake = this.handshake;
+    return client;
   }
 
   async get<T>(path: string, options: CallOptions = {}): Promise<T> {
@@ -129,7 +138,8 @@ export class Client {
     try {
       return await this.world.transport(this.options.address, {
         method,
-        path: path + queryText(options.query),
+        path:
+          path + queryText({ ...(method !== "GET" && method !== "HEAD" && this.options.writeQuery), ...options.query }),
         headers: { "User-Agent": "Skep-Client (linux)", ...(body === undefined ? {} : jsonHeader), ...options.headers },
         ...(body === undefined ? {} : { body }),
         ...(options.upload === undefined ? {} : { upload: options.upload }),

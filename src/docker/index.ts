@@ -55,6 +55,7 @@ export {
 export type * from "./problems.js";
 export type * from "./rebalance.js";
 export type { ConfigReference, FileTarget, SecretReference } from "./references.js";
+export * from "./releases.js";
 export * from "./service.js";
 export * from "./service-spec.js";
 export { type Shape, shapeOf } from "./shapes.js";

@@ -10,12 +10,12 @@ import { BackupLoop, ImageRestorer } from "./backups/index.js";
 import { Recovery } from "./backups/recovery/index.js";
 import { Ca, type Pki, RootRotator } from "./ca/index.js";
 import { CertificateIssuer } from "./certificates/index.js";
-import { Control, LoginRefresher, type ManagerStatuses, VersionReaper } from "./control/index.js";
+import { Control, LoginRefresher, type ManagerStatuses, ReleaseLoop, VersionReaper } from "./control/index.js";
 import { Dispatcher } from "./dispatcher/index.js";
 import { ExecBroker } from "./exec/index.js";
 import type { ManagerFiles, ManagerHost } from "./host-modules.js";
 import { ImageKeeper, type ImageReplica, Intake } from "./images/index.js";
-import { publicProblems } from "./insight/index.js";
+import { publicProblems, releaseJudge } from "./insight/index.js";
 import { LogBroker } from "./logs/index.js";
 import {
   type Consensus,
@@ -113,6 +113,7 @@ export class LeaderRuntime {
       samples: usage.samples.bind(usage),
       sampledSinceMs: usage.sampledSinceMs.bind(usage),
       samplesOf: (serviceId: string) => usage.current({ serviceId }).Tasks,
+      judge: () => releaseJudge(control, modules.clock.now()),
       problems: () => publicProblems(control, modules.clock.now()),
     });
     this.recovery = new Recovery(featureOf("backups"));
@@ -130,6 +131,8 @@ export class LeaderRuntime {
       rebalancer: new Rebalancer(featureOf("rebalancer")),
       cron: new Cron(featureOf("cron")),
       reaper: new Reaper(featureOf("reaper")),
+      // It carries out the requests of users, so it writes as control.
+      releases: new ReleaseLoop(featureOf("control")),
       versions: new VersionReaper(featureOf("versions")),
       logins: new LoginRefresher(featureOf("logins")),
       certificates: new CertificateIssuer(featureOf("certificates")),

@@ -26,6 +26,8 @@ const codes: Readonly<Record<TableName, TableCode>> = {
   attachment: TableCode.ATTACHMENT,
   login: TableCode.LOGIN,
   image: TableCode.IMAGE,
+  release: TableCode.RELEASE,
+  stackLock: TableCode.STACK_LOCK,
   outbox: TableCode.OUTBOX,
   acmeAccount: TableCode.ACME_ACCOUNT,
   certificate: TableCode.CERTIFICATE,
@@ -84,17 +86,20 @@ export function decodeRow(message: Row): { table: TableName; row: AnyRow } {
   return { table: row.$case, row: row.value };
 }
 
+const unversionedTables: readonly TableName[] = ["audit", "stackLock"];
+
 /**
- * Whether a transaction gets a version of its own. A transaction that only adds to the audit trail does not, so that a
- * read or a refusal never changes the `Version.Index` of the next object.
+ * Whether a transaction gets a version of its own. A transaction that only adds to the audit trail or locks a stack does
+ * not, so that a read or a refusal never changes the `Version.Index` of the next object.
  */
 export function advancesVersion(changes: readonly Change[]): boolean {
-  let isAudit = false;
+  let isAside = false;
   for (const change of changes) {
-    if (change.kind === "status" || (change.table !== "audit" && change.table !== "request")) return true;
-    isAudit ||= change.table === "audit";
+    if (change.kind === "status" || (!unversionedTables.includes(change.table) && change.table !== "request"))
+      return true;
+    isAside ||= change.table !== "request";
   }
-  return !isAudit && changes.length > 0;
+  return !isAside && changes.length > 0;
 }
 
 /** The task with a new status. A status change becomes a row only here. */

@@ -101,6 +101,8 @@ export const additions = {
   attachment: 2,
   login: 2,
   image: 4,
+  release: 5,
+  stackLock: 5,
   outbox: 4,
   acmeAccount: 4,
   certificate: 4,

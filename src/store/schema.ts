@@ -21,6 +21,7 @@ import type {
   Service,
   Task,
 } from "../gen/skep/v1/objects.js";
+import type { Release, StackLock } from "../gen/skep/v1/releases.js";
 
 import type { Volume } from "../gen/skep/v1/volume.js";
 import { isOrBecomesManager, payloadName } from "../model/index.js";
@@ -40,6 +41,8 @@ export interface Rows {
   attachment: Attachment;
   login: Login;
   image: Image;
+  release: Release;
+  stackLock: StackLock;
   outbox: Outbox;
   acmeAccount: AcmeAccount;
   certificate: SiteCertificate;
@@ -72,6 +75,8 @@ export interface Indexes {
   attachment: "node";
   login: never;
   image: "repository";
+  release: "stack";
+  stackLock: never;
   outbox: never;
   acmeAccount: never;
   certificate: never;
@@ -134,6 +139,8 @@ export const indexRules: { readonly [T in TableName]: RulesOf<T> } = {
   attachment: { node: byField((attachment) => attachment.nodeId) },
   login: {},
   image: { repository: byField((image) => image.id.split("@", 1)[0] ?? "") },
+  release: { stack: byField((release) => release.stack) },
+  stackLock: {},
   outbox: {},
   acmeAccount: {},
   certificate: {},

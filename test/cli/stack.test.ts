@@ -183,7 +183,11 @@ describe("deploy", () => {
       the deploy of shop failed:
         shop_migrate: failed: task: non-zero exit (1)
         shop_web: not created yet, waits for shop_migrate
-      The changes so far stay. See 'skep stack logs shop' and 'skep service explain SERVICE', then deploy again.
+      See 'skep stack logs shop' and 'skep service explain SERVICE', then deploy again.
+      The state of shop now:
+        shop_db: 1 task of release 1
+        shop_migrate: not completed in release 1
+      No release has converged yet, so there is none to go back to.
       "
     `);
     expect(await deploy(broken)).toMatchObject(failure("shop_web: not created yet"));

@@ -1,7 +1,8 @@
 // Records a change at the leader. The record is part of the change's transaction, so neither exists without the other.
 
 import { listSome } from "../../base/index.js";
-import type { Transaction } from "../../manager/control/index.js";
+import type { Release } from "../../gen/skep/v1/releases.js";
+import { type Transaction, underLock } from "../../manager/control/index.js";
 import { roleName } from "../../model/index.js";
 import type { HandlerResult, LeaderCall } from "../call.js";
 import { changesBetween, snapshot } from "../changes.js";
@@ -15,7 +16,7 @@ const namesMax = 10;
 /** A request without a transaction, such as an exec, gets its answer only after its record is stored. */
 export async function withRecord(
   route: Declaration,
-  { control, request, rights, id, shared }: LeaderCall,
+  { control, request, rights, id, query, shared }: LeaderCall,
   handle: () => HandlerResult | Promise<HandlerResult>,
 ): Promise<HandlerResult> {
   const { action, object } = route;
@@ -26,7 +27,7 @@ export async function withRecord(
   let isRecorded = false;
   const around = (tx: Transaction, write: () => string): string => {
     const before = snapshot(tx, object, id);
-    const result = write();
+    const result = underLock(tx, query.get("lock"), write);
     const after = action === "remove" ? undefined : snapshot(tx, object, before?.id ?? result);
     const changes = before && after ? changesBetween(before, after) : [];
     const known = after ?? before;
@@ -60,7 +61,14 @@ function withWrites(tx: Transaction, { action, object }: Declaration, subject: S
     const { table, row } = change;
     if (table === "login" || (table === "backup" && object === "backups")) names.push(row.id);
     else if (table === "service") (object === "service" ? names : services).push(row.name);
-    else if (table === "image") name = row.id;
+    else if (table === "release" && object === "stack") changes.push(releaseText(row));
+    else if (table === "stackLock" && object === "stack") {
+      if (row.origin?.commit) changes.push(`commit ${row.origin.commit.slice(0, 7)}`);
+      const steps = row.rollback?.steps.filter(({ kind }) => kind === "service");
+      services.push(
+        ...(steps ?? row.deploy?.services.filter(({ isPending }) => isPending) ?? []).map((each) => each.name),
+      );
+    } else if (table === "image") name = row.id;
     else if (table === "network" && object === "network") ({ id, name } = row);
     else if (table === "volume" && row.move) changes.push(`to ${hostnameOf(tx, row.move.to)}`);
     else if (table === "credential" && action === "create" && row.rights) {
@@ -69,6 +77,10 @@ function withWrites(tx: Transaction, { action, object }: Declaration, subject: S
     }
   }
   return { id, name: name || listSome(names, namesMax), changes: [...changes, ...listed("services", services)] };
+}
+
+function releaseText({ number, result, rollbackTo }: Release): string {
+  return `release ${number} ${result === "deploying" ? `returns to ${rollbackTo}` : result}`;
 }
 
 function listed(noun: string, names: readonly string[]): readonly string[] {

@@ -26,6 +26,7 @@ import { payloadRoutes } from "./payloads.js";
 import { problemRoutes } from "./problems.js";
 import { rebalanceRoutes } from "./rebalance.js";
 import { registryRoutes } from "./registries.js";
+import { releaseRoutes } from "./releases.js";
 import { rolloutRoutes } from "./rollouts.js";
 import { rotationRoutes } from "./rotations.js";
 import { serviceRoutes } from "./services.js";
@@ -72,6 +73,7 @@ export const routes: readonly Route[] = [
   ...backupRestoreRoutes,
   ...scheduledBackupRoutes,
   ...stackRoutes,
+  ...releaseRoutes,
   ...insightRoutes,
   ...overviewRoutes,
   ...problemRoutes,

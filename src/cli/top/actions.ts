@@ -47,7 +47,11 @@ export function planAction(change: Change, name: string): Subject {
   return { kind: "plan", change, name: `${verbs[change.kind]} ${name}${change.value ? ` to ${change.value}` : ""}` };
 }
 
-function onService(state: State, key: string, { ID: id, Name: name, Image }: ServiceOverview): State | undefined {
+function onService(
+  state: State,
+  key: string,
+  { ID: id, Name: name, Image, Stack }: ServiceOverview,
+): State | undefined {
   switch (key) {
     case "i":
       return open(state, { kind: "inspect", path: `/services/${id}`, name });
@@ -65,6 +69,10 @@ function onService(state: State, key: string, { ID: id, Name: name, Image }: Ser
       return open(state, planAction({ kind: "run", id }, name));
     case "h":
       return open(state, { kind: "runs", id, name });
+    case "H":
+      return Stack
+        ? open(state, { kind: "releases", name: Stack })
+        : { ...state, notice: span(`${name} belongs to no stack, so it has no releases.`, "warning") };
     case "b":
       return open(state, planAction({ kind: "rollback", id }, name));
     default:

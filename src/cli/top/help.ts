@@ -20,6 +20,7 @@ const keys = [
   ["r, b", "restart the service, roll it back"],
   ["P", "promote the canaries"],
   ["R, h", "run the job now, list its runs"],
+  ["H", "list the releases of the service's stack"],
   ["d", "drain the node, or make it active again"],
   ["q, ctrl-c", "quit"],
 ] as const;

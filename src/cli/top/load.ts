@@ -7,6 +7,8 @@ import { prepareChange } from "../board/changes.js";
 import { followLog, type LogEntry } from "../board/log.js";
 import type { CommandContext } from "../command.js";
 import { historyText, readHistory } from "../commands/jobs/history.js";
+import { stackHistoryText } from "../commands/stack/releases/history.js";
+import { readStackHistory } from "../commands/stack/releases/path.js";
 import type { Loaded, Subject } from "./state.js";
 
 const historyEveryMs = 5_000;
@@ -35,7 +37,17 @@ export async function* load(
       return yield* keepLog(subject, Math.ceil(logLinesMax / Math.max(1, tasks.length)), modules, signal);
     }
     case "runs":
-      return yield* pollRuns(subject.id, modules, signal);
+      return yield* pollText(
+        async (nowMs) => historyText(await readHistory(subject.id, modules.client), nowMs),
+        modules,
+        signal,
+      );
+    case "releases":
+      return yield* pollText(
+        async (nowMs) => stackHistoryText(subject.name, await readStackHistory(subject.name, modules.client), nowMs),
+        modules,
+        signal,
+      );
     case "inspect":
       yield { lines: JSON.stringify(await modules.client.get(subject.path, { signal }), undefined, 2).split("\n") };
       return;
@@ -61,17 +73,13 @@ async function* pollHistory(
   }
 }
 
-async function* pollRuns(
-  id: string,
-  { client, world }: CommandContext,
+async function* pollText(
+  read: (nowMs: number) => Promise<string>,
+  { world }: CommandContext,
   signal: AbortSignal,
 ): AsyncGenerator<Loaded, never> {
   for (;;) {
-    yield {
-      lines: historyText(await readHistory(id, client), world.now())
-        .trimEnd()
-        .split("\n"),
-    };
+    yield { lines: (await read(world.now())).trimEnd().split("\n") };
     await world.sleep(historyEveryMs, signal);
   }
 }

@@ -35,6 +35,7 @@ export type Subject =
   | { readonly kind: "cluster" | "problems" | "events" | "volumes" | "help" }
   | { readonly kind: "service" | "node"; readonly id: string; readonly name: string }
   | { readonly kind: "log"; readonly id: string; readonly name: string; readonly taskId?: string | undefined }
+  | { readonly kind: "releases"; readonly name: string }
   | { readonly kind: "runs"; readonly id: string; readonly name: string }
   | { readonly kind: "inspect"; readonly path: string; readonly name: string }
   | { readonly kind: "plan"; readonly change: Change; readonly name: string }

@@ -9,6 +9,7 @@ import type { BoardFeed } from "../board/feed.js";
 import type { CommandContext } from "../command.js";
 import { readHistory } from "../commands/jobs/history.js";
 import { changedValues } from "../commands/service/change-lines.js";
+import { readStackHistory } from "../commands/stack/releases/path.js";
 import { CliError, DaemonError } from "../errors.js";
 import { firstMessage, nextMessage, taskUsageOf } from "./board-messages.js";
 import type { Files } from "./files.js";
@@ -71,6 +72,8 @@ export class Routes {
         return sendJson(response, await this.#modules.client.get<UsageHistory>(`/skep/v1/${noun}/${id}/usage`));
       case "GET owners/{id}/usage":
         return sendJson(response, taskUsageOf(this.#modules.feed.board, id));
+      case "GET stacks/{id}/history":
+        return sendJson(response, await readStackHistory(id, this.#modules.client));
       case "GET volumes":
         return sendJson(response, await this.#modules.client.get("/skep/v1/volumes", { query: { size: true } }));
       case "GET networks":

@@ -21,6 +21,7 @@ import { Nodes } from "./nodes.js";
 import { Payloads } from "./payloads/payloads.js";
 import { Rotations } from "./payloads/rotations.js";
 import { Rebalances } from "./rebalances.js";
+import { Releases } from "./releases/releases.js";
 import { Rollouts } from "./rollouts.js";
 import { Services } from "./services.js";
 import { VolumeRecords } from "./volumes/records.js";
@@ -64,6 +65,7 @@ export class Control {
   readonly networks: Networks;
   readonly payloads: Payloads;
   readonly rebalances: Rebalances;
+  readonly releases: Releases;
   readonly rotations: Rotations;
   readonly volumeRecords: VolumeRecords;
   readonly cluster: ClusterControl;
@@ -93,6 +95,7 @@ export class Control {
     this.networks = new Networks(parts);
     this.payloads = new Payloads(parts);
     this.rebalances = new Rebalances(parts);
+    this.releases = new Releases(parts);
     this.rotations = new Rotations(parts);
     this.volumeRecords = new VolumeRecords(parts);
     this.cluster = new ClusterControl(parts);

@@ -21,6 +21,7 @@ export { plan } from "./plan/plan.js";
 export { publicProblems } from "./problems/public-list.js";
 export { problemKinds } from "./problems/scan.js";
 export { watchProblems } from "./problems/watch.js";
+export { releaseJudge } from "./releases.js";
 export { SiteJudge } from "./sites/sites.js";
 export { summarizeTasks } from "./summary.js";
 export { exposeData, summarizeData } from "./volumes/data.js";

@@ -13,6 +13,7 @@ import { rebalancePlan } from "./plan/rebalance.js";
 import { planStack } from "./plan/stack.js";
 import { selectProblems } from "./problems/select.js";
 import { type ProblemSource, trackerOf } from "./problems/tracker.js";
+import { releaseJudge } from "./releases.js";
 import { SiteJudge } from "./sites/sites.js";
 import { convergenceWithWarnings } from "./volumes/anonymous.js";
 import { type AskedNodes, withMoveFacts } from "./volumes/move-facts.js";
@@ -21,6 +22,7 @@ export function createInsight(turn: Turn) {
   return {
     convergence: convergenceWithWarnings,
     explain,
+    releaseJudge,
     backups: listBackups,
     outputs: outputsOf,
     sites: (control: Control, nowMs: number) => new SiteJudge(control.view, control.proxies(), nowMs),

@@ -65,6 +65,13 @@ export const examples: readonly (readonly [RegExp, (context: Context) => Example
   [/^POST .*\/move\/journal\//, () => ({ body: { a: 1 }, query: { version: "0" } })],
   [/\/services\/plan$/, plan],
   [/\/stacks\/plan$/, stackPlan],
+  [/\/stacks\/.*\/lock$/, () => ({ body: { Commit: "9f3c2ab", Subject: "a", Dirty: true, Message: "b" } })],
+  [
+    /\/stacks\/.*\/deploy$/,
+    () => ({ query: { lock: "a" }, body: { Services: [{ Name: "a", After: ["b"], Pending: true }] } }),
+  ],
+  [/\/stacks\/.*\/unlock$/, () => ({ query: { lock: "a" }, body: { Result: "failed" } })],
+  [/\/stacks\/.*\/rollback/, () => ({ body: { To: 1, Except: ["web"], Force: true, Message: "a" } })],
   [/\/services\/.*\/rollback$/, () => ({ query: { to: "1" } })],
   [
     /\/exec$/,

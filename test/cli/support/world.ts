@@ -1,4 +1,6 @@
 // A terminal, a clock and a daemon that a test controls.
+
+import { setTimeout } from "node:timers/promises";
 import type { HttpRequest, HttpResponse, HttpTransport, World } from "../../../src/cli/index.js";
 import { daemonFlags } from "../../../src/daemon/flags.js";
 
@@ -13,6 +15,8 @@ export interface FakeWorldOptions {
   readonly written?: Map<string, string>;
   readonly transport: HttpTransport;
   readonly runProgram?: World["runProgram"];
+  /** For a command that sleeps beside its work, as a deploy does between the renewals of its lock. */
+  readonly sleepsInRealTime?: boolean;
 }
 
 export interface FakeWorld extends World {
@@ -61,6 +65,7 @@ export function fakeWorld(options: FakeWorldOptions): FakeWorld {
     now: () => startMs + clockMs,
     monotonic: () => clockMs,
     sleep: async (ms, signal) => {
+      if (options.sleepsInRealTime) await setTimeout(ms, undefined, { signal });
       // Other work goes first, so that pending answers arrive before the clock moves.
       for (let turn = 0; turn < 30; turn++) await Promise.resolve();
       if (signal?.aborted === true) throw signal.reason;

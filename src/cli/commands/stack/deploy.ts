@@ -1,16 +1,17 @@
 // `skep stack deploy`
-import { verb } from "../../command.js";
+import { type CommandContext, verb } from "../../command.js";
 import { CliError } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
 import { positiveDuration } from "../../flags/quantities.js";
 import { quietProgress } from "../../flags/shared.js";
 import { buildFlags, withBuiltImages } from "./builds.js";
-import { changeFlags, stackChanges } from "./changes.js";
-import { Deployment } from "./deployment.js";
-import { fileFlags, readStack } from "./files.js";
+import { changeFlags, type StackChanges, stackChanges } from "./changes.js";
+import { Deployment, type DeploymentOptions } from "./deployment.js";
+import { fileFlags, type ReadStack, readStack } from "./files.js";
 import { uncheckedImagesError } from "./images.js";
 import { capacityLossError } from "./losses.js";
 import { objectName } from "./members.js";
+import { deployAsRelease, releaseFlags } from "./releases/deploy.js";
 import { applyResources } from "./resources.js";
 import { withPayloadIds } from "./specs.js";
 
@@ -25,35 +26,57 @@ export const deploy = verb({
     ...fileFlags,
     ...changeFlags,
     ...buildFlags,
+    ...releaseFlags,
     detach: toggle("Exit once all services are sent, instead of waiting for them to converge", { short: "d" }),
     quiet: quietProgress,
     timeout: positiveDuration("Fail if the stack does not run after this time", { shown: "5m without progress" }),
   },
   async run({ flags, args: [name], client, world }) {
-    const parts = { client, world };
-    const stack = await withBuiltImages(await readStack(name, flags, world), flags, parts);
-    const changes = await stackChanges(stack, flags, parts);
-    const refusal = flags.force === true ? undefined : capacityLossError(changes, flags.prune === true);
-    if (refusal !== undefined) throw new CliError(refusal);
-    const { resources, services, orphans } = changes;
-    const ids = await applyResources(resources, stack, parts);
-    for (const orphan of flags.prune === true ? orphans : []) {
-      world.stdout.write(`Removing service ${objectName(orphan)}\n`);
-      await client.delete(`/services/${orphan.ID}`);
-    }
-    const [first, ...others] = flags.prune === true ? [] : orphans.map(objectName);
-    const likewise = others.length === 0 ? "" : `. Likewise: ${others.join(", ")}`;
-    if (first) world.stderr.write(`WARNING: the service ${first} is not in the file: --prune removes it${likewise}\n`);
-    const options = {
-      stack: stack.name,
-      changes: services.map((change) => ({ ...change, spec: withPayloadIds(change.spec, ids) })),
-      detaches: flags.detach === true,
-      isQuiet: flags.quiet === true,
-      timeoutMs: flags.timeout ? flags.timeout / 1e6 : undefined,
+    const { detach: detaches = false, prune: prunes = false, "rollback-on-failure": rollsBack = false } = flags;
+    if (detaches && rollsBack)
+      throw new CliError(
+        "conflicting options: --rollback-on-failure must wait for the result, so leave out --detach",
+        125,
+      );
+    const read = await readStack(name, flags, world);
+    const timeoutMs = flags.timeout ? flags.timeout / 1e6 : undefined;
+    const options = { stack: read.name, detaches, prunes, timeoutMs, isQuiet: flags.quiet === true };
+    const prepare = async (parts: CommandContext): Promise<Prepared> => {
+      const stack = await withBuiltImages(read, flags, parts);
+      const changes = await stackChanges(stack, flags, parts);
+      const refusal = flags.force === true ? undefined : capacityLossError(changes, prunes);
+      if (refusal !== undefined) throw new CliError(refusal);
+      return { stack, changes, options };
     };
-    await new Deployment(options, parts).run();
+    const release = { ...options, rollsBack, message: flags.message, file: flags["compose-file"]?.[0] };
+    const { changes } = await deployAsRelease(release, { prepare, apply }, { client, world });
     // It comes last, so that an outage of the registry holds back no other change.
-    const doubt = uncheckedImagesError(services);
+    const doubt = uncheckedImagesError(changes.services);
     if (doubt !== undefined) throw new CliError(doubt);
   },
 });
+
+interface Prepared {
+  readonly stack: ReadStack;
+  readonly changes: StackChanges;
+  readonly options: Omit<DeploymentOptions, "changes"> & { readonly prunes: boolean };
+}
+
+async function apply(
+  { stack, changes, options }: Prepared,
+  parts: CommandContext,
+  lost?: AbortSignal,
+): Promise<boolean> {
+  const [{ client, world }, { prunes }] = [parts, options];
+  const { resources, services, orphans } = changes;
+  const ids = await applyResources(resources, stack, parts);
+  for (const orphan of prunes ? orphans : []) {
+    world.stdout.write(`Removing service ${objectName(orphan)}\n`);
+    await client.delete(`/services/${orphan.ID}`);
+  }
+  const [first, ...others] = prunes ? [] : orphans.map(objectName);
+  const likewise = others.length === 0 ? "" : `. Likewise: ${others.join(", ")}`;
+  if (first) world.stderr.write(`WARNING: the service ${first} is not in the file: --prune removes it${likewise}\n`);
+  const sent = services.map((change) => ({ ...change, spec: withPayloadIds(change.spec, ids) }));
+  return new Deployment({ ...options, changes: sent }, parts).run(lost);
+}

@@ -58,12 +58,18 @@ export class Deployment {
     this.#view = new ProgressView({ ...stdout, isTerminal, ...(options.isQuiet && { write: () => undefined }) });
   }
 
-  /** @throws CliError that names each service that does not run */
-  async run(): Promise<void> {
+  /**
+   * Resolves with whether all services have converged. `cancelled` ends the deploy with its reason.
+   * @throws CliError that names each service that does not run
+   */
+  async run(cancelled?: AbortSignal): Promise<boolean> {
+    cancelled?.addEventListener("abort", () => this.#stop.abort(), { once: true });
     const forget = this.#context.world.onInterrupt(() => this.#stop.abort());
     try {
       await this.#converge();
+      return this.#allMembers.every(({ verdict }) => verdict?.State === "converged");
     } catch (error) {
+      cancelled?.throwIfAborted();
       throw this.#stop.signal.aborted ? this.#failure("was interrupted", interruptedCode) : error;
     } finally {
       forget();
@@ -220,7 +226,7 @@ export class Deployment {
       ...this.#allMembers
         .filter(({ verdict }) => !isDeployed(verdict))
         .map((member) => `  ${this.#statusLine(member)}`),
-      `The changes so far stay. See 'skep stack logs ${stack}' and 'skep service explain SERVICE', then deploy again.`,
+      `See 'skep stack logs ${stack}' and 'skep service explain SERVICE', then deploy again.`,
     ];
     return new CliError(lines.join("\n"), exitCode);
   }

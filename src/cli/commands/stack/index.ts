@@ -5,10 +5,13 @@ import { deploy } from "./deploy.js";
 import { ls, ps, services } from "./lists.js";
 import { logs } from "./logs.js";
 import { plan } from "./plan.js";
+import { cancel } from "./releases/cancel.js";
+import { history } from "./releases/history.js";
+import { rollback } from "./releases/rollback.js";
 import { rm } from "./rm.js";
 
 export const stack: Noun = {
   name: "stack",
   about: "Manage Swarm stacks",
-  verbs: [config, deploy, logs, ls, plan, ps, rm, services],
+  verbs: [cancel, config, deploy, history, logs, ls, plan, ps, rm, rollback, services],
 };

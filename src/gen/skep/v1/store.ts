@@ -28,6 +28,7 @@ import {
   Task,
   TaskStatus,
 } from "./objects.js";
+import { Release, StackLock } from "./releases.js";
 import { Volume } from "./volume.js";
 
 export const protobufPackage = "skep.v1";
@@ -54,6 +55,8 @@ export const Table = {
   CREDENTIAL: 60,
   AUDIT: 70,
   IMAGE: 300,
+  RELEASE: 520,
+  STACK_LOCK: 521,
   BACKUP: 200,
 } as const;
 
@@ -81,6 +84,8 @@ export namespace Table {
   export type CREDENTIAL = typeof Table.CREDENTIAL;
   export type AUDIT = typeof Table.AUDIT;
   export type IMAGE = typeof Table.IMAGE;
+  export type RELEASE = typeof Table.RELEASE;
+  export type STACK_LOCK = typeof Table.STACK_LOCK;
   export type BACKUP = typeof Table.BACKUP;
 }
 
@@ -129,6 +134,8 @@ export interface Row {
     | { readonly $case: "credential"; readonly value: Credential }
     | { readonly $case: "audit"; readonly value: AuditPage }
     | { readonly $case: "image"; readonly value: Image }
+    | { readonly $case: "release"; readonly value: Release }
+    | { readonly $case: "stackLock"; readonly value: StackLock }
     | { readonly $case: "backup"; readonly value: BackupRecord }
     | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
@@ -426,6 +433,12 @@ export const Row = {
       case "image":
         Image.encode(message.row.value, writer.uint32(2402).fork()).ldelim();
         break;
+      case "release":
+        Release.encode(message.row.value, writer.uint32(4162).fork()).ldelim();
+        break;
+      case "stackLock":
+        StackLock.encode(message.row.value, writer.uint32(4170).fork()).ldelim();
+        break;
       case "backup":
         BackupRecord.encode(message.row.value, writer.uint32(1602).fork()).ldelim();
         break;
@@ -581,6 +594,20 @@ export const Row = {
 
           message.row = { $case: "image", value: Image.decode(reader, reader.uint32()) };
           continue;
+        case 520:
+          if (tag !== 4162) {
+            break;
+          }
+
+          message.row = { $case: "release", value: Release.decode(reader, reader.uint32()) };
+          continue;
+        case 521:
+          if (tag !== 4170) {
+            break;
+          }
+
+          message.row = { $case: "stackLock", value: StackLock.decode(reader, reader.uint32()) };
+          continue;
         case 200:
           if (tag !== 1602) {
             break;
@@ -662,6 +689,12 @@ export const Row = {
     }
     if (object.row?.$case === "image" && object.row?.value !== undefined && object.row?.value !== null) {
       message.row = { $case: "image", value: Image.fromPartial(object.row.value) };
+    }
+    if (object.row?.$case === "release" && object.row?.value !== undefined && object.row?.value !== null) {
+      message.row = { $case: "release", value: Release.fromPartial(object.row.value) };
+    }
+    if (object.row?.$case === "stackLock" && object.row?.value !== undefined && object.row?.value !== null) {
+      message.row = { $case: "stackLock", value: StackLock.fromPartial(object.row.value) };
     }
     if (object.row?.$case === "backup" && object.row?.value !== undefined && object.row?.value !== null) {
       message.row = { $case: "backup", value: BackupRecord.fromPartial(object.row.value) };

@@ -45,7 +45,11 @@ export function updateServices(tx: Transaction, rollout: VersionRollout, takenBy
   }
 }
 
-function withVersion(container: ContainerSpec, { kind, name }: VersionRollout, id: string): ContainerSpec {
+export function withVersion(
+  container: ContainerSpec,
+  { kind, name }: Pick<VersionRollout, "kind" | "name">,
+  id: string,
+): ContainerSpec {
   const references = referencesOf(container, kind).map((each) => (each.name === name ? { ...each, id } : each));
   if (kind === "secret") return { ...container, secrets: references };
   const { privileges, configs } = container;

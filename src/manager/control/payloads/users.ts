@@ -14,7 +14,7 @@ import {
   stableRevisionOf,
   stateOf,
 } from "../../../model/index.js";
-import { revisionId, revisionOf, specOf, type View } from "../../../store/index.js";
+import { isReleased, revisionId, revisionOf, specOf, type View } from "../../../store/index.js";
 
 /** The services whose present spec names one of these versions, sorted by name. */
 export function servicesUsing(view: View, kind: PayloadKind, versions: readonly Payload[]): readonly Service[] {
@@ -92,7 +92,9 @@ export function unusedAmong(
   for (const revision of view.table("revision").all()) {
     if (unused.size === 0) break;
     const used = referencesOf(revision.spec?.task?.container, kind).filter(({ id }) => unused.has(id));
-    if (used.length > 0 && isNeeded(view, revision, keepsRollback)) for (const { id } of used) unused.delete(id);
+    if (used.length === 0) continue;
+    if (isNeeded(view, revision, keepsRollback) || (keepsRollback && isReleased(view, revision)))
+      for (const { id } of used) unused.delete(id);
   }
   return [...unused.values()];
 }

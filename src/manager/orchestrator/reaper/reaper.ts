@@ -2,7 +2,15 @@
 
 import { type Revision, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { isOnNode, isTerminal, isWanted, stateOf, tasksMax } from "../../../model/index.js";
-import { LeaderLoop, type RowChange, revisionId, slotKey, specOf, type Transaction } from "../../../store/index.js";
+import {
+  isReleased,
+  LeaderLoop,
+  type RowChange,
+  revisionId,
+  slotKey,
+  specOf,
+  type Transaction,
+} from "../../../store/index.js";
 import { take, takeEntries } from "../take.js";
 import { excessHistory, excessRunHistory, historyLimit, isHistory } from "./history.js";
 import { unusedRevisions } from "./revisions.js";
@@ -17,7 +25,7 @@ const rowsMax = 1_000;
 const revisionsAfterMs = 1_000;
 
 export class Reaper extends LeaderLoop {
-  readonly tables = ["task", "service"] as const;
+  readonly tables = ["task", "service", "release"] as const;
   /** Tasks to delete. Each is checked again before its deletion. */
   readonly #tasks = new Set<string>();
   /** Slots whose history may be too long: key of the slot index → its service. */
@@ -40,6 +48,8 @@ export class Reaper extends LeaderLoop {
   override onChanges(changes: readonly RowChange[]): void {
     for (const change of changes) {
       if (change.table === "service") this.#services.add(change.id);
+      if (change.table === "release" && change.row === undefined)
+        for (const { serviceId } of change.previous?.services ?? []) this.#services.add(serviceId);
       if (change.table !== "task") continue;
       if (change.row === undefined) this.#services.add(change.previous?.serviceId ?? "");
       else if (change.previous === undefined || lifecycleChanged(change.row, change.previous))
@@ -123,7 +133,7 @@ class ReapBatch {
     this.rowsRead += 1 + revisions.length;
     const isUsed = (revision: Revision): boolean => {
       for (const _ of this.#tx.table("task").by("revision", revisionId(serviceId, revision.number))) return true;
-      return false;
+      return isReleased(this.#tx, revision);
     };
     const service = this.#tx.table("service").get(serviceId);
     for (const revision of unusedRevisions(revisions, service, isUsed)) this.#delete("revision", revision.id);

@@ -133,6 +133,23 @@ const owners: Readonly<
       unusedSince: ["control", "images"],
     },
   },
+  release: {
+    creates: ["control"],
+    deletes: ["control"],
+    fields: { result: ["control"], error: ["control"], services: ["control"], changed: ["control"] },
+  },
+  // A failed deploy hands its lock over to a rollback.
+  stackLock: {
+    creates: ["control"],
+    deletes: ["control"],
+    fields: {
+      token: ["control"],
+      origin: ["control"],
+      release: ["control"],
+      deploy: ["control"],
+      rollback: ["control"],
+    },
+  },
   acmeAccount: {
     creates: ["certificates"],
     deletes: [],

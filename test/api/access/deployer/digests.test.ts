@@ -35,6 +35,7 @@ async function start() {
     const world = fakeWorld({
       transport,
       files,
+      sleepsInRealTime: true,
       env: { SKEP_HOST: "unix:///skep.sock", DOCKER_AUTH_CONFIG: ownLogin },
     });
     return { exit: await runCli(line.split(" "), world), out: world.out(), err: world.err() };

@@ -15,7 +15,7 @@ async function start() {
   const deploy = async (services: string, rest = "", ...flags: readonly string[]) => {
     const first = "first: {image: a, secrets: [new]}";
     const file = `services: {${first}, ${services}}\nsecrets: {new: {content: a}}\n${rest}`;
-    const world = fakeWorld({ transport, files: { [resolve("compose.yaml")]: file } });
+    const world = fakeWorld({ transport, sleepsInRealTime: true, files: { [resolve("compose.yaml")]: file } });
     const exit = await runCli(["stack", "deploy", "-d", "--resolve-image=never", ...flags, "shop"], world);
     return { exit, err: world.err() };
   };
@@ -23,7 +23,11 @@ async function start() {
     ...(["service", "secret", "config"] as const).flatMap((kind) => [...store.table(kind).all()]),
     ...[...store.table("network").all()].filter(({ removedAt }) => !removedAt),
   ];
-  return { ...swarm, deploy, objects };
+  const rollBack = async (...flags: readonly string[]) => {
+    const world = fakeWorld({ transport });
+    return { exit: await runCli(["stack", "rollback", "-d", ...flags, "shop"], world), err: world.err() };
+  };
+  return { ...swarm, deploy, rollBack, objects };
 }
 
 test("deploys, replaces a service with a job, and prunes", async () => {
@@ -58,4 +62,15 @@ test.each([
   const before = objects();
   expect(await deploy(services, rest, ...flags)).toEqual({ exit: 1, err: expect.stringContaining(text) });
   expect(objects()).toEqual(before);
+});
+
+test("a rollback does not bring back a service that has more rights than the deployer", async () => {
+  const { create, deploy, rollBack, store, writer } = await start();
+  const id = await create("service", service("shop_agent", privileged));
+  await deploy("last: {image: a}");
+  await writer.update((tx) => tx.delete("service", id));
+  expect(await rollBack("--to=1")).toEqual({ exit: 1, err: expect.stringContaining("needs the grant") });
+  expect(store.table("stackLock").size).toBe(0);
+  expect(await rollBack("--to=1", "--except=agent")).toMatchObject({ exit: 0 });
+  expect(store.table("stackLock").get("shop")?.rollback?.rights?.stacks).toEqual(["shop"]);
 });

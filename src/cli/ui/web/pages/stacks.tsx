@@ -10,6 +10,7 @@ import { replicas } from "../format.js";
 import { Empty, Mark, PageHead, Section } from "../parts/basics.js";
 import { useFilter, useLimit } from "../parts/lists.js";
 import { linkTo } from "../route.js";
+import { Releases } from "./releases.js";
 import { NoServices } from "./services.js";
 
 export function StacksPage({ board }: { board: Board }) {
@@ -27,7 +28,7 @@ export function StacksPage({ board }: { board: Board }) {
       {found.length === 0 && (board.services.size === 0 ? <NoServices /> : <Empty>Nothing matches the filter.</Empty>)}
       <div class="stacks">
         {stacks.map((stack) => (
-          <Diagram key={stack.name} stack={stack} colours={colours} />
+          <Diagram key={stack.name} board={board} stack={stack} colours={colours} />
         ))}
       </div>
       {more}
@@ -38,7 +39,7 @@ export function StacksPage({ board }: { board: Board }) {
 /** The class of each network by its id. A network has the same colour in all stacks. */
 type Colours = ReadonlyMap<string, string>;
 
-function Diagram({ stack, colours }: { stack: Stack; colours: Colours }) {
+function Diagram({ board, stack, colours }: { board: Board; stack: Stack; colours: Colours }) {
   const { name, services, networks } = stack;
   const [rows, more] = useLimit(services, 30);
   const lastRows = networks.map(({ ID }) => services.findLastIndex(({ NetworkIDs }) => NetworkIDs.includes(ID)));
@@ -78,6 +79,7 @@ function Diagram({ stack, colours }: { stack: Stack; colours: Colours }) {
         </table>
       </div>
       {more}
+      {name && <Releases board={board} stack={name} />}
     </Section>
   );
 }

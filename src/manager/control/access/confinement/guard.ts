@@ -24,6 +24,8 @@ const rules: { readonly [T in TableName]?: Rule<Rows[T]> } = {
     const row = before ?? after;
     if (row) deployer.requireStack(`image ${row.id}`, row.stack || undefined);
   },
+  release: (deployer, before, after) => deployer.requireStack("the release", (before ?? after)?.stack),
+  stackLock: (deployer, before, after) => deployer.requireStack("the lock", (before ?? after)?.id),
   secret: payloadRule("secret"),
   config: payloadRule("config"),
   // The routes decide, because the nodes remove their copies first. A volume's name is its id, so it cannot change.

@@ -1,0 +1,52 @@
+// Reads the requests about releases. Their texts are stored, so each has a bound.
+
+import type { Reader } from "../../docker/index.js";
+import type { DeployedService, ReleaseOrigin } from "../../gen/skep/v1/releases.js";
+import type { RollbackOptions } from "../../manager/control/index.js";
+import { releaseTextMax } from "../../model/index.js";
+import { invalid } from "../texts.js";
+import { printable } from "./body.js";
+
+/** @limit Stacks: dependencies that order a rollback */
+const dependenciesMax = 2_000;
+
+export function decodeName(field: string, name: string): string {
+  if (/^[a-zA-Z0-9][\w.-]{0,127}$/.test(name)) return name;
+  throw invalid(`${field}: "${printable(name)}" is not a name: use up to 128 letters, digits, _ and -`);
+}
+
+export function decodeOrigin(body: Reader, author: string): ReleaseOrigin {
+  const commit = body.text("Commit");
+  if (!/^([0-9a-f]{7,64})?$/.test(commit)) throw invalid("Commit must have 7 to 64 hexadecimal digits");
+  const [subject, message] = [decodeText(body, "Subject"), decodeText(body, "Message")];
+  return { author, commit, subject, message, isDirty: body.flag("Dirty") };
+}
+
+export function decodeText(body: Reader, field: string): string {
+  const text = body.text(field);
+  if (text.length > releaseTextMax) throw invalid(`${field} must have at most ${releaseTextMax} characters`);
+  // Half of a surrogate pair would not survive the log, so the managers' rows would differ.
+  return text.replace(/\p{Cs}/gu, "\ufffd");
+}
+
+export function decodeDeployedServices(body: Reader): readonly DeployedService[] {
+  let room = dependenciesMax;
+  return body.objects("Services").map((each) => {
+    const after = each
+      .texts("After")
+      .slice(0, room)
+      .map((name) => decodeName("Services.After", name));
+    room -= after.length;
+    return { name: decodeName("Services.Name", each.text("Name")), after, isPending: each.flag("Pending") };
+  });
+}
+
+export function decodeResult(body: Reader): "converged" | "failed" | undefined {
+  const result = body.text("Result") || undefined;
+  if (result === undefined || result === "converged" || result === "failed") return result;
+  throw invalid('Result must be "converged", "failed" or absent');
+}
+
+export function decodeRollback(body: Reader, isAutomatic: boolean): RollbackOptions {
+  return { to: body.optionalCount("To"), except: body.texts("Except"), isForced: body.flag("Force"), isAutomatic };
+}

@@ -1,0 +1,72 @@
+// The JSON of a stack's releases. It names the parts of a spec that changed, never their values.
+
+import {
+  type ServiceRelease,
+  type StackHistory,
+  type StackRelease,
+  type StackRollback,
+  timeText,
+} from "../../docker/index.js";
+import type { Service } from "../../gen/skep/v1/objects.js";
+import type { Release } from "../../gen/skep/v1/releases.js";
+import {
+  currentRelease,
+  holderText,
+  type RollbackPlan,
+  releasesRunBy,
+  type Stack,
+} from "../../manager/control/index.js";
+import type { ReleaseResult } from "../../model/index.js";
+
+/** `showsErrors`: an error may quote a spec. */
+export function encodeStackHistory(stack: Stack, showsErrors: boolean): StackHistory {
+  const [current, target] = [currentRelease(stack), stack.rollbackTarget];
+  const lock = stack.view.table("stackLock").get(stack.name);
+  return {
+    Releases: stack.releases.map((each) =>
+      encodeRelease(showsErrors ? each : { ...each, error: "" }, each === current),
+    ),
+    Services: [...stack.services.values()].map((service) => encodeService(stack, service)),
+    Differences: stack.differences().map(({ name, changes }) => ({ Name: name, Changes: changes })),
+    ...(target && { RollbackTo: target.number }),
+    ...(lock && { LockedBy: holderText(lock) }),
+  };
+}
+
+export function encodeRollback({ target, steps, warnings }: RollbackPlan, release = 0): StackRollback {
+  return {
+    To: target.number,
+    ...(release > 0 && { Release: release }),
+    Steps: steps.map(({ action, kind, name, changes }) => ({
+      Action: action,
+      Kind: kind,
+      Name: name,
+      Changes: changes,
+    })),
+    Warnings: warnings,
+  };
+}
+
+function encodeRelease(
+  { number, meta, origin, result, error, changed, rollbackTo }: Release,
+  Current: boolean,
+): StackRelease {
+  return {
+    Number: number,
+    CreatedAt: timeText(meta?.createdAt),
+    ...(origin && { Author: origin.author }),
+    ...(origin?.commit && { Commit: origin.commit, Subject: origin.subject, Dirty: origin.isDirty }),
+    ...(origin?.message && { Message: origin.message }),
+    Result: result as ReleaseResult,
+    ...(error && { Error: error }),
+    Current,
+    Changed: changed,
+    ...(rollbackTo > 0 && { RollbackTo: rollbackTo }),
+  };
+}
+
+function encodeService(stack: Stack, service: Service): ServiceRelease {
+  const { wanted, running } = releasesRunBy(stack, service);
+  const Running = [...running].sort(([a], [b]) => a - b).map(([Release, tasks]) => ({ Release, Tasks: tasks.length }));
+  return { ID: service.id, Name: service.name, Release: wanted, RunsOnce: stack.runsOnce(service), Running };
+}

@@ -1,0 +1,110 @@
+// /skep/v1/stacks/{id}: the releases of a stack, the lock of a deploy, and rollbacks. Docker has no such calls.
+
+import { type StackLockResponse, toJson } from "../../docker/index.js";
+import { Stack } from "../../manager/control/index.js";
+import { managesStack } from "../../model/index.js";
+import type { DeployerRule } from "../access/deployer-rules.js";
+import { isDeployer } from "../access/permits.js";
+import { userOf } from "../audit/record.js";
+import type { LeaderCall } from "../call.js";
+import { readBody } from "../decode/body.js";
+import {
+  decodeDeployedServices,
+  decodeName,
+  decodeOrigin,
+  decodeResult,
+  decodeRollback,
+  decodeText,
+} from "../decode/releases.js";
+import { encodeRollback, encodeStackHistory } from "../encode/releases.js";
+import { type ApiResponse, done, jsonText } from "../http.js";
+import { atLeader, type Route } from "../route.js";
+
+const ownStack: DeployerRule = { check: (deployer, call) => deployer.requireStack("each such release", nameOf(call)) };
+
+/** The services get the volumes of the old release again. */
+const rollsStackBack: DeployerRule = {
+  ...ownStack,
+  specs(call) {
+    const stack = new Stack(call.control.view, call.id);
+    const { to } = optionsOf(call);
+    const target = to === undefined ? stack.rollbackTarget : stack.release(to);
+    const returning = target?.services.filter(({ name }) => stack.changesSince(target, name).length > 0) ?? [];
+    const present = returning.flatMap(({ name }) => stack.services.get(name) ?? []);
+    return { stored: present.map((each) => stack.specOf(each)), asked: returning.map((each) => stack.specOf(each)) };
+  },
+};
+
+export const releaseRoutes: readonly Route[] = [
+  atLeader("GET", "/skep/v1/stacks/{id}/history", ["read", "stack", "view"], history),
+  atLeader("POST", "/skep/v1/stacks/{id}/lock", ["lock", "stack", "deploy", ownStack], lock),
+  atLeader("POST", "/skep/v1/stacks/{id}/renew", ["lock", "stack", "deploy", ownStack], renew),
+  atLeader("POST", "/skep/v1/stacks/{id}/deploy", ["deploy", "stack", "deploy", ownStack], start),
+  atLeader("POST", "/skep/v1/stacks/{id}/unlock", ["lock", "stack", "deploy", ownStack], unlock),
+  atLeader("POST", "/skep/v1/stacks/{id}/cancel", ["cancel-deploy", "stack", "deploy", ownStack], cancel),
+  atLeader("POST", "/skep/v1/stacks/{id}/rollback-plan", ["plan", "stack", "deploy", rollsStackBack], planRollback),
+  atLeader("POST", "/skep/v1/stacks/{id}/rollback", ["rollback", "stack", "deploy", rollsStackBack], rollBack),
+];
+
+const nameOf = ({ id }: LeaderCall): string => decodeName("stack", id);
+const tokenOf = ({ query }: LeaderCall): string => query.get("lock");
+const optionsOf = (call: LeaderCall) =>
+  decodeRollback(readBody(call.request, "StackRollbackRequest"), tokenOf(call) !== "");
+
+function history({ control, id, rights }: LeaderCall): ApiResponse {
+  return jsonText(toJson(encodeStackHistory(new Stack(control.view, id), managesStack(rights, id))));
+}
+
+async function lock(call: LeaderCall): Promise<ApiResponse> {
+  const { control, request } = call;
+  const origin = decodeOrigin(readBody(request, "ReleaseSource"), userOf(request.caller));
+  const Token = await control.releases.lock(request.id, nameOf(call), origin);
+  return jsonText(toJson({ ...(Token && { Token }) } satisfies StackLockResponse));
+}
+
+async function renew(call: LeaderCall): Promise<ApiResponse> {
+  await call.control.releases.renew(nameOf(call), tokenOf(call));
+  return done();
+}
+
+async function start(call: LeaderCall): Promise<ApiResponse> {
+  const services = decodeDeployedServices(readBody(call.request, "DeployStartRequest"));
+  const deploy = { services, wasConverged: await isWorking(call) };
+  await call.control.releases.start(call.request.id, nameOf(call), tokenOf(call), deploy);
+  return done();
+}
+
+async function unlock(call: LeaderCall): Promise<ApiResponse> {
+  const result = decodeResult(readBody(call.request, "DeployEndRequest"));
+  await call.control.releases.unlock(call.request.id, nameOf(call), tokenOf(call), result);
+  return done();
+}
+
+async function cancel(call: LeaderCall): Promise<ApiResponse> {
+  return jsonText(toJson({ Cancelled: await call.control.releases.cancel(call.request.id, nameOf(call)) }));
+}
+
+function planRollback(call: LeaderCall): ApiResponse {
+  return jsonText(toJson(encodeRollback(call.control.releases.planRollback(nameOf(call), optionsOf(call)))));
+}
+
+async function rollBack(call: LeaderCall): Promise<ApiResponse> {
+  const { control, request, rights } = call;
+  const credentialId = (request.caller.kind === "remote" && request.caller.credentialId) || "";
+  const started = await control.releases.rollBack(request.id, nameOf(call), {
+    ...optionsOf(call),
+    author: userOf(request.caller),
+    message: decodeText(readBody(request, "StackRollbackRequest"), "Message"),
+    token: tokenOf(call),
+    caller: { rights: isDeployer(rights) ? rights : undefined, credentialId },
+    wasConverged: await isWorking(call),
+  });
+  return jsonText(toJson(encodeRollback(started, started.release)));
+}
+
+/** Whether the stack is in a state that is worth returning to. */
+async function isWorking({ control, id, shared }: LeaderCall): Promise<boolean> {
+  const judge = (await shared.modules.insight()).releaseJudge(control, shared.modules.clock.now());
+  const stack = new Stack(control.view, id);
+  return [...stack.services.values()].every((service) => stack.runsOnce(service) || judge(service) === "converged");
+}

@@ -1,0 +1,22 @@
+// `skep stack cancel`: frees a stack from a deploy or rollback that others do not want to wait for.
+
+import { oneArgument, verb } from "../../../command.js";
+import { needsNewerManagers } from "../../../errors.js";
+import { checkStackName } from "../files.js";
+import { stackPath } from "./path.js";
+
+export const cancel = verb({
+  name: "cancel",
+  use: "STACK",
+  about: "End the deploy or rollback that holds a stack",
+  args: oneArgument,
+  offers: { names: ["stack"] },
+  flags: {},
+  async run({ args: [stack = ""], client, world }) {
+    checkStackName(stack);
+    const { Cancelled } = await client
+      .post<{ Cancelled: string }>(stackPath(stack, "cancel"))
+      .catch(needsNewerManagers("skep stack cancel"));
+    world.stdout.write(`Cancelled ${Cancelled}. The services that it has changed continue their updates.\n`);
+  },
+});

@@ -1,0 +1,112 @@
+// Makes a deploy a release: locks the stack, reports the result, and deals with a failure.
+
+import { dirname } from "node:path";
+import type { StackRollback } from "../../../../docker/index.js";
+import type { CommandContext } from "../../../command.js";
+import { CliError, hasCode } from "../../../errors.js";
+import { toggle } from "../../../flags/basic.js";
+import { isTemporary } from "../../../progress/wait.js";
+import type { StackChanges } from "../changes.js";
+import { type FollowOptions, followRollback, printRollback } from "./follow.js";
+import { StackLock, whenUnlocked } from "./lock.js";
+import { readStackHistory, stackPath } from "./path.js";
+import { findCommit, messageFlag } from "./source.js";
+import { stateLines } from "./state.js";
+
+export const releaseFlags = {
+  message: messageFlag,
+  "rollback-on-failure": toggle("Return the whole stack to the last release that worked if the deploy fails"),
+};
+
+interface ReleaseOptions extends FollowOptions {
+  /** The first Compose file, whose checkout gives the commit. */
+  readonly file: string | undefined;
+  readonly message: string | undefined;
+  readonly prunes: boolean;
+  readonly rollsBack: boolean;
+}
+
+interface DeployPhases<T> {
+  /** Builds and plans, and changes no service. */
+  prepare(context: CommandContext): Promise<T>;
+  /** Resolves with whether it saw all services converge. `lost` aborts when the deploy no longer has the stack. */
+  apply(prepared: T, context: CommandContext, lost?: AbortSignal): Promise<boolean>;
+}
+
+export async function deployAsRelease<T extends { readonly changes: StackChanges }>(
+  options: ReleaseOptions,
+  phases: DeployPhases<T>,
+  context: CommandContext,
+): Promise<T> {
+  const { world } = context;
+  const source = { ...(await findCommit(dirname(options.file ?? "."), world)), Message: options.message ?? "" };
+  const lock = await StackLock.take(options.stack, source, options.timeoutMs, context);
+  if (lock === undefined) return deployWithoutRelease(options, phases, context);
+  try {
+    const prepared = await phases.prepare(context);
+    await lock.announce(prepared.changes, options.prunes);
+    const hasConverged = await phases
+      .apply(prepared, { client: lock.client, world }, lock.lost)
+      .catch(async (error: unknown) => {
+        throw error instanceof CliError ? await afterFailure(error, lock, options, context) : error;
+      });
+    await lock.release(hasConverged ? "converged" : undefined);
+    return prepared;
+  } finally {
+    await lock.release();
+  }
+}
+
+/** @compat 0.4 */
+async function deployWithoutRelease<T>(
+  options: ReleaseOptions,
+  phases: DeployPhases<T>,
+  context: CommandContext,
+): Promise<T> {
+  const needs = "needs a newer Skep on every manager";
+  if (options.rollsBack) throw new CliError(`--rollback-on-failure ${needs}. Nothing was changed.`);
+  if (options.message) context.world.stderr.write(`WARNING: --message ${needs}, so it is not stored\n`);
+  const prepared = await phases.prepare(context);
+  await phases.apply(prepared, context);
+  return prepared;
+}
+
+/** Ends the release, and returns the error with the state of the stack. */
+async function afterFailure(
+  error: CliError,
+  lock: StackLock,
+  options: ReleaseOptions,
+  context: CommandContext,
+): Promise<CliError> {
+  const lines = [error.message];
+  // Ctrl-C and a lost connection say nothing about the release.
+  const hasFailed =
+    error.exitCode === 1 && !lock.lost.aborted && !hasCode(error.cause ?? error, "lock-lost") && !isTemporary(error);
+  try {
+    if (hasFailed && options.rollsBack) lines.push(...(await rollBack(lock, options, context)));
+  } catch (failure) {
+    if (!(failure instanceof CliError)) throw failure;
+    lines.push(`--rollback-on-failure: ${failure.message}`);
+  }
+  await lock.release(hasFailed ? "failed" : undefined);
+  return new CliError([...lines, ...(await stateLines(options.stack, context))].join("\n"), error.exitCode, error);
+}
+
+/** Hands the lock over to a rollback, so that no other deploy comes between. */
+async function rollBack(
+  lock: StackLock,
+  { stack, isQuiet }: ReleaseOptions,
+  context: CommandContext,
+): Promise<readonly string[]> {
+  const { Releases } = await readStackHistory(stack, context.client);
+  const [newest, good] = [Releases[0], Releases.find(({ Result }) => Result === "converged")];
+  if (good === undefined || good === newest) return [];
+  const body = { To: good.Number, Message: `release ${newest?.Number} failed` };
+  const request = () => lock.client.post<StackRollback>(stackPath(stack, "rollback"), { body });
+  const started = await whenUnlocked(stack, request, undefined, context.world);
+  lock.forget();
+  printRollback(stack, started, context.world);
+  if (started.Release === undefined) return [];
+  await followRollback(started, { stack, isQuiet }, context);
+  return [`Release ${started.Release} has rolled the stack back to release ${started.To}.`];
+}

@@ -1,0 +1,75 @@
+// Prints a rollback that the leader carries out, and waits for its result.
+
+import { escapeControls } from "../../../../base/index.js";
+import type { StackRelease, StackRollback } from "../../../../docker/index.js";
+import type { CommandContext } from "../../../command.js";
+import { CliError } from "../../../errors.js";
+import { untilInterrupted } from "../../../interrupt.js";
+import { ConvergencePoller } from "../../../progress/convergence.js";
+import { ProgressView } from "../../../progress/render.js";
+import { retryDuringOutage } from "../../../progress/wait.js";
+import type { World } from "../../../world.js";
+import { readStackHistory } from "./path.js";
+import { serviceText, siteLines } from "./state.js";
+
+const pollMs = 500;
+const interruptedCode = 130;
+/** @limit Stacks: waiting for a rollback, without --timeout */
+const rollbackWaitMaxMs = 60 * 60_000;
+
+export interface FollowOptions {
+  readonly stack: string;
+  readonly isQuiet: boolean;
+  readonly timeoutMs?: number | undefined;
+}
+
+export function printRollback(stack: string, { To, Release, Steps, Warnings }: StackRollback, world: World): void {
+  const title = Release ? `Rolling ${stack} back to release ${To}:` : `A rollback of ${stack} to release ${To} would:`;
+  world.stdout.write(`${Steps.length > 0 ? title : `Stack ${stack} has nothing to roll back to release ${To}`}\n`);
+  for (const { Action, Kind, Name, Changes } of Steps)
+    world.stdout.write(`  ${Action} ${Kind} ${Name}${Changes.length > 0 ? ` (${Changes.join(", ")})` : ""}\n`);
+  for (const warning of Warnings) world.stderr.write(`WARNING: ${escapeControls(warning)}\n`);
+}
+
+/** @throws CliError unless the rollback converges */
+export async function followRollback(
+  rollback: StackRollback,
+  options: FollowOptions,
+  context: CommandContext,
+): Promise<void> {
+  const { stack } = options;
+  const release = await untilInterrupted(context.world, (signal) => lastState(rollback, options, context, signal));
+  if (release?.Result === "converged") return;
+  if (release === undefined || release.Result === "deploying") {
+    const text = `the rollback of ${stack} continues in the background: 'skep stack history ${stack}' shows its result`;
+    throw new CliError(text, release ? 1 : interruptedCode);
+  }
+  throw new CliError(`the rollback of ${stack} failed: ${escapeControls(release.Error ?? release.Result)}`);
+}
+
+async function lastState(
+  { To, Release }: StackRollback,
+  { stack, isQuiet, timeoutMs = rollbackWaitMaxMs }: FollowOptions,
+  context: CommandContext,
+  signal: AbortSignal,
+): Promise<StackRelease> {
+  const { world } = context;
+  const client = context.client.until(signal);
+  const view = new ProgressView({ ...world.stdout, isTerminal: false, ...(isQuiet && { write: () => undefined }) });
+  const poller = new ConvergencePoller({ stack }, context);
+  const poll = async () => [await readStackHistory(stack, client), await poller.poll(signal)] as const;
+  for (const endMs = world.monotonic() + timeoutMs; ; await world.sleep(pollMs, signal)) {
+    const [{ Releases, Services }, verdicts] = await retryDuringOutage(poll, world, signal);
+    const release = Releases.find((each) => each.Number === Release);
+    if (release === undefined) throw new CliError(`stack ${stack} was removed during the rollback`);
+    const lines = Services.filter(({ Name }) => release.Changed.includes(Name)).map((service) => {
+      const verdict = verdicts.get(service.ID);
+      return `${service.Name}: ${serviceText(service, verdict)}${verdict?.Error ? ` (${escapeControls(verdict.Error)})` : ""}`;
+    });
+    if (release.Result === "converged") {
+      for (const line of siteLines(verdicts)) view.note(line);
+      view.note(`Stack ${stack} converged: release ${Release} is the rollback to ${To}`);
+    } else view.show([], [], lines);
+    if (release.Result !== "deploying" || world.monotonic() >= endMs) return release;
+  }
+}

@@ -1,0 +1,78 @@
+// `skep stack history`: the releases of a stack, newest first.
+
+import { escapeControls } from "../../../../base/index.js";
+import type { StackHistory, StackRelease } from "../../../../docker/index.js";
+import { oneArgument, verb } from "../../../command.js";
+import { CliError } from "../../../errors.js";
+import { toggle } from "../../../flags/basic.js";
+import { listFormat } from "../../../flags/shared.js";
+import { type Listing, renderListing } from "../../../format.js";
+import { ellipsis, humanDuration, parseTimeMs } from "../../../words.js";
+import { checkStackName } from "../files.js";
+import { readStackHistory } from "./path.js";
+import { changedText, commitText, historyNotes, messageText } from "./words.js";
+
+const shownServicesMax = 4;
+const shownMessageMax = 50;
+
+export const history = verb({
+  name: "history",
+  use: "[OPTIONS] STACK",
+  about: "Show the releases of a stack",
+  args: oneArgument,
+  offers: { names: ["stack"] },
+  flags: { format: listFormat, "no-trunc": toggle("Do not truncate output") },
+  async run({ flags: { format, "no-trunc": isWhole = false }, args: [stack = ""], client, world }) {
+    checkStackName(stack);
+    const found = await readStackHistory(stack, client);
+    if (found.Releases.length + found.Services.length === 0 && !found.LockedBy)
+      throw new CliError(`nothing found in stack: ${stack}`);
+    world.stdout.write(
+      format === undefined
+        ? stackHistoryText(stack, found, world.now(), isWhole)
+        : renderListing(listing(stack, world.now(), true), found.Releases, { format, quiet: false }),
+    );
+  },
+});
+
+export function stackHistoryText(stack: string, found: StackHistory, nowMs: number, isWhole = false): string {
+  const table = renderListing(listing(stack, nowMs, isWhole), found.Releases, { format: undefined, quiet: false });
+  const none =
+    found.Releases.length === 0 ? ["The next 'skep stack deploy' that changes a service makes a release."] : [];
+  const notes = [...none, ...historyNotes(found)].map((line) => `${escapeControls(line)}\n`);
+  return notes.length === 0 ? table : `${table}\n${notes.join("")}`;
+}
+
+function listing(stack: string, nowMs: number, isWhole: boolean): Listing<StackRelease> {
+  return {
+    typeName: "*stack.releaseContext",
+    headers: {
+      Release: "RELEASE",
+      Number: "NUMBER",
+      Current: "CURRENT",
+      Deployed: "DEPLOYED",
+      CreatedAt: "CREATED AT",
+      By: "BY",
+      Commit: "COMMIT",
+      Subject: "SUBJECT",
+      Result: "RESULT",
+      Changed: "CHANGED",
+      Message: "MESSAGE",
+    },
+    table: "{{.Release}}\t{{.Deployed}}\t{{.By}}\t{{.Commit}}\t{{.Result}}\t{{.Changed}}\t{{.Message}}",
+    quiet: "{{.Number}}",
+    columns: (release) => ({
+      Release: () => `${release.Number}${release.Current ? " *" : ""}`,
+      Number: () => release.Number,
+      Current: () => release.Current,
+      Deployed: () => `${humanDuration(nowMs - parseTimeMs(release.CreatedAt)).toLowerCase()} ago`,
+      CreatedAt: () => release.CreatedAt,
+      By: () => release.Author ?? "-",
+      Commit: () => commitText(release) || "-",
+      Subject: () => escapeControls(release.Subject ?? ""),
+      Result: () => release.Result,
+      Changed: () => changedText(stack, release, isWhole ? Infinity : shownServicesMax) || "-",
+      Message: () => ellipsis(escapeControls(messageText(release)), isWhole ? Infinity : shownMessageMax),
+    }),
+  };
+}

@@ -1,0 +1,119 @@
+// Holds the lock of a stack during a deploy, so that two deploys never interleave.
+
+import type {
+  DeployEndRequest,
+  DeployStartRequest,
+  ReleaseSource,
+  StackLockResponse,
+} from "../../../../docker/index.js";
+import { lockLeaseMs, releasedServicesMax } from "../../../../model/index.js";
+import type { Client } from "../../../client.js";
+import type { CommandContext } from "../../../command.js";
+import { CliError, hasCode, ignoreCliError } from "../../../errors.js";
+import { retryDuringOutage } from "../../../progress/wait.js";
+import { humanDuration } from "../../../words.js";
+import type { World } from "../../../world.js";
+import type { StackChanges } from "../changes.js";
+import { stackPath } from "./path.js";
+
+/** @limit Stacks: waiting for another deploy, without --timeout */
+const lockWaitMaxMs = 30 * 60_000;
+const retryMs = 1_000;
+const renewEveryMs = lockLeaseMs / 6;
+
+export class StackLock {
+  /** Its writes carry the lock's token, so the leader refuses them once the lock is lost. */
+  readonly client: Client;
+  readonly #stack: string;
+  readonly #world: World;
+  readonly #lost = new AbortController();
+  readonly #released = new AbortController();
+  readonly #renewing: Promise<void>;
+
+  private constructor(stack: string, token: string, { client, world }: CommandContext) {
+    this.client = client.withWriteQuery({ lock: token });
+    this.#stack = stack;
+    this.#world = world;
+    this.#renewing = this.#keepRenewing();
+  }
+
+  /** Waits for the deploy that has the lock. Undefined: the managers are too old for releases. */
+  static async take(stack: string, body: ReleaseSource, waitMs: number | undefined, context: CommandContext) {
+    const request = () => context.client.post<StackLockResponse>(stackPath(stack, "lock"), { body });
+    const answer = await whenUnlocked(stack, request, waitMs, context.world).catch((error: unknown) =>
+      // @compat 0.4
+      hasCode(error, "unknown-route") ? undefined : Promise.reject(error),
+    );
+    return answer?.Token === undefined ? undefined : new StackLock(stack, answer.Token, context);
+  }
+
+  /** Aborts with the leader's error when the lock is no longer ours. */
+  get lost(): AbortSignal {
+    return this.#lost.signal;
+  }
+
+  /** Tells the leader what the deploy will send. So the leader can judge the release without this process. */
+  async announce({ services, orphans }: StackChanges, prunes: boolean): Promise<void> {
+    if (services.every(({ action }) => action === "keep") && !(prunes && orphans.length > 0)) return;
+    if (services.length + orphans.length > releasedServicesMax)
+      return this.#world.stderr.write(
+        `WARNING: a stack of more than ${releasedServicesMax} services gets no release\n`,
+      );
+    const body: DeployStartRequest = {
+      Services: services.map(({ name, action, dependencies }) => ({
+        Name: name,
+        After: dependencies.flatMap(({ service, isRequired }) => (isRequired ? service : [])),
+        Pending: action !== "keep",
+      })),
+    };
+    await this.client.post(stackPath(this.#stack, "deploy"), { body });
+  }
+
+  /** Frees the stack, once. If the request fails, the lock runs out and the leader finds the result. */
+  async release(Result?: DeployEndRequest["Result"]): Promise<void> {
+    if (this.#released.signal.aborted) return;
+    this.#released.abort();
+    await this.#renewing;
+    await this.client.post(stackPath(this.#stack, "unlock"), { body: { Result } }).catch(ignoreCliError);
+  }
+
+  /** Ends the renewals of a lock that a rollback has taken over. */
+  forget(): void {
+    this.#released.abort();
+  }
+
+  async #keepRenewing(): Promise<void> {
+    const { signal } = this.#released;
+    while (!signal.aborted) {
+      try {
+        await this.#world.sleep(renewEveryMs, signal);
+        await this.client.post(stackPath(this.#stack, "renew"), { signal });
+      } catch (error) {
+        // The managers may be electing a leader. The deploy's own requests report a longer outage.
+        if (!(error instanceof CliError) || hasCode(error, "lock-lost")) return this.#lost.abort(error);
+      }
+    }
+  }
+}
+
+/** Repeats a request while another deploy or rollback has the stack, and names that holder. */
+export async function whenUnlocked<T>(
+  stack: string,
+  request: () => Promise<T>,
+  waitMs: number | undefined,
+  world: World,
+): Promise<T> {
+  const [startMs, maxMs] = [world.monotonic(), waitMs ?? lockWaitMaxMs];
+  for (let told = ""; ; await world.sleep(retryMs)) {
+    try {
+      return await (told ? retryDuringOutage(request, world) : request());
+    } catch (error) {
+      if (!hasCode(error, "stack-locked")) throw error;
+      const text = `${error.message.replace("Error response from daemon: ", "")}. 'skep stack cancel ${stack}' ends it.`;
+      if (world.monotonic() - startMs >= maxMs)
+        throw new CliError(`gave up after ${humanDuration(maxMs).toLowerCase()}, and changed nothing: ${text}`);
+      if (text !== told) world.stderr.write(`Waiting: ${text}\n`);
+      told = text;
+    }
+  }
+}

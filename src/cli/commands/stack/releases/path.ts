@@ -1,0 +1,13 @@
+// The routes about the releases of a stack.
+
+import type { StackHistory } from "../../../../docker/index.js";
+import { type Client, segment } from "../../../client.js";
+import { needsNewerManagers } from "../../../errors.js";
+
+export function stackPath(stack: string, verb: string): string {
+  return `/skep/v1/stacks/${segment(stack)}/${verb}`;
+}
+
+export function readStackHistory(stack: string, client: Client): Promise<StackHistory> {
+  return client.get<StackHistory>(stackPath(stack, "history")).catch(needsNewerManagers("the history of a stack"));
+}

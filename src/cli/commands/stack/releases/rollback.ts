@@ -1,0 +1,58 @@
+// `skep stack rollback`: asks the leader to return a stack to a release. It needs no file and no build.
+
+import type { StackRollback, StackRollbackRequest } from "../../../../docker/index.js";
+import { oneArgument, verb } from "../../../command.js";
+import { CliError, needsNewerManagers } from "../../../errors.js";
+import { toggle, uint } from "../../../flags/basic.js";
+import { positiveDuration } from "../../../flags/quantities.js";
+import { quietProgress } from "../../../flags/shared.js";
+import { words } from "../../../flags/words.js";
+import { checkStackName } from "../files.js";
+import { followRollback, printRollback } from "./follow.js";
+import { whenUnlocked } from "./lock.js";
+import { stackPath } from "./path.js";
+import { messageFlag } from "./source.js";
+import { stateLines } from "./state.js";
+
+export const rollback = verb({
+  name: "rollback",
+  use: "[OPTIONS] STACK",
+  about: "Return a stack to an earlier release",
+  args: oneArgument,
+  offers: { names: ["stack"] },
+  flags: {
+    detach: toggle("Exit at once, instead of waiting for the stack to converge", { short: "d" }),
+    except: words("Leave this service as it is", { offers: { names: ["service"] } }),
+    force: toggle("Also return services to the volumes and folders that they used before"),
+    message: messageFlag,
+    plan: toggle("Show what the rollback would do, without doing it"),
+    quiet: quietProgress,
+    timeout: positiveDuration("Stop waiting after this time", { shown: "1h" }),
+    to: uint("Release to roll back to, see 'skep stack history' (default the last release that worked)"),
+  },
+  async run({ flags, args: [stack = ""], client, world }) {
+    checkStackName(stack);
+    const body: StackRollbackRequest = {
+      Except: flags.except ?? [],
+      Force: flags.force === true,
+      Message: flags.message ?? "",
+    };
+    const ask = (route: string, To: number | undefined) =>
+      client.post<StackRollback>(stackPath(stack, route), { body: { ...body, To } });
+    const plan = await ask("rollback-plan", flags.to).catch(needsNewerManagers("skep stack rollback"));
+    if (flags.plan) return printRollback(stack, plan, world);
+    const timeoutMs = flags.timeout ? flags.timeout / 1e6 : undefined;
+    // The target is chosen before the wait. Otherwise two users who roll back together would go back by two releases.
+    const started = await whenUnlocked(stack, () => ask("rollback", plan.To), timeoutMs, world);
+    printRollback(stack, started, world);
+    if (started.Release === undefined)
+      return (await stateLines(stack, { client, world })).forEach((line) => world.stdout.write(`${line}\n`));
+    if (flags.detach) return;
+    try {
+      await followRollback(started, { stack, timeoutMs, isQuiet: flags.quiet === true }, { client, world });
+    } catch (error) {
+      if (!(error instanceof CliError)) throw error;
+      throw new CliError([error.message, ...(await stateLines(stack, { client, world }))].join("\n"), error.exitCode);
+    }
+  },
+});

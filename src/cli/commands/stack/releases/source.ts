@@ -1,0 +1,47 @@
+// Finds the commit that a deploy comes from: in git, or else in the variables of a CI job.
+
+import { truncate } from "../../../../base/index.js";
+import type { ReleaseSource } from "../../../../docker/index.js";
+import { releaseTextMax } from "../../../../model/index.js";
+import { flag } from "../../../flags/flag.js";
+import type { World } from "../../../world.js";
+
+/** @limit Stacks: waiting for git to name the commit of a release */
+const gitMaxMs = 5_000;
+const commitVariables = [
+  "GITHUB_SHA",
+  "CI_COMMIT_SHA",
+  "BITBUCKET_COMMIT",
+  "CIRCLE_SHA1",
+  "BUILDKITE_COMMIT",
+  "GIT_COMMIT",
+];
+const subjectVariables = ["CI_COMMIT_TITLE", "CI_COMMIT_MESSAGE", "BUILDKITE_MESSAGE"];
+
+export const messageFlag = flag({ label: "string", parse: parseMessage }, "Note for 'skep stack history'", {
+  short: "m",
+});
+
+/** Never fails, because a release needs no commit. */
+export async function findCommit(folder: string, world: World): Promise<ReleaseSource> {
+  const git = async (...args: readonly string[]): Promise<string> => {
+    const command = ["git", "--no-optional-locks", "-c", "core.fsmonitor=false", "-C", folder, ...args];
+    const result = await world.runProgram(undefined, command, { timeoutMs: gitMaxMs }).catch(() => undefined);
+    return result?.code === 0 ? result.stdout : "";
+  };
+  const [head = "", subject = ""] = (await git("log", "-1", "--no-show-signature", "--format=%H%n%s")).split("\n");
+  // Untracked files do not count, because most folders have a .env or a ./data.
+  if (isCommit(head))
+    return { Commit: head, Subject: firstLine(subject), Dirty: (await git("status", "--porcelain", "-uno")) !== "" };
+  const valuesOf = (names: readonly string[]) => names.flatMap((name) => world.env[name] || []);
+  const Commit = valuesOf(commitVariables).find(isCommit);
+  return Commit === undefined ? {} : { Commit, Subject: firstLine(valuesOf(subjectVariables)[0] ?? "") };
+}
+
+const isCommit = (text: string): boolean => /^[0-9a-f]{7,64}$/.test(text);
+const firstLine = (text: string): string => truncate(text.split("\n", 1)[0] ?? "", releaseTextMax);
+
+function parseMessage(text: string): string {
+  if (text.length > releaseTextMax) throw new Error(`must have at most ${releaseTextMax} characters`);
+  return text;
+}

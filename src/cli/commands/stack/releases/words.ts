@@ -1,0 +1,32 @@
+// The words about releases that the command line and the boards share. Pure.
+
+import { listSome } from "../../../../base/index.js";
+import type { StackHistory, StackRelease } from "../../../../docker/index.js";
+
+/** `41d07e9 +dirty` */
+export function commitText({ Commit = "", Dirty }: StackRelease): string {
+  return `${Commit.slice(0, 7)}${Dirty ? " +dirty" : ""}`;
+}
+
+/** The changed services by their keys in the file. */
+export function changedText(stack: string, { Changed }: StackRelease, max: number): string {
+  return listSome(
+    Changed.map((name) => (name.startsWith(`${stack}_`) ? name.slice(stack.length + 1) : name)),
+    max,
+  );
+}
+
+export function messageText({ Author, RollbackTo, Message, Subject }: StackRelease): string {
+  if (Author === undefined) return "as the next release found it";
+  if (RollbackTo !== undefined) return `rollback to ${RollbackTo}${Message ? `: ${Message}` : ""}`;
+  return Message || Subject || "";
+}
+
+/** What the list of releases does not show, in whole sentences. */
+export function historyNotes({ Releases: [newest], Differences, LockedBy }: StackHistory): readonly string[] {
+  return [
+    ...(newest?.Error ? [`Release ${newest.Number}: ${newest.Error}.`] : []),
+    ...Differences.map(({ Name, Changes }) => `${Name} differs from its last release: ${Changes.join(", ")}.`),
+    ...(LockedBy ? [`The stack is locked for ${LockedBy}.`] : []),
+  ];
+}

@@ -1,0 +1,95 @@
+// /skep/v1/stacks/{name}: history, lock and rollback. Docker has no such calls.
+
+import type { ReleaseResult } from "../model/index.js";
+
+export interface StackHistory {
+  /** Newest first. */
+  readonly Releases: readonly StackRelease[];
+  readonly Services: readonly ServiceRelease[];
+  /** What was changed without a deploy since the last release. */
+  readonly Differences: readonly { readonly Name: string; readonly Changes: readonly string[] }[];
+  /** Where a rollback goes by default. Absent: no earlier release has converged. */
+  readonly RollbackTo?: number;
+  /** The deploy or rollback that holds the stack's lock, for people. */
+  readonly LockedBy?: string;
+}
+
+/** Where a release comes from. All of it is the user's text. */
+export interface ReleaseSource {
+  readonly Commit?: string;
+  readonly Subject?: string;
+  /** The checkout had changes that were not committed. */
+  readonly Dirty?: boolean;
+  readonly Message?: string;
+}
+
+export interface StackRelease extends ReleaseSource {
+  readonly Number: number;
+  readonly CreatedAt: string;
+  /** Absent: the release is the state that the next deploy found. */
+  readonly Author?: string;
+  readonly Result: ReleaseResult;
+  readonly Error?: string;
+  /** The services have the specs of this release, apart from the differences. */
+  readonly Current: boolean;
+  /** The services that it created, updated or removed. */
+  readonly Changed: readonly string[];
+  /** Present for a rollback. */
+  readonly RollbackTo?: number;
+}
+
+export interface ServiceRelease {
+  readonly ID: string;
+  readonly Name: string;
+  /** The release that has the service's spec. 0: no release has it. */
+  readonly Release: number;
+  /** A job without a schedule, or a service that has run to its end. A rollback does not run it. */
+  readonly RunsOnce: boolean;
+  /** The running tasks, by their release. */
+  readonly Running: readonly { readonly Release: number; readonly Tasks: number }[];
+}
+
+export interface StackLockResponse {
+  /** The deploy adds `?lock=TOKEN` to its requests. Absent: a manager is too old for releases. */
+  readonly Token?: string;
+}
+
+export interface DeployStartRequest {
+  /** The services of the Compose file. `Pending`: the deploy will create or update it. */
+  readonly Services: readonly {
+    readonly Name: string;
+    readonly After?: readonly string[];
+    readonly Pending?: boolean;
+  }[];
+}
+
+export interface DeployEndRequest {
+  /** Absent: the deploy did not wait, so the leader finds the result. */
+  readonly Result?: "converged" | "failed";
+}
+
+export interface StackRollbackRequest {
+  /** Absent: the last release that worked. */
+  readonly To?: number;
+  /** Services that stay as they are. */
+  readonly Except?: readonly string[];
+  /** Also returns services to the volumes and folders that they used before. */
+  readonly Force?: boolean;
+  readonly Message?: string;
+}
+
+export interface StackRollback {
+  readonly To: number;
+  /** The rollback's own release. Absent: this is a plan, or there are no steps. */
+  readonly Release?: number;
+  readonly Steps: readonly {
+    /** `create`, `update`, `remove` or `restore` */
+    readonly Action: string;
+    /** `service`, `secret` or `config` */
+    readonly Kind: string;
+    readonly Name: string;
+    readonly Changes: readonly string[];
+  }[];
+  /** What the rollback does not undo, in whole sentences. */
+  readonly Warnings: readonly string[];
+}

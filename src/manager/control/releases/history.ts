@@ -1,0 +1,36 @@
+// Tells which release a stack, its services and their tasks run.
+
+import { groupBy } from "../../../base/index.js";
+import type { Service } from "../../../gen/skep/v1/objects.js";
+import type { Release } from "../../../gen/skep/v1/releases.js";
+import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import { isWanted } from "../../../model/index.js";
+import { taskSpecOf } from "../../../store/index.js";
+import { isTaskRunning, isUpToDate } from "../status.js";
+import { isMinor, type Stack } from "./stack.js";
+
+export function currentRelease(stack: Stack): Release | undefined {
+  const matching = goodFirst(stack, stack.recent).find((release) => stack.matches(release));
+  return matching ?? stack.releases.find(({ result }) => result !== "rolled back");
+}
+
+/** The number of the release with the service's spec, and the running tasks by their release. 0 is no release. */
+export function releasesRunBy(stack: Stack, service: Service) {
+  const { view } = stack;
+  const numberOf = (spec: ServiceSpec): number =>
+    goodFirst(stack, stack.releases).find((release) => {
+      const released = stack.specIn(release, service.name);
+      return released && isMinor(stack.changesBetween(released, spec));
+    })?.number ?? 0;
+  const wanted = numberOf(stack.specOf(service));
+  const tasks = [...view.table("task").by("service", service.id)].filter(
+    (task) => isWanted(task) && isTaskRunning(view, task),
+  );
+  const running = groupBy(tasks, (task) => (isUpToDate(view, task) ? wanted : numberOf(taskSpecOf(view, task))));
+  return { wanted, running };
+}
+
+/** What a failed release has not changed still counts as the good release. */
+function goodFirst({ lastGood }: Stack, releases: readonly Release[]): readonly Release[] {
+  return lastGood ? [lastGood, ...releases] : releases;
+}

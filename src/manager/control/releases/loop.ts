@@ -1,0 +1,197 @@
+// Does what must not depend on a CLI: carries out rollbacks, frees the locks of silent deploys, finds the results of
+// releases that nobody waits for, and deletes the releases of removed stacks.
+
+import { type Counter, getOrInsert, invariant, type Random, SwarmError, truncate } from "../../../base/index.js";
+import type { Release, RollbackStep, StackLock } from "../../../gen/skep/v1/releases.js";
+import { lockLeaseMs, stackIn, stackOf } from "../../../model/index.js";
+import {
+  ChangeTooLarge,
+  LeaderLoop,
+  type LoopModules,
+  NotLeader,
+  type RowChange,
+  releasesOf,
+  specOf,
+  type Transaction,
+  UnknownOutcome,
+  type View,
+} from "../../../store/index.js";
+import { guardedFor } from "../access/confinement/guard.js";
+import { conclusionOf, type JudgeService, nextOfRollback } from "./progress.js";
+import { concludeRelease, endLock, recordWrite } from "./record.js";
+import { Stack } from "./stack.js";
+import { applyStep, refusalText } from "./steps.js";
+
+const checkEveryMs = 500;
+const errorLengthMax = 500;
+/** A refused step is repeated for this long, because the allocator frees a port a moment after the step before. */
+const refusalWaitMs = 5_000;
+/** @limit Stacks: time that a rollback waits for its services after a step */
+const stepWaitMaxMs = 60 * 60_000;
+const overdue = { result: "failed", error: "the services did not converge within an hour" } as const;
+
+interface ReleaseLoopModules extends LoopModules {
+  readonly random: Random;
+  /** Makes a judge for the present state. */
+  readonly judge: () => JudgeService;
+}
+
+export class ReleaseLoop extends LeaderLoop<ReleaseLoopModules> {
+  readonly tables = ["stackLock", "release", "service", "network"] as const;
+  /** The stacks that have a lock, or whose newest release has no result yet. */
+  readonly #open = new Set<string>();
+  /** When this leader first saw each version of a lock. So a new leader grants the whole lease again. */
+  readonly #seenAtMs = new WeakMap<StackLock, number>();
+  readonly #ended: Counter;
+  #mayHaveRemovedStacks = true;
+
+  constructor(modules: ReleaseLoopModules) {
+    super(modules);
+    this.#ended = modules.metrics.counter(
+      "skep_stack_releases_total",
+      "Releases of stacks that have ended, by their result.",
+      ["result"],
+    );
+  }
+
+  override *rebuild(): Iterable<unknown> {
+    const { store } = this.modules;
+    this.#mayHaveRemovedStacks = true;
+    for (const { id } of store.table("stackLock").all()) yield this.#open.add(id);
+    for (const { stack, result } of store.table("release").all()) yield result === "deploying" && this.#open.add(stack);
+  }
+
+  override onChanges(changes: readonly RowChange[]): void {
+    for (const change of changes) {
+      if (change.table === "release") this.#logResult(change.row, change.previous);
+      else if (change.table === "network" || change.row === undefined) this.#mayHaveRemovedStacks = true;
+      if (change.table === "stackLock") this.#open.add(change.id);
+    }
+    if (this.#mayHaveRemovedStacks && this.modules.store.table("release").size > 0) this.wakeup.notify();
+    else if (this.#open.size > 0) this.wakeWithin(checkEveryMs);
+  }
+
+  async work(): Promise<number | undefined> {
+    const { store } = this.modules;
+    if (this.#mayHaveRemovedStacks) await this.#forgetRemovedStacks();
+    for (const name of [...this.#open]) {
+      const lock = store.table("stackLock").get(name);
+      if (lock) await (lock.rollback ? this.#rollBack(lock) : this.#expire(lock));
+      await this.#judge(name);
+    }
+    return this.#open.size > 0 ? checkEveryMs : undefined;
+  }
+
+  #logResult(row: Release | undefined, before: Release | undefined): void {
+    if (row === undefined || before?.result !== "deploying" || row.result === "deploying") return;
+    this.#ended.add(1, { result: row.result });
+    this.modules.log.info("release ended", { stack: row.stack, release: row.number, result: row.result });
+  }
+
+  async #forgetRemovedStacks(): Promise<void> {
+    const { store, writer } = this.modules;
+    this.#mayHaveRemovedStacks = false;
+    if (releasesOfRemovedStacks(store).length === 0) return;
+    await writer.update((tx) => releasesOfRemovedStacks(tx).forEach(({ id }) => tx.delete("release", id)));
+  }
+
+  #unchangedMs(lock: StackLock): number {
+    const nowMs = this.modules.clock.monotonic();
+    return nowMs - getOrInsert(this.#seenAtMs, lock, () => nowMs);
+  }
+
+  async #expire(lock: StackLock): Promise<void> {
+    const { writer, log } = this.modules;
+    if (this.#unchangedMs(lock) < lockLeaseMs) return;
+    // @log The CLI of a deploy was killed, or lost its connection. `skep stack history` shows what it had changed.
+    log.warn("a silent deploy loses the lock of its stack", { stack: lock.id });
+    await writer.update((tx) => {
+      if (tx.table("stackLock").get(lock.id) === lock) endLock(tx, lock);
+    });
+  }
+
+  /** Stores the result of a release that no longer has its lock. */
+  async #judge(name: string): Promise<void> {
+    const { store, writer, judge } = this.modules;
+    const [lock, [release]] = [store.table("stackLock").get(name), releasesOf(store, name)];
+    if (lock === undefined && release?.result !== "deploying") this.#open.delete(name);
+    if (lock?.release || release?.result !== "deploying") return;
+    const conclusion = conclusionOf(new Stack(store, name), release, judge());
+    if (conclusion === undefined) return;
+    await writer.update((tx) => {
+      if (tx.table("release").get(release.id) === release)
+        concludeRelease(tx, release, conclusion.result, conclusion.error);
+    });
+  }
+
+  async #rollBack(lock: StackLock): Promise<void> {
+    const { store, judge } = this.modules;
+    const stack = new Stack(store, lock.id);
+    const [release, steps = []] = [stack.release(lock.release), lock.rollback?.steps];
+    invariant(release !== undefined, "a rollback has its release", { stack: lock.id });
+    const next = this.#unchangedMs(lock) >= stepWaitMaxMs ? overdue : nextOfRollback(stack, release, steps, judge());
+    if ("result" in next) return this.#whileHeld(lock, (tx, held) => endLock(tx, held, next.result, next.error));
+    for (const step of next) {
+      const refusal = await this.#apply(lock, step);
+      if (refusal === undefined) continue;
+      // The step may need a port that an earlier step has yet to free. The stored order has passed the trial.
+      const latest = store.table("stackLock").get(lock.id) ?? lock;
+      const [first = step] = latest.rollback?.steps ?? [];
+      const error = isSameStep(first, step) ? refusal : await this.#apply(lock, first);
+      if (error !== undefined && this.#unchangedMs(latest) >= refusalWaitMs)
+        await this.#whileHeld(lock, (tx, held) => endLock(tx, held, "failed", error));
+      return;
+    }
+  }
+
+  /** Makes the step and takes it off the list, in one transaction. Resolves with the refusal, if there is one. */
+  async #apply(lock: StackLock, step: RollbackStep): Promise<string | undefined> {
+    try {
+      await this.#whileHeld(lock, (tx, held) => {
+        const { rights, credentialId = "", steps = [] } = held.rollback ?? {};
+        if (!steps.some((each) => isSameStep(each, step))) return;
+        if (credentialId && !tx.table("credential").get(credentialId))
+          throw new SwarmError("Unauthenticated", "the credential that asked for the rollback was revoked");
+        const rest = {
+          ...held,
+          rollback: { rights, credentialId, steps: steps.filter((each) => !isSameStep(each, step)) },
+        };
+        tx.author = held.origin?.author;
+        tx.put("stackLock", rest);
+        const guarded = rights ? guardedFor(rights, credentialId, tx) : tx;
+        recordWrite(tx, rest, () => applyStep(guarded, lock.id, step, this.modules));
+      });
+      return undefined;
+    } catch (error) {
+      if (!isRefusal(error)) throw error;
+      return truncate(refusalText(step, error), errorLengthMax);
+    }
+  }
+
+  /** Writes nothing if a user has cancelled the rollback meanwhile. */
+  #whileHeld({ id, token }: StackLock, write: (tx: Transaction, held: StackLock) => void): Promise<void> {
+    return this.modules.writer.update((tx) => {
+      const held = tx.table("stackLock").get(id);
+      if (held?.token === token) write(tx, held);
+    });
+  }
+}
+
+const isSameStep = (a: RollbackStep, b: RollbackStep): boolean => a.action === b.action && a.id === b.id;
+
+/** Whether control has refused a write. The store's own failures pass with time. */
+function isRefusal(error: unknown): error is SwarmError {
+  if (error instanceof NotLeader || error instanceof UnknownOutcome) return false;
+  return error instanceof ChangeTooLarge || (error instanceof SwarmError && error.kind !== "ResourceExhausted");
+}
+
+/** A stack exists while it has a service, a network or a lock. */
+function releasesOfRemovedStacks(view: View): readonly Release[] {
+  if (view.table("release").size === 0) return [];
+  const stacks = new Set([
+    ...[...view.table("service").all()].map((service) => stackOf(specOf(view, service))),
+    ...[...view.table("network").all()].map(({ labels, removedAt }) => (removedAt ? undefined : stackIn(labels))),
+    ...[...view.table("stackLock").all()].map(({ id }) => id),
+  ]);
+  return [...view.table("release").all()].filter(({ stack }) => !stacks.has(stack));
+}

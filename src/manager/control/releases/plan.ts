@@ -1,0 +1,217 @@
+// Decides the steps that return a stack to a release, and names what they do not undo. Pure.
+
+import { SwarmError, truncate } from "../../../base/index.js";
+import { type Service, type Task, UpdateState } from "../../../gen/skep/v1/objects.js";
+import { type Release, type ReleasedService, RollbackStep } from "../../../gen/skep/v1/releases.js";
+import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import {
+  isActive,
+  payloadUses,
+  proxyPorts,
+  replacesAllTasks,
+  replicasOf,
+  routeKey,
+  siteClaimsOf,
+} from "../../../model/index.js";
+import { revisionId } from "../../../store/index.js";
+import { servicesUsing } from "../payloads/users.js";
+import { versionsOf } from "../payloads/versions.js";
+import { databaseOf, dataMounts, mayHaveWritten, swappedData } from "./data.js";
+import { restoredSpec } from "./specs.js";
+import { memberOf, releaseChanges, type Stack } from "./stack.js";
+
+export interface RollbackOptions {
+  /** Undefined: the last release that worked. */
+  readonly to: number | undefined;
+  /** The services that stay, with or without the stack's prefix. */
+  readonly except: readonly string[];
+  readonly isForced: boolean;
+  /** A failed deploy asks, and no user has seen the plan. */
+  readonly isAutomatic: boolean;
+}
+
+export interface RollbackPlan {
+  readonly target: Release;
+  readonly steps: readonly PlannedStep[];
+  readonly warnings: readonly string[];
+}
+
+export type PlannedStep = RollbackStep & { readonly changes: readonly string[] };
+type Part = Partial<Omit<RollbackPlan, "target">>;
+
+interface Inputs extends RollbackOptions {
+  readonly stack: Stack;
+  readonly target: Release;
+  readonly nowMs: number;
+}
+
+export function planRollback(stack: Stack, options: RollbackOptions, nowMs: number): RollbackPlan {
+  const target = findTarget(stack, options.to);
+  const inputs = { ...options, stack, target, nowMs };
+  const except = options.except.map((name) => fullName(inputs, name));
+  const isIncluded = ({ name }: { name: string }): boolean => !except.includes(name);
+  const added = [...stack.services.values()].filter(({ name }) => !memberOf(target, name));
+  const parts = [
+    ...added.filter(isIncluded).map((service) => planRemoval(inputs, service)),
+    ...target.services.filter(isIncluded).map((member) => planReturn(inputs, member)),
+  ];
+  const steps = new Map(parts.flatMap(({ steps = [] }) => steps).map((step) => [`${step.action} ${step.id}`, step]));
+  const warnings = [
+    ...(target.result === "converged" ? [] : [`Release ${target.number} did not converge when it was deployed.`]),
+    ...migrationWarnings(inputs),
+    ...new Set(parts.flatMap(({ warnings = [] }) => warnings)),
+  ];
+  return { target, warnings, steps: [...steps.values()].sort((a, b) => Number(a.isLast) - Number(b.isLast)) };
+}
+
+function findTarget(stack: Stack, to: number | undefined): Release {
+  const target = to === undefined ? stack.rollbackTarget : stack.release(to);
+  if (target) return target;
+  if (stack.releases.length === 0)
+    throw new SwarmError("NotFound", `stack ${stack.name} has no releases: 'skep stack deploy' records them`);
+  const kept = `available releases: ${stack.releases
+    .map(({ number }) => number)
+    .reverse()
+    .join(", ")}`;
+  throw to === undefined
+    ? new SwarmError("FailedPrecondition", `stack ${stack.name} has no earlier release that converged; ${kept}`)
+    : new SwarmError("NotFound", `no release ${to} of stack ${stack.name} is stored; ${kept}`);
+}
+
+function fullName({ stack, target }: Inputs, given: string): string {
+  const name = [given, `${stack.name}_${given}`].find((each) => stack.services.has(each) || memberOf(target, each));
+  if (name !== undefined) return name;
+  throw new SwarmError(
+    "InvalidArgument",
+    `Except: stack ${stack.name} has no service ${JSON.stringify(truncate(given, 100))}`,
+  );
+}
+
+/** An added service goes last, because the new tasks may need it until they are replaced. */
+function planRemoval({ stack, target }: Inputs, service: Service): Part {
+  const { name, id } = service;
+  if (stack.runsOnce(service) && [...stack.view.table("task").by("service", id)].some(isWorking))
+    return { warnings: [`${name} stays, because it has not ended yet.`] };
+  const spec = stack.specOf(service);
+  const returning = target.services.filter((each) => stack.changesSince(target, each.name).length > 0);
+  const isLast = !returning.some((each) => isInTheWay(spec, stack.specOf(each), stack.services.has(each.name)));
+  return { steps: [step({ action: "remove", name, id, isLast })] };
+}
+
+const isWorking = (task: Task): boolean => isActive(task) && !task.restart?.backoffMs;
+
+/** Whether a service has a port, the data or the room that a returning service needs, as after a new name. */
+function isInTheWay(spec: ServiceSpec, returning: ServiceSpec, exists: boolean): boolean {
+  const holdings = (each: ServiceSpec): readonly (string | number)[] => [
+    ...(each.endpoint?.ports.flatMap(({ publishedPort }) => publishedPort || []) ?? []),
+    ...(each.sites && !(spec.sites && returning.sites) ? proxyPorts : []),
+    ...dataMounts(each).map(({ source }) => source),
+  ];
+  const { memoryBytes, nanoCpus } = spec.task?.resources?.reservations ?? {};
+  return (
+    (!exists && Boolean(memoryBytes || nanoCpus)) || holdings(spec).some((each) => holdings(returning).includes(each))
+  );
+}
+
+function planReturn(inputs: Inputs, member: ReleasedService): Part {
+  const { stack } = inputs;
+  const { name, after } = member;
+  const service = stack.services.get(name);
+  if (stack.runsOnce(member)) {
+    const isOther = service === undefined || !stack.runsOnce(service);
+    return { warnings: isOther ? [`${name} does not return as it was, because it would run once more.`] : [] };
+  }
+  const [released, present] = [stack.specOf(member), service && stack.specOf(service)];
+  const keepsReplicas = present !== undefined && wasScaled(stack, name, present);
+  const spec = restoredSpec(stack.view, released, present, keepsReplicas);
+  const fields = { name, after, keepsReplicas, id: revisionId(member.serviceId, member.revision) };
+  const { steps = [], warnings = [] } = planPayloads(stack, released, spec);
+  if (!service || !present) return { warnings, steps: [...steps, step({ ...fields, action: "create" })] };
+  const changes = releaseChanges(present, spec);
+  const state = service.updateStatus?.state;
+  if (changes.length === 0 && state !== UpdateState.PAUSED && state !== UpdateState.ROLLBACK_PAUSED)
+    return { steps, warnings };
+  const risk = dataRisk(inputs, service, spec);
+  if (risk && inputs.isAutomatic) return { warnings: [risk] };
+  const own =
+    present.mode?.$case === spec.mode?.$case
+      ? [step({ ...fields, action: "update", after: [...after, ...routeTakers(inputs, name, present)] }, changes)]
+      : [step({ action: "remove", name, id: service.id, after }), step({ ...fields, action: "create" })];
+  return { steps: [...steps, ...own], warnings: [...warnings, ...(risk ? [risk] : [])] };
+}
+
+/** The services that get a route of this service back. It keeps serving until they run. */
+function routeTakers({ stack, target }: Inputs, name: string, present: ServiceSpec): readonly string[] {
+  const routes = siteClaimsOf(present).map(routeKey);
+  const takes = (other: ReleasedService): boolean =>
+    siteClaimsOf(stack.specOf(other)).some((claim) => routes.includes(routeKey(claim)));
+  return routes.length === 0
+    ? []
+    : target.services.flatMap((other) => (other.name !== name && takes(other) ? other.name : []));
+}
+
+/** Whether a user chose the number of replicas. A rollback under load must not take them away, but it ends a stop. */
+function wasScaled(stack: Stack, name: string, present: ServiceSpec): boolean {
+  const counts = stack.recent.flatMap((release) => stack.specIn(release, name) ?? []).map(replicasOf);
+  return Boolean(replicasOf(present)) && !counts.includes(replicasOf(present));
+}
+
+/** Makes the release's versions the current versions, so that the next deploy compares its files with them. */
+function planPayloads({ view, services }: Stack, released: ServiceSpec, spec: ServiceSpec): Part {
+  const uses = payloadUses(spec.task?.container);
+  const steps = uses.flatMap(({ kind, name, id }) => {
+    const versions = versionsOf(view, kind, name);
+    if (versions[0]?.id === id) return [];
+    const others = servicesUsing(view, kind, versions).filter((each) => !services.has(each.name));
+    return step(
+      { action: "restore", kind, name, id },
+      others.map((each) => `also for service ${each.name}`),
+    );
+  });
+  const warnings = payloadUses(released.task?.container)
+    .filter(({ id }) => !uses.some((each) => each.id === id))
+    .map(
+      ({ kind, name }) => `The ${kind} ${name} keeps its newer content. 'skep ${kind} rollback ${name}' changes that.`,
+    );
+  return { steps, warnings };
+}
+
+/** A warning about the service's data. @throws if the service would lose sight of what it has written */
+function dataRisk(inputs: Inputs, service: Service, spec: ServiceSpec): string | undefined {
+  const { stack, target, isAutomatic, isForced, nowMs } = inputs;
+  const [{ name }, present] = [service, stack.specOf(service)];
+  const swap = swappedData(present, spec);
+  const data = swap?.from ?? databaseOf(stack, present);
+  if (data === undefined || !replacesAllTasks(present, spec) || !mayHaveWritten(stack, service, nowMs))
+    return undefined;
+  if (isAutomatic) {
+    const command = `skep stack rollback --to ${target.number} ${stack.name}`;
+    return `${name} stays as it is, because its new task may have written to ${data}. '${command}' rolls it back too.`;
+  }
+  if (swap === undefined) {
+    const isSameProgram = present.task?.container?.image === spec.task?.container?.image;
+    return isSameProgram
+      ? undefined
+      : `${name} returns to its earlier image, which must read what the newer image wrote to ${data}.`;
+  }
+  const text = `${name} has its data in ${swap.from}, and release ${target.number} uses ${swap.to} instead`;
+  if (isForced) return `${text}.`;
+  throw new SwarmError(
+    "FailedPrecondition",
+    `${text}: leave the service as it is with --except ${name}, or use --force`,
+  );
+}
+
+function migrationWarnings({ stack, target }: Inputs): readonly string[] {
+  const later = stack.releases.filter(({ number }) => number > target.number);
+  const ran = later.flatMap((release) => release.changed.flatMap((name) => memberOf(release, name) ?? []));
+  const changed = [...stack.services.values()].filter(({ name }) => stack.changesSince(target, name).length > 0);
+  const names = new Set([...ran, ...changed].filter((each) => stack.runsOnce(each)).map(({ name }) => name));
+  return [...names].map(
+    (name) => `${name} has run since release ${target.number}. If it migrated data, the data stays as it is now.`,
+  );
+}
+
+function step(fields: Partial<RollbackStep>, changes: readonly string[] = []): PlannedStep {
+  return { ...RollbackStep.fromPartial({ kind: "service" }), ...fields, changes };
+}

@@ -1,0 +1,64 @@
+// Decides what comes next for an open release: steps of its rollback, its result, or more waiting. Pure.
+
+import { listSome } from "../../../base/index.js";
+import type { Service } from "../../../gen/skep/v1/objects.js";
+import type { Release, RollbackStep } from "../../../gen/skep/v1/releases.js";
+import type { ReleaseResult } from "../../../model/index.js";
+import { isMinor, type Stack } from "./stack.js";
+
+/** `running`: all tasks run, but not for long yet, or a site is not ready yet. */
+export type ServiceProgress = "converged" | "running" | "progressing" | "failed";
+export type JudgeService = (service: Service) => ServiceProgress;
+
+export interface Conclusion {
+  readonly result: ReleaseResult;
+  readonly error?: string;
+}
+
+const namedMax = 5;
+
+/** The result of a release that has nothing more to send. Undefined: a service is still on its way. */
+export function conclusionOf(stack: Stack, release: Release, judge: JudgeService): Conclusion | undefined {
+  const left = release.changed.filter((name) => !isMinor(stack.changesSince(release, name)));
+  const other = left.find((name) => !stack.services.get(name)?.rolledBack?.isAutomatic);
+  if (other !== undefined) return { result: "superseded", error: `${other} was changed meanwhile` };
+  const judged = release.services
+    .filter(({ name, isOrphan }) => !isOrphan || release.changed.includes(name))
+    .flatMap(({ name }) => stack.services.get(name) ?? [])
+    .map((service) => ({ name: service.name, progress: judge(service) }));
+  // A program may crash until its database is ready, so a failure counts only when the others have settled.
+  if (judged.some(({ progress }) => progress === "running" || progress === "progressing")) return undefined;
+  const failed = judged.flatMap(({ name, progress }) => (progress === "failed" || left.includes(name) ? name : []));
+  return failed.length === 0 ? { result: "converged" } : failure(failed);
+}
+
+/** The steps that may run now, or the rollback's result. */
+export function nextOfRollback(
+  stack: Stack,
+  release: Release,
+  steps: readonly RollbackStep[],
+  judge: JudgeService,
+): readonly RollbackStep[] | Conclusion {
+  const early = steps.filter(({ isLast }) => !isLast);
+  if (early.length === 0) {
+    const conclusion = conclusionOf(stack, release, judge);
+    return conclusion?.result === "converged" && steps.length > 0 ? steps : (conclusion ?? []);
+  }
+  // Only the services that the rollback changes hold others back.
+  const progressOf = (name: string): ServiceProgress | "pending" => {
+    if (early.some((step) => step.kind === "service" && step.name === name)) return "pending";
+    const service = release.changed.includes(name) ? stack.services.get(name) : undefined;
+    return service ? judge(service) : "converged";
+  };
+  const awaited = new Map([...new Set(early.flatMap(({ after }) => after))].map((name) => [name, progressOf(name)]));
+  const runs = (name: string): boolean => awaited.get(name) === "converged" || awaited.get(name) === "running";
+  const due = early.filter(({ after }) => after.every(runs));
+  if (due.length > 0 || [...awaited.values()].includes("progressing")) return due;
+  const failed = [...awaited.keys()].filter((name) => awaited.get(name) === "failed");
+  // Without a failure, the steps wait for each other in a circle.
+  return failed.length > 0 ? failure(failed) : early;
+}
+
+function failure(names: readonly string[]): Conclusion {
+  return { result: "failed", error: `${listSome(names, namedMax)} did not converge` };
+}

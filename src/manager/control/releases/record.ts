@@ -1,0 +1,118 @@
+// Writes the rows of releases: opens one with a deploy's first change, follows its services, and stores its result.
+
+import { type Service, TaskState } from "../../../gen/skep/v1/objects.js";
+import { Release, type ReleasedService, type StackLock } from "../../../gen/skep/v1/releases.js";
+import { RestartCondition } from "../../../gen/skep/v1/specs.js";
+import { effectiveRestartPolicy, isTerminal, type ReleaseResult, stateOf } from "../../../model/index.js";
+import { releaseId, releasesOf, type Transaction } from "../../../store/index.js";
+import { memberOf, releaseChanges, Stack } from "./stack.js";
+
+/** @limit Stacks: releases in `stack history`, besides the last two that converged */
+const releasesKept = 10;
+
+/** Runs one write of the lock's holder, and adds the services that it changes to the holder's release. */
+export function recordWrite<T>(tx: Transaction, lock: StackLock, write: () => T): T {
+  const before = new Stack(tx, lock.id);
+  const result = write();
+  const after = new Stack(tx, lock.id);
+  const names = new Set([...before.services.keys(), ...after.services.keys()]);
+  const written = [...names].filter((name) => before.services.get(name) !== after.services.get(name));
+  if (written.length === 0) return result;
+  const changed = written.filter((name) => {
+    const [old, now] = [before.services.get(name), after.services.get(name)];
+    return lock.rollback || !old || !now || releaseChanges(before.specOf(old), after.specOf(now)).length > 0;
+  });
+  const release = before.release(lock.release) ?? (changed.length > 0 ? openRelease(tx, before, lock) : undefined);
+  if (release && changed.length > 0) tx.put("release", withChanges(release, changed, after, lock));
+  const isSent = (name: string): boolean => written.includes(name) && after.services.has(name);
+  const deploy = lock.deploy && {
+    ...lock.deploy,
+    services: lock.deploy.services.map((each) => (isSent(each.name) ? { ...each, isPending: false } : each)),
+  };
+  tx.put("stackLock", { ...lock, deploy, release: release?.number ?? 0 });
+  return result;
+}
+
+/** Stores the holder's release with the services as they are. A state that no release has gets its own release first. */
+export function openRelease(tx: Transaction, stack: Stack, lock: StackLock, target?: Release): Release {
+  const [newest] = stack.releases;
+  if (newest?.result === "deploying") tx.put("release", { ...newest, result: "superseded" });
+  const present = [...stack.services.values()];
+  const wasConverged = lock.deploy?.wasConverged === true;
+  if (newest ? stack.hasDrifted && wasConverged : present.length > 0) {
+    addRelease(tx, stack.name, {
+      result: wasConverged ? "converged" : "failed",
+      services: present.map((each) => ({ ...memberFor(each, lock), hasCompleted: hasCompleted(stack, each) })),
+      changed: stack.differences().map(({ name }) => name),
+    });
+  }
+  const release = addRelease(tx, stack.name, {
+    origin: lock.origin,
+    result: "deploying",
+    services: present.map((each) => memberFor(each, lock)),
+    ...(target && { rollbackTo: target.number, previous: target.previous }),
+  });
+  for (const { id } of surplus(releasesOf(tx, stack.name))) tx.delete("release", id);
+  return release;
+}
+
+/** deploying → any result. A failure counts as rolled back if the services have already returned by themselves. */
+export function concludeRelease(tx: Transaction, release: Release, result: ReleaseResult, error = ""): void {
+  const stack = new Stack(tx, release.stack);
+  const isBack = result === "failed" && stack.lastGood && stack.matches(stack.lastGood) && !stack.matches(release);
+  const services = release.services.map((member) => {
+    const service = stack.services.get(member.name);
+    const ranOnce = release.rollbackTo > 0 && memberOf(stack.release(release.rollbackTo), member.name)?.hasCompleted;
+    return { ...member, hasCompleted: ranOnce || (service !== undefined && hasCompleted(stack, service)) };
+  });
+  tx.put("release", { ...release, services, error, result: isBack ? "rolled back" : result });
+  const undone = result === "converged" && release.rollbackTo ? stack.release(release.number - 1) : undefined;
+  if (undone?.result === "failed") tx.put("release", { ...undone, result: "rolled back" });
+}
+
+/** Frees the stack. Without a result, a release whose services were all sent stays open, and the leader judges it. */
+export function endLock(tx: Transaction, lock: StackLock, result?: ReleaseResult, error = ""): void {
+  tx.delete("stackLock", lock.id);
+  const release = tx.table("release").get(releaseId(lock.id, lock.release));
+  const isPartial = lock.deploy?.services.some(({ isPending }) => isPending);
+  if (release && (result || isPartial)) return concludeRelease(tx, release, result ?? "interrupted", error);
+  if (result !== "converged") return;
+  // A deploy without a change has seen the last release work after all, for example after a timeout.
+  const stack = new Stack(tx, lock.id);
+  const [newest] = stack.releases;
+  const isRunning = newest?.changed.every((name) => stack.changesSince(newest, name).length === 0);
+  if (newest && newest !== stack.lastGood && isRunning) concludeRelease(tx, newest, result);
+}
+
+function addRelease(tx: Transaction, stack: string, fields: Partial<Release> & { result: ReleaseResult }): Release {
+  const earlier = releasesOf(tx, stack);
+  const number = (earlier[0]?.number ?? 0) + 1;
+  const previous = earlier.find(({ result }) => result === "converged")?.number ?? 0;
+  const release = { ...Release.fromPartial({ id: releaseId(stack, number), stack, number, previous }), ...fields };
+  tx.put("release", release);
+  return release;
+}
+
+/** The releases to delete. No series of failures pushes out the targets of a rollback. */
+function surplus(newestFirst: readonly Release[]): readonly Release[] {
+  const [newest, good] = [newestFirst[0], newestFirst.find(({ result }) => result === "converged")];
+  const needed = [good?.number, good?.previous, newest?.rollbackTo];
+  return newestFirst.slice(releasesKept).filter(({ number }) => !needed.includes(number));
+}
+
+function withChanges(release: Release, names: readonly string[], stack: Stack, lock: StackLock): Release {
+  const written = names.flatMap((name) => stack.services.get(name) ?? []).map((each) => memberFor(each, lock));
+  const services = [...release.services.filter(({ name }) => !names.includes(name)), ...written];
+  return { ...release, services, changed: [...new Set([...release.changed, ...names])].sort() };
+}
+
+function memberFor({ name, id, revision }: Service, { deploy }: StackLock): ReleasedService {
+  const listed = deploy?.services.find((each) => each.name === name);
+  return { name, serviceId: id, revision, after: listed?.after ?? [], isOrphan: !listed, hasCompleted: false };
+}
+
+function hasCompleted(stack: Stack, service: Service): boolean {
+  if (effectiveRestartPolicy(stack.specOf(service).task?.restart).condition === RestartCondition.ANY) return false;
+  const states = [...stack.view.table("task").by("service", service.id)].map(stateOf);
+  return states.includes(TaskState.COMPLETE) && states.every(isTerminal);
+}

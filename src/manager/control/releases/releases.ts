@@ -1,0 +1,161 @@
+// The requests about releases: the lock of a deploy, and the start of a rollback.
+
+import { newId, SwarmError } from "../../../base/index.js";
+import {
+  type DeployedService,
+  ReleaseOrigin,
+  type RunningRollback,
+  StackLock,
+  type StartedDeploy,
+} from "../../../gen/skep/v1/releases.js";
+import { lockLeaseMs, releasedServicesMax } from "../../../model/index.js";
+import { mayWrite, requireWritable, type Transaction, type View } from "../../../store/index.js";
+import type { PartModules } from "../write.js";
+import { planRollback, type RollbackOptions, type RollbackPlan } from "./plan.js";
+import { endLock, openRelease, recordWrite } from "./record.js";
+import { Stack } from "./stack.js";
+import { trySteps } from "./steps.js";
+
+/** @limit Stacks: deploys and rollbacks at the same time */
+const locksMax = 1_000;
+
+interface RollbackRequest extends RollbackOptions {
+  readonly author: string;
+  readonly message: string;
+  /** The token of the failed deploy that hands its lock over; empty for a user's own rollback. */
+  readonly token: string;
+  readonly caller: Omit<RunningRollback, "steps">;
+  readonly wasConverged: boolean;
+}
+
+export class Releases {
+  readonly #modules: PartModules;
+
+  constructor(modules: PartModules) {
+    this.#modules = modules;
+  }
+
+  /** Takes the stack's lock, and returns its token. Undefined: a manager is too old for releases. */
+  async lock(requestId: string, stack: string, origin: ReleaseOrigin): Promise<string | undefined> {
+    const { store, writes, random } = this.#modules;
+    // @compat 0.4
+    if (!mayWrite(store, "stackLock")) return undefined;
+    const token = newId(random);
+    return writes.once(requestId, (tx) => {
+      requireUnlocked(tx, stack);
+      tx.put("stackLock", StackLock.fromPartial({ id: stack, token, origin }));
+      return token;
+    });
+  }
+
+  renew(stack: string, token: string): Promise<void> {
+    return this.#modules.writes.step((tx) => tx.put("stackLock", { ...heldLock(tx, stack, token) }));
+  }
+
+  /** Stores what the deploy is about to send. From now on its writes make a release. */
+  async start(requestId: string, stack: string, token: string, deploy: StartedDeploy): Promise<void> {
+    await this.#modules.writes.once(requestId, (tx) => {
+      requireFewServices(new Stack(tx, stack), deploy.services);
+      tx.put("stackLock", { ...heldLock(tx, stack, token), deploy });
+      return "";
+    });
+  }
+
+  async unlock(requestId: string, stack: string, token: string, result?: "converged" | "failed"): Promise<void> {
+    await this.#modules.writes.once(requestId, (tx) => {
+      endLock(tx, heldLock(tx, stack, token), result);
+      return "";
+    });
+  }
+
+  /** Takes the lock from its holder, and returns who that was. The changes so far stay. */
+  cancel(requestId: string, stack: string): Promise<string> {
+    return this.#modules.writes.once(requestId, (tx) => {
+      const lock = tx.table("stackLock").get(stack);
+      if (!lock) throw new SwarmError("FailedPrecondition", `stack ${stack} has no deploy or rollback under way`);
+      endLock(tx, lock, "interrupted", `cancelled by ${tx.author ?? "a user"}`);
+      return holderText(lock);
+    });
+  }
+
+  /** Fails as the rollback would, also for a deployer's rights. Nothing is written. */
+  planRollback(stack: string, options: RollbackOptions): RollbackPlan {
+    const { store, writes, clock } = this.#modules;
+    requireWritable(store, "release", "the rollback of a stack");
+    const plan = planRollback(new Stack(store, stack), options, clock.now());
+    return { ...plan, steps: store.dryRun((draft) => trySteps(writes.guard(draft), stack, plan.steps, this.#modules)) };
+  }
+
+  /** Stores the steps in the stack's lock, where the leader's loop finds them. `release` is 0 if there are no steps. */
+  async rollBack(requestId: string, name: string, request: RollbackRequest) {
+    const { writes, random } = this.#modules;
+    const { token, author, message, caller, wasConverged } = request;
+    const plan = this.planRollback(name, request);
+    const planned = new Stack(this.#modules.store, name);
+    const { target, steps } = plan;
+    const number = await writes.once(requestId, (tx) => {
+      if (token) endLock(tx, heldLock(tx, name, token), "failed");
+      requireUnlocked(tx, name);
+      const stack = new Stack(tx, name);
+      if (revisionsOf(stack) !== revisionsOf(planned) || !stack.release(target.number))
+        throw new SwarmError("AlreadyExists", `stack ${name} has just changed`, { code: "stack-locked" });
+      if (steps.length === 0) return "0";
+      const services = target.services
+        .filter((each) => !each.isOrphan && !stack.runsOnce(each))
+        .map(({ name, after }) => ({ name, after, isPending: false }));
+      requireFewServices(stack, services);
+      const lock: StackLock = {
+        meta: undefined,
+        release: 0,
+        id: name,
+        token: newId(random),
+        origin: ReleaseOrigin.fromPartial({ ...target.origin, author, message }),
+        deploy: { services, wasConverged },
+        rollback: { ...caller, steps: steps.map(({ changes: _, ...step }) => step) },
+      };
+      const release = openRelease(tx, stack, lock, target).number;
+      tx.put("stackLock", { ...lock, release });
+      return String(release);
+    });
+    return { ...plan, release: Number(number) };
+  }
+}
+
+/** Runs a write that carries a deploy's token. It is refused once the deploy has lost its lock. */
+export function underLock<T>(tx: Transaction, token: string, write: () => T): T {
+  if (token === "") return write();
+  const stack = [...tx.table("stackLock").all()].find((each) => each.token === token)?.id ?? "";
+  const lock = heldLock(tx, stack, token);
+  return lock.deploy ? recordWrite(tx, lock, write) : write();
+}
+
+/** `the deploy of 9f3c2ab by alice` */
+export function holderText({ origin, rollback }: StackLock): string {
+  const commit = origin?.commit && !rollback ? ` of ${origin.commit.slice(0, 7)}` : "";
+  return `the ${rollback ? "rollback" : "deploy"}${commit} by ${origin?.author}`;
+}
+
+function heldLock(view: View, stack: string, token: string): StackLock {
+  const lock = view.table("stackLock").get(stack);
+  if (lock?.token === token) return lock;
+  const why = `it was cancelled, or did not reach the managers for ${lockLeaseMs / 1000} s`;
+  throw new SwarmError("FailedPrecondition", `the deploy has lost the lock of its stack: ${why}`, {
+    code: "lock-lost",
+  });
+}
+
+function requireUnlocked(view: View, stack: string): void {
+  const lock = view.table("stackLock").get(stack);
+  if (lock === undefined && view.table("stackLock").size < locksMax) return;
+  const text = lock ? `stack ${stack} is locked for ${holderText(lock)}` : `${locksMax} deploys are under way`;
+  throw new SwarmError("AlreadyExists", text, { code: "stack-locked" });
+}
+
+function requireFewServices(stack: Stack, listed: readonly DeployedService[]): void {
+  if (new Set([...stack.services.keys(), ...listed.map(({ name }) => name)]).size <= releasedServicesMax) return;
+  throw new SwarmError("InvalidArgument", `Services: a release has at most ${releasedServicesMax} services`);
+}
+
+function revisionsOf({ services }: Stack): string {
+  return [...services.values()].map(({ id, revision }) => `${id}.${revision}`).join();
+}

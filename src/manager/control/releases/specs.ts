@@ -1,0 +1,49 @@
+// Fits the spec of an earlier release to the swarm as it is. Pure.
+
+import { parseImage } from "../../../base/index.js";
+import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import {
+  type PayloadKind,
+  payloadUses,
+  replicasOf,
+  stackOf,
+  webhookUsing,
+  withReplicas,
+} from "../../../model/index.js";
+import type { View } from "../../../store/index.js";
+import { certificateUsers } from "../payloads/certificate-users.js";
+import { withVersion } from "../payloads/move.js";
+import { versionsOf } from "../payloads/versions.js";
+
+/**
+ * The spec that a rollback gives a service. Restarts, the registry's login and the secrets of others stay as they are
+ * now: an old login or password may have been revoked.
+ */
+export function restoredSpec(
+  view: View,
+  released: ServiceSpec,
+  present: ServiceSpec | undefined,
+  keepsReplicas: boolean,
+): ServiceSpec {
+  const { task } = released;
+  if (task?.container === undefined) return released;
+  let { container } = task;
+  for (const use of payloadUses(container)) {
+    const [current] = versionsOf(view, use.kind, use.name);
+    if (current && !followsReleases(view, stackOf(released), use)) container = withVersion(container, use, current.id);
+  }
+  const { image = "", registryAuth = "" } = present?.task?.container ?? {};
+  if (registryAuth && parseImage(image)?.domain === parseImage(container.image)?.domain)
+    container = { ...container, registryAuth };
+  const spec = { ...released, task: { ...task, container, forceUpdate: (present?.task ?? task).forceUpdate } };
+  const replicas = keepsReplicas && present && replicasOf(spec) !== undefined ? replicasOf(present) : undefined;
+  return replicas === undefined ? spec : withReplicas(spec, replicas);
+}
+
+/** Whether a rollback brings back the old content. An old certificate may have expired, and a webhook is the swarm's. */
+function followsReleases(view: View, stack: string | undefined, use: { kind: PayloadKind; name: string }): boolean {
+  if (stackOf(versionsOf(view, use.kind, use.name)[0]?.spec) !== stack) return false;
+  return (
+    use.kind === "config" || !(webhookUsing(view.cluster?.spec, use.name) || certificateUsers(view, use).length > 0)
+  );
+}

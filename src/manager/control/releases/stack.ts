@@ -1,0 +1,136 @@
+// A stack at one moment: its services, its releases, and how they compare.
+
+import type { Service } from "../../../gen/skep/v1/objects.js";
+import type { Release, ReleasedService } from "../../../gen/skep/v1/releases.js";
+import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import { isJob, scheduleSettingsOf, stackOf } from "../../../model/index.js";
+import { releasesOf, revisionOf, type View } from "../../../store/index.js";
+import { specChanges } from "../spec-changes.js";
+import { restoredSpec } from "./specs.js";
+
+export interface Difference {
+  readonly name: string;
+  readonly changes: readonly string[];
+}
+
+/** Make a new one after each write. */
+export class Stack {
+  readonly view: View;
+  readonly name: string;
+  /** By name, and in that order. */
+  readonly services: ReadonlyMap<string, Service>;
+  /** Newest first. */
+  readonly releases: readonly Release[];
+  /** The newest release that converged. */
+  readonly lastGood: Release | undefined;
+
+  constructor(view: View, name: string) {
+    this.view = view;
+    this.name = name;
+    const own = [...view.table("service").all()].filter((service) => stackOf(this.specOf(service)) === name);
+    this.services = new Map(own.sort((a, b) => (a.name < b.name ? -1 : 1)).map((service) => [service.name, service]));
+    this.releases = releasesOf(view, name);
+    this.lastGood = this.releases.find(({ result }) => result === "converged");
+  }
+
+  release(number: number | undefined): Release | undefined {
+    return this.releases.find((each) => each.number === number);
+  }
+
+  /** The stored spec, without the autoscaler's count. */
+  specOf(of: Service | ReleasedService): ServiceSpec {
+    return revisionOf(this.view, "serviceId" in of ? of.serviceId : of.id, of.revision).spec;
+  }
+
+  specIn(release: Release | undefined, name: string): ServiceSpec | undefined {
+    const member = memberOf(release, name);
+    return member && this.specOf(member);
+  }
+
+  /** Whether each update would run the service's program once more, as with a migration. */
+  runsOnce(of: Service | ReleasedService): boolean {
+    const spec = this.specOf(of);
+    if (isJob(spec)) return scheduleSettingsOf(spec) === undefined;
+    return ("serviceId" in of ? of : memberOf(this.lastGood, of.name))?.hasCompleted === true;
+  }
+
+  /** Whether the services have the release's specs. Services that run once do not count, as no rollback changes them. */
+  matches(release: Release): boolean {
+    return [...this.services.values(), ...release.services].every(
+      (each) => this.runsOnce(each) || isMinor(this.changesSince(release, each.name)),
+    );
+  }
+
+  /** How the service differs from the release. */
+  changesSince(release: Release | undefined, name: string): readonly string[] {
+    const [before, service] = [this.specIn(release, name), this.services.get(name)];
+    if (before && service) return this.changesBetween(before, this.specOf(service));
+    return before ? ["removed"] : service ? ["added"] : [];
+  }
+
+  /** New content of an external secret or config is no difference, because no rollback undoes it. */
+  changesBetween(released: ServiceSpec, spec: ServiceSpec): readonly string[] {
+    const changes = releaseChanges(released, spec);
+    if (!changes.includes("secrets") && !changes.includes("configs")) return changes;
+    return releaseChanges(
+      restoredSpec(this.view, released, undefined, false),
+      restoredSpec(this.view, spec, undefined, false),
+    );
+  }
+
+  /** The last good release and those after it. After a failed deploy, a service may have its spec from any of them. */
+  get recent(): readonly Release[] {
+    return this.releases.filter(({ number }) => number >= (this.lastGood?.number ?? 0));
+  }
+
+  /** What users have changed without a deploy. */
+  differences(): readonly Difference[] {
+    const names = new Set([...this.services.keys(), ...(this.releases[0]?.services.map(({ name }) => name) ?? [])]);
+    return [...names].flatMap((name) => {
+      const [changes = []] = this.recent
+        .map((each) => this.changesSince(each, name))
+        .sort((a, b) => a.length - b.length);
+      return changes.length > 0 ? { name, changes } : [];
+    });
+  }
+
+  /** Whether users have done more than restart and scale since the last release. */
+  get hasDrifted(): boolean {
+    return this.differences().some(({ changes }) => !isMinor(changes));
+  }
+
+  /** The last good release if anything came after it, and otherwise the good release before it. */
+  get rollbackTarget(): Release | undefined {
+    const [newest] = this.releases;
+    if (newest?.rollbackTo && newest.result === "deploying") return this.release(newest.rollbackTo);
+    return newest && newest === this.lastGood && this.matches(newest) ? this.release(newest.previous) : this.lastGood;
+  }
+}
+
+const membersByName = new WeakMap<Release, ReadonlyMap<string, ReleasedService>>();
+
+export function memberOf(release: Release | undefined, name: string): ReleasedService | undefined {
+  if (release === undefined) return undefined;
+  if (!membersByName.has(release))
+    membersByName.set(release, new Map(release.services.map((each) => [each.name, each])));
+  return membersByName.get(release)?.get(name);
+}
+
+/** The parts in which two specs differ. A restart and a fresh login are no change of the application. */
+export function releaseChanges(before: ServiceSpec, after: ServiceSpec): readonly string[] {
+  if (before === after) return [];
+  return specChanges(withoutToolLabels(before), withoutToolLabels(after)).filter(
+    (part) => part !== "forced" && part !== "registry credentials",
+  );
+}
+
+/** Leaves out the labels that repeat the image and name the CLI. */
+function withoutToolLabels(spec: ServiceSpec): ServiceSpec {
+  const { "com.docker.stack.image": _, "skep.stack.client": __, ...labels } = spec.annotations?.labels ?? {};
+  return { ...spec, annotations: { name: "", labels } };
+}
+
+/** Whether at most the number of replicas has changed. */
+export function isMinor(changes: readonly string[]): boolean {
+  return changes.every((part) => part.startsWith("replicas "));
+}

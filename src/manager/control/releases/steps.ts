@@ -1,0 +1,99 @@
+// Carries out the steps of a rollback, with the checks of a user's own request.
+
+import { type Clock, newId, type Random, SwarmError, wallTime } from "../../../base/index.js";
+import type { Service } from "../../../gen/skep/v1/objects.js";
+import type { RollbackStep } from "../../../gen/skep/v1/releases.js";
+import { PayloadSpec, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import { deepEqual, isJob, type PayloadKind } from "../../../model/index.js";
+import { nameKey, type Transaction } from "../../../store/index.js";
+import { checkTaskCapacity } from "../capacity.js";
+import { checkNetworksExist } from "../networks.js";
+import { outdatedServices, updateServices } from "../payloads/move.js";
+import { versionsOf } from "../payloads/versions.js";
+import { putRevision } from "../revisions.js";
+import { createService } from "../services.js";
+import { returnToRevision, updateService } from "../update.js";
+import { restoredSpec } from "./specs.js";
+import { Stack } from "./stack.js";
+
+interface StepModules {
+  readonly clock: Clock;
+  readonly random: Random;
+}
+
+/**
+ * Tries all steps on a draft, and returns them in an order that works: a service may need a port that a later step frees.
+ * @throws the refusal of a step that works in no order
+ */
+export function trySteps<T extends RollbackStep>(
+  draft: Transaction,
+  stack: string,
+  steps: readonly T[],
+  modules: StepModules,
+): readonly T[] {
+  const done: T[] = [];
+  for (let left = steps; left.length > 0; ) {
+    const refusals = new Map<T, SwarmError>();
+    for (const step of left) {
+      try {
+        applyStep(draft, stack, step, modules);
+        done.push(step);
+        // The allocator will take back the ports that the service no longer asks for.
+        const [updated] = step.action === "update" ? draft.table("service").by("name", nameKey(step.name)) : [];
+        if (updated) draft.put("service", { ...updated, endpoint: undefined });
+      } catch (error) {
+        if (!(error instanceof SwarmError) || error.kind === "PermissionDenied") throw error;
+        refusals.set(step, new SwarmError("FailedPrecondition", `${refusalText(step, error)}. Nothing was changed.`));
+      }
+    }
+    const [first] = refusals.values();
+    if (first && refusals.size === left.length) throw first;
+    left = [...refusals.keys()];
+  }
+  return done;
+}
+
+export function refusalText({ action, kind, name }: RollbackStep, { message }: SwarmError): string {
+  return `cannot ${action} ${kind} ${name}: ${message.replace(/^rpc error: code = \w+ desc = /, "")}`;
+}
+
+export function applyStep(tx: Transaction, stackName: string, step: RollbackStep, modules: StepModules): void {
+  const stack = new Stack(tx, stackName);
+  if (step.kind === "secret" || step.kind === "config") return restorePayload(tx, stack, step.kind, step);
+  const service = stack.services.get(step.name);
+  if (step.action === "remove") return service?.id === step.id ? tx.delete("service", step.id) : undefined;
+  const released = tx.table("revision").get(step.id)?.spec;
+  if (!released || (step.action === "update" && !service)) throw new SwarmError("NotFound", "it was removed");
+  const spec = restoredSpec(tx, released, service && stack.specOf(service), step.keepsReplicas);
+  const nowMs = modules.clock.now();
+  checkNetworksExist(tx, spec);
+  if (service && step.action === "update") return returnToSpec(tx, stack, service, spec, nowMs);
+  createService(tx, newId(modules.random), spec, wallTime(nowMs));
+}
+
+function returnToSpec(tx: Transaction, stack: Stack, service: Service, spec: ServiceSpec, nowMs: number): void {
+  const present = stack.specOf(service);
+  // A job has no rollback, and an update does not run a job that has a schedule. An update refuses another mode.
+  if (isJob(spec) || spec.mode?.$case !== present.mode?.$case) {
+    const options = { rollback: false, registryAuthFrom: "spec", bindsAuthToRegistry: true, nowMs } as const;
+    return updateService(tx, service.id, service.meta?.version ?? 0, spec, options);
+  }
+  checkTaskCapacity(tx, spec, present);
+  const stored = [...tx.table("revision").by("service", service.id)].find(
+    (each) => each.number !== service.revision && deepEqual(each.spec, spec),
+  );
+  const number = stored?.number ?? service.lastRevision + 1;
+  if (stored === undefined) putRevision(tx, service.id, number, spec);
+  returnToRevision(tx, { ...service, lastRevision: Math.max(number, service.lastRevision) }, number, wallTime(nowMs));
+}
+
+/** Services of other stacks follow at once, as they did in the deploy. */
+function restorePayload(tx: Transaction, stack: Stack, kind: PayloadKind, { id, name }: RollbackStep): void {
+  const versions = versionsOf(tx, kind, name);
+  const [current, version] = [versions[0], versions.find((each) => each.id === id)];
+  if (!current || !version) throw new SwarmError("NotFound", "a user has removed the version of that release");
+  const spec = PayloadSpec.fromPartial({ ...version.spec, annotations: current.spec?.annotations });
+  tx.put(kind, { ...version, spec, number: current.number + 1 });
+  const rollout = { kind, name, except: new Set(stack.services.keys()) };
+  while (outdatedServices(tx, rollout).length > 0) updateServices(tx, rollout);
+}

@@ -1,0 +1,30 @@
+// Judges the services of a release as a deploy does: by their tasks, and then by their sites.
+
+import { type Convergence, type SiteRoute, stallLimitMs } from "../../docker/index.js";
+import type { Control, JudgeService, ServiceProgress } from "../control/index.js";
+import { SiteJudge } from "./sites/sites.js";
+import { convergenceWithWarnings } from "./volumes/anonymous.js";
+
+/** A site may still report the errors of the release before. */
+const siteFaultWaitMs = 30_000;
+
+export function releaseJudge(control: Control, nowMs: number): JudgeService {
+  const sites = new SiteJudge(control.view, control.proxies(), nowMs);
+  return (service) => progressOf(convergenceWithWarnings(control.view, service, nowMs), sites.routesOf(service));
+}
+
+function progressOf({ State, CrashLoop, IdleMs }: Convergence, routes: readonly SiteRoute[]): ServiceProgress {
+  if (State === "failed" || State === "stalled" || CrashLoop) return "failed";
+  if (State !== "converged") return State === "verifying" ? "running" : "progressing";
+  // In a conflict, another service of the stack still serves the route, and a rollback removes that service last.
+  const faulty = routes.filter(
+    ({ State, Fault }) =>
+      State !== "ready" && State !== "stopped" && Fault?.Kind !== "unconfirmed" && Fault?.Kind !== "conflict",
+  );
+  if (faulty.length === 0) return "converged";
+  // After an election all routes wait for the nodes' reports, however long their tasks have run.
+  if (faulty.every(({ Fault }) => Fault?.Kind === "wait")) return "running";
+  return IdleMs < (faulty.every(({ State }) => State === "pending") ? stallLimitMs : siteFaultWaitMs)
+    ? "running"
+    : "failed";
+}

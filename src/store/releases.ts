@@ -1,0 +1,22 @@
+// Finds the releases of a stack, and the revisions that they keep.
+
+import type { Revision } from "../gen/skep/v1/objects.js";
+import type { Release } from "../gen/skep/v1/releases.js";
+import { stackOf } from "../model/index.js";
+import type { View } from "./view.js";
+
+export function releaseId(stack: string, number: number): string {
+  return `${stack}/${number}`;
+}
+
+/** Newest first. */
+export function releasesOf(view: View, stack: string): readonly Release[] {
+  return [...view.table("release").by("stack", stack)].sort((a, b) => b.number - a.number);
+}
+
+/** Whether a release names the revision. Then it stays with its image, secrets and configs, even without its service. */
+export function isReleased(view: View, { serviceId, number, spec }: Revision): boolean {
+  return releasesOf(view, stackOf(spec) ?? "").some(({ services }) =>
+    services.some((each) => each.serviceId === serviceId && each.revision === number),
+  );
+}
