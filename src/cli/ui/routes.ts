@@ -3,13 +3,20 @@
 import { randomUUID } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { messageOf } from "../../base/index.js";
-import { differences, type PayloadKind, type ServiceHistory, type UsageHistory } from "../../docker/index.js";
+import {
+  differences,
+  type PayloadKind,
+  type ServiceHistory,
+  type StackHistory,
+  type UsageHistory,
+} from "../../docker/index.js";
 import { type Change, changeKinds, type PreparedChange, prepareChange } from "../board/changes.js";
 import type { BoardFeed } from "../board/feed.js";
+import { unlessNotFound } from "../client.js";
 import type { CommandContext } from "../command.js";
 import { readHistory } from "../commands/jobs/history.js";
 import { changedValues } from "../commands/service/change-lines.js";
-import { readStackHistory } from "../commands/stack/releases/path.js";
+import { stackPath } from "../commands/stack/releases/path.js";
 import { CliError, DaemonError } from "../errors.js";
 import { firstMessage, nextMessage, taskUsageOf } from "./board-messages.js";
 import type { Files } from "./files.js";
@@ -73,7 +80,7 @@ export class Routes {
       case "GET owners/{id}/usage":
         return sendJson(response, taskUsageOf(this.#modules.feed.board, id));
       case "GET stacks/{id}/history":
-        return sendJson(response, await readStackHistory(id, this.#modules.client));
+        return sendJson(response, await this.#releases(id));
       case "GET volumes":
         return sendJson(response, await this.#modules.client.get("/skep/v1/volumes", { query: { size: true } }));
       case "GET networks":
@@ -116,6 +123,12 @@ export class Routes {
         changes: differences(Revisions[at + 1]?.Spec ?? Spec, Spec).map(changedValues),
       })),
     };
+  }
+
+  async #releases(stack: string): Promise<StackHistory> {
+    const history = await unlessNotFound(this.#modules.client.get<StackHistory>(stackPath(stack, "history")));
+    // @compat 0.4
+    return history ?? { Releases: [], Services: [], Differences: [] };
   }
 
   async #plan(change: Change): Promise<PlanMessage> {

@@ -21,7 +21,7 @@ const healths: Readonly<Record<StackRelease["Result"], Health>> = {
 export function Releases({ board, stack }: { board: Board; stack: string }) {
   const { value, error } = usePolled<StackHistory>(`stacks/${encodeURIComponent(stack)}/history`, board);
   const [releases, more] = useLimit(value?.Releases ?? [], 4);
-  if (value === undefined || releases.length === 0) return null;
+  if (value === undefined || releases.length === 0) return <Failure text={error} />;
   return (
     <>
       <table class="card releases">
