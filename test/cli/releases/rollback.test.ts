@@ -239,6 +239,16 @@ describe("data", () => {
     expect(image("db")).toBe(expected);
   });
 
+  test("--rollback-on-failure leaves a renamed database that has written", async () => {
+    const { release, deploy, image } = await startShop();
+    await release([db("image: a")]);
+    const { err } = await deploy(
+      [`new${db("image: b")}`, `web: {image: a, ${crash}}`],
+      "--prune --rollback-on-failure",
+    );
+    expect([image("newdb"), err]).toEqual(["b", expect.stringContaining("which shop_db would get back")]);
+  });
+
   test("--rollback-on-failure removes nothing after a first deploy", async () => {
     const { deploy, image } = await startShop();
     const { err } = await deploy([db("image: a"), `web: {image: a, ${crash}}`], "--rollback-on-failure");

@@ -80,7 +80,7 @@ function unknownReferences(
 
 /**
  * The versions among `old` that no service, running update or task needs. With `keepsRollback` the previous spec of a
- * service keeps its versions, too.
+ * service and the releases of its stack keep their versions, too.
  */
 export function unusedAmong(
   view: View,

@@ -88,12 +88,21 @@ function fullName({ stack, target }: Inputs, given: string): string {
 }
 
 /** An added service goes last, because the new tasks may need it until they are replaced. */
-function planRemoval({ stack, target }: Inputs, service: Service): Part {
+function planRemoval({ stack, target, isAutomatic, nowMs }: Inputs, service: Service): Part {
   const { name, id } = service;
   if (stack.runsOnce(service) && [...stack.view.table("task").by("service", id)].some(isWorking))
     return { warnings: [`${name} stays, because it has not ended yet.`] };
   const spec = stack.specOf(service);
   const returning = target.services.filter((each) => stack.changesSince(target, each.name).length > 0);
+  const data = isAutomatic ? databaseOf(stack, spec) : undefined;
+  const heir = returning.find(
+    (each) => !stack.services.has(each.name) && dataMounts(stack.specOf(each)).some(({ source }) => source === data),
+  );
+  if (heir && mayHaveWritten(stack, service, nowMs))
+    throw new SwarmError(
+      "FailedPrecondition",
+      `${name} may have written to ${data}, which ${heir.name} would get back. Nothing was rolled back.`,
+    );
   const isLast = !returning.some((each) => isInTheWay(spec, stack.specOf(each), stack.services.has(each.name)));
   return { steps: [step({ action: "remove", name, id, isLast })] };
 }
