@@ -5,6 +5,7 @@ import fs from "node:fs";
 import path from "node:path";
 import type { Disk, DiskFile } from "../disk.js";
 import { invariant } from "../invariant.js";
+import { makeFolders } from "./make-folders.js";
 
 const fileMode = 0o600;
 const folderMode = 0o700;
@@ -67,9 +68,7 @@ class HostDisk implements Disk {
 
   async makeFolder(folder: string): Promise<void> {
     const full = this.#resolvePath(folder);
-    const firstCreated = await call<string | undefined>((done) =>
-      fs.mkdir(full, { recursive: true, mode: folderMode }, (error, first) => done(error, first)),
-    );
+    const firstCreated = await makeFolders(full, folderMode);
     for (const parent of parentsToSync(full, firstCreated)) await syncFolderAt(parent);
   }
 

@@ -3,6 +3,7 @@ export { systemClock } from "./clock.js";
 export { credentialHelpers } from "./credential-helper.js";
 export { openDisk } from "./disk.js";
 export { type LogFormat, type LogLevel, openLog } from "./log.js";
+export { makeFolders } from "./make-folders.js";
 export { type MetricsRegistry, openMetrics } from "./metrics.js";
 export { systemRandom } from "./random.js";
 export { findPrograms, type ProgramEnd, pathFolders, runProgram } from "./run-program.js";

@@ -1,8 +1,9 @@
 // Makes the data folder private to its owner, even if it existed before. It contains keys, environments and registry
 // logins.
 
-import { chmod, lstat, mkdir, readdir, realpath } from "node:fs/promises";
+import { chmod, lstat, readdir, realpath } from "node:fs/promises";
 import { dirname, join } from "node:path";
+import { makeFolders } from "../../base/host/index.js";
 import { type Log, messageOf } from "../../base/index.js";
 import { folders } from "./state.js";
 
@@ -70,7 +71,7 @@ async function reopenResolvFiles(folder: string): Promise<void> {
  * else may write to it.
  */
 export async function makeSocketFolder(folder: string, isOurs: boolean, log: Log): Promise<void> {
-  const first = await mkdir(folder, { recursive: true });
+  const first = await makeFolders(folder);
   // By default all folders of this process are private.
   for (let path = folder; first !== undefined && path.length >= first.length; path = dirname(path)) {
     await chmod(path, 0o711);

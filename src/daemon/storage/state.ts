@@ -1,8 +1,9 @@
 // The record that a node keeps between starts, and the lock that keeps a second daemon out of the same folder.
 
-import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
+import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { Level } from "level";
+import { makeFolders } from "../../base/host/index.js";
 import { SwarmError } from "../../base/index.js";
 import type { KnownManager } from "../../manager/members/index.js";
 
@@ -63,7 +64,7 @@ const format = 1;
  * another daemon uses it.
  */
 export async function openState(dataDir: string, pid: number): Promise<State> {
-  await mkdir(dataDir, { recursive: true, mode: 0o700 });
+  await makeFolders(dataDir, 0o700);
   const db = new Level<string, string>(join(dataDir, "node"));
   const lockOwnerFile = join(dataDir, "daemon.holder");
   try {

@@ -1,8 +1,9 @@
 // Restores the longest files of a snapshot with all their holes. restic keeps only holes of about a megabyte and more,
 // so a disk image could come back many times larger. restic then finds these files complete, and sets their attributes.
 
-import { mkdir, open } from "node:fs/promises";
+import { open } from "node:fs/promises";
 import { dirname, join, normalize } from "node:path";
+import { makeFolders } from "../../base/host/index.js";
 import { countOf, fieldOf } from "../tags.js";
 
 /**
@@ -67,7 +68,7 @@ function isPlainPath(path: unknown): path is string {
 
 /** Skips each block of zeros. Returns the space that the file takes. */
 async function writeSparse(path: string, chunks: AsyncIterable<Buffer>): Promise<number> {
-  await mkdir(dirname(path), { recursive: true, mode: 0o700 });
+  await makeFolders(dirname(path), 0o700);
   const file = await open(path, "wx", 0o600);
   try {
     let offset = 0;

@@ -1,10 +1,10 @@
 // Carries out each method of `Restic` with as few calls of restic as possible. A call derives its key for half a second.
 
 import { createHmac } from "node:crypto";
-import { lstat, mkdir, rename, rm } from "node:fs/promises";
+import { lstat, rename, rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { StringDecoder } from "node:string_decoder";
-import { findPrograms, systemClock } from "../../base/host/index.js";
+import { findPrograms, makeFolders, systemClock } from "../../base/host/index.js";
 import { childController, isKind, onAbort, SwarmError, sleep, tryParseJson } from "../../base/index.js";
 import type { Repository, UploadedSnapshot } from "../../gen/skep/v1/transfer.js";
 import {
@@ -157,7 +157,7 @@ export class HostRestic implements Restic {
   async restoreFolder(repository: Repository, snapshotId: string, path: string, call: RestoreCall): Promise<void> {
     const [target, name] = [`${path}.download`, basename(path)];
     await rm(target, { recursive: true, force: true });
-    await mkdir(target, { recursive: true, mode: 0o700 });
+    await makeFolders(target, 0o700);
     await this.withCache(repository, () => this.#restore(repository, checkedId(snapshotId), target, call));
     if (!(await lstat(join(target, name)).catch(() => undefined))?.isDirectory())
       throw new SwarmError("FailedPrecondition", `snapshot ${snapshotId.slice(0, 8)} does not hold a volume's files`);

@@ -2,9 +2,10 @@
 // of each snapshot. The folder lasts only as long as the work, and gives way when its disk or the memory runs short.
 
 import { randomUUID } from "node:crypto";
-import { mkdir, readdir, rm, statfs } from "node:fs/promises";
+import { readdir, rm, statfs } from "node:fs/promises";
 import { freemem } from "node:os";
 import { join, resolve } from "node:path";
+import { makeFolders } from "../../base/host/index.js";
 import { getOrInsert } from "../../base/index.js";
 
 /** @limit Backups: space that restic's cache leaves free on the disk */
@@ -65,11 +66,11 @@ export class Scratch {
 
   async #openAt(place: ScratchPlace, repository: string, writtenBytes: number): Promise<ScratchFolder | undefined> {
     const [root, reserveBytes] = [await place.open(), place.isMemory ? memoryReserveBytes : diskReserveBytes];
-    await mkdir(root, { recursive: true, mode: 0o700 });
+    await makeFolders(root, 0o700);
     if ((await freeBytesOf(root, place)) - writtenBytes < 2 * reserveBytes) return undefined;
     const kept = this.#kept.get(repository);
     const path = resolve(root, kept?.name ?? randomUUID());
-    await mkdir(path, { recursive: true, mode: 0o700 });
+    await makeFolders(path, 0o700);
     kept?.paths.add(path);
     const crowded = new AbortController();
     const look = async (): Promise<void> => {

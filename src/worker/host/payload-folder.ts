@@ -14,6 +14,7 @@ import {
   writeFile,
 } from "node:fs/promises";
 import { join } from "node:path";
+import { makeFolders } from "../../base/host/index.js";
 import { messageOf, SwarmError } from "../../base/index.js";
 import { payloadFolderPrefix } from "../../model/index.js";
 import { execute } from "../network/host/programs.js";
@@ -54,7 +55,7 @@ export class TmpfsFolder implements PayloadFolder {
   async write(taskId: string, files: readonly TaskFile[]): Promise<readonly string[]> {
     try {
       const root = await this.#root();
-      await mkdir(root, { recursive: true, mode: 0o700 });
+      await makeFolders(root, 0o700);
       const folder = join(await requirePrivate(root), taskId);
       await writeFolder(folder, files);
       const script = files.findIndex(({ mode }) => (mode & 0o111) !== 0);
@@ -86,7 +87,7 @@ export async function memoryRoot(prefix: string, { name, place }: TmpfsFolderOpt
 /** The same, but the folder exists, and only the daemon's user can enter it. */
 export async function privateMemoryFolder(prefix: string, options: TmpfsFolderOptions): Promise<string> {
   const root = await memoryRoot(prefix, options);
-  await mkdir(root, { recursive: true, mode: 0o700 });
+  await makeFolders(root, 0o700);
   return requirePrivate(root);
 }
 

@@ -2,9 +2,10 @@
 // host cannot, because only the daemon's user can enter the common folder.
 
 import { once } from "node:events";
-import { chmod, mkdir, readdir, rm } from "node:fs/promises";
+import { chmod, readdir, rm } from "node:fs/promises";
 import type { Server } from "node:http";
 import { join } from "node:path";
+import { makeFolders } from "../../base/host/index.js";
 import { getOrInsert } from "../../base/index.js";
 import type { ApiSocket } from "../container/api-socket.js";
 import { type RoleSockets, socketFileName } from "../container/role-socket.js";
@@ -58,11 +59,11 @@ export class HostRoleSockets implements RoleSockets {
 
   async #listen(taskId: string, name: string): Promise<Served> {
     const root = await this.#root();
-    await mkdir(root, { recursive: true, mode: 0o700 });
+    await makeFolders(root, 0o700);
     const folder = join(await requirePrivate(root), taskId);
     const path = join(folder, socketFileName);
     if (Buffer.byteLength(path) > pathBytesMax) throw new Error(`${path} is too long: use a shorter --secrets-dir`);
-    await mkdir(folder, { recursive: true });
+    await makeFolders(folder);
     await chmod(folder, 0o755);
     await rm(path, { force: true });
     const createdAtMs = Date.now();

@@ -1,8 +1,9 @@
 // A volume's mark is a link beside its `_data` folder. No container sees it, the engine removes it with the volume, and a
 // copy of the engine's data root keeps it. A short link needs no block of the disk.
 
-import { lstat, mkdir, open, readdir, readlink, rm, symlink, writeFile } from "node:fs/promises";
+import { lstat, open, readdir, readlink, rm, symlink, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
+import { makeFolders } from "../../base/host/index.js";
 import { newId, type Random } from "../../base/index.js";
 import type { EngineVolume } from "../../engine/index.js";
 import type { VolumeMarks } from "../volumes/marks.js";
@@ -46,7 +47,7 @@ export class HostVolumeMarks implements VolumeMarks {
 
   async setRemoved(mark: string, isRemoved: boolean): Promise<void> {
     if (!isRemoved) return rm(join(this.#removals, mark), { force: true });
-    await mkdir(this.#removals, { recursive: true });
+    await makeFolders(this.#removals);
     await this.#dropOldest();
     await writeFile(join(this.#removals, mark), "");
     await syncFolder(this.#removals);

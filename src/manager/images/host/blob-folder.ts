@@ -3,10 +3,11 @@
 
 import { createHash, randomUUID } from "node:crypto";
 import { createReadStream } from "node:fs";
-import { type FileHandle, link, mkdir, open, readdir, rename, rm, stat, statfs } from "node:fs/promises";
+import { type FileHandle, link, open, readdir, rename, rm, stat, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { createGunzip } from "node:zlib";
+import { makeFolders } from "../../../base/host/index.js";
 import {
   type Clock,
   type Counter,
@@ -135,7 +136,7 @@ export class BlobFolder implements Blobs {
 
   /** Gives `use` a new name, which is removed afterwards, or else after a crash. */
   async #withPartial<T>(use: (name: string) => Promise<T>): Promise<T> {
-    await mkdir(this.#folder, { recursive: true, mode: 0o700 });
+    await makeFolders(this.#folder, 0o700);
     const partial = `${randomUUID()}${partialSuffix}`;
     this.#partial.add(partial);
     try {
@@ -149,7 +150,7 @@ export class BlobFolder implements Blobs {
   #withSubfolder<T>(use: (folder: string) => Promise<T>): Promise<T> {
     return this.#withPartial(async (partial) => {
       const folder = join(this.#path(partial), "layers");
-      await mkdir(folder, { recursive: true, mode: 0o700 });
+      await makeFolders(folder, 0o700);
       return use(folder);
     });
   }

@@ -3,9 +3,10 @@
 
 import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
-import { chmod, mkdir, readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
+import { chmod, readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { connect } from "node:net";
 import { join } from "node:path";
+import { makeFolders } from "../../../base/host/index.js";
 import { type Log, onAbort } from "../../../base/index.js";
 import { type ProxyCertificate, SiteChange, type SiteRequests } from "../../../gen/skep/v1/sites.js";
 import { balancerAddress, uplinkAddress } from "../../network/uplink.js";
@@ -193,7 +194,7 @@ export class Haproxy implements Proxy {
 
   async #facts(program: Program, root: string): Promise<ProxyFacts> {
     const chroot = process.geteuid?.() === 0 ? join(root, jailFolder) : undefined;
-    await mkdir(join(root, jailFolder), { recursive: true });
+    await makeFolders(join(root, jailFolder));
     // The process must reach its socket whatever the daemon's umask is.
     await chmod(join(root, jailFolder), 0o755);
     const addresses = this.#options.addresses ?? {
@@ -220,6 +221,6 @@ const everything = { recursive: true, force: true } as const;
 const wholeChange = { number: 0, whole: true, isContinued: false, removedSites: [], removedCertificates: [] };
 
 async function writeFiles(folder: string, files: Files): Promise<void> {
-  await mkdir(folder, { recursive: true, mode: 0o700 });
+  await makeFolders(folder, 0o700);
   for (const [name, text] of files) await writeFile(join(folder, name), text, { mode: 0o600 });
 }

@@ -2,8 +2,9 @@
 // full, because a move or a backup is the way out of a full disk.
 
 import { createHash } from "node:crypto";
-import { cp, mkdir, readdir, rm, stat } from "node:fs/promises";
+import { cp, readdir, rm, stat } from "node:fs/promises";
 import { join, resolve } from "node:path";
+import { makeFolders } from "../../../../base/host/index.js";
 import { isNoSpace } from "../../../../base/index.js";
 import type { TransferKey } from "../files.js";
 
@@ -64,7 +65,7 @@ function nameOf({ moveId, volume }: TransferKey): string {
 }
 
 export async function made(folder: string): Promise<string> {
-  await mkdir(folder, { recursive: true, mode: 0o700 });
+  await makeFolders(folder, 0o700);
   return folder;
 }
 

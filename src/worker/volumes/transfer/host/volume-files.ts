@@ -18,6 +18,7 @@ import {
 } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { makeFolders } from "../../../../base/host/index.js";
 import { SwarmError } from "../../../../base/index.js";
 import type { EngineVolume } from "../../../../engine/index.js";
 import { Quiesce, type SavedTree, SendScope, type TreeSize } from "../../../../gen/skep/v1/transfer.js";
@@ -77,7 +78,7 @@ export class HostVolumeFiles implements VolumeFiles {
     const tree = treePath(staging);
     await rm(join(this.#notes.durablePath(order), "installing"), { force: true });
     if (order.isFresh) await empty(staging, signal);
-    const isNew = (await mkdir(tree, { recursive: true })) !== undefined;
+    const isNew = (await makeFolders(tree)) !== undefined;
     if (isNew) await copyOwnerAndMode(like.mountpoint, tree);
     const committed = isNew ? undefined : await readNote<Committed>(committedPath(staging));
     const size = committed?.size ?? (await measure({ volume: tree, signal, isLive: false }));
