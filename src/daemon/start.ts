@@ -169,8 +169,9 @@ export class MemberStarter {
    */
   async resume(membership: SwarmMembership, signal: AbortSignal): Promise<Member> {
     // Removes the remains of a manager after a crash: a worker has no keys that could be locked.
-    if (membership.raftId === undefined) await this.#modules.state.removeManager();
+    if (membership.raftId === undefined) await this.#modules.state.removeLog();
     const { identity, keyRing } = await this.#loadStoredIdentity();
+    if (membership.raftId === undefined && !isManager(identity.role)) await this.#modules.state.removeManager();
     signal.throwIfAborted();
     const record = this.#newRecord(membership);
     const { advertiseAddr } = this.#options;

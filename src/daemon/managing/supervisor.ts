@@ -38,7 +38,7 @@ const diskProbeBytes = 1024 * 1024;
 const diskProbePath = "disk.trial";
 
 export interface ManagerSupervisorModules extends Omit<ManagerRuntimeModules, "keys"> {
-  readonly state: Pick<State, "dataDir" | "removeManager">;
+  readonly state: Pick<State, "dataDir" | "removeManager" | "removeLog">;
   /** The host:port of managers, the most likely leader first. */
   readonly managers: () => readonly string[];
   /** Contains a manager's keys while the node is one. */
@@ -224,7 +224,7 @@ export class ManagerSupervisor {
 
   async #renewKeys(): Promise<void> {
     const { state, keyRing } = this.#modules;
-    await state.removeManager();
+    await state.removeLog();
     await keyRing.create(undefined);
   }
 
@@ -249,7 +249,7 @@ export class ManagerSupervisor {
     if (record.current.raftId === undefined) return;
     await keyRing.discardKeys(() => identity.rewriteKey());
     await record.change(withoutManager);
-    await state.removeManager();
+    await (this.#shouldRun ? state.removeLog() : state.removeManager());
     log.info("this node left the raft cluster");
   }
 

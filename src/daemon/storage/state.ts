@@ -34,8 +34,10 @@ export interface State {
   readonly dataDir: string;
   membership(): Promise<SwarmMembership | undefined>;
   setMembership(membership: SwarmMembership): Promise<void>;
-  /** Removes the log and its key, because the node is no longer a manager, or becomes another member. */
+  /** Removes the log, its key and the stored images, because the node is no longer a manager. */
   removeManager(): Promise<void>;
+  /** Removes the log and its key, because the manager becomes another member. It may have an image's only copy. */
+  removeLog(): Promise<void>;
   /** Forgets the swarm: certificates, log and tasks. If a crash cuts this short, the next start finishes it. */
   clear(): Promise<void>;
   close(): Promise<void>;
@@ -55,6 +57,10 @@ export const folders = {
   /** The resolv.conf files that tasks have mounted. */
   resolv: "resolv",
 } as const;
+
+/** The parts that a worker keeps. A demotion removes every other part, also a part that is added later. */
+const workerFolders: readonly string[] = [folders.certificates, folders.worker, folders.resolv];
+const managerFolders = Object.values(folders).filter((name) => !workerFolders.includes(name));
 
 const membershipKey = "membership";
 const format = 1;
@@ -91,7 +97,8 @@ async function createState(dataDir: string, db: Level<string, string>, lockOwner
     dataDir,
     membership: async () => parseMembership(await db.get(membershipKey)),
     setMembership: (membership) => db.put(membershipKey, JSON.stringify(membership), { sync: true } as object),
-    removeManager: () => remove(dataDir, [folders.raft, folders.raftKey, folders.raftKeyTemp]),
+    removeManager: () => remove(dataDir, managerFolders),
+    removeLog: () => remove(dataDir, [folders.raft, folders.raftKey, folders.raftKeyTemp]),
     clear() {
       // One after the other, because a failed join and a leave may both call this.
       clearing = clearing.then(clear, clear);
