@@ -260,6 +260,8 @@ export interface EngineInfo {
   readonly inSwarm: boolean;
   /** The engine's `data-root`, on its host. */
   readonly dataRoot?: string;
+  /** Whether containers outlive a stop of the engine. */
+  readonly hasLiveRestore?: boolean;
   /** Under `userns-remap`: the host's ids of a container's root. */
   readonly remappedRoot?: { readonly uid: number; readonly gid: number };
 }
@@ -361,8 +363,11 @@ export interface Engine {
   stats(id: string, signal: AbortSignal): Promise<ContainerStats | undefined>;
   /** Containers in any state that have all these labels ("" = any value). */
   list(labels: Readonly<Record<string, string>>, signal: AbortSignal): Promise<readonly ContainerSummary[]>;
-  /** Whether an ended container ended because the engine went away; undefined: the engine cannot tell. */
-  outageOf(id: string, signal: AbortSignal): Promise<Outage | undefined>;
+  /**
+   * Whether an ended container ended because the engine went away; undefined: the engine cannot tell.
+   * `hadLiveRestore`: the setting of the engine under which the container ran, if it is known.
+   */
+  outageOf(id: string, signal: AbortSignal, hadLiveRestore?: boolean): Promise<Outage | undefined>;
   /** Events from now on for containers with these labels. Ends with an error when the engine goes away. */
   events(labels: Readonly<Record<string, string>>, signal: AbortSignal): AsyncIterable<ContainerEvent>;
   logs(id: string, options: LogOptions, signal: AbortSignal): AsyncIterable<LogLine>;

@@ -7,6 +7,7 @@ export type LocalChange =
   | { readonly kind: "assignment"; readonly assignment: TaskAssignment }
   | { readonly kind: "status"; readonly taskId: string; readonly status: TaskStatus; readonly mustSync?: boolean }
   | { readonly kind: "interrupted" | "resumed"; readonly taskId: string }
+  | { readonly kind: "memo"; readonly taskId: string; readonly memo: ContainerMemo }
   | { readonly kind: "forget"; readonly taskId: string; readonly mustSync?: boolean }
   | { readonly kind: "boot"; readonly bootId: string }
   | { readonly kind: "migration"; readonly migration: MigrationState | undefined }
@@ -25,6 +26,15 @@ export interface LocalTask {
   readonly status: TaskStatus | undefined;
   /** Set while the task's container must be started again, because it did not end by itself. */
   readonly isInterrupted?: boolean;
+  readonly memo?: ContainerMemo | undefined;
+}
+
+/** The facts about a task's container that the next daemon cannot get from the engine. */
+export interface ContainerMemo {
+  /** Whether the engine had live restore when the container was last seen running. */
+  readonly hadLiveRestore?: boolean;
+  /** The process that began at `startedAt` got its stop signal at the wall time `atMs`. */
+  readonly stop?: { readonly startedAt: string; readonly atMs: number } | undefined;
 }
 
 /** An overlay network as a leader last described it. */
@@ -62,6 +72,7 @@ export class MemoryState implements LocalState {
   readonly #assignments = new Map<string, TaskAssignment>();
   readonly #statuses = new Map<string, TaskStatus>();
   readonly #interrupted = new Set<string>();
+  readonly #memos = new Map<string, ContainerMemo>();
   readonly #networks = new Map<string, { readonly head: NetworkHead; readonly rows: Map<string, Uint8Array> }>();
   #bootId: string | undefined;
   #isOutdated = false;
@@ -72,6 +83,7 @@ export class MemoryState implements LocalState {
       assignment,
       status: this.#statuses.get(assignment.id),
       ...(this.#interrupted.has(assignment.id) && { isInterrupted: true }),
+      memo: this.#memos.get(assignment.id),
     }));
     const networks = [...this.#networks].map(([id, { head, rows }]) => ({ id, head, rows: [...rows.values()] }));
     return Promise.resolve({
@@ -107,7 +119,11 @@ export class MemoryState implements LocalState {
       case "resumed":
         this.#interrupted.delete(change.taskId);
         return;
+      case "memo":
+        this.#memos.set(change.taskId, change.memo);
+        return;
       case "forget":
+        this.#memos.delete(change.taskId);
         this.#interrupted.delete(change.taskId);
         this.#assignments.delete(change.taskId);
         this.#statuses.delete(change.taskId);

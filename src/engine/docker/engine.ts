@@ -254,11 +254,11 @@ export class DockerEngine implements Engine {
     return items(tryParseJson(answer.body)).map(parseContainerSummary);
   }
 
-  async outageOf(id: string, signal: AbortSignal): Promise<Outage | undefined> {
+  async outageOf(id: string, signal: AbortSignal, hadLiveRestore = true): Promise<Outage | undefined> {
     const what = `the end of ${id}`;
     const info = await this.#send("GET", "/info", { what, signal, quick: true });
-    // With live restore, containers outlive the engine.
-    if (object(tryParseJson(info.body))["LiveRestoreEnabled"] === true) return "none";
+    // A container outlives a restart if both the old and the new engine have live restore.
+    if (hadLiveRestore && object(tryParseJson(info.body))["LiveRestoreEnabled"] === true) return "none";
     const query = { since: "1", until: (this.#clock.now() / 1000).toFixed(9) };
     const events: unknown[] = [];
     for await (const event of jsonValues(this.#stream("GET", "/events", { what, signal, query }))) events.push(event);

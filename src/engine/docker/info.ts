@@ -18,6 +18,7 @@ export function parseInfo(value: unknown, apiVersion: string): EngineInfo {
     plugins: parsePlugins(json["Plugins"]),
     genericResources: items(json["GenericResources"]).flatMap(parseGenericResource),
     inSwarm: inSwarm(json["Swarm"]),
+    hasLiveRestore: json["LiveRestoreEnabled"] === true,
     dataRoot: text(json["DockerRootDir"]),
     ...parseRemappedRoot(json),
   };

@@ -1,13 +1,14 @@
 // The local state on disk, in LevelDB. Its keys are `format`, `boot`, `move`, `assignment/<task id>`, `status/<task id>`
 // and `interrupted/<task id>`. `network/<network id>` holds a network's head, and each of its rows has a key below that.
 // Registry logins are never stored. `login/<task id>` marks a task whose login was left out.
+// `memo/<task id>` holds JSON.
 
 import { mkdir, rm } from "node:fs/promises";
 import { Level } from "level";
 import { isRecord, type Log, messageOf, SwarmError } from "../../base/index.js";
 import { MigrationState, NetworkHead, TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { TaskState, TaskStatus } from "../../gen/skep/v1/objects.js";
-import type { LocalChange, LocalContent, LocalState, LocalTask } from "../state.js";
+import type { ContainerMemo, LocalChange, LocalContent, LocalState, LocalTask } from "../state.js";
 import { OutdatedMark } from "./outdated-mark.js";
 
 /** Format of the keys and values below. */
@@ -56,6 +57,7 @@ export class LevelState implements LocalState {
     const assignments: TaskAssignment[] = [];
     const statuses = new Map<string, TaskStatus>();
     const interrupted = new Set<string>();
+    const memos = new Map<string, ContainerMemo>();
     const withoutLogin = new Set<string>();
     const networks: { id: string; head: NetworkHead; rows: Uint8Array[] }[] = [];
     for await (const [key, value] of this.#db.iterator()) {
@@ -63,6 +65,7 @@ export class LevelState implements LocalState {
       if (kind === "assignment") assignments.push(TaskAssignment.decode(value));
       if (kind === "status") statuses.set(id, TaskStatus.decode(value));
       if (kind === "interrupted") interrupted.add(id);
+      if (kind === "memo") memos.set(id, JSON.parse(decodeText(value)) as ContainerMemo);
       if (kind === "login") withoutLogin.add(id);
       // Keys are sorted, so a network comes before its rows.
       if (kind === "network" && row === undefined) networks.push({ id, head: NetworkHead.decode(value), rows: [] });
@@ -74,6 +77,7 @@ export class LevelState implements LocalState {
       assignment,
       status: statuses.get(assignment.id),
       ...(interrupted.has(assignment.id) && { isInterrupted: true }),
+      memo: memos.get(assignment.id),
     }));
     // The leader sends such a task again, with its login. A pull waits for a leader in any case.
     const incomplete = new Set(tasks.filter((task) => withoutLogin.has(task.assignment.id) && mayPull(task)));
@@ -169,8 +173,10 @@ function toOperations(change: LocalChange): Operation[] {
       return [put(`interrupted/${change.taskId}`, new Uint8Array())];
     case "resumed":
       return [{ type: "del", key: `interrupted/${change.taskId}` }];
+    case "memo":
+      return [put(`memo/${change.taskId}`, encodeText(JSON.stringify(change.memo)))];
     case "forget":
-      return ["assignment", "status", "interrupted", "login"].map((kind) => ({
+      return ["assignment", "status", "interrupted", "memo", "login"].map((kind) => ({
         type: "del",
         key: `${kind}/${change.taskId}`,
       }));

@@ -6,14 +6,13 @@ import { stopGraceSeconds } from "../container/config.js";
 import type { LocalTask } from "../tasks/local-task.js";
 import type { TaskModules } from "../tasks/modules.js";
 import { isIdle } from "../tasks/step.js";
+import { graceDefaultSeconds } from "../tasks/stop-once.js";
 import type { QuiescibleTask } from "../volumes/quiesced.js";
 import { writerOfTask, writesData } from "../volumes/write-conflicts.js";
 import type { MakeTaskStep, TaskStep } from "./task-step.js";
 
 /** A container that ends sooner after its start did not come back. */
 const settleMs = 1_000;
-/** The engine's grace period for a container without its own. */
-const graceDefaultSeconds = 10;
 const stopMarginMs = 5_000;
 
 export const quiesceStep: MakeTaskStep = (task, modules) =>

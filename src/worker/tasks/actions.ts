@@ -4,13 +4,14 @@ import { isKind } from "../../base/index.js";
 import type { PullProgress } from "../../engine/index.js";
 import { TaskState } from "../../gen/skep/v1/objects.js";
 import { engineCrashedTwiceError, isTerminal } from "../../model/index.js";
-import { containerConfig, stopGraceSeconds } from "../container/config.js";
+import { containerConfig } from "../container/config.js";
 import type { TaskStep } from "../task-steps/task-step.js";
 import type { LocalTask } from "./local-task.js";
 import type { TaskModules } from "./modules.js";
 import { TaskOutages } from "./outages.js";
 import { PullProgressThrottle, withAnonymousVolumes } from "./status.js";
 import { hasEnded, isRunning, messages, type Report, type Step, toFailure } from "./step.js";
+import { stopOnce } from "./stop-once.js";
 
 export class TaskActions {
   readonly #task: LocalTask;
@@ -28,6 +29,7 @@ export class TaskActions {
   }
 
   onEngineDisconnect(): void {
+    if (!this.#outages.isPossible) this.#noteLiveRestore();
     this.#outages.onEngineDisconnect();
   }
 
@@ -58,11 +60,12 @@ export class TaskActions {
     await task.container.inspect(signal);
     const { observed } = task.container;
     if (isRunning(observed)) task.markResumed();
+    this.#noteLiveRestore();
     const completed = withAnonymousVolumes(task.status, observed);
     if (completed) task.report({ state: completed.state, message: completed.message }, completed);
     if (!this.#outages.isPossible || "kind" in observed) return;
     if (hasEnded(observed) && shouldBeRunning(task)) {
-      const cause = await this.#outages.causeOf(observed.id, task.sinceStartMs, this.#modules.engine, signal);
+      const cause = await this.#outages.causeOf(observed.id, task, this.#modules.engine, signal);
       if (cause !== "itself") task.markInterrupted();
       if (cause === "killedEngine") return task.report(toFailure(task.status, engineCrashedTwiceError));
       if (cause === "engine") this.#modules.log.info("task ended because the engine stopped", { task: task.name });
@@ -135,7 +138,7 @@ export class TaskActions {
     const cause = isUnhealthy ? "unhealthy" : "unwanted";
     for (const step of this.#steps) if (step.beforeStop) await step.beforeStop(cause, signal);
     if (isUnhealthy) this.#task.markUnhealthy();
-    await this.#stopContainer(signal);
+    await stopOnce(this.#task, this.#modules.clock, signal);
   }
 
   async #interrupt(signal: AbortSignal): Promise<void> {
@@ -143,13 +146,14 @@ export class TaskActions {
     if (isForBackup) this.#modules.log.info("stopping task for a backup", { task: this.#task.name });
     else this.#modules.log.info("restarting task with the new API socket", { task: this.#task.name });
     this.#task.markInterrupted();
-    await this.#stopContainer(signal);
+    await stopOnce(this.#task, this.#modules.clock, signal);
   }
 
-  async #stopContainer(signal: AbortSignal): Promise<void> {
-    const { container, assignment } = this.#task;
-    await container.stop(stopGraceSeconds(assignment), signal);
-    await container.inspect(signal);
+  /** Notes whether a stop of the present engine would end the container. The next engine may have other settings. */
+  #noteLiveRestore(): void {
+    const hadLiveRestore = this.#modules.hasLiveRestore();
+    if (hadLiveRestore === undefined || hadLiveRestore === this.#task.memo.hadLiveRestore) return;
+    if (isRunning(this.#task.container.observed)) this.#task.note({ hadLiveRestore });
   }
 }
 

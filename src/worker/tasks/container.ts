@@ -115,11 +115,15 @@ export class TaskContainer {
     }
   }
 
-  /** A container that no longer exists counts as stopped. */
-  async stop(graceSeconds: number | undefined, signal: AbortSignal): Promise<void> {
+  /** A container that no longer exists counts as stopped. `onSend` is called when the stop has its turn. */
+  async stop(graceSeconds: number | undefined, onSend: () => void, signal: AbortSignal): Promise<void> {
     const { engine, stops } = this.#modules;
+    const stop = (): Promise<void> => {
+      onSend();
+      return engine.stop(this.#ref, graceSeconds, signal);
+    };
     try {
-      await stops.run(this.#options.order, () => engine.stop(this.#ref, graceSeconds, signal), signal);
+      await stops.run(this.#options.order, stop, signal);
     } catch (error) {
       if (!isKind(error, "NotFound")) throw error;
     }

@@ -6,6 +6,7 @@ import { type RestartRecord, TaskState, type TaskStatus } from "../../gen/skep/v
 import { keepsUnhealthy, stateText } from "../../model/index.js";
 import { taskName } from "../container/names.js";
 import type { TaskPayloads } from "../payloads/task-payloads.js";
+import { type ContainerMemo } from "../state.js";
 import { TaskContainer } from "./container.js";
 import type { TaskModules } from "./modules.js";
 import { buildTaskStatus } from "./status.js";
@@ -22,6 +23,7 @@ export interface LocalTaskOptions {
   readonly isConfirmed: boolean;
   /** Whether a reboot or an earlier daemon left the container to be started again. */
   readonly isInterrupted: boolean;
+  readonly memo?: ContainerMemo | undefined;
   /** Undefined: the task has no secret and no config. */
   readonly payloads: TaskPayloads | undefined;
 }
@@ -47,6 +49,7 @@ export class LocalTask {
   #assignment: TaskAssignment;
   #status: TaskStatus;
   #standing: Standing;
+  #memo: ContainerMemo;
   /** What the container's end means, beyond its exit code. */
   readonly #end = { isInterrupted: false, wasUnhealthy: false };
   #startedMs: number | undefined;
@@ -61,6 +64,7 @@ export class LocalTask {
     this.#modules = modules;
     this.#assignment = assignment;
     this.#status = status;
+    this.#memo = options.memo ?? {};
     this.#standing = options.isConfirmed ? "confirmed" : "stored";
     const id = status.container?.containerId || undefined;
     this.container = new TaskContainer({ taskId: this.id, name: this.name, id, order }, modules);
@@ -75,6 +79,10 @@ export class LocalTask {
   /** The last status that this node gave the task. */
   get status(): TaskStatus {
     return this.#status;
+  }
+
+  get memo(): ContainerMemo {
+    return this.#memo;
   }
 
   get isConfirmed(): boolean {
@@ -158,6 +166,12 @@ export class LocalTask {
   markStarted(): void {
     this.markResumed();
     this.#startedMs = this.#modules.clock.monotonic();
+  }
+
+  /** Stores facts for the next daemon. */
+  note(facts: ContainerMemo): void {
+    this.#memo = { ...this.#memo, ...facts };
+    if (!this.isRemoved) this.#modules.storeMemo(this.id, this.#memo);
   }
 
   markUnhealthy(): void {

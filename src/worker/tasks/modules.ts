@@ -11,6 +11,7 @@ import type { Images } from "../images/pull.js";
 import type { ReadSockets } from "../listeners/sockets.js";
 import type { Joining } from "../network/index.js";
 import type { ProbeResult, RunProbe } from "../probe/probe.js";
+import { type ContainerMemo } from "../state.js";
 import type { QuiescedVolumes } from "../volumes/quiesced.js";
 import type { RequiredDataModules } from "../volumes/required-data.js";
 import type { WriteGate } from "../volumes/write-gate.js";
@@ -56,6 +57,9 @@ export interface TaskModules extends RemovalModules, Omit<RequiredDataModules, "
   readonly report: (taskId: string, status: TaskStatus) => void;
   /** Stores whether a task's container must be started again, in case this daemon ends first. */
   readonly remember: (taskId: string, kind: "interrupted" | "resumed") => void;
+  readonly storeMemo: (taskId: string, memo: ContainerMemo) => void;
+  /** What the engine said last. */
+  readonly hasLiveRestore: () => boolean | undefined;
   /** Called when the engine gave no answer. */
   readonly onEngineUnresponsive: () => void;
 }

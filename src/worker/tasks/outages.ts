@@ -1,6 +1,7 @@
 // Finds out whether a task's container ended by itself or with its engine (R-1017).
 
 import type { Engine } from "../../engine/index.js";
+import { type LocalTask } from "./local-task.js";
 
 /**
  * An engine that dies this soon after a task's start may have been crashed by that task: a healthcheck first runs after
@@ -38,9 +39,15 @@ export class TaskOutages {
     this.#wasSeen = false;
   }
 
-  async causeOf(containerId: string, sinceStartMs: number, engine: Engine, signal: AbortSignal): Promise<EndCause> {
+  async causeOf(
+    containerId: string,
+    { sinceStartMs, memo }: LocalTask,
+    engine: Engine,
+    signal: AbortSignal,
+  ): Promise<EndCause> {
     // If the engine cannot tell, and it was away, its own end is the likelier cause.
-    const outage = (await engine.outageOf(containerId, signal)) ?? (this.#wasSeen ? "stopped" : "none");
+    const outage =
+      (await engine.outageOf(containerId, signal, memo.hadLiveRestore)) ?? (this.#wasSeen ? "stopped" : "none");
     if (outage === "none") return "itself";
     if (outage === "crashed") this.#crashCount = sinceStartMs < crashWindowMs ? this.#crashCount + 1 : 0;
     return outage === "crashed" && this.#crashCount >= 2 ? "killedEngine" : "engine";

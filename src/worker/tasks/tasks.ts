@@ -21,6 +21,7 @@ import { QuiescedVolumes } from "../volumes/quiesced.js";
 import { type OutsideWriters, WriteGate } from "../volumes/write-gate.js";
 import { AbortFanOut } from "./abort-fan-out.js";
 import { ContainerWatch } from "./container-watch.js";
+import { type LocalTaskOptions } from "./local-task.js";
 import type { TaskModules } from "./modules.js";
 import { OtherContainers, type OtherContainersModules } from "./other-containers.js";
 import { TaskRun } from "./run.js";
@@ -274,6 +275,8 @@ export class Tasks {
       },
       report: (taskId, status) => this.#report(taskId, status),
       remember: (taskId, kind) => this.journal.write({ kind, taskId }),
+      storeMemo: (taskId, memo) => this.journal.write({ kind: "memo", taskId, memo }),
+      hasLiveRestore: () => engineWatch.info?.hasLiveRestore,
       onEngineUnresponsive: () => engineWatch.checkNow(),
     };
   }
@@ -287,7 +290,7 @@ export class Tasks {
     const { assignment, status = assignment.status ?? noStatus } = task;
     const wasStarted = status.state >= TaskState.STARTING && status.state <= TaskState.RUNNING;
     const isInterrupted = wasStarted && (isRebooted || task.isInterrupted === true);
-    const run = this.#createRun(assignment, status, { isConfirmed: false, isInterrupted });
+    const run = this.#createRun(assignment, status, { isConfirmed: false, isInterrupted, memo: task.memo });
     if (isInterrupted) this.#interrupted.push(run);
     else this.#startRun(run);
     this.#modules.reporter.report(run.task.id, status);
@@ -312,7 +315,7 @@ export class Tasks {
   #createRun(
     assignment: TaskAssignment,
     status: TaskStatus,
-    flags: { readonly isConfirmed: boolean; readonly isInterrupted: boolean },
+    flags: Pick<LocalTaskOptions, "isConfirmed" | "isInterrupted" | "memo">,
   ): TaskRun {
     this.#order += 1;
     const payloads = this.payloads.of(assignment);

@@ -1,0 +1,49 @@
+// Stops a task's container with one stop signal, also if the daemon restarts during the grace period. Some programs take
+// a second signal as the order to end at once.
+
+import { type Clock, sleep } from "../../base/index.js";
+import { stopGraceSeconds } from "../container/config.js";
+import type { LocalTask } from "./local-task.js";
+
+/** The engine's grace period for a container without its own. */
+export const graceDefaultSeconds = 10;
+const pollMs = 500;
+/** The engine gets this long after the grace period to kill the container. */
+const killMarginMs = 2_000;
+
+/** Resolves when the container has ended and was inspected. */
+export async function stopOnce(task: LocalTask, clock: Clock, signal: AbortSignal): Promise<void> {
+  const startedAt = startOf(task);
+  if (await endsByEarlierStop(task, clock, signal)) return;
+  const onSend = (): void => task.note({ stop: startedAt ? { startedAt, atMs: clock.now() } : undefined });
+  try {
+    await task.container.stop(stopGraceSeconds(task.assignment), onSend, signal);
+  } catch (error) {
+    // The engine may not have sent the signal, so the next try must not wait.
+    if (!signal.aborted) task.note({ stop: undefined });
+    throw error;
+  }
+  await task.container.inspect(signal);
+}
+
+/**
+ * Waits for the rest of a grace period that an earlier daemon began. A container that outlives it may never have got
+ * the signal, so it needs a whole new stop.
+ */
+async function endsByEarlierStop(task: LocalTask, clock: Clock, signal: AbortSignal): Promise<boolean> {
+  const { stop } = task.memo;
+  if (stop === undefined || stop.startedAt !== startOf(task)) return false;
+  const graceMs = (stopGraceSeconds(task.assignment) ?? graceDefaultSeconds) * 1000;
+  const endMs = clock.monotonic() + graceMs + killMarginMs - Math.max(0, clock.now() - stop.atMs);
+  while (clock.monotonic() < endMs) {
+    await sleep(clock, pollMs, signal);
+    await task.container.inspect(signal);
+    if (startOf(task) !== stop.startedAt) return true;
+  }
+  return false;
+}
+
+/** When the container's process began. Undefined: no process is known. */
+function startOf({ container: { observed } }: LocalTask): string | undefined {
+  return "state" in observed && "startedAt" in observed.state ? observed.state.startedAt : undefined;
+}
