@@ -22,6 +22,7 @@ import {
 } from "../worker/index.js";
 import { hostOf } from "./connection/address.js";
 import type { Connector } from "./connection/connector.js";
+import { type Interfaces, watchOwnAddress } from "./connection/own-address.js";
 import { TaskRelay } from "./connection/task-relay.js";
 import { type Issuers, type NodeIdentity, RootFollower } from "./identity/index.js";
 import { RoleRenewal } from "./identity/role-renewal.js";
@@ -49,6 +50,7 @@ export interface MemberModules extends World, Partial<WorkerHost> {
   readonly record: MembershipRecord;
   readonly identity: NodeIdentity;
   readonly connector: Connector;
+  readonly interfaces: Interfaces;
   /** Already started if the node is a manager. */
   readonly supervisor: ManagerSupervisor;
   readonly engine: Engine;
@@ -97,6 +99,15 @@ export class Member {
     this.#scope.start("certificate validity", (signal) => identity.watchValidity(signal));
     this.#scope.start("root certificates", (signal) => this.#roots.run(signal));
     this.#scope.start("manager part", (signal) => supervisor.run(signal));
+  }
+
+  /** Calls `onMoved` when this node is a swarm of one, and its host has a new address. */
+  watchAddress(onMoved: () => void): void {
+    const isAlone = (): boolean | undefined => {
+      if (this.#isLeaving || !this.isConnected) return undefined;
+      return this.manager?.store.table("node").size === 1;
+    };
+    this.#scope.start("own address", (signal) => watchOwnAddress({ ...this.#modules, isAlone, onMoved }, signal));
   }
 
   get membership(): SwarmMembership {

@@ -372,6 +372,18 @@ export class LocalNode implements SwarmNode {
   #becomeActive(member: Member): void {
     this.#setPhase({ kind: "active", member });
     member.onEnd((error) => this.#becomeError(member, error));
+    member.watchAddress(() => void this.#restartMember(member));
+  }
+
+  /** active → pending → active, with the host's new address. Containers keep running. */
+  async #restartMember(member: Member): Promise<void> {
+    const { signal } = this.#attempt;
+    if (this.member !== member || signal.aborted) return;
+    this.#setPhase({ kind: "pending", nodeAddr: member.membership.advertiseAddr });
+    // The start reports a part that has not stopped.
+    this.#startSettled = member.stop().catch(() => undefined);
+    await this.#startSettled;
+    if (!signal.aborted) await this.resume();
   }
 
   /** active → error: the node was removed from the swarm, or is broken. `swarm leave` ends this state. */

@@ -4,6 +4,7 @@
 import { setMaxListeners } from "node:events";
 import { readFileSync } from "node:fs";
 import type { Server } from "node:http";
+import { systemInterfaces } from "../api/host/index.js";
 import { openDisk, openLog, openMetrics, systemClock, systemRandom } from "../base/host/index.js";
 import { deferred, type Log, messageOf } from "../base/index.js";
 import {
@@ -172,6 +173,7 @@ class Daemon {
           ...modules,
           state,
           disk: openDisk(options.dataDir),
+          interfaces: systemInterfaces,
           pki: createPki(),
           random: systemRandom,
           answer: (request, signal) => api.answer({ ...request, closed: () => signal }),

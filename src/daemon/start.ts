@@ -13,6 +13,7 @@ import type { ClientApi } from "./access/index.js";
 import { hostOf } from "./connection/address.js";
 import { Connector } from "./connection/connector.js";
 import { LeaderChangeNotifier } from "./connection/leader-changes.js";
+import { type Interfaces, newAddressOf } from "./connection/own-address.js";
 import { adopt, type IdentityModules, joinSwarm, loadIdentity, type NodeIdentity } from "./identity/index.js";
 import { KeyRing, sealerFor } from "./keys/index.js";
 import { loadManager } from "./load-manager.js";
@@ -36,6 +37,8 @@ export interface MemberStarterOptions extends MemberOptions {
 
 export interface MemberStarterModules extends Omit<IdentityModules, "keyAtRest">, Partial<WorkerHost & ManagerHost> {
   readonly state: State;
+  /** The network devices whose addresses a swarm of one may follow. */
+  readonly interfaces: Interfaces;
   readonly engine: Engine;
   readonly apiSocket?: () => ApiSocket | undefined;
   readonly metrics: Metrics;
@@ -99,7 +102,7 @@ export class MemberStarter {
     const listenAddr = options.listenAddr || membership.listenAddr;
     const dataPathAddr = options.dataPathAddr || membership.dataPathAddr;
     const addresses = { listenAddr, advertiseAddr, dataPathAddr };
-    const others = { managers: [advertiseAddr], peers: [], isForcing: true };
+    const others = { managers: [advertiseAddr], peers: [], isForcing: true, followedDevice: undefined };
     const record = this.#newRecord({ ...membership, ...addresses, ...others });
     const stored = await this.#loadStoredIdentity();
     // After a crash from here on, the next start continues this. Otherwise the other managers would be accepted again.
@@ -174,8 +177,10 @@ export class MemberStarter {
     if (membership.raftId === undefined && !isManager(identity.role)) await this.#modules.state.removeManager();
     signal.throwIfAborted();
     const record = this.#newRecord(membership);
-    const { advertiseAddr } = this.#options;
+    const advertiseAddr = this.#options.advertiseAddr ?? this.#followedAddress(membership);
     if (advertiseAddr) await record.change((known) => withAdvertiseAddr(known, advertiseAddr));
+    // The user's address may be behind NAT, and so on no device.
+    if (this.#options.advertiseAddr) await record.change((known) => ({ ...known, followedDevice: undefined }));
     const parts = this.#createParts({ record, identity, keyRing });
     const { supervisor, connector } = parts;
     if (isManager(identity.role)) {
@@ -188,6 +193,15 @@ export class MemberStarter {
       }
     }
     return this.#startMember(parts);
+  }
+
+  /** The new address of a swarm of one, if its host has lost the old address. */
+  #followedAddress(membership: SwarmMembership): MemberStarterOptions["advertiseAddr"] {
+    const host = newAddressOf(membership, this.#modules.interfaces());
+    if (host === undefined) return undefined;
+    // @log The swarm's only node advertises its new address. Update the DNS records and clients that have the old address.
+    this.#modules.log.warn("host address changed", { from: hostOf(membership.advertiseAddr), to: host });
+    return { host, port: 0 };
   }
 
   /** For the first manager, or the only one. After a rejection nothing runs. */

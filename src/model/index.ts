@@ -53,6 +53,8 @@ export * from "./networks/subnet6.js";
 export * from "./networks/underlay.js";
 export {
   conflictingPortIn,
+  lostAddressOf,
+  lostAddressText,
   networkWarnings,
   noKernelText,
   notProbedText,

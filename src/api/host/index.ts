@@ -6,6 +6,7 @@
  * matter, and there is back-pressure in both directions. Nothing here knows what a request means.
  */
 export { type EngineAddress } from "./engine.js";
+export { systemInterfaces } from "./interfaces.js";
 export { type ListenAddress, type TlsFiles } from "./listen.js";
 export type { AcceptedClient } from "./request.js";
 export { type ApiServer, type ApiServerModules, type ApiServerOptions, createApiServer } from "./server.js";

@@ -25,6 +25,8 @@ export interface SwarmMembership {
   /** The host:port at which other nodes reach it. */
   readonly advertiseAddr: string;
   readonly dataPathAddr: string;
+  /** In a swarm of one: the network device whose address the node advertises, also after that address changes. */
+  readonly followedDevice?: string | undefined;
   /** The managers known at the last session, the most recent first; empty on the first manager. */
   readonly managers: readonly string[];
 }

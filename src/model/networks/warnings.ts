@@ -26,3 +26,12 @@ export function conflictingPortIn(warning: string): string | undefined {
   const [, port = "", address = ""] = /^published port (\d+\/(?:tcp|udp)) on (\S+) /.exec(warning) ?? [];
   return warning === portConflictWarning(port, address) ? port : undefined;
 }
+
+/** A node's report that its host lacks its address. The address follows this text. */
+export const lostAddressText = "no network device has the data-path address ";
+
+/** The address that the node has in the swarm, if its host does not have it. */
+export function lostAddressOf(node: Node): string | undefined {
+  const fault = overlayFault(node);
+  return fault?.startsWith(lostAddressText) ? fault.slice(lostAddressText.length) : undefined;
+}

@@ -1,6 +1,7 @@
 // Decides from a host's addresses and routes whether it can take part in overlay networks, and how. Pure.
 
 import type { OverlayAbility } from "../../gen/skep/v1/objects.js";
+import { lostAddressText } from "../../model/index.js";
 import type { DataPath } from "./kernel.js";
 
 /** The maximum number of routes that a host reports. A host with more routes is a router. */
@@ -30,7 +31,7 @@ export function abilityOf({ address, towards }: DataPath, { links, routes, sourc
   if (dataPathAddr === "") return { ...able, missing: `this node has no route to ${towards || "a manager"}` };
   if (dataPathAddr.includes(":"))
     return { ...able, missing: `the data-path address ${dataPathAddr} is no IPv4 address` };
-  if (!link) return { ...able, missing: `no network device has the data-path address ${dataPathAddr}` };
+  if (!link) return { ...able, missing: lostAddressText + dataPathAddr };
   return able;
 }
 

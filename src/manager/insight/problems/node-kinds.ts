@@ -6,6 +6,7 @@ import {
   conflictingPortIn,
   diskFaultOf,
   diskPressureOf,
+  lostAddressOf,
   networkWarnings,
   nodeName,
   overlayFault,
@@ -137,10 +138,16 @@ export const nodeKinds = {
     find(node) {
       const missing = overlayFault(node);
       if (!missing || isDown(node)) return undefined;
+      const lost = lostAddressOf(node);
       return {
         severity: "failure",
         message: `${nodeName(node)} takes no part in overlay networks: ${missing}.`,
-        remedies: [`remove that cause, and restart the daemon of ${nodeName(node)}`],
+        remedies: lost
+          ? [
+              `if ${nodeName(node)} has a new address, start its daemon once with '--advertise-addr NEW-ADDRESS'`,
+              `give ${nodeName(node)} the address ${lost} again`,
+            ]
+          : [`remove that cause, and restart the daemon of ${nodeName(node)}`],
         sinceMs: changedAtMs(node),
       };
     },

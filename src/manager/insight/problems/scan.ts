@@ -1,8 +1,9 @@
 // Asks every kind about every object. Pure. The cost grows with the number of rows.
 
 import type { ProblemObject } from "../../../docker/index.js";
-import type { Service } from "../../../gen/skep/v1/objects.js";
-import { nodeName } from "../../../model/index.js";
+import type { Node, Service } from "../../../gen/skep/v1/objects.js";
+import { lostAddressOf, nodeName } from "../../../model/index.js";
+import { proxyKinds } from "../sites/problems.js";
 import { volumeRecords } from "../volumes/data.js";
 import type { Finding, ProblemKinds, SwarmFacts } from "./kind.js";
 import { nodeKinds } from "./node-kinds.js";
@@ -36,8 +37,7 @@ export function* scanSteps(facts: () => SwarmFacts): Generator<readonly Found[],
   const { view } = facts();
   const { cluster } = view;
   if (cluster) yield ask(swarmKinds, cluster, { Type: "swarm", ID: cluster.id, Name: "swarm" }, facts());
-  for (const node of view.table("node").all())
-    yield ask(nodeKinds, node, { Type: "node", ID: node.id, Name: nodeName(node) }, facts());
+  for (const node of view.table("node").all()) yield scanNode(node, facts());
   for (const { id } of view.table("service").all()) {
     // A snapshot may have replaced the whole table meanwhile.
     const service = view.table("service").get(id);
@@ -47,6 +47,15 @@ export function* scanSteps(facts: () => SwarmFacts): Generator<readonly Found[],
     yield ask(volumeKinds, record, { Type: "volume", ID: record.Name, Name: record.Name }, facts());
   for (const login of view.table("login").all())
     yield ask(registryKinds, login, { Type: "registry", ID: login.id, Name: login.id }, facts());
+}
+
+/** Lists a lost address as one problem, without the faults of the node that follow from it. */
+function scanNode(node: Node, swarm: SwarmFacts): readonly Found[] {
+  const found = ask(nodeKinds, node, { Type: "node", ID: node.id, Name: nodeName(node) }, swarm);
+  if (lostAddressOf(node) === undefined || !found.some(({ kind }) => kind === "no-overlay")) return found;
+  return found.filter(
+    ({ kind }) => !(kind in proxyKinds) && kind !== "network-warning" && kind !== "manager-unreachable",
+  );
 }
 
 export function scanService(service: Service, swarm: SwarmFacts): readonly Found[] {
