@@ -26,6 +26,7 @@ import { type ApiSocket, MemoryProxy, memoryVolumeFiles, unreadableMarks, type W
 import { findApiSocket } from "./api/socket-path.js";
 import type { DaemonOptions } from "./flags.js";
 import { memoryFolderOf, openPayloadFolder } from "./storage/payload-folder.js";
+import { folders } from "./storage/state.js";
 
 type Shared = ManagerHost & Pick<WorkerHost, "restic" | "disks">;
 
@@ -50,7 +51,7 @@ export async function openHostModules(
     disks: { dataDir, seesEngine: address.kind === "unix", measure: measureDisk, files: openDisk(dataDir) },
     restic: new HostRestic({
       scratch: [
-        { open: () => Promise.resolve(`${dataDir}/restic`), isMemory: false },
+        { open: () => Promise.resolve(`${dataDir}/${folders.restic}`), isMemory: false },
         { open: inMemory("skep-restic-cache-"), isMemory: true },
       ],
     }),
@@ -78,7 +79,7 @@ export async function openHostModules(
     apiSocket: () => findApiSocket(options),
     files: new RealFiles(),
     marks: new HostVolumeMarks(`${dataDir}/removed-volumes`, systemRandom),
-    volumeFiles: new HostVolumeFiles(`${dataDir}/transfers`, inMemory("skep-transfers-")),
+    volumeFiles: new HostVolumeFiles(`${dataDir}/${folders.transfers}`, inMemory("skep-transfers-")),
     pauseGuard: new HostPauseGuard(address.path, inMemory("skep-pauses-")),
     proxy: new Haproxy({
       locate: () => memoryRoot(proxyFolderPrefix, memoryFolderOf(options)),

@@ -57,6 +57,7 @@ describe("a crash while joining", () => {
       ...state,
       setMembership: (membership) => (++writes >= nth ? died() : state.setMembership(membership)),
       clear: async () => {},
+      removeLog: () => state.removeLog(),
       removeManager: () => state.removeManager(),
     });
   }

@@ -97,6 +97,7 @@ describe("R-803 a locked node", () => {
       dataDir: "/nowhere",
       membership: () => Promise.resolve(known),
       setMembership: () => Promise.resolve(),
+removeLog: () => Promise.resolve(),
       removeManager: () => Promise.resolve(),
       clear: () => Promise.resolve(void (known = undefined)),
       close: () => Promise.resolve(),
@@ -114,7 +115,8 @@ describe("R-803 a locked node", () => {
 
   test("is fully locked", async () => {
     const { node } = await lockedNode();
-    expect(node.state()).toEqual({ local: "locked", nodeAddr: "10.0.0.1" });
+    expect(node.interfaces: () => [],
+state()).toEqual({ local: "locked", nodeAddr: "10.0.0.1" });
     expect([node.control(), node.leader(), node.quorum(), node.localControl()]).toEqual(Array.from({ length: 4 }));
     await expect(node.backup()).rejects.toThrow(/not a swarm manager/);
   });

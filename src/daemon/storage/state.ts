@@ -58,10 +58,18 @@ export const folders = {
   worker: "worker",
   /** The resolv.conf files that tasks have mounted. */
   resolv: "resolv",
+  transfers: "transfers",
+  restic: "restic",
 } as const;
 
 /** The parts that a worker keeps. A demotion removes every other part, also a part that is added later. */
-const workerFolders: readonly string[] = [folders.certificates, folders.worker, folders.resolv];
+const workerFolders: readonly string[] = [
+  folders.certificates,
+  folders.worker,
+  folders.resolv,
+  folders.transfers,
+  folders.restic,
+];
 const managerFolders = Object.values(folders).filter((name) => !workerFolders.includes(name));
 
 const membershipKey = "membership";
