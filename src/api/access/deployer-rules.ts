@@ -18,15 +18,7 @@ import {
   type View,
   versionsOf,
 } from "../../manager/control/index.js";
-import {
-  isOnNode,
-  type PayloadKind,
-  payloadName,
-  permissionDenied,
-  requestedSocket,
-  stackOf,
-  stateId,
-} from "../../model/index.js";
+import { isOnNode, type PayloadKind, payloadName, permissionDenied, stackOf, stateId } from "../../model/index.js";
 import type { LeaderCall } from "../call.js";
 import { readBody } from "../decode/body.js";
 import type { MountingSpecs } from "./existing-volumes.js";
@@ -179,8 +171,7 @@ export const prunesStackVolumes: DeployerRule = {
 function requirePlan(deployer: Deployer, body: Reader): void {
   const service = requireService(deployer, body.text("Service"));
   const final = body.object("FinalSpec");
-  if (final)
-    deployer.requireSpec(asStored(deployer.view, decodeService(final)), service && specOf(deployer.view, service));
+  if (final) deployer.requireAsked(decodeService(final), service && specOf(deployer.view, service));
 }
 
 function specsOfPlan(call: LeaderCall, body: Reader): MountingSpecs {
@@ -204,16 +195,6 @@ function runningSpecs(view: View, service: Service): readonly ServiceSpec[] {
     (task) => isOnNode(task) && view.table("node").get(task.nodeId)?.status?.state !== NodeState.DOWN,
   );
   return [...new Set(tasks.map((task) => taskSpecOf(view, task)))];
-}
-
-/** With the task's socket, and with the ids of the networks that exist. */
-function asStored(view: View, spec: ServiceSpec): ServiceSpec {
-  if (spec.task === undefined) return spec;
-  const networks = spec.task.networks.map((each) => ({
-    ...each,
-    target: ifFound(() => findNetwork(view, each.target))?.id ?? each.target,
-  }));
-  return { ...spec, task: { ...spec.task, networks, socket: requestedSocket(spec) } };
 }
 
 function specsOf({ control }: LeaderCall, service: Service | undefined, asked: ServiceSpec | undefined): MountingSpecs {

@@ -25,6 +25,7 @@ import {
   validateNetwork,
 } from "../../model/index.js";
 import { nameKey, requireWritable, specOf, type Transaction, type View } from "../../store/index.js";
+import { deployerOf } from "./access/confinement/guard.js";
 import { findNetwork } from "./find.js";
 import { checkIngressUnused, checkNoIngress } from "./ingress.js";
 import type { PartModules } from "./write.js";
@@ -69,6 +70,8 @@ function createNetwork(
   { name, driver, labels, spec, configFrom = "" }: NetworkRequest,
 ): string {
   requireWritable(tx, "network.spec", driver === "overlay" ? "an overlay network" : "a node-local network");
+  const kind = driver === "overlay" ? { spec } : { nodeLocal: { spec, configFrom } };
+  deployerOf(tx)?.requireNetwork(Network.fromPartial({ name, driver, labels, ...kind }), true);
   if (spec.ingress) checkNoIngress(tx);
   checkNameFree(tx, name);
   const others = [...tx.table("network").all()].filter((network) => !network.predefined && !network.removedAt);
@@ -77,7 +80,6 @@ function createNetwork(
   }
   if (driver === "overlay") checkConflicts(tx, id, spec, others);
   else checkDriverKnown(tx, driver);
-  const kind = driver === "overlay" ? { spec } : { nodeLocal: { spec, configFrom } };
   tx.put("network", Network.fromPartial({ id, name, driver, labels: { ...labels }, ...kind }));
   return id;
 }

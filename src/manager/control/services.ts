@@ -5,6 +5,7 @@ import { Service } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { checkServiceLimits, generatedName, validateHealthTest, validateService } from "../../model/index.js";
 import { nameKey, type Transaction, type View } from "../../store/index.js";
+import { deployerOf } from "./access/confinement/guard.js";
 import { withTaskSocket } from "./access/task-socket.js";
 import { checkTaskCapacity } from "./capacity.js";
 import { findService } from "./find.js";
@@ -143,6 +144,7 @@ export function createService(
     throw rpcError("AlreadyExists", `name conflicts with an existing object: service ${name} already exists`);
   }
   checkServiceLimits(asked);
+  deployerOf(tx)?.requireAsked(asked);
   checkTaskCapacity(tx, asked);
   checkPayloadsExist(tx, asked);
   checkMountedData(tx, asked, running);

@@ -51,7 +51,7 @@ export function withCheckedEndpoint(
   const { sites: _, ...plain } = withStorableSettings(view, asked);
   if (httpRoutes.of(asked) !== undefined && mayWrite(view, "revision.spec.sites")) {
     const spec = { ...plain, sites: { certificate: certificateName(view, asked, stored) } };
-    const isInherited = stored !== undefined && stored.sites === undefined && hasSameLabels(stored, asked);
+    const isInherited = inheritsLabels(asked, stored);
     try {
       // A fault that the stored spec has too is no excuse once the labels have effect.
       validateLabels(spec, stored?.sites ? stored : undefined, httpLabels);
@@ -64,6 +64,12 @@ export function withCheckedEndpoint(
   }
   checkEndpoint(view, serviceId, plain);
   return plain;
+}
+
+/** Gives the labels effect without any check. The labels from an earlier release may stay without effect. */
+export function withAskedSites(view: View, asked: ServiceSpec, stored: ServiceSpec | undefined): ServiceSpec {
+  const hasSites = httpRoutes.of(asked) !== undefined && !inheritsLabels(asked, stored);
+  return { ...asked, sites: hasSites ? { certificate: certificateName(view, asked, stored) } : undefined };
 }
 
 /** Refuses ports and sites that the service could not get. The spec must name its networks by id. */
@@ -106,8 +112,9 @@ function withStorableSettings(view: View, spec: ServiceSpec): ServiceSpec {
   return { ...spec, update: update && withoutUnsetMarks(update), rollback: rollback && withoutUnsetMarks(rollback) };
 }
 
-function hasSameLabels(a: ServiceSpec, b: ServiceSpec): boolean {
-  return httpLabels.every((label) => label.textIn(a) === label.textIn(b));
+function inheritsLabels(asked: ServiceSpec, stored: ServiceSpec | undefined): boolean {
+  if (stored === undefined || stored.sites !== undefined) return false;
+  return httpLabels.every((label) => label.textIn(asked) === label.textIn(stored));
 }
 
 /** In Compose, `labels` is an easy slip for `deploy.labels`, and the deploy would succeed without a site. */

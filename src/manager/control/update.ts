@@ -15,6 +15,7 @@ import {
   withCanariesRolledBack,
 } from "../../model/index.js";
 import { autoscaledReplicasAfterRollback, revisionOf, specOf, type Transaction } from "../../store/index.js";
+import { deployerOf } from "./access/confinement/guard.js";
 import { withTaskSocket } from "./access/task-socket.js";
 import { withRollout } from "./canaries.js";
 import { checkTaskCapacity } from "./capacity.js";
@@ -54,6 +55,7 @@ export function updateService(
   checkVersion(service, version);
   if (options.rollback) return rollBack(tx, service, wallTime(options.nowMs));
   checkServiceLimits(asked, current);
+  deployerOf(tx)?.requireAsked(asked, current);
   checkTaskCapacity(tx, asked, current);
   checkPayloadsExist(tx, asked, current);
   checkMountedData(tx, asked, current);
@@ -108,6 +110,7 @@ function rollBack(tx: Transaction, service: Service, now: WallTime): void {
 
 export function returnToRevision(tx: Transaction, service: Service, revision: number, now: WallTime): void {
   const { spec } = revisionOf(tx, service.id, revision);
+  deployerOf(tx)?.requireSpec(spec, specOf(tx, service));
   checkRollbackPayloads(tx, spec);
   checkRollbackImage(tx, spec, specOf(tx, service));
   checkNetworksExist(tx, spec);

@@ -5,6 +5,7 @@ import type { Payload } from "../../../gen/skep/v1/objects.js";
 import { PayloadSpec } from "../../../gen/skep/v1/specs.js";
 import { type PayloadKind, payloadKinds, payloadName, validatePayload, webhookUsing } from "../../../model/index.js";
 import { mayWrite, requireWritable, type Transaction } from "../../../store/index.js";
+import { deployerOf } from "../access/confinement/guard.js";
 import { outOfSequence } from "../version.js";
 import type { PartModules } from "../write.js";
 import { certificateUsers } from "./certificate-users.js";
@@ -31,6 +32,7 @@ export class Payloads {
     const name = payloadName(row);
     return this.#modules.writes.once(requestId, (tx) => {
       requireWritable(tx, kind, `a ${kind}`);
+      deployerOf(tx)?.requirePayloadLabel(kind, row, undefined);
       if (versionsOf(tx, kind, name).length > 0) throw rpcError("AlreadyExists", `${kind} ${name} already exists`);
       putVersion(tx, kind, row);
       return row.id;

@@ -75,3 +75,52 @@ describe(...needs(["openssl"], "a deployer's secret that is a certificate"), () 
     expect(await update(weak, service("tls_job"))).toMatchObject(refused("more rights"));
   });
 });
+
+describe(...needs(["openssl"], "another stack's wildcard certificate"), () => {
+  const site = (Name: string, host: string, secret = "tls_wildcard") => {
+    const spec = service(Name);
+    return { ...spec, Labels: { ...spec.Labels, "skep.http": `${host}:80`, "skep.http.certificate": secret } };
+  };
+
+  async function start() {
+    const swarm = await withSiteIn("site");
+    const SecretID = await swarm.create("secret", { ...swarm.secret("*.hidden.test"), Name: "tls_wildcard" });
+    await swarm.create("service", site("blog_site", "blog.hidden.test"));
+    const reader = service("shop_reader", { Secrets: [{ SecretID, SecretName: "tls_wildcard", File: { Name: "k" } }] });
+    return { ...swarm, reader };
+  }
+
+  test.each([[["shop"]], [["shop", "tls"]]])(
+    "serves a name of the deployer of %j, which gets no key",
+    async (stacks) => {
+      const { deployer, reader } = await start();
+      const ci = await deployer(stacks, "site=a.hidden.test");
+      expect(await ci("POST /services/create", site("shop_a", "a.hidden.test"))).toMatchObject(accepted);
+      expect(await ci("POST /services/create", reader)).toMatchObject(refused("tls_wildcard"));
+      const other = await ci("POST /services/create", site("shop_b", "b.hidden.test"));
+      expect(other).toMatchObject(refused("site=b.hidden.test"));
+      expect(other.message).not.toContain("secret=");
+    },
+  );
+
+  test("can still be used and mounted with the grant for the secret", async () => {
+    const { deployer, reader } = await start();
+    const ci = await deployer(["shop"], "site=a.hidden.test", "secret=tls_wildcard");
+    for (const spec of [site("shop_a", "a.hidden.test"), reader])
+      expect(await ci("POST /services/create", spec)).toMatchObject(accepted);
+  });
+
+  test.each([[[]], [["site=other.test"]]])("shows its names in no refusal, with the grants %j", async (grants) => {
+    const { deployer, update } = await start();
+    const ci = await deployer(["shop"], ...grants);
+    const Spec = site("shop_new", "other.test");
+    for (const { status, message } of [
+      await ci("POST /services/create", Spec),
+      await update(ci, site("shop_web", "other.test")),
+      await ci("POST /skep/v1/services/plan", { Spec }),
+      await ci("POST /skep/v1/stacks/plan", { Services: [{ Spec }] }),
+      await ci("POST /services/create", site("shop_new", "other.test", "blog_key")),
+    ])
+      expect({ status, message }).toEqual({ status: 403, message: expect.not.stringMatching(/hidden|secret=/) });
+  });
+});

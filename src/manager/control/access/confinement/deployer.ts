@@ -17,14 +17,16 @@ import {
   referencesOf,
   requireGrants,
   serviceNeeds,
+  siteClaimsOf,
   stableRevisionOf,
   stackIn,
   stackOf,
   unmetNeeds,
 } from "../../../../model/index.js";
-import { findImage, revisionOf, type ServiceClaim, specOf } from "../../../../store/index.js";
+import { certificateFor, findImage, revisionOf, type ServiceClaim, specOf } from "../../../../store/index.js";
 import { certificateUsers } from "../../payloads/certificate-users.js";
 import { currentOf, versionsOf } from "../../payloads/versions.js";
+import { asStored } from "./asked-spec.js";
 import { nameNeeds, requireOwnName } from "./names.js";
 import { ownerText, Reach } from "./reach.js";
 import { sharedSiteNeeds } from "./sites.js";
@@ -43,6 +45,11 @@ export class Deployer extends Reach {
     const subject = `service ${spec.annotations?.name}`;
     this.requireStack(subject, stackOf(spec));
     requireGrants(this.#needsOf(spec), this.rights, `${subject} has more rights than you: `);
+  }
+
+  /** As `requireSpec`, for a spec that is not validated yet. */
+  requireAsked(asked: ServiceSpec, stored?: ServiceSpec): void {
+    this.requireSpec(asStored(this.view, asked, stored), stored);
   }
 
   /** For a spec that the deployer asks for. `stored`: the spec that it replaces. */
@@ -175,11 +182,20 @@ export class Deployer extends Reach {
     });
   }
 
-  #certificateNeeds({ sites }: ServiceSpec): readonly Need[] {
-    const name = sites?.certificate;
-    if (!name) return [];
-    const [current] = versionsOf(this.view, "secret", name);
-    return this.#sharingNeeds("secret", name, stackOf(current?.spec), usesPayload("secret", name));
+  /**
+   * The right to serve a name includes each certificate for that name, because only the proxy gets the key. The refusal
+   * is the same for every other secret, and names no grant that would show the key.
+   */
+  #certificateNeeds(spec: ServiceSpec): readonly Need[] {
+    const secret = spec.sites?.certificate;
+    if (!secret) return [];
+    const secure = siteClaimsOf(spec).filter(({ isPlain }) => !isPlain);
+    if (secure.length > 0 && secure.every(({ name }) => certificateFor(this.view, { name, secret }))) return [];
+    const [current] = versionsOf(this.view, "secret", secret);
+    if (current === undefined) return [];
+    const toRead = this.#sharingNeeds("secret", secret, stackOf(current.spec), usesPayload("secret", secret));
+    const what = `the secret ${secret}, which is no certificate for all of these sites,`;
+    return needIf(unmetNeeds(toRead, this.rights).length > 0, what, undefined);
   }
 
   #sharingNeeds(
@@ -188,7 +204,9 @@ export class Deployer extends Reach {
     stack: string | undefined,
     uses: (spec: ServiceSpec) => boolean,
   ): readonly Need[] {
-    const owner = managesStack(this.rights, stack) ? this.strongerOwner(uses) : ownerText(stack);
+    // A site of the deployer that uses a certificate gives no right to its key.
+    const reads = kind === "network" ? uses : mountsPayload(kind, name);
+    const owner = managesStack(this.rights, stack) ? this.strongerOwner(uses, reads) : ownerText(stack);
     return needIf(owner !== undefined, `the ${kind} ${name} ${owner}`, `${kind}=${name}`);
   }
 }

@@ -32,8 +32,20 @@ const rules: { readonly [T in TableName]?: Rule<Rows[T]> } = {
   volume: () => undefined,
 };
 
+interface Guarded extends Transaction {
+  readonly judge: () => Deployer;
+}
+
+/**
+ * The deployer whose transaction this is; undefined for an admin. Ask it before a validation that reads other objects,
+ * because the validation's error may tell about them.
+ */
+export function deployerOf(tx: Transaction | Guarded): Deployer | undefined {
+  return "judge" in tx ? tx.judge() : undefined;
+}
+
 /** A transaction whose writes throw PermissionDenied unless the deployer may make them. */
-export function guardedFor(asked: Rights, credentialId: string, tx: Transaction): Transaction {
+export function guardedFor(asked: Rights, credentialId: string, tx: Transaction): Guarded {
   // An admin may have changed the credential while the request waited.
   const rights = tx.table("credential").get(credentialId)?.rights ?? asked;
   function check<T extends TableName>(table: T, id: string, after: Rows[T] | undefined): void {
@@ -42,6 +54,7 @@ export function guardedFor(asked: Rights, credentialId: string, tx: Transaction)
     rule(new Deployer(tx, rights), tx.table(table).get(id), after);
   }
   return {
+    judge: () => new Deployer(tx, rights),
     author: tx.author,
     get version() {
       return tx.version;
