@@ -5,6 +5,7 @@ import { Network } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { checkIngressNetworks, checkPortConflicts, usesMesh } from "../../model/index.js";
 import { ingressOf, portHolders, requireWritable, specOf, type View } from "../../store/index.js";
+import { checkOwnPorts } from "./own-ports.js";
 
 /** The ingress network that a swarm gets without asking. */
 export function defaultIngress(id: string): Network {
@@ -13,6 +14,7 @@ export function defaultIngress(id: string): Network {
 
 /** Refuses ports that the service could not get. The spec must name its networks by id. */
 export function checkPorts(view: View, serviceId: string, spec: ServiceSpec): void {
+  checkOwnPorts(view, serviceId, spec);
   checkPortConflicts(spec.endpoint?.ports ?? [], portHolders(view, serviceId));
   if (!usesMesh(spec)) return;
   requireWritable(view, "network.spec", "a port in ingress mode");
