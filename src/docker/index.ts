@@ -64,6 +64,7 @@ export * from "./stack.js";
 export type * from "./status.js";
 export type * from "./system.js";
 export * from "./task.js";
+export { countFailing, countTasks } from "./task-counts.js";
 export * from "./task-spec.js";
 export type * from "./usage.js";
 export * from "./volumes/archive.js";

@@ -1,6 +1,7 @@
 // Lays out the whole screen. Tables come before texts of changing length, so their rows stay in place.
 
 import { plural } from "../../base/index.js";
+import { countTasks } from "../../docker/index.js";
 import type { Board } from "../board/board.js";
 import type { Problem } from "../board/health.js";
 import { fullestDiskOf, percentText } from "../board/node-use.js";
@@ -58,12 +59,11 @@ export function firstVisibleLine({ subject, paused, top }: Page, lineCount: numb
 function summaryLine({ nodes, services, stale }: Board, problems: readonly Problem[]): Line {
   if (stale !== "") return [mark("failed", ` Not live. ${stale}`)];
   const ready = [...nodes.values()].filter(({ State }) => State === "ready").length;
-  const total = (field: "Running" | "Desired") =>
-    [...services.values()].reduce((sum, { Explanation }) => sum + Explanation[field], 0);
+  const { running, wanted } = countTasks([...services.values()].map(({ Explanation }) => Explanation));
   const counts = [
     `${ready}/${nodes.size} nodes ready`,
     plural(services.size, "service"),
-    `${total("Running")}/${total("Desired")} tasks running`,
+    `${running}/${wanted} tasks running`,
   ];
   return [verdictSpan(problems), span(` · ${counts.join(" · ")}`)];
 }

@@ -1,7 +1,7 @@
 // The tables of services, nodes and tasks.
 
 import { groupBy } from "../../base/index.js";
-import { type NodeOverview, type ServiceOverview, type TaskOverview } from "../../docker/index.js";
+import { countTasks, type NodeOverview, type ServiceOverview, type TaskOverview } from "../../docker/index.js";
 import type { Board } from "../board/board.js";
 import { liveState, nodeHealth, serviceHealth, taskHealth } from "../board/health.js";
 import { fullestDiskOf, percentText, usedShare } from "../board/node-use.js";
@@ -43,7 +43,7 @@ function serviceTable(board: Board): Table {
       id: service.ID,
       name: service.Name,
       health: serviceHealth(service),
-      cells: [service.Explanation.Desired, service.Explanation.Running, countWaiting(service)].map(String),
+      cells: [countTasks([service.Explanation]).wanted, service.Explanation.Running, countWaiting(service)].map(String),
       usage: board.usage.Services[service.ID],
       detail: () => imageLine(service),
     })),

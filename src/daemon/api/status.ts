@@ -6,7 +6,13 @@ import type { SystemStatus } from "../../docker/index.js";
 import type { Engine } from "../../engine/index.js";
 import { NodeState } from "../../gen/skep/v1/objects.js";
 import type { Manager } from "../../manager/index.js";
-import { adminSockets, migrationWarnings, summarizeData, summarizeTasks } from "../../manager/insight/index.js";
+import {
+  adminSockets,
+  failuresIn,
+  migrationWarnings,
+  summarizeData,
+  summarizeTasks,
+} from "../../manager/insight/index.js";
 import type { View } from "../../store/index.js";
 import type { Member } from "../member.js";
 import { tooOldNodesIn } from "../too-old.js";
@@ -39,7 +45,10 @@ export async function systemStatus(modules: StatusModules): Promise<SystemStatus
   const AdminSockets = view ? adminSockets(view) : [];
   return {
     ...(manager &&
-      view?.cluster && { Swarm: swarmSummary(view, manager), Tasks: summarizeTasks(view.table("task").all()) }),
+      view?.cluster && {
+        Swarm: swarmSummary(view, manager),
+        Tasks: summarizeTasks(view.table("task").all(), failuresIn(view, modules.clock.now())),
+      }),
     ...(data && { Data: data.summary }),
     ...(AdminSockets.length > 0 && { AdminSockets }),
     ...(member && !manager && { Member: memberStatus(member) }),

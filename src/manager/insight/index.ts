@@ -23,5 +23,5 @@ export { problemKinds } from "./problems/scan.js";
 export { watchProblems } from "./problems/watch.js";
 export { releaseJudge } from "./releases.js";
 export { SiteJudge } from "./sites/sites.js";
-export { summarizeTasks } from "./summary.js";
+export { failuresIn, summarizeTasks } from "./summary.js";
 export { exposeData, summarizeData } from "./volumes/data.js";

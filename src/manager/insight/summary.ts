@@ -1,10 +1,13 @@
 // Counts the tasks of the whole swarm, and the reasons why some do not run yet, for `skep system status`.
 
 import { getOrInsert, millis } from "../../base/index.js";
-import type { TasksSummary } from "../../docker/index.js";
+import { countFailing, type TasksSummary } from "../../docker/index.js";
 import { type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import { isActive, shownState } from "../../model/index.js";
+import { type View } from "../../store/index.js";
+import { type Failures } from "./explain/failures.js";
 import { timeText } from "./names.js";
+import { ServiceFacts } from "./problems/service-facts.js";
 
 interface WaitCounter {
   count: number;
@@ -12,9 +15,14 @@ interface WaitCounter {
 }
 
 /** Passes over the rows once and looks nothing up, so it is cheap with many tasks. */
-export function summarizeTasks(tasks: Iterable<Task>): TasksSummary {
+export function summarizeTasks(tasks: Iterable<Task>, failed: readonly Failures[]): TasksSummary {
   const waiting = new Map<string, WaitCounter>();
   const failing: WaitCounter = { count: 0, oldestMs: Number.POSITIVE_INFINITY };
+  for (const { failures, leftOut } of failed) {
+    failing.count += countFailing(failures, leftOut);
+    for (const { At, Recovered } of failures)
+      if (!Recovered) failing.oldestMs = Math.min(failing.oldestMs, Date.parse(At));
+  }
   let running = 0;
   let pending = 0;
   for (const task of tasks) {
@@ -25,7 +33,6 @@ export function summarizeTasks(tasks: Iterable<Task>): TasksSummary {
       continue;
     }
     pending += 1;
-    if (isFailing(task)) count(failing, millis(task.meta?.createdAt));
     const stage = stageOf(task, state);
     const counter = getOrInsert(waiting, stage, () => ({ count: 0, oldestMs: Number.POSITIVE_INFINITY }));
     count(counter, sinceMs(task));
@@ -34,16 +41,19 @@ export function summarizeTasks(tasks: Iterable<Task>): TasksSummary {
     Running: running,
     Pending: pending,
     Failing: failing.count,
-    ...(failing.count === 0 ? {} : { FailingSince: timeText(failing.oldestMs) }),
+    ...(Number.isFinite(failing.oldestMs) && { FailingSince: timeText(failing.oldestMs) }),
     Waiting: [...waiting]
       .map(([Stage, counter]) => ({ Stage, Count: counter.count, OldestSince: timeText(counter.oldestMs) }))
       .sort((a, b) => b.Count - a.Count),
   };
 }
 
-/** Whether the task replaces a failed one that was restarted before, and does not run yet. */
-function isFailing({ restart }: Task): boolean {
-  return restart !== undefined && (restart.backoffMs > 0 || restart.starts.length > 0);
+/** The failures of each service, as the list of problems sees them. */
+export function failuresIn(view: View, nowMs: number): readonly Failures[] {
+  return [...view.table("service").all()].map((service) => {
+    const { failures, failuresLeftOut } = new ServiceFacts(service, { view, nowMs, managers: new Map() });
+    return { failures, leftOut: failuresLeftOut };
+  });
 }
 
 function stageOf(task: Task, state: TaskState): string {

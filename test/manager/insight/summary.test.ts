@@ -14,17 +14,30 @@ test("counts running, waiting and failing tasks with the oldest wait of each sta
   const wait = { stage: WaitStage.SCHEDULER, reason: "no suitable node", since };
   const restart = { backoffMs: 10_000, notBefore: wallTime(nowMs + 1_000) };
   const failed = { restart, meta: { createdAt: wallTime(nowMs - 7_000) } };
-  const summary = summarizeTasks([
-    aTask({ state: "RUNNING", atMs: nowMs }),
-    aTask({ state: "RUNNING", desired: "SHUTDOWN", atMs: nowMs }),
-    aTask({ state: "FAILED", desired: "SHUTDOWN", atMs: nowMs }),
-    aTask({ state: "COMPLETE", desired: "COMPLETE", atMs: nowMs }),
-    aTask({ state: "PENDING", atMs: nowMs - 1_000 }),
-    aTask({ state: "PENDING", atMs: nowMs - 1_000, task: { wait } }),
-    aTask({ state: "NEW", atMs: nowMs - 2_000 }),
-    aTask({ state: "PREPARING", nodeId: "h1", atMs: nowMs - 3_000 }),
-    aTask({ state: "READY", desired: "READY", nodeId: "h1", atMs: nowMs - 4_000, task: failed }),
-  ]);
+  const failure = {
+    Task: "web.1",
+    TaskID: "t",
+    Node: "h1",
+    State: "rejected",
+    Error: "",
+    At: ago(7),
+    Ended: 2,
+    GivenUp: false,
+  } as const;
+  const summary = summarizeTasks(
+    [
+      aTask({ state: "RUNNING", atMs: nowMs }),
+      aTask({ state: "RUNNING", desired: "SHUTDOWN", atMs: nowMs }),
+      aTask({ state: "FAILED", desired: "SHUTDOWN", atMs: nowMs }),
+      aTask({ state: "COMPLETE", desired: "COMPLETE", atMs: nowMs }),
+      aTask({ state: "PENDING", atMs: nowMs - 1_000 }),
+      aTask({ state: "PENDING", atMs: nowMs - 1_000, task: { wait } }),
+      aTask({ state: "NEW", atMs: nowMs - 2_000 }),
+      aTask({ state: "PREPARING", nodeId: "h1", atMs: nowMs - 3_000 }),
+      aTask({ state: "READY", desired: "READY", nodeId: "h1", atMs: nowMs - 4_000, task: failed }),
+    ],
+    [{ failures: [failure, { ...failure, At: ago(9), Recovered: true }], leftOut: 0 }],
+  );
   expect(summary).toEqual({
     Running: 1,
     Pending: 5,
@@ -40,5 +53,5 @@ test("counts running, waiting and failing tasks with the oldest wait of each sta
 });
 
 test("an idle swarm has nothing to count", () => {
-  expect(summarizeTasks([])).toEqual({ Running: 0, Pending: 0, Failing: 0, Waiting: [] });
+  expect(summarizeTasks([], [])).toEqual({ Running: 0, Pending: 0, Failing: 0, Waiting: [] });
 });

@@ -1,15 +1,16 @@
 // Turns an explanation into sentences: how many tasks run, why others wait, what failed, and what would help.
 import { escapeControls, listSome, plural } from "../../../base/index.js";
-import type {
-  ExplainedFailure,
-  ExplainedNote,
-  ExplainedWait,
-  Explanation,
-  LackingNodes,
-  ScheduledJob,
-  SiteRoute,
-  TaskOutput,
-  UpdateExplanation,
+import {
+  countFailing,
+  type ExplainedFailure,
+  type ExplainedNote,
+  type ExplainedWait,
+  type Explanation,
+  type LackingNodes,
+  type ScheduledJob,
+  type SiteRoute,
+  type TaskOutput,
+  type UpdateExplanation,
 } from "../../../docker/index.js";
 import type { Paint } from "../../colour.js";
 import { problemLine } from "../../problems.js";
@@ -124,7 +125,7 @@ export function headline({
 }: Omit<Explanation, "At">): string {
   const waiting = Waits.reduce((sum, { TaskCount }) => sum + TaskCount, 0) + LeftOut.Waits;
   const restarted = Failures.filter(({ Recovered }) => Recovered).length;
-  const failing = Failures.length - restarted + LeftOut.Failures;
+  const failing = countFailing(Failures, LeftOut.Failures);
   const of = Job?.Total === undefined ? `${Job?.Completed} completed` : `${Job.Completed} of ${Job.Total} completed`;
   const run = Job?.Schedule?.LastRun;
   if (Job?.Schedule && run?.State !== "running") return scheduleLine(Job.Schedule);

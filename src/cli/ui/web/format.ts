@@ -1,7 +1,7 @@
 // Numbers, times and states as the pages show them.
 
 import { formatBytes, plural } from "../../../base/index.js";
-import type { NodeOverview, ServiceOverview } from "../../../docker/index.js";
+import { countTasks, type NodeOverview, type ServiceOverview } from "../../../docker/index.js";
 import type { Health } from "../../board/board.js";
 import { capitalize, humanDuration } from "../../words.js";
 
@@ -52,11 +52,13 @@ export const updateStates: Readonly<Record<string, string>> = {
 
 export function serviceState({ Update, Explanation }: ServiceOverview, health: Health): string {
   const idle = Explanation.Job?.Schedule ? "Scheduled" : Explanation.Job ? "Complete" : "No tasks";
-  const words = { ok: "Running", idle, busy: "Starting", warning: "Degraded", failed: "Not running" };
+  const { running, wanted } = countTasks([Explanation]);
+  const failed = running === 0 ? "Not running" : "Has a problem";
+  const words = { ok: "Running", idle, busy: "Starting", warning: "Degraded", failed };
   if (Update?.Canary) return "Canary update";
   if (health === "failed" && Explanation.Job?.Schedule?.LastRun?.State === "failed") return "Run failed";
   if (Explanation.Job?.Schedule?.LastRun?.State === "lost") return "Run lost";
-  const runsAll = Explanation.Running >= Explanation.Desired && Explanation.Failures.length === 0;
+  const runsAll = running >= wanted && Explanation.Failures.length === 0;
   return updateStates[Update?.State ?? ""] ?? (health === "warning" && runsAll ? "Warning" : words[health]);
 }
 

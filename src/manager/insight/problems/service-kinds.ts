@@ -1,7 +1,12 @@
 // The kinds of problems of a service. A service that starts or rolls out at its normal pace has none.
 
 import { listSome, millis, plural } from "../../../base/index.js";
-import type { ExplainedFailure, ExplainedNote, ProblemSeverity } from "../../../docker/index.js";
+import {
+  countFailing,
+  type ExplainedFailure,
+  type ExplainedNote,
+  type ProblemSeverity,
+} from "../../../docker/index.js";
 import { NodeState, type Task, TaskState, UpdateState } from "../../../gen/skep/v1/objects.js";
 import {
   type HealthFault,
@@ -301,7 +306,7 @@ function countText(facts: ServiceFacts): string {
   const restarted = failures.filter(({ Recovered }) => Recovered).length;
   const others = Object.entries({
     waiting: waiting.length,
-    failing: failures.length - restarted + facts.failuresLeftOut,
+    failing: countFailing(failures, facts.failuresLeftOut),
     restarted,
     "on silent nodes": facts.tasks.filter(isDeferred).length,
   });

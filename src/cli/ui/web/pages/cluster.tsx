@@ -1,7 +1,7 @@
 // The first page: whether all is well, what is not, and where the tasks run.
 
 import { plural } from "../../../../base/index.js";
-import type { Capacity } from "../../../../docker/index.js";
+import { type Capacity, countTasks } from "../../../../docker/index.js";
 import type { Board } from "../../../board/board.js";
 import { type Problem, serviceHealth } from "../../../board/health.js";
 import { hostUseOf } from "../../../board/node-use.js";
@@ -73,8 +73,7 @@ function Totals({ board }: { board: Board }) {
   const managers = nodes.filter(({ Manager }) => Manager !== undefined);
   const reachable = managers.filter(({ Manager }) => Manager === "leader" || Manager === "reachable");
   const services = [...board.services.values()];
-  const running = sum(services, ({ Explanation }) => Explanation.Running);
-  const desired = sum(services, ({ Explanation: { Job, Running, Desired } }) => (Job ? Running : Desired));
+  const { running, wanted: desired } = countTasks(services.map(({ Explanation }) => Explanation));
   const hosts = active.flatMap((node) => hostUseOf(board.usage, node) ?? []);
   const used = active.flatMap(({ ID }) => board.usage.Nodes[ID] ?? []);
   return (
