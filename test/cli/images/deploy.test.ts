@@ -70,3 +70,10 @@ test("two services whose names differ only in case are refused before a build", 
   const { stack } = await start();
   expect((await stack("deploy", "build: . }, Web: { build: .")).err).toContain("another service also gets the name");
 });
+
+test("without the folder of a build, a deploy goes on and says that nothing was built", async () => {
+  const { stack } = await start();
+  const skipped = { exit: 0, err: expect.stringContaining("nothing was built for shop_web") };
+  for (const verb of ["plan", "deploy", "deploy"]) expect(await stack(verb, "build: ./src")).toMatchObject(skipped);
+  expect((await stack("plan --build", "build: ./src")).out).toContain("build image web");
+});

@@ -41,7 +41,7 @@ const tar = (args: string) => async (): Promise<Buffer> => {
 const oldComment = `comment=skep-volume-1:${Buffer.from('{"labels":{"volume":"x"},"idMapping":""}').toString("hex")}`;
 
 /** `sent`: what the daemon got. Without `typed`, the archive comes in small pieces from standard input. */
-async function restore(archive: Buffer, flags: readonly string[] = [], typed?: string) {
+async function restore(archive: Buffer, flags: readonly string[] = [], typed?: string, isTerminal = true) {
   const sent: Uint8Array[] = [];
   let close = (): void => {};
   const closed = new Promise<void>((resolve) => (close = resolve));
@@ -59,9 +59,12 @@ async function restore(archive: Buffer, flags: readonly string[] = [], typed?: s
     for await (const bytes of request.upload ?? []) sent.push(bytes);
     return respond(address, request);
   };
-  const fake = fakeWorld({ transport, stdin: typed ?? "", files: { "/a.tar": archive } });
+  const fake = fakeWorld({ transport, isTerminal, stdin: typed ?? "", files: { "/a.tar": archive } });
   const pieces = Array.from({ length: archive.length / 128 }, (_, at) => archive.subarray(128 * at, 128 * (at + 1)));
-  const world = { ...fake, stdin: { ...fake.stdin, bytes: () => chunks(pieces) } };
+  const world = {
+    ...fake,
+    stdin: { ...fake.stdin, isTerminal: isTerminal && typed !== undefined, bytes: () => chunks(pieces) },
+  };
   const input = typed === undefined ? [] : ["-i", "/a.tar"];
   const exit = await runCli(["volume", "restore", "-q", ...input, ...flags, "data"], world);
   return { exit, err: fake.err(), out: fake.out(), sent: Buffer.concat(sent) };
@@ -102,4 +105,14 @@ test.each([
   });
   const warned = { exit: 0, err: `WARNING: the archive ${doubt}\n`, sent: archive };
   expect(await restore(archive, ["--yes"])).toMatchObject(warned);
+});
+
+test.each([
+  ["a file", ""],
+  ["standard input", undefined],
+])("a script restores another volume's backup from %s, but no empty archive", async (_, typed) => {
+  const archive = await backup("prod", "files")();
+  const err = "WARNING: the archive is a backup of volume prod, not of data\n";
+  expect(await restore(archive, [], typed, false)).toEqual({ exit: 0, err, out: "data\n", sent: archive });
+  expect(await restore(await backup("prod", "none")(), [], typed, false)).toMatchObject({ exit: 1 });
 });

@@ -1,5 +1,5 @@
 // A tag whose registry gave no digest. Nobody knows then whether a service runs the newest image of that tag.
-import { escapeControls, truncate } from "../../../base/index.js";
+import { escapeControls, parseImage, truncate } from "../../../base/index.js";
 import type { Client } from "../../client.js";
 import { ignoreCliError } from "../../errors.js";
 
@@ -11,6 +11,8 @@ export interface UncheckedImage {
   readonly isLocal: boolean;
 }
 
+const loginRequest = /unauthori[sz]ed|authenticat|authoriz|credentials|denied|forbidden/i;
+
 interface ImageSummary {
   readonly RepoTags?: readonly string[] | null;
   readonly RepoDigests?: readonly string[] | null;
@@ -18,14 +20,16 @@ interface ImageSummary {
 
 /**
  * Whether an image that was never pinned was built or loaded on the hosts. No user can push to a name without a slash.
- * For other names, the engine knows whether it has pulled or pushed the image.
+ * For other names, the engine knows whether it has pulled or pushed the image. An image that only other nodes have
+ * counts as local, unless its own registry asks for a login. Docker Hub asks for a login for every unknown name.
  */
-export async function isLocalImage(image: string, client: Client): Promise<boolean> {
+export async function isLocalImage(image: string, reason: string, client: Client): Promise<boolean> {
   if (!image.includes("/")) return true;
   const all = await client.get<readonly ImageSummary[]>("/images/json").catch(ignoreCliError);
   const repository = image.slice(0, image.lastIndexOf(":"));
   const found = all?.find(({ RepoTags }) => RepoTags?.includes(image));
-  return found !== undefined && !found.RepoDigests?.some((each) => each.startsWith(`${repository}@`));
+  if (found === undefined) return parseImage(image)?.domain === "docker.io" || !loginRequest.test(reason);
+  return !found.RepoDigests?.some((each) => each.startsWith(`${repository}@`));
 }
 
 export function uncheckedText(service: string, { image, reason }: UncheckedImage): string {

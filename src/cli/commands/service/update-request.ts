@@ -69,7 +69,7 @@ async function refuseUncheckedImage(
     image !== imageOf(stored) ||
     spec.TaskTemplate.ForceUpdate !== stored.TaskTemplate.ForceUpdate ||
     !deepEqual(spec.TaskTemplate.ContainerSpec, stored.TaskTemplate.ContainerSpec);
-  if (getsNewTasks || hasDigest(image) || (await isLocalImage(image, client))) return;
+  if (getsNewTasks || hasDigest(image) || (await isLocalImage(image, reason, client))) return;
   const text = uncheckedText(stored.Name ?? "the service", { image, reason, isLocal: false });
   throw new CliError(`${text}\n${loginRemedy} With --force, new tasks pull the tag again.`);
 }

@@ -1,5 +1,6 @@
 // Gives the services of a stack their built images: new ones in a deploy, and the present ones in a plan.
 
+import { isAbsolute } from "node:path";
 import { append, isStoredImage, storedRepository } from "../../../base/index.js";
 import type { StackBuild, StackService } from "../../../compose/index.js";
 import type { ServiceSpec, StoredImage } from "../../../docker/index.js";
@@ -35,6 +36,34 @@ export interface PlannedBuild {
   readonly platforms: readonly string[];
 }
 
+/**
+ * Leaves out each build whose folder is missing, because the user may have loaded its image on the nodes. A service
+ * that runs a stored image needs its folder, or the deploy would succeed with old code.
+ */
+export async function withoutMissingSources(
+  stack: ReadStack,
+  flags: BuildValues,
+  { client, world }: CommandContext,
+): Promise<ReadStack> {
+  if (flags.build || flags["no-build"]) return stack;
+  const skipped = new Set<StackBuild>();
+  for (const build of stack.builds) {
+    const { isWanted, context, service } = build;
+    if (!isWanted || !isAbsolute(context) || (await world.exists(context))) continue;
+    const present = (await listStackObjects(stack.name, "services", client)).find(
+      (each) => objectName(each) === service,
+    );
+    const cause = `the folder ${context} does not exist`;
+    if (present && isStoredImage(imageOf(present.Spec)))
+      throw new CliError(`cannot build ${service}, because ${cause}. With --no-build, the service keeps its image.`);
+    world.stderr.write(
+      `WARNING: nothing was built for ${service}, because ${cause}. The nodes must have its image already.\n`,
+    );
+    skipped.add(build);
+  }
+  return { ...stack, builds: stack.builds.filter((build) => !skipped.has(build)) };
+}
+
 /** Refuses what the build or the push would refuse at its start. */
 export async function planBuilds(
   stack: ReadStack,
@@ -65,10 +94,11 @@ export async function planBuilds(
 
 /** Builds and pushes. No service changes before every image has reached the managers. */
 export async function withBuiltImages(
-  stack: ReadStack,
+  read: ReadStack,
   flags: BuildValues,
   context: CommandContext,
 ): Promise<ReadStack> {
+  const stack = await withoutMissingSources(read, flags, context);
   const planned = await planBuilds(stack, flags, context);
   if (planned.length === 0) return withPresentImages(stack, flags, context);
   const { bake, DockerCli, Push } = await import("../../images/index.js");

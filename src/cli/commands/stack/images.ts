@@ -59,7 +59,11 @@ export class Images {
     if (reason === undefined || present === undefined || this.#options.resolve !== "always") return undefined;
     const [had, digest] = (taggedImage(imageOf(present)) ?? "").split("@");
     if (had !== image) return undefined;
-    return { image, reason, isLocal: digest === undefined && (await isLocalImage(image, this.#context.client)) };
+    return {
+      image,
+      reason,
+      isLocal: digest === undefined && (await isLocalImage(image, reason, this.#context.client)),
+    };
   }
 
   #queryRegistry(image: string): Promise<ServiceSpec> {

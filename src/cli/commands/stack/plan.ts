@@ -10,7 +10,7 @@ import { fetchVolumeRecords } from "../node/plan.js";
 import { renderOne } from "../render-one.js";
 import { dataName } from "../service/data-text.js";
 import { planLines } from "../service/plan-text.js";
-import { buildFlags, type PlannedBuild, planBuilds, withPresentImages } from "./builds.js";
+import { buildFlags, type PlannedBuild, planBuilds, withoutMissingSources, withPresentImages } from "./builds.js";
 import { changeFlags, type StackChanges, stackChanges } from "./changes.js";
 import { fileFlags, readStack } from "./files.js";
 import { uncheckedImagesError } from "./images.js";
@@ -26,8 +26,9 @@ export const plan = verb({
   flags: { ...fileFlags, ...changeFlags, ...buildFlags, format: inspectFormat },
   async run({ flags, args: [name], client, world }) {
     const read = await readStack(name, flags, world);
-    const builds = await planBuilds(read, flags, { client, world });
-    const stack = await withPresentImages(read, flags, { client, world });
+    const buildable = await withoutMissingSources(read, flags, { client, world });
+    const builds = await planBuilds(buildable, flags, { client, world });
+    const stack = await withPresentImages(buildable, flags, { client, world });
     const changes = await stackChanges(stack, flags, { client, world });
     const records = flags.prune === true && changes.orphans.length > 0 ? await fetchVolumeRecords(client) : [];
     const Steps = [...builds.map(buildStep), ...planSteps(changes, flags.prune === true, records)];

@@ -10,14 +10,16 @@ type Bytes = AsyncIterable<Uint8Array>;
 /** `ask` needs a standard input that does not carry the archive. */
 export type Consent = "given" | "ask" | "none";
 
-/** Returns the whole archive. Throws if it is empty or from another volume, unless the user wants that. */
+/** Returns the whole archive. An empty archive needs consent, and at a terminal so does another volume's backup. */
 export async function checkArchive(archive: Bytes, volume: string, consent: Consent, world: World): Promise<Bytes> {
   const { head, whole } = await peek(archive);
   const refusal = head && archiveRefusal(head);
   if (refusal) throw new CliError(refusal);
   const doubt = head && archiveDoubt(head, volume);
   if (doubt === undefined) return whole;
-  if (consent === "given") warn([doubt], world);
+  // A script may fill one volume from another volume's backup, because the previous data is set aside.
+  const hasTerminal = consent === "ask" ? world.stdin.isTerminal : world.stderr.isTerminal;
+  if (consent === "given" || (!hasTerminal && head?.content === "files")) warn([doubt], world);
   else if (consent === "none" || !(await confirm(`WARNING: ${doubt}.\nReplace the data of ${volume} with it?`, world)))
     throw new CliError(`nothing was restored, because ${doubt}. To restore it anyway, add --yes`);
   return whole;

@@ -92,6 +92,7 @@ test("an image with a digest in the file needs no registry", async () => {
 
 test.each([
   ["app:latest", [], 0],
+  ["acme/app:1", [], 0],
   ["acme/app:latest", [{ RepoTags: ["acme/app:latest"], RepoDigests: [] }], 0],
   ["acme/app:latest", [{ RepoTags: ["acme/app:latest"], RepoDigests: [`acme/app@${digest("1")}`] }], 1],
 ])("%s with the local images %j is not called up to date, and exits with %i", async (name, local, exit) => {
