@@ -49,9 +49,9 @@ async function start(folder = mkdtempSync(join(tmpdir(), "skep-restore-"))): Pro
   const modules = { state, disk: openDisk(folder), engine, pki, clock, random, log, metrics: silentMetrics };
   const starter = new MemberStarter(
     { name: "h1", version, bootId: "boot", onFatal: (error) => expect.unreachable(error.message) },
-    { ...modules, answer: () => Promise.reject(new Error("no")) },
+    { interfaces: () => [], ...modules, answer: () => Promise.reject(new Error("no")) },
   );
-  const daemon = { node: new LocalNode({ interfaces: () => [], state, starter, version, clock, log }), folder, state };
+  const daemon = { node: new LocalNode({ state, starter, version, clock, log }), folder, state };
   daemons.push(daemon);
   return daemon;
 }

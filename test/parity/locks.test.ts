@@ -97,7 +97,7 @@ describe("R-803 a locked node", () => {
       dataDir: "/nowhere",
       membership: () => Promise.resolve(known),
       setMembership: () => Promise.resolve(),
-removeLog: () => Promise.resolve(),
+      removeLog: () => Promise.resolve(),
       removeManager: () => Promise.resolve(),
       clear: () => Promise.resolve(void (known = undefined)),
       close: () => Promise.resolve(),
@@ -106,7 +106,16 @@ removeLog: () => Promise.resolve(),
     const common = { state, clock, log: silentLog };
     const starter = new MemberStarter(
       { name: "h1", version: "0", bootId: "", onFatal: () => {} },
-      { ...common, disk, engine, pki, random, metrics: silentMetrics, answer: () => Promise.reject(new Error("no")) },
+      {
+        interfaces: () => [],
+        ...common,
+        disk,
+        engine,
+        pki,
+        random,
+        metrics: silentMetrics,
+        answer: () => Promise.reject(new Error("no")),
+      },
     );
     const node = new LocalNode({ ...common, starter, version: "0" });
     await node.resume();
@@ -115,8 +124,7 @@ removeLog: () => Promise.resolve(),
 
   test("is fully locked", async () => {
     const { node } = await lockedNode();
-    expect(node.interfaces: () => [],
-state()).toEqual({ local: "locked", nodeAddr: "10.0.0.1" });
+    expect(node.state()).toEqual({ local: "locked", nodeAddr: "10.0.0.1" });
     expect([node.control(), node.leader(), node.quorum(), node.localControl()]).toEqual(Array.from({ length: 4 }));
     await expect(node.backup()).rejects.toThrow(/not a swarm manager/);
   });

@@ -10,6 +10,7 @@ import { load } from "../../src/cli/top/load.js";
 import { renderScreen } from "../../src/cli/top/screen.js";
 import { firstState } from "../../src/cli/top/state.js";
 import { plainText } from "../../src/cli/top/text.js";
+import { serviceState } from "../../src/cli/ui/web/format.js";
 import { SimCluster, type SimServiceOptions } from "../../src/sim/cluster/index.js";
 import { commandLineOf, transportOf } from "../cli/support/cluster.js";
 import { fakeWorld } from "../cli/support/world.js";
@@ -113,4 +114,16 @@ test("top shows how busy a host is with other programs, and its fullest disk", a
   );
   await cluster.advance(31_000);
   expect(usage.current({}).Hosts).toBeUndefined();
+});
+
+test("top wants no task of a job that has finished", async () => {
+  const { cluster, skep, screen } = await withService({ replicas: 2 });
+  await skep("service create -d --name migrate --mode replicated-job busybox true");
+  await cluster.advance(10_000);
+  expect(screen([])).toContain("2 services · 2/2 tasks running");
+});
+
+test("the web board does not say 'Not running' of a service whose tasks run", async () => {
+  const { feed } = await withService({ replicas: 2 });
+  expect([...feed.board.services.values()].map((each) => serviceState(each, "failed"))).toEqual(["Has a problem"]);
 });

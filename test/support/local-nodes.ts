@@ -96,6 +96,7 @@ export class TestNode {
     const starter = new MemberStarter(
       { name: folder.slice(-6), version: "0.1.0", bootId: "boot", onFatal: () => {} },
       {
+        interfaces: () => [],
         ...modules,
         accessPki,
         answer: (request, signal) => (started.api ?? api).answer({ ...request, closed: () => signal }),
@@ -106,7 +107,7 @@ export class TestNode {
         ...modulesOf?.(folder, () => node),
       },
     );
-    const node: LocalNode = new LocalNode({ interfaces: () => [], state, starter, version: "0.1.0", clock, log });
+    const node: LocalNode = new LocalNode({ state, starter, version: "0.1.0", clock, log });
     const absent = () => Promise.reject(new Error("not in this test"));
     const api: ApiServer = createApiServer(
       { version: "0.1.0", listen: [{ kind: "unix", path: join(folder, "api.sock") }] },

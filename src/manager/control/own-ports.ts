@@ -5,6 +5,8 @@ import { type PortConfig, PortProtocol, PublishMode, type ServiceSpec } from "..
 import { defaultDataPathPort, portKey } from "../../model/index.js";
 import { specOf, type View } from "../../store/index.js";
 
+/** A node that is promoted later listens there. */
+const defaultManagerPort = 2377;
 const nameServerPort = 5300;
 
 /** Refuses such a port, unless the service has it already. So a service of an earlier release can still be updated. */
@@ -28,6 +30,6 @@ function useOf(view: View, { protocol, publishMode, publishedPort: port, hostIp 
   if (port === nodeRegistry.port) return "the pulls of stored images";
   // A worker has the managers' port free.
   if (isOnHost) return undefined;
-  for (const { manager } of view.table("node").all()) if (manager?.addr.endsWith(`:${port}`)) return "the managers";
-  return undefined;
+  const isInUse = [...view.table("node").all()].some(({ manager }) => manager?.addr.endsWith(`:${port}`));
+  return isInUse || port === defaultManagerPort ? "the managers" : undefined;
 }

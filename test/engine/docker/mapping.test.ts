@@ -147,6 +147,7 @@ describe("info", () => {
     };
     expect(parseInfo(json, "1.50")).toEqual({
       id: "i",
+      hasLiveRestore: false,
       hostname: "host",
       version: "28.2.2",
       apiVersion: "1.50",

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { SwarmError } from "../../../src/base/index.js";
+import { SwarmError, sleep } from "../../../src/base/index.js";
 import type { EmbeddedEngine, Engine } from "../../../src/engine/index.js";
 import type { TaskAssignment } from "../../../src/gen/skep/v1/dispatcher.js";
 import { TaskState } from "../../../src/gen/skep/v1/objects.js";
@@ -626,4 +626,25 @@ test("a container that another caller started is stopped before its task reports
   await bench.assign({ ...task, desiredState: TaskState.SHUTDOWN });
   await bench.until(TaskState.SHUTDOWN, "t");
   expect(await bench.engine.list({}, signal)).toMatchObject([{ state: "exited" }]);
+});
+
+test.each([
+  ["sends no second stop signal", true, 1],
+  ["stops the container in the end if the engine never got the first stop", false, 2],
+])("a daemon that starts during a grace period %s", async (_, hasArrived, expected) => {
+  const first = await Bench.start({ embedded: { stopMs: 8_000 } });
+  const { clock, engine, state } = first;
+  const stop = engine.stop.bind(engine);
+  let stops = 0;
+  engine.stop = (id, grace, signal) =>
+    stops++ > 0 || hasArrived ? stop(id, grace, signal) : sleep(clock, 60_000, signal);
+  await first.assign(task("t1"));
+  await first.until(RUNNING, "t1");
+  await first.assign(stopped(task("t1")));
+  await clock.advance(1_000);
+  await first.end();
+  const second = await Bench.start({ clock, engine, state });
+  await second.assign(stopped(task("t1")));
+  await clock.advance(30_000);
+  expect([stops, second.statuses.get("t1")?.state]).toEqual([expected, SHUTDOWN]);
 });

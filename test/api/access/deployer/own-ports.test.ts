@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { EndpointSpec, PublishMode } from "../../../../src/gen/skep/v1/specs.js";
+import { EndpointSpec, PortConfig, PublishMode } from "../../../../src/gen/skep/v1/specs.js";
 import { revisionOf } from "../../../../src/store/index.js";
 import { accepted, service, twoStacks } from "./swarm.js";
 
@@ -26,7 +26,10 @@ test("the same number is free with another protocol", async () => {
 
 test("a service that has such a port from an earlier release can be updated", async () => {
   const { ci, update, writer, shop } = await twoStacks();
-  const endpoint = EndpointSpec.fromPartial({ ports: [{ publishedPort: 2374, publishMode: PublishMode.HOST }] });
+  const endpoint = {
+    ...EndpointSpec.fromPartial({}),
+    ports: [PortConfig.fromPartial({ publishedPort: 2374, publishMode: PublishMode.HOST })],
+  };
   await writer.update((tx) => {
     const row = revisionOf(tx, shop.service, 1);
     tx.put("revision", { ...row, spec: { ...row.spec, endpoint } });
