@@ -143,7 +143,7 @@ export class Names {
    * the host's servers gets them, because the engine sends them every name that Skep's server misses.
    */
   async offer(gateway: string | undefined, needsFallback: boolean, task?: TaskAssignment): Promise<DnsOffer> {
-    const { host, dnsClients, networks, bridges } = this.#modules;
+    const { host, dnsClients } = this.#modules;
     if (!host || gateway === undefined) return { nameservers: [] };
     const { upstreams, fallback, ...inherited } = await this.#read(host);
     await this.current();
