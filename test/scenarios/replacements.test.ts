@@ -142,3 +142,17 @@ test("the task that follows a crash has the cause restart, also if its row store
     .flatMap((task) => [task, { ...task, replacement: undefined }]);
   expect(rows.map(replacementOf)).toEqual(Array(2).fill({ of: taskId, cause: "restart" }));
 });
+
+test("an update that failed below format 5 falls back once the level has risen", async () => {
+  const { cluster, wanted, setLevel } = await swarmAt(4, { order: "START_FIRST" });
+  for (const image of ["missing/app:1", "missing/app:2"]) {
+    await cluster.do(cluster.user.setImage("web", image));
+    await cluster.advance(3_000);
+  }
+  await setLevel(5);
+  await cluster.advance(1_000);
+  cluster.killContainer("web");
+  await cluster.advance(15_000);
+  expect(wanted().map((task) => [task.revision, isRunning(task)])).toEqual(Array(2).fill([1, true]));
+  expect(findService(cluster.store, "web")).toMatchObject({ revision: 3, previousRevision: 1, lastGoodRevision: 1 });
+});
