@@ -80,6 +80,7 @@ describe("plan", () => {
         { Field: "TaskTemplate.ContainerSpec.Env", New: ["A=1"] },
         { Field: "UpdateConfig.Parallelism", Old: 1, New: 2 },
         { Field: "UpdateConfig.Order", Old: "stop-first", New: "start-first" },
+        { Field: "RollbackConfig.Order", Old: "stop-first", New: "start-first" },
       ],
       Tasks: { Running: 1, Replaced: 1, Kept: 0 },
       Rollout: { Order: "start-first", Slots: 1, KeepsRunning: 1 },

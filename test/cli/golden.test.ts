@@ -153,7 +153,7 @@ const ours: Readonly<Record<string, readonly string[]>> = {
   }),
   "service update": linesOf({ ...skepFlags, ...swapFlags, ...labelFlags, ...accessUpdateFlags, ...rollbackFlags }),
   "service rollback": [
-    "--to uint Revision to roll back to, see 'skep service history' (default the previous revision)",
+    "--to uint Revision to roll back to, see 'skep service history' (default the last earlier revision that worked)",
   ],
 };
 
