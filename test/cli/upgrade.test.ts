@@ -145,7 +145,7 @@ describe("swarm upgrade", () => {
     [
       { version: "0.1.0", isTooOld: true },
       "",
-      "w1 runs Skep 0.2 or older, which cannot run beside 2.0.0. Upgrade all nodes to 0.2",
+      "w1 runs Skep 0.2 or older, which cannot run beside 2.0.0. Upgrade all nodes to 0.3",
     ],
     [{}, "--skip w9", "--skip: node w9 not found"],
     [{}, "--ssh w9=ssh://x", "--ssh: node w9 not found"],
