@@ -69,7 +69,9 @@ describe("no task starts on fewer writes than were confirmed", () => {
     const { copier } = cluster.leading ?? expect.unreachable();
     const copy = copier.copy.bind(copier);
     vi.spyOn(Copier.prototype, "copy").mockImplementation(async (order, onProgress, signal) => {
-      await (order.isFinal ? copier.install(order.to, order, signal) : copy(order, onProgress, signal));
+      await (order.isFinal
+        ? copier.install(order.to, { ...order, labels: {} }, signal)
+        : copy(order, onProgress, signal));
     });
     await expect(after(cluster, user.moveVolume("data", other.name))).rejects.toThrow(fewerWrites);
   });

@@ -49,9 +49,9 @@ function rig(script: string) {
   return { mountpoint, restic, pause, expectEqualBackup };
 }
 
-const programs = ["restic", "python3-docker", ...treePrograms];
+const title = needs(["restic", "python3-docker", ...treePrograms], "a backup in place, as root");
 
-describe.skipIf(process.geteuid?.() !== 0)(...needs(programs, "a backup in place, as root"), () => {
+describe.skipIf(process.geteuid?.() !== 0)(...title, () => {
   beforeAll(async () => {
     repository = managerRepository({ url: mkdtempSync("/dev/shm/skep-test-"), env: {} }, "state", "key");
     await newRestic().create(repository, signal);
@@ -72,11 +72,16 @@ m = mmap.mmap(os.open("mapped", os.O_RDWR), 0)
 while True: m[0] = ord(input()); print(flush=True)`;
     const task = spawn(programPath("python3-docker"), ["-c", script], { cwd: mountpoint });
     onTestFinished(() => void task.kill());
-    const write = (digit: number) => Promise.all([once(task.stdout, "data"), task.stdin.write(`${digit}\n`)]);
+    const write = (digit: number) => {
+      task.stdin.write(`${digit}\n`);
+      return once(task.stdout, "data");
+    };
     const save = restic.saveDraft.bind(restic);
     vi.spyOn(restic, "saveDraft").mockImplementationOnce(async (...args) => {
       await write(1);
-      return save(...args).finally(() => write(2));
+      const saved = await save(...args);
+      await write(2);
+      return saved;
     });
     await expectEqualBackup();
   });
@@ -89,7 +94,7 @@ for n in itertools.count():
   if n >= 50: os.remove(str(n - 50))`;
     const task = spawn(programPath("python3-docker"), ["-c", script], { cwd: mountpoint, timeout: 120_000 });
     onTestFinished(() => void task.kill());
-    pause.mockImplementationOnce(() => Promise.all([once(task, "exit"), task.kill()]));
+    pause.mockImplementationOnce(() => task.kill() && once(task, "exit"));
     await expectEqualBackup();
     expect(pause).toHaveBeenCalledOnce();
   });

@@ -63,7 +63,8 @@ onRealHosts(...needs(programs, "on a small disk", { timeout: 900_000 }), () => {
     await writer.start();
     await swarm.until("rows are committed", () => writer.committed().length > 5);
     const committed = writer.committed();
-    const { stdout } = await swarm.skep("backup run -q pg").finally(() => writer.stop());
+    const { stdout } = await swarm.skep("backup run -q pg");
+    await writer.stop();
     console.log(stdout);
     expect(stdout).toContain("paused for");
     const listed = await swarm.server.restic(s3, "volume-pg", swarm.recoveryKey, ["snapshots", "--json", "--no-lock"]);

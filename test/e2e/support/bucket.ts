@@ -125,7 +125,7 @@ export class StorageServer {
 
   /** `throttle`, `deny`: patterns of `METHOD PATH`. Returns the requests for each repository since the last call. */
   async relay(rules: { delayMs?: string; throttle?: string; deny?: string } = {}): Promise<Record<string, number>> {
-    const url = `http://${address}:8400/_relay?${new URLSearchParams(rules)}`;
+    const url = `http://${address}:8400/_relay?${new URLSearchParams(rules).toString()}`;
     return JSON.parse((await this.exec(["curl", "-sS", "--noproxy", "*", url])).stdout);
   }
 

@@ -331,7 +331,7 @@ function requireUnused(view: View, query: Parameters<typeof holdersOf>[0]): void
 /** Refuses a mistyped name, which would otherwise make a volume that nothing uses. */
 function requireKnown(view: View, query: Parameters<typeof holdersOf>[0]): void {
   if (view.table("volume").get(query.volume) || holdersOf(query).length > 0) return;
-  const text = `the swarm has no ${dataName(query.volume)}: --into takes a name from 'skep volume ls', and --as a new name`;
+  const text = `the swarm has no ${dataName(query.volume)}: --into takes a name that 'skep volume ls' lists, and --as a new name`;
   throw new SwarmError("NotFound", text);
 }
 
