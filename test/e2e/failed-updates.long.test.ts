@@ -1,6 +1,7 @@
 // Start-first services whose updates have failed, through a reboot and a power cut of a real host.
 
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { needs } from "../support/programs.js";
 import { busybox, type Host, type Hosts, startHosts } from "./support/index.js";
 import { onRealHosts } from "./support/on-real-hosts.js";
 import { startSwarm } from "./support/swarm.js";
@@ -8,7 +9,7 @@ import { startSwarm } from "./support/swarm.js";
 const patiently = { timeout: 120_000, interval: 1_000 };
 const slow = { timeout: 400_000 };
 
-onRealHosts("a failed update", () => {
+onRealHosts(...needs(["curl"], "a failed update"), () => {
   let hosts: Hosts;
   let host: Host;
   const skep = (words: string, ...more: string[]) =>
