@@ -54,6 +54,8 @@ export interface BackupStatus {
   readonly RestoreTestObstacle?: string;
   /** Why old backups were not removed. */
   readonly CleanupError?: string;
+  /** `unconfirmed`: how the data was suddenly lost. Absent: the volume was replaced or emptied. */
+  readonly Loss?: string;
   /** Why no run can start now. */
   readonly Obstacle?: string;
   /** The number of the last request whose run has ended. */

@@ -1,12 +1,13 @@
 // Chooses the generation of the next snapshot (B1). Pure.
 
-import type { BackupRecord, BackupSource } from "../../gen/skep/v1/backup_record.js";
+import type { BackupRecord, BackupSource, SuddenLoss } from "../../gen/skep/v1/backup_record.js";
 import { type BackupSnapshot, continuesBackups, optionalCopy } from "../../model/index.js";
 
 export interface FoundData {
   /** What the home has just said. Undefined: the swarm's state. */
   readonly source: BackupSource | undefined;
   readonly isEmpty: boolean;
+  readonly loss?: SuddenLoss | undefined;
   /** A user has said that this is the volume's data now. */
   readonly isConfirmed: boolean;
 }
@@ -34,8 +35,9 @@ export function nextNumbering(record: BackupRecord, found: FoundData, snapshots?
 }
 
 /** A volume that somebody has emptied keeps its mark. */
-function isKnownData(record: BackupRecord, { source, isEmpty }: FoundData): boolean {
+function isKnownData(record: BackupRecord, { source, isEmpty, loss }: FoundData): boolean {
   if (source === undefined) return true;
+  if (loss) return false;
   const isEmptied = isEmpty && record.last?.isEmpty === false && !record.isUnconfirmed;
   return !isEmptied && continuesBackups(record, { home: source.nodeId, copy: { ...optionalCopy, mark: source.mark } });
 }

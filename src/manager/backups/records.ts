@@ -11,6 +11,7 @@ import {
   type Transaction,
   type View,
 } from "../../store/index.js";
+import { afterSnapshot } from "./sudden-loss.js";
 
 /** Bounds the size of a row, because the message may come from a program on a node. */
 const messageMax = 1_000;
@@ -62,6 +63,7 @@ export function requestedPlans(view: View, volumes: readonly string[]): BackupPl
 
 /** `begun`: the record when the run began. `startMs`: due times until then are handled. */
 export function recordSuccess(tx: Transaction, begun: BackupRecord, last: LastSnapshot, startMs: number): void {
+  change(tx, begun.id, (record) => afterSnapshot(record, last));
   change(tx, begun.id, ({ check }) => ({
     last,
     failure: undefined,

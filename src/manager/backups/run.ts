@@ -31,13 +31,16 @@ export async function beginSnapshot(
   const isKnown = record.isPrepared && continuesGeneration(record, found);
   const snapshots = isKnown ? undefined : await target.restic.snapshots(repository, signal);
   const begun = { ...nextNumbering(record, found, snapshots), nodeKeyId };
+  // Another copy under the volume's name is no cleanup, whatever it lacks.
+  const isSameCopy = continuesGeneration(record, { ...found, isEmpty: false, loss: undefined });
+  const loss = isSameCopy ? (data.loss ?? record.loss) : undefined;
   await writer.update((tx) => {
     signal.throwIfAborted();
     // A move has passed the source on.
     if (data.source && tx.table("volume").get(id)?.home !== data.source.nodeId)
       throw new SwarmError("Aborted", `volume ${id} was moved during its backup`);
     const gone = snapshots?.length === 0 && { last: undefined, check: undefined };
-    change(tx, id, () => ({ ...begun, ...gone, source: data.source, isPrepared: true, isRestored: false }));
+    change(tx, id, () => ({ ...begun, ...gone, loss, source: data.source, isPrepared: true, isRestored: false }));
   });
   return begun;
 }

@@ -3,7 +3,7 @@
 // A staging copy gives the shortest pause, and keeps the target out of it. Without spare room, restic reads the volumes
 // where they are.
 
-import { isKind, isNoSpace, messageOf, newId, SwarmError, sleep, wallTime } from "../../base/index.js";
+import { isKind, isNoSpace, messageOf, millis, newId, SwarmError, sleep, wallTime } from "../../base/index.js";
 import type { BackupSource, LastSnapshot } from "../../gen/skep/v1/backup_record.js";
 import {
   type Draft,
@@ -11,13 +11,16 @@ import {
   NewSnapshot,
   type TransferResult,
   TransferStep,
+  type TreeSize,
 } from "../../gen/skep/v1/transfer.js";
-import { dataName, hasSpareRoom, mayStartEmpty, nodeRepository } from "../../model/index.js";
-import { type BackupPlan, backupPlansOf } from "../../store/index.js";
+import { dataName, hasSpareRoom, mayStartEmpty, nodeRepository, withPipefail } from "../../model/index.js";
+import { type BackupPlan, backupPlansOf, backupRecordOf } from "../../store/index.js";
 import { Snapshot, type StepOrder } from "../volumes/transfer/index.js";
 import type { Work } from "./due.js";
 import { dumpTaskOf } from "./dump-task.js";
+import type { FoundData } from "./generation.js";
 import { beginSnapshot, prepareRepository, type RunContext } from "./run.js";
+import { contentsOf, isUsuallyEmptied, leastBytes, suddenLoss } from "./sudden-loss.js";
 
 /** @limit Backups: wait of a dump for a running task */
 const taskWaitMs = 120_000;
@@ -36,6 +39,11 @@ type Room = "spare" | "tight";
 interface Member {
   readonly plan: BackupPlan;
   readonly source: BackupSource;
+}
+
+interface Upload extends Pick<TransferResult, "saved" | "shortBytes"> {
+  readonly timeMs: number;
+  readonly generation: number;
 }
 
 export class VolumeRun {
@@ -65,7 +73,7 @@ export class VolumeRun {
     if (first === undefined || dump === undefined) return this.#saveFiles(claimed);
     const member = { plan: first, source: await this.#sourceOf(first) };
     await claimed;
-    await this.#report(first, { last: await this.#upload(member, { isEmpty: false, pauseMs: 0 }, { dump }) });
+    await this.#report(first, { last: await this.#uploadDump(member, dump) });
   }
 
   /** Removes the staging copies. */
@@ -182,7 +190,7 @@ export class VolumeRun {
   async #publish(member: Member, draft: Draft | undefined, pauseMs: number): Promise<LastSnapshot> {
     if (draft?.tree === undefined) throw new SwarmError("Internal", "the node named no draft");
     await this.#requireSameSource(member);
-    return this.#upload(member, { isEmpty: draft.tree.files <= 1, pauseMs }, { draft });
+    return this.#uploadFiles(member, { bytes: draft.tree.diskBytes, files: draft.tree.files }, pauseMs, draft);
   }
 
   /** Returns the length of the pause. A target that does not answer costs the tasks no pause. */
@@ -219,37 +227,62 @@ export class VolumeRun {
     const { size, pass } = await this.#step(member.plan.id, { step: TransferStep.PREPARE, isSnapshot: true });
     // A copy that was removed and made again must not pass for an emptied volume.
     if (size && pass === "") throw new SwarmError("Aborted", `the staging copy of ${member.plan.id} was removed`);
+    return this.#uploadFiles(member, size, pauseMs);
+  }
+
+  async #uploadFiles(
+    member: Member,
+    size: TreeSize | undefined,
+    pauseMs: number,
+    draft?: Draft,
+  ): Promise<LastSnapshot> {
+    const { store, clock } = this.#context;
+    const record = backupRecordOf(store, member.plan.id);
+    const { ages } = await this.#step(record.id, { step: TransferStep.CHECK, agesAtMs: millis(record.last?.at) });
+    const contents = contentsOf(size?.bytes ?? 0, ages);
     // The volume's own folder is an entry too.
-    return this.#upload(member, { isEmpty: size !== undefined && size.files <= 1, pauseMs });
+    const isEmpty = size !== undefined && size.files <= 1;
+    const loss = suddenLoss(record, contents, false, clock.now());
+    const found = { isEmpty: isEmpty && !isUsuallyEmptied(record, clock.now()), loss };
+    const upload = await this.#upload(member, found, { draft });
+    const saved = { ...savedOf(upload), ...(draft?.saved && { bytes: draft.saved.bytes }) };
+    return { ...saved, isEmpty, pauseMs, isDump: false, contents: { ...contents, generation: upload.generation } };
+  }
+
+  /** Saves a dump. Only its end shows a loss, so the node drops such a dump, and it runs again in a new generation. */
+  async #uploadDump(member: Member, dump: DumpCommand): Promise<LastSnapshot> {
+    const { store, clock } = this.#context;
+    const [record, nowMs] = [backupRecordOf(store, member.plan.id), clock.now()];
+    const guarded = { ...dump, leastBytes: leastBytes(record, true, nowMs) };
+    let upload = await this.#upload(member, { isEmpty: false }, { dump: guarded });
+    if (upload.shortBytes !== undefined) {
+      const loss = suddenLoss(record, contentsOf(upload.shortBytes), true, nowMs);
+      upload = await this.#upload(member, { isEmpty: false, loss }, { dump });
+    }
+    const saved = savedOf(upload);
+    const contents = { ...contentsOf(saved.bytes), generation: upload.generation };
+    return { ...saved, isEmpty: false, pauseMs: 0, isDump: true, contents };
   }
 
   async #upload(
     { plan, source }: Member,
-    { isEmpty, pauseMs }: Pick<LastSnapshot, "isEmpty" | "pauseMs">,
-    { dump, draft }: { readonly dump?: DumpCommand; readonly draft?: Draft } = {},
-  ): Promise<LastSnapshot> {
+    found: Pick<FoundData, "isEmpty" | "loss">,
+    { dump, draft }: { readonly dump?: DumpCommand; readonly draft?: Draft | undefined },
+  ): Promise<Upload> {
     const { target, jobs, clock, progress } = this.#context;
     const timeMs = draft?.timeMs ?? Math.floor(clock.now());
-    const begun = await beginSnapshot(plan.record, { source, isEmpty }, this.#context);
+    const begun = await beginSnapshot(plan.record, { source, ...found }, this.#context);
     const { generation, number, isUnconfirmed, nodeKeyId } = begun;
     const [hostname, writer] = [jobs.nameOf(this.#home), target.settings.claim];
     const step = dump ? "dumping" : "uploading";
     progress(step);
-    const { saved } = await this.#step(plan.id, {
+    const { saved, shortBytes } = await this.#step(plan.id, {
       ...(dump ? { step: TransferStep.DUMP, dump } : stepOfFiles(draft)),
       repository: nodeRepository(target.restic, target.repositoryOf(plan.id), nodeKeyId),
       snapshot: { timeMs, generation, number, isUnconfirmed, hostname, writer },
       onProgress: ({ doneBytes, totalBytes }) => progress(step, doneBytes, totalBytes),
     });
-    if (!saved?.id) throw new SwarmError("Internal", `node ${hostname} named no snapshot`);
-    return {
-      id: saved.id,
-      at: wallTime(timeMs),
-      bytes: (draft?.saved ?? saved).bytes,
-      isEmpty,
-      pauseMs,
-      isDump: dump !== undefined,
-    };
+    return { saved, shortBytes, timeMs, generation };
   }
 
   /** Asks the home which copy it has, because the row may be a minute old. */
@@ -278,7 +311,7 @@ export class VolumeRun {
       if (plan?.row?.home !== this.#home) throw new SwarmError("Aborted", `volume ${id} was moved during its backup`);
       const task = dumpTaskOf(store, plan);
       if (task === "idle" || plan.dump === undefined) return undefined;
-      if (task !== "starting") return { taskId: task.id, argv: plan.dump };
+      if (task !== "starting") return { taskId: task.id, argv: withPipefail(plan.dump) };
       if (clock.monotonic() >= endMs)
         throw new SwarmError("FailedPrecondition", `service ${plan.service?.name} has no running task for the dump`);
     }
@@ -293,6 +326,11 @@ export class VolumeRun {
 
 function lacksRoom(error: unknown): boolean {
   return isKind(error, "ResourceExhausted") || isNoSpace(error);
+}
+
+function savedOf({ saved, timeMs }: Upload): Pick<LastSnapshot, "id" | "at" | "bytes"> {
+  if (!saved?.id) throw new SwarmError("Internal", "the node named no snapshot");
+  return { id: saved.id, at: wallTime(timeMs), bytes: saved.bytes };
 }
 
 function stepOfFiles(draft: Draft | undefined) {

@@ -2,6 +2,7 @@
 
 export * from "./choice.js";
 export * from "./layout.js";
+export * from "./pipefail.js";
 export * from "./recovery-key.js";
 export * from "./room.js";
 export type * from "./service.js";

@@ -19,7 +19,7 @@ export function raiseGeneration(tx: Transaction, volume: string, nodeId: string)
   const source = { nodeId, mark: "" };
   // The last snapshot has the data that the restore has rejected, and must not pass for the volume's backup.
   const requested = record.requested + Number(record.isUnconfirmed);
-  const raised = { generation: record.generation + 1, isRestored: true, isUnconfirmed: false };
+  const raised = { generation: record.generation + 1, isRestored: true, isUnconfirmed: false, loss: undefined };
   tx.put("backup", { ...record, ...raised, source, requested });
 }
 

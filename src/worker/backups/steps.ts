@@ -13,6 +13,7 @@ import {
 } from "../../model/index.js";
 import { taskLabel } from "../container/names.js";
 import type { ArchiveFacts, Bytes, Step, StepResult } from "../volumes/transfer/files.js";
+import { sizeChecked } from "./dump-size.js";
 import { InPlaceBackup, type InPlaceModules } from "./in-place.js";
 
 /** The end of a failed dump's error output that its message has. */
@@ -66,7 +67,16 @@ export class BackupSteps {
   async dump(step: Step): Promise<StepResult> {
     const { order } = step;
     const facts = factsOf(order, "dump", { labels: {}, idMapping: "" });
-    return { saved: await this.#restic().saveStream(repositoryOf(order), this.#dumpOutput(step), facts, step) };
+    let shortBytes: number | undefined;
+    const output = sizeChecked(this.#dumpOutput(step), order.dump?.leastBytes ?? 0, (bytes) => {
+      shortBytes = bytes;
+    });
+    try {
+      return { saved: await this.#restic().saveStream(repositoryOf(order), output, facts, step) };
+    } catch (error) {
+      if (shortBytes === undefined) throw error;
+      return { shortBytes };
+    }
   }
 
   /** `verifies`: also compares the files with what the backup saw. */

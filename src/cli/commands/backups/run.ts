@@ -32,7 +32,7 @@ export const run = verb({
   args: anyArguments,
   offers: { names: ["volume"] },
   flags: {
-    accept: toggle("Make the data of a replaced or emptied volume its latest backup"),
+    accept: toggle("Make the data of a replaced, emptied or shrunken volume its latest backup"),
     check: toggle("Read all data of the backups afterwards"),
     detach: toggle("Exit immediately instead of waiting for the backups", { short: "d" }),
     quiet: quietProgress,
@@ -94,10 +94,10 @@ function whyUntested({ RestoreTestedAt, RestoreTestError, RestoreTestObstacle }:
   );
 }
 
-function faultsOf({ Name, State, Error: error, CheckError, RestoreTestError }: BackupStatus): readonly string[] {
+function faultsOf({ Name, State, Error: error, Loss, CheckError, RestoreTestError }: BackupStatus): readonly string[] {
   if (error) return [error];
   return [
-    ...(State === "unconfirmed" ? [unconfirmedText(Name)] : []),
+    ...(State === "unconfirmed" ? [unconfirmedText(Name, Loss)] : []),
     ...(RestoreTestError ? [`the restore test failed: ${RestoreTestError}`] : []),
     ...(CheckError ? [`the check failed: ${CheckError}`] : []),
   ];

@@ -6,9 +6,9 @@ export function pauseText({ Pause, Dump }: NonNullable<BackupStatus["Last"]>): s
   return Pause === 0 ? "none" : `${(Pause / 1e9).toFixed(2)}s`;
 }
 
-export function unconfirmedText(name: string): string {
+export function unconfirmedText(name: string, cause = "the volume was replaced or emptied"): string {
   return (
-    "the volume was replaced or emptied, so a restore still takes its earlier data. " +
+    `${cause}, so a restore still takes its earlier data. ` +
     `'skep backup restore ${name}' brings that back, and 'skep backup run --accept ${name}' goes on with the new data`
   );
 }
@@ -22,6 +22,7 @@ export function errorsOf({
   State,
   Error: error,
   Obstacle,
+  Loss,
   CheckError,
   RestoreTestError,
   CleanupError,
@@ -29,7 +30,7 @@ export function errorsOf({
   return [
     State === "failed" ? error : undefined,
     State === "late" && Obstacle ? `the backup is late, because ${Obstacle}` : undefined,
-    State === "unconfirmed" ? unconfirmedText(Name) : undefined,
+    State === "unconfirmed" ? unconfirmedText(Name, Loss) : undefined,
     CheckError && `the check failed: ${CheckError}`,
     RestoreTestError && `the restore test failed: ${RestoreTestError}`,
     CleanupError && `old backups were not removed: ${CleanupError}`,

@@ -62,7 +62,12 @@ export interface BackupRecord {
   /** Why expired snapshots were not forgotten after the last run. Empty: they were. */
   readonly forgetFailure: string;
   /** An open request asks for a restore test. */
-  readonly wantsRestoreTest?: boolean | undefined;
+  readonly wantsRestoreTest?:
+    | boolean
+    | undefined;
+  /** The loss that began this generation, until a user accepts it. */
+  readonly loss?: SuddenLoss | undefined;
+  readonly cleanup?: UsualCleanup | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -91,6 +96,38 @@ export interface LastSnapshot {
   readonly pauseMs: number;
   /** It has the output of `skep.backup.dump` instead of the files. */
   readonly isDump: boolean;
+  readonly contents?: SnapshotContents | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** What the next backup is compared with. */
+export interface SnapshotContents {
+  readonly generation: number;
+  /** The space of the files on their disk, or the length of the dump. */
+  readonly bytes: number;
+  readonly hasManyFiles: boolean;
+  /** Next to no file was older than the backup before. */
+  readonly isRewritten: boolean;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface SuddenLoss {
+  readonly beforeBytes: number;
+  readonly bytes: number;
+  readonly isRewritten: boolean;
+  readonly isDump: boolean;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** A loss that a user has accepted, and that may recur. */
+export interface UsualCleanup {
+  /** When it was accepted, or last seen. */
+  readonly at:
+    | Timestamp
+    | undefined;
+  /** What it left. */
+  readonly bytes: number;
+  readonly rewrites: boolean;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -163,6 +200,8 @@ function createBaseBackupRecord(): BackupRecord {
     labels: {},
     forgetFailure: "",
     wantsRestoreTest: undefined,
+    loss: undefined,
+    cleanup: undefined,
   };
 }
 
@@ -227,6 +266,12 @@ export const BackupRecord = {
     }
     if (message.wantsRestoreTest !== undefined) {
       writer.uint32(160).bool(message.wantsRestoreTest);
+    }
+    if (message.loss !== undefined) {
+      SuddenLoss.encode(message.loss, writer.uint32(202).fork()).ldelim();
+    }
+    if (message.cleanup !== undefined) {
+      UsualCleanup.encode(message.cleanup, writer.uint32(210).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -382,6 +427,20 @@ export const BackupRecord = {
 
           message.wantsRestoreTest = reader.bool();
           continue;
+        case 25:
+          if (tag !== 202) {
+            break;
+          }
+
+          message.loss = SuddenLoss.decode(reader, reader.uint32());
+          continue;
+        case 26:
+          if (tag !== 210) {
+            break;
+          }
+
+          message.cleanup = UsualCleanup.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -432,6 +491,12 @@ export const BackupRecord = {
     }, {});
     message.forgetFailure = object.forgetFailure ?? "";
     message.wantsRestoreTest = object.wantsRestoreTest ?? undefined;
+    message.loss = (object.loss !== undefined && object.loss !== null)
+      ? SuddenLoss.fromPartial(object.loss)
+      : undefined;
+    message.cleanup = (object.cleanup !== undefined && object.cleanup !== null)
+      ? UsualCleanup.fromPartial(object.cleanup)
+      : undefined;
     return message;
   },
 };
@@ -553,7 +618,15 @@ export const BackupSource = {
 };
 
 function createBaseLastSnapshot(): LastSnapshot {
-  return { id: "", at: undefined, bytes: 0, isEmpty: false, pauseMs: 0, isDump: false };
+  return {
+    id: "",
+    at: undefined,
+    bytes: 0,
+    isEmpty: false,
+    pauseMs: 0,
+    isDump: false,
+    contents: undefined,
+  };
 }
 
 export const LastSnapshot = {
@@ -575,6 +648,9 @@ export const LastSnapshot = {
     }
     if (message.isDump !== false) {
       writer.uint32(48).bool(message.isDump);
+    }
+    if (message.contents !== undefined) {
+      SnapshotContents.encode(message.contents, writer.uint32(202).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -629,6 +705,13 @@ export const LastSnapshot = {
 
           message.isDump = reader.bool();
           continue;
+        case 25:
+          if (tag !== 202) {
+            break;
+          }
+
+          message.contents = SnapshotContents.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -650,6 +733,238 @@ export const LastSnapshot = {
     message.isEmpty = object.isEmpty ?? false;
     message.pauseMs = object.pauseMs ?? 0;
     message.isDump = object.isDump ?? false;
+    message.contents = (object.contents !== undefined && object.contents !== null)
+      ? SnapshotContents.fromPartial(object.contents)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseSnapshotContents(): SnapshotContents {
+  return { generation: 0, bytes: 0, hasManyFiles: false, isRewritten: false };
+}
+
+export const SnapshotContents = {
+  encode(message: SnapshotContents, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.generation !== 0) {
+      writer.uint32(8).uint64(message.generation);
+    }
+    if (message.bytes !== 0) {
+      writer.uint32(16).uint64(message.bytes);
+    }
+    if (message.hasManyFiles !== false) {
+      writer.uint32(24).bool(message.hasManyFiles);
+    }
+    if (message.isRewritten !== false) {
+      writer.uint32(32).bool(message.isRewritten);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): SnapshotContents {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseSnapshotContents() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.generation = longToNumber(reader.uint64() as Long);
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.bytes = longToNumber(reader.uint64() as Long);
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.hasManyFiles = reader.bool();
+          continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.isRewritten = reader.bool();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<SnapshotContents>, I>>(base?: I): SnapshotContents {
+    return SnapshotContents.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<SnapshotContents>, I>>(object: I): SnapshotContents {
+    const message = createBaseSnapshotContents() as any;
+    copyUnknown(object, message);
+    message.generation = object.generation ?? 0;
+    message.bytes = object.bytes ?? 0;
+    message.hasManyFiles = object.hasManyFiles ?? false;
+    message.isRewritten = object.isRewritten ?? false;
+    return message;
+  },
+};
+
+function createBaseSuddenLoss(): SuddenLoss {
+  return { beforeBytes: 0, bytes: 0, isRewritten: false, isDump: false };
+}
+
+export const SuddenLoss = {
+  encode(message: SuddenLoss, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.beforeBytes !== 0) {
+      writer.uint32(8).uint64(message.beforeBytes);
+    }
+    if (message.bytes !== 0) {
+      writer.uint32(16).uint64(message.bytes);
+    }
+    if (message.isRewritten !== false) {
+      writer.uint32(24).bool(message.isRewritten);
+    }
+    if (message.isDump !== false) {
+      writer.uint32(32).bool(message.isDump);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): SuddenLoss {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseSuddenLoss() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.beforeBytes = longToNumber(reader.uint64() as Long);
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.bytes = longToNumber(reader.uint64() as Long);
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.isRewritten = reader.bool();
+          continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.isDump = reader.bool();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<SuddenLoss>, I>>(base?: I): SuddenLoss {
+    return SuddenLoss.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<SuddenLoss>, I>>(object: I): SuddenLoss {
+    const message = createBaseSuddenLoss() as any;
+    copyUnknown(object, message);
+    message.beforeBytes = object.beforeBytes ?? 0;
+    message.bytes = object.bytes ?? 0;
+    message.isRewritten = object.isRewritten ?? false;
+    message.isDump = object.isDump ?? false;
+    return message;
+  },
+};
+
+function createBaseUsualCleanup(): UsualCleanup {
+  return { at: undefined, bytes: 0, rewrites: false };
+}
+
+export const UsualCleanup = {
+  encode(message: UsualCleanup, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.at !== undefined) {
+      Timestamp.encode(message.at, writer.uint32(10).fork()).ldelim();
+    }
+    if (message.bytes !== 0) {
+      writer.uint32(16).uint64(message.bytes);
+    }
+    if (message.rewrites !== false) {
+      writer.uint32(24).bool(message.rewrites);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): UsualCleanup {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseUsualCleanup() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.at = Timestamp.decode(reader, reader.uint32());
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.bytes = longToNumber(reader.uint64() as Long);
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.rewrites = reader.bool();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<UsualCleanup>, I>>(base?: I): UsualCleanup {
+    return UsualCleanup.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<UsualCleanup>, I>>(object: I): UsualCleanup {
+    const message = createBaseUsualCleanup() as any;
+    copyUnknown(object, message);
+    message.at = (object.at !== undefined && object.at !== null) ? Timestamp.fromPartial(object.at) : undefined;
+    message.bytes = object.bytes ?? 0;
+    message.rewrites = object.rewrites ?? false;
     return message;
   },
 };

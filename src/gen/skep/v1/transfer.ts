@@ -161,7 +161,11 @@ export interface TransferOrder {
   /** DRAFT: of the volume, and then of each companion. */
   readonly repositories: readonly Repository[];
   /** PUBLISH, DOWNLOAD, TEST_RESTORE. Absent: release 0.4 made the snapshot. */
-  readonly tree: SavedTree | undefined;
+  readonly tree:
+    | SavedTree
+    | undefined;
+  /** CHECK: asks for `ages` in relation to this wall time. */
+  readonly agesAtMs?: number | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -224,6 +228,7 @@ export interface DumpCommand {
   /** A running task on the node. */
   readonly taskId: string;
   readonly argv: readonly string[];
+  readonly leastBytes?: number | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -303,12 +308,26 @@ export interface TransferResult {
   readonly drafts: readonly Draft[];
   /** PREPARE of a snapshot: the staging copy will share its blocks with the volume. */
   readonly canClone: boolean;
+  /** CHECK. */
+  readonly ages?:
+    | FileAges
+    | undefined;
+  /** DUMP: the length of a dump below `least_bytes`. It was not saved. */
+  readonly shortBytes?: number | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
 export interface TransferResult_LabelsEntry {
   readonly key: string;
   readonly value: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** Counts of a volume's regular files. */
+export interface FileAges {
+  readonly all: number;
+  /** Last written before the order's time. */
+  readonly older: number;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -353,6 +372,7 @@ function createBaseTransferOrder(): TransferOrder {
     dump: undefined,
     repositories: [],
     tree: undefined,
+    agesAtMs: undefined,
   };
 }
 
@@ -426,6 +446,9 @@ export const TransferOrder = {
     }
     if (message.tree !== undefined) {
       SavedTree.encode(message.tree, writer.uint32(1650).fork()).ldelim();
+    }
+    if (message.agesAtMs !== undefined) {
+      writer.uint32(1840).uint64(message.agesAtMs);
     }
     writeUnknown(message, writer);
     return writer;
@@ -602,6 +625,13 @@ export const TransferOrder = {
 
           message.tree = SavedTree.decode(reader, reader.uint32());
           continue;
+        case 230:
+          if (tag !== 1840) {
+            break;
+          }
+
+          message.agesAtMs = longToNumber(reader.uint64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -651,6 +681,7 @@ export const TransferOrder = {
       : undefined;
     message.repositories = object.repositories?.map((e) => Repository.fromPartial(e)) || [];
     message.tree = (object.tree !== undefined && object.tree !== null) ? SavedTree.fromPartial(object.tree) : undefined;
+    message.agesAtMs = object.agesAtMs ?? undefined;
     return message;
   },
 };
@@ -1113,7 +1144,7 @@ export const NewSnapshot = {
 };
 
 function createBaseDumpCommand(): DumpCommand {
-  return { taskId: "", argv: [] };
+  return { taskId: "", argv: [], leastBytes: undefined };
 }
 
 export const DumpCommand = {
@@ -1123,6 +1154,9 @@ export const DumpCommand = {
     }
     for (const v of message.argv) {
       writer.uint32(18).string(v!);
+    }
+    if (message.leastBytes !== undefined) {
+      writer.uint32(24).uint64(message.leastBytes);
     }
     writeUnknown(message, writer);
     return writer;
@@ -1149,6 +1183,13 @@ export const DumpCommand = {
 
           message.argv.push(reader.string());
           continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.leastBytes = longToNumber(reader.uint64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1166,6 +1207,7 @@ export const DumpCommand = {
     copyUnknown(object, message);
     message.taskId = object.taskId ?? "";
     message.argv = object.argv?.map((e) => e) || [];
+    message.leastBytes = object.leastBytes ?? undefined;
     return message;
   },
 };
@@ -1463,6 +1505,8 @@ function createBaseTransferResult(): TransferResult {
     saved: undefined,
     drafts: [],
     canClone: false,
+    ages: undefined,
+    shortBytes: undefined,
   };
 }
 
@@ -1521,6 +1565,12 @@ export const TransferResult = {
     }
     if (message.canClone !== false) {
       writer.uint32(1648).bool(message.canClone);
+    }
+    if (message.ages !== undefined) {
+      FileAges.encode(message.ages, writer.uint32(1842).fork()).ldelim();
+    }
+    if (message.shortBytes !== undefined) {
+      writer.uint32(1848).uint64(message.shortBytes);
     }
     writeUnknown(message, writer);
     return writer;
@@ -1662,6 +1712,20 @@ export const TransferResult = {
 
           message.canClone = reader.bool();
           continue;
+        case 230:
+          if (tag !== 1842) {
+            break;
+          }
+
+          message.ages = FileAges.decode(reader, reader.uint32());
+          continue;
+        case 231:
+          if (tag !== 1848) {
+            break;
+          }
+
+          message.shortBytes = longToNumber(reader.uint64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1702,6 +1766,8 @@ export const TransferResult = {
       : undefined;
     message.drafts = object.drafts?.map((e) => Draft.fromPartial(e)) || [];
     message.canClone = object.canClone ?? false;
+    message.ages = (object.ages !== undefined && object.ages !== null) ? FileAges.fromPartial(object.ages) : undefined;
+    message.shortBytes = object.shortBytes ?? undefined;
     return message;
   },
 };
@@ -1760,6 +1826,64 @@ export const TransferResult_LabelsEntry = {
     copyUnknown(object, message);
     message.key = object.key ?? "";
     message.value = object.value ?? "";
+    return message;
+  },
+};
+
+function createBaseFileAges(): FileAges {
+  return { all: 0, older: 0 };
+}
+
+export const FileAges = {
+  encode(message: FileAges, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.all !== 0) {
+      writer.uint32(8).uint64(message.all);
+    }
+    if (message.older !== 0) {
+      writer.uint32(16).uint64(message.older);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): FileAges {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseFileAges() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.all = longToNumber(reader.uint64() as Long);
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.older = longToNumber(reader.uint64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<FileAges>, I>>(base?: I): FileAges {
+    return FileAges.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<FileAges>, I>>(object: I): FileAges {
+    const message = createBaseFileAges() as any;
+    copyUnknown(object, message);
+    message.all = object.all ?? 0;
+    message.older = object.older ?? 0;
     return message;
   },
 };

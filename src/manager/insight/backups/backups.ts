@@ -2,6 +2,7 @@
 
 import { listSome, millis } from "../../../base/index.js";
 import type { BackupList, BackupStatus, VolumeOverview } from "../../../docker/index.js";
+import type { SuddenLoss } from "../../../gen/skep/v1/backup_record.js";
 import type { Service } from "../../../gen/skep/v1/objects.js";
 import {
   backupDefaults,
@@ -95,9 +96,16 @@ function backupStatusOf(view: View, plan: BackupPlan, nowMs: number): BackupStat
     ...(test?.failure && { RestoreTestError: test.failure }),
     ...(test?.obstacle && { RestoreTestObstacle: test.obstacle }),
     ...(cleanupFailure && { CleanupError: cleanupFailure }),
+    ...(record.loss && record.isUnconfirmed && { Loss: suddenLossText(record.loss) }),
     ...(obstacle && { Obstacle: obstacle.text }),
     Answered: record.answered,
   };
+}
+
+/** Describes a loss as a clause about the volume. */
+export function suddenLossText({ beforeBytes, bytes, isDump }: SuddenLoss): string {
+  if (2 * bytes >= beforeBytes) return "its files were all replaced, as when a database starts empty";
+  return `its ${isDump ? "dump" : "data"} shrank by ${Math.floor(100 - (100 * bytes) / beforeBytes)} %`;
 }
 
 function stateOf(plan: BackupPlan, nowMs: number): BackupStatus["State"] {

@@ -8,7 +8,7 @@ import { lateSinceMs, stateId } from "../../../model/index.js";
 import { type BackupPlan, backupPlansOf, hasUnconfirmedData } from "../../../store/index.js";
 import { timeText } from "../names.js";
 import type { Finding, ProblemKinds, SwarmFacts } from "../problems/kind.js";
-import { areBackupsOn } from "./backups.js";
+import { areBackupsOn, suddenLossText } from "./backups.js";
 
 const seeError = "'skep backup ls' to see the error";
 
@@ -21,11 +21,28 @@ export const volumeBackupKinds = {
     about: "A volume has no backup from its last due time, two hours later.",
     find: ({ Name }, swarm) => late(plansOf(swarm).get(Name), swarm),
   },
+  "backup-data-lost": {
+    about: "A volume or its dump has suddenly lost most of its data. The backups from before that are kept.",
+    find({ Name }, swarm) {
+      const plan = plansOf(swarm).get(Name);
+      const loss = plan?.pattern && hasUnconfirmedData(plan) && plan.record.loss;
+      if (!loss) return undefined;
+      return {
+        severity: "failure",
+        message: `Volume ${Name} may have lost its data: ${suddenLossText(loss)}. The backups from before that are kept.`,
+        remedies: [
+          loss.isDump ? "check the database, and the command in skep.backup.dump" : "check the service's data",
+          `'skep backup restore ${Name}' to get the earlier data back`,
+          `'skep backup run --accept ${Name}' if the present data is right`,
+        ],
+      };
+    },
+  },
   "backup-unconfirmed": {
     about: "A volume was replaced or emptied, so a restore still takes its earlier data.",
     find({ Name }, swarm) {
       const plan = plansOf(swarm).get(Name);
-      if (plan?.pattern === undefined || !hasUnconfirmedData(plan)) return undefined;
+      if (plan?.pattern === undefined || !hasUnconfirmedData(plan) || plan.record.loss) return undefined;
       return {
         severity: "warning",
         message: `Volume ${Name} has other data than its latest backup. It was replaced or emptied, so its new backups are kept apart.`,

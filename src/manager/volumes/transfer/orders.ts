@@ -8,7 +8,7 @@ export type Order = TransferKey & StepOrder;
 export type TransferKey = Pick<TransferOrder, "volume" | "moveId">;
 
 export type StepOrder =
-  | Step<TransferStep.CHECK, never, "isFinal" | "repository">
+  | Step<TransferStep.CHECK, never, "isFinal" | "repository" | "agesAtMs">
   | Step<TransferStep.SCAN, never, "isFinal" | "pass" | "base">
   | Step<TransferStep.SEND, "pass" | "run", "isFinal">
   | Step<TransferStep.DIGEST, "isFinal">

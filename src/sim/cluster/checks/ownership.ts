@@ -203,6 +203,8 @@ const owners: Readonly<
       source: ["backups", "mover"],
       isRestored: ["backups", "mover"],
       isUnconfirmed: ["backups", "mover"],
+      loss: ["backups", "mover"],
+      cleanup: ["backups"],
       last: ["backups"],
       handledUntil: ["backups"],
       failure: ["backups"],

@@ -70,6 +70,8 @@ export interface VolumeFiles {
   describe(path: string, step: Step): Promise<SavedTree>;
   /** Gives a new ctime to the files that the `scan` of this step found changed. Their content and mtime stay. */
   touchChanged(volume: EngineVolume, step: Step): Promise<void>;
+  /** Counts the files, and those that were last written before a wall time. Absent: files have no times. */
+  ages?(volume: EngineVolume, atMs: number, signal: AbortSignal): Promise<TransferResult["ages"]>;
   isEmpty(volume: EngineVolume): Promise<boolean>;
   /** Moves all files into an empty volume. */
   setAside(volume: EngineVolume, aside: EngineVolume): Promise<void>;

@@ -169,6 +169,8 @@ export class TransferSteps {
     const volume = await this.#source(step);
     await this.#modules.files.check(volume);
     await this.#backups.check(step);
+    const { agesAtMs } = step.order;
+    if (agesAtMs !== undefined) return { ages: await this.#modules.files.ages?.(volume, agesAtMs, step.signal) };
     return factsOf(volume);
   }
 

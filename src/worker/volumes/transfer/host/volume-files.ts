@@ -220,6 +220,17 @@ export class HostVolumeFiles implements VolumeFiles {
     );
   }
 
+  async ages({ mountpoint: volume }: EngineVolume, atMs: number, signal: AbortSignal): Promise<StepResult["ages"]> {
+    const ages = { all: 0, older: 0 };
+    const print = ["(", "-newermt", `@${atMs / 1_000}`, "-printf", "n", "-o", "-printf", "o", ")"];
+    // find ends with 1 when a task removes a file meanwhile.
+    await run(["find", ".", "-type", "f", ...print], { folders: { volume }, signal, tolerated: 1 }, (chunk) => {
+      ages.all += chunk.length;
+      ages.older += chunk.toString().replaceAll("n", "").length;
+    });
+    return ages;
+  }
+
   isEmpty({ mountpoint }: EngineVolume): Promise<boolean> {
     return isEmpty(mountpoint);
   }

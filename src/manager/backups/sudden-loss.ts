@@ -1,0 +1,86 @@
+// Finds a sudden loss of data, by comparing a volume with its last backup (B1). Pure.
+//
+// A small database that starts empty is as large as before, so the age of the files counts too. A loss that a user has
+// accepted becomes the volume's usual cleanup, and raises no alarm while it recurs.
+
+import { millis } from "../../base/index.js";
+import type {
+  BackupRecord,
+  LastSnapshot,
+  SnapshotContents,
+  SuddenLoss,
+  UsualCleanup,
+} from "../../gen/skep/v1/backup_record.js";
+import type { FileAges } from "../../gen/skep/v1/transfer.js";
+
+/** @limit Backups: time in which an accepted loss may recur without an alarm */
+const cleanupMs = 35 * 86_400_000;
+/** Smaller data halves by chance. */
+const bytesMin = { files: 64 * 1024, dump: 512 };
+/** Programs with fewer files, such as Redis and SQLite, write all of them each day. */
+const manyFiles = 20;
+/** A few files survive a loss, for example hidden files under `rm *`. */
+const survivorsMax = 4;
+
+export type Contents = Omit<SnapshotContents, "generation">;
+
+/** Sums up what a node has found. `ages` is absent for a dump. */
+export function contentsOf(bytes: number, ages?: FileAges): Contents {
+  const isRewritten = ages !== undefined && ages.older <= survivorsMax;
+  return { bytes, hasManyFiles: (ages?.all ?? 0) >= manyFiles, isRewritten };
+}
+
+/** Returns the size below which the data counts as lost. */
+export function leastBytes(record: BackupRecord, isDump: boolean, nowMs: number): number {
+  const bytes = Math.min(baseline(record, isDump)?.bytes ?? 0, cleanupOf(record, nowMs)?.bytes ?? Infinity);
+  return bytes < bytesMin[isDump ? "dump" : "files"] ? 0 : Math.floor(bytes / 2);
+}
+
+/** Returns the loss since the last backup, unless it is the usual cleanup. */
+export function suddenLoss(
+  record: BackupRecord,
+  now: Contents,
+  isDump: boolean,
+  nowMs: number,
+): SuddenLoss | undefined {
+  const before = baseline(record, isDump);
+  if (before === undefined) return undefined;
+  const isRewritten = before.hasManyFiles && now.isRewritten;
+  const isLost = now.bytes < leastBytes(record, isDump, nowMs) || (isRewritten && !cleanupOf(record, nowMs)?.rewrites);
+  return isLost ? { beforeBytes: before.bytes, bytes: now.bytes, isRewritten, isDump } : undefined;
+}
+
+/** Whether the usual cleanup leaves next to nothing, so that an empty volume is no news. */
+export function isUsuallyEmptied(record: BackupRecord, nowMs: number): boolean {
+  return (cleanupOf(record, nowMs)?.bytes ?? Infinity) < bytesMin.files;
+}
+
+/** Turns an accepted loss into the usual cleanup, and prolongs a cleanup that has recurred in `last`. */
+export function afterSnapshot(record: BackupRecord, last: LastSnapshot): Pick<BackupRecord, "loss" | "cleanup"> {
+  const { loss } = record;
+  const { at, contents, isDump } = last;
+  const cleanup = cleanupOf(record, millis(at));
+  if (record.isUnconfirmed || contents === undefined) return { loss, cleanup };
+  if (loss) {
+    // The user may have mended the dump's command, and its broken output must not become usual.
+    const bytes = loss.isDump ? contents.bytes : loss.bytes;
+    return { loss: undefined, cleanup: { at, bytes, rewrites: loss.isRewritten || cleanup?.rewrites === true } };
+  }
+  const hasRecurred = suddenLoss({ ...record, cleanup: undefined }, contents, isDump, millis(at)) !== undefined;
+  return { loss, cleanup: cleanup && hasRecurred ? { ...cleanup, at } : cleanup };
+}
+
+/** Returns the contents of the last backup, if the next backup continues it. */
+function baseline(
+  { last, generation, isUnconfirmed, isRestored }: BackupRecord,
+  isDump: boolean,
+): Contents | undefined {
+  if (last?.isDump !== isDump || isUnconfirmed || isRestored) return undefined;
+  if (last.contents) return last.contents.generation === generation ? last.contents : undefined;
+  // Release 0.4 stored only the length, which for files includes their holes.
+  return isDump ? contentsOf(last.bytes) : undefined;
+}
+
+function cleanupOf({ cleanup }: BackupRecord, nowMs: number): UsualCleanup | undefined {
+  return cleanup && nowMs - millis(cleanup.at) <= cleanupMs ? cleanup : undefined;
+}
