@@ -425,7 +425,13 @@ export interface Operations {
   /** Lists the snapshots of a volume, or of `@state`. The answer has the frames of a backup. */
   "GET /backups/{id}/snapshots": { answer: Bytes };
   /** Shows the snapshot and the node that a restore would take, in the frames of a backup. */
-  "POST /backups/{id}/plan": { query: ConfirmedRestore; answer: Bytes };
+  "POST /backups/{id}/plan": {
+    query: ConfirmedRestore & {
+      /** Plans the download of a dump, even if `skep.backup.load` could load it. */
+      dump?: boolean;
+    };
+    answer: Bytes;
+  };
   /** Restores a volume from the backup target. The answer has the frames of a backup. */
   "POST /backups/{id}/restore": {
     query: ConfirmedRestore;

@@ -12,6 +12,7 @@ import { LeaderContact } from "./agent/leader-contact.js";
 import { Reporter } from "./agent/reporter.js";
 import { requestHandlers } from "./agent/requests.js";
 import type { Connection } from "./agent/session.js";
+import { DumpLoader } from "./backups/dump-loader.js";
 import type { ApiSocket } from "./container/api-socket.js";
 import { DiskWatch } from "./disks.js";
 import { EngineWatch } from "./engine-watch.js";
@@ -168,7 +169,14 @@ export class Worker {
       report: (report) => this.#agent.reportSites(report),
     });
     this.#logs = new LogReaders(options, modules);
-    this.#transfers = new TransferJobs({ ...modules, quiesced: this.#tasks.quiesced });
+    const { payloads } = this.#tasks;
+    const loader = new DumpLoader({
+      ...modules,
+      nodeId: options.nodeId,
+      node: () => this.#tasks.nodeFacts(),
+      payloads,
+    });
+    this.#transfers = new TransferJobs({ ...modules, loader, quiesced: this.#tasks.quiesced });
     this.#agent = new Agent(options, {
       ...modules,
       contact,

@@ -25,7 +25,7 @@ export interface SnapshotList {
 
 export interface RestorePlan {
   readonly Snapshot: SnapshotInfo;
-  /** Absent: the snapshot is a dump. */
+  /** Absent: the snapshot is a dump, and is not loaded. */
   readonly Node?: VolumeNode;
   /** The swarm has data under the name, which the snapshot replaces. */
   readonly Replaces?: boolean;

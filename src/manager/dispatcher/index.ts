@@ -23,3 +23,4 @@
  */
 export { Dispatcher } from "./dispatcher.js";
 export { NetworkFeeds } from "./networks/feeds.js";
+export { taskAssignment } from "./task-assignment.js";

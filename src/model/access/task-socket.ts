@@ -117,7 +117,7 @@ function hostPathOf({ type, source, volume }: Mount): string | undefined {
   return device !== undefined && o.includes("bind") ? cleanPath(device) : undefined;
 }
 
-function isDockerSocket({ type, source }: Mount): boolean {
+export function isDockerSocket({ type, source }: Mount): boolean {
   return type === MountType.BIND && dockerSocketPaths.includes(cleanPath(source));
 }
 

@@ -18,6 +18,8 @@ export interface SnapshotRestoreRequest {
   readonly as?: string;
   /** `as` names an existing volume, whose data is replaced. */
   readonly isInto?: boolean;
+  /** The plan for a dump names no node, even if a service could load it. */
+  readonly wantsDump?: boolean;
   /** Absent: the leader chooses. */
   readonly nodeId?: string;
   /** The user has said that the host of a silent home is off. */

@@ -86,7 +86,21 @@ export const backupDumpPath: SkepLabel<string> = defineLabel({
   },
 });
 
-export const backupLabels = [backupSchedule, backupKeep, backupDump, backupDumpPath];
+export const backupLoad = defineLabel({
+  name: "skep.backup.load",
+  // It runs in a container with less rights than the service's task, and only for an admin's restore.
+  grant: "none",
+  level: 5,
+  values: 'a command such as "mariadb"',
+  placeholder: "string",
+  default: "a restore prints the dump",
+  help: "Command that reads a dump into an empty database, for a restore",
+  needs: backupDump,
+  parse: backupDump.parse,
+  explain: (text) => `must be a command such as "mariadb": ${faultIn(wordsOf(text))}`,
+});
+
+export const backupLabels = [backupSchedule, backupKeep, backupDump, backupDumpPath, backupLoad];
 
 /** The mounts that a dump without a path may stand for: the written volumes, or else the written folders. */
 export function dumpableMounts(spec: ServiceSpec): readonly Mount[] {

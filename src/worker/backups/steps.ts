@@ -6,6 +6,7 @@ import type { Repository, TransferOrder, TreeSize } from "../../gen/skep/v1/tran
 import {
   copyReserveBytes,
   hasSpareRoom,
+  isBindFolder,
   megabytes,
   type Restic,
   type RestoreCall,
@@ -13,6 +14,7 @@ import {
 } from "../../model/index.js";
 import { taskLabel } from "../container/names.js";
 import type { ArchiveFacts, Bytes, Step, StepResult } from "../volumes/transfer/files.js";
+import type { DumpLoader } from "./dump-loader.js";
 import { sizeChecked } from "./dump-size.js";
 import { InPlaceBackup, type InPlaceModules } from "./in-place.js";
 
@@ -22,6 +24,7 @@ const complaintLengthMax = 300;
 export interface BackupStepsModules extends Omit<InPlaceModules, "restic"> {
   readonly engine: Engine;
   readonly restic?: Restic | undefined;
+  readonly loader?: DumpLoader | undefined;
 }
 
 export class BackupSteps {
@@ -94,6 +97,26 @@ export class BackupSteps {
     return {};
   }
 
+  async load(staging: EngineVolume, step: Step): Promise<StepResult> {
+    const { files, loader } = this.#modules;
+    const { load, volume } = step.order;
+    if (load === undefined) throw new SwarmError("InvalidArgument", "the order names no load");
+    if (!loader || !files.whileMountable) throw new SwarmError("Unimplemented", "it cannot load a dump");
+    const read = (signal: AbortSignal): Bytes => this.#savedDump({ ...step, signal });
+    const write = async (path: string, signal: AbortSignal): Promise<void> => {
+      if (isBindFolder(volume)) await loader.load(load, { Type: "bind", Source: path }, read, signal);
+      // Only a mount of a volume gets its owner from the image.
+      else
+        await files.whileMountable?.(staging, () =>
+          loader.load(load, { Type: "volume", Source: staging.name }, read, signal),
+        );
+      if (await files.isEmpty({ ...staging, mountpoint: path }))
+        throw new SwarmError("FailedPrecondition", `the load left no files in ${load.path}`);
+    };
+    await files.fill(staging, write, step);
+    return {};
+  }
+
   async testRestore(staging: EngineVolume, step: Step): Promise<StepResult> {
     const { size, tree } = step.order;
     const needed = { bytes: tree?.diskBytes ?? size?.bytes ?? 0, files: tree?.files ?? 0 };
@@ -101,6 +124,15 @@ export class BackupSteps {
     if (free === undefined || hasSpareRoom(needed, free)) return this.download(staging, step, true);
     const text = `${megabytes(needed.bytes)} would leave its tasks too little of the ${megabytes(free.bytes)} that are free`;
     throw new SwarmError("ResourceExhausted", text);
+  }
+
+  async *#savedDump({ order, signal, onProgress }: Step): Bytes {
+    let doneBytes = 0;
+    for await (const chunk of this.#restic().readStream(repositoryOf(order), order.snapshotId, signal)) {
+      yield chunk;
+      doneBytes += chunk.length;
+      onProgress?.({ doneBytes, totalBytes: 0 });
+    }
   }
 
   /** Throws at the end unless the command succeeded. */

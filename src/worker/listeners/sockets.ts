@@ -29,6 +29,10 @@ export function closedPorts(published: readonly PortConfig[], lists: SocketLists
   return { ports: closed.slice(0, listedMax), listening: [...new Set(listening)].sort().slice(0, listedMax) };
 }
 
+export function listensOnTcp(lists: SocketLists): boolean {
+  return listenersIn(lists, "tcp").some(({ loopback }) => !loopback);
+}
+
 /** `80/tcp`. The kernel lists SCTP sockets elsewhere. */
 export function targetPorts(published: readonly PortConfig[]): readonly string[] {
   return published

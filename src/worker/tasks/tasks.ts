@@ -226,6 +226,11 @@ export class Tasks {
     await this.flushed();
   }
 
+  /** Throws until the engine has answered. */
+  nodeFacts(): ReturnType<TaskModules["node"]> {
+    return this.#taskModules.node();
+  }
+
   /** Resolves when all changes so far are stored. */
   flushed(): Promise<void> {
     return this.journal.flushed();

@@ -61,6 +61,7 @@ function decodeRequest({ id, query, control }: LeaderCall): SnapshotRestoreReque
     choice: decodeSnapshotChoice(query),
     ...(as !== "" && { as: checkedName(as) }),
     ...(node !== "" && { nodeId: findNode(control.view, node).id }),
+    wantsDump: query.flag("dump"),
     isInto: query.flag("into"),
     isHomeOff: query.flag("homeIsOff"),
     mayReplace: query.flag("replace"),

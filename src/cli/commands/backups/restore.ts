@@ -31,6 +31,7 @@ export const restore = verb({
     }),
     node: nodeFlag("Restore on this node, if the volume has no home or its home has lost it"),
     quiet: quietProgress,
+    stdout: toggle("Write the dump to STDOUT, even if the label skep.backup.load could load it"),
     yes: toggle("Replace the data without asking, and confirm that a home that is down is switched off", {
       short: "y",
     }),
@@ -40,22 +41,25 @@ export const restore = verb({
     const [volume, as] = [args[0], flags.into ?? flags.as].map((name) => name && dataIdOf(name));
     const into = flags.into === undefined ? undefined : true;
     if (into && flags.as !== undefined) throw new CliError("--as and --into exclude each other");
+    if (flags.stdout && (as ?? node) !== undefined) throw new CliError("--stdout excludes --as, --into and --node");
     const context = { client, world };
     if (all === (volume !== undefined)) throw new CliError("name one volume, or use --all for each lost volume");
     if (volume === undefined) {
-      const given = (["as", "at", "into", "node", "snapshot"] as const).find((name) => flags[name] !== undefined);
+      const given = (["as", "at", "into", "node", "snapshot", "stdout"] as const).find(
+        (name) => flags[name] !== undefined,
+      );
       if (given) throw new CliError(`--${given} applies to one volume, and not to --all`);
       return restoreAll({ quiet, yes }, context);
     }
     if (volume === "" || as === "") throw new CliError("the name of a volume must not be empty");
-    const query = { ...snapshotQuery(flags, world.now()), as, into, node };
+    const query = { ...snapshotQuery(flags, world.now()), as, into, node, dump: flags.stdout };
     const plan = await askTarget<RestorePlan>(
       { command, method: "POST", path: backupPath(volume, "plan"), query, quiet },
       context,
     );
     const chosen = { snapshot: plan.Snapshot.ID };
     warn(plan.Warnings, world);
-    if (plan.Node === undefined) return writeDump(volume, plan, { query: chosen, quiet }, context);
+    if (plan.Node === undefined || flags.stdout) return writeDump(volume, plan, { query: chosen, quiet }, context);
     const question = `WARNING! This stops the tasks of ${as ?? volume}, and replaces its data on ${plan.Node.Hostname} with the ${snapshotText(plan.Snapshot, world.now())}. The present data is set aside.\nAre you sure you want to continue?`;
     // A user who expects a dump has redirected STDOUT.
     if (plan.Replaces && !yes && !(await confirm(question, { ...world, stdout: world.stderr })))
@@ -73,14 +77,16 @@ async function writeDump(
   context: CommandContext,
 ): Promise<void> {
   const { world } = context;
-  if (world.stdout.isTerminal)
-    throw new CliError(`the backup of ${volume} is a dump: redirect STDOUT to a file, or to the database's client`);
+  if (world.stdout.isTerminal && Snapshot.Kind === "dump")
+    throw new CliError(
+      `the backup of ${volume} is a dump: redirect STDOUT to a file, or give its service the label skep.backup.load`,
+    );
   await askTarget({ command, method: "POST", path: backupPath(volume, "dump"), ...options }, context).catch(
     (error: unknown) => {
       throw error instanceof CliError ? new CliError(`${error.message}\nThe output is incomplete.`) : error;
     },
   );
   world.stderr.write(
-    `Wrote the dump of the ${snapshotText(Snapshot, world.now())} to STDOUT. ${volume} is unchanged until you load the dump.\n`,
+    `Wrote the dump of the ${snapshotText(Snapshot, world.now())} to STDOUT. ${volume} is unchanged until you load the dump. Load it only into an empty database, or let the label skep.backup.load do that.\n`,
   );
 }

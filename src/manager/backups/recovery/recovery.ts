@@ -32,7 +32,7 @@ import {
   volumeRepositoryName,
 } from "../../../model/index.js";
 import { rejoinedNodes } from "../../../scheduler/index.js";
-import type { View } from "../../../store/index.js";
+import { agentCan, type View } from "../../../store/index.js";
 import {
   type Archives,
   type Order,
@@ -43,6 +43,7 @@ import {
 } from "../../volumes/transfer/index.js";
 import { unmetConstraints } from "./constraints.js";
 import { laterJobWarnings } from "./later-jobs.js";
+import { type LoadOrders, loaderOf } from "./load.js";
 import { type Loss, lossOf, lossSince } from "./loss.js";
 import { chooseNode, holdersOf, liveHome, obstacleToDownload, obstacleToTasks, spaceOf } from "./node.js";
 import { dumpedVolume, undecidedVolume, unsavedVolume } from "./steps.js";
@@ -67,7 +68,7 @@ export interface RecoveryModules {
 
 interface Plan {
   readonly snapshot: BackupSnapshot;
-  /** Undefined: the snapshot is a dump. */
+  /** Undefined: the snapshot is a dump, and is not loaded. */
   readonly node: Node | undefined;
   readonly json: RestorePlan;
 }
@@ -100,7 +101,8 @@ export class Recovery {
     return this.#modules.archives.restoreFrom(async ({ signal }) => {
       const { snapshot, node, json } = await this.#plan(request, await this.#snapshotsOf(volume, signal));
       if (node === undefined) throw dumpRefusal(volume);
-      const source = this.#sourceOf({ ...request, nodeId: node.id }, snapshot, node, json.Warnings);
+      const placed = { ...request, nodeId: node.id };
+      const source = snapshot.kind === "dump" ? this.#dumpSourceOf(placed, snapshot, json.Warnings) : this.#sourceOf(placed, snapshot, node, json.Warnings);
       await source.confirm?.();
       return { volume: as, nodeId: node.id, isHomeOff, source };
     }, client);
@@ -197,7 +199,7 @@ export class Recovery {
       ...(skipped && choice.id === undefined && choice.atMs === undefined ? [skippedText(original)] : []),
       ...(volume === original || request.isInto ? laterJobWarnings(store, volume, snapshot.timeMs) : []),
     ];
-    if (snapshot.kind === "dump") {
+    if (snapshot.kind === "dump" && (request.wantsDump || !this.#loaderFor(request))) {
       if (nodeId !== undefined || request.as !== undefined) throw dumpRefusal(original);
       return { snapshot, node: undefined, json: { Snapshot, Warnings: warnings } };
     }
@@ -208,7 +210,9 @@ export class Recovery {
     if (request.as !== undefined) (request.isInto ? requireKnown : requireUnused)(store, query);
     const node = nodeId === undefined ? chooseNode(store, query) : store.table("node").get(nodeId);
     if (node === undefined) throw new SwarmError("NotFound", `node ${nodeId} is no longer in the swarm`);
-    const obstacle = obstacleToDownload(node, query);
+    // @compat 0.4
+    const cannotLoad = snapshot.kind === "dump" && !agentCan(node, "loadDumps");
+    const obstacle = cannotLoad ? "its Skep is too old to load a dump" : obstacleToDownload(node, query);
     if (obstacle !== undefined)
       throw new SwarmError("FailedPrecondition", `node ${nodeName(node)} cannot take volume ${volume}: ${obstacle}`);
     const row = requireReplaceable(store, { volume, nodeId: node.id, isHomeOff: true });
@@ -256,6 +260,36 @@ export class Recovery {
       },
       confirm: () => this.#requireConsent(request, snapshot),
     };
+  }
+
+  #dumpSourceOf(request: SnapshotRestoreRequest, snapshot: BackupSnapshot, warnings: readonly string[]): RestoreSource {
+    const { jobs } = this.#modules;
+    const { restic, repository } = this.#open(request.volume);
+    const ordersOf = this.#loaderFor(request);
+    if (ordersOf === undefined) throw dumpRefusal(request.volume);
+    return {
+      totalBytes: 0,
+      async fill({ nodeId, order }, { signal, progress }) {
+        const { pull, load, labels } = ordersOf(order.moveId);
+        await jobs.run(nodeId, { ...order, step: TransferStep.PULL, ...pull }, signal);
+        const loading: Order = {
+          ...order,
+          step: TransferStep.LOAD,
+          load,
+          repository: nodeRepository(restic, repository),
+          snapshotId: snapshot.id,
+          onProgress: ({ doneBytes }) => progress("downloading", doneBytes, snapshot.bytes),
+        };
+        await jobs.run(nodeId, loading, signal);
+        return { labels: request.as === undefined || request.isInto ? labels : {}, warnings };
+      },
+      confirm: () => this.#requireConsent(request, snapshot),
+    };
+  }
+
+  /** Finds the service that will run on the data. A new volume has none, so the original's service loads it. */
+  #loaderFor({ volume, as = volume, isInto }: SnapshotRestoreRequest): LoadOrders | undefined {
+    return loaderOf(this.#modules.store, isInto ? as : volume);
   }
 
   /** Data may come back at any time, for example with a host that joins again. */
@@ -314,7 +348,7 @@ function skippedText(volume: string): string {
 }
 
 function dumpRefusal(volume: string): SwarmError {
-  const text = `the snapshot of volume ${volume} is a dump, which goes to standard output and to no node or volume`;
+  const text = `the snapshot of volume ${volume} is a dump, which goes to standard output and to no node or volume, unless the service has the label skep.backup.load`;
   return new SwarmError("FailedPrecondition", text);
 }
 

@@ -27,7 +27,12 @@ export function dumpedVolume({ id, service }: Volume): LostVolume {
     `load the dump with the database's client: skep service exec -i ${service || "SERVICE"} CLIENT < ${id}.dump`,
     `let the backups go on from this data: skep backup run ${id} --accept`,
   ];
-  return { Name: id, Message: "its backup is a dump, which only the database can load", Steps };
+  return {
+    Name: id,
+    Message:
+      "its backup is a dump, which only the database can load: give its service the label skep.backup.load, or take these steps",
+    Steps,
+  };
 }
 
 export function unsavedVolume({ id }: Volume, Message: string): LostVolume {

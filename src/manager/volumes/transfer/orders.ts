@@ -22,6 +22,7 @@ export type StepOrder =
   | Step<TransferStep.PULL, "image" | "registryAuth">
   | Step<TransferStep.SNAPSHOT, "isSnapshot" | "pass", "base" | "quiesce" | "companions">
   | Step<TransferStep.UPLOAD, "repository" | "snapshot">
+  | Step<TransferStep.LOAD, "repository" | "snapshotId" | "load">
   | Step<TransferStep.DUMP, "repository" | "snapshot" | "dump">
   | Step<TransferStep.DOWNLOAD, "repository" | "snapshotId" | "size", "tree">
   | Step<TransferStep.DRAFT, "companions" | "repositories" | "snapshot">

@@ -70,6 +70,8 @@ export interface VolumeFiles {
   describe(path: string, step: Step): Promise<SavedTree>;
   /** Gives a new ctime to the files that the `scan` of this step found changed. Their content and mtime stay. */
   touchChanged(volume: EngineVolume, step: Step): Promise<void>;
+  /** Lets a container fill the empty staging copy through a mount of its volume. Absent: containers have no files. */
+  whileMountable?(staging: EngineVolume, work: () => Promise<void>): Promise<void>;
   /** Counts the files, and those that were last written before a wall time. Absent: files have no times. */
   ages?(volume: EngineVolume, atMs: number, signal: AbortSignal): Promise<TransferResult["ages"]>;
   isEmpty(volume: EngineVolume): Promise<boolean>;

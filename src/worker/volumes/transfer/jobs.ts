@@ -3,6 +3,7 @@
 import { childController, type Metrics, messageOf, SwarmError, sleep, type Timer } from "../../../base/index.js";
 import { type TransferOrder, type TransferReport, TransferStep } from "../../../gen/skep/v1/transfer.js";
 import type { Restic } from "../../../model/index.js";
+import type { DumpLoader } from "../../backups/dump-loader.js";
 import type { EngineModules } from "../../engine-modules.js";
 import type { QuiescedVolumes } from "../quiesced.js";
 import type { OpenPipe, TransferKey, VolumeFiles } from "./files.js";
@@ -20,6 +21,7 @@ export interface TransferJobsModules extends EngineModules {
   readonly volumeFiles?: VolumeFiles | undefined;
   readonly pauseGuard?: PauseGuard | undefined;
   readonly restic?: Restic | undefined;
+  readonly loader?: DumpLoader | undefined;
   readonly quiesced: QuiescedVolumes;
   readonly metrics: Metrics;
 }
@@ -107,6 +109,7 @@ export class TransferJobs {
   async #adoptScratchCopies(signal: AbortSignal): Promise<void> {
     for (;;) {
       try {
+        if (this.#steps) await this.#modules.loader?.removeLeftOver(signal);
         return await this.#steps?.adoptScratchCopies(signal);
       } catch {
         await sleep(this.#modules.clock, leaseMs, signal);

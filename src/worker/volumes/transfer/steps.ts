@@ -19,6 +19,7 @@ import {
   parseCopyName,
   type Restic,
 } from "../../../model/index.js";
+import type { DumpLoader } from "../../backups/dump-loader.js";
 import { ScratchCopies, scratchLabels } from "../../backups/scratch-copies.js";
 import { BackupSteps } from "../../backups/steps.js";
 import type { EngineModules } from "../../engine-modules.js";
@@ -33,6 +34,7 @@ export interface TransferStepsModules extends EngineModules {
   readonly files: VolumeFiles;
   readonly quiescer: Quiescer;
   readonly restic?: Restic | undefined;
+  readonly loader?: DumpLoader | undefined;
   /** Whether a step of this move runs. */
   readonly isBusy: (moveId: string) => boolean;
 }
@@ -140,6 +142,8 @@ export class TransferSteps {
         return this.#install(step);
       case TransferStep.UPLOAD:
         return this.#upload(step);
+      case TransferStep.LOAD:
+        return this.#backups.load(await this.#staging(step), step);
       case TransferStep.DUMP:
         return this.#backups.dump(step);
       case TransferStep.DOWNLOAD:
@@ -353,7 +357,8 @@ export class TransferSteps {
 
   /** The files go first, because an engine with a full disk cannot remove a volume. */
   async #discard(key: TransferKey, signal: AbortSignal): Promise<void> {
-    const { files, log } = this.#modules;
+    const { files, loader, log } = this.#modules;
+    await loader?.removeLeftOver(signal);
     const staging = await this.#find(stagingName(key), signal);
     const own = staging && isPlain(staging) ? staging : undefined;
     await files.discard(key, own, signal);

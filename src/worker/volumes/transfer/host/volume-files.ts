@@ -1,7 +1,7 @@
 // The files of volumes on this host. A staging copy is the folder `tree` beside its volume's `_data`, with its state next
 // to it. No mount of that volume reaches them, and the engine removes them with the volume.
 
-import { renameSync } from "node:fs";
+import { mkdirSync, renameSync } from "node:fs";
 import {
   chmod,
   chown,
@@ -220,6 +220,16 @@ export class HostVolumeFiles implements VolumeFiles {
     );
   }
 
+  async whileMountable(staging: EngineVolume, work: () => Promise<void>): Promise<void> {
+    await copyOwnerAndMode(treePath(staging), staging.mountpoint);
+    try {
+      await work();
+    } finally {
+      renameSync(staging.mountpoint, treePath(staging));
+      mkdirSync(staging.mountpoint);
+    }
+  }
+
   async ages({ mountpoint: volume }: EngineVolume, atMs: number, signal: AbortSignal): Promise<StepResult["ages"]> {
     const ages = { all: 0, older: 0 };
     const print = ["(", "-newermt", `@${atMs / 1_000}`, "-printf", "n", "-o", "-printf", "o", ")"];
@@ -320,7 +330,7 @@ async function whileFlushing<T>(staging: EngineVolume, writing: Promise<T>, sign
   const written = new AbortController();
   const keepFlushing = async (): Promise<void> => {
     while (await sleep(flushPeriodMs, true, { signal: written.signal }).catch(() => false)) {
-      await run(["sync", "--file-system", staging.mountpoint], { signal });
+      await run(["sync", "--file-system", dirname(staging.mountpoint)], { signal });
     }
   };
   // A flush reports a write error only once, so its failure must fail the step.

@@ -1,0 +1,53 @@
+// Makes the orders with which a node loads a dump into a staging copy. Pure.
+
+import { PayloadDelivery, TaskAssignment } from "../../../gen/skep/v1/dispatcher.js";
+import { Task, TaskState } from "../../../gen/skep/v1/objects.js";
+import type { LoadCommand } from "../../../gen/skep/v1/transfer.js";
+import {
+  backupDumpPath,
+  backupLoad,
+  dumpableMounts,
+  isDockerSocket,
+  payloadUses,
+  withPipefail,
+} from "../../../model/index.js";
+import { backupPlansOf, specOf, type View } from "../../../store/index.js";
+import { taskAssignment } from "../../dispatcher/index.js";
+
+/** Makes the fields of PULL and LOAD for the restore with this id. */
+export type LoadOrders = (moveId: string) => {
+  readonly pull: { readonly image: string; readonly registryAuth: string };
+  readonly load: LoadCommand;
+  /** What the service's task would give a new volume. */
+  readonly labels: Readonly<Record<string, string>>;
+};
+
+/** Finds the service that loads a volume's dumps. Undefined: none has the label. */
+export function loaderOf(view: View, volume: string): LoadOrders | undefined {
+  const { service, dump, row } = backupPlansOf(view).find(({ id }) => id === volume) ?? {};
+  if (service === undefined || dump === undefined) return undefined;
+  const spec = specOf(view, service);
+  const [argv, path] = [backupLoad.of(spec), backupDumpPath.of(spec) ?? dumpableMounts(spec)[0]?.target];
+  const { id: serviceId, revision } = service;
+  const slot = Math.max(1, row?.slot ?? 0);
+  const own = taskAssignment(view, Task.fromPartial({ serviceId, revision, slot, desiredState: TaskState.RUNNING }));
+  if (argv === undefined || path === undefined || own.spec?.container === undefined) return undefined;
+  // The engine's own socket would give the container more rights than its task has.
+  const mounts = (spec.task?.container?.mounts ?? []).filter((mount) => !isDockerSocket(mount));
+  const container = { ...own.spec.container, mounts };
+  const task = { ...own, spec: { ...own.spec, container } };
+  const payloads = payloadUses(container).flatMap(({ kind, id }) => {
+    const payload = view.table(kind).get(id)?.spec;
+    return payload ? { id, data: payload.data, isTemplate: payload.templating !== undefined } : [];
+  });
+  return (id) => ({
+    labels: mounts.find(({ target }) => target === path)?.volume?.labels ?? {},
+    pull: { image: container.image, registryAuth: container.registryAuth },
+    load: {
+      argv: withPipefail(argv),
+      path,
+      task: Buffer.from(TaskAssignment.encode({ ...task, id }).finish()),
+      payloads: Buffer.from(PayloadDelivery.encode({ payloads, last: true }).finish()),
+    },
+  });
+}
