@@ -439,6 +439,22 @@ export interface Operations {
   };
   /** Downloads a volume's dump from the backup target, in the frames of a backup. */
   "POST /backups/{id}/dump": { query: SnapshotChoice; answer: Bytes };
+  /** Lists the generations of backups that never expire, in the frames of a backup. */
+  "GET /kept-backups": {
+    query: {
+      /** Only this volume, which the swarm need not know. */
+      volume?: string;
+    };
+    answer: Bytes;
+  };
+  /** Deletes kept generations of a volume's backups. The answer has the frames of a backup. */
+  "POST /backups/{id}/forget": {
+    query: {
+      /** Their numbers, separated by commas. */
+      generations: string;
+    };
+    answer: Bytes;
+  };
   /** Lists the volumes whose data is lost, each with a plan or with steps, in the frames of a backup. */
   "GET /lost-volumes": {
     query: {

@@ -6,6 +6,7 @@ import type {
   Convergence,
   DrainPlan,
   Explanation,
+  KeptGeneration,
   LostVolume,
   OverviewChange,
   Planned,
@@ -195,12 +196,18 @@ export interface LeaderParts {
   readonly mover: VolumeMoves;
   readonly archives: VolumeArchives;
   readonly recovery: BackupRestores;
+  readonly keptBackups: KeptBackups;
   readonly backups: ScheduledBackups;
   /** Undefined: this manager stores no images. */
   readonly imageIntake: ImageIntake | undefined;
   readonly logs: Logs;
   readonly execs: Execs;
   readonly usage: UsageSource;
+}
+
+interface KeptBackups {
+  list(volume: string | undefined, signal: AbortSignal): AsyncIterable<ArchiveEvent<readonly KeptGeneration[]>>;
+  forget(volume: string, generations: readonly number[], signal: AbortSignal): ReturnType<KeptBackups["list"]>;
 }
 
 /** The work begins when the events are read, and ends with the signal. */

@@ -6,7 +6,7 @@ import { Scheduler } from "../scheduler/index.js";
 import type { LoopModules, Writer } from "../store/index.js";
 import { Allocator } from "./allocator/index.js";
 import { Autoscaler } from "./autoscaler/index.js";
-import { BackupLoop, ImageRestorer } from "./backups/index.js";
+import { BackupLoop, ImageRestorer, KeptBackups } from "./backups/index.js";
 import { Recovery } from "./backups/recovery/index.js";
 import { Ca, type Pki, RootRotator } from "./ca/index.js";
 import { CertificateIssuer } from "./certificates/index.js";
@@ -66,6 +66,7 @@ export class LeaderRuntime {
   readonly copier: Copier;
   readonly mover: Mover;
   readonly archives: Archives;
+  readonly keptBackups: KeptBackups;
   readonly recovery: Recovery;
   readonly backups: BackupLoop;
   readonly imageIntake: Intake | undefined;
@@ -118,6 +119,7 @@ export class LeaderRuntime {
     });
     this.recovery = new Recovery(featureOf("backups"));
     this.backups = new BackupLoop(featureOf("backups"));
+    this.keptBackups = new KeptBackups({ ...featureOf("backups"), runs: this.backups });
     const { imageReplica: replica } = modules;
     this.imageIntake = replica && new Intake({ ...modules, replica, signal });
     this.#parts = {

@@ -23,6 +23,18 @@ export interface SnapshotList {
   readonly Latest?: string;
 }
 
+/** Snapshots that never expire, because the volume is gone or has other data now. */
+export interface KeptGeneration {
+  readonly Name: string;
+  readonly Generation: number;
+  readonly Snapshots: number;
+  readonly Last: SnapshotInfo;
+  /** The swarm has no such volume. */
+  readonly Removed: boolean;
+  /** Why the generation cannot be forgotten. */
+  readonly Needed?: string;
+}
+
 export interface RestorePlan {
   readonly Snapshot: SnapshotInfo;
   /** Absent: the snapshot is a dump, and is not loaded. */

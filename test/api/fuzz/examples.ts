@@ -96,6 +96,7 @@ export const examples: readonly (readonly [RegExp, (context: Context) => Example
       body: { Target: "s3:https://s3.test/b", Env: { AWS_ACCESS_KEY_ID: "a", AWS_SECRET_ACCESS_KEY: planted } },
     }),
   ],
+  [/\/backups\/.*\/forget$/, () => ({ query: { generations: "1,2" } })],
   [/\/backups\/run$/, () => ({ body: { Volumes: ["data"], Accept: true, Check: true } })],
   [/\/restores\//, () => ({ query: { offset: "0" } })],
   [

@@ -24,6 +24,8 @@ export const backupRestoreRoutes: readonly Route[] = [
   streamAtLeader("POST", "/skep/v1/backups/{id}/restore", ["restore", "volume", "admin"], restore),
   streamAtLeader("POST", "/skep/v1/backups/{id}/dump", ["reveal", "volume", "admin"], dump),
   streamAtLeader("GET", "/skep/v1/lost-volumes", ["read", "volume", "admin"], lostVolumes),
+  streamAtLeader("GET", "/skep/v1/kept-backups", ["read", "volume", "admin"], kept),
+  streamAtLeader("POST", "/skep/v1/backups/{id}/forget", ["remove", "backups", "admin"], forget),
 ];
 
 function snapshots(call: LeaderCall): ApiResponse {
@@ -50,6 +52,18 @@ function dump(call: LeaderCall): ApiResponse {
 
 function lostVolumes(call: LeaderCall): ApiResponse {
   return archiveAnswer(call, leaderPart(call, "recovery").lostVolumes(call.query.flag("wait"), call.request.closed()));
+}
+
+function kept(call: LeaderCall): ApiResponse {
+  const volume = call.query.get("volume") === "" ? undefined : checkedName(call.query.get("volume"));
+  return archiveAnswer(call, leaderPart(call, "keptBackups").list(volume, call.request.closed()));
+}
+
+function forget(call: LeaderCall): ApiResponse {
+  const [volume, text] = [checkedName(call.id), call.query.get("generations")];
+  if (!/^\d{1,15}(,\d{1,15})*$/.test(text)) throw invalid("generations must be whole numbers, separated by commas");
+  const generations = text.split(",").map(Number);
+  return archiveAnswer(call, leaderPart(call, "keptBackups").forget(volume, generations, call.request.closed()));
 }
 
 function decodeRequest({ id, query, control }: LeaderCall): SnapshotRestoreRequest {

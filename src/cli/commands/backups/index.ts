@@ -1,6 +1,7 @@
 // `skep backup …`
 import type { Noun } from "../../command.js";
 import { init, off } from "./init.js";
+import { forget, kept } from "./kept.js";
 import { ls } from "./ls.js";
 import { restore } from "./restore.js";
 import { run } from "./run.js";
@@ -10,5 +11,5 @@ import { update } from "./update.js";
 export const backup: Noun = {
   name: "backup",
   about: "Manage the scheduled backups of volumes and of the swarm's state",
-  verbs: [init, ls, off, restore, run, snapshots, update],
+  verbs: [forget, init, kept, ls, off, restore, run, snapshots, update],
 };

@@ -28,6 +28,6 @@ export async function askTarget<Result>(request: TargetRequest, { client, world 
   }
 }
 
-export function backupPath(id: string, action: "snapshots" | "plan" | "restore" | "dump"): string {
+export function backupPath(id: string, action: "snapshots" | "plan" | "restore" | "dump" | "forget"): string {
   return `/skep/v1/backups/${segment(dataIdOf(id))}/${action}`;
 }

@@ -64,6 +64,8 @@ export const TransferStep = {
   PUBLISH: 18,
   /** TEST_RESTORE - Restores a snapshot into a staging copy, compares it, and removes it. */
   TEST_RESTORE: 19,
+  /** LOAD - Fills an empty staging copy from a dump, with a container of the volume's service. */
+  LOAD: 25,
 } as const;
 
 export type TransferStep = typeof TransferStep[keyof typeof TransferStep];
@@ -89,6 +91,7 @@ export namespace TransferStep {
   export type DRAFT = typeof TransferStep.DRAFT;
   export type PUBLISH = typeof TransferStep.PUBLISH;
   export type TEST_RESTORE = typeof TransferStep.TEST_RESTORE;
+  export type LOAD = typeof TransferStep.LOAD;
 }
 
 export const SendScope = {
@@ -165,7 +168,11 @@ export interface TransferOrder {
     | SavedTree
     | undefined;
   /** CHECK: asks for `ages` in relation to this wall time. */
-  readonly agesAtMs?: number | undefined;
+  readonly agesAtMs?:
+    | number
+    | undefined;
+  /** LOAD, which also has the fields of DOWNLOAD. */
+  readonly load?: LoadCommand | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -229,6 +236,16 @@ export interface DumpCommand {
   readonly taskId: string;
   readonly argv: readonly string[];
   readonly leastBytes?: number | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface LoadCommand {
+  readonly argv: readonly string[];
+  /** Of the volume, in the container. */
+  readonly path: string;
+  /** A TaskAssignment and a PayloadDelivery of dispatcher.proto, which imports this file. They are never logged. */
+  readonly task: Buffer;
+  readonly payloads: Buffer;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -373,6 +390,7 @@ function createBaseTransferOrder(): TransferOrder {
     repositories: [],
     tree: undefined,
     agesAtMs: undefined,
+    load: undefined,
   };
 }
 
@@ -449,6 +467,9 @@ export const TransferOrder = {
     }
     if (message.agesAtMs !== undefined) {
       writer.uint32(1840).uint64(message.agesAtMs);
+    }
+    if (message.load !== undefined) {
+      LoadCommand.encode(message.load, writer.uint32(1850).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -632,6 +653,13 @@ export const TransferOrder = {
 
           message.agesAtMs = longToNumber(reader.uint64() as Long);
           continue;
+        case 231:
+          if (tag !== 1850) {
+            break;
+          }
+
+          message.load = LoadCommand.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -682,6 +710,9 @@ export const TransferOrder = {
     message.repositories = object.repositories?.map((e) => Repository.fromPartial(e)) || [];
     message.tree = (object.tree !== undefined && object.tree !== null) ? SavedTree.fromPartial(object.tree) : undefined;
     message.agesAtMs = object.agesAtMs ?? undefined;
+    message.load = (object.load !== undefined && object.load !== null)
+      ? LoadCommand.fromPartial(object.load)
+      : undefined;
     return message;
   },
 };
@@ -1208,6 +1239,86 @@ export const DumpCommand = {
     message.taskId = object.taskId ?? "";
     message.argv = object.argv?.map((e) => e) || [];
     message.leastBytes = object.leastBytes ?? undefined;
+    return message;
+  },
+};
+
+function createBaseLoadCommand(): LoadCommand {
+  return { argv: [], path: "", task: Buffer.alloc(0), payloads: Buffer.alloc(0) };
+}
+
+export const LoadCommand = {
+  encode(message: LoadCommand, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.argv) {
+      writer.uint32(10).string(v!);
+    }
+    if (message.path !== "") {
+      writer.uint32(18).string(message.path);
+    }
+    if (message.task.length !== 0) {
+      writer.uint32(26).bytes(message.task);
+    }
+    if (message.payloads.length !== 0) {
+      writer.uint32(34).bytes(message.payloads);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): LoadCommand {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseLoadCommand() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.argv.push(reader.string());
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.path = reader.string();
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.task = reader.bytes() as Buffer;
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.payloads = reader.bytes() as Buffer;
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<LoadCommand>, I>>(base?: I): LoadCommand {
+    return LoadCommand.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<LoadCommand>, I>>(object: I): LoadCommand {
+    const message = createBaseLoadCommand() as any;
+    copyUnknown(object, message);
+    message.argv = object.argv?.map((e) => e) || [];
+    message.path = object.path ?? "";
+    message.task = object.task ?? Buffer.alloc(0);
+    message.payloads = object.payloads ?? Buffer.alloc(0);
     return message;
   },
 };

@@ -102,7 +102,10 @@ export class Recovery {
       const { snapshot, node, json } = await this.#plan(request, await this.#snapshotsOf(volume, signal));
       if (node === undefined) throw dumpRefusal(volume);
       const placed = { ...request, nodeId: node.id };
-      const source = snapshot.kind === "dump" ? this.#dumpSourceOf(placed, snapshot, json.Warnings) : this.#sourceOf(placed, snapshot, node, json.Warnings);
+      const source =
+        snapshot.kind === "dump"
+          ? this.#dumpSourceOf(placed, snapshot, json.Warnings)
+          : this.#sourceOf(placed, snapshot, node, json.Warnings);
       await source.confirm?.();
       return { volume: as, nodeId: node.id, isHomeOff, source };
     }, client);

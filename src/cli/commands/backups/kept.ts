@@ -1,0 +1,87 @@
+// `skep backup kept` and `skep backup forget`
+import type { KeptGeneration } from "../../../docker/index.js";
+import { snapshotTime } from "../../../model/index.js";
+import { type CommandContext, verb } from "../../command.js";
+import { CliError } from "../../errors.js";
+import { text, toggle } from "../../flags/basic.js";
+import { listFormat } from "../../flags/shared.js";
+import { type Listing, renderListing } from "../../format.js";
+import { confirm } from "../confirm.js";
+import { dataIdOf } from "../volumes/data-id.js";
+import { humanSize } from "../volumes/words.js";
+import { askTarget, backupPath } from "./target-request.js";
+
+export const kept = verb({
+  name: "kept",
+  use: "[OPTIONS] [VOLUME]",
+  about: "List the backups that never expire: those of removed, replaced and restored volumes",
+  args: { min: 0, max: 1 },
+  offers: { names: ["volume"] },
+  flags: { format: listFormat },
+  async run({ flags: { format }, args: [volume], client, world }) {
+    const rows = await keptOf("backup kept", volume, { client, world });
+    world.stdout.write(renderListing(listing, rows, { format, quiet: false }));
+  },
+});
+
+export const forget = verb({
+  name: "forget",
+  use: "[OPTIONS] VOLUME",
+  about: "Delete the backups of a volume that 'backup kept' lists",
+  args: { min: 1, max: 1 },
+  offers: { names: ["volume"] },
+  flags: { generation: text("Delete only this generation"), yes: toggle("Delete without asking", { short: "y" }) },
+  async run({ flags: { generation, yes = false }, args: [volume = ""], client, world }) {
+    const [command, context] = ["backup forget", { client, world }];
+    if (volume === "") throw new CliError("the name of a volume must not be empty");
+    const all = await keptOf(command, volume, context);
+    const named = all.filter(({ Generation }) => generation === undefined || String(Generation) === generation);
+    if (named.length === 0)
+      throw new CliError(
+        `'skep backup kept' lists no ${generation === undefined ? "backups" : "such --generation"} of ${volume}`,
+      );
+    for (const { Generation, Needed } of named)
+      if (Needed) world.stderr.write(`Generation ${Generation} stays: ${Needed}.\n`);
+    const rows = named.filter(({ Needed }) => !Needed);
+    if (rows.length === 0) throw new CliError("Nothing was deleted.");
+    const isLast = rows.length === all.length && rows.some(({ Removed }) => Removed);
+    const table = renderListing(listing, rows, { format: undefined, quiet: false });
+    const question = `${table}WARNING! This deletes these backups for good.${isLast ? ` No backup of ${volume} will be left.` : ""}\nAre you sure you want to continue?`;
+    if (!yes && !(await confirm(question, world)))
+      throw new CliError("Nothing was deleted. A script confirms with --yes.");
+    const query = { generations: rows.map(({ Generation }) => Generation).join(",") };
+    await askTarget({ command, method: "POST", path: backupPath(volume, "forget"), query, quiet: true }, context);
+    for (const { Generation } of rows) world.stdout.write(`${volume}: deleted generation ${Generation}\n`);
+  },
+});
+
+function keptOf(
+  command: string,
+  volume: string | undefined,
+  context: CommandContext,
+): Promise<readonly KeptGeneration[]> {
+  const query = { volume: volume && dataIdOf(volume) };
+  return askTarget({ command, method: "GET", path: "/skep/v1/kept-backups", query, quiet: true }, context);
+}
+
+const listing: Listing<KeptGeneration> = {
+  typeName: "*backup.keptContext",
+  headers: {
+    Name: "NAME",
+    Generation: "GENERATION",
+    Snapshots: "SNAPSHOTS",
+    LastBackup: "LAST BACKUP",
+    Size: "SIZE",
+    State: "STATE",
+  },
+  table: "{{.Name}}\t{{.Generation}}\t{{.Snapshots}}\t{{.LastBackup}}\t{{.Size}}\t{{.State}}",
+  quiet: "{{.Name}}",
+  columns: (each) => ({
+    Name: () => each.Name,
+    Generation: () => String(each.Generation),
+    Snapshots: () => String(each.Snapshots),
+    LastBackup: () => snapshotTime(Date.parse(each.Last.Time)),
+    Size: () => humanSize(each.Last.Size),
+    State: () => (each.Needed ? "needed" : each.Removed ? "removed" : "replaced"),
+  }),
+};

@@ -1,0 +1,121 @@
+// Lists and forgets the generations that no retention covers: those of removed, replaced and restored volumes.
+
+import { groupBy, isKind, SwarmError, sleep } from "../../base/index.js";
+import { encodeSnapshot, type KeptGeneration } from "../../docker/index.js";
+import {
+  type ArchiveEvent,
+  type BackupSnapshot,
+  dataName,
+  latestSnapshot,
+  type ScheduledBackups,
+  stateId,
+} from "../../model/index.js";
+import { backupRecordOf, type View } from "../../store/index.js";
+import type { Archives } from "../volumes/transfer/index.js";
+import type { BackupModules } from "./modules.js";
+import { Target } from "./target.js";
+
+/** @limit Backups: wait of `backup forget` for a run or a check */
+const busyMs = 60_000;
+const pollMs = 250;
+
+interface KeptBackupsModules extends BackupModules {
+  readonly archives: Pick<Archives, "follow">;
+  readonly runs: Pick<ScheduledBackups, "progressOf">;
+}
+
+type Events = AsyncIterable<ArchiveEvent<readonly KeptGeneration[]>>;
+
+export class KeptBackups {
+  readonly #modules: KeptBackupsModules;
+
+  constructor(modules: KeptBackupsModules) {
+    this.#modules = modules;
+  }
+
+  /** Lists the kept generations of one volume, or of all volumes that the swarm remembers. */
+  list(volume: string | undefined, client: AbortSignal): Events {
+    const { store, archives } = this.#modules;
+    return archives.follow(async ({ signal }) => {
+      const target = this.#target();
+      const known = [...store.table("backup").all()]
+        .filter(({ id, generation }) => id !== stateId && generation > (isInSwarm(store, id) ? 1 : 0))
+        .map(({ id }) => id);
+      const kept: KeptGeneration[] = [];
+      for (const id of volume === undefined ? known.sort() : [volume])
+        kept.push(...keptGenerations(store, id, await snapshotsOf(target, id, signal)));
+      return kept;
+    }, client);
+  }
+
+  /** Forgets all of these generations or none, and frees their space. */
+  forget(id: string, generations: readonly number[], client: AbortSignal): Events {
+    const { archives, locks, runs, clock } = this.#modules;
+    return archives.follow(async ({ signal }) => {
+      for (const endMs = clock.monotonic() + busyMs; runs.progressOf(id); await sleep(clock, pollMs, signal))
+        if (clock.monotonic() >= endMs)
+          throw new SwarmError("FailedPrecondition", `a backup or a check of ${dataName(id)} is under way`);
+      return locks.during([id], () => this.#forget(id, generations, signal));
+    }, client);
+  }
+
+  async #forget(id: string, generations: readonly number[], signal: AbortSignal): Promise<readonly KeptGeneration[]> {
+    const { store, writer, log } = this.#modules;
+    const target = this.#target();
+    // A restored swarm has the original's claim, and an older idea of its volumes.
+    if (target.settings.isSuspended)
+      throw new SwarmError("FailedPrecondition", "the backups are suspended: 'skep backup init' resumes them");
+    await target.requireClaim(signal);
+    const snapshots = await snapshotsOf(target, id, signal);
+    const chosen = keptGenerations(store, id, snapshots).filter(({ Generation }) => generations.includes(Generation));
+    for (const number of generations) {
+      const found = chosen.find(({ Generation }) => Generation === number);
+      const why = found ? found.Needed : "'skep backup kept' does not list it";
+      if (why) throw new SwarmError("FailedPrecondition", `generation ${number} of ${dataName(id)} stays: ${why}`);
+    }
+    const ids = snapshots.filter(({ generation }) => generations.includes(generation)).map((each) => each.id);
+    await target.restic.forget(target.repositoryOf(id), ids, signal);
+    log.info("kept backups forgotten", { name: id, count: ids.length });
+    await writer.update((tx) => {
+      const record = tx.table("backup").get(id);
+      if (record?.last && ids.includes(record.last.id)) tx.put("backup", { ...record, last: undefined });
+    });
+    await target.restic.prune(target.repositoryOf(id), signal);
+    await writer.update((tx) => {
+      if (ids.length === snapshots.length && !isInSwarm(tx, id) && tx.table("backup").get(id)) tx.delete("backup", id);
+    });
+    return chosen;
+  }
+
+  #target(): Target {
+    const settings = this.#modules.store.cluster?.backups;
+    if (settings) return new Target(settings, this.#modules);
+    throw new SwarmError("FailedPrecondition", "the swarm has no backup target: 'skep backup init' sets one");
+  }
+}
+
+function keptGenerations(view: View, id: string, snapshots: readonly BackupSnapshot[]): readonly KeptGeneration[] {
+  const [isPresent, record] = [isInSwarm(view, id), backupRecordOf(view, id)];
+  return [...groupBy(snapshots, ({ generation }) => generation)].flatMap(([Generation, own]) => {
+    const last = own.at(-1);
+    if (last === undefined || (isPresent && Generation === record.generation)) return [];
+    const damage =
+      (record.check?.failure || record.check?.restoreTest?.failure) && "the newer backups failed their check";
+    const Needed = Generation === latestSnapshot(snapshots)?.generation ? "it has the volume's latest backup" : damage;
+    const facts = { Name: id, Generation, Snapshots: own.length, Last: encodeSnapshot(last), Removed: !isPresent };
+    return { ...facts, ...(isPresent && Needed && { Needed }) };
+  });
+}
+
+function isInSwarm(view: View, id: string): boolean {
+  return view.table("volume").get(id) !== undefined;
+}
+
+/** A target without the state's repository is not the target, so that is no empty list. */
+function snapshotsOf(target: Target, id: string, signal: AbortSignal): Promise<readonly BackupSnapshot[]> {
+  return target.restic.snapshots(target.repositoryOf(id), signal).catch(async (error: unknown) => {
+    if (!isKind(error, "NotFound") || id === stateId) throw error;
+    await snapshotsOf(target, stateId, signal);
+    return [];
+  });
+}
