@@ -8,7 +8,7 @@ import { EmbeddedEngine, handleEmbedded } from "../../../src/engine/index.js";
 import { Image } from "../../../src/gen/skep/v1/images.js";
 import { ContainerStatus, Node } from "../../../src/gen/skep/v1/objects.js";
 import { Volume } from "../../../src/gen/skep/v1/volume.js";
-import { BackupLoop } from "../../../src/manager/backups/index.js";
+import { BackupLoop, KeptBackups } from "../../../src/manager/backups/index.js";
 import { Recovery } from "../../../src/manager/backups/recovery/index.js";
 import { settingsFor } from "../../../src/manager/ca/settings.js";
 import type { Control } from "../../../src/manager/control/index.js";
@@ -107,14 +107,16 @@ export class FuzzedSwarm {
       signal: leading.signal,
     });
     const self = { nodeId: "" };
-    const backups = new BackupLoop({
+    const backupModules = {
       ...world,
       copier,
       volumes,
       self,
       locks: archives.locks,
       restic: new MemoryRestic(),
-    });
+    };
+    const backups = new BackupLoop(backupModules);
+    const keptBackups = new KeptBackups({ ...backupModules, archives, runs: backups });
     const intake = fuzzedIntake({ ...loops, signal: leading.signal });
     const recovery = new Recovery({ ...world, archives, volumes });
     const logs = { subscribe: nothing };
@@ -125,7 +127,7 @@ export class FuzzedSwarm {
       {
         clock,
         metrics,
-        node: Object.assign(this.#node, daemonParts, { parts }),
+        node: Object.assign(this.#node, daemonParts, { parts: { ...parts, keptBackups } }),
         engine: engineHttp({ kind: "handler", address: "embedded:", handle: (asked) => handleEmbedded(engine, asked) }),
         log: { ...silentLog, error: (text, fields) => this.#errors.push(`${text}: ${String(fields?.["error"])}`) },
         interfaces: () => [{ name: "eth0", addresses: ["10.0.0.1"] }],

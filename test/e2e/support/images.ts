@@ -29,6 +29,8 @@ export interface Image {
   readonly recipe: string;
   /** Fills the empty folder that becomes the image's root. */
   readonly fill: (root: string) => Promise<void>;
+  /** Otherwise root owns all files. */
+  readonly keepsOwners?: boolean;
 }
 
 /** An image with `sh` and the usual small programs. */
@@ -86,7 +88,7 @@ export async function importImage(engine: DockerHttp, image: Image): Promise<voi
 }
 
 /** The image as a tar file, which is made once for each machine and recipe. */
-export async function tarOf({ recipe, fill }: Image): Promise<string> {
+export async function tarOf({ recipe, fill, keepsOwners }: Image): Promise<string> {
   const source = statSync(which("busybox") ?? "/bin/busybox");
   const key = createHash("sha256").update(`${recipe} ${source.size} ${source.mtimeMs}`).digest("hex").slice(0, 12);
   const path = join(base, "cache", `${recipe}-${key}.tar`);
@@ -96,7 +98,8 @@ export async function tarOf({ recipe, fill }: Image): Promise<string> {
   try {
     mkdirSync(join(work, "root"));
     await fill(join(work, "root"));
-    await run(["tar", "--owner=0", "--group=0", "-C", join(work, "root"), "-cf", join(work, "image.tar"), "."]);
+    const owners = keepsOwners ? ["--numeric-owner"] : ["--owner=0", "--group=0"];
+    await run(["tar", ...owners, "-C", join(work, "root"), "-cf", join(work, "image.tar"), "."]);
     renameSync(join(work, "image.tar"), path);
   } finally {
     rmSync(work, { recursive: true });

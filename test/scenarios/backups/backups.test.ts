@@ -193,6 +193,46 @@ describe("other data under the volume's name", () => {
     expect(w.snapshots().map(({ isUnconfirmed }) => isUnconfirmed)).toEqual([false, true]);
   });
 
+  test("a sudden loss is a problem, and the backup before it outlives its retention until a user forgets it", async () => {
+    const w = await start({ labels: { "skep.backup.keep": "2d" } });
+    await w.cluster.do(w.cluster.user.scale("db", 0));
+    await w.cluster.advance(5_000);
+    const folder = homeHost(w.cluster)?.disk?.folderOf("data") ?? expect.unreachable();
+    const nightWith = (count: number) => {
+      folder.content = { ...folder.content, count };
+      return w.jump(dayMs);
+    };
+    await nightWith(1e7);
+    await w.init();
+    const [good] = w.snapshots();
+    for (let day = 1; day <= 6; day++) await nightWith(day * 1e6);
+    expect([latestSnapshot(w.snapshots()), await w.problems()]).toEqual([good, ["backup-data-lost"]]);
+    expect((await w.skep("backup ls")).out).toContain("its data shrank by 90 %");
+    expect((await w.skep("backup forget -y data")).err).toContain("it has the volume's latest backup");
+
+    await expectSaved(w, "backup run --accept data");
+    await nightWith(1e6);
+    expect([await w.state(), await w.problems()]).toEqual(["ok", []]);
+    expect((await w.skep("backup kept")).out).toMatch(/STATE\ndata +1 +1 .* replaced\n$/);
+    for (const line of ["backup forget data", "backup forget -y --generation 2 data"])
+      expect([(await w.skep(line)).exit, w.snapshots()[0]]).toEqual([1, good]);
+    const rest = w.snapshots().slice(1);
+    expect([(await w.skep("backup forget -y data")).exit, w.snapshots()]).toEqual([0, rest]);
+  });
+
+  test("the backups of a removed volume are listed until a user forgets them", async () => {
+    const w = await start();
+    await w.init();
+    for (const line of ["service rm db", "volume rm data"]) {
+      expect(await w.skep(line)).toMatchObject({ exit: 0 });
+      await w.cluster.advance(20_000);
+    }
+    expect((await w.skep("backup kept")).out).toMatch(/^data +1 +1 .* removed$/m);
+    expect((await w.skep("backup forget data")).out).toContain("No backup of data will be left");
+    expect((await w.skep("backup forget -y data")).out).toBe("data: deleted generation 1\n");
+    expect([w.snapshots(), await w.state()]).toEqual([[], undefined]);
+  });
+
   test("a volume that its home has lost is not saved, and becomes late", async () => {
     const w = await start();
     await w.init();

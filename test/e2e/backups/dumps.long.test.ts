@@ -1,0 +1,153 @@
+// Dumps, sudden losses and kept backups, against an S3 server. The stacks are those of the guide.
+
+import { chownSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { parse } from "yaml";
+import { needs } from "../../support/programs.js";
+import { BackupSwarm } from "../support/backup-swarm.js";
+import { mariadb, postgresWithClients } from "../support/dump-images.js";
+import { onRealHosts } from "../support/on-real-hosts.js";
+
+const guide = readFileSync("docs/guides/database-dumps.md", "utf8");
+const [postgresStack, mariadbStack] = [...guide.matchAll(/```yaml\n(.*?)```/gs)].map(([, text = ""]) => parse(text));
+const timeout = 900_000;
+let swarm: BackupSwarm;
+
+async function deploy(name: string, stack: { services: { db: object } }, more: object = {}): Promise<void> {
+  const path = (file: string): string => join(swarm.manager.folder, file);
+  writeFileSync(path("password"), "example");
+  writeFileSync(path("seed.sql"), "create role clerk; create table payments (id serial primary key, note text);");
+  const configs = [{ source: "seed", target: "/docker-entrypoint-initdb.d/seed.sql" }];
+  const db = { ...stack.services.db, secrets: ["password"], configs, ...more };
+  const files = { secrets: { password: { file: "password" } }, configs: { seed: { file: "seed.sql" } } };
+  writeFileSync(path("stack.yml"), JSON.stringify({ ...stack, ...files, services: { db } }));
+  await swarm.skep(`stack deploy -d --resolve-image never -c ${path("stack.yml")} ${name}`);
+}
+
+const engine = async (...words: readonly string[]) =>
+  (await swarm.worker.docker(words, { to: "engine" })).stdout.trim();
+const containerOf = (stack: string) => engine("ps", "-q", "-f", `name=${stack}_db.1`);
+const loaders = () => engine("ps", "-aq", "-f", "label=skep.backup.loader");
+
+/** Waits until the command succeeds in the stack's database. */
+async function inTask(stack: string, ...words: readonly string[]): Promise<string> {
+  const run = async () => ({ text: await engine("exec", await containerOf(stack), ...words) });
+  return (await swarm.until(`${stack} answers`, run)).text;
+}
+
+const psql = (stack: string, sql: string) => inTask(stack, "psql", "-qAt", "-h", "127.0.0.1", "shop", "-c", sql);
+const count = (stack: string) => psql(stack, "select count(*) from payments");
+const pay = (stack: string, rows: number) =>
+  psql(stack, `insert into payments (note) select md5(n::text) from generate_series(1, ${rows}) n`);
+const label = (name: string, value: string) =>
+  swarm.skep("service update -d shop_db --label-add", `skep.backup.${name}=${value}`);
+const labelOfGuide = (name: string) => label(name, postgresStack.services.db.deploy.labels[`skep.backup.${name}`]);
+const problems = async () => (await swarm.manager.skep(["system", "status"], { mayFail: true })).stdout;
+
+onRealHosts(...needs(["restic", "weed", "postgres", "mariadbd", "rsync"], "backups of databases", { timeout }), () => {
+  beforeAll(async () => {
+    swarm = await BackupSwarm.start([postgresWithClients, mariadb]);
+    await swarm.init(await swarm.server.startS3());
+  }, timeout);
+
+  afterAll(() => swarm?.hosts.end());
+
+  describe("a dump of PostgreSQL", () => {
+    beforeAll(async () => {
+      await deploy("shop", postgresStack);
+      await pay("shop", 2_000);
+      await swarm.skep("backup run -q shop_data");
+    }, timeout);
+
+    test("that fails behind a pipe, or shrinks, is not the latest backup", async () => {
+      await label("dump", "sh -c 'pg_dumpall -U nobody | gzip'");
+      expect(await swarm.failure("backup run -q shop_data")).toContain('role "nobody" does not exist');
+      await label("dump", "pg_dumpall -U postgres --schema-only");
+      expect(await swarm.failure("backup run -q shop_data")).toMatch(/its dump shrank by 9\d %/);
+      expect(await problems()).toContain("may have lost its data");
+      expect((await swarm.skep("backup restore -q shop_data --stdout")).stdout).toContain("\n2000\t");
+      await labelOfGuide("dump");
+    });
+
+    test("replaces the rows of a live database, which are kept aside", async () => {
+      await pay("shop", 5);
+      const { stderr } = await swarm.skep("backup restore -q -y shop_data");
+      const aside = /shop_data\.skep-aside-\w+/.exec(stderr)?.[0] ?? "";
+      expect([await count("shop"), existsSync(join(swarm.pathOf(aside), "PG_VERSION"))]).toEqual(["2000", true]);
+      expect(await psql("shop", "insert into payments (note) values ('') returning id")).toBe("2001");
+      await swarm.skep("backup run -q shop_data");
+      expect(await problems()).not.toContain("may have lost");
+    });
+
+    test("changes nothing when its load fails, or the daemon dies in it", async () => {
+      const before = [await containerOf("shop"), await count("shop"), ""];
+      await label("load", "sh -c 'until pg_isready; do sleep 1; done; psql -v ON_ERROR_STOP=1'");
+      expect(await swarm.failure("backup restore -q -y shop_data")).toMatch(/code 3: .*"postgres" already exists/);
+      expect(await engine("volume", "ls", "-q")).not.toContain("staging");
+      const failure = swarm.failure("backup restore -q -y shop_data");
+      await swarm.until("the load begins", async () => (await loaders()) !== "");
+      await swarm.worker.killDaemon("SIGKILL");
+      await swarm.worker.startDaemon();
+      await failure;
+      await swarm.until("its container is gone", async () => (await loaders()) === "");
+      expect([await containerOf("shop"), await count("shop"), await loaders()]).toEqual(before);
+      await labelOfGuide("load");
+    });
+
+    test("brings a lost volume back", async () => {
+      const rows = await count("shop");
+      await swarm.skep("service scale shop_db=0");
+      const remove = async () => {
+        await engine("container", "prune", "-f");
+        return engine("volume", "rm", "shop_data");
+      };
+      await swarm.until("the volume is gone", remove);
+      await swarm.skep("service scale -d shop_db=1");
+      await swarm.skep("backup restore -q -y --all");
+      expect(await count("shop")).toBe(rows);
+    });
+  });
+
+  test("a dump of MariaDB replaces the rows in a folder", async () => {
+    const folder = join(swarm.worker.folder, "mariadb");
+    mkdirSync(folder);
+    chownSync(folder, 999, 999);
+    await deploy("blog", mariadbStack, { volumes: [`${folder}:/var/lib/mysql`] });
+    const sql = async (text: string) => {
+      await inTask("blog", "sh", "-c", "netstat -ltn | grep :3306");
+      return inTask("blog", "mariadb", "-uroot", "-pexample", "-N", "shop", "-e", text);
+    };
+    await sql("create table posts (id serial); insert into posts values (), ()");
+    await swarm.skep(`backup run -q ${folder}`);
+    await sql("insert into posts values (), (); create table later (id int)");
+    await swarm.skep(`backup restore -q -y ${folder}`);
+    expect(await sql("insert into posts values (); select id from posts; show tables")).toBe("1\n2\n3\nposts");
+  });
+
+  test("a small database that starts empty is a problem, and its backups stay until a user forgets them", async () => {
+    await deploy("small", postgresStack, { deploy: {} });
+    await pay("small", 100);
+    await swarm.skep("backup run -q small_data");
+    await pay("small", 1);
+    await swarm.skep("backup run -q small_data");
+    const [container, folder] = [await containerOf("small"), swarm.pathOf("small_data")];
+    await engine("kill", container);
+    for (const name of readdirSync(folder)) rmSync(join(folder, name), { recursive: true });
+    expect(await count("small")).toBe("0");
+
+    expect(await swarm.failure("backup run -q small_data")).toContain("its files were all replaced");
+    expect(await problems()).toContain("may have lost its data");
+    expect(await swarm.failure("backup forget -y small_data")).toContain("it has the volume's latest backup");
+    await swarm.skep("backup restore -q -y small_data");
+    expect(await count("small")).toBe("101");
+    await swarm.skep("backup run -q small_data");
+
+    const { stdout } = await swarm.skep("backup kept");
+    console.info(stdout);
+    expect(stdout.match(/^small_data +[12] .*\dMB +replaced$/gm)).toHaveLength(2);
+    await swarm.skep("backup forget -y small_data");
+    expect((await swarm.skep("backup snapshots small_data --format {{.Generation}}")).stdout).toMatch(/^(3\n)+$/);
+    await swarm.skep("backup run -q --check small_data");
+  });
+});
