@@ -11,7 +11,7 @@ import { Recovery } from "./backups/recovery/index.js";
 import { Ca, type Pki, RootRotator } from "./ca/index.js";
 import { CertificateIssuer } from "./certificates/index.js";
 import { Control, LoginRefresher, type ManagerStatuses, ReleaseLoop, VersionReaper } from "./control/index.js";
-import { Dispatcher } from "./dispatcher/index.js";
+import { Dispatcher, taskAssignment } from "./dispatcher/index.js";
 import { ExecBroker } from "./exec/index.js";
 import type { ManagerFiles, ManagerHost } from "./host-modules.js";
 import { ImageKeeper, type ImageReplica, Intake } from "./images/index.js";
@@ -117,7 +117,7 @@ export class LeaderRuntime {
       judge: () => releaseJudge(control, modules.clock.now()),
       problems: () => publicProblems(control, modules.clock.now()),
     });
-    this.recovery = new Recovery(featureOf("backups"));
+    this.recovery = new Recovery({ ...featureOf("backups"), taskAssignment });
     this.backups = new BackupLoop(featureOf("backups"));
     this.keptBackups = new KeptBackups({ ...featureOf("backups"), runs: this.backups });
     const { imageReplica: replica } = modules;

@@ -96,7 +96,7 @@ export const backupLoad = defineLabel({
   default: "a restore prints the dump",
   help: "Command that reads a dump into an empty database, for a restore",
   needs: backupDump,
-  parse: backupDump.parse,
+  parse: (text) => backupDump.parse(text),
   explain: (text) => `must be a command such as "mariadb": ${faultIn(wordsOf(text))}`,
 });
 

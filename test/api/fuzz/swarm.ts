@@ -12,8 +12,8 @@ import { BackupLoop, KeptBackups } from "../../../src/manager/backups/index.js";
 import { Recovery } from "../../../src/manager/backups/recovery/index.js";
 import { settingsFor } from "../../../src/manager/ca/settings.js";
 import type { Control } from "../../../src/manager/control/index.js";
+import { taskAssignment } from "../../../src/manager/dispatcher/index.js";
 import { NodeCalls } from "../../../src/manager/dispatcher/node-calls.js";
-import { taskAssignment } from "../../../src/manager/dispatcher/task-assignment.js";
 import { ExecBroker } from "../../../src/manager/exec/index.js";
 import { createInsight } from "../../../src/manager/insight/index.js";
 import { UsageCollector } from "../../../src/manager/usage/index.js";
@@ -118,7 +118,7 @@ export class FuzzedSwarm {
     const backups = new BackupLoop(backupModules);
     const keptBackups = new KeptBackups({ ...backupModules, archives, runs: backups });
     const intake = fuzzedIntake({ ...loops, signal: leading.signal });
-    const recovery = new Recovery({ ...world, archives, volumes });
+    const recovery = new Recovery({ ...world, archives, volumes, taskAssignment });
     const logs = { subscribe: nothing };
     const parts = { imageIntake: intake, backups, execs, usage, mover: moves, archives, volumes, recovery, logs };
     const engine = new EmbeddedEngine({}, { clock, random });

@@ -1,6 +1,6 @@
 // Dumps, sudden losses and kept backups, against an S3 server. The stacks are those of the guide.
 
-import { chownSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { parse } from "yaml";
@@ -110,9 +110,8 @@ onRealHosts(...needs(["restic", "weed", "postgres", "mariadbd", "rsync"], "backu
   });
 
   test("a dump of MariaDB replaces the rows in a folder", async () => {
-    const folder = join(swarm.worker.folder, "mariadb");
-    mkdirSync(folder);
-    chownSync(folder, 999, 999);
+    const folder = "/srv/mariadb";
+    await swarm.worker.exec(["sh", "-ec", `mount -t tmpfs tmpfs /srv; mkdir ${folder}; chown 999:999 ${folder}`]);
     await deploy("blog", mariadbStack, { volumes: [`${folder}:/var/lib/mysql`] });
     const sql = async (text: string) => {
       await inTask("blog", "sh", "-c", "netstat -ltn | grep :3306");

@@ -521,7 +521,7 @@ test("a dump runs in the task of the present spec, and a service without a task 
     .tasks("db")
     .toSorted((a, b) => a.revision - b.revision)
     .map(({ id }) => id);
-  expect(dumps).toEqual(taskIds.map((taskId) => ({ taskId, argv: ["dump", "--all"] })));
+  expect(dumps).toEqual(taskIds.map((taskId) => ({ taskId, leastBytes: 0, argv: ["dump", "--all"] })));
   expect(w.snapshots()).toEqual([]);
   await w.cluster.do(w.cluster.user.scale("db", 0));
   await w.cluster.advance(5_000);

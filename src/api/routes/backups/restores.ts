@@ -34,7 +34,8 @@ function snapshots(call: LeaderCall): ApiResponse {
 }
 
 function plan(call: LeaderCall): ApiResponse {
-  return archiveAnswer(call, leaderPart(call, "recovery").plan(decodeRequest(call), call.request.closed()));
+  const request = { ...decodeRequest(call), wantsDump: call.query.flag("dump") };
+  return archiveAnswer(call, leaderPart(call, "recovery").plan(request, call.request.closed()));
 }
 
 function restore(call: LeaderCall): ApiResponse {
@@ -75,7 +76,6 @@ function decodeRequest({ id, query, control }: LeaderCall): SnapshotRestoreReque
     choice: decodeSnapshotChoice(query),
     ...(as !== "" && { as: checkedName(as) }),
     ...(node !== "" && { nodeId: findNode(control.view, node).id }),
-    wantsDump: query.flag("dump"),
     isInto: query.flag("into"),
     isHomeOff: query.flag("homeIsOff"),
     mayReplace: query.flag("replace"),

@@ -12,7 +12,9 @@ import {
   withPipefail,
 } from "../../../model/index.js";
 import { backupPlansOf, specOf, type View } from "../../../store/index.js";
-import { taskAssignment } from "../../dispatcher/index.js";
+
+/** Makes what a node needs to run a task, as the dispatcher does. */
+export type AssignmentOf = (view: View, task: Task) => TaskAssignment;
 
 /** Makes the fields of PULL and LOAD for the restore with this id. */
 export type LoadOrders = (moveId: string) => {
@@ -23,7 +25,7 @@ export type LoadOrders = (moveId: string) => {
 };
 
 /** Finds the service that loads a volume's dumps. Undefined: none has the label. */
-export function loaderOf(view: View, volume: string): LoadOrders | undefined {
+export function loaderOf(view: View, volume: string, taskAssignment: AssignmentOf): LoadOrders | undefined {
   const { service, dump, row } = backupPlansOf(view).find(({ id }) => id === volume) ?? {};
   if (service === undefined || dump === undefined) return undefined;
   const spec = specOf(view, service);

@@ -43,7 +43,7 @@ import {
 } from "../../volumes/transfer/index.js";
 import { unmetConstraints } from "./constraints.js";
 import { laterJobWarnings } from "./later-jobs.js";
-import { type LoadOrders, loaderOf } from "./load.js";
+import { type AssignmentOf, type LoadOrders, loaderOf } from "./load.js";
 import { type Loss, lossOf, lossSince } from "./loss.js";
 import { chooseNode, holdersOf, liveHome, obstacleToDownload, obstacleToTasks, spaceOf } from "./node.js";
 import { dumpedVolume, undecidedVolume, unsavedVolume } from "./steps.js";
@@ -63,6 +63,7 @@ export interface RecoveryModules {
   readonly archives: Pick<Archives, "follow" | "restoreFrom">;
   readonly jobs: TransferJobs;
   readonly volumes: Pick<NodeVolumes, "list">;
+  readonly taskAssignment: AssignmentOf;
   readonly restic?: Restic | undefined;
 }
 
@@ -292,7 +293,7 @@ export class Recovery {
 
   /** Finds the service that will run on the data. A new volume has none, so the original's service loads it. */
   #loaderFor({ volume, as = volume, isInto }: SnapshotRestoreRequest): LoadOrders | undefined {
-    return loaderOf(this.#modules.store, isInto ? as : volume);
+    return loaderOf(this.#modules.store, isInto ? as : volume, this.#modules.taskAssignment);
   }
 
   /** Data may come back at any time, for example with a host that joins again. */

@@ -25,7 +25,7 @@ async function siteAt(port: number, { isH2c = false, reuseRate = 200 } = {}) {
         const words = [...common, "--cacert", authority().root.certificateFile, ...flags, ...urls];
         execFile("curl", words, (_, output) => resolve(output.trim()));
       }),
-    session() {
+    session: () => {
       const tls = { servername: "a.test", ca: authority().root.certificate };
       const client = connect(`https://127.0.0.1:${httpsPort}`, tls);
       onTestFinished(() => client.destroy());
