@@ -124,6 +124,23 @@ onRealHosts(...needs(["postgres", "rsync"], "a database in ./data", { timeout: 4
     expect(await alice.run("skep service exec site_reader ls /f")).toContain("old\none\ntwo\n");
   });
 
+  test("a forced update mounts a folder that a clone has replaced, and makes no folder of a missing file", async () => {
+    const mounts = '["./html:/html:ro", "./a.conf:/a.conf:ro"]';
+    const file = `services: { web: { image: ${postgres.name}, command: sleep 600, stop_signal: KILL, volumes: ${mounts} } }`;
+    await alice.write({ "pages.yaml": file, "html/old": "", "a.conf": "a" });
+    await alice.run(
+      `${deploy} -c pages.yaml pages; rm -r html; mkdir html; touch html/new; ${deploy} -c pages.yaml pages`,
+    );
+    expect(await alice.run("skep service exec pages_web ls /html")).toBe("");
+    await alice.run("skep service update -q --force pages_web");
+    expect(await alice.run("skep service exec pages_web ls /html")).toBe("new\n");
+
+    const before = (await serviceContainers(s.hosts, "pages_web")).map(({ id }) => id);
+    await alice.run("rm a.conf; skep service update -d --force pages_web");
+    expect(await s.outcomeOf("pages_web", before)).toContain("/srv/alice/a.conf had content on h1");
+    await alice.run("test ! -e a.conf");
+  });
+
   test("--env-file warns when env_file gives the containers another value", async () => {
     const file = `services: { app: { image: ${postgres.name}, command: sleep 600, stop_signal: KILL, env_file: .env } }`;
     await alice.write({

@@ -1,6 +1,6 @@
 // /skep/v1/folders/inspect and /skep/v1/volumes/{path}/convert: bind folders as data. Docker has no such calls.
 
-import type { FolderContent } from "../../../docker/index.js";
+import { type FolderContent, type FolderConversion } from "../../../docker/index.js";
 import { NodeState } from "../../../gen/skep/v1/objects.js";
 import { planConversion, type View } from "../../../manager/control/index.js";
 import {
@@ -69,11 +69,15 @@ function contentOf(view: View, Name: string, answers: readonly NodeCopies[]): Fo
 }
 
 async function convert(call: LeaderCall): Promise<ApiResponse> {
-  const { id: folder, query, control, request, shared } = call;
+  const { id: folder, query, control, request } = call;
   if (!isFolderPath(folder))
     throw invalid(`invalid folder ${JSON.stringify(printable(folder))}: use a path such as ./data`);
   const look = (names: readonly string[]) => requireNodeVolumes(call).list({ names, withinMs: lookTimeoutMs });
   const plan = await planConversion(control.view, { folder, volume: query.get("name") }, look);
-  const commit = () => control.volumeRecords.convert(request.id, plan);
+  const commit = async (): Promise<FolderConversion> => {
+    const { hostname, services, composeLines } = await control.volumeRecords.convert(request.id, plan);
+    const Services = services.map(({ id, name }) => ({ ID: id, Name: name }));
+    return { Volume: plan.volume, Hostname: hostname, Services, Compose: composeLines };
+  };
   return archiveAnswer(call, leaderPart(call, "archives").convert(plan, commit, request.closed()));
 }

@@ -1,7 +1,6 @@
 // Decides whether a bind folder can become a named volume, and gives its services that volume.
 
 import { listSome, SwarmError } from "../../../base/index.js";
-import type { FolderConversion } from "../../../docker/index.js";
 import { type Node, type Service } from "../../../gen/skep/v1/objects.js";
 import { Mount, MountType, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import { HomeCopyState, Volume } from "../../../gen/skep/v1/volume.js";
@@ -51,8 +50,15 @@ export async function planConversion(
   return { folder, volume, nodeId, labels: own ? { [stackLabel]: own } : {} };
 }
 
+export interface Converted {
+  readonly hostname: string;
+  /** Without the jobs. */
+  readonly services: readonly Service[];
+  readonly composeLines: readonly string[];
+}
+
 /** Switches all services of the folder to the finished volume. Their tasks must be stopped. */
-export function finishConversion(tx: Transaction, { folder, volume, nodeId }: Conversion): FolderConversion {
+export function finishConversion(tx: Transaction, { folder, volume, nodeId }: Conversion): Converted {
   const users = convertibleUsersOf(tx, folder);
   const row = tx.table("volume").get(folder);
   if (row?.home !== nodeId || row.move === undefined)
@@ -74,10 +80,9 @@ export function finishConversion(tx: Transaction, { folder, volume, nodeId }: Co
     convertedTo: volume,
   });
   return {
-    Volume: volume,
-    Hostname: nodeNameById(tx, nodeId),
-    Services: users.filter((each) => !isJob(specOf(tx, each))).map(({ id, name }) => ({ ID: id, Name: name })),
-    Compose: composeLinesFor(specs, folder, volume),
+    hostname: nodeNameById(tx, nodeId),
+    services: users.filter((each) => !isJob(specOf(tx, each))),
+    composeLines: composeLinesFor(specs, folder, volume),
   };
 }
 

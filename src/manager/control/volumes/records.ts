@@ -1,13 +1,12 @@
 // Keeps the rows of volumes true when a user gives data up, or removes copies.
 
 import { SwarmError } from "../../../base/index.js";
-import { type FolderConversion } from "../../../docker/index.js";
 import { NodeState } from "../../../gen/skep/v1/objects.js";
 import { HomeCopyState, type Volume } from "../../../gen/skep/v1/volume.js";
 import { abandonedWith, type Conversion, isCopyLost } from "../../../model/index.js";
 import { nameKey, type Transaction, type View } from "../../../store/index.js";
 import type { Writes } from "../write.js";
-import { finishConversion } from "./conversion.js";
+import { type Converted, finishConversion } from "./conversion.js";
 import { nodesWriting, volumeUsers } from "./users.js";
 
 /** Far fewer rows than an entry holds. */
@@ -85,7 +84,7 @@ export class VolumeRecords {
     });
   }
 
-  convert(requestId: string, conversion: Conversion): Promise<FolderConversion> {
+  convert(requestId: string, conversion: Conversion): Promise<Converted> {
     return this.#writes.step((tx) => finishConversion(tx, conversion), requestId);
   }
 

@@ -334,3 +334,10 @@ test("a deployer's control writes no table without a rule", async () => {
     "needs the role admin",
   );
 });
+
+test("a deployer learns nothing about a folder without its grant, and converts no folder", async () => {
+  const client = await (await twoStacks()).deployer(["shop"]);
+  const { message } = await client("POST /skep/v1/folders/inspect", { Names: ["/srv/data"] });
+  expect(message).toContain("needs the grant bind=/srv/data");
+  expect((await client("POST /skep/v1/volumes/%2Fsrv%2Fdata/convert")).message).toContain("admin");
+});
