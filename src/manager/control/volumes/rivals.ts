@@ -63,6 +63,8 @@ function* rivalsOf(view: View, spec: ServiceSpec): Iterable<Rival> {
     const other = specOf(view, service);
     for (const [id, target] of writtenBy(other)) {
       if (!own.has(id) || stackOf(other) === stackOf(spec) || service.name === spec.annotations?.name) continue;
+      // Services with different keys name one volume only on purpose.
+      if (!isBindFolder(id) && keyOf(other) !== keyOf(spec)) continue;
       const isSameUse = own.get(id) === target && !!view.table("volume").get(id)?.home;
       if (isSameService(spec, other, isSameUse) && mayMeet(view, spec, other)) yield { service: service.name, id };
     }
