@@ -73,7 +73,7 @@ export interface StackRollbackRequest {
   readonly To?: number;
   /** Services that stay as they are. */
   readonly Except?: readonly string[];
-  /** Also returns services to the volumes and folders that they used before. */
+  /** Also returns services to their earlier volumes, or stops tasks that no node can replace. */
   readonly Force?: boolean;
   readonly Message?: string;
 }

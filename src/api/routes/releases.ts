@@ -1,7 +1,7 @@
 // /skep/v1/stacks/{id}: the releases of a stack, the lock of a deploy, and rollbacks. Docker has no such calls.
 
 import { type StackLockResponse, toJson } from "../../docker/index.js";
-import { Stack } from "../../manager/control/index.js";
+import { type RollbackPlan, Stack } from "../../manager/control/index.js";
 import { managesStack } from "../../model/index.js";
 import type { DeployerRule } from "../access/deployer-rules.js";
 import { isDeployer } from "../access/permits.js";
@@ -18,6 +18,7 @@ import {
 } from "../decode/releases.js";
 import { encodeRollback, encodeStackHistory } from "../encode/releases.js";
 import { type ApiResponse, done, jsonText } from "../http.js";
+import { requireRoomForRollback } from "../rollback-room.js";
 import { atLeader, type Route } from "../route.js";
 
 const ownStack: DeployerRule = { check: (deployer, call) => deployer.requireStack("each such release", nameOf(call)) };
@@ -84,13 +85,21 @@ async function cancel(call: LeaderCall): Promise<ApiResponse> {
   return jsonText(toJson({ Cancelled: await call.control.releases.cancel(call.request.id, nameOf(call)) }));
 }
 
-function planRollback(call: LeaderCall): ApiResponse {
-  return jsonText(toJson(encodeRollback(call.control.releases.planRollback(nameOf(call), optionsOf(call)))));
+async function planRollback(call: LeaderCall): Promise<ApiResponse> {
+  return jsonText(toJson(encodeRollback(await checkedPlan(call))));
+}
+
+async function checkedPlan(call: LeaderCall): Promise<RollbackPlan> {
+  const options = optionsOf(call);
+  const plan = call.control.releases.planRollback(nameOf(call), options);
+  if (!options.isForced) await requireRoomForRollback(call, plan);
+  return plan;
 }
 
 async function rollBack(call: LeaderCall): Promise<ApiResponse> {
   const { control, request, rights } = call;
   const credentialId = (request.caller.kind === "remote" && request.caller.credentialId) || "";
+  await checkedPlan(call);
   const started = await control.releases.rollBack(request.id, nameOf(call), {
     ...optionsOf(call),
     author: userOf(request.caller),

@@ -109,6 +109,14 @@ test("a failed deploy ends with the release of each service, the sites and the w
   `);
 });
 
+test("a failed deploy that changed only the replicas names the way back", async () => {
+  const { release, deploy } = await startShop();
+  await release(["web: {image: a}"]);
+  expect((await deploy(["web: {image: a, deploy: {replicas: 2}}"], "--timeout=1s")).err).toContain(
+    "To go back to release 1",
+  );
+});
+
 test("a failed deploy says that the site is down", async () => {
   const { release, deploy } = await startShop();
   const pausing = withPolicy("order: stop-first, failure_action: pause");

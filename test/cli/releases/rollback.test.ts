@@ -111,6 +111,16 @@ test.each([
   expect([image("web"), cluster.tasks(`shop_${key}`).length]).toEqual(["a", runs]);
 });
 
+test("a rollback is refused if no node can take the old tasks any more", async () => {
+  const { release, ok, skep, image } = await startShop();
+  await ok("node update --label-add disk=ssd w1");
+  await release(["worker: {image: a, deploy: {placement: {constraints: [node.labels.disk==ssd]}}}"]);
+  await release(["worker: {image: b}"]);
+  await ok("node update --label-rm disk w1");
+  expect((await skep("stack rollback shop")).err).toContain("no node can take 1 task of shop_worker");
+  expect(image("worker")).toBe("b");
+});
+
 test("a scheduled job goes back without a run", async () => {
   const { cluster, release, ok, image } = await startShop();
   for (const name of ["a", "b"])

@@ -10,8 +10,15 @@ import { isTaskRunning, isUpToDate } from "../status.js";
 import { isMinor, type Stack } from "./stack.js";
 
 export function currentRelease(stack: Stack): Release | undefined {
-  const matching = goodFirst(stack, stack.recent).find((release) => stack.matches(release));
-  return matching ?? stack.releases.find(({ result }) => result !== "rolled back");
+  const matching = goodFirst(stack, stack.recent).filter((release) => stack.matches(release));
+  // Two releases may differ only in their replicas.
+  const distance = (release: Release): number =>
+    release.services.filter((each) => !stack.runsOnce(each) && stack.changesSince(release, each.name).length > 0)
+      .length;
+  return (
+    matching.sort((a, b) => distance(a) - distance(b))[0] ??
+    stack.releases.find(({ result }) => result !== "rolled back")
+  );
 }
 
 /** The number of the release with the service's spec, and the running tasks by their release. 0 is no release. */

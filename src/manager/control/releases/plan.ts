@@ -36,7 +36,8 @@ export interface RollbackPlan {
   readonly warnings: readonly string[];
 }
 
-export type PlannedStep = RollbackStep & { readonly changes: readonly string[] };
+/** `spec`: what an update gives the service. */
+type PlannedStep = RollbackStep & { readonly changes: readonly string[]; readonly spec?: ServiceSpec };
 type Part = Partial<Omit<RollbackPlan, "target">>;
 
 interface Inputs extends RollbackOptions {
@@ -144,7 +145,7 @@ function planReturn(inputs: Inputs, member: ReleasedService): Part {
   if (risk && inputs.isAutomatic) return { warnings: [risk] };
   const own =
     present.mode?.$case === spec.mode?.$case
-      ? [step({ ...fields, action: "update", after: [...after, ...routeTakers(inputs, name, present)] }, changes)]
+      ? [step({ ...fields, action: "update", spec, after: [...after, ...routeTakers(inputs, name, present)] }, changes)]
       : [step({ action: "remove", name, id: service.id, after }), step({ ...fields, action: "create" })];
   return { steps: [...steps, ...own], warnings: [...warnings, ...(risk ? [risk] : [])] };
 }
@@ -221,6 +222,6 @@ function migrationWarnings({ stack, target }: Inputs): readonly string[] {
   );
 }
 
-function step(fields: Partial<RollbackStep>, changes: readonly string[] = []): PlannedStep {
+function step(fields: Partial<PlannedStep>, changes: readonly string[] = []): PlannedStep {
   return { ...RollbackStep.fromPartial({ kind: "service" }), ...fields, changes };
 }

@@ -111,7 +111,7 @@ export class Releases {
         token: newId(random),
         origin: ReleaseOrigin.fromPartial({ ...target.origin, author, message }),
         deploy: { services, wasConverged },
-        rollback: { ...caller, steps: steps.map(({ changes: _, ...step }) => step) },
+        rollback: { ...caller, steps: steps.map(({ changes: _changes, spec: _spec, ...step }) => step) },
       };
       const release = openRelease(tx, stack, lock, target).number;
       tx.put("stackLock", { ...lock, release });

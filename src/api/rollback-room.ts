@@ -1,0 +1,28 @@
+// Refuses the rollback of a stack that would stop running tasks although no node can take their replacements.
+
+import { plural, SwarmError } from "../base/index.js";
+import type { RollbackPlan } from "../manager/control/index.js";
+import type { LeaderCall } from "./call.js";
+
+export async function requireRoomForRollback({ control, shared }: LeaderCall, { steps }: RollbackPlan): Promise<void> {
+  const [insight, nowMs] = [await shared.modules.insight(), shared.modules.clock.now()];
+  const options = { rollback: false, registryAuthFrom: "spec", nowMs } as const;
+  const removals = steps.flatMap(({ action, isLast, id }) => (action === "remove" && !isLast ? id : []));
+  const changes = steps.flatMap(({ name, spec, after }) =>
+    spec ? { service: name, version: undefined, spec, options, after } : [],
+  );
+  if (changes.length === 0) return;
+  // The steps have passed their own trial. The planner cannot follow a port from one service to another.
+  const planned = await insight
+    .planStack(control, { removals, changes }, nowMs)
+    .catch((error: unknown) => (error instanceof SwarmError ? [] : Promise.reject(error)));
+  for (const { Name, Rollout, Tasks, Unplaced, UnplacedWhy } of planned.map(({ plan }) => plan)) {
+    const mayStop = Rollout?.Order === "stop-first" || Rollout?.IsDefaultOrder;
+    if (!mayStop || Tasks.After - Unplaced >= Math.min(Tasks.Running, Tasks.After)) continue;
+    const why = `no node can take ${plural(Unplaced, "task")} of ${Name}: ${UnplacedWhy?.Reason}`;
+    throw new SwarmError(
+      "FailedPrecondition",
+      `the rollback would stop running tasks, but ${why}. Mend the nodes, or use --except ${Name} or --force.`,
+    );
+  }
+}
