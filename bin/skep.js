@@ -14,6 +14,9 @@ if (!existsSync(cli)) {
   process.exit(1);
 }
 
+// Node gives each address of a name but the last only 250 ms, which a distant server misses (nodejs/node#54359).
+require("node:net").setDefaultAutoSelectFamilyAttemptTimeout(2000);
+
 process.on("uncaughtException", report);
 void (argv[0] === "daemon" ? runDaemon() : loadArchive(cli).main(argv, loadDaemon));
 

@@ -15,6 +15,8 @@ import { versionsOf } from "./payloads/versions.js";
 
 /** @limit Notifications: wait for the answer of a webhook */
 const answerMs = 10_000;
+const unknownIssuerCodes =
+  /^(UNABLE_TO_VERIFY_LEAF_SIGNATURE|UNABLE_TO_GET_ISSUER_CERT_LOCALLY|SELF_SIGNED_CERT_IN_CHAIN|DEPTH_ZERO_SELF_SIGNED_CERT)$/;
 
 /** Posts the JSON, or sends a GET without it. Resolves with the status. It follows no redirect, and reads no body. */
 export type CallWebhook = (url: string, json: string | undefined, signal: AbortSignal) => Promise<number>;
@@ -54,6 +56,8 @@ export class Webhooks {
       if (isKind(error, "DeadlineExceeded")) return `it gave no answer within ${answerMs / 1000} s`;
       // The message of a network error may name the host.
       const code = isRecord(error) ? String(error["code"]) : "";
+      if (unknownIssuerCodes.test(code))
+        return `the request failed (${code}): name its CA in NODE_EXTRA_CA_CERTS on every manager`;
       return `the request failed${/^[A-Z][A-Z0-9_]{2,60}$/.test(code) ? ` (${code})` : ""}`;
     }
   }
@@ -74,7 +78,11 @@ export class Webhooks {
       hasEnded: false,
       isSent: false,
     };
-    const json = webhookBody(store.cluster?.id ?? "", [{ ...sample, since: wallTime(clock.now()) }]);
+    const json = webhookBody(
+      store.cluster?.id ?? "",
+      [{ ...sample, since: wallTime(clock.now()) }],
+      this.urlOf("notify"),
+    );
     const reasons = await Promise.all(
       kinds.map((kind) => this.call(kind, kind === "notify" ? json : undefined, signal)),
     );

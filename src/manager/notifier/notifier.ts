@@ -73,7 +73,8 @@ export class Notifier extends LeaderLoop<NotifierModules> {
     const news = unsent(alerts);
     await this.#store({ secret, alerts, ...(news.length === 0 && { notifyFailure: undefined }) });
     if (news.length === 0 || !(await this.#mayCall("notify"))) return;
-    const notifyFailure = await this.#call("notify", webhookBody(store.cluster?.id ?? "", news), signal);
+    const body = webhookBody(store.cluster?.id ?? "", news, this.modules.webhooks.urlOf("notify"));
+    const notifyFailure = await this.#call("notify", body, signal);
     await this.#store({ notifyFailure, alerts: notifyFailure ? alerts : afterDelivery(alerts) });
   }
 

@@ -19,6 +19,9 @@ const urlBytesMax = 4_096;
  */
 const textMax = 1_900;
 const lineMax = 700;
+/** The workflows of Teams have changed their hosts before, so their path counts too. */
+const workflowHost = /\.(logic\.azure|api\.powerplatform|powerautomate|flow\.microsoft)\.com$/;
+const workflowPath = /\/triggers\/[^/]+\/paths\/invoke\/?$/;
 
 export function webhookSecretOf(spec: ClusterSpec | undefined, kind: WebhookKind): string | undefined {
   return kind === "notify" ? spec?.notifySecret : spec?.monitorSecret;
@@ -40,8 +43,8 @@ export function webhookUrlIn(data: Uint8Array): string | undefined {
   return /^https?:\/\/[^\s\p{Cc}]+$/iu.test(text) ? URL.parse(text)?.href : undefined;
 }
 
-/** The JSON for at least one alert. Slack and Mattermost show `text`, and Discord shows `content`. */
-export function webhookBody(swarmId: string, alerts: readonly Alert[]): string {
+/** Builds the JSON for at least one alert, in the form that the URL takes. Slack shows `text`, and Discord `content`. */
+export function webhookBody(swarmId: string, alerts: readonly Alert[], url = ""): string {
   const sorted = alerts.toSorted((a, b) => rank(a) - rank(b));
   const problems = sorted.map(({ id, kind, severity, message, since, hasEnded }) => ({
     id,
@@ -52,6 +55,10 @@ export function webhookBody(swarmId: string, alerts: readonly Alert[]): string {
     message,
   }));
   const text = textOf(swarmId, sorted);
+  const { hostname = "", pathname = "" } = URL.parse(url) ?? {};
+  // Google Chat refuses a field that it does not know.
+  if (hostname === "chat.googleapis.com") return JSON.stringify({ text });
+  const isWorkflow = workflowHost.test(hostname) || workflowPath.test(pathname);
   const { id, state, since } = problems[0] ?? {};
   return JSON.stringify({
     text,
@@ -62,7 +69,16 @@ export function webhookBody(swarmId: string, alerts: readonly Alert[]): string {
     problems,
     content: text,
     allowed_mentions: { parse: [] },
+    ...(isWorkflow && teamsCard(text)),
   });
+}
+
+/** Builds an Adaptive Card. Without a card, a workflow of Teams answers 202 and posts nothing. */
+function teamsCard(text: string): object {
+  // Teams reads no Markdown in a TextRun.
+  const body = text.split("\n").map((line) => ({ type: "RichTextBlock", inlines: [{ type: "TextRun", text: line }] }));
+  const content = { type: "AdaptiveCard", version: "1.2", body };
+  return { type: "message", attachments: [{ contentType: "application/vnd.microsoft.card.adaptive", content }] };
 }
 
 function rank({ hasEnded, severity }: Alert): number {
