@@ -2,6 +2,7 @@
 //
 // A new route needs one entry, whose comment is its summary. `query` and `headers` are its parameters, `body` is the
 // request, `answer` the JSON of a success, and `lines` the JSON of each line of a stream. `status` is 200 if absent.
+// A feature can keep its entries in a file of its own, as operations/drill.ts does.
 
 import type * as api from "../../src/docker/index.js";
 import type * as migration from "../../src/migration/docker/index.js";
@@ -98,14 +99,14 @@ export interface Operations {
   "GET /backup": { headers: UnlockKey; answer: Bytes };
   /** Makes a new swarm from a backup, and answers with the node's id. */
   "POST /restore": {
-    query: { listenAddr?: string; advertiseAddr?: string; dataPathAddr?: string };
+    query: { listenAddr?: string; advertiseAddr?: string; dataPathAddr?: string; drill?: boolean };
     headers: UnlockKey;
     body: Bytes;
     answer: string;
   };
   /** Restores a swarm from the newest state in a backup target, on a node without a swarm. */
   "POST /restore-from-target": {
-    query: SnapshotChoice & { listenAddr?: string; advertiseAddr?: string; dataPathAddr?: string };
+    query: SnapshotChoice & { listenAddr?: string; advertiseAddr?: string; dataPathAddr?: string; drill?: boolean };
     headers: UnlockKey;
     body: { Target: string; Env?: Record<string, string>; RecoveryKey: string };
     answer: api.RestoredSwarm;

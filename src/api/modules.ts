@@ -271,6 +271,7 @@ export interface RestoreOptions {
   readonly dataPathAddr: string;
   /** `SWMKEY-1-…` in a checked form, for the backup of a locked swarm. Undefined: the user gave none. Secret. */
   readonly unlockKey: string | undefined;
+  readonly isDrill?: true;
 }
 
 export interface LeaderProxy {

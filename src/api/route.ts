@@ -67,6 +67,7 @@ export const actions = {
   restore: "restore requested",
   "set-up": "setup requested",
   "turn-off": "turned off",
+  "end-drill": "drill ended",
   init: "initialized",
   join: "joined",
   leave: "left",

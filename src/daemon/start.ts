@@ -2,7 +2,7 @@
 
 import { join } from "node:path";
 import type { InitOptions, JoinOptions, RestoreOptions } from "../api/index.js";
-import { type Metrics, messageOf, SwarmError, settledWithin } from "../base/index.js";
+import { type Metrics, messageOf, newId, SwarmError, settledWithin } from "../base/index.js";
 import type { Engine } from "../engine/index.js";
 import { parseUnlockKey } from "../manager/ca/index.js";
 import type { ManagerHost } from "../manager/index.js";
@@ -130,7 +130,8 @@ export class MemberStarter {
     const raftId = newRaftId(random);
     const manager = { raftId, addr: advertiseAddr, certificate: cluster.nodeCertificate };
     const seed = { disk, log, sealer: keyRing.managerKeys.newSealer() };
-    await seedMember({ id: raftId, folder: folders.raft }, seed, await restoredSnapshot(read, manager));
+    const drill = options.isDrill ? { nowMs: this.#modules.clock.now(), ingressId: newId(random) } : undefined;
+    await seedMember({ id: raftId, folder: folders.raft }, seed, await restoredSnapshot(read, manager, drill));
     const record = this.#newRecord({
       format: 1,
       clusterId,

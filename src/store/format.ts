@@ -26,6 +26,7 @@ export const additions = {
   "cluster.rootCa.rotation": 2,
   "cluster.moveIn": 3,
   "cluster.accessCa": 3,
+  "cluster.isDrill": 5,
   "cluster.backups": 4,
   "cluster.backups.verify": 5,
   backup: 4,

@@ -10,7 +10,7 @@ import { makeBackup, type ReadBackup, readBackup, restoredSnapshot } from "../..
 import { decodeBackupFile, encodeBackupFile, type Frame } from "../../src/manager/state-file/file.js";
 import { noopSealer, RaftMember, type Sealer, seedMember } from "../../src/raft/index.js";
 import { SeededRandom, SimDisk, VirtualClock } from "../../src/sim/index.js";
-import { Store, tableNames } from "../../src/store/index.js";
+import { newestLevel, Store, tableNames } from "../../src/store/index.js";
 import { aNode, aService, aTask, type MemoryStore, memoryStore, putService } from "../support/memory.js";
 
 const unlockKey = new Uint8Array(32).fill(9);
@@ -281,4 +281,12 @@ describe("the restored swarm", () => {
       await world.finish(member.stop(), 10_000, "the stop");
     }
   });
+});
+
+test("a drill from a backup of an older level keeps its mark, and a plain restore drops the mark", async () => {
+  await memory.writer.update((tx) => tx.put("cluster", Cluster.fromPartial({ ...tx.cluster, level: 3 })));
+  const drill = await read(await backup());
+  await restoredSnapshot(drill, first, { nowMs: 0, ingressId: "ingress" });
+  expect(drill.store.cluster).toMatchObject({ isDrill: true, level: newestLevel });
+  expect((await restored(await backup(undefined, drill.store))).cluster?.isDrill).toBeUndefined();
 });

@@ -11,6 +11,7 @@ import { backupRestoreRoutes } from "./backups/restores.js";
 import { certificateRoutes } from "./certificates.js";
 import { containerRoutes } from "./containers.js";
 import { distributionRoutes } from "./distribution.js";
+import { drillRoutes } from "./drill.js";
 import { execRoutes } from "./exec.js";
 import { historyRoutes } from "./history.js";
 import { imageRoutes } from "./images.js";
@@ -82,6 +83,7 @@ export const routes: readonly Route[] = [
   ...usageRoutes,
   ...auditRoutes,
   ...backupRoutes,
+  ...drillRoutes,
   ...imageRoutes,
   ...migrationRoutes,
   ...payloadRoutes,

@@ -86,6 +86,7 @@ function restoreOptions({ query, request, shared }: Call): RestoreOptions {
     advertiseAddr: advertiseAddress(query.get("advertiseAddr"), listenAddr, interfaces),
     dataPathAddr: dataPathAddress(query.get("dataPathAddr"), interfaces),
     unlockKey: unlockKeyIn(request.headers[unlockKeyHeader]),
+    ...(query.flag("drill") && { isDrill: true }),
   };
 }
 

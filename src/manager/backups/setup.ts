@@ -13,6 +13,7 @@ import {
   usesInstanceRole,
 } from "../../model/index.js";
 import { backupPlansOf, requireLevel, requireWritable, type Transaction } from "../../store/index.js";
+import { refuseInDrill } from "../control/index.js";
 import type { BackupModules } from "./modules.js";
 import { change } from "./records.js";
 import { Target } from "./target.js";
@@ -25,6 +26,7 @@ interface Found extends TargetProbe {
 
 export async function probe(request: SetupRequest, modules: BackupModules, signal: AbortSignal): Promise<Found> {
   const { store, random } = modules;
+  refuseInDrill(store, "makes no backups");
   requireWritable(store, "cluster.backups", "backup init");
   if (usesInstanceRole(request.target.env)) requireLevel(store, 5, "AWS_INSTANCE_ROLE");
   const stored = store.cluster?.backups;

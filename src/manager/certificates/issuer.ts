@@ -58,6 +58,7 @@ export class CertificateIssuer extends LeaderLoop<IssuerModules> {
 
   async work(signal: AbortSignal): Promise<number | void> {
     const { acme, store, writer } = this.modules;
+    if (store.cluster?.isDrill) return;
     if (acme === undefined || this.#wanted.all.size + store.table("certificate").size === 0) return;
     const account = currentAccount(store, acme);
     if (account === undefined) return writer.update((tx) => putAccount(tx, acme)).then(() => this.wakeup.notify());

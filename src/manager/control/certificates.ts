@@ -3,6 +3,7 @@
 import { millis, SwarmError, wallTime } from "../../base/index.js";
 import { SiteCertificate } from "../../gen/skep/v1/certificates.js";
 import { certificateStateOf, sitesOf, type View } from "../../store/index.js";
+import { refuseInDrill } from "./drill.js";
 import type { PartModules } from "./write.js";
 
 export interface RetryRequest {
@@ -23,6 +24,7 @@ export class Certificates {
   async retry(requestId: string, input: string, { force, renew }: RetryRequest): Promise<void> {
     const name = input.toLowerCase();
     await this.#modules.writes.once(requestId, (tx) => {
+      refuseInDrill(tx, "orders no certificate");
       requireOrderedSite(tx, name);
       const nowMs = this.#modules.clock.now();
       const { failure } = certificateStateOf(tx, { name }, nowMs);

@@ -1,6 +1,6 @@
 // The cluster's own settings, its join tokens and its unlock key.
 
-import { rpcError } from "../../base/index.js";
+import { rpcError, SwarmError } from "../../base/index.js";
 import type { RootCa } from "../../gen/skep/v1/objects.js";
 import { CaConfig, type ClusterSpec } from "../../gen/skep/v1/specs.js";
 import { deepEqual, validateCluster } from "../../model/index.js";
@@ -46,6 +46,14 @@ export class ClusterControl {
     this.#store = modules.store;
     this.#writes = modules.writes;
     this.#ca = modules.ca;
+  }
+
+  async endDrill(requestId: string): Promise<void> {
+    await this.#writes.once(requestId, (tx) => {
+      if (!tx.cluster?.isDrill) throw new SwarmError("FailedPrecondition", "this swarm is not a drill");
+      tx.put("cluster", { ...tx.cluster, isDrill: undefined });
+      return "";
+    });
   }
 
   /** Replaces the whole spec, and rotates tokens and the root if asked to. */

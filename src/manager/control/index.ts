@@ -36,6 +36,7 @@ export { lastRecordNumber, type Ring, recordsAfter } from "./audit/rings.js";
 export { type CertificateAuthority } from "./cluster.js";
 export { Control } from "./control.js";
 export { demotionError } from "./demotion.js";
+export { refuseInDrill } from "./drill.js";
 export { findNetwork, findNode, findService, findTask } from "./find.js";
 export { type HistoryEntry, historyOf } from "./history.js";
 export type { RequestHooks } from "./hooks.js";

@@ -11,6 +11,7 @@ import {
   webhookUrlIn,
 } from "../../model/index.js";
 import type { View } from "../../store/index.js";
+import { refuseInDrill } from "./drill.js";
 import { versionsOf } from "./payloads/versions.js";
 
 /** @limit Notifications: wait for the answer of a webhook */
@@ -65,6 +66,7 @@ export class Webhooks {
   /** Sends a sample to each webhook, and returns their kinds. Rejects if one of them fails. */
   async test(signal: AbortSignal): Promise<readonly WebhookKind[]> {
     const { store, clock } = this.#modules;
+    refuseInDrill(store, "calls no webhook");
     const kinds = webhookKinds.filter((kind) => webhookSecretOf(store.cluster?.spec, kind));
     if (kinds.length === 0)
       throw rpcError("FailedPrecondition", "the swarm has no webhook: run 'skep swarm update --notify-secret NAME'");

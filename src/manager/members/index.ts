@@ -14,4 +14,4 @@ export { PeerActivity } from "./peer-activity.js";
 export { QuorumWatch } from "./quorum.js";
 export { raftTickSettings, snapshotSettings } from "./raft-settings.js";
 export { removeOtherMembers } from "./remove-others.js";
-export { RoleManager, retireRaftIds } from "./role-manager.js";
+export { RoleManager, raiseLevel, retireRaftIds } from "./role-manager.js";

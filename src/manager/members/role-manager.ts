@@ -169,8 +169,11 @@ function demote(tx: Transaction, nodeId: string): void {
 }
 
 /** MB4. Another manager may have joined since the step was decided. */
-function raiseLevel(tx: Transaction, ingressId: string): void {
-  const level = commonLevel(tx.table("node").by("manager", anyManager));
+export function raiseLevel(
+  tx: Transaction,
+  ingressId: string,
+  level = commonLevel(tx.table("node").by("manager", anyManager)),
+): void {
   if (tx.cluster === undefined || level <= tx.cluster.level) return;
   const hadOverlays = mayWrite(tx, "network.spec");
   tx.put("cluster", { ...tx.cluster, level });

@@ -45,6 +45,7 @@ export class Notifier extends LeaderLoop<NotifierModules> {
 
   async work(signal: AbortSignal): Promise<number | void> {
     const { store, writer } = this.modules;
+    if (store.cluster?.isDrill) return;
     const { notifySecret = "", monitorSecret = "" } = store.cluster?.spec ?? {};
     if (notifySecret === "") this.#alertTimer = new AlertTimer();
     if (notifySecret === "" && monitorSecret === "") {

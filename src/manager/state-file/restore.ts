@@ -10,6 +10,7 @@ import { isOrBecomesManager } from "../../model/index.js";
 import type { Sealer } from "../../raft/index.js";
 import { Store, type Transaction } from "../../store/index.js";
 import { retireRaftIds } from "../members/index.js";
+import { beginDrill, type DrillInputs } from "./drill.js";
 import { damaged, decodeBackupFile, type Frame, type NewDigest } from "./file.js";
 import { openedParts } from "./seal.js";
 
@@ -75,13 +76,16 @@ export async function readBackup(bytes: AsyncIterable<Uint8Array>, modules: Read
 export async function restoredSnapshot(
   { header, store }: ReadBackup,
   manager: RestoredManager,
+  drill?: DrillInputs,
 ): Promise<Iterable<Uint8Array>> {
   const writer = store.lead(1);
   await writer.update((tx) => {
     makeOnlyManager(tx, header, manager);
     markHomesUnverified(tx);
     suspendBackups(tx);
+    if (tx.cluster?.isDrill) tx.put("cluster", { ...tx.cluster, isDrill: undefined });
   });
+  if (drill) await beginDrill(store, writer, drill);
   store.stepDown();
   return store.snapshot();
 }

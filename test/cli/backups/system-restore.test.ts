@@ -18,7 +18,10 @@ const key = `SKEPKEY-1-${"k".repeat(43)}`;
 const unlockKey = `SWMKEY-1-${"A".repeat(43)}`;
 const keys = "export AWS_ACCESS_KEY_ID=id\r\nAWS_SECRET_ACCESS_KEY='hidden'";
 
-async function restore(flags: string, options: Partial<FakeWorldOptions> & { readonly isLocked?: boolean } = {}) {
+async function restore(
+  flags: string,
+  options: Partial<FakeWorldOptions> & { readonly isLocked?: boolean; readonly isOld?: boolean } = {},
+) {
   const { signal } = new AbortController();
   const restic = new MemoryRestic();
   const repository = managerRepository({ url, env: {} }, stateRepositoryName, key);
@@ -43,6 +46,7 @@ async function restore(flags: string, options: Partial<FakeWorldOptions> & { rea
       if (options.isLocked && given.unlockKey !== unlockKey)
         throw new SwarmError("FailedPrecondition", "it needs its unlock key", { code: "needs-unlock-key" });
       for await (const bytes of backup) state += Buffer.from(bytes).toString();
+      if (given.isDrill) state += " as a drill";
       return "h1";
     },
   });
@@ -63,7 +67,7 @@ async function restore(flags: string, options: Partial<FakeWorldOptions> & { rea
     },
   );
   const files = { "keys.env": keys, "recovery.key": `${key}\n`, "unlock.key": unlockKey, ...options.files };
-  const world = fakeWorld({ ...options, files, transport: apiTransport(api, { kind: "local" }) });
+  const world = fakeWorld({ ...options, files, transport: apiTransport(api, { kind: "local" }, options.isOld) });
   const exit = await runCli(`system restore ${flags}`.split(" "), world);
   return { exit, out: world.out(), err: world.err(), state, methods: [...methods] };
 }
@@ -112,4 +116,16 @@ test.each([
   ["a target's flag for a file", "unlock.key --at 1h", "", "--at applies to a backup target"],
 ])("refuses %s, and restores nothing", async (_, flags, stdin, reason) => {
   expect(await restore(flags, { stdin })).toMatchObject({ exit: 1, err: expect.stringContaining(reason), state: "" });
+});
+
+test("a plain restore names --drill, and a drill does not advise to resume the backups", async () => {
+  expect((await restore(target, { stdin: key })).err).toContain("--drill");
+  const { state, out } = await restore(`${target} --drill`, { stdin: key });
+  expect(state).toBe("day 2 as a drill");
+  expect(out).not.toContain("backup init");
+});
+
+test("a daemon that knows no drill restores nothing", async () => {
+  const refusal = { exit: 1, state: "", err: expect.stringContaining("--drill needs a newer Skep") };
+  expect(await restore(`${target} --drill`, { stdin: key, isOld: true })).toMatchObject(refusal);
 });

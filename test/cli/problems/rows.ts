@@ -1,4 +1,5 @@
-// For each kind of problem, a change of the store that causes it. A kind without a row does not compile, and fails a test.
+// For each kind of problem, a change of the store that causes it. A kind without a row fails a test.
+// A feature can keep its rows in a file of its own in the folder rows.
 
 import { wallTime } from "../../../src/base/index.js";
 import { BackupRecord } from "../../../src/gen/skep/v1/backup_record.js";
@@ -47,7 +48,9 @@ export interface Row {
   readonly cause: (scene: SceneWithProxies) => void;
 }
 
-export const rows: Record<KindName, Row> = {
+export type Rows = Partial<Record<KindName, Row>>;
+
+export const rows = {
   "most-nodes-silent": {
     says: "2 of 3 nodes fell silent together: h2, h3.",
     cause(scene) {
@@ -388,7 +391,7 @@ export const rows: Record<KindName, Row> = {
     says: "The login for ghcr.io could not be refreshed.",
     cause: ({ tx }) => tx.put("login", Login.fromPartial({ id: "ghcr.io", helper: "pass", failure: "locked" })),
   },
-};
+} satisfies Rows;
 
 function putPlainSite(scene: Scene): void {
   const annotations = { name: "web", labels: { "skep.http": "http://shop.test:3000" } };

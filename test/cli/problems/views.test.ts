@@ -1,10 +1,14 @@
 // Every view, the route and the metric have each kind of problem.
 
+import { readdirSync } from "node:fs";
 import { expect, test } from "vitest";
 import { problemKinds } from "../../../src/manager/insight/index.js";
 import { type Row, rows } from "./rows.js";
 import { healthySwarm } from "./support.js";
 
+const allRows: Record<string, Row> = { ...rows };
+for (const file of readdirSync(new URL("rows", import.meta.url)))
+  Object.assign(allRows, (await import(`./rows/${file.slice(0, -3)}.ts`)).rows);
 const kinds = Object.values(problemKinds).flatMap((each) => Object.keys(each));
 
 test("a healthy swarm has no problem in any view", async () => {
@@ -25,7 +29,7 @@ test("no two kinds have the same name", () => {
 });
 
 test.each(kinds)("every view has the problem %s, with its remedy", async (kind) => {
-  const row = (rows as Record<string, Row | undefined>)[kind];
+  const row = allRows[kind];
   if (row === undefined) throw new Error(`add a row for ${kind} to test/cli/problems/rows.ts`);
   const { change, list, views, counted, clock } = await healthySwarm();
   await change(row.cause);

@@ -57,6 +57,8 @@ async function start() {
         tx.delete("service", shop);
         tx.delete("revision", `${shop}.1`);
       }),
+    setDrill: (isDrill: boolean) =>
+      memory.writer.update((tx) => tx.put("cluster", Cluster.fromPartial({ ...tx.cluster, isDrill }))),
     setDirectory: (directory: string) =>
       memory.writer.update((tx) =>
         tx.put("cluster", Cluster.fromPartial({ ...tx.cluster, spec: { ...tx.cluster?.spec, acme: { directory } } })),
@@ -310,4 +312,15 @@ test("a retry replaces a good certificate only with --renew, and knows only site
   await retry({ renew: true });
   await pass(hour);
   expect(orders()).toBe(2);
+});
+
+test("a drill orders nothing until it ends", async () => {
+  const { setDrill, pass, orders, addSite } = await start();
+  await setDrill(true);
+  await addSite("new.test");
+  await pass(hour);
+  expect(orders("new.test")).toBe(0);
+  await setDrill(false);
+  await pass(minute);
+  expect(orders("new.test")).toBe(1);
 });

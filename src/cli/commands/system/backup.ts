@@ -4,7 +4,7 @@ import { resolve } from "node:path";
 import type { AccessCredential } from "../../../docker/index.js";
 import { type CommandContext, oneArgument, verb } from "../../command.js";
 import { CliError, hasCode, ignoreCliError } from "../../errors.js";
-import { text } from "../../flags/basic.js";
+import { text, toggle } from "../../flags/basic.js";
 import { showBytes } from "../../flags/quantities.js";
 import { listenAddress } from "../../flags/swarm.js";
 import { withSlowNotice } from "../../slow-notice.js";
@@ -12,6 +12,7 @@ import { fileErrorText, fileFailure, readTextFile } from "../../text-file.js";
 import type { World } from "../../world.js";
 import { snapshotFlags, snapshotQuery } from "../backups/snapshot-flags.js";
 import { readKey } from "../swarm/unlock.js";
+import { drillNotice, requireDrills } from "./drill.js";
 import { readKeyFile, readOrMakeKeyFile } from "./key-file.js";
 import { isBackupTarget, nextStepsText, prepareRestoreFromTarget } from "./restore-from-target.js";
 
@@ -60,6 +61,7 @@ const targetFlagNames = ["at", "env-file", "recovery-key-file", "snapshot"] as c
 
 const restoreFlags = {
   ...snapshotFlags,
+  drill: toggle("Rehearse: run no schedule, call no webhook, order no certificate and make no backup"),
   "env-file": text("File with the variables that open the backup target", { offers: "files" }),
   "recovery-key-file": text("File with the recovery key of the backup target", { offers: "files" }),
   "advertise-addr": text('Advertised address (format: "<ip|interface>[:port]")'),
@@ -76,7 +78,10 @@ export const restore = verb({
   offers: "files",
   flags: restoreFlags,
   async run({ flags, args: [file = ""], client, world }) {
+    const isDrill = flags.drill === true;
+    if (isDrill) await requireDrills({ client, world });
     const query = {
+      drill: isDrill ? "true" : undefined,
       advertiseAddr: flags["advertise-addr"],
       dataPathAddr: flags["data-path-addr"],
       listenAddr: flags["listen-addr"],
@@ -87,6 +92,7 @@ export const restore = verb({
       (targetFlagNames.some((name) => flags[name] !== undefined) && !(await world.exists(file)))
     ) {
       const options = {
+        isDrill,
         target: file,
         envFile,
         recoveryKeyFile,
@@ -98,6 +104,7 @@ export const restore = verb({
       const send = await prepareRestoreFromTarget({ ...options, ...keys }, { client, world });
       const restored = await withUnlockKey(send, isRecoveryKey ? undefined : keyFile, world);
       world.stdout.write(nextStepsText(restored, options, world.now()));
+      world.stderr.write(drillNotice(isDrill));
       return warnOfCredentials({ client, world });
     }
     const given = targetFlagNames.find((name) => flags[name] !== undefined);
@@ -108,6 +115,7 @@ export const restore = verb({
         "Workers reconnect if this node has the address of a former manager. Otherwise they must join again.\n" +
         "To add a manager, run 'skep swarm join-token manager' and follow the instructions.\n",
     );
+    world.stderr.write(drillNotice(isDrill));
     await warnOfCredentials({ client, world });
   },
 });

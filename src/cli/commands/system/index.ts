@@ -1,7 +1,9 @@
 // `skep system …`
+
 import type { Noun } from "../../command.js";
 import { backup, restore } from "./backup.js";
+import { endDrill } from "./drill.js";
 import { info } from "./info.js";
 import { status } from "./status.js";
 
-export const system: Noun = { name: "system", about: "Manage Skep", verbs: [backup, info, restore, status] };
+export const system: Noun = { name: "system", about: "Manage Skep", verbs: [backup, endDrill, info, restore, status] };

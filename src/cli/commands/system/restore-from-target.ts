@@ -13,6 +13,7 @@ import { snapshotText } from "../backups/snapshot-flags.js";
 const namesMax = 5;
 
 export interface TargetOptions {
+  readonly isDrill: boolean;
   readonly target: string;
   readonly envFile: string | undefined;
   readonly recoveryKeyFile: string | undefined;
@@ -56,7 +57,9 @@ export function nextStepsText(
       ? []
       : [["Give the nodes what services need:", ...UnmetConstraints.map(needText)].join("\n     ")]),
     "Run 'skep backup restore --all'. Until then, tasks wait for their data.",
-    `Resume the backups with '${init.join(" ")}', unless this is a drill.\n   Until then, this swarm writes nothing to the target.`,
+    target.isDrill
+      ? "Check your services and their data."
+      : `Resume the backups with '${init.join(" ")}', unless this is a drill.\n   Until then, this swarm writes nothing to the target.`,
     "Remove the lost nodes with 'skep node rm ID'.",
   ];
   return [

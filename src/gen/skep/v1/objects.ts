@@ -9,19 +9,7 @@ import Long from "long";
 import _m0 from "protobufjs/minimal.js";
 import { Timestamp } from "../../google/protobuf/timestamp.js";
 import { JobSchedule } from "./schedule.js";
-import {
-  ClusterSpec,
-  EndpointSpec,
-  GenericResource,
-  NetworkSpec,
-  NodeRole,
-  NodeSpec,
-  PayloadSpec,
-  Platform,
-  PortConfig,
-  Resources,
-  ServiceSpec,
-} from "./specs.js";
+import { ClusterSpec, EndpointSpec, GenericResource, NetworkSpec, NodeRole, NodeSpec, PayloadSpec, Platform, PortConfig, Resources, ServiceSpec } from "./specs.js";
 
 export const protobufPackage = "skep.v1";
 
@@ -828,7 +816,11 @@ export interface Cluster {
     | AccessCa
     | undefined;
   /** Absent: the swarm makes no scheduled backups. */
-  readonly backups?: BackupSettings | undefined;
+  readonly backups?:
+    | BackupSettings
+    | undefined;
+  /** The swarm is a restored copy. It runs no schedule, calls no webhook, orders no certificate and makes no backup. */
+  readonly isDrill?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -5755,6 +5747,7 @@ function createBaseCluster(): Cluster {
     moveIn: undefined,
     accessCa: undefined,
     backups: undefined,
+    isDrill: undefined,
   };
 }
 
@@ -5803,6 +5796,9 @@ export const Cluster = {
     }
     if (message.backups !== undefined) {
       BackupSettings.encode(message.backups, writer.uint32(1602).fork()).ldelim();
+    }
+    if (message.isDrill !== undefined) {
+      writer.uint32(1840).bool(message.isDrill);
     }
     writeUnknown(message, writer);
     return writer;
@@ -5923,6 +5919,13 @@ export const Cluster = {
 
           message.backups = BackupSettings.decode(reader, reader.uint32());
           continue;
+        case 230:
+          if (tag !== 1840) {
+            break;
+          }
+
+          message.isDrill = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -5964,6 +5967,7 @@ export const Cluster = {
     message.backups = (object.backups !== undefined && object.backups !== null)
       ? BackupSettings.fromPartial(object.backups)
       : undefined;
+    message.isDrill = object.isDrill ?? undefined;
     return message;
   },
 };

@@ -58,12 +58,12 @@ export const volumeBackupKinds = {
 export const swarmBackupKinds = {
   "backups-suspended": {
     about: "The swarm was restored, or another swarm has taken its backup target over.",
-    find: ({ backups }) =>
-      backups?.isSuspended
+    find: ({ backups, isDrill }) =>
+      backups?.isSuspended && !isDrill
         ? {
             severity: "warning",
             message: "The swarm makes no backups. It was restored, or another swarm has taken its target over.",
-            remedies: ["'skep backup init TARGET' to resume them", "'skep backup off' after a drill"],
+            remedies: ["'skep backup init TARGET' to resume them", "'skep backup off' to do without them"],
           }
         : undefined,
   },

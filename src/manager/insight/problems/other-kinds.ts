@@ -6,6 +6,7 @@ import type { Login } from "../../../gen/skep/v1/login.js";
 import { type Cluster, NodeState } from "../../../gen/skep/v1/objects.js";
 import { migrationConflicts, migrationText } from "../../../migration/insight/index.js";
 import { swarmBackupKinds, volumeBackupKinds } from "../backups/problems.js";
+import { drillKinds } from "../drill.js";
 import { massFailureKinds } from "../mass-failure.js";
 import { unchosenRiskText } from "../volumes/data.js";
 import { splitVolumeKinds } from "../volumes/problems.js";
@@ -55,6 +56,7 @@ export const registryKinds = {
 } satisfies ProblemKinds<Login>;
 
 export const swarmKinds = {
+  ...drillKinds,
   ...massFailureKinds,
   "two-managers": {
     about: "The swarm has two managers, so it stops when either fails.",

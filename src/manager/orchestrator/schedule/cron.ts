@@ -124,7 +124,7 @@ export class Cron extends LeaderLoop<LoopModules> {
       ageMs === undefined
         ? undefined
         : { ageMs, progress: runProgress(context, tasks()), loss: lossText(context, tasks()) };
-    const row = nextStep(service, { settings, nowMs, run });
+    const row = nextStep(service, { settings, nowMs, run, isDrill: view.cluster?.isDrill });
     return row === service ? { againInMs: nextStepInMs(service, { settings, nowMs, run }) } : { row };
   }
 

@@ -22,8 +22,11 @@ import type { RunProgress } from "./progress.js";
 
 /** If the clock is further behind the handled times, the schedule continues from it. Two leaders differ by less. */
 const clockSkewMaxMs = 60_000;
+const drillText = "the swarm is a drill";
 
 export interface StepInputs extends RunInputs {
+  /** Every due time is skipped, so the end of the drill makes up for none. */
+  readonly isDrill?: boolean | undefined;
   /** The present run. Its age is measured with the monotonic clock. `loss` is empty unless the run is lost. */
   readonly run: { readonly progress: RunProgress; readonly ageMs: number; readonly loss: string } | undefined;
 }
@@ -39,6 +42,10 @@ export function nextStep(job: ScheduledJob, inputs: StepInputs): ScheduledJob {
     return endRun(job, { state: "timed-out", message }, inputs);
   }
   const queued = runIn(job, "queued");
+  if (queued !== undefined && inputs.isDrill) {
+    const firstMs = millis(queued.dueAt);
+    return omitRuns(job, { state: "skipped", firstMs, lastMs: firstMs, message: drillText }, inputs);
+  }
   if (queued !== undefined && run === undefined) return startRun(job, millis(queued.dueAt), inputs);
   if (queued !== undefined && run?.progress.kind === "stalled") return endRun(job, run.progress.result, inputs);
   if (job.schedule.isPaused) return withPauseNote(job, nowMs);
@@ -61,6 +68,7 @@ function handleDue(job: ScheduledJob, dueMs: number, inputs: StepInputs): Schedu
   const omit = (state: "missed" | "skipped", lastMs: number, message: string): ScheduledJob =>
     omitRuns(handledUntil(job, inputs, lastMs), { state, firstMs: dueMs, lastMs, message }, inputs);
   const latestMs = lastDueUntil(settings, dueMs, nowMs);
+  if (inputs.isDrill) return omit("skipped", latestMs, drillText);
   const cause = "the swarm had no leader, or the clock was set forward";
   if (nowMs - latestMs > settings.deadlineMs) return omit("missed", latestMs, cause);
   if (latestMs > dueMs) return omit("missed", lastDueUntil(settings, dueMs, latestMs - 1), cause);

@@ -28,6 +28,7 @@ const owners: Readonly<
       removedRaftIds: ["roles", "members"],
       level: ["roles"],
       moveIn: ["control"],
+      isDrill: ["control"],
       accessCa: ["control"],
       backups: ["backups"],
     },

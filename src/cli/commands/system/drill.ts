@@ -1,0 +1,34 @@
+// `skep system end-drill`, and the part of `skep system restore` that concerns drills.
+
+import { type CommandContext, noArguments, verb } from "../../command.js";
+import { CliError, hasCode, needsNewerManagers } from "../../errors.js";
+
+export const endDrill = verb({
+  name: "end-drill",
+  use: "",
+  about: "Let a swarm that was restored with --drill act for real, in place of the original",
+  args: noArguments,
+  flags: {},
+  async run({ client, world }) {
+    await client.delete("/skep/v1/drill").catch(needsNewerManagers("system end-drill"));
+    world.stdout.write(
+      "The drill has ended. Schedules, webhooks and certificate orders are active.\n'skep backup init TARGET' resumes the backups.\n",
+    );
+  },
+});
+
+/** Refuses a daemon that knows no drills. It would ignore the flag, and restore a swarm that acts for real. */
+export async function requireDrills({ client }: CommandContext): Promise<void> {
+  // @compat 0.4
+  await client.get("/skep/v1/drill").catch((error: unknown) => {
+    if (!hasCode(error, "unknown-route")) throw error;
+    throw new CliError("--drill needs a newer Skep on this node: nothing was restored");
+  });
+}
+
+export function drillNotice(isDrill: boolean): string {
+  return isDrill
+    ? "This is a drill: no schedules, webhooks, certificate orders or backups until 'skep system end-drill'.\n" +
+        "Services run with their real secrets.\n"
+    : "This swarm now runs schedules, calls webhooks and orders certificates. For a rehearsal, restore with --drill.\n";
+}

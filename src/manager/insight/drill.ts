@@ -1,0 +1,14 @@
+// Shows a drill as a problem, so that nobody takes a quiet swarm for a healthy one.
+
+import type { Cluster } from "../../gen/skep/v1/objects.js";
+import type { Finding, ProblemKinds } from "./problems/kind.js";
+
+const finding: Finding = {
+  severity: "warning",
+  message: "This swarm is a drill. It runs no schedule, calls no webhook, orders no certificate and makes no backup.",
+  remedies: ["'skep system end-drill' if it must replace the original swarm"],
+};
+
+export const drillKinds = {
+  drill: { about: "The swarm was restored with `--drill`.", find: ({ isDrill }) => (isDrill ? finding : undefined) },
+} satisfies ProblemKinds<Cluster>;

@@ -1,0 +1,27 @@
+// Turns a restored state into a drill, before any loop or worker sees it.
+
+import { TaskState } from "../../gen/skep/v1/objects.js";
+import { endRun, isScheduled, isWanted, runIn, scheduleSettingsOf } from "../../model/index.js";
+import { newestLevel, type Store, specOf, type Writer } from "../../store/index.js";
+import { raiseLevel } from "../members/index.js";
+
+export interface DrillInputs {
+  readonly nowMs: number;
+  /** For a backup from before overlay networks. */
+  readonly ingressId: string;
+}
+
+/** Marks the swarm, and ends the runs that were under way during the backup. Their tasks would start again. */
+export async function beginDrill(store: Store, writer: Writer, { nowMs, ingressId }: DrillInputs): Promise<void> {
+  // The level of an older backup would drop the mark. The only manager reads the newest level.
+  await writer.update((tx) => raiseLevel(tx, ingressId, newestLevel));
+  await writer.update((tx) => tx.cluster && tx.put("cluster", { ...tx.cluster, isDrill: true }));
+  for (const job of [...store.table("service").all()].filter(isScheduled)) {
+    const settings = scheduleSettingsOf(specOf(store, job));
+    if (settings === undefined || runIn(job, "running") === undefined) continue;
+    const ended = endRun(job, { state: "replaced", message: "the swarm is a drill" }, { settings, nowMs });
+    await writer.update((tx) => tx.put("service", ended));
+    for (const task of [...store.table("task").by("service", job.id)].filter(isWanted))
+      await writer.update((tx) => tx.put("task", { ...task, desiredState: TaskState.SHUTDOWN }));
+  }
+}

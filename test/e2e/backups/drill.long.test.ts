@@ -1,0 +1,117 @@
+// A swarm is restored as a drill. A server on its host stands in for Teams, the monitor and the certificate authority.
+
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { needs } from "../../support/programs.js";
+import { opensslCertificate, serverCertificate } from "../../support/roots.js";
+import { busybox, eventually, type Hosts, startHosts } from "../support/index.js";
+import { onRealHosts } from "../support/on-real-hosts.js";
+
+const withinMs = 180_000;
+const server = `const fs = require("node:fs"), [log, cert, key] = process.argv.slice(1);
+require("node:https").createServer({ cert: fs.readFileSync(cert), key: fs.readFileSync(key) }, async (request, response) => {
+  fs.appendFileSync(log, request.url + " " + Buffer.concat(await request.toArray()) + "\\n");
+  response.writeHead(request.url === "/acme" ? 503 : 202).end();
+}).listen(8099, "127.0.0.1")`;
+const url = "https://127.0.0.1:8099";
+let hosts: Hosts;
+let before: string[];
+
+const path = (name: string) => join(hosts.run.path, name);
+const read = (name: string) => (existsSync(path(name)) ? readFileSync(path(name), "utf8") : "");
+const until = (what: string, check: () => unknown) =>
+  eventually(async () => (await check()) || false, { what, withinMs, everyMs: 1_000 });
+
+async function skep(line: string | string[], { input = "", code = 0 } = {}): Promise<string> {
+  const words = typeof line === "string" ? line.split(" ") : line;
+  const result = await hosts.host(1).skep(words, { input, mayFail: true, timeoutMs: withinMs });
+  expect(result.code, result.stderr).toBe(code);
+  return result.stdout + result.stderr;
+}
+
+async function restart(): Promise<void> {
+  await hosts.host(1).killDaemon("SIGTERM");
+  await hosts.host(1).startDaemon({ before });
+}
+
+onRealHosts("a swarm with a schedule, webhooks and a site", { timeout: 3 * withinMs }, () => {
+  describe(...needs(["haproxy"], "on one host"), () => {
+    beforeAll(async () => {
+      hosts = await startHosts(1, { images: [busybox] });
+      const root = opensslCertificate(hosts.run.path, "root");
+      const { certificateFile, keyFile } = serverCertificate(hosts.run.path, root, "127.0.0.1");
+      const host = hosts.host(1);
+      before = ["choom", "-n", "100", "--", "env", `NODE_EXTRA_CA_CERTS=${root.certificateFile}`];
+      await host.start(
+        [process.execPath, "-e", server, path("requests"), certificateFile, keyFile],
+        path("server.log"),
+      );
+      await host.startDaemon();
+      await skep(`swarm init --advertise-addr ${host.address} --acme-directory ${url}/acme`);
+      await skep("secret create hook -", { input: `${url}/workflows/1/triggers/manual/paths/invoke` });
+      await skep("secret create alive -", { input: `${url}/alive` });
+      await skep("swarm update --notify-secret hook --monitor-secret alive");
+    }, 2 * withinMs);
+    afterAll(() => hosts?.end());
+
+    test("sends a card to a workflow, once the daemon knows the private CA", async () => {
+      expect(await skep("notify test", { code: 1 })).toContain("name its CA in NODE_EXTRA_CA_CERTS");
+      await restart();
+      await skep("notify test");
+      expect(read("requests")).toMatch(/invoke .*"AdaptiveCard"/);
+    });
+
+    test("runs HAProxy without the daemon's OOM score", async () => {
+      await skep(
+        `service create -d --no-resolve-image --name web --replicas 0 --label skep.http=shop.test:80 ${busybox.name}`,
+      );
+      const script =
+        "for p in $(grep -lx haproxy /proc/[0-9]*/comm); do grep -qz '^-D$' ${p%comm}cmdline && cat ${p%comm}oom_score_adj; done";
+      const { value } = await until(
+        "HAProxy runs",
+        async () => (await hosts.host(1).exec(["sh", "-c", script])).stdout,
+      );
+      expect(value).toMatch(/^(0\n)+$/);
+    });
+
+    test("is quiet as a drill, also after a restart, and acts when the drill ends", async () => {
+      writeFileSync(path("invoices"), "");
+      await hosts.host(1).exec(["chown", "999", path("invoices")]);
+      const flags = `-d --no-resolve-image --name invoice --mode replicated-job --user 999 --stop-signal KILL --mount type=bind,src=${path("invoices")},dst=/invoices`;
+      await skep([
+        "service",
+        "create",
+        ...flags.split(" "),
+        "--cron",
+        "*/5 * * * * *",
+        busybox.name,
+        "sh",
+        "-c",
+        "echo sent >>/invoices; sleep 999",
+      ]);
+      await until("a run is under way", () => read("invoices"));
+      await skep(`system backup ${path("state")}`);
+      await skep("swarm leave --force");
+      rmSync(path("requests"));
+      writeFileSync(path("invoices"), "");
+
+      const restore = `system restore --drill --advertise-addr ${hosts.host(1).address} ${path("state")}`;
+      expect(await skep(restore)).toContain("This is a drill");
+      for (const line of ["notify test", "site retry --force shop.test", `backup init ${path("target")}`])
+        expect(await skep(line, { code: 1 })).toContain("this swarm is a drill");
+      await restart();
+      const runs = await skep("service explain invoice");
+      await until("another run is skipped", async () => (await skep("service explain invoice")) !== runs);
+      expect(runs).toContain("skipped: the swarm is a drill");
+      expect(await skep("system status")).toContain("This swarm is a drill.");
+      expect([read("requests"), read("invoices")]).toEqual(["", ""]);
+
+      await skep("system end-drill");
+      await skep("site retry --force shop.test");
+      await until("the job runs", () => read("invoices"));
+      for (const each of ["/alive", "/acme"]) await until(`${each} is called`, () => read("requests").includes(each));
+      expect(await skep("system end-drill", { code: 1 })).toContain("not a drill");
+    });
+  });
+});
