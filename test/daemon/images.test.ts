@@ -156,7 +156,7 @@ test("a damaged layer is served by another manager, and is fetched again", async
 });
 
 test("a deployer cannot use a layer of another stack by its hash, until it has uploaded the layer", async () => {
-  const intake = leader().node.imageIntake() as ImageIntake;
+  const intake = leader().node.leading()?.imageIntake as ImageIntake;
   const blog = { stack: "blog", manages: (stack: string) => stack === "blog" };
   const upload = async (bytes: Buffer): Promise<void> => {
     const [packed, blob] = [gzipSync(bytes), { id: "u", digest: digestOf(bytes), bytesMax: bytes.length }];
