@@ -36,7 +36,7 @@ async function restart(): Promise<void> {
 }
 
 onRealHosts("a swarm with a schedule, webhooks and a site", { timeout: 3 * withinMs }, () => {
-  describe(...needs(["haproxy"], "on one host"), () => {
+  describe(...needs(["haproxy", "openssl"], "on one host"), () => {
     beforeAll(async () => {
       hosts = await startHosts(1, { images: [busybox] });
       const root = opensslCertificate(hosts.run.path, "root");
