@@ -306,8 +306,9 @@ export class Tasks {
     if (run?.task.isRemoved) return;
     this.journal.write({ kind: "assignment", assignment });
     if (run) {
-      run.offerPayloads(delivered);
       run.task.update(assignment);
+      // The order to stop brings no secrets. A start that waits for them after a reboot would fail.
+      if (run.task.isWanted) run.offerPayloads(delivered);
       run.task.confirm();
       return;
     }

@@ -648,3 +648,20 @@ test.each([
   await clock.advance(30_000);
   expect([stops, second.statuses.get("t1")?.state]).toEqual([expected, SHUTDOWN]);
 });
+
+test("a task that waits for its secret after a reboot does not fail when it is told to stop", async () => {
+  const first = await Bench.start();
+  const { clock, engine, state } = first;
+  await first.assign(task("t1"));
+  await first.until(RUNNING, "t1");
+  await first.end();
+  const secrets = [{ id: "key", name: "key", file: { name: "key" } }];
+  const assignment = task("t1", "", { spec: { container: { secrets } } });
+  await state.write([{ kind: "assignment", assignment }]);
+  engine.killProcess("web.1.t1");
+  const second = await Bench.start({ clock, engine, state, tasks: { bootId: "boot2" } });
+  await clock.advance(60_000);
+  await second.assign(stopped(assignment));
+  await clock.advance(5_000);
+  expect(second.statuses.get("t1")).toMatchObject({ state: SHUTDOWN, err: "" });
+});
