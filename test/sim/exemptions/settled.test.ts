@@ -214,10 +214,10 @@ edges("the final state", {
       return problem(w, { web: {} });
     },
   ],
-  "a service keeps ten older specs, but not eleven": [
-    /12 revisions are kept/,
+  "a service keeps twenty older specs, but no more": [
+    /22 revisions are kept/,
     async (w, bug) => {
-      for (let count = bug ? 12 : 11; count > 0; count--) await w.service("web", { replicas: 0 });
+      for (let count = bug ? 22 : 21; count > 0; count--) await w.service("web", { replicas: 0 });
       return problem(w, { web: { replicas: 0 } });
     },
   ],
