@@ -72,7 +72,7 @@ async function boot(hosts: Hosts, host: Host, count: number): Promise<Systemd> {
 
 /** The arguments are parts of the checkout. */
 const hide = `
-for folder in "$@" /var/log /var/cache /etc/apt; do mount -t tmpfs tmpfs "$folder"; done
+for folder in "$@" /var/log /var/cache /etc/apt; do [ ! -d "$folder" ] || mount -t tmpfs tmpfs "$folder"; done
 mkdir -p /var/log/apt /etc/apt/apt.conf.d /etc/apt/preferences.d
 `;
 

@@ -119,6 +119,9 @@ for root in /sys/fs/cgroup /sys/fs/cgroup/*; do
   [ -e $root/cgroup.procs ] || continue
   mkdir -p $root$1
   [ ! -e $root/cpuset.cpus ] || { cat $root/cpuset.cpus > $root$1/cpuset.cpus; cat $root/cpuset.mems > $root$1/cpuset.mems; }
+  # The whole host would otherwise get the processor share of a single process.
+  [ ! -e $root$1/cpu.shares ] || echo 6144 > $root$1/cpu.shares
+  [ ! -e $root$1/cpu.weight ] || echo 600 > $root$1/cpu.weight
   echo $$ > $root$1/cgroup.procs
 done
 export container=docker SYSTEMD_UNIT_PATH=$2
