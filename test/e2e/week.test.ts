@@ -10,9 +10,11 @@ import {
   askDoctor,
   loseDatabaseHost,
   rebootAll,
+  rebootDuringPausedUpdate,
   release,
   restartDaemon,
   restartEngine,
+  rollBackBadRelease,
   setUp,
 } from "./support/week/events.js";
 import { Week, weekPrograms } from "./support/week/week.js";
@@ -25,6 +27,8 @@ onRealHosts(...needs(weekPrograms, "a user's week"), () => {
 
     await live(week, "the first deploy", setUp);
     await askDoctor(week);
+    await live(week, "a bad release and a rollback", rollBackBadRelease);
+    await live(week, "an orderly reboot while an update is paused", rebootDuringPausedUpdate);
     await live(week, "a new release", release);
     await live(week, "a restart of the manager's daemon", () => restartDaemon(week, week.first));
     await live(week, "a restart of the worker's daemon", () => restartDaemon(week, week.last));

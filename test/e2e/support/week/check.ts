@@ -30,7 +30,8 @@ async function checkEverything(week: Week): Promise<void> {
   await until("every host serves the shop", () => checkOutside(week));
   await checkOrders(week);
   await checkLogsAndExec(week);
-  await Promise.all([checkProbes(week), checkBackup(week), checkWebhook(week)]);
+  await Promise.all([checkProbes(week), checkWebhook(week)]);
+  await checkBackup(week);
   await checkSchedule(week, since);
   await until("Skep lists the problems that exist", () => checkStatus(week));
 }
@@ -124,8 +125,12 @@ async function checkSchedule({ first }: Week, since: Date): Promise<void> {
   );
 }
 
-async function checkBackup(week: Week): Promise<void> {
-  expect(await week.type("skep backup run shop_data")).toContain("shop_data: saved");
+/** On an overloaded machine, Skep rightly ends a pause that gets too long. Only that failure gets further attempts. */
+async function checkBackup(week: Week, attempts = 3): Promise<void> {
+  const { code, stdout } = await week.first.attempt("skep backup run shop_data 2>&1");
+  if (code !== 0 && stdout.includes("needs a pause of more than") && attempts > 1)
+    return checkBackup(week, attempts - 1);
+  expect([code, stdout], stdout).toEqual([0, expect.stringContaining("shop_data: saved")]);
 }
 
 async function checkLogsAndExec(week: Week): Promise<void> {

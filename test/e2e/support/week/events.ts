@@ -39,8 +39,35 @@ async function deployGoodRelease(week: Week): Promise<void> {
   expect(code, stdout + stderr).toBe(0);
   expect(stdout).toContain(`https://${site}`);
   week.release = week.migrations.length;
+  week.problems = [];
   for (const { host } of week.hosts)
     expect(await week.outside.request(host, `https://${site}/release`)).toBe(String(week.release));
+}
+
+/** The release works in search and crashes in web, so only a rollback of the stack makes the two equal again. */
+export function rollBackBadRelease(week: Week): Promise<void> {
+  return withVisitors(week, async () => {
+    week.write("crashes", "web");
+    const { code, stdout, stderr } = await week.deploy();
+    week.write("crashes", "");
+    expect(code, stdout + stderr).toBe(1);
+    await until("search runs the bad release", async () =>
+      expect(await week.outside.request(week.first.host, `http://${site}:8081/release`)).toBe(
+        String(week.migrations.length),
+      ),
+    );
+    expect(await week.type("skep stack history shop")).toMatch(/failed|rolled back/);
+    expect(await week.type("skep stack rollback shop")).toContain("service shop_search");
+    week.problems = ["update-rolled-back shop_web"];
+  });
+}
+
+/** The update stays paused until the next release. */
+export async function rebootDuringPausedUpdate(week: Week): Promise<void> {
+  const { code, stdout, stderr } = await week.first.attempt("skep service update --args false shop_search");
+  expect([code, stdout + stderr]).toEqual([1, expect.stringContaining("paused")]);
+  week.problems = ["update-paused shop_search", ...week.problems];
+  await rebootAll(week, "orderly");
 }
 
 export function restartDaemon(week: Week, host: BareHost): Promise<void> {

@@ -6,6 +6,7 @@ x-app: &app
 services:
   web:
     <<: *app
+    environment: { ROLE: web }
     pre_start:
       - command: sql -f /app/migration.sql
     depends_on:
