@@ -19,7 +19,7 @@ function server(answer: string, port = 3000, whenListening = ""): readonly strin
 const load = `const [address, site, stopFile] = process.argv.slice(1);
 const post = () => new Promise((resolve) => {
   const start = Date.now();
-  const end = (status, body) => resolve({ status, body, ms: Date.now() - start });
+  const end = (status, body) => resolve({ status, body, ms: Date.now() - start, atMs: Date.now() });
   http.request({ host: address, method: "POST", agent: false, headers: { host: site } }, async (res) =>
     end(res.statusCode, String(await res.toArray().catch(String)))).on("error", (error) => end(0, error.message)).end("x");
 });
@@ -113,7 +113,9 @@ onRealHosts(...needs(["haproxy"], "bad releases of a site"), () => {
           host.exec([process.execPath, "-e", load, host.address, `${stack}.test`, stopFile], { timeoutMs: 400_000 }),
           deploy(release).finally(() => writeFileSync(stopFile, "")),
         ]);
-        const answers: readonly { status: number; body: string; ms: number }[] = JSON.parse(loaded.stdout);
+        const answers: readonly { status: number; body: string; ms: number; atMs: number }[] = JSON.parse(
+          loaded.stdout,
+        );
         const failed = answers.filter(({ status }) => status !== 200);
         const slowestMs = Math.max(...answers.map(({ ms }) => ms));
         console.log(
@@ -122,9 +124,12 @@ onRealHosts(...needs(["haproxy"], "bad releases of a site"), () => {
         expect
           .soft([code, stderr, answers.at(-1)?.body], what)
           .toEqual([1, expect.stringMatching(release.says), "good"]);
-        // A task answers at once, so it has taken at most one request when it crashes.
-        const taken = release.serves ? failed.filter(({ status }) => status === 502).slice(0, replicas) : [];
+        // A crash breaks all connections that its task has taken, at one moment. Held requests reach a task in a burst.
+        const taken = release.serves ? failed.filter(({ status }) => status === 502) : [];
+        const timesMs = [...new Set(taken.map(({ atMs }) => atMs))];
+        const moments = timesMs.filter((ms) => !timesMs.some((other) => other < ms && ms - other < 150));
         expect.soft(failed, what).toEqual(taken);
+        expect.soft(moments.length, JSON.stringify(taken)).toBeLessThanOrEqual(replicas);
       }
       const update = await host.skep(["service", "update", "--args", "false", `${stack}_web`], {
         mayFail: true,
