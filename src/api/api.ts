@@ -270,7 +270,7 @@ function pageNotFound(): ApiResponse {
   return errorResponse(404, "page not found", "unknown-route");
 }
 
-/** A bug must not be caught: it leaves this call and ends the process. */
+/** Throws outside of this call. A bug must not be caught: it leaves this call and ends the process. */
 function crash(error: InvariantError): void {
   queueMicrotask(() => {
     throw error;

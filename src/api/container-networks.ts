@@ -15,7 +15,7 @@ export function describesContainers(method: string, path: string): boolean {
   return method === "GET" && withContainers.test(path);
 }
 
-/** The text stays as it is unless it names a network of the swarm. */
+/** Shows bridges as the swarm's networks. The text stays as it is unless it names a network of the swarm. */
 export async function withSwarmNetworks(text: string, aliases: NetworkAliases): Promise<string> {
   const ids = [...new Set(Array.from(text.matchAll(engineIds), ([, value, key]) => value ?? key ?? ""))];
   const hasLongName = nameWithId.test(text);

@@ -40,7 +40,7 @@ export interface PruneReport {
   readonly NetworksDeleted: readonly string[] | null;
 }
 
-/** An engine in a Docker swarm is left out, because it would also remove the unused networks of that swarm. */
+/** Prunes the engine's networks, unless it is in a Docker swarm, whose unused networks would go too. */
 export async function pruneEngine(call: Call, query: string): Promise<EngineResult<PruneReport>> {
   const all = await fetchFromEngine<readonly Network[]>(call, "GET", "/networks", "");
   if ("found" in all && all.found.some(({ Scope }) => Scope === "swarm")) return { found: { NetworksDeleted: null } };

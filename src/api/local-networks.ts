@@ -44,8 +44,9 @@ function targetsIn({ body }: ApiRequest, pattern: RegExp): readonly string[] {
   return [...new Set(found)].slice(0, lookupsMax);
 }
 
-/** A stack file with `driver: bridge` makes a network in the engine, and gives its name to the services. */
+/** Refuses a service that names a network of the engine. */
 async function refuseEngineNetworks(call: Call): Promise<void> {
+  // A stack file with `driver: bridge` makes a network in the engine, and gives its name to the services.
   for (const requested of targetsIn(call.request, namedTarget)) {
     if (predefinedNetworks.has(requested) || swarmNetwork(call, requested)) continue;
     const { name, swarmId } = await lookUpInEngine(call.shared, requested);

@@ -32,7 +32,8 @@ export function matchesNetworkFilters(
 }
 
 /**
- * Docker treats the value as a regular expression. Only `^` and `$` are supported here, since nothing else is in use.
+ * Whether a name matches the filter's value. Docker treats the value as a regular expression. Only `^` and `$` are
+ * supported here, since nothing else is in use.
  */
 function matchesPattern(value: string, text: string): boolean {
   const [isStart, isEnd] = [value.startsWith("^"), value.endsWith("$")];

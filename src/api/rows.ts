@@ -174,7 +174,7 @@ function taskPieces(task: TaskDetails): Pieces {
   return [bytesOf(`${toJson(head).slice(0, -1)},"Spec":`), bytesOf(`,${toJson(tail).slice(1)}`)];
 }
 
-/** A task may outlive its service, but its revision exists as long as the task does. */
+/** The service's current spec. A task may outlive its service, but its revision exists as long as the task does. */
 function currentSpecIn(view: View, service: Service): ServiceSpec | undefined {
   const stored = revisionIn(view, service.id, service.revision)?.spec;
   return stored && scaledSpecOf(view, service, stored);

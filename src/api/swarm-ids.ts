@@ -22,8 +22,8 @@ export function withoutIdSuffix(name: string, id: string): string {
 }
 
 /**
- * During a migration the engine also has the networks of Docker's swarm, and afterwards their stand-ins. They have the names
- * of Skep's networks, so Skep does not show them.
+ * Whether the network belongs to Docker's swarm. During a migration the engine also has the networks of Docker's swarm,
+ * and afterwards their stand-ins. They have the names of Skep's networks, so Skep does not show them.
  */
 export function isOfDockerSwarm({ Scope, Labels }: Network): boolean {
   return Scope === "swarm" || Labels?.[standInLabel] !== undefined;

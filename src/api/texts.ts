@@ -30,7 +30,7 @@ export function managerLeaveError(managers: ManagerCounts | undefined): string {
   return `${leaving}${quorumText(managers)}The only way to restore a swarm that has lost consensus is to reinitialize it with \`--force-new-cluster\`. Use \`--force\` to suppress this message.`;
 }
 
-/** Docker counts the leaving manager among the missing ones, too. */
+/** Says what a leave does to the quorum. Docker counts the leaving manager among the missing ones, too. */
 function quorumText(managers: ManagerCounts | undefined): string {
   if (managers === undefined) return "Doing so may lose the consensus of your cluster. ";
   const { reachable, total } = managers;

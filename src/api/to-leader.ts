@@ -117,7 +117,7 @@ async function nextLeader(
   return check() ?? (isLate ? undefined : await call.shared.search.until(check, deadlineMs, call.request.closed()));
 }
 
-/** The node was started or joined a moment ago. A call waits for it as for an election. */
+/** Whether the node was started or joined a moment ago. A call waits for it as for an election. */
 function isStarting(node: SwarmNode): boolean {
   const state = node.state();
   return state.local === "pending" || (state.local === "active" && state.manager === "starting" && !("error" in state));
@@ -237,7 +237,7 @@ function watchLeadership(
   };
 }
 
-/** A refusal is an answer. All other errors mean that the leader was gone, or no longer leads. */
+/** Whether the leader was gone, or no longer leads. Every error but a refusal means that. */
 function isTransportError(error: unknown, { at }: LeaderTarget): error is SwarmError {
   if (!(error instanceof SwarmError)) return false;
   if (at === "elsewhere") return error.kind === "Unavailable";

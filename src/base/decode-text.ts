@@ -56,7 +56,7 @@ export function decodePemWith(kind: PemKind, bytes: Uint8Array): string {
   return text;
 }
 
-/** Node ignores an incomplete block, and would then trust fewer authorities than the file names, or none. */
+/** Whether a PEM block is incomplete. Node ignores it, and would trust fewer authorities than the file names. */
 function hasTruncatedPemBlock(text: string): boolean {
   const rest = text.replace(/-----BEGIN ([A-Z0-9 ]+)-----(?:[^-]|-(?!----))*-----END \1-----/g, "");
   return /-----(BEGIN|END)|\n-{1,5}(B|BE|BEG|BEGI)?$/.test(rest);
@@ -97,7 +97,7 @@ function splitByteLines(bytes: Uint8Array, newline: readonly number[]): readonly
   return [...lines, bytes.subarray(from)];
 }
 
-/** A carriage return alone ends a line only if the file has no other line ends. */
+/** Refuses NUL, and mends line ends. A carriage return alone ends a line only if the file has no other line ends. */
 function validateText(text: string): string {
   const at = text.indexOf("\0");
   if (at < 0) return text.includes("\n") ? text : text.replaceAll("\r", "\n");

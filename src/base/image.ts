@@ -46,7 +46,7 @@ export function familiarImage({ domain, path, tag, digest }: ImageReference): st
   return withSuffix(familiarName(domain, path), tag, digest);
 }
 
-/** The tag follows the last colon. But if a slash comes after that colon, it belongs to a port. */
+/** Splits off the tag. The tag follows the last colon. But if a slash comes after that colon, it belongs to a port. */
 export function splitTag(text: string): { readonly name: string; readonly tag: string | undefined } {
   const colon = text.lastIndexOf(":");
   if (colon < 0 || text.includes("/", colon)) return { name: text, tag: undefined };
@@ -54,7 +54,8 @@ export function splitTag(text: string): { readonly name: string; readonly tag: s
 }
 
 /**
- * The first component is a domain if it cannot be a path: it has a dot, a port or a capital letter, or is localhost.
+ * Splits off the registry. The first component is a domain if it cannot be a path: it has a dot, a port or a capital
+ * letter, or is localhost.
  */
 function splitDomain(name: string): { readonly domain: string; readonly path: string } {
   const slash = name.indexOf("/");

@@ -59,7 +59,7 @@ export class MergedStream<Line extends Timestamped> {
     }
   }
 
-  /** No more lines will come from this source. */
+  /** Ends a source. No more lines will come from this source. */
   end(name: string): void {
     const reader = this.#readers.get(name);
     if (reader) reader.isDone = true;
@@ -69,13 +69,13 @@ export class MergedStream<Line extends Timestamped> {
     this.#wake.notify();
   }
 
-  /** No more sources will come: the stream ends with the last present one. */
+  /** Lets the stream end with the last present source. */
   finish(): void {
     this.#isFinished = true;
     this.#wake.notify();
   }
 
-  /** Read it once, to its end or until the reader stops. Then every source is released. */
+  /** Yields the merged lines. Read it once, to its end or until the reader stops. Then every source is released. */
   async *read(signal: AbortSignal): AsyncGenerator<readonly Line[], void, void> {
     try {
       for (;;) {

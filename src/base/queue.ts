@@ -36,7 +36,7 @@ export class Queue<T> implements AsyncIterable<T> {
     this.#items.push(item);
   }
 
-  /** No more items come. The reader still gets the queued ones, then ends, with `error` if given. */
+  /** Ends the queue. The reader still gets the queued items, then ends, with `error` if given. */
   end(error?: Error): void {
     if (this.#ended) return;
     this.#ended = { error };

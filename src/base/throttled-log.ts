@@ -69,7 +69,7 @@ export class ProblemLog {
     this.#log[this.#failureCount === 1 ? level : "debug"](failureMessage, fields);
   }
 
-  /** The problem is over. Logs nothing if there was none. */
+  /** Logs that the problem is over, if there was one. */
   recovered(fields: LogFields = {}): void {
     if (this.#failureCount > 0)
       this.#log.info(this.#messages.recoveryMessage, { ...fields, times: this.#failureCount });

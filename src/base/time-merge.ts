@@ -80,7 +80,7 @@ export class TimeMerge<Line extends Timestamped> {
     if (source.batches.length === 1) this.#heap.push(source);
   }
 
-  /** No more lines come from the source. Those that wait still go out. */
+  /** Ends a source. Its waiting lines still go out. */
   end(name: string): void {
     this.#sources.delete(name);
   }

@@ -27,7 +27,7 @@ export class Upload {
     return this.#head;
   }
 
-  /** A repeated request adds nothing. */
+  /** Adds a piece at this offset. A repeated request adds nothing. */
   async write(offset: number, bytes: Uint8Array, signal: AbortSignal): Promise<number> {
     if (offset > this.#length) throw this.#offsetError(offset);
     if (this.#piece !== undefined) {

@@ -32,7 +32,7 @@ export function encodeAccessFile(name: string, { hosts, texts }: AccessFile): Bu
   ]);
 }
 
-/** The error never quotes the value, which is secret. */
+/** Parses SKEP_ACCESS. The error never quotes the value, which is secret. */
 export function readAccessVariable(value: string): AccessFile {
   const files = tarFiles(Buffer.from(value, "base64"));
   const meta = tryParseJson(files.get(metaPath) ?? "");

@@ -22,8 +22,9 @@ interface Endpoint {
 }
 
 /**
- * The order is Docker's: `--context` or `-H`, SKEP_ACCESS, SKEP_HOST, DOCKER_HOST, DOCKER_CONTEXT, the current context,
- * then this machine's daemon. But a machine that has a daemon keeps using it, whichever context is current.
+ * Chooses the daemon to talk to. The order is Docker's: `--context` or `-H`, SKEP_ACCESS, SKEP_HOST, DOCKER_HOST,
+ * DOCKER_CONTEXT, the current context, then this machine's daemon. But a machine that has a daemon keeps using it,
+ * whichever context is current.
  */
 export async function chooseClient(flags: HostFlags, world: World): Promise<Client> {
   const plain = (host: string): Client => clientOf({ host, tls: tlsFiles(flags, world.env) }, world);
@@ -55,13 +56,13 @@ export async function chooseClient(flags: HostFlags, world: World): Promise<Clie
   return plain(defaultHost);
 }
 
-/** Its address is no socket of this machine, so no command takes this machine for the context's host. */
+/** A client whose calls all fail. It names no local socket, so no command takes this machine for its host. */
 function failingClient(error: unknown, world: World): Client {
   const transport = () => Promise.reject(new ConnectionError(messageOf(error)));
   return new Client({ host: "", address: { kind: "tcp", host: "", port: 0 } }, { ...world, transport });
 }
 
-/** An empty value is refused, because a CI job whose secret is missing would act as an admin on the local socket. */
+/** The client for SKEP_ACCESS. An empty value fails, or a CI job without its secret would act as a local admin. */
 function accessClient(value: string, world: World): Client {
   if (value === "")
     return failingClient(new CliError("SKEP_ACCESS is empty: give it a credential, or unset it"), world);
@@ -87,7 +88,7 @@ export function dockerConfigFolder(env: World["env"]): string {
   return env["DOCKER_CONFIG"] || `${env["HOME"] ?? ""}/.docker`;
 }
 
-/** Docker also ignores a file that it cannot read. */
+/** The context that Docker's config names. Docker also ignores a file that it cannot read. */
 async function currentContext(world: World): Promise<string> {
   const config = tryParseJson(
     await readTextFile(`${dockerConfigFolder(world.env)}/config.json`, world, decodeLeniently).catch(() => ""),

@@ -55,7 +55,7 @@ function resolveTemplate<T>(
   return { isTable: false, template: unescapeFormat(format) };
 }
 
-/** A shell passes `\t` as two characters. */
+/** Expands `\t` and `\n`. A shell passes `\t` as two characters. */
 function unescapeFormat(template: string): string {
   return template.replaceAll("\\t", "\t").replaceAll("\\n", "\n");
 }

@@ -98,7 +98,7 @@ function wrappedLines(text: string, width: number, slack: number): string[] {
   return lines;
 }
 
-/** A line break in the text comes before a blank. */
+/** Finds where to wrap a line. A line break in the text comes before a blank. */
 function breakBefore(text: string, width: number): number | undefined {
   const within = text.slice(0, width);
   const newline = within.lastIndexOf("\n");

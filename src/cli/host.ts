@@ -10,7 +10,7 @@ export const defaultHost = `unix://${skepSocket}`;
 const defaultPort = 2375;
 const defaultTlsPort = 2376;
 
-/** The order of precedence is `-H`, SKEP_HOST, DOCKER_HOST. */
+/** The host that the user named. The order of precedence is `-H`, SKEP_HOST, DOCKER_HOST. */
 export function namedHost(
   given: readonly string[] | undefined,
   env: Readonly<Record<string, string | undefined>>,

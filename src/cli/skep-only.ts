@@ -4,7 +4,7 @@ import type { Client } from "./client.js";
 import { CliError } from "./errors.js";
 import type { World } from "./world.js";
 
-/** Skep's answers contain its version. The `Server` header does not help: it is the engine's, for Docker's clients. */
+/** Refuses a daemon whose answers lack Skep's version. The `Server` header is the engine's, so it cannot tell. */
 export async function requireSkep(client: Client, world: World): Promise<void> {
   if (world.env["SKEP_ALLOW_ENGINE"] === "1") return;
   const { isSkep } = await client.negotiate();

@@ -336,7 +336,7 @@ export class LocalNode implements SwarmNode {
     await this.member?.retire(machineIsStopping ? "leaving" : "restarting");
   }
 
-  /** The node stays a member. Its containers keep running, unless the machine shuts down. */
+  /** Stops the node's work. The node stays a member. Its containers keep running, unless the machine shuts down. */
   async stop(): Promise<void> {
     await this.member?.stop();
   }
@@ -405,8 +405,8 @@ export class LocalNode implements SwarmNode {
   }
 
   /**
-   * Files that cannot be removed would disturb the next swarm. So the node reports the failure, and another `swarm
-   * leave` tries again.
+   * Removes the swarm's files, and makes the node inactive. Files that cannot be removed would disturb the next swarm.
+   * So the node reports the failure, and another `swarm leave` tries again.
    */
   async #becomeInactive(): Promise<void> {
     try {

@@ -91,8 +91,8 @@ async function engineAt(address: EngineAddress, serveImage: ServeImage): Promise
 }
 
 /**
- * A bug ends the process, with one line in the log that says where it is. Then the supervisor starts the daemon again;
- * containers keep running.
+ * Logs a bug, and exits. A bug ends the process, with one line in the log that says where it is. Then the supervisor
+ * starts the daemon again; containers keep running.
  */
 function exitOnBug(log: Log, error: Error): never {
   const at = error.stack?.split("\n")[1]?.trim() ?? "";
@@ -297,7 +297,7 @@ function newFatal() {
   return fatal;
 }
 
-/** The first signal ends the daemon properly, and a second one at once. */
+/** Waits for a signal to stop. The first signal ends the daemon properly, and a second one at once. */
 function untilSignal(): Promise<NodeJS.Signals> {
   return new Promise((resolve) => {
     let isFirst = true;

@@ -229,7 +229,7 @@ export class MemberStarter {
     this.#keyRing = await KeyRing.open(unlockKey, this.#modules);
   }
 
-  /** The node is in no swarm any more. */
+  /** Drops the key ring. The node is in no swarm any more. */
   forget(): void {
     this.#keyRing = undefined;
   }

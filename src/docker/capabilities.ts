@@ -33,7 +33,7 @@ export function capabilitiesToCreate(add: readonly string[], drop: readonly stri
   return { added: sorted(added), dropped: sorted(dropped) };
 }
 
-/** Dropping a capability that was added before only takes it off that list, and the other way round. */
+/** Applies the capability flags. Dropping an added one only takes it off that list, and the other way round. */
 export function capabilitiesToUpdate(
   before: Capabilities,
   add: readonly string[],

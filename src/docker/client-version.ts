@@ -40,8 +40,9 @@ function mapFields(table: AnyTable, value: Model, change: (field: NamedField, ex
 }
 
 /**
- * An update replaces the whole spec. Fields that the client does not know keep their stored values. Docker resets them,
- * so an old client that only adds a label also removes settings of the service.
+ * Keeps the fields that an older client cannot send. An update replaces the whole spec. Fields that the client does not
+ * know keep their stored values. Docker resets them, so an old client that only adds a label also removes settings of
+ * the service.
  */
 export function preserveServiceFields(asked: ServiceSpec, stored: ServiceSpec, version: ApiVersion): ServiceSpec {
   const kept = withoutCleared(preserveNewerFields(serviceSpec, asked, stored, version));
@@ -100,7 +101,7 @@ function preserveInStruct(
   return deepEqual(kept, empty) ? undefined : kept;
 }
 
-/** Each item keeps values from the stored item that names the same thing. Items of one name pair up in their order. */
+/** Gives each item the values of the stored item that names the same thing. Items of one name pair up in order. */
 function preserveInList(
   table: AnyTable,
   sent: readonly Model[],
@@ -128,7 +129,7 @@ function mapOneOrMany(value: unknown, change: (part: Model) => Model): unknown {
   return value.length === 0 ? value : value.map((part: Model) => change(part));
 }
 
-/** Behind a pointer, 0 and false are values: a swap of 0 bytes turns swapping off. */
+/** Whether a field is absent. Behind a pointer, 0 and false are values: a swap of 0 bytes turns swapping off. */
 function isUnset({ go }: { readonly go: string }, value: unknown): boolean {
   return go === "*int" || go === "*bool" ? value === undefined : isZero(value);
 }

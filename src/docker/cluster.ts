@@ -136,8 +136,8 @@ interface CurrentSwarm {
 }
 
 /**
- * Ansible and the Python SDK send only the settings that their user named. So a missing number or duration keeps its
- * stored value, and so do a missing CAConfig and missing TaskDefaults. Docker resets them.
+ * Decodes an update of the swarm. Ansible and the Python SDK send only the settings that their user named. So a missing
+ * number or duration keeps its stored value, and so do a missing CAConfig and missing TaskDefaults. Docker resets them.
  */
 function decodeUpdate(from: Reader, { stored, nodes }: CurrentSwarm): ClusterSpec {
   const asked = decode(swarmSpec, from);
@@ -199,7 +199,7 @@ export interface JoinTokens {
   readonly Manager: string;
 }
 
-/** It shows the data policy that is in effect, and the heartbeat period for this many nodes. */
+/** Encodes the cluster. It shows the data policy that is in effect, and the heartbeat period for this many nodes. */
 export function encodeClusterInfo(cluster: Cluster, nodes: number): ClusterInfo {
   const dispatcher = { heartbeatPeriod: wallTime(heartbeatMsOf(cluster.spec, nodes)) };
   const dataPolicy = cluster.spec?.dataPolicy ?? upgradedDataPolicy;

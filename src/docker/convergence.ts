@@ -244,7 +244,7 @@ const hasFailed = ({ state }: TaskFacts): boolean => state === "failed" || state
 const repeats = ({ Mode, TaskTemplate }: ServiceSpec): boolean =>
   !(Mode.ReplicatedJob ?? Mode.GlobalJob) && (TaskTemplate.RestartPolicy?.Condition ?? "any") === "any";
 
-/** Deleted tasks do not count. Nobody knows the state of a task that had not ended when its node went down. */
+/** Whether a task counts. A deleted one does not, nor one that had not ended when its node went down. */
 function isCounted({ slot, state, desired, isNodeDown }: TaskFacts): boolean {
   const isGone = desired === "remove" || state === "remove" || state === "orphaned";
   return slot !== "" && !isGone && (!isNodeDown || isTerminal(state));
@@ -262,7 +262,7 @@ function slotTasks(oldestFirst: readonly TaskFacts[], isJob: boolean): readonly 
   return [...bySlot.values()];
 }
 
-/** A node that was drained, or no longer fits, keeps the history of a global service and needs no task. */
+/** Whether a node still needs a global task. One that was drained, or no longer fits, only keeps the history. */
 function isStillExpected(task: TaskFacts, spec: ServiceSpec): boolean {
   return !task.isNodeDown && (isWanted(task) || (!restartsForever(spec) && (hasFailed(task) || hasCompleted(task))));
 }
@@ -332,7 +332,7 @@ function lastError(spec: ServiceSpec, tasks: readonly TaskFacts[]): string | und
   return last && (last.error || 'exits with 0 and starts again: to run it once, set restart: "no"');
 }
 
-/** Between two tasks an update may pause, monitor the last task, and wait for the old one to stop. */
+/** Sums the delays. Between two tasks an update may pause, monitor the last task, and wait for the old one to stop. */
 function configuredDelaysMs({ UpdateConfig, RollbackConfig, TaskTemplate }: ServiceSpec): number {
   const rollouts = [UpdateConfig, RollbackConfig].map((config) => msOf(config?.Delay) + msOf(config?.Monitor));
   return Math.max(...rollouts) + msOf(TaskTemplate.ContainerSpec?.StopGracePeriod);
@@ -343,7 +343,7 @@ function msOf(nanoseconds: number | bigint | null | undefined): number {
   return Number(nanoseconds ?? 0) / 1e6;
 }
 
-/** A slot keeps its number while an update replaces its task. A slot beyond the count gets a free number. */
+/** Numbers the slots. A slot keeps its number during an update, and a slot beyond the count gets a free one. */
 function labelSlots(slots: readonly TaskFacts[], total: number, isJob: boolean): (readonly [string, TaskFacts])[] {
   const numberOf = ({ slot }: TaskFacts): number => Number(slot) + (isJob ? 1 : 0);
   const taken = new Set(slots.map(numberOf));

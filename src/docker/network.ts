@@ -166,7 +166,7 @@ export const network = table("network.Inspect", {
 export type Network = JsonOf<typeof network>;
 export const encodeNetwork = (shown: NetworkDetails): Network => encode(network, withSpec(shown));
 
-/** Docker shows the spec of a node-local network in the same fields as the spec of an overlay network. */
+/** Puts a node-local network's spec where an overlay network has its own, because Docker shows both alike. */
 function withSpec<T extends { readonly row: NetworkRow }>(shown: T): T {
   const { row } = shown;
   return row.nodeLocal ? { ...shown, row: { ...row, spec: row.nodeLocal.spec } } : shown;

@@ -59,13 +59,13 @@ const updateStatus = table("swarm.UpdateStatus", {
 });
 export type UpdateStatus = JsonOf<typeof updateStatus>;
 
-/** Docker's CLI would otherwise wait for a run after a create or an update. A completed update ends its wait. */
+/** A completed update for a scheduled job. Docker's CLI would otherwise wait for a run after each change. */
 function scheduledStatus({ meta }: ServiceRow): UpdateStatus {
   const time = timeText(meta?.createdAt);
   return { State: "completed", StartedAt: time, CompletedAt: time, Message: "runs on a schedule" };
 }
 
-/** Docker never leaves out the struct, but it leaves out a zero index inside. */
+/** Encodes a job's iteration. Docker never leaves out the struct, but it leaves out a zero index inside. */
 export function jobIndex(index: number): { readonly Index?: number } {
   return index === 0 ? {} : { Index: index };
 }

@@ -46,8 +46,9 @@ export function strandedText(row: TaskRow): string | undefined {
 }
 
 /**
- * A stranded task is shown as Docker shows the tasks of a node that is down. Proxies such as Traefik send requests to
- * every running task whose desired state is "running", and never look at its node.
+ * The desired state that the API shows. A stranded task is shown as Docker shows the tasks of a node that is down.
+ * Proxies such as Traefik send requests to every running task whose desired state is "running", and never look at its
+ * node.
  */
 export function shownDesiredState(row: TaskRow): TaskState {
   return roleOf(row) === "stranded" ? "shutdown" : (stateText(row.desiredState) as TaskState);
@@ -123,7 +124,7 @@ export type Task = JsonOf<typeof task>;
 /** The JSON before and after the task's spec. */
 export const encodeTask: (row: TaskDetails) => readonly [object, object] = encodeAround(task, "Spec");
 
-/** Docker's CLI prints these texts as they are, and an engine's error may quote a path or a registry's answer. */
+/** Escapes control characters. Docker's CLI prints these texts raw, and they may quote a path or a registry. */
 function printable(text: string | undefined): string | undefined {
   return text ? text.split("\n").map(escapeControls).join("\n") : undefined;
 }

@@ -13,7 +13,7 @@ export function equal(a: unknown, b: unknown): boolean {
   return left.value === right.value;
 }
 
-/** Negative, zero or positive. */
+/** Compares two values. Negative, zero or positive. */
 export function compare(a: unknown, b: unknown): number {
   const [left, right] = [basic(a), basic(b)];
   requireSameKind(left, right);

@@ -34,7 +34,7 @@ function titleCase(text: string): string {
   );
 }
 
-/** An empty text stays empty. */
+/** Puts blanks around a text. An empty text stays empty. */
 function pad(text: string, before: number, after: number): string {
   const blanks = (count: number): string => " ".repeat(Math.max(0, Math.min(count, 10_000)));
   return text === "" ? "" : blanks(before) + text + blanks(after);

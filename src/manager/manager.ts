@@ -269,7 +269,7 @@ export class Manager {
     return this.#raft.receiveSnapshot(message, chunks);
   }
 
-  /** A message to this member was lost. */
+  /** Tells Raft that a message to this member was lost. */
   unreachable(raftId: number): void {
     this.#raft.unreachable(raftId);
   }
@@ -280,7 +280,7 @@ export class Manager {
     this.#raft.connectionBroken(raftId);
   }
 
-  /** A raft id is marked as removed before its member is removed. Until the removal its messages still count. */
+  /** Whether a raft id is marked as removed and is no member any more. Until then its messages still count. */
   isRemoved(raftId: number): boolean {
     if (!this.store.cluster?.removedRaftIds.includes(raftId)) return false;
     return !this.membership.voters.includes(raftId) && !this.membership.learners.includes(raftId);
@@ -372,8 +372,8 @@ export class Manager {
   }
 
   /**
-   * A bug ends the process. Any other failure ends this leading work: another manager takes over, or this one begins
-   * again if it is alone.
+   * Handles a failed part of the leader. A bug ends the process. Any other failure ends this leading work: another
+   * manager takes over, or this one begins again if it is alone.
    */
   #onComponentFailure(writer: Writer, component: string, error: Error): void {
     if (this.#writer !== writer) return;
@@ -397,7 +397,7 @@ export class Manager {
     });
   }
 
-  /** A copied data folder would make this manager pose as the node it was copied from. */
+  /** Refuses another node's log. A copied data folder would make this manager pose as the node it was copied from. */
   #checkLogOwner(): void {
     const { nodeId, raftId } = this.#self;
     const { clusterId } = this.#options;

@@ -139,7 +139,7 @@ export class ServiceMetrics {
   }
 }
 
-/** The mode has the words of `service ls`: `replicatedJob` becomes `replicated-job`. */
+/** A service's metric labels. The mode has the words of `service ls`: `replicatedJob` becomes `replicated-job`. */
 function labelsOf(view: View, service: Service): Readonly<Record<string, string>> {
   return { service: service.name, mode: (specOf(view, service).mode?.$case ?? "replicated").replace("Job", "-job") };
 }

@@ -52,7 +52,7 @@ export function certificateRemedy(fault: CertificateFault, name: string, secret 
 /** @limit Sites: longest warning before the end of a certificate */
 const expiryWarningMaxMs = 30 * 24 * 3_600_000;
 
-/** A certificate is near its end in the last sixth of its life. By then half of the time for its renewal has passed. */
+/** Judges a certificate. It is near its end in its last sixth, when half of the time for its renewal has passed. */
 export function validityAt(
   { notBeforeMs, notAfterMs }: { readonly notBeforeMs: number; readonly notAfterMs: number },
   nowMs: number,

@@ -90,7 +90,7 @@ function compare(taskSpec: ServiceSpec, current: ServiceSpec): Differences {
   };
 }
 
-/** Clients write the same container in different ways: with or without defaults, and with lists in another order. */
+/** Gives a spec one form, because clients write it with or without defaults, and with lists in any order. */
 function normalizedTaskSpec(spec: ServiceSpec): unknown {
   const { task } = spec;
   const container = task?.container && {
@@ -108,13 +108,13 @@ function normalizedTaskSpec(spec: ServiceSpec): unknown {
 const mountsOf = ({ task }: ServiceSpec): readonly Mount[] =>
   sorted(task?.container?.mounts ?? [], ({ target }) => target);
 
-/** The consistency of a mount has no effect on Linux. */
+/** Gives a mount one form. The consistency of a mount has no effect on Linux. */
 function normalizedMount(mount: Mount): unknown {
   const options = Object.entries(mount.bind ?? {}).filter(([name, value]) => value && name !== "createMountpoint");
   return { ...mount, consistency: "", bind: Object.fromEntries(options) };
 }
 
-/** The address of an ingress port belongs to the routing mesh, and the name of a port reaches no container. */
+/** Drops what reaches no container: a port's name, and an ingress port's address, which belongs to the mesh. */
 function normalizedEndpoint({ endpoint }: ServiceSpec): unknown {
   const ports = (endpoint?.ports ?? []).map(({ protocol, targetPort, publishedPort, publishMode, hostIp = "" }) =>
     [protocol, targetPort, publishedPort, publishMode, publishMode === PublishMode.HOST ? hostIp : ""].join(),

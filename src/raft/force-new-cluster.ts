@@ -49,7 +49,7 @@ function latestMembership(entries: readonly Entry[], membership: Membership, app
     .reduce((now, { data }) => changedMembership(now, ConfChange.decode(data)), membership);
 }
 
-/** This member becomes a voter before the others go, so there is a voter at every step. */
+/** The changes to one voter. This member becomes a voter before the others go, so there is a voter at every step. */
 function changesToSingleVoter(id: number, membership: Membership): readonly ConfChange[] {
   const addSelf = membership.voters.includes(id) ? [] : [{ kind: ConfChangeKind.ADD_VOTER, member: id }];
   return [...addSelf, ...others(membership, id).map((member) => ({ kind: ConfChangeKind.REMOVE, member }))];

@@ -13,7 +13,7 @@ export class LeadershipCheck {
     this.#timeoutMs = options.electionTicks * options.tickMs;
   }
 
-  /** The election timeout has changed. */
+  /** Takes a changed election timeout. */
   setElectionTimeout(timeoutMs: number): void {
     this.#timeoutMs = timeoutMs;
   }

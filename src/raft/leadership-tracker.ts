@@ -51,14 +51,14 @@ export class LeadershipTracker {
     if (leadingTerm !== undefined) this.#start(leadingTerm);
   }
 
-  /** The member stops, so it certainly no longer leads. `cause`: the failure, if there was one. */
+  /** Ends the tracking. The member stops, so it certainly no longer leads. `cause`: the failure, if there was one. */
   end(cause: unknown): void {
     this.transferWaiters.end();
     this.#stop(cause);
     this.notifyLeaderListeners();
   }
 
-  /** The leader may have changed, or whether this member is sure that it leads. */
+  /** Calls the listeners. The leader may have changed, or whether this member is sure that it leads. */
   notifyLeaderListeners(): void {
     for (const listener of this.#leaderListeners) listener();
   }

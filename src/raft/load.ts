@@ -102,8 +102,8 @@ async function forceSingleMember(
 }
 
 /**
- * The first entry of a new log makes this member the only voter, and counts as committed. A member that joins begins
- * with an empty log.
+ * Writes the start of a new log. The first entry of a new log makes this member the only voter, and counts as
+ * committed. A member that joins begins with an empty log.
  */
 async function bootstrapLog(options: LoadOptions, storage: Storage): Promise<InitialLog> {
   if (options.join) {

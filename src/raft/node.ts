@@ -211,7 +211,7 @@ export class RaftMember implements RaftNode {
     return this.#parts.leadershipTracker.transferWaiters.wait();
   }
 
-  /** A message to this member was lost. */
+  /** Notes that a message to this member was lost. */
   unreachable(member: number): void {
     this.#withCore((core) => core.reportUnreachable(member));
   }

@@ -93,7 +93,7 @@ export function withDefaults(options: RaftOptions): Required<RaftOptions> {
   return { ...all, ...normalizeTicks(all) };
 }
 
-/** Missing or impossible values become the defaults. */
+/** Checks the ticks. Missing or impossible values become the defaults. */
 export function normalizeTicks({ electionTicks, heartbeatTicks }: Ticks): Ticks {
   const heartbeat = heartbeatTicks > 0 ? heartbeatTicks : raftDefaults.heartbeatTicks;
   const election = electionTicks > 0 ? electionTicks : raftDefaults.electionTicks;

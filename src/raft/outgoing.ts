@@ -39,7 +39,7 @@ export class Outgoing {
     if (outcome === "alive") this.#modules.withCore((core) => core.reportAlive(member));
   }
 
-  /** The leader ends, in whatever state its core is. After this message its successor need not wait for a timeout. */
+  /** Tells the successor to campaign, in whatever state the core is. So it need not wait for a timeout. */
   sendTimeoutNow(core: RaftCore): void {
     const { id, transport } = this.#modules;
     const { successor, term } = core;

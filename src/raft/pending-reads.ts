@@ -45,7 +45,7 @@ export class PendingReads {
     }
   }
 
-  /** The state has everything up to `applied`: resolves the reads that waited for it. */
+  /** Resolves the reads that waited for the entries up to `applied`. */
   release(applied: number): void {
     for (const [context, read] of this.#open) {
       if (read.index === undefined || read.index > applied) continue;

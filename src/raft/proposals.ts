@@ -67,7 +67,7 @@ export class Proposals {
     }
   }
 
-  /** The entry at `index` has been applied. If its term differs, another leader's entry replaced the proposal. */
+  /** Settles the proposal at an applied `index`. If the term differs, another leader's entry replaced it. */
   applied(index: number, term: number): void {
     const proposal = this.#inFlight.get(index);
     if (!proposal) return;
@@ -76,7 +76,7 @@ export class Proposals {
     else this.#close(proposal).reject(new NotLeaderError());
   }
 
-  /** Leadership or the disk is lost. */
+  /** Rejects every proposal. Leadership or the disk is lost. */
   rejectAll(cause?: unknown): void {
     for (const proposal of this.#queued.splice(0)) this.#close(proposal).reject(new NotLeaderError());
     for (const proposal of this.#inFlight.values()) this.#close(proposal).reject(new UnknownOutcomeError(cause));

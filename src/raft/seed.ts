@@ -17,7 +17,7 @@ export interface SeedOptions {
   readonly folder: string;
 }
 
-/** Everything is on disk when this resolves. A RaftMember with the same id then starts from it. */
+/** Writes a member's first state durably. A RaftMember with the same id then starts from it. */
 export async function seedMember(
   { id, folder }: SeedOptions,
   { disk, sealer, log }: LogModules,

@@ -19,7 +19,7 @@ export class Ticker {
     return Math.max(0, this.#clock.monotonic() - this.#dueMs);
   }
 
-  /** The delay was handled: it is measured from now on. */
+  /** Measures the delay from now on, because it was handled. */
   resetDelay(): void {
     this.#dueMs = this.#clock.monotonic();
   }

@@ -13,7 +13,7 @@ export class TransferWaiters {
     if (this.#waiting.length > 0 && (!isLeader || transferee === 0)) this.#settle(!isLeader);
   }
 
-  /** The member stops, so it certainly no longer leads. */
+  /** Resolves all waiters. The member stops, so it certainly no longer leads. */
   end(): void {
     this.#settle(true);
   }

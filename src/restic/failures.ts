@@ -147,7 +147,7 @@ export function failureOf(repository: Repository, code: number | undefined, line
   return new SwarmError("Unknown", `restic failed on ${placeOf(repository)}: ${shown(last, repository)}`);
 }
 
-/** A server may repeat a key in its answer, and a file's name may have control characters. */
+/** Cleans restic's text. A server may repeat a key in its answer, and a file's name may have control characters. */
 function shown(text: string, { env, password }: Repository): string {
   const secrets = [
     password,

@@ -8,7 +8,7 @@ const kinds = ["files", "dump", "state", "claim"] as const;
 /** No release takes a snapshot with this tag for a backup. */
 export const draftTag = "skep=draft";
 
-/** The time is in UTC. */
+/** The flags that describe a snapshot. The time is in UTC. */
 export function flagsOf(
   { timeMs, hostname }: Pick<SnapshotFacts, "timeMs" | "hostname">,
   tags: readonly string[],

@@ -113,7 +113,7 @@ export class ClusterState {
     }
   }
 
-  /** The write of a placement has ended, with success or without: from now on the stored row counts. */
+  /** Lets the stored row count again, after the write of a placement has ended with success or without. */
   finishWrite(taskId: string): void {
     this.inFlight.delete(taskId);
     this.#syncTask(taskId);

@@ -42,13 +42,13 @@ export class Reasons {
     return this.#updateFor(group, this.#reasonFor(group));
   }
 
-  /** These tasks still wait for the task they replace. They get this reason later, if it still holds. */
+  /** Withholds a reason from tasks that wait for the task they replace. They get it later, if it still holds. */
   postpone({ group }: ReasonUpdate, taskIds: readonly string[]): void {
     for (const id of taskIds) group.reported?.taskIds.delete(id);
     if (taskIds.length > 0) this.#cluster.reasonsAreStale = true;
   }
 
-  /** Placing tasks may have changed the known reasons. */
+  /** Clears the cache. Placing tasks may have changed the known reasons. */
   forget(): void {
     this.#cache.clear();
   }

@@ -64,8 +64,9 @@ export class Round {
       this.refused.push({ taskId: task.id, reason: decision.wait.reason });
   }
 
-  /** An earlier reason may be out of date by now. That data is lost stays true while its home is asked again. */
+  /** Whether the task should say that it waits for an answer. */
   #isAnswerOverdue(task: Task, volume: string, nowMs: number): boolean {
+    // An earlier reason may be out of date by now. That data is lost stays true while its home is asked again.
     if (!task.wait?.reason) return nowMs - createdAtMs(task) >= askingQuietMs;
     const row = this.#view.table("volume").get(volume);
     if (row && isCopyLost(row) && task.wait.reason !== replacingReason) return false;
@@ -93,7 +94,10 @@ export class Round {
     return placements;
   }
 
-  /** A task that its target refuses is placed like any other, because its old task may have stopped. Returns how many. */
+  /**
+   * Places the tasks that have a target. A task that its target refuses is placed like any other, because its old task
+   * may have stopped. Returns how many.
+   */
   #placeOnTargets(group: PendingGroup): number {
     const { nodes } = this.#cluster;
     const targets = group.targets ?? [];

@@ -278,7 +278,7 @@ export class Scheduler extends LeaderLoop<SchedulerModules> {
   }
 }
 
-/** A writer's placement writes the home. A reader that was sent to another node is then decided again. */
+/** Sorts writers first, as their placement writes the home. A reader sent to another node is then decided again. */
 function writersFirst(view: View, assignments: readonly Assignment[]): readonly Assignment[] {
   const writes = ({ inputs, taskId }: Assignment): boolean => {
     const task = inputs && view.table("task").get(taskId);

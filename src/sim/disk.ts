@@ -72,9 +72,9 @@ export class SimDisk implements Disk {
   }
 
   /**
-   * The machine dies and comes back. Synced contents and names are there. `survival` decides about the rest: nothing,
-   * everything, or "torn". With "torn", `random` draws a prefix or a subset of the 512-byte sectors of each unsynced
-   * write, and a prefix of the unsynced names.
+   * Simulates a power cut. The machine dies and comes back. Synced contents and names are there. `survival` decides
+   * about the rest: nothing, everything, or "torn". With "torn", `random` draws a prefix or a subset of the 512-byte
+   * sectors of each unsynced write, and a prefix of the unsynced names.
    */
   crash(survival: Survival, random: SeededRandom): void {
     this.kill();
@@ -86,7 +86,7 @@ export class SimDisk implements Disk {
     this.#names = new Map(this.#durableNames);
   }
 
-  /** The process dies, and the machine lives on. Its writes can still be read, and are still not durable. */
+  /** Kills the process while the machine lives on. Its writes can still be read, and are still not durable. */
   kill(): void {
     this.#generation += 1;
     this.#operations = 0;
@@ -166,7 +166,7 @@ export class SimDisk implements Disk {
     return inside.map((name) => name.slice(folder === "" ? 0 : folder.length + 1)).sort();
   }
 
-  /** The folder is durable at once. No caller depends on the opposite, and an empty folder does no harm. */
+  /** Makes a folder, which is durable at once. No caller depends on the opposite, and an empty folder does no harm. */
   async makeFolder(folder: string): Promise<void> {
     await this.#operate("open");
     for (let name = folder; name !== ""; name = folderOf(name)) {

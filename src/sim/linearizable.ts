@@ -206,7 +206,7 @@ class Search<State, Input, Output> {
     this.#previous[after] = before;
   }
 
-  /** Its own links are unchanged, because the operation placed last is always taken back first. */
+  /** Puts an operation back. Its own links are unchanged, because the one placed last is taken back first. */
   #relink(at: number): void {
     const [before = 0, after = 0] = [this.#previous[at], this.#next[at]];
     this.#next[before] = at;

@@ -70,7 +70,7 @@ export class OwnClock implements Clock {
     }
   }
 
-  /** Programs find that this much time has passed. The wall time and the timers stay as they are. */
+  /** Lets time leap. Programs find that this much time has passed. The wall time and the timers stay as they are. */
   leap(byMs: number): void {
     this.#ownMs += byMs;
     this.#gainedMs += byMs;

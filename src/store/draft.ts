@@ -231,7 +231,7 @@ class DraftTable<T extends TableName> implements ReadTable<T> {
     return indexed;
   }
 
-  /** A copy, so that a transaction may write while it walks. */
+  /** Merges the draft's rows with the stored rows. A copy, so that a transaction may write while it walks. */
   #merge(base: Iterable<Rows[T]>, written: Iterable<Rows[T]>): readonly Rows[T][] {
     const rows: Rows[T][] = [];
     for (const row of base) if (!this.#overlay.has(row.id)) rows.push(row);

@@ -21,7 +21,7 @@ export function specOf(view: View, service: Service): ServiceSpec {
   return scaledSpecOf(view, service, revisionOf(view, service.id, service.revision).spec);
 }
 
-/** An older manager ignores the labels of autoscaling, so all managers do until it is upgraded. */
+/** Adds autoscaling. An older manager ignores the labels of autoscaling, so all managers do until it is upgraded. */
 export function scaledSpecOf(view: View, service: Service, stored: ServiceSpec): ServiceSpec {
   const scaled = withAutoscaledReplicas(stored, service);
   return scaled === stored || mayWrite(view, "service.autoscaledReplicas") ? scaled : stored;

@@ -371,7 +371,7 @@ function runJob(job: Job, draft: Draft): { readonly value: unknown } | { readonl
   }
 }
 
-/** S4: the last answers are replicated too. The oldest one is forgotten first. */
+/** Runs a request only once. S4: the last answers are replicated too. The oldest one is forgotten first. */
 function once(tx: Transaction, requestId: string, fn: (tx: Transaction) => string): string {
   const requests = tx.table("request");
   const known = requests.get(requestId);

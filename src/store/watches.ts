@@ -35,7 +35,8 @@ export class Watches {
   }
 
   /**
-   * A writer does not wait for the work that a commit causes in the loops. Each loop gets a turn of its own for that.
+   * Wakes a watch. A writer does not wait for the work that a commit causes in the loops. Each loop gets a turn of its
+   * own for that.
    */
   #wake(watch: Watch): void {
     if (this.#nextTurn === undefined) return watch.wake();

@@ -106,8 +106,8 @@ export class EngineWatch {
 }
 
 /**
- * An engine that cannot read its own host reports 0, which is never true here. The earlier amounts stay, because
- * otherwise tasks would be evicted.
+ * Fills in missing amounts. An engine that cannot read its own host reports 0, which is never true here. The earlier
+ * amounts stay, because otherwise tasks would be evicted.
  */
 function withKnownAmounts(info: EngineInfo, known: EngineInfo | undefined): EngineInfo {
   const nanoCpus = info.nanoCpus || (known?.nanoCpus ?? 0);

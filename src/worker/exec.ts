@@ -90,7 +90,7 @@ export class ExecRun {
     this.#report({ $case: "exitCode", value: await running.exitCode() });
   }
 
-  /** One call runs at a time, so that the last size wins. A failure is ignored: the command may have just ended. */
+  /** Resizes, one call at a time, so that the last size wins. It ignores failures: the command may have just ended. */
   async #resize(wanted: TerminalSize): Promise<void> {
     const isBusy = this.#size !== undefined;
     this.#size = wanted;

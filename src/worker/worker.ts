@@ -317,7 +317,7 @@ export class Worker {
     await this.#tasks.flushed();
   }
 
-  /** A session needs the engine's description, so this waits for the engine's first check. */
+  /** Runs the agent. A session needs the engine's description, so this waits for the engine's first check. */
   async #serve(signal: AbortSignal): Promise<void> {
     await this.#engineWatch.firstCheck;
     await this.#networks.probed;
@@ -350,7 +350,7 @@ export class Worker {
     return info && describeNode(info, this.#modules.daemonFacts(), overlay, this.#dockerGuard.conflicts);
   }
 
-  /** The node remembers the migration, so that it guards its volumes after a restart without a leader. */
+  /** Stores the migration, so that the node guards its volumes after a restart without a leader. */
   #setMigration(migration: MigrationState | undefined): void {
     const wasMigrating = this.#dockerGuard.migration !== undefined;
     if (!this.#dockerGuard.setMigration(migration)) return;

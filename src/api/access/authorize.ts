@@ -15,7 +15,7 @@ export function authorize(route: Route, caller: Caller, view: View | undefined, 
   return rights;
 }
 
-/** A caller without a credential or a task reached a socket that controls the host, so it is an admin. */
+/** The caller's rights. Without a credential or a task it is an admin, because its socket controls the host. */
 export function rightsOf(caller: Caller, view: View | undefined, nowMs: number): Rights {
   if (caller.kind === "task") return taskRights(caller, view);
   if (caller.kind !== "remote" || caller.credentialId === undefined) return adminRights;

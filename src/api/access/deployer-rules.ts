@@ -126,8 +126,9 @@ export const removesNetwork: DeployerRule = {
   },
 };
 
-/** Without this rule, the answer to an update or a rotation would tell whether a guess is the content. */
+/** The rule for changing a secret or config. */
 export function changesPayload(kind: PayloadKind): DeployerRule {
+  // Without this rule, the answer to an update or a rotation would tell whether a guess is the content.
   return {
     check(deployer, { id }) {
       const row = ifFound(() => findCurrent(deployer.view, kind, id));
@@ -136,7 +137,7 @@ export function changesPayload(kind: PayloadKind): DeployerRule {
   };
 }
 
-/** New content reaches the services that use it, and so their volumes. */
+/** The rule for a rotation. New content reaches the services that use it, and so their volumes. */
 export function rotatesPayload(kind: PayloadKind): DeployerRule {
   return {
     ...changesPayload(kind),
@@ -189,7 +190,7 @@ function serviceNamed(view: View, input: string): Service | undefined {
   return ifFound(() => findService(view, input));
 }
 
-/** A task of an earlier spec may still run, with the rights of that spec. */
+/** The specs that may run. A task of an earlier spec may still run, with the rights of that spec. */
 function runningSpecs(view: View, service: Service): readonly ServiceSpec[] {
   const tasks = [...view.table("task").by("service", service.id)].filter(
     (task) => isOnNode(task) && view.table("node").get(task.nodeId)?.status?.state !== NodeState.DOWN,

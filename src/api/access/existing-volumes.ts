@@ -49,7 +49,7 @@ export async function requireExistingVolumes(call: LeaderCall, { stored, asked }
   requireGrants(needs, rights);
 }
 
-/** Each node that can get tasks must answer. `names`: undefined asks for all volumes. */
+/** Asks the nodes for volumes. Each node that can get tasks must answer. `names`: undefined asks for all volumes. */
 async function askNodes(
   { shared, request }: LeaderCall,
   names: readonly string[] | undefined,

@@ -66,7 +66,7 @@ async function start(call: Call): Promise<HandlerResult> {
   return answer;
 }
 
-/** A stop may take any time, so the engine answers by itself. The ports follow its events. */
+/** Prepares a restart. A stop may take any time, so the engine answers by itself. The ports follow its events. */
 async function restart(call: Call): Promise<HandlerResult> {
   await prepareStart(call);
   return passToEngine;
@@ -108,14 +108,17 @@ function endpointIn({ NetworkSettings: settings }: EngineContainer, bridge: Netw
   return Object.entries(settings?.Networks ?? {}).find(([key]) => key === bridge.Name || key === bridge.Id)?.[1];
 }
 
-/** A stopped container keeps its address, unless the client asks for another address. */
+/** Adds the earlier address. A stopped container keeps its address, unless the client asks for another address. */
 function withAddressOf(before: EngineEndpoint | undefined, endpoint: JsonObject): JsonObject {
   const ipam = objectAt(endpoint, "IPAMConfig");
   if (!before || ipam.field("IPv4Address") || ipam.field("IPv6Address")) return endpoint;
   return withFields(endpoint, { IPAMConfig: withFields(ipam, { IPv4Address: before.IPAMConfig?.IPv4Address }) });
 }
 
-/** The engine ignores new settings for a network that a stopped container has. After a refusal the old settings return. */
+/**
+ * Disconnects a stopped container, and connects it with new settings. The engine ignores new settings for a network
+ * that a stopped container has. After a refusal the old settings return.
+ */
 async function replaceEndpoint(
   call: Call,
   path: string,

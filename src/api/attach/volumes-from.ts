@@ -47,7 +47,7 @@ export function withMountsOf(body: JsonObject, sources: readonly MountSource[]):
   return host === body ? changed : withFields(body, { HostConfig: changed });
 }
 
-/** Without `HostConfig`, older engines read its fields from the top level. */
+/** The host settings of a request. Without `HostConfig`, older engines read its fields from the top level. */
 function hostConfigOf(body: JsonObject): JsonObject {
   return body.field("HostConfig") ? objectAt(body, "HostConfig") : body;
 }

@@ -70,7 +70,7 @@ export class Merger {
   }
 }
 
-/** No field has a line break. */
+/** The key of a record's client. No field has a line break. */
 function clientOf({ user, auth, address }: AuditRecord): string {
   return `${user}\n${auth}\n${address}`;
 }

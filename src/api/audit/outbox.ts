@@ -146,7 +146,7 @@ export async function storeBatch({ id, body }: ForwardedRequest, node: SwarmNode
   }
 }
 
-/** A worker cannot write the trail, because a stolen worker could forge it. A locked manager writes it later. */
+/** Whether this node's records reach the trail. A stolen worker could forge them. A locked manager writes later. */
 function keepsTrail(node: SwarmNode): boolean {
   const state = node.state();
   if (state.local === "inactive" || (state.local === "active" && state.manager === "no")) return false;

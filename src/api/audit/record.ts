@@ -67,7 +67,7 @@ export function authOf(caller: Caller): RecordJson["Auth"] {
   return caller.name === undefined ? "tcp" : "certificate";
 }
 
-/** All tasks share one quota, because a deployer can make any number of tasks. */
+/** The name of the caller's quota. All tasks share one quota, because a deployer can make any number of tasks. */
 function quotaOf(caller: Caller): string {
   return (caller.kind === "remote" && caller.credentialId) || "tasks";
 }

@@ -13,7 +13,7 @@ import { recordOf, type Subject, userOf } from "./record.js";
 const recordsPerRequestMax = 200;
 const namesMax = 10;
 
-/** A request without a transaction, such as an exec, gets its answer only after its record is stored. */
+/** Runs a request and records it. Without a transaction, as in an exec, the answer waits for the stored record. */
 export async function withRecord(
   route: Declaration,
   { control, request, rights, id, query, shared }: LeaderCall,

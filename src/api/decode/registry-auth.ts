@@ -31,7 +31,7 @@ export function decodeRegistryAuth(header: string | undefined): string {
   return known.length === 0 ? "" : encodeUrlBase64(JSON.stringify(Object.fromEntries(known)));
 }
 
-/** Such credentials are refused, because dropping them would make pulls fail without a visible reason. */
+/** The refusal of credentials that are too long. Dropping them would make pulls fail without a visible reason. */
 function tooLong(key: string, length: number): SwarmError {
   return invalid(
     `X-Registry-Auth: ${key} has ${length} characters, but registry credentials are limited to ${valueLengthMax}`,

@@ -6,7 +6,7 @@ import { SwarmError } from "../../base/index.js";
 const lineBytesMax = 1024 * 1024;
 const newline = 0x0a;
 
-/** Each piece ends in a newline. An incomplete last line is dropped. */
+/** Cuts a stream at line ends. Each piece ends in a newline. An incomplete last line is dropped. */
 export async function* byLine(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void, void> {
   let rest: Uint8Array = new Uint8Array(0);
   for await (const chunk of chunks) {

@@ -23,7 +23,7 @@ function parseAcceptEntry(range: string): readonly [type: string, weight: number
   return [type, Number(parameters.find((parameter) => parameter.startsWith("q="))?.slice(2) ?? 1)];
 }
 
-/** RFC 7464 puts the byte 0x1e before each record. */
+/** Turns lines into a JSON sequence. RFC 7464 puts the byte 0x1e before each record. */
 async function* withSeparators(lines: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
   for await (const piece of lines)
     yield Buffer.from(

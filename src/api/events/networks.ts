@@ -22,7 +22,7 @@ export function withoutNetworkFilter(query: string, filters: Filters): string {
   return changed.toString();
 }
 
-/** Each piece has whole lines. */
+/** Shows the events of bridges as events of the swarm's networks. Each piece has whole lines. */
 export async function* withSwarmNetworkEvents(
   pieces: AsyncIterable<Uint8Array>,
   filters: Filters,

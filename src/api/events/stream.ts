@@ -92,7 +92,7 @@ async function* abortOnEnd<T>(
   }
 }
 
-/** The engine ends its events at `until` by itself. If it does not, the stream stops reading them. */
+/** Stops reading the engine's events after `until`, in case the engine does not end them by itself. */
 function endAt(
   clock: Clock,
   until: bigint | undefined,

@@ -48,7 +48,7 @@ export function toSwarmEvent(change: RowChange, view: View, now: WallTime): Swar
   return { type, action: "update", id, attributes, time: row.meta?.updatedAt ?? now };
 }
 
-/** Each version of a secret or config has its own id, and its own events. */
+/** The event of a changed payload. Each version of a secret or config has its own id, and its own events. */
 function payloadEvent(
   type: PayloadKind,
   previous: Payload | undefined,
@@ -88,7 +88,7 @@ function volumeEvent(
   return { type: "volume", action, id, attributes: { name: id, ...changed }, time: row.meta?.updatedAt ?? now };
 }
 
-/** A removed network keeps its row while containers in it stop. */
+/** The event of a changed network. A removed network keeps its row while containers in it stop. */
 function networkEvent(previous: Network | undefined, row: Network | undefined, now: WallTime): SwarmEvent | undefined {
   const [had, has] = [isVisible(previous), isVisible(row)];
   const { id, name, meta } = row ?? previous ?? {};
@@ -128,7 +128,7 @@ function noteAttributes(before: Service, after: Service): Record<string, string>
   return { ...reasons, message: notes.map(({ message }) => message).join(" ") };
 }
 
-/** The old spec may have been deleted already; then it counts as equal. */
+/** The service's spec. The old spec may have been deleted already; then it counts as equal. */
 function specIn(view: View, service: Service) {
   const stored = view.table("revision").get(revisionId(service.id, service.revision))?.spec;
   return stored && scaledSpecOf(view, service, stored);

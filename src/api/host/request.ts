@@ -37,7 +37,7 @@ export function parseTarget({ url = "/" }: IncomingMessage): Target {
   return at < 0 ? { path: target || "/", query: "" } : { path: target.slice(0, at), query: target.slice(at + 1) };
 }
 
-/** The abort signal is made only when it is needed, because most requests need none. */
+/** Converts Node's request. The abort signal is made only when it is needed, because most requests need none. */
 export function apiRequest(
   newId: () => string,
   message: IncomingMessage,

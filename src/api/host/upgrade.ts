@@ -47,7 +47,7 @@ function requestHead(message: IncomingMessage, url: string): string {
   return `${text}\r\n`;
 }
 
-/** The connection is raw by now, so the answer is written without Node's server. */
+/** A 503 as raw HTTP. The connection is raw by now, so the answer is written without Node's server. */
 export function rawErrorResponse(text: string, status = "503 Service Unavailable"): string {
   const { body } = errorResponse(503, text);
   const json = body.kind === "bytes" ? Buffer.from(body.bytes).toString() : "";

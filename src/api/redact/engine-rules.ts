@@ -76,7 +76,7 @@ export const info = changing({
   Runtimes: fields(() => only("path runtimeType")),
 });
 
-/** The engine puts the command of each exec and healthcheck into the action, as in `exec_start: sh -c …`. */
+/** The action without the command that the engine adds for an exec or a healthcheck: `exec_start: sh -c …`. */
 export function publicAction(action: string): string {
   return /^health_status: (healthy|unhealthy|starting)$/.test(action)
     ? action

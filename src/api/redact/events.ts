@@ -12,7 +12,7 @@ import { bytesOf } from "../http.js";
 import { event, publicAction } from "./engine-rules.js";
 import { seesService } from "./sight.js";
 
-/** The query is written again, so that the engine cannot read other filters in it than this check did. */
+/** Checks the filters and writes the query again, so that the engine cannot read other filters in it. */
 export function publicEventQuery(query: Query): string {
   const filters = readFilters(query.get("filters").replace(/^(null)?$/, "{}"));
   if (filters["event"]?.some((action) => action.includes(":") && !isHealth(action))) {
@@ -35,7 +35,7 @@ function isHealth(action: string): boolean {
   return action.startsWith("health_status") && publicAction(action) === action;
 }
 
-/** Each piece has whole lines. */
+/** Redacts the engine's events. Each piece has whole lines. */
 export async function* publicEngineEvents(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void, void> {
   for await (const piece of pieces) {
     const lines = Buffer.from(piece).toString().split("\n");
@@ -43,7 +43,7 @@ export async function* publicEngineEvents(pieces: AsyncIterable<Uint8Array>): As
   }
 }
 
-/** The message of a service's event has its new notes. */
+/** Redacts the swarm's events. The message of a service's event has its new notes. */
 export async function* publicSwarmEvents(
   events: AsyncIterable<SwarmEvent>,
   rights: Rights,

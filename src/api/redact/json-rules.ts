@@ -22,7 +22,7 @@ export function changing(rules: Readonly<Record<string, Rule>>): Rule {
   return fields((name) => known.get(name) ?? keep);
 }
 
-/** A field without a rule is left out. Here and below, a value of an unexpected type becomes null. */
+/** The rule for an object, which drops fields without a rule. Here and below, an unexpected type becomes null. */
 export function fields(ruleOf: (name: string) => Rule | undefined): Rule {
   return (json) => {
     if (!(json instanceof JsonObject)) return null;

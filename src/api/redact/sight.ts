@@ -21,8 +21,8 @@ export function seesLabelled(rights: Rights, labels: Readonly<Record<string, str
 const verdicts = new WeakMap<Rights, WeakMap<Service, boolean>>();
 
 /**
- * The service's current stack also decides on its earlier specs and its tasks. A removed service is `undefined`, and
- * belongs to no stack.
+ * Whether the caller sees the service's values. The service's current stack also decides on its earlier specs and its
+ * tasks. A removed service is `undefined`, and belongs to no stack.
  */
 export function seesService(rights: Rights, view: View, service: Service | undefined): boolean {
   if (rights.stacks.length === 0 || service === undefined) return managesStack(rights, undefined);

@@ -42,7 +42,7 @@ export const imageEvent = onlyIf(
   changing({ id: hideId, Actor: changing({ ID: hideId, Attributes: changing({ name: hideId }) }) }),
 );
 
-/** The engine completes the start of an id, so these filters would tell an id digit by digit. */
+/** Refuses filters by image id. The engine completes a prefix, so they would tell an id digit by digit. */
 export function refuseImageIdFilters(path: string, query: Query): void {
   const keys = { "/containers/json": ["ancestor"], "/images/json": ["before", "since"] }[path];
   if (keys === undefined) return;

@@ -38,7 +38,7 @@ export class TaskApi {
     }
   }
 
-  /** A refusal is an answer. Rejects with Unavailable when the node should ask another manager. */
+  /** Answers a relayed request, also with a refusal. Rejects with Unavailable if another manager should be asked. */
   async answerRelayed(relayed: RelayedRequest): Promise<ApiResponse> {
     const request = relayedRequest(relayed, this.#modules);
     const route = this.#api.destination(request.method, request.path)?.route;
@@ -46,7 +46,7 @@ export class TaskApi {
     return await this.#answerHere(request);
   }
 
-  /** A task that should stop keeps its socket until its container has ended, which may take long. */
+  /** Ends a task's request when its rights change, because the task keeps its socket until its container ends. */
   #endingWithRights(request: ApiRequest): ApiRequest {
     if (request.caller.kind !== "task") return request;
     const signal = untilRightsChange(request.caller, request.closed(), this.#modules);

@@ -75,7 +75,7 @@ export async function answerOnWorker(
   }
 }
 
-/** Clients offer the swarm's commands only if the daemon is a manager. */
+/** Marks a ping as a manager's. Clients offer the swarm's commands only if the daemon is a manager. */
 function asManager(ping: ApiResponse): ApiResponse {
   return ping.status === 200 ? { ...ping, headers: { ...ping.headers, Swarm: "active/manager" } } : ping;
 }
@@ -87,7 +87,7 @@ async function withSwarmOf(own: ApiResponse, managers: Info | undefined): Promis
   return jsonText(toJson({ ...info, Swarm: { ...managers.Swarm, NodeID, NodeAddr } }));
 }
 
-/** The swarm's networks are shown even if this node's engine does not answer, as on a manager. */
+/** Adds this engine's networks to the swarm's. Those are shown even if the engine is silent, as on a manager. */
 async function withOwnNetworks(managers: ApiResponse, local: () => Promise<ApiResponse>): Promise<ApiResponse> {
   const all = await jsonOf<readonly Network[]>(managers);
   if (all === undefined) return managers;

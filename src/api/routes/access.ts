@@ -90,7 +90,7 @@ async function revoke({ control, request, id }: LeaderCall): Promise<ApiResponse
   return done(204);
 }
 
-/** The manager that got the request comes first, because the user has chosen it. */
+/** The managers' addresses. The manager that got the request comes first, because the user has chosen it. */
 function managerAddresses({ control, request, shared }: LeaderCall): readonly string[] {
   const state = shared.modules.node.state();
   const askedId = request.caller.via ?? ("nodeId" in state ? state.nodeId : "");

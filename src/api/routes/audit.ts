@@ -68,7 +68,7 @@ function readCount(query: Query, name: string): number | undefined {
   throw invalid(`invalid value for ${name}: ${printable(text)}: use a number from 0`);
 }
 
-/** Following ends when this manager no longer leads. A manager without a leader sends one batch. */
+/** Yields records. Following ends when this manager no longer leads. A manager without a leader sends one batch. */
 async function* batches(call: LeaderCall, selection: Selection): AsyncGenerator<Uint8Array, void, void> {
   const { control, request, shared } = call;
   const { clock, node } = shared.modules;

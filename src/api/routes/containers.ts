@@ -40,7 +40,7 @@ async function list(call: Call): Promise<HandlerResult> {
   return word === "false" || word === "0" ? withoutTasks(call, others) : byEngine;
 }
 
-/** The engine has no filter that leaves out a label. So its list is filtered here. */
+/** Lists the plain containers. The engine has no filter that leaves out a label. So its list is filtered here. */
 async function withoutTasks(call: Call, filters: Filters): Promise<HandlerResult> {
   const { request, query, shared } = call;
   const limit = Number(query.get("limit") || 0);

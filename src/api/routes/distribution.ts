@@ -31,8 +31,9 @@ export const distributionRoutes: readonly Route[] = [
   here("GET", "/distribution/{id}/json", ["read", "engine", "deploy", delegated], inspect),
 ];
 
-/** An admin's request gets the swarm's login on its way to the engine. A deployer asks with its own login, or none. */
+/** Looks up an image's digest. */
 async function inspect(call: Call): Promise<HandlerResult> {
+  // An admin's request gets the swarm's login on its way to the engine. A deployer asks with its own login, or none.
   const { id: image, request, rights } = call;
   if (isStoredImage(image)) return inspectStored(call);
   if (seesHost(rights)) return passToEngine;
@@ -50,7 +51,7 @@ async function inspect(call: Call): Promise<HandlerResult> {
   return errorResponse(status < 400 ? 502 : status, errorMessageIn(text) ?? `the engine answered ${status}`);
 }
 
-/** The leader answers, because a tag may just have moved. */
+/** Looks up a stored image. The leader answers, because a tag may just have moved. */
 function inspectStored(call: Call): Promise<HandlerResult> {
   const query = new URLSearchParams({ name: call.id }).toString();
   const request = { ...call.request, path: storedDistributionRoute.path, query };

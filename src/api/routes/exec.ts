@@ -25,7 +25,7 @@ export const execRoutes: readonly Route[] = [
 /** The first three kinds are Docker's. */
 const frameKinds = { stdout: 1, stderr: 2, failure: 3, exitCode: 4 } as const;
 
-/** The name of a service has no dot, so the rest of `{id}` is the slot. */
+/** Creates an exec. The name of a service has no dot, so the rest of `{id}` is the slot. */
 function create(call: LeaderCall): ApiResponse {
   const { control, request, query } = call;
   const command = decodeExec(request, query);
@@ -75,7 +75,7 @@ function ownExec(call: LeaderCall): ExecHandle {
   throw permissionDenied("only the caller that created an exec may use its streams");
 }
 
-/** The callers without a credential or a task are all the same admin. */
+/** The key of an exec's owner. The callers without a credential or a task are all the same admin. */
 function ownerOf(caller: Caller): string {
   if (caller.kind === "task") return `task ${caller.taskId}`;
   return (caller.kind === "remote" && caller.credentialId) || "";

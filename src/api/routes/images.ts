@@ -47,7 +47,7 @@ function list({ control, query }: LeaderCall): ApiResponse {
   return json(encodeImages(images, control));
 }
 
-/** It also refuses now what the end of a long build would refuse. */
+/** Lists the platforms to build for. It also refuses now what the end of a long build would refuse. */
 function platforms({ control: { view }, request }: LeaderCall): ApiResponse {
   requireRoomForImage(view);
   const constraints = parseConstraints(readBody(request, "PlatformsRequest").texts("Constraints"));

@@ -157,7 +157,7 @@ interface Owner {
   readonly bridge?: Network;
 }
 
-/** Full ids and names take precedence over id prefixes, on both sides. */
+/** Finds a network in the swarm or the engine. Full ids and names take precedence over id prefixes, on both sides. */
 async function findOwner(call: Call): Promise<Owner> {
   const { id: input } = call;
   const known = swarmNetwork(call, input);

@@ -46,7 +46,7 @@ async function remove({ control, id, query, request }: LeaderCall): Promise<ApiR
   return done();
 }
 
-/** Docker answers 500 here, and clients' tests compare the text. */
+/** Refuses wrong values of the filters. Docker answers 500 here, and clients' tests compare the text. */
 function validateFilterValues(filters: Filters): void {
   for (const role of filters.get("role") ?? []) {
     if (!Object.hasOwn(roleNames, role)) throw new SwarmError("Unknown", `Invalid role filter: '${printable(role)}'`);

@@ -19,7 +19,7 @@ export const rebalanceRoutes: readonly Route[] = [
   atLeader("POST", "/skep/v1/rebalance", ["rebalance", "swarm", "deploy", rebalances], request),
 ];
 
-/** The body is `{"Services": [NAME…]}`. No names mean all services, and for a deployer all that it may change. */
+/** Plans a rebalance of `{"Services": [NAME…]}`. No names mean all services that the caller may change. */
 async function plan(call: LeaderCall): Promise<PlannedRebalance> {
   const { request, shared } = call;
   const view = viewWithPublicErrors(call);

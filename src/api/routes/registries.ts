@@ -17,7 +17,7 @@ export const registryRoutes: readonly Route[] = [
   atLeader("POST", "/skep/v1/registries/logout", ["logout", "registry", "admin"], logOut),
 ];
 
-/** A failure may quote the output of a credential helper. */
+/** Lists the logins, redacted for the caller. A failure may quote the output of a credential helper. */
 function list({ control, rights }: LeaderCall): ApiResponse {
   const shown = (login: Login): Login =>
     seesHost(rights) ? login : { ...login, failure: login.failure && hiddenValue };

@@ -96,12 +96,12 @@ function collectWarnings(
   return warnings.length === 0 ? null : warnings;
 }
 
-/** It is sent as a warning, because Docker's CLI prints no other text of an answer. */
+/** Describes the schedule. It is sent as a warning, because Docker's CLI prints no other text of an answer. */
 function scheduleNotice(service: Service | undefined): string | undefined {
   return service && isScheduled(service) ? scheduleText(service) : undefined;
 }
 
-/** Stack files use numbers like 9999 for "always", and Docker accepts them. */
+/** Warns of too many restart attempts. Stack files use numbers like 9999 for "always", and Docker accepts them. */
 function attemptsWarning({ task }: ServiceSpec): string | undefined {
   const attempts = task?.restart?.maxAttempts ?? 0;
   if (attempts <= attemptsMax) return undefined;

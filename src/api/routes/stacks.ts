@@ -44,8 +44,9 @@ async function pruneVolumes(call: LeaderCall): Promise<ApiResponse> {
   return jsonText(toJson(reports));
 }
 
-/** An engine protects only the volumes of containers, and a service that waits or is scaled to 0 has none. */
+/** Refuses to prune volumes that a service needs. */
 async function refuseVolumesInUse(call: LeaderCall): Promise<void> {
+  // An engine protects only the volumes of containers, and a service that waits or is scaled to 0 has none.
   const { view } = call.control;
   const users = volumeUsers(view);
   const needed = [...view.table("volume").all()].filter(({ id, home, move }) => move || (home && users.has(id)));

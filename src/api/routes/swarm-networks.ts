@@ -41,7 +41,7 @@ function shown(rights: Rights, row: Network): Network {
   return seesLabelled(rights, row.labels) ? row : redactNetwork(row);
 }
 
-/** Docker leaves out the networks that every engine has. */
+/** Whether lists show the network. Docker leaves out the networks that every engine has. */
 function isListed({ predefined, removedAt }: Network): boolean {
   return !predefined && removedAt === undefined;
 }

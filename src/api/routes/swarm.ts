@@ -69,7 +69,7 @@ async function update({ control, query, request, version: clientVersion }: Leade
   return done();
 }
 
-/** Secret, but a client asked for it. "" while managers are not locked. */
+/** Answers with the unlock key. Secret, but a client asked for it. "" while managers are not locked. */
 function unlockKey({ control }: LeaderCall): ApiResponse {
   return jsonText(JSON.stringify({ UnlockKey: control.cluster.unlockKey() }));
 }
@@ -108,7 +108,7 @@ function advertiseAddrFor(body: Reader, call: Call): string {
   return body.text("AdvertiseAddr") || (call.shared.modules.defaultAdvertiseAddr ?? "");
 }
 
-/** A member keeps its addresses unless the request names others. */
+/** The options of a forced new cluster. A member keeps its addresses unless the request names others. */
 function forcedOptions(body: Reader, call: Call): InitOptions {
   const interfaces = call.shared.modules.interfaces();
   const [requested, fromRequest] = [body.text("ListenAddr"), body.text("AdvertiseAddr")];

@@ -80,7 +80,7 @@ async function version(call: Call): Promise<ApiResponse> {
   );
 }
 
-/** A client that chooses this version also asks for containers and images. So the engine must accept it, too. */
+/** The oldest API version of both Skep and the engine, because a client also asks for containers and images. */
 function oldestVersion(ofEngine: unknown): string {
   return typeof ofEngine === "string" && isBelow(versionMin, ofEngine) ? ofEngine : versionMin;
 }

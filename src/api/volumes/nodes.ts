@@ -61,7 +61,7 @@ function nodeWarning({ node, unanswered }: NodeCopies): readonly string[] {
     : [];
 }
 
-/** A bind folder stays on its node, and leaves only its row. */
+/** Removes copies from their nodes. A bind folder stays on its node, and leaves only its row. */
 export async function removeCopies(call: LeaderCall, copies: readonly SwarmVolumeCopy[]): Promise<VolumeRemoval> {
   const folders = copies.filter(({ Name }) => isBindFolder(Name));
   const volumes = copies.filter(({ Name }) => !isBindFolder(Name));

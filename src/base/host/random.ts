@@ -8,7 +8,7 @@ let used = pool.length;
 /** The system's cryptographic source. */
 export const systemRandom: Random = { bytes, next: () => Math.random() };
 
-/** The pool keeps no copy of the bytes that it has given. */
+/** Returns random bytes. The pool keeps no copy of the bytes that it has given. */
 function bytes(count: number): Uint8Array {
   if (count > pool.length) return randomFillSync(new Uint8Array(count));
   if (used + count > pool.length) {

@@ -77,7 +77,7 @@ async function prepareRun({ id }: Change, modules: CommandContext): Promise<Prep
   };
 }
 
-/** These routes take no version, so the board compares the spec itself. */
+/** Posts unless the spec has changed. These routes take no version, so the board compares the spec itself. */
 async function postIfUnchanged({ ID, Spec }: Service, path: string, client: Client): Promise<readonly string[]> {
   if (!isDeepStrictEqual((await client.get<Service>(`/services/${ID}`)).Spec, Spec))
     throw new CliError(`service ${Spec.Name} was changed after the plan: make a new plan`);

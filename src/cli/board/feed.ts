@@ -118,7 +118,7 @@ export class BoardFeed {
     }
   }
 
-  /** The board shows no usage while the leader gives none. */
+  /** Keeps asking for the usage. The board shows no usage while the leader gives none. */
   async #pollUsage(): Promise<never> {
     const { client, world } = this.#modules;
     const signal = this.#signal;

@@ -56,7 +56,7 @@ function progressHealth({ Explanation: { Verdict, Running, Desired, Waits, Updat
   return isRolling || isChanging || Waits.length > 0 ? "busy" : Running === 0 ? "idle" : "ok";
 }
 
-/** A recent failure is a warning even after the service has converged again. */
+/** Judges a service by its explanation. A recent failure is a warning even after the service has converged again. */
 function explainedHealth({ Explanation }: ServiceOverview): Health {
   const { Verdict, Running, Desired, Waits, Failures, Update, Job, Notes = [] } = Explanation;
   const problem = Running === 0 ? "failed" : "warning";

@@ -75,7 +75,7 @@ async function resolveNames(tasks: readonly Task[], resolves: boolean, client: C
   return { services, nodes };
 }
 
-/** A deleted service is shown by its id. */
+/** Looks up a service's name. A deleted service is shown by its id. */
 export async function serviceName(client: Client, id: string): Promise<string> {
   const query = { insertDefaults: false };
   return (await unlessNotFound(client.get<Service>(`/services/${segment(id)}`, { query })))?.Spec.Name || id;

@@ -40,7 +40,7 @@ export async function fetchNames(
   }
 }
 
-/** A shell would misread any other name, and nodes choose their own names. */
+/** Whether a name can be offered. A shell would misread any other name, and nodes choose their own names. */
 function isShellSafe(word: string): boolean {
   return /^[\w.:@/+][\w.:@/+-]*$/.test(word);
 }

@@ -22,7 +22,7 @@ export interface CheckOptions extends SettingOptions {
  */
 const hostsMax = 250;
 
-/** The findings have the order of the targets. A host that cannot be reached is a finding, too. */
+/** Checks the hosts. The findings have the order of the targets. A host that cannot be reached is a finding, too. */
 export async function checkHosts(
   targets: readonly Target[],
   options: CheckOptions,

@@ -128,7 +128,7 @@ function linesOf(text = ""): readonly string[] {
   return text.split("\n").filter((line) => line !== "");
 }
 
-/** A failed trial ends with a line of one blank, whatever it said before. */
+/** The error in a trial's output. A failed trial ends with a line of one blank, whatever it said before. */
 function trialError(said: string): string {
   return /(^|\n) \n$/.test(said) ? (linesOf(said.trim())[0] ?? "it gave no reason") : "";
 }

@@ -32,7 +32,7 @@ export function float(usage: string, options: FlagOptions = {}): Flag<number> {
   return flag({ label: "float", parse: parseFloat64 }, usage, options);
 }
 
-/** Each occurrence adds one entry; `check` may refuse or change it. */
+/** A repeatable flag. Each occurrence adds one entry; `check` may refuse or change it. */
 export function list(
   usage: string,
   options: FlagOptions = {},

@@ -11,7 +11,7 @@ import type { Machines } from "./machines.js";
 
 type Direct = Exclude<Address, { kind: "ssh" }>;
 
-/** One connection is kept for the command's calls. */
+/** Sends requests over HTTP. One connection is kept for the command's calls. */
 export function httpTransport(tunnel?: Machines["tunnel"]): HttpTransport {
   const agent = new Agent({ keepAlive: true, maxSockets: 8 });
   return async (given, request) => {

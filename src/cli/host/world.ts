@@ -47,7 +47,7 @@ function realOutput(stream: NodeJS.WriteStream): Output {
   };
 }
 
-/** The reader of our output may end first (`| head`). That is not an error. */
+/** Exits quietly on a closed pipe. The reader of our output may end first (`| head`). That is not an error. */
 function onOutputError(error: NodeJS.ErrnoException): void {
   if (error.code !== "EPIPE") throw error;
   process.exit();
@@ -76,7 +76,7 @@ function readLine(): Promise<string> {
   return oneLine(createInterface({ input: process.stdin }));
 }
 
-/** A line editor without output reads the characters; Ctrl-C cancels. */
+/** Asks for a secret. A line editor without output reads the characters; Ctrl-C cancels. */
 async function readSecret(prompt: string): Promise<string> {
   process.stderr.write(prompt);
   const unseen = new Writable({ write: (_chunk, _encoding, done) => done() });

@@ -131,7 +131,7 @@ function entitlementsOf({ section: { entitlements, network, privileged } }: Stac
   ];
 }
 
-/** The image's id is the digest of its config or of its manifest, depending on the engine's image store. */
+/** The digests that may be the image's id: that of its config or its manifest, depending on the image store. */
 function digestsIn(result: unknown, name: string): { config: string | undefined; ids: readonly string[] } {
   const facts = isRecord(result) ? result : {};
   const [config, manifest] = [facts["containerimage.config.digest"], facts["containerimage.digest"]];

@@ -132,7 +132,7 @@ export class Push {
     }
   }
 
-  /** The only manager with the blobs may have died. Then the push begins again. */
+  /** The error for incomplete copies. The only manager with the blobs may have died. Then the push begins again. */
   async #copyFailure({ Copies }: StoredImage, configs: readonly string[]): Promise<CliError> {
     const lines = Copies.flatMap(({ Complete, Hostname, Error }) =>
       Complete ? [] : `\n  ${escapeControls(`${Hostname}: ${Error || "it has not finished its copy"}`)}`,

@@ -3,7 +3,7 @@
 import { CliError } from "../errors.js";
 import { hostsAtOnce, mapAtMost } from "../parallel.js";
 
-/** The results have the order of `items`. `outcome` is the last line of the error. */
+/** Runs `work` for each host. The results have the order of `items`. `outcome` is the last line of the error. */
 export async function onEachHost<T, R>(
   items: readonly T[],
   work: (item: T) => Promise<R>,

@@ -13,7 +13,7 @@ export function nodeObstacle(node: Node): string | undefined {
   return ManagerStatus.Reachability === "reachable" ? undefined : `its manager is ${ManagerStatus.Reachability}`;
 }
 
-/** According to the node itself. In an earlier release, only a worker tells. */
+/** Whether the node itself says that it has no session. */
 export function lacksSession({ Node: local, Member }: SystemStatus): boolean {
   return local.IsConnected === false || (Member !== undefined && Member.Leader === undefined);
 }

@@ -29,7 +29,7 @@ export function givenUrl({ ID, Description }: Node, { ssh = [] }: SshFlags): str
   return (ssh.findLast(({ node }) => node === ID) ?? ssh.findLast(({ node }) => node === Description.Hostname))?.url;
 }
 
-/** A typing error in --ssh would otherwise go unnoticed. */
+/** Refuses an --ssh that names no node. A typing error in --ssh would otherwise go unnoticed. */
 export function refuseUnknownNodes(nodes: readonly Node[], { ssh = [] }: SshFlags): void {
   const known = new Set(nodes.flatMap(({ ID, Description }) => [ID, Description.Hostname]));
   const unknown = ssh.find(({ node }) => !known.has(node));

@@ -41,7 +41,7 @@ export class Releases {
     this.#model = model;
   }
 
-  /** A host keeps its kind of package. A host without one gets the tarball, if there is a choice. */
+  /** Picks a package. A host keeps its kind of package. A host without one gets the tarball, if there is a choice. */
   async packageFor(host: string, { arch, release }: Installation): Promise<Package> {
     this.#offers ??= this.#path === undefined ? this.#installed() : filesAt(this.#path, this.#world);
     const kinds = release === undefined ? (["tarball", "deb"] as const) : [release.kind];
@@ -72,7 +72,7 @@ export class Releases {
   }
 }
 
-/** An installed folder is a whole release. */
+/** Offers a host's installation as a package. An installed folder is a whole release. */
 function copyOf(machine: Machine, folder: string, arch: string): Offer {
   const name = `${folder} of ${machine.name}`;
   const load = async (): Promise<Package> => {

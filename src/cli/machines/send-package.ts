@@ -49,7 +49,7 @@ else
   when_unlocked apt-get install --yes --quiet -o DPkg::Lock::Timeout=${lockWaitMs / 1000} ./skep.deb
 fi || { [ ! -e update-log ] || cat update-log >&2; tail -n 20 log >&2; exit 1; }`;
 
-/** Under systemd, a first installation starts the daemon, and a later one restarts a running daemon. */
+/** Sends and installs a package. Under systemd, that starts a new daemon, or restarts a running one. */
 export async function installPackage(machine: Machine, found: Package): Promise<void> {
   await send(machine, found, install, `installing ${found.name}`);
 }

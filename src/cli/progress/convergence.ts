@@ -102,7 +102,7 @@ export class ConvergencePoller {
     });
   }
 
-  /** The times come from this machine's clock, because the swarm's clocks may differ from it. */
+  /** Converts a task. The times come from this machine's clock, because the swarm's clocks may differ from it. */
   #taskFacts(task: Task, node: Node | undefined, nowMs: number): Omit<TaskFacts, "slot" | "isRetry"> {
     const { ID, Status } = task;
     return {

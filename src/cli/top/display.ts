@@ -22,7 +22,7 @@ export class Display {
     this.invalidate();
   }
 
-  /** The next `draw` writes all lines. */
+  /** Forgets what the screen shows. The next `draw` writes all lines. */
   invalidate(): void {
     this.#shown = [];
   }

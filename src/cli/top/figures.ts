@@ -62,7 +62,7 @@ export function usageLines(history: UsageHistory | undefined, width: number): re
   });
 }
 
-/** Each bar shows the largest value of its period. */
+/** Draws values as a line of bars. Each bar shows the largest value of its period. */
 function sparkline(values: readonly (number | null)[], peak: number, width: number): string {
   const step = Math.ceil(values.length / Math.max(1, width));
   let line = "";

@@ -61,7 +61,7 @@ export async function* load(
   }
 }
 
-/** The page shows no history while the leader gives none. */
+/** Keeps asking for the usage history. The page shows no history while the leader gives none. */
 async function* pollHistory(
   path: string,
   { client, world }: CommandContext,

@@ -23,7 +23,7 @@ const tableShare = 0.6;
 /** On a shorter page, the tasks need the room of the sparklines. */
 const chartsFromRows = 18;
 
-/** Exactly `size.rows` lines. */
+/** Renders the page. Exactly `size.rows` lines. */
 export function renderScreen(board: Board, state: State, size: Size): readonly Line[] {
   const lines = pageLines(board, state.page, size);
   return [...Array.from({ length: size.rows - 1 }, (_, at) => lines[at] ?? []), lastLine(board, state, size.columns)];
@@ -114,7 +114,7 @@ function tablePage(content: Content, { rows, columns }: Size): readonly Line[] {
   return [...lines, ...events.slice(0, Math.max(0, rows - lines.length)).map((event) => eventLine(board, event))];
 }
 
-/** Each table gets an equal part of the room, and also the room that the others leave. */
+/** Divides the screen's rows. Each table gets an equal part of the room, and also the room that the others leave. */
 function divideRows(wanted: readonly number[], room: number): readonly number[] {
   const total = wanted.reduce((sum, each) => sum + each, 0);
   return wanted.map((own) => Math.min(own, Math.max(Math.floor(room / wanted.length), room - (total - own))));

@@ -87,7 +87,7 @@ export class Session {
     this.#redraw.notify();
   }
 
-  /** Pasted text only fills a prompt, so it cannot confirm a change. */
+  /** Handles a key. Pasted text only fills a prompt, so it cannot confirm a change. */
   #press(key: string, isPasted: boolean): void {
     if (this.#shellInput || (isPasted && !this.#state.prompt)) return;
     if (key === "ctrl-l") return this.#repaint();

@@ -56,7 +56,7 @@ export function ranksBy(sortKey: Cursor["sortKey"], rows: readonly Row[]): Curso
   return new Map(rows.toSorted((a, b) => weight(a) - weight(b)).map(({ id }, rank) => [id, rank]));
 }
 
-/** Rows that came after the sorting go last. */
+/** Sorts rows into a remembered order. Rows that came after the sorting go last. */
 export function sortByRank(rows: readonly Row[], { ranks }: Cursor): readonly Row[] {
   return ranks ? rows.toSorted((a, b) => (ranks.get(a.id) ?? ranks.size) - (ranks.get(b.id) ?? ranks.size)) : rows;
 }

@@ -94,7 +94,7 @@ function platformsOf(build: Tree, service: Tree | undefined): readonly string[] 
   return itemsOf(child(build, "platforms")).flatMap((each) => scalarText(each) || []);
 }
 
-/** A text says why the secret has no content. buildx would build with an empty secret. */
+/** Finds a build's secret. A text says why the secret has no content. buildx would build with an empty secret. */
 function secretOf(key: string, definition: Tree | undefined, { reading }: Scope): BuildSecret | string {
   if (definition === undefined) return `undefined secret ${quoted(key)}. Add it to the top-level "secrets".`;
   const [file, variable, content] = ["file", "environment", "content"].map((each) => textAt(definition, each));

@@ -14,8 +14,9 @@ import { convertFileReferences, usePayload } from "./payloads.js";
 import { type Scope, stackLabels } from "./scope.js";
 import { definedFieldsIfAny, sortedBy, type Value } from "./value.js";
 
-/** Secrets and configs have no ids yet. Skep's own fields are always present, because an absent field keeps its value. */
+/** Converts a service's container. */
 export async function convertContainer(key: string, service: Value, scope: Scope): Promise<ContainerSpec> {
+  // Secrets and configs have no ids yet. Skep's own fields are always present, because an absent field keeps its value.
   const { added, dropped } = capabilitiesToCreate(
     service.at("cap_add").texts ?? [],
     service.at("cap_drop").texts ?? [],

@@ -58,7 +58,7 @@ function spreadsTasks(spec: ServiceSpec | undefined): boolean {
   return Boolean(Global ?? GlobalJob) || (Replicated?.Replicas ?? ReplicatedJob?.TotalCompletions ?? 1) > 1;
 }
 
-/** An external volume has no labels, and its driver is unknown. */
+/** Whether the volume is known to be local. An external volume has no labels, and its driver is unknown. */
 function isLocalVolume({ VolumeOptions }: Mount): boolean {
   const { Name = "local", Options } = VolumeOptions?.DriverConfig ?? {};
   return VolumeOptions?.Labels !== undefined && Name === "local" && Options === undefined;

@@ -15,7 +15,7 @@ export const dnsLabel = (name: string): string => toValidName(name.replace(/[^\w
 
 const hashLength = 8;
 
-/** A name starts and ends with a letter or digit. A name that loses characters ends with a hash, to stay unique. */
+/** Makes a name start and end with a letter or digit. If it loses characters, a hash at its end keeps it unique. */
 function toValidName(name: string, lengthMax: number): string {
   if (name.length <= lengthMax && !/^[_.-]|[_.-]$/.test(name)) return name;
   const hash = networkRowHash(Buffer.from(name)).toString(16).padStart(hashLength, "0").slice(-hashLength);

@@ -76,7 +76,7 @@ function networkRequest(network: Value, scope: Scope): NetworkCreateRequest {
   });
 }
 
-/** Older engines take `172.20.0.1/16` for `172.20.0.0/16`. */
+/** Clears the host bits of a subnet. Older engines take `172.20.0.1/16` for `172.20.0.0/16`. */
 function normalizeSubnet(typed: string | undefined): string | undefined {
   const subnet = parseSubnet(typed ?? "");
   return subnet ? subnetText(subnet) : typed;
@@ -86,8 +86,8 @@ function normalizeSubnet(typed: string | undefined): string | undefined {
 const engineNetworks = ["host", "none", "bridge"];
 
 /**
- * The routing mesh cannot reach the engine's bridge. If one service there publishes a port, all services leave the
- * bridge, so that they still reach each other.
+ * Whether the services must leave the engine's bridge. The routing mesh cannot reach the engine's bridge. If one
+ * service there publishes a port, all services leave the bridge, so that they still reach each other.
  */
 export function mustLeaveBridge({ root }: Scope): boolean {
   const [services, networks] = [child(root.tree, "services"), child(root.tree, "networks")];

@@ -55,7 +55,7 @@ function checkMounts(steps: Value, { Labels, TaskTemplate, Mode }: ServiceSpec):
     );
 }
 
-/** The job gets no port, alias, healthcheck or label, so no client takes it for the service. */
+/** The spec of a step. The job gets no port, alias, healthcheck or label, so no client takes it for the service. */
 function jobSpec(Name: string, step: Value, { Labels, TaskTemplate }: ServiceSpec, scope: Scope): ServiceSpec {
   const perReplica = step.at("per_replica");
   if (perReplica.flag) perReplica.ignore("the step runs once for the whole service");

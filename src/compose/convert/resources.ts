@@ -37,7 +37,7 @@ function cpuQuota(service: Value): number | undefined {
   return quota > 0 ? Math.round((quota / (service.at("cpu_period").number || defaultPeriodUs)) * 1e9) : undefined;
 }
 
-/** Compose counts memory and swap together. A service counts swap alone. */
+/** Converts the swap limit. Compose counts memory and swap together. A service counts swap alone. */
 function convertSwap(limit: Value, memory: number | undefined): number | undefined {
   const total = limit.bytes;
   if (!total) return undefined;

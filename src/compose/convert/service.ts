@@ -132,7 +132,7 @@ function convertPlacement(service: Value): Placement {
   });
 }
 
-/** Compose also takes an architecture alone, as `amd64`. */
+/** Converts a platform. Compose also takes an architecture alone, as `amd64`. */
 function convertPlatform(typed: string | undefined): readonly string[] {
   const parts = typed?.toLowerCase().split("/") ?? [];
   return parts.length === 1 && !["linux", "windows"].includes(parts[0] ?? "") ? ["linux", ...parts] : parts;

@@ -10,7 +10,7 @@ interface TemplatedFields {
   readonly trial: TemplateChecker;
 }
 
-/** The error does not quote the text, because it may be secret. */
+/** Refuses invalid templates. The error does not quote the text, because it may be secret. */
 export function checkTemplates(service: Tree | undefined, { name, labels, volumes, trial }: TemplatedFields): void {
   const ofMounts = itemsOf(child(service, "volumes")).flatMap((mount) => {
     const volume = textAt(mount, "type") === "volume" ? child(volumes, textAt(mount, "source") ?? "") : undefined;

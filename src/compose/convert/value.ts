@@ -102,7 +102,7 @@ export class Value {
     if (this.exists) this.#warnings.add(this.place, message, varying);
   }
 
-  /** An empty reason gives no warning. */
+  /** Accepts the value with a warning that it has no effect. An empty reason gives no warning. */
   ignore(instead: string, kind?: string): undefined {
     if (!this.#isSettled && instead !== "") this.warn(`ignored: ${instead}`, kind);
     this.accept();

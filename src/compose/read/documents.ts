@@ -119,7 +119,7 @@ function longForm(document: Tree, reading: ReadContext): Tree {
   return expand(project, tree, reading);
 }
 
-/** The including file can override the included files. Two included files must not disagree. */
+/** Merges included files. The including file can override the included files. Two included files must not disagree. */
 async function withIncluded(tree: Tree, reading: ReadContext): Promise<Tree> {
   const found = new Map(sections.map((section) => [section, new Map<string, Tree>()]));
   for (const entry of itemsOf(child(tree, "include"))) {

@@ -15,7 +15,7 @@ export function readDotenvText(files: Files, path: string, from: Place | undefin
   return files.text(path, from, decodeMarkingInvalid);
 }
 
-/** Compose would replace the invalid bytes, and so give the program another value than the user wrote. */
+/** Refuses a value with invalid bytes. Compose would replace them, and so change what the user wrote. */
 export function usedText({ text, place }: DotenvValue): string {
   return hasInvalidBytes(text) ? refuse(place, `the value ${invalidBytesText}`) : text;
 }

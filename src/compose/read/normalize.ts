@@ -13,7 +13,7 @@ import {
   withKeys,
 } from "../tree.js";
 
-/** Without the name of the stack, its networks, volumes, secrets and configs get no names. */
+/** Normalizes a project. Without the name of the stack, its networks, volumes, secrets and configs get no names. */
 export function normalize(project: Tree, stack: string | undefined): Tree {
   const given = child(project, "services");
   const services = given && mapChildren(given, normalService);

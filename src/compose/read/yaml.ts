@@ -81,7 +81,7 @@ class TreeBuilder {
     }
   }
 
-  /** The copy has the lines of the anchor, and the keys of its new place. */
+  /** Copies an anchor's tree for an alias. The copy has the lines of the anchor, and the keys of its new place. */
   #copy(tree: Tree, key: string, depth: number): Tree {
     const place = { ...tree.place, key };
     checkDepth(place, depth);

@@ -36,8 +36,8 @@ export function buildShape(extraHosts: Shape): Shape {
 }
 
 /**
- * A build without a context uses the folder of its own project. A path from a file in another folder becomes absolute,
- * so that the printed project leads to the same place (Y4).
+ * Fills in the context of each build. A build without a context uses the folder of its own project. A path from a file
+ * in another folder becomes absolute, so that the printed project leads to the same place (Y4).
  */
 export function withBuildContexts(project: Tree, { folder }: Context): Tree {
   const services = child(project, "services");

@@ -14,8 +14,9 @@ export const command = orText(words, (line, place, context) => {
 });
 
 /**
- * Compose has no comments, and drops all from `;`, `&`, `|`, `<` or `>` on. `docker stack` keeps these characters,
- * and drops all from `#` on. Here nothing is lost, except text that looks like a comment. Both cases get a warning.
+ * Splits a command into words. Compose has no comments, and drops all from `;`, `&`, `|`, `<` or `>` on. `docker stack`
+ * keeps these characters, and drops all from `#` on. Here nothing is lost, except text that looks like a comment. Both
+ * cases get a warning.
  */
 function splitWords(line: string, place: Place, { warnings }: Context): readonly string[] {
   const found: string[] = [];

@@ -46,7 +46,7 @@ export const project = struct({
   models: ignored("Skep starts no models. Run the model's server as a service"),
 });
 
-/** Each secret and config has one source. Only the merged file shows that. */
+/** Checks the sources of payloads. Each secret and config has one source. Only the merged file shows that. */
 export function checkSources(merged: Tree): void {
   for (const [, object] of [...entriesOf(child(merged, "secrets")), ...entriesOf(child(merged, "configs"))]) {
     const given = ["file", "environment", "content"].filter((key) => child(object, key));

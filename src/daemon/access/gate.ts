@@ -79,7 +79,7 @@ export class AccessGate implements ApiClients {
     ]);
   }
 
-  /** It stays open after the last revocation, so that the client learns the reason. */
+  /** Whether the gate is open. It stays open after the last revocation, so that the client learns the reason. */
   get isOpen(): boolean {
     return !this.#isClosed && this.#modules.view.cluster?.accessCa !== undefined;
   }
@@ -204,8 +204,9 @@ export class AccessGate implements ApiClients {
   }
 
   /**
-   * A stream of logs or an exec is checked only when it opens. So it ends when the credential loses a right, even a
-   * right that it had for only a moment. After a snapshot nobody knows the changes, so all connections end.
+   * Ends the connections of credentials that lost a right. A stream of logs or an exec is checked only when it opens.
+   * So it ends when the credential loses a right, even a right that it had for only a moment. After a snapshot nobody
+   * knows the changes, so all connections end.
    */
   #followRights(): void {
     const batch = this.#credentialChanges.take();

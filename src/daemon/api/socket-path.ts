@@ -19,7 +19,7 @@ function socketPath(host: ListenAddress): string | undefined {
   return host.kind === "fd" ? inheritedPath(host.fd) : undefined;
 }
 
-/** Node does not know the path of an inherited socket. The kernel lists it after the inode, unless /proc is hidden. */
+/** Finds an inherited socket's path, which Node does not know. The kernel lists it, unless /proc is hidden. */
 function inheritedPath(fd: number): string | undefined {
   try {
     const row = new RegExp(`^(?:\\S+ +){6}${fstatSync(fd).ino} (/.*)$`, "m");

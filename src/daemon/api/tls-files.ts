@@ -16,7 +16,7 @@ export function readTlsFiles({ ca, cert, key }: TlsFiles): TlsFiles {
   throw new SwarmError("InvalidArgument", `--tlskey ${key} is not the key of --tlscert ${cert}`);
 }
 
-/** Node stops at the first damaged certificate of a CA file without an error. */
+/** Parses each certificate. Node stops at the first damaged certificate of a CA file without an error. */
 function checkCertificates(text: string): void {
   for (const [at, block] of (text.match(/-----BEGIN [A-Z0-9 ]*CERTIFICATE-----[^-]*-----END .*/g) ?? [""]).entries()) {
     try {

@@ -191,7 +191,7 @@ export class Connector {
     }
   }
 
-  /** A manager that does not lead cannot serve its own agent. */
+  /** The managers to dial. A manager that does not lead cannot serve its own agent. */
   #candidates(): readonly string[] {
     const { addr: ownAddr, leaderAddr } = this.#modules.own();
     const preferred = [leaderAddr, this.#leader ?? "", ...this.#managers];

@@ -53,7 +53,7 @@ export class TaskRelay {
     return preferred.find((addr) => addr !== undefined && !asked.has(addr));
   }
 
-  /** A frozen manager never refuses. The node's session notices that, and this call then gives up too. */
+  /** Asks one manager. A frozen one never refuses, so the call gives up when the node's session notices that. */
   async #ask(addr: string, taskId: string, request: ForwardedRequest): Promise<ApiResponse> {
     const { clock, link, known } = this.#modules;
     const call = childController(request.closed());

@@ -63,7 +63,7 @@ export class NodeIdentity implements CredentialSource {
     return this.#credentials.role;
   }
 
-  /** Wall time. */
+  /** The end of the certificate's validity, as wall time. */
   get notAfterMs(): number {
     return this.#credentials.notAfterMs;
   }
@@ -219,7 +219,7 @@ export class NodeIdentity implements CredentialSource {
     this.#next = { atMs: this.#modules.clock.monotonic() + delayMs, wasValid: this.isValidNow };
   }
 
-  /** A certificate that has become invalid is renewed at once. It may have been made while the clock was ahead. */
+  /** The time until the renewal. It is 0 once the certificate is invalid, as after a clock that was ahead. */
   get #leftMs(): number {
     const { clock } = this.#modules;
     if (!this.isValidNow && this.#next?.wasValid !== false) return 0;
@@ -237,8 +237,9 @@ export class NodeIdentity implements CredentialSource {
   }
 }
 
-/** The roots may change during a renewal. The leader may drop a retired root at once, so its certificate is refused. */
+/** Gives a renewal the current roots. */
 function withRoots(renewal: TimedCredentials, roots: string): TimedCredentials {
+  // The roots may change during a renewal. The leader may drop a retired root at once, so its certificate is refused.
   if (roots === renewal.root || roots.startsWith(renewal.issuer)) return { ...renewal, root: roots };
   throw new SwarmError("Unavailable", "the root certificate changed during the renewal");
 }

@@ -89,7 +89,7 @@ async function joinAt(addr: string, { token, request, options, modules }: JoinAt
   return { identity: new NodeIdentity(credentials, modules), managerAddr: addr };
 }
 
-/** ID4. */
+/** Refuses a root that does not match the token's digest (ID4). */
 function checkDigest(addr: string, token: ParsedToken, digest: string): void {
   if (digest === token.digest) return;
   throw new SwarmError(

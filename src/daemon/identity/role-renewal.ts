@@ -27,8 +27,8 @@ export class RoleRenewal {
   }
 
   /**
-   * One of the two roles may have changed. Once the certificate fits, the next change of the role leads to a request at
-   * once.
+   * Requests a renewal if the certificate has the wrong role. One of the two roles may have changed. Once the
+   * certificate fits, the next change of the role leads to a request at once.
    */
   reconcile(): void {
     const { clock, desiredRole, currentRole, requestRenewal } = this.#modules;
@@ -46,7 +46,7 @@ export class RoleRenewal {
     });
   }
 
-  /** The node leaves the swarm, so it has no role any more. */
+  /** Stops the renewals. The node leaves the swarm, so it has no role any more. */
   end(): void {
     this.#isDone = true;
     this.#retryTimer?.cancel();

@@ -26,7 +26,7 @@ export class ManagerSource {
     this.#managers = managers;
   }
 
-  /** The index is the one that the id was derived from. */
+  /** Reads an image's manifests. The index is the one that the id was derived from. */
   async manifests(imageId: string, signal: AbortSignal): Promise<ImageManifests> {
     const tooLong = (): SwarmError => new SwarmError("Unknown", "the manifests are too long");
     const reasons: string[] = [];

@@ -69,8 +69,9 @@ export class AutolockReconciler {
     }
   }
 
-  /** The file with the keys comes first. If the TLS key is not locked yet, it can be read without a key. */
+  /** Applies a new unlock key. */
   async #reconcile(): Promise<void> {
+    // The file with the keys comes first. If the TLS key is not locked yet, it can be read without a key.
     const { keys, identity, log } = this.#modules;
     for (let row = this.#newerRow(); row !== undefined; row = this.#newerRow()) {
       const change = await keys.follow(row);

@@ -34,7 +34,7 @@ interface KeysJson {
   readonly lockVersion: number;
 }
 
-/** Without a sealer the keys are written unencrypted. */
+/** Encodes the key file. Without a sealer the keys are written unencrypted. */
 export function encodeKeyFile(keys: KeyFile, sealer: Sealer | undefined): Uint8Array {
   const { dataKeys, passphrase, lockVersion } = keys;
   const json: KeysJson = { data: dataKeys.map(base64), passphrase, lockVersion };
@@ -70,7 +70,7 @@ function parseKeys(path: string, { data, passphrase, lockVersion }: KeysJson): K
   return { dataKeys: data.map(fromBase64), passphrase, lockVersion };
 }
 
-/** An error never repeats the text. */
+/** Parses the file's JSON. An error never repeats the text. */
 function parseJson(path: string, bytes: Uint8Array): unknown {
   try {
     return JSON.parse(Buffer.from(bytes).toString("utf8")) ?? {};

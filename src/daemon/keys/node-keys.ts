@@ -142,7 +142,7 @@ export class NodeKeys implements KeyAtRest {
     return new NodeKeys(file, unlockKey, modules);
   }
 
-  /** The change is written to disk before it is used. Changes follow one another. */
+  /** Changes the keys. The change is written to disk before it is used. Changes follow one another. */
   #change(next: (file: KeyFile) => readonly [KeyFile, unlockKey: Uint8Array | undefined]): Promise<void> {
     const change = async (): Promise<void> => {
       const [file, unlockKey] = next(this.#file);

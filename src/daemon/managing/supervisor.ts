@@ -291,7 +291,7 @@ async function checkDiskWritable(disk: Disk): Promise<void> {
   }
 }
 
-/** Raft ids are random in 1 … 2^52, and are never used again. */
+/** Draws an id. Raft ids are random in 1 … 2^52, and are never used again. */
 export function newRaftId(random: Random): number {
   const bytes = random.bytes(7);
   return 1 + (bytes.reduce((sum, byte) => sum * 256 + byte, 0) % 2 ** 52);

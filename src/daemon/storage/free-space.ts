@@ -43,7 +43,7 @@ export async function retryWhileDiskFull<T>(
   }
 }
 
-/** LevelDB reports the system's text, but not its error code. */
+/** Whether an error means a full disk. LevelDB reports the system's text, but not its error code. */
 function isFull(error: unknown): boolean {
   for (let at = error; at instanceof Error; at = at.cause) {
     const { code } = at as NodeJS.ErrnoException;

@@ -18,7 +18,7 @@ export async function openPayloadFolder(options: DaemonOptions): Promise<Payload
   return new TmpfsFolder(folder);
 }
 
-/** The name follows from the data folder, so the next daemon of this node finds the files. */
+/** Names the memory folder. The name follows from the data folder, so the next daemon of this node finds the files. */
 export function memoryFolderOf({ dataDir, secretsDir }: DaemonOptions): TmpfsFolderOptions {
   const name = createHash("sha256").update(resolve(dataDir)).digest("hex").slice(0, 12);
   return { name, place: secretsDir === undefined ? undefined : resolve(secretsDir) };

@@ -81,7 +81,7 @@ export class Reader {
     return this.#integer(name, "int", -(2n ** 31n), 2n ** 31n - 1n) ?? 0;
   }
 
-  /** Stored with 32 bits, so that every member of the cluster has the same number. */
+  /** Reads a fraction. Stored with 32 bits, so that every member of the cluster has the same number. */
   ratio(name: string): number {
     const value = this.#value(name);
     if (value === undefined) return 0;

@@ -6,7 +6,7 @@ import type { VolumeNode, VolumeProblem, VolumeRecord } from "./volume.js";
 
 type Facts = Omit<VolumeRecord, "Problems">;
 
-/** The worst problem comes first. `hasSnapshot`: the backup target has the volume. */
+/** Lists a volume's problems. The worst problem comes first. `hasSnapshot`: the backup target has the volume. */
 export function problemsOfVolume(record: Facts, nowMs?: number, hasSnapshot = false): readonly VolumeProblem[] {
   return [lostHome(record, nowMs, hasSnapshot), leftBehind(record), failedMove(record)].flatMap(
     (problem) => problem ?? [],

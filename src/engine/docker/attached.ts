@@ -13,7 +13,7 @@ export function attachedCandidateIds(list: unknown): readonly string[] {
     .map((json) => text(json["Id"]));
 }
 
-/** Body of `GET /containers/{id}/json`. */
+/** Parses the body of `GET /containers/{id}/json`. */
 export function parseAttachedContainer(value: unknown): AttachedContainer {
   const json = object(value);
   const state = object(json["State"]);

@@ -14,7 +14,7 @@ export function withCreatingBinds(config: CreateContainer, apiVersion: string): 
   return { ...config, HostConfig };
 }
 
-/** The short form cannot hold a colon in a path, or the option NonRecursive. */
+/** Whether a bind must go into `Binds`. The short form cannot hold a colon in a path, or the option NonRecursive. */
 function needsShortForm({ Source, Target, BindOptions = {} }: EngineMount): boolean {
   return BindOptions["CreateMountpoint"] === true && !BindOptions["NonRecursive"] && /^\/[^:]*$/.test(Source + Target);
 }

@@ -11,7 +11,7 @@ import type {
 } from "../engine.js";
 import { count, items, object, text, textMap } from "./json.js";
 
-/** Body of `GET /containers/{id}/json`. */
+/** Parses the body of `GET /containers/{id}/json`. */
 export function parseContainer(value: unknown): Container {
   const json = object(value);
   const config = object(json["Config"]);
@@ -29,7 +29,7 @@ export function parseContainer(value: unknown): Container {
   };
 }
 
-/** A volume is anonymous if the container's configuration does not name it. */
+/** Finds the anonymous volumes. A volume is anonymous if the container's configuration does not name it. */
 function parseAnonymous(json: ReturnType<typeof object>): Pick<Container, "anonymous"> {
   const host = object(json["HostConfig"]);
   const named = items(host["Mounts"])

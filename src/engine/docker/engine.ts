@@ -324,7 +324,7 @@ export class DockerEngine implements Engine {
     return this.#create("/networks/create", { what, signal, body, boundMs: bounds.workMs });
   }
 
-  /** The engine refuses labels together with `ConfigFrom`, so this client copies the configuration. */
+  /** Reads a network's configuration for a copy, because the engine refuses labels together with `ConfigFrom`. */
   async #networkConfig(name: string, signal: AbortSignal): Promise<object> {
     const request = { what: `inspect network ${name}`, signal, quick: true };
     const answer = await ignoreNotFound(this.#send("GET", path`/networks/${name}`, request));

@@ -46,13 +46,13 @@ export function unreachable(address: SocketAddress, error: unknown): SwarmError 
   return new SwarmError("Unavailable", message, { cause: error });
 }
 
-/** The engine accepted the connection and does not answer. */
+/** The error for an engine that accepted the connection and does not answer. */
 export function noResponseError(address: SocketAddress, what: string, waitedMs: number): SwarmError {
   const where = engineAddressText(address);
   return new SwarmError("Unavailable", `the Docker daemon at ${where} did not answer in ${waitedMs} ms (${what})`);
 }
 
-/** The engine works, but this call does not end. */
+/** The error for a call that does not end, although the engine works. */
 export function deadlineError(what: string, boundMs: number): SwarmError {
   return new SwarmError("DeadlineExceeded", `${what}: the engine did not finish it in ${boundMs / 1000} s`);
 }

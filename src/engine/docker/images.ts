@@ -3,8 +3,9 @@
 import type { StoredImage } from "../images.js";
 import { items, object, text } from "./json.js";
 
-/** Older engines list `<none>:<none>` for an image without a name. The containerd store may repeat a digest or the id. */
+/** Parses an entry of the list of images. */
 export function parseImage(value: unknown): StoredImage {
+  // Older engines list `<none>:<none>` for an image without a name. The containerd store may repeat a digest or the id.
   const json = object(value);
   const names = [...items(json["RepoTags"]), ...items(json["RepoDigests"])].map(text);
   const id = text(json["Id"]);

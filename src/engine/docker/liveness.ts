@@ -25,7 +25,7 @@ export class Liveness {
     };
   }
 
-  /** The engine answered another caller's check, so the next ping can wait. */
+  /** Delays the next ping. The engine answered another caller's check, so the next ping can wait. */
   answered(): void {
     if (this.#watched.size > 0) this.#arm();
   }

@@ -53,7 +53,7 @@ function isEngineError(bytes: Uint8Array): boolean {
   return decodeUtf8(bytes.subarray(0, errorPrefix.length)) === errorPrefix;
 }
 
-/** A second try would give the same error: the log itself cannot be read. */
+/** Converts an error in the stream. A second try would give the same error: the log itself cannot be read. */
 function engineError(bytes: Uint8Array): SwarmError {
   return new SwarmError("Unknown", decodeUtf8(bytes).trim().replace(errorPrefix, ""));
 }

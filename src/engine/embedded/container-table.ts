@@ -61,7 +61,7 @@ export class ContainerTable {
     return this.#containers.get(idOrName) ?? this.#containers.get(this.#idByName.get(idOrName) ?? "");
   }
 
-  /** NotFound when there is no such container. */
+  /** Finds a container. NotFound when there is no such container. */
   get(idOrName: string): ContainerEntry {
     const entry = this.find(idOrName);
     if (!entry) throw new SwarmError("NotFound", `No such container: ${idOrName}`);

@@ -327,7 +327,7 @@ export class EmbeddedEngine implements Engine {
     this.#images.fail(image, fault);
   }
 
-  /** The next `count` changes are made, but their answers get lost (Unavailable). */
+  /** Plants a fault. The next `count` changes are made, but their answers get lost (Unavailable). */
   loseAnswers(count: number): void {
     this.#responsesToDrop = count;
   }
@@ -383,7 +383,7 @@ export class EmbeddedEngine implements Engine {
     return Math.max(this.#busyUntilMs - nowMs, (this.options.startMs ?? 0) + extraMs);
   }
 
-  /** The change was made, but its answer may get lost. */
+  /** Throws if `loseAnswers` asked for it. The change was made, but its answer may get lost. */
   #maybeDropResponse(): void {
     if (this.#responsesToDrop === 0) return;
     this.#responsesToDrop -= 1;

@@ -30,7 +30,7 @@ export class EventBuffer<T> {
     this.#wake();
   }
 
-  /** No more items come until `reopen`: readers get the kept ones, then end. */
+  /** Ends the buffer. No more items come until `reopen`: readers get the kept ones, then end. */
   end(): void {
     this.#ended = true;
     this.#wake();

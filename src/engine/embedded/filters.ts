@@ -6,7 +6,7 @@ import type { EngineEvent } from "./events.js";
 
 export type Filters = ReadonlyMap<string, readonly string[]>;
 
-/** Both encodings: `{"k":{"v":true}}` and `{"k":["v"]}`. */
+/** Parses the filters. Both encodings: `{"k":{"v":true}}` and `{"k":["v"]}`. */
 export function parseFilters(text: string | null): Filters {
   if (!text) return new Map();
   const filters = new Map<string, readonly string[]>();

@@ -27,7 +27,7 @@ export class LocalNetworks {
     this.#all.set(id, { id, device, name: config.Name, labels: config.Labels, config });
   }
 
-  /** Removing a missing network is not an error. */
+  /** Removes an unused network. Removing a missing network is not an error. */
   remove(id: string, containers: readonly EmbeddedContainer[]): void {
     const network = this.#all.get(id);
     if (!network) return;

@@ -21,7 +21,7 @@ export class NamedVolumes {
     for (const { Source = "", VolumeOptions } of namedMounts(config)) this.add(Source, nowMs, VolumeOptions);
   }
 
-  /** An existing volume stays as it is. */
+  /** Creates a volume. An existing volume stays as it is. */
   add(name: string, nowMs: number, { Labels = {}, DriverConfig }: VolumeOptions = {}): void {
     if (this.#volumes.has(name)) return;
     this.#volumes.set(name, {

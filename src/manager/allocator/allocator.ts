@@ -221,7 +221,7 @@ export class Allocator extends LeaderLoop {
     if ((service && this.#joinsNetworks(service)) || this.#hasAddress(id)) this.#queue.add("service", id);
   }
 
-  /** All nodes join the ingress network with the swarm's first ingress port, and leave it with the last. */
+  /** Lets all nodes join the ingress network with the swarm's first ingress port, and leave it with the last. */
   #noteMesh(): void {
     const { store } = this.modules;
     const meshId = meshIdOf(store);
@@ -281,7 +281,7 @@ export class Allocator extends LeaderLoop {
     for (const id of this.#subnetErrors.keys()) this.#queue.add("network", id);
   }
 
-  /** Something changed in this network: the rows that wait for it may try again. */
+  /** Lets the rows that wait for this network try again. */
   #wake(networkId: string): void {
     if (this.#waiting.has(networkId)) this.#woken.add(networkId);
   }

@@ -40,7 +40,10 @@ export function giveHiddenPorts(
   return ingress && ports.length < wanted.length ? `all ${hiddenPortCount} ports for sites are in use` : undefined;
 }
 
-/** A target that replaces another takes over its numbers, so the proxies need no change. `next` gives 0 if none is free. */
+/**
+ * Gives each target its hidden ports. A target that replaces another takes over its numbers, so the proxies need no
+ * change. `next` gives 0 if none is free.
+ */
 function allocateHiddenPorts(
   targets: readonly number[],
   had: readonly HiddenPort[],
@@ -58,8 +61,9 @@ export function hiddenNumbersOf(service: Service | undefined): readonly number[]
   return service?.hidden?.ports.flatMap(({ port, canaryPort }) => (canaryPort ? [port, canaryPort] : port)) ?? [];
 }
 
-/** A service may have published a number of the range before the first site, and a rollback may return to it. */
+/** The numbers that no hidden port may get. */
 function takenPorts(view: View): Set<number> {
+  // A service may have published a number of the range before the first site, and a rollback may return to it.
   const taken = new Set<number>();
   for (const service of view.table("service").all()) for (const port of hiddenNumbersOf(service)) taken.add(port);
   for (const { spec } of view.table("revision").all()) {

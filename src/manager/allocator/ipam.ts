@@ -65,7 +65,7 @@ export class Ipam {
     return this.#next(network) ?? this.#addressOfUnplacedTask(network, group());
   }
 
-  /** The address must be free, past quarantine, or belong to an unplaced task, which then loses all its addresses. */
+  /** Takes an address that is free, past quarantine, or an unplaced task's. That task loses all its addresses. */
   allocate(network: Network, ip: string, owner: Owner): void {
     const cursor = this.#cursorOf(network);
     const task = owner.$case === "taskId" ? this.#tx.table("task").get(owner.value) : undefined;
@@ -137,7 +137,7 @@ export class Ipam {
     return row?.id.slice(network.id.length + 1);
   }
 
-  /** A task has all its addresses or none. */
+  /** Takes all addresses from an unplaced task. A task has all its addresses or none. */
   #reclaim(taskId: string): void {
     const task = this.#tx.table("task").get(taskId);
     invariant(task !== undefined && isUnplaced(task), "only an unplaced task loses an address", { taskId });

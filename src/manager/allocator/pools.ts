@@ -14,7 +14,7 @@ export class AddressPools {
     this.#view = view;
   }
 
-  /** The network must have a subnet. */
+  /** The network's pool. The network must have a subnet. */
   of(network: Network): AddressPool {
     const known = this.#pools.get(network.id);
     if (known) return known;

@@ -60,7 +60,7 @@ function withKeptNumbers(asked: readonly PortConfig[], current: readonly PortCon
   }));
 }
 
-/** Each call of the result returns the next free number for the port's protocol. */
+/** Makes a source of port numbers. Each call of the result returns the next free number for the port's protocol. */
 function freeNumbers(taken: ReadonlySet<string>): (port: PortConfig) => number | undefined {
   const next = new Map<PortConfig["protocol"], number>();
   return (port) => {

@@ -12,7 +12,7 @@ export class SlotAddresses {
   /** The ids of the addresses that are past their quarantine and are kept, by slot. */
   readonly #kept = new Map<string, Set<string>>();
 
-  /** A task waits: it asks for the addresses of the earlier tasks of its slot. */
+  /** Lets a waiting task ask for the addresses of the earlier tasks of its slot. */
   claim(view: View, task: Task): void {
     // The row of the replaced task may be gone.
     for (const id of [replacedIdOf(task), ...otherTasksInSlot(view, task).map((other) => other.id)]) {
@@ -20,7 +20,7 @@ export class SlotAddresses {
     }
   }
 
-  /** An address's quarantine is over. Returns the task for which it is kept; undefined: anybody may have it. */
+  /** Returns the task for which an address is kept after its quarantine; undefined: anybody may have it. */
   keep(view: View, { id, networkId }: { readonly id: string; readonly networkId: string }): Task | undefined {
     const slot = this.#slots.get(id);
     if (slot === undefined) return undefined;
@@ -43,7 +43,7 @@ export class SlotAddresses {
     return undefined;
   }
 
-  /** The address was deleted, or has another owner. */
+  /** Stops keeping an address. The address was deleted, or has another owner. */
   forget(addressId: string): void {
     const slot = this.#slots.get(addressId) ?? "";
     const kept = this.#kept.get(slot);

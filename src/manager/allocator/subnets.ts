@@ -135,7 +135,7 @@ function defaultSubnet(pool: Subnet, prefix: number, taken: readonly Subnet[]): 
   return firstFree(pool, prefix, pool.prefix < prefix ? [{ first: pool.first, prefix }, ...taken] : taken);
 }
 
-/** A large subnet comes from the end of the pool, because users and hosts prefer the subnets at its start. */
+/** Chooses the ingress subnet. A large one comes from the pool's end, because users and hosts prefer its start. */
 function ingressSubnet(pool: Subnet, prefix: number, taken: readonly Subnet[]): Subnet | undefined {
   const isLarge = pool.prefix <= largeIngress.poolPrefixMax;
   const large = isLarge ? lastFree(pool, Math.min(prefix, largeIngress.prefix), taken) : undefined;

@@ -82,7 +82,7 @@ export class PendingHolders {
     return this.#view.table("task").get(taskId)?.status?.state === TaskState.PENDING;
   }
 
-  /** A stop-first update stops the old task because this task has its addresses. */
+  /** Whether a stop-first update stops the old task because this task has its addresses. */
   #endsPredecessor(task: Task): boolean {
     if (task.desiredState !== TaskState.READY) return false;
     return otherTasksInSlot(this.#view, task).some((other) => isOnNode(other) && roleOf(other) !== "stranded");

@@ -79,7 +79,7 @@ export class WaitList {
     return [...this.#byNetwork.keys()];
   }
 
-  /** The row waits for no network, or only for `exceptId`. */
+  /** Takes a row off the queues. The row waits for no network, or only for `exceptId`. */
   delete(id: string, exceptId?: string): void {
     for (const [networkId, items] of this.#byNetwork) {
       if (networkId !== exceptId && items.delete(id) && items.size === 0) this.#byNetwork.delete(networkId);

@@ -87,7 +87,7 @@ export class Autoscaler extends LeaderLoop<AutoscalerModules> {
     return usagePeriodMs;
   }
 
-  /** A new spec drops the service's history. */
+  /** Follows a change of a service. A new spec drops the service's history. */
   #track(id: string): void {
     const service = this.modules.store.table("service").get(id);
     if (service === undefined || (service.autoscaledReplicas === undefined && !this.#policyOf(service))) {
@@ -183,7 +183,7 @@ export class Autoscaler extends LeaderLoop<AutoscalerModules> {
 
 const withoutHttp: HttpGet = () => Promise.reject(new Error("this manager cannot send HTTP requests"));
 
-/** A proxy that neither counts nor has a fault may have requests, so the rate may be too low. */
+/** The request rate. A proxy that neither counts nor has a fault may have requests, so the rate may be too low. */
 function requestRateOf(proxies: ProxyFacts, serviceId: string) {
   const recent = proxies.requests.recentOf(serviceId, requestWindowMs);
   const isKnown = (id: string): boolean =>

@@ -84,8 +84,9 @@ export function decide({ plans, running, mustWait, stateWaitedMs, nowMs }: Situa
   };
 }
 
-/** The volumes of one slot show one moment, so that a database and its log fit together. A dump pauses nothing. */
+/** The key of the volumes that are saved together. */
 function groupKey({ id, row, service, dump }: BackupPlan): string {
+  // The volumes of one slot show one moment, so that a database and its log fit together. A dump pauses nothing.
   return service === undefined || dump ? id : `${service.id} ${Math.max(1, row?.slot ?? 0)} ${row?.home}`;
 }
 

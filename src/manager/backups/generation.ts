@@ -34,7 +34,7 @@ export function nextNumbering(record: BackupRecord, found: FoundData, snapshots?
   return { generation, number, isUnconfirmed: !isTrusted && mayHideBackups };
 }
 
-/** A volume that somebody has emptied keeps its mark. */
+/** Whether the data continues its backups. A volume that somebody has emptied keeps its mark. */
 function isKnownData(record: BackupRecord, { source, isEmpty, loss }: FoundData): boolean {
   if (source === undefined) return true;
   if (loss) return false;

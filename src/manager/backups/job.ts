@@ -29,8 +29,9 @@ export async function runJob(work: Work, modules: JobModules): Promise<void> {
   }
 }
 
-/** A target that does not answer is no sign of damage. A run of the state reports it, and the check waits for that run. */
+/** Checks a repository if the target answers. */
 async function checkIfReachable(id: string, modules: JobModules): Promise<void> {
+  // A target that does not answer is no sign of damage. A run of the state reports it, and the check waits for that run.
   const { writer, target, signal } = modules;
   try {
     await target.requireClaim(signal);
@@ -81,7 +82,7 @@ async function save(work: Work, modules: JobModules): Promise<readonly BackupPla
   return saved;
 }
 
-/** A run that an update, a move or a restart has disturbed is repeated, and counts as no failure. */
+/** Records a failure. A run that an update, a move or a restart has disturbed is repeated instead. */
 async function fail(
   { id, record }: BackupPlan,
   error: unknown,

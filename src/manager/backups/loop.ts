@@ -135,7 +135,7 @@ export class BackupLoop extends LeaderLoop<BackupModules> implements ScheduledBa
     if (refused.length > 0) await writer.update((tx) => this.#refuse(tx, refused.slice(0, rowsPerWrite)));
   }
 
-  /** The records follow their volumes also while backups are off, so that a later `backup init` knows the data. */
+  /** Whether the loop has work. Records follow their volumes while backups are off, for a later `backup init`. */
   get #isUsed(): boolean {
     const { store } = this.modules;
     return store.cluster?.backups !== undefined || store.table("backup").size > 0;

@@ -31,8 +31,9 @@ export function upToDate({ id, record, row, labels, pattern }: BackupPlan, nowMs
   return deepEqual(next, record) ? record : next;
 }
 
-/** A move or a restore makes a copy whose mark comes a moment later. If that copy is lost first, nothing continues it. */
+/** The copy that a volume's backups continue. */
 function sourceOf({ source }: BackupRecord, row: BackupPlan["row"]): BackupRecord["source"] {
+  // A move or a restore makes a copy whose mark comes a moment later. If that copy is lost first, nothing continues it.
   if (source === undefined || source.mark !== "") return source;
   if (row?.home !== source.nodeId || isCopyLost(row) || row.copy?.isAbsent) return undefined;
   return { ...source, mark: row.copy?.mark ?? "" };

@@ -68,7 +68,7 @@ export async function saveState({ record }: BackupPlan, context: RunContext): Pr
   return { id: saved.id, at: wallTime(facts.timeMs), bytes: saved.bytes, isEmpty: false, pauseMs: 0, isDump: false };
 }
 
-/** A damaged repository keeps all snapshots, because the newer ones may be the damaged ones. */
+/** Expires old snapshots. A damaged repository keeps all snapshots, because the newer ones may be the damaged ones. */
 export async function forgetExpired({ id, pattern, keepMs }: BackupPlan, context: RunContext): Promise<void> {
   const { store, writer, clock, log, target, signal, progress } = context;
   const { generation, check, forgetFailure: before } = backupRecordOf(store, id);

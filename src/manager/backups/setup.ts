@@ -87,7 +87,7 @@ export async function setUp(
   log.info("backups set up", { target: request.target.url });
 }
 
-/** Everything is saved at once, which also proves that each node reaches the target. */
+/** Resets the records. Everything is saved at once, which also proves that each node reaches the target. */
 function restartRecords(tx: Transaction, { isOwn, hasBackups }: Record<string, boolean>, nowMs: number): void {
   for (const { id, pattern, obstacle } of backupPlansOf(tx)) {
     const isWanted = pattern !== undefined && obstacle?.kind !== "fault";

@@ -73,7 +73,7 @@ export class Target {
     return (await this.restic.saveStream(this.claims, bytes, facts, { signal })).id;
   }
 
-  /** B3 */
+  /** Throws unless the target's newest claim is this swarm's (B3). */
   async requireClaim(signal: AbortSignal): Promise<void> {
     const newest = await this.newestClaim(signal);
     if (newest?.writer === this.settings.claim) return;

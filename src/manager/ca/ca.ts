@@ -236,7 +236,7 @@ function newNode(id: string, role: NodeRole, { hostname, availability }: JoinInf
   });
 }
 
-/** The caller may ask again safely. At worst a node row is left over, for which nobody has a certificate. */
+/** The error for a change of leader. Asking again is safe: at worst a node row without a certificate is left. */
 function leadershipLost(cause: unknown): SwarmError {
   return new SwarmError(
     "Unavailable",

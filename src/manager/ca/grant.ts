@@ -23,7 +23,7 @@ export interface GrantContext {
   sameSecret(a: string, b: string): boolean;
 }
 
-/** CA1. Throws the refusal that the caller gets. */
+/** Decides which certificate a caller gets (CA1). Throws the refusal. */
 export function grantFor(credential: Credential, context: GrantContext): CertificateGrant {
   switch (credential.kind) {
     case "certificate":
@@ -58,7 +58,7 @@ function requireLatestCertificate(node: Node, fingerprint: string): Node {
   );
 }
 
-/** Both tokens are always compared, in constant time each. */
+/** The role that a join token gives. Both tokens are always compared, in constant time each. */
 function roleOfToken(token: string, context: GrantContext): NodeRole {
   const tokens: JoinTokens = context.cluster.rootCa?.joinTokens ?? { worker: "", manager: "" };
   const isWorker = tokens.worker !== "" && context.sameSecret(token, tokens.worker);

@@ -72,7 +72,7 @@ function expiryOf(expiryMs: number): number {
   return expiryMs === 0 ? nodeExpiryDefaultMs : Math.max(nodeExpiryMinMs, expiryMs);
 }
 
-/** X.509 has whole seconds only. */
+/** Rounds a time down. X.509 has whole seconds only. */
 function wholeSeconds(timeMs: number): number {
   return Math.floor(timeMs / 1000) * 1000;
 }

@@ -12,7 +12,7 @@ import { newTokens } from "./rotate.js";
 
 export type RotationStep = "switch" | "drop retired";
 
-/** Step 1. Naming the current root sets its key, and gives up a root that waits. */
+/** Begins a rotation. Step 1. Naming the current root sets its key, and gives up a root that waits. */
 export function withWantedRoot(rootCa: RootCa, { certificate, key }: SigningRoot): RootCa {
   if (certificate === rootCa.certificate) return withRotation({ ...rootCa, key }, noNext);
   return withRotation(rootCa, { nextCertificate: certificate, nextKey: key });

@@ -68,15 +68,16 @@ export function givenRoot(
     : pki.readRoot({ certificate: signingCaCert, key: signingCaKey }, clock.now());
 }
 
-/** A ForceRotate of 0 starts nothing, because clients that send a partial spec leave the field out. */
+/** The root that an update asks for. A ForceRotate of 0 asks for none, because a partial spec leaves it out. */
 async function wantedRoot(asked: CaConfig, stored: CaConfig, modules: VerifyModules): Promise<SigningRoot | undefined> {
   const given = givenRoot(asked, modules);
   if (given || asked.forceRotate === 0 || asked.forceRotate === stored.forceRotate) return given;
   return modules.pki.createRoot(rootValidity(modules.clock.now()));
 }
 
-/** Clients replace the whole list when they name the next root. But the current root signs until the switch. */
+/** The external authorities to keep. */
 function externalCasStillNeeded(before: CaSettings, { rootCa, config }: CaSettings): readonly ExternalCa[] {
+  // Clients replace the whole list when they name the next root. But the current root signs until the switch.
   const isLost = rootCa.key === "" && externalsOf(rootCa.certificate, config.externalCas).length === 0;
   return isLost && rootCa.rotation?.nextCertificate ? externalsOf(rootCa.certificate, before.config.externalCas) : [];
 }

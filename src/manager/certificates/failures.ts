@@ -45,7 +45,7 @@ function faultOfProblem({ type, detail, status, retryAfterMs }: AuthorityProblem
   return { fault: "refused", message: `the authority refuses: ${says}`, retryAfterMs };
 }
 
-/** An authority's text may quote a foreign page, and ends up in terminals. */
+/** Cleans and shortens a text. An authority's text may quote a foreign page, and ends up in terminals. */
 function plain(text: string): string {
   return truncate(text.replace(/[\p{C}\s]+/gu, " ").trim(), detailLengthMax).replace(/\.$/, "");
 }

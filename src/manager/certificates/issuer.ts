@@ -104,8 +104,9 @@ export class CertificateIssuer extends LeaderLoop<IssuerModules> {
     });
   }
 
-  /** A leader whose clock is behind learns here that certificates are due. A failure shows at the next renewal. */
+  /** Asks the authority for the time. */
   #askTime({ acme, settings, account }: StepContext): void {
+    // A leader whose clock is behind learns here that certificates are due. A failure shows at the next renewal.
     const { store, clock, log } = this.modules;
     if (clock.monotonic() < this.#askTimeAtMs) return;
     if (![...this.#wanted.all].some((name) => rowOf(store, name).issued?.directory === settings.directory)) return;

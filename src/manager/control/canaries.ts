@@ -104,7 +104,7 @@ function wantedTasks(view: View, { id }: Service): readonly Task[] {
   return [...view.table("task").by("service", id)].filter(isWanted);
 }
 
-/** The number of replicas counts for both specs, so that the rollback of a canary neither adds nor removes a task. */
+/** Gives both specs the same replicas, so that the rollback of a canary neither adds nor removes a task. */
 function withStableRevision(tx: Transaction, service: Service, stable: number): Service {
   const { spec } = revisionOf(tx, service.id, stable);
   const { mode } = revisionOf(tx, service.id, service.revision).spec;
@@ -115,8 +115,9 @@ function withStableRevision(tx: Transaction, service: Service, stable: number): 
   return { ...service, previousRevision: number, lastRevision: number };
 }
 
-/** Ports, networks, aliases and the endpoint mode change for the whole service at once, so the old tasks would lose traffic. */
+/** Refuses canaries that change how traffic reaches the service. */
 function requireSameTraffic(view: View, stable: ServiceSpec, spec: ServiceSpec): void {
+  // Ports, networks, aliases and the endpoint mode change for the whole service at once, so the old tasks would lose traffic.
   const change = trafficChange(view, stable, spec);
   if (change === undefined) return;
   throw rpcError(

@@ -88,7 +88,7 @@ export class ClusterControl {
   }
 }
 
-/** An empty name turns a webhook off. */
+/** Drops empty webhooks. An empty name turns a webhook off. */
 function withoutEmptyWebhooks({ notifySecret, monitorSecret, ...spec }: ClusterSpec): ClusterSpec {
   return { ...spec, ...(notifySecret && { notifySecret }), ...(monitorSecret && { monitorSecret }) };
 }

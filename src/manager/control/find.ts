@@ -23,7 +23,7 @@ export function findNetwork(view: View, input: string): Network {
   return find("network", input, exact && isNotRemoved(exact) ? exact : undefined, named, prefixed);
 }
 
-/** A node's name is its hostname, which need not be unique. */
+/** Finds a node by id or name. A node's name is its hostname, which need not be unique. */
 export function findNode(view: View, input: string): Node {
   const table = view.table("node");
   return find(
@@ -46,7 +46,7 @@ export function findTask(view: View, input: string): Task {
   );
 }
 
-/** A task's name ends in its id: `web.1.<id>`. */
+/** Finds a task by its full name. A task's name ends in its id: `web.1.<id>`. */
 function taskNamed(view: View, name: string): readonly Task[] {
   const task = view.table("task").get(name.slice(name.lastIndexOf(".") + 1));
   const service = task && view.table("service").get(task.serviceId);

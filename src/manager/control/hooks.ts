@@ -15,7 +15,7 @@ export class RequestHooks {
   /** A repeat may arrive while the first attempt still runs, so a request can have several hooks. */
   readonly #hooks = new Map<string, RequestHook[]>();
 
-  /** The hook applies to the writes that `work` starts with this request id. */
+  /** Runs `work` with a hook. The hook applies to the writes that `work` starts with this request id. */
   async during<T>(requestId: string, hook: RequestHook, work: () => Promise<T> | T): Promise<T> {
     const hooks = this.#hooks.get(requestId) ?? [];
     hooks.push(hook);
@@ -28,7 +28,7 @@ export class RequestHooks {
     }
   }
 
-  /** A request with several writes names them `REQUEST/PART`. */
+  /** Finds a write's hook. A request with several writes names them `REQUEST/PART`. */
   of(requestId: string): RequestHook | undefined {
     return (this.#hooks.get(requestId) ?? this.#hooks.get(requestId.replace(/\/[^/]*$/, "")))?.at(-1);
   }

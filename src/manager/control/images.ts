@@ -103,7 +103,7 @@ export function withStoredImage(view: View, spec: ServiceSpec, current?: Service
   return { ...spec, task: { ...task, container: { ...task.container, image: pinned } } };
 }
 
-/** A rollback to a lost image would stop tasks that cannot be replaced. */
+/** Refuses a spec whose image is lost. A rollback to a lost image would stop tasks that cannot be replaced. */
 export function checkRollbackImage(view: View, spec: ServiceSpec, current: ServiceSpec): void {
   const id = imageIdOf(spec);
   const image = id === undefined || id === imageIdOf(current) ? undefined : view.table("image").get(id);
@@ -116,7 +116,7 @@ function requirePullable({ id, isReady, holders }: Image): void {
   throw rpcError("FailedPrecondition", `the image ${id} ${fault}: build or push it again`);
 }
 
-/** Present if the images of revisions would leave the swarm with this manager. */
+/** The refusal of a demotion. Present if the images of revisions would leave the swarm with this manager. */
 export function onlyHolderError(view: View, node: Node): SwarmError | undefined {
   const stays = (id: string): boolean => id !== node.id && isDesiredManager(view.table("node").get(id));
   const lost = [...revisionsByImage(view).keys()].filter((id) => {

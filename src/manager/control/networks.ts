@@ -101,7 +101,7 @@ function checkConflicts(tx: View, id: string, spec: NetworkSpec, others: readonl
   if (subnet) checkSubnetFree(tx, subnet, others);
 }
 
-/** Docker's daemon compares the exact name first, then its store refuses one that differs only in case. */
+/** Refuses a taken name as Docker does: first the exact name, then one that differs only in case. */
 function checkNameFree(view: View, name: string): void {
   for (const other of view.table("network").by("name", nameKey(name))) {
     if (other.name === name) throw new SwarmError("AlreadyExists", `network with name ${name} already exists`);
@@ -121,7 +121,7 @@ function checkVxlanIdFree(spec: NetworkSpec, others: readonly Network[]): void {
   if (holder) throw new SwarmError("InvalidArgument", `vxlan id ${asked} is in use by network ${holder.name}`);
 }
 
-/** Two networks with overlapping subnets could not be told apart on a node that has both. */
+/** Refuses a taken subnet. Two networks with overlapping subnets could not be told apart on a node that has both. */
 function checkSubnetFree(view: View, subnet: Subnet, others: readonly Network[]): void {
   for (const other of others) {
     const taken = parseSubnet(other.allocation?.subnet ?? ipv4Config(other.spec)?.subnet ?? "");
@@ -153,8 +153,8 @@ function checkRemovable(view: View, { id, name, predefined, spec }: Network): vo
 }
 
 /**
- * Tasks that were told to stop, or whose service is gone, do not count. `docker stack rm` removes the networks right
- * after the services.
+ * Finds a service or task in the network. Tasks that were told to stop, or whose service is gone, do not count. `docker
+ * stack rm` removes the networks right after the services.
  */
 function serviceOrTaskUsing(view: View, networkId: string): string | undefined {
   for (const service of view.table("service").all()) {
@@ -178,7 +178,7 @@ function tasksIn(view: View, networkId: string): readonly Task[] {
   return addresses.flatMap(({ owner }) => (owner?.$case === "taskId" && tasks.get(owner.value)) || []);
 }
 
-/** A container on a node that is down does not count, because nobody could stop it. */
+/** Finds a container that uses it. A container on a node that is down does not count, because nobody could stop it. */
 function containerUsing(view: View, networkId: string): string | undefined {
   for (const { owner } of view.table("address").by("network", networkId)) {
     const attachment = owner?.$case === "attachmentId" ? view.table("attachment").get(owner.value) : undefined;
@@ -189,7 +189,7 @@ function containerUsing(view: View, networkId: string): string | undefined {
   return undefined;
 }
 
-/** Some clients send an address configuration with empty fields. */
+/** Drops empty address configurations. Some clients send an address configuration with empty fields. */
 function withoutEmptyIpam(spec: NetworkSpec): NetworkSpec {
   const ipam = spec.ipam.filter(
     ({ subnet, ipRange, gateway, auxiliaryAddresses }) =>
@@ -228,8 +228,8 @@ function withId(view: View, attachment: NetworkAttachmentConfig): NetworkAttachm
 }
 
 /**
- * A stored spec may name a network that was removed since. If a service took up such a spec again, its tasks would wait
- * forever.
+ * Refuses a spec that names a removed network. A stored spec may name a network that was removed since. If a service
+ * took up such a spec again, its tasks would wait forever.
  */
 export function checkNetworksExist(view: View, spec: ServiceSpec | undefined): void {
   for (const { target } of spec?.task?.networks ?? []) {

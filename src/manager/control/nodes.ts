@@ -139,7 +139,7 @@ function runningTasks(tx: Transaction, nodeId: string): readonly string[] {
   return [...tx.table("task").by("node", nodeId)].filter(isOnNode).map((task) => task.id);
 }
 
-/** A node that never announced its format level is checked when it joins. */
+/** The refusal of a node that is too old. A node that never announced its format level is checked when it joins. */
 function promotionError(node: Node, { cluster }: Transaction): SwarmError | undefined {
   const level = nodeLevel(node);
   return level === 0 ? undefined : levelTooLowError(cluster, level, `node ${node.description?.hostname || node.id}`);

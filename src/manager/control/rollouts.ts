@@ -82,7 +82,7 @@ function paused(view: View, service: Service, nowMs: number): Service {
   return { ...service, updateStatus };
 }
 
-/** A pause may come between the write of a spec and the updater's first step. */
+/** The status of an update that is due. A pause may come between the write of a spec and the updater's first step. */
 function updateAboutToStart(view: View, service: Service, nowMs: number): UpdateStatus | undefined {
   if (isJob(specOf(view, service))) return undefined;
   const isDue = [...view.table("task").by("service", service.id)].some(

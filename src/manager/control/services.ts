@@ -105,7 +105,7 @@ export class Services {
     return id;
   }
 
-  /** The service's row is deleted at once. The orchestrator then ends its tasks and deletes its revisions. */
+  /** Deletes the service's row at once. The orchestrator then ends its tasks and deletes its revisions. */
   async remove(requestId: string, input: string): Promise<void> {
     await this.#modules.writes.once(requestId, (tx) => {
       tx.delete("service", findService(tx, input).id);

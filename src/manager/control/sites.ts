@@ -171,7 +171,7 @@ function checkProxyPortsFree(view: View, serviceId: string): void {
   }
 }
 
-/** Two services of one stack may have the same route, so that a deploy can move it. */
+/** Refuses another stack's route. Two services of one stack may have the same route, so that a deploy can move it. */
 function checkRoutesFree(view: View, serviceId: string, spec: ServiceSpec): void {
   const stack = stackOf(spec);
   const rivals = otherClaims(view, serviceId).filter((other) => stack === undefined || other.stack !== stack);
@@ -193,7 +193,7 @@ function checkRoutesFree(view: View, serviceId: string, spec: ServiceSpec): void
   }
 }
 
-/** A proxy may still send requests to a hidden port that was freed. */
+/** Refuses to publish a hidden port. A proxy may still send requests to a hidden port that was freed. */
 function checkHiddenRange(view: View, serviceId: string, spec: ServiceSpec): void {
   const used = Math.min(ingressOf(view)?.hiddenPortsGiven ?? 0, hiddenPortCount);
   const own = view.table("service").get(serviceId)?.endpoint?.ports ?? [];

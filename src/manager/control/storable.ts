@@ -24,8 +24,9 @@ export function requireStorableSpec(view: View, asked: ServiceSpec): void {
   requireAllFieldsWritable(view, "revision", { id: "", meta: undefined, serviceId: "", number: 0, spec });
 }
 
-/** A stored label is not checked again, because an earlier release stored any text. An older leader ignores the label. */
+/** Refuses a new label that is wrong, or too new for a manager. */
 function requireValidLabels(view: View, asked: ServiceSpec): void {
+  // A stored label is not checked again, because an earlier release stored any text. An older leader ignores the label.
   const [service] = view.table("service").by("name", nameKey(asked.annotations?.name ?? ""));
   const stored = service && specOf(view, service);
   validateLabels(asked, stored);

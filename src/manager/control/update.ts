@@ -76,8 +76,8 @@ function checkImmutableFields(current: ServiceSpec, asked: ServiceSpec): void {
 }
 
 /**
- * An equal spec makes no new revision, so history and rollback stay as they were. It is still an update, so a paused
- * update continues. A job has no earlier spec to go back to.
+ * Stores a new spec. An equal spec makes no new revision, so history and rollback stay as they were. It is still an
+ * update, so a paused update continues. A job has no earlier spec to go back to.
  */
 export function putSpec(
   tx: Transaction,
@@ -134,7 +134,7 @@ export function rollbackStarted(now: WallTime): UpdateStatus {
   return newUpdateStatus(UpdateState.ROLLBACK_STARTED, now, "manually requested rollback");
 }
 
-/** An update without credentials keeps the stored ones: clients never see them, so they cannot send them again. */
+/** Keeps the stored credentials in an update without any. Clients never see them, so they cannot resend them. */
 function withRegistryAuth(
   tx: Transaction,
   service: Service,

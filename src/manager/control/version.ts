@@ -15,7 +15,7 @@ export function checkVersion(row: Versioned, asked: number): void {
   if (asked < Math.max(1, row.specVersion) || asked > latest) throw outOfSequence();
 }
 
-/** Clients and their tests compare this text with Docker's. */
+/** The error for a stale version. Clients and their tests compare this text with Docker's. */
 export function outOfSequence(): Error {
   return new SwarmError("Unknown", "update out of sequence", { rpc: true, code: "stale-version" });
 }

@@ -111,7 +111,7 @@ function toDockerError(error: unknown): Error {
   return asError(error);
 }
 
-/** A person can repair a failed disk, so the error names that. */
+/** Says what became of a failed write. A person can repair a failed disk, so the error names that. */
 function outcomeText({ message, cause }: UnknownOutcome): string {
   const code = errnoCode(cause);
   const disk = code === undefined ? undefined : (diskTexts[code] ?? `this manager's disk failed (${code})`);

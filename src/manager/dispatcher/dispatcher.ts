@@ -217,7 +217,7 @@ export class Dispatcher {
     this.#wakeup.notify();
   }
 
-  /** Nine changes in ten are statuses, and the agent knows those already. */
+  /** Passes on a change that the agent needs. Nine changes in ten are statuses, and the agent knows those already. */
   #noteTask(task: Task | undefined, previous: Task | undefined): void {
     const nodeId = (task ?? previous)?.nodeId;
     if (!nodeId || !differsForAgent(task, previous, nodeId)) return;

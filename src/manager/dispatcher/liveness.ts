@@ -86,7 +86,7 @@ export class Liveness {
     return nowMs - before.lastBeatMs;
   }
 
-  /** Any message shows that the node lives. But only a heartbeat ends the longer grace after a mass failure. */
+  /** Notes that the node lives, after any message. Only a heartbeat ends the longer grace after a mass failure. */
   recordActivity(nodeId: string, nowMs: number): void {
     const before = this.#nodes.get(nodeId);
     if (before?.kind !== "present" || before.hasExtendedGrace) return;
@@ -118,7 +118,7 @@ export class Liveness {
     this.#nodes.set(nodeId, left(nowMs));
   }
 
-  /** The node's row is gone. */
+  /** Forgets a node whose row is gone. */
   forget(nodeId: string): void {
     this.#nodes.delete(nodeId);
     this.#diskFaults.delete(nodeId);
@@ -133,7 +133,7 @@ export class Liveness {
     return verdict && withDiskFault(verdict, this.#diskFaults.get(nodeId));
   }
 
-  /** This leader was stalled for `stallMs`, so the nodes' messages of that time are still unread. */
+  /** Delays deadlines. This leader was stalled for `stallMs`, so the nodes' messages of that time are still unread. */
   shift(stallMs: number): void {
     this.#lastArrivalMs += stallMs;
     for (const [nodeId, presence] of this.#nodes) this.#nodes.set(nodeId, shiftPresence(presence, stallMs));

@@ -131,7 +131,7 @@ export class NodeCalls implements NodeCaller {
   }
 }
 
-/** The key has the node, so that a node can answer only for itself. */
+/** The key that pairs a call with its answer. The key has the node, so that a node can answer only for itself. */
 function keyOf(nodeId: string, answerCase: string, value: { number: number } | { jobId: string }): string {
   return `${nodeId} ${answerCase} ${"jobId" in value ? value.jobId : value.number}`;
 }

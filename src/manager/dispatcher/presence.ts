@@ -179,7 +179,7 @@ function engineVerdict({ downAtMs, error }: EngineOutage, nowMs: number): NodeVe
   return { ...ready(message), suspended: true };
 }
 
-/** A node that cannot use a disk keeps its tasks, and gets no new tasks. */
+/** Adds a disk's fault to a verdict. A node that cannot use a disk keeps its tasks, and gets no new tasks. */
 export function withDiskFault(verdict: NodeVerdict, fault: string | undefined): NodeVerdict {
   if (!fault || verdict.state !== NodeState.READY || verdict.message.includes(diskFaultPrefix)) return verdict;
   const text = diskFaultPrefix + truncate(fault, faultLengthMax);

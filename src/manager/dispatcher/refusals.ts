@@ -21,13 +21,14 @@ export function refusalFor(nodeId: string, open: AgentOpen, view: View): Refusal
 /** The agent stops no container for this refusal, and keeps trying. */
 export const tooOld = refusal(RefusalKind.PROTOCOL, tooOldText);
 
-/** An agent whose engine does not answer has no description yet. */
+/** The refusal of an agent that is too old. An agent whose engine does not answer has no description yet. */
 export function releaseRefusal(description: NodeDescription | undefined): Refusal | undefined {
   return description?.level && description.level < oldestRunningLevel ? tooOld : undefined;
 }
 
-/** A removed node must stop its containers. An unknown node may have reached the wrong swarm, so it stops nothing. */
+/** The refusal of a node that is no member. */
 export function nodeRefusal(nodeId: string, view: View): Refusal | undefined {
+  // A removed node must stop its containers. An unknown node may have reached the wrong swarm, so it stops nothing.
   if (view.cluster?.removedNodes.some((removed) => removed.nodeId === nodeId)) {
     return refusal(RefusalKind.NODE_REMOVED, `node ${nodeId} was removed from swarm`);
   }

@@ -70,7 +70,7 @@ export class SendLimiter {
     this.#scheduleTurn();
   }
 
-  /** The sender has nothing to send any more. */
+  /** Takes a sender off the queues. The sender has nothing to send any more. */
   leave(sender: Sender): void {
     this.#sendQueue.delete(sender);
     this.#ackQueue.delete(sender);

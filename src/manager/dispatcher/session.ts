@@ -143,14 +143,14 @@ export class Session implements Sender {
     return this.#reports.waiting <= reportsMax;
   }
 
-  /** Everything up to report `number` is stored. */
+  /** Notes that everything up to report `number` is stored. */
   acknowledge(number: number): void {
     this.#reports.waiting -= 1;
     this.#reports.stored = Math.max(this.#reports.stored, number);
     this.#wakeup.notify();
   }
 
-  /** Something in the task that its agent must know may have changed. */
+  /** Marks a task for comparison. Something in the task that its agent must know may have changed. */
   touch(taskId: string): void {
     if (!this.#tasks.touch(taskId)) {
       this.fail(
@@ -163,7 +163,7 @@ export class Session implements Sender {
     this.#wakeup.notify();
   }
 
-  /** Something of these overlay networks may have changed. */
+  /** Marks networks for comparison. Something of these overlay networks may have changed. */
   touchNetworks(networkIds: Iterable<string>): void {
     let isChanged = false;
     for (const id of networkIds) if (this.#networks.touch(id)) isChanged = true;
@@ -181,7 +181,7 @@ export class Session implements Sender {
     if (round !== undefined) this.#context.detach.answered(this.nodeId, round);
   }
 
-  /** Anything may have changed. */
+  /** Marks everything for comparison. */
   touchAll(): void {
     this.#networks.touchAll();
     this.#tasks.touchAll(this.#context.view);
@@ -191,7 +191,7 @@ export class Session implements Sender {
     this.touchSites();
   }
 
-  /** The sites may have changed, or whether the node serves them. */
+  /** Marks the sites for comparison. The sites may have changed, or whether the node serves them. */
   touchSites(): void {
     this.#isSitesTouched = true;
     this.#wakeup.notify();
@@ -203,7 +203,7 @@ export class Session implements Sender {
     this.#wakeup.notify();
   }
 
-  /** The refusals for the node's plain containers may have changed. */
+  /** Marks the attachments for comparison. The refusals for the node's plain containers may have changed. */
   touchAttachments(): void {
     this.#isAttachmentsTouched = true;
     this.#wakeup.notify();
@@ -237,7 +237,7 @@ export class Session implements Sender {
     this.#finish({ kind: "failed", error: asError(error) });
   }
 
-  /** The agent has closed its stream. */
+  /** Ends the session. The agent has closed its stream. */
   finish(): void {
     this.#finish({ kind: "over" });
   }
@@ -254,7 +254,7 @@ export class Session implements Sender {
     return { $case: "welcome", value: { sessionId: this.id, clusterId: this.#context.clusterId, state } };
   }
 
-  /** A heartbeat's answer never waits behind an assignment. Messages about tasks wait for the session's turn. */
+  /** The next message. A heartbeat's answer never waits behind an assignment. Tasks wait for the session's turn. */
   #next(): ManagerPayload | undefined {
     return (
       this.#heartbeat() ??
@@ -308,7 +308,7 @@ export class Session implements Sender {
     return { $case: "state", value: state };
   }
 
-  /** An agent that does not know its tasks yet has no logs to read. */
+  /** The changed log requests. An agent that does not know its tasks yet has no logs to read. */
   #logsChange(): ManagerPayload | undefined {
     if (!this.#isLogsTouched) return undefined;
     this.#isLogsTouched = false;

@@ -107,12 +107,12 @@ export class Sessions {
     return this.#byNode.get(nodeId);
   }
 
-  /** The node was marked DOWN. If it lives, its next session shows that. */
+  /** Ends a session. The node was marked DOWN. If it lives, its next session shows that. */
   endLost(nodeId: string): void {
     this.#byNode.get(nodeId)?.fail(new SwarmError("Unavailable", heartbeatFailure));
   }
 
-  /** The node's row is gone. */
+  /** Ends the session of a node whose row is gone. */
   endRemoved(nodeId: string): void {
     const refusal = nodeRefusal(nodeId, this.#modules.store);
     if (refusal) this.#byNode.get(nodeId)?.refuse(refusal);
@@ -176,7 +176,7 @@ export class Sessions {
     return refusal;
   }
 
-  /** A node that has tasks keeps them while it keeps trying, so that no second copy of them starts. */
+  /** Notes a refused agent. Its node keeps its tasks while it keeps trying, so that no second copy starts. */
   async #noteTooOld(nodeId: string, { description }: AgentOpen): Promise<void> {
     const { liveness, clock, store, rows } = this.#modules;
     const isReady = store.table("node").get(nodeId)?.status?.state === NodeState.READY;
@@ -320,7 +320,7 @@ export class Sessions {
     this.#modules.rows.write(session.nodeId, report).catch((error: unknown) => session.fail(error));
   }
 
-  /** The session ends for the agent once its goodbye is stored. */
+  /** Stores an agent's goodbye. The session ends for the agent once its goodbye is stored. */
   async #goodbye(session: Session, { reason }: AgentGoodbye): Promise<void> {
     const { liveness, clock, rows } = this.#modules;
     const nowMs = clock.monotonic();

@@ -23,16 +23,16 @@ export function isAssigned(task: Task, nodeId: string): boolean {
 }
 
 /**
- * Task id and version identify the content. Once a task is assigned, its spec, slot, networks and generic resources
- * never change. Only the desired state still moves, and only forward.
+ * The version of a task's assignment. Task id and version identify the content. Once a task is assigned, its spec,
+ * slot, networks and generic resources never change. Only the desired state still moves, and only forward.
  */
 export function assignmentVersion(task: Task): number {
   return task.desiredState;
 }
 
 /**
- * Name and labels are those that the service had when the task was made. The spec may hold a registry secret, so it is
- * never logged.
+ * Builds what an agent gets for a task. Name and labels are those that the service had when the task was made. The spec
+ * may hold a registry secret, so it is never logged.
  */
 export function taskAssignment(view: View, task: Task): TaskAssignment {
   const spec = taskSpecOf(view, task);
@@ -69,7 +69,7 @@ function mayPull(task: Task): boolean {
   return isWanted(task) && stateOf(task) < TaskState.RUNNING;
 }
 
-/** The swarm's current login replaces the login from the deploy, which may have expired. */
+/** Adds the registry login. The swarm's current login replaces the login from the deploy, which may have expired. */
 function withLogin(view: View, spec: TaskSpec | undefined): TaskSpec | undefined {
   if (spec?.container === undefined) return spec;
   const registryAuth = loginAuthFor(view.table("login"), spec.container.image);

@@ -64,13 +64,13 @@ export class TaskSet {
     return this.#initialSetLeft !== undefined || this.#touched.size <= touchedMax;
   }
 
-  /** The agent learned of networks, so the tasks that waited for them are compared again. */
+  /** Has the tasks that waited for networks compared again, after the agent learned of some. */
   touchAwaitingNetworks(): void {
     for (const taskId of this.#awaitingNetworks) this.#touched.add(taskId);
     this.#awaitingNetworks.clear();
   }
 
-  /** Events were lost, so every task is compared again. */
+  /** Has every task compared again, after events were lost. */
   touchAll(view: View): void {
     for (const taskId of this.#agentVersions.keys()) this.#touched.add(taskId);
     for (const task of view.table("task").by("node", this.#nodeId)) this.#touched.add(task.id);

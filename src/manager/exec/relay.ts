@@ -127,7 +127,7 @@ export class Relay implements ExecHandle {
     return this.#orders;
   }
 
-  /** The default kind tells the client that the node or the leader was out of reach. */
+  /** Ends the exec with an error. The default kind tells the client that the node or the leader was out of reach. */
   fail(reason: string, kind: ErrorKind = "Unavailable"): void {
     if (this.#phase === "over") return;
     this.#failure = new SwarmError(kind, reason);
@@ -167,7 +167,7 @@ export class Relay implements ExecHandle {
     }
   }
 
-  /** X4: the node may send another piece when the client asks for the next piece. */
+  /** Yields the output. X4: the node may send another piece when the client asks for the next piece. */
   async *#read(): AsyncGenerator<ExecOutput, void, void> {
     try {
       for await (const piece of this.#output) {
@@ -183,7 +183,7 @@ export class Relay implements ExecHandle {
     this.#orders.push({ order });
   }
 
-  /** X2. A user may put a whole command line into the first word by mistake, so the name ends at a blank. */
+  /** Logs the start (X2). The program's name ends at a blank, as a user may put a whole command line into it. */
   #logStart(): void {
     const { target, request } = this.#options;
     const { argv, user, terminal } = request.command;

@@ -13,7 +13,7 @@ export interface ExecTarget {
   readonly nodeName: string;
 }
 
-/** Among the tasks that match, the best has a usable node, is not being stopped, is healthy, and has the lowest slot. */
+/** Chooses a matching task: one with a usable node, that is not being stopped, is healthy, and has the lowest slot. */
 export function chooseExecTarget(view: View, serviceId: string, slot: string): ExecTarget {
   const service = view.table("service").get(serviceId)?.name ?? serviceId;
   const found = [...view.table("task").by("service", serviceId)].flatMap((task) => {
@@ -38,7 +38,7 @@ export function chooseExecTarget(view: View, serviceId: string, slot: string): E
   };
 }
 
-/** A container that is not healthy yet counts too, because users want to find out why. */
+/** Whether a container runs. A container that is not healthy yet counts too, because users want to find out why. */
 function hasContainer(task: Task): boolean {
   const state = stateOf(task);
   return (state === TaskState.RUNNING || state === TaskState.STARTING) && Boolean(task.status?.container?.containerId);

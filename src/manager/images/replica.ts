@@ -130,7 +130,7 @@ export class ImageReplica {
     }
   }
 
-  /** A push that has reached its row needs no lease any more. Its user may also have mended a fault. */
+  /** Ends the leases of a push that has reached its row, and forgets a fault that its user has mended. */
   #noteRow({ id, blobs, faults }: Image): void {
     if (Object.keys(faults).length === 0) this.#faults.delete(id);
     for (const { digest } of blobs) {
@@ -212,8 +212,9 @@ export class ImageReplica {
     return "no other manager that answers has its layers";
   }
 
-  /** A store that is behind may lack the row of a blob, so nothing goes without a leader (IM3). */
+  /** Removes unused blobs. */
   async #sweep(): Promise<void> {
+    // A store that is behind may lack the row of a blob, so nothing goes without a leader (IM3).
     const { store, clock, readIndex } = this.#modules;
     for (const [digest, untilMs] of this.#leases) if (untilMs <= clock.monotonic()) this.#leases.delete(digest);
     const files = await this.blobs.list();

@@ -23,8 +23,9 @@ export function adminSockets(view: View): readonly AdminSocket[] {
 /** A stored spec never changes. */
 const sourcesBySpec = new WeakMap<ServiceSpec, readonly string[]>();
 
-/** Each task counts with the spec that it was made from, because a label does not change a running container. */
+/** Finds the tasks that have an admin socket. */
 export function adminSocketOf(view: View, service: Service): AdminSocket | undefined {
+  // Each task counts with the spec that it was made from, because a label does not change a running container.
   const sourcesOf = (task: Task): readonly string[] => {
     const spec = taskSpecOf(view, task);
     return getOrInsert(sourcesBySpec, spec, () => adminSocketSources(spec));

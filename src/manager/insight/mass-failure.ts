@@ -19,7 +19,7 @@ const paceText = `each service gets one task at once, and after ${deferralMs / 6
 
 export const deferredReason = `most nodes fell silent together, so the old tasks may still run; ${paceText}`;
 
-/** A drain can be undone, and a removal cannot. */
+/** Suggests a drain. A drain can be undone, and a removal cannot. */
 export function replaceNowHint(node: string): string {
   return `'skep node update --availability drain ${node}' for each node that is really off, to replace its tasks at once`;
 }

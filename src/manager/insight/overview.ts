@@ -42,7 +42,7 @@ export class Overview {
     this.#listProblems = listProblems;
   }
 
-  /** The first call gives all rows. The store may change between two rows, and the next call reports that. */
+  /** Yields the changed rows, and at first all. The next call reports what changed between two rows. */
   *changes(nowMs: number): Generator<OverviewChange, void> {
     const { view, managerStatuses } = this.#control;
     const managers = managerStatuses.all();
@@ -122,7 +122,7 @@ export class Overview {
     yield* this.#volumeChanges(serviceIds);
   }
 
-  /** A volume's row also depends on nodes and services, so all rows are made and compared. */
+  /** Yields changed volumes. A volume's row also depends on nodes and services, so all rows are made and compared. */
   *#volumeChanges(serviceIds: Set<string>): Generator<OverviewChange, void> {
     const { view } = this.#control;
     const before = this.#volumes;

@@ -96,7 +96,7 @@ export class Subscription {
     this.#finishIfDone();
   }
 
-  /** Tasks changed: a request that follows may have to ask other nodes. */
+  /** Asks other nodes if the tasks of a followed request have changed. */
   retarget(): void {
     if (!this.follows || this.#closed.signal.aborted) return;
     const { nodes, isGone } = this.#targets();

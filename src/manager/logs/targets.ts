@@ -13,7 +13,7 @@ export interface Targets {
   readonly isGone: boolean;
 }
 
-/** Without `follow`, a service's tasks are left out if they never ran or are about to be deleted (R-901). */
+/** The nodes to ask. Without `follow`, tasks that never ran or are about to be deleted do not count (R-901). */
 export function targetsOf(view: View, selector: LogSelector, follow: boolean): Targets {
   const tasks = matching(view, selector).filter((task) => mayHaveLogs(task, selector, follow));
   const nodes = new Map<string, Task>();

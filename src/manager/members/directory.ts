@@ -58,7 +58,7 @@ export class Directory {
     return undefined;
   }
 
-  /** A removed member is unknown again, whatever the answer to Join said. */
+  /** Finds a manager that has no row. A removed member is unknown again, whatever the answer to Join said. */
   #fallback(raftId: number): KnownManager | undefined {
     const known = [this.#self, ...this.#peers].find((each) => each.raftId === raftId);
     if (known === undefined || this.#store.cluster?.removedRaftIds.includes(raftId)) return undefined;

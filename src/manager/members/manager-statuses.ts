@@ -35,7 +35,7 @@ export function managerStatusesOf(modules: ManagerStatusesModules): ManagerStatu
   };
 }
 
-/** A follower gets messages only from the leader, so it knows nothing about the other managers. */
+/** Judges a manager. A follower gets messages only from the leader, so it knows nothing about the other managers. */
 function reachabilityOf(
   raftId: number,
   isLeader: boolean,

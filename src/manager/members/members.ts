@@ -148,7 +148,7 @@ function admitMember(tx: Transaction, node: Node, manager: NonNullable<Node["man
   tx.put("node", { ...node, manager });
 }
 
-/** The caller may ask again safely, and the error says so. */
+/** Turns a lost leadership into an error for the caller. The caller may ask again safely, and the error says so. */
 async function retryableOnLeaderChange<T>(work: Promise<T>): Promise<T> {
   try {
     return await work;

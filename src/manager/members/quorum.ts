@@ -56,7 +56,7 @@ export class QuorumWatch {
     return { hasLeader, noLeaderForMs, managers: this.#managers(hasLeader) };
   }
 
-  /** Under a leader followers exchange no messages. So a member counts as reachable unless it is known to be gone. */
+  /** Lists the managers. Followers exchange no messages, so a member is reachable unless it is known to be gone. */
   #managers(hasLeader: boolean): readonly QuorumManager[] {
     const { directory, peerActivity, store, raftId: self } = this.#modules;
     const isLeader = this.#modules.status().role === "leader";

@@ -168,7 +168,7 @@ function demote(tx: Transaction, nodeId: string): void {
   tx.put("node", { ...node, manager: undefined, role: NodeRole.WORKER });
 }
 
-/** MB4. Another manager may have joined since the step was decided. */
+/** Raises the swarm's level (MB4). Another manager may have joined since the step was decided. */
 export function raiseLevel(
   tx: Transaction,
   ingressId: string,
@@ -181,7 +181,7 @@ export function raiseLevel(
   if (!hadOverlays) tx.put("network", defaultIngress(ingressId));
 }
 
-/** MB1. */
+/** Marks raft ids as removed (MB1). */
 export function retireRaftIds(tx: Transaction, raftIds: readonly number[]): void {
   const { cluster } = tx;
   if (cluster) tx.put("cluster", withRetiredRaftIds(cluster, raftIds));

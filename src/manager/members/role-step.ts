@@ -103,7 +103,7 @@ function removeLearner(context: RoleContext): RoleStep | undefined {
   return raftId === undefined ? undefined : removal(raftId, context);
 }
 
-/** Other members go first. The leader goes last, because it has to hand over. */
+/** Chooses a voter to remove. Other members go first. The leader goes last, because it has to hand over. */
 function removeVoter(context: RoleContext): RoleStep | undefined {
   const { self, voters } = context;
   const unwanted = voters.filter((each) => !isWantedMember(each, context));
@@ -135,7 +135,7 @@ function addLearner({ nodes, voters, learners, removedRaftIds }: RoleContext): R
   return undefined;
 }
 
-/** MB2. Takes the first learner that may vote. One that is not ready does not hold up the others. */
+/** Takes the first learner that may vote (MB2). One that is not ready does not hold up the others. */
 function addVoter(context: RoleContext): RoleStep | undefined {
   const wanted = context.learners.filter((each) => isWantedMember(each, context));
   const ready = wanted.find((each) => context.progressOf(each).isReachable && context.progressOf(each).isCaughtUp);
@@ -146,7 +146,7 @@ function addVoter(context: RoleContext): RoleStep | undefined {
   return { kind: "wait", raftId: first, reason };
 }
 
-/** MB4. */
+/** The step that raises the level, once all managers read a higher one (MB4). */
 function raiseLevel({ nodes, level }: RoleContext): RoleStep | undefined {
   const common = commonLevel(nodes);
   return common > level ? { kind: "raise level", level: common } : undefined;
@@ -158,7 +158,7 @@ export function commonLevel(nodes: Iterable<Node>): number {
   return announced.length === 0 ? 0 : Math.min(...announced);
 }
 
-/** MB1, MB2. */
+/** The next step in the removal of a member (MB1, MB2). */
 function removal(raftId: number, { removedRaftIds }: RoleContext): RoleStep {
   if (!removedRaftIds.includes(raftId)) return { kind: "write off", raftId };
   return change(ConfChangeKind.REMOVE, raftId);

@@ -110,7 +110,7 @@ function bounded(stored: readonly Alert[], open: readonly Alert[]): readonly Ale
   return [...open.filter(({ id }) => alerted.has(id)), ...others.slice(0, room), overflow];
 }
 
-/** Ended alerts pile up while the webhook is down. */
+/** Drops the oldest ended alerts. Ended alerts pile up while the webhook is down. */
 function withoutOldEnds(alerts: readonly Alert[]): readonly Alert[] {
   const dropped = new Set(alerts.filter(({ hasEnded }) => hasEnded).slice(0, -alertsMax - 1));
   return alerts.filter((alert) => !dropped.has(alert));

@@ -90,7 +90,7 @@ export class Notifier extends LeaderLoop<NotifierModules> {
     }
   }
 
-  /** A new URL is called at once. A leader that was frozen or cut off calls nobody. */
+  /** Whether a call is allowed. A new URL is called at once. A leader that was frozen or cut off calls nobody. */
   async #mayCall(kind: WebhookKind): Promise<boolean> {
     const { webhooks, clock, readIndex } = this.modules;
     if (this.#paces.get(kind)?.url !== webhooks.urlOf(kind)) this.#paces.delete(kind);

@@ -157,7 +157,7 @@ function applyAction(tx: Transaction, action: Action): void {
   }
 }
 
-/** The old task may have been restarted since the canary was made, and the canary must count as the younger. */
+/** Makes a canary the replacement of a task. It must count as the younger, even if that task was restarted since. */
 function promoted(canary: Task, of: string): Task {
   return asReplacement(canary, { of, cause: "update" });
 }

@@ -69,7 +69,7 @@ export class ChangeFilter {
     for (const service of this.#view.table("service").all()) if (hasUpdate(service)) queue.addRecount(service.id);
   }
 
-  /** The default policy decides whether a task waits for its data's move. */
+  /** Notes a change of the cluster. The default policy decides whether a task waits for its data's move. */
   #cluster(queue: WorkQueue, row: Cluster | undefined, previous: Cluster | undefined): void {
     // A paused update gets its last good revision once the store can keep it.
     if (row?.level !== previous?.level)

@@ -60,7 +60,7 @@ export function newSlotTask(
   return task.revision === context.service.revision ? { ...task, ...earlierCounts(context, others) } : task;
 }
 
-/** The new task carries the slot's counts on, because the reaper deletes the rows of older tasks. */
+/** The slot's counts, which the new task carries on, because the reaper deletes the rows of older tasks. */
 function earlierCounts(context: ServiceContext, others: readonly Task[]): Partial<Task> {
   const present = others.filter((task) => !isFromEarlierIteration(context, task) && roleOf(task) !== "canary");
   const failuresUpTo = (task: Task): number => (task.earlierFailures ?? 0) + Number(hasFailed(task));

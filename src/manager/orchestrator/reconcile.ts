@@ -288,7 +288,7 @@ function hasAllReplicas({ spec: { mode } }: ServiceContext, cache: SlotCache): b
   return mode?.$case === "replicated" && cache.slots().live.length >= mode.value.replicas;
 }
 
-/** A task with a long record of restarts counts as more than one action. */
+/** The size of a step. A task with a long record of restarts counts as more than one action. */
 function weight(step: Step): number {
   return step.reduce((sum, action) => {
     if (action.kind === "create") return sum + 1 + (action.task.restart?.starts.length ?? 0) / 20;

@@ -42,7 +42,7 @@ export class StopWaits {
     }
   }
 
-  /** Events were lost: forgets the tasks that ended meanwhile. */
+  /** Forgets the tasks that ended while events were lost. */
   *rebuild(view: View): Iterable<void> {
     for (const tasks of this.#waits.values()) {
       for (const id of tasks.keys()) {

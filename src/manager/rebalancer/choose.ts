@@ -36,7 +36,7 @@ export interface Choice {
   readonly againInMs?: number;
 }
 
-/** Requests come first, and wait for no node. */
+/** Yields the next steps of rebalancing. Requests come first, and wait for no node. */
 export function* choose(facts: Facts, ids: readonly string[]): Generator<void, Choice> {
   const services = ids.toSorted().flatMap((id) => facts.view.table("service").get(id) ?? []);
   const requested = services.filter(({ rebalance }) => rebalance?.isRequested);

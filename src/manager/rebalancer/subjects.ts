@@ -46,7 +46,7 @@ export function rolloutObstacle(view: View, service: Service, tasks: readonly Ta
   return isUpdating ? { reason: "updating", text: "its update is not over", isTransient: true } : undefined;
 }
 
-/** A slot in which a task still stops is left alone, because a step would run a third container there. */
+/** The tasks that may move. A slot with a stopping task stays, because a step would run a third container there. */
 export function replaceableTasks(view: View, service: Service): readonly Task[] {
   const stopping = [...view.table("task").by("service", service.id)].filter(
     (task) =>
@@ -81,7 +81,7 @@ function keepsData(view: View, task: Task): boolean {
   return mounts.some(({ source, readOnly }) => !readOnly && holdsData(source)) || boundVolumesOf(view, task).length > 0;
 }
 
-/** The updater may not have seen the new spec yet. */
+/** Whether an update will replace the task. The updater may not have seen the new spec yet. */
 function awaitsUpdate(view: View, service: Service, task: Task): boolean {
   if (task.revision === service.revision) return false;
   return isDirty({

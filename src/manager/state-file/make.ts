@@ -27,8 +27,8 @@ export interface BackupModules {
 }
 
 /**
- * The backup holds the root's key and all secrets, so nobody else may read it. Throws before the first byte or not at
- * all.
+ * Encodes the state as a backup. The backup holds the root's key and all secrets, so nobody else may read it. Throws
+ * before the first byte or not at all.
  */
 export function makeBackup(options: BackupOptions, modules: BackupModules): AsyncIterable<Uint8Array> {
   const header = headerOf(options, modules);

@@ -103,13 +103,13 @@ function makeOnlyManager(tx: Transaction, header: BackupHeader, { raftId, addr, 
   }
 }
 
-/** Data may have moved since the backup. A move that went on would copy the old data over the new. */
+/** Has each home verified, and ends all moves. Data may have moved since the backup, and must not be overwritten. */
 function markHomesUnverified(tx: Transaction): void {
   for (const row of [...tx.table("volume").all()])
     tx.put("volume", { ...row, isUnverified: true, move: undefined, successor: "" });
 }
 
-/** The restore may be a drill, while the original swarm still writes to the target. */
+/** Suspends the backups. The restore may be a drill, while the original swarm still writes to the target. */
 function suspendBackups(tx: Transaction): void {
   const { cluster } = tx;
   if (cluster?.backups) tx.put("cluster", { ...cluster, backups: { ...cluster.backups, isSuspended: true } });

@@ -40,7 +40,7 @@ export async function* openedParts(
   if (!isEnded) throw mismatchedPartsError();
 }
 
-/** The frame's checksum was right, so the key is the wrong one. */
+/** Decrypts a part, or throws. The frame's checksum was right, so the key is the wrong one. */
 function unsealed(sealer: Sealer, part: Uint8Array): Uint8Array {
   try {
     return sealer.open(part);

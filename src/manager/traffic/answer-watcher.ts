@@ -109,7 +109,7 @@ function hasServingCanaries(view: View, service: Service | undefined): service i
   return specOf(view, service).sites !== undefined;
 }
 
-/** The orchestrator rolls back an update that has a cause. Undefined: the counted canaries are gone. */
+/** Gives the update a cause, so that the orchestrator rolls it back. Undefined: the counted canaries are gone. */
 function condemned(view: View, id: string, revision: number, { canary, stable }: SideCounts): Service | undefined {
   const service = view.table("service").get(id);
   if (!hasServingCanaries(view, service) || service.revision !== revision || !service.updateStatus) return undefined;
@@ -118,7 +118,7 @@ function condemned(view: View, id: string, revision: number, { canary, stable }:
   return { ...service, updateStatus: { ...service.updateStatus, cause } };
 }
 
-/** The texts have no figure that changes, because each new text is a write. */
+/** Puts a verdict into words. The texts have no figure that changes, because each new text is a write. */
 function verdictOf(verdict: AnswerVerdict): Verdict {
   if (verdict === "sound") return { kind: "served" };
   const why =

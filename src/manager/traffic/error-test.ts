@@ -53,7 +53,7 @@ function bound(count: RequestCount, edge: 0 | 1): number {
   return outside;
 }
 
-/** Stirling's series. Its error is below 0.003. */
+/** Approximates ln(n!). Stirling's series. Its error is below 0.003. */
 function logFactorial(n: number): number {
   return n === 0 ? 0 : n * Math.log(n) - n + Math.log(2 * Math.PI * n) / 2 + 1 / (12 * n);
 }

@@ -37,7 +37,7 @@ export interface Evidence {
   readonly wasStarved: boolean;
 }
 
-/** All canaries have the same spec, so the traffic of one tries it. */
+/** Whether the canaries got traffic. All canaries have the same spec, so the traffic of one tries it. */
 export function judgeTraffic({ running, endedRequests, wasStarved }: Evidence): Verdict {
   const canaries = running.filter(({ isCanary }) => isCanary);
   const old = running.filter(({ isCanary }) => !isCanary);
@@ -59,15 +59,16 @@ export function judgeTraffic({ running, endedRequests, wasStarved }: Evidence): 
   return { kind: running.every(isMeasured) ? "even" : "counting" };
 }
 
-/** The probes of a task are at most the requests of the quietest old task, and at most those of its quietest time. */
+/** Whether a canary got more requests than polls explain. */
 function exceedsProbes(got: number, peak: number, old: readonly Tally[]): boolean {
+  // The probes of a task are at most the requests of the quietest old task, and at most those of its quietest time.
   const witnesses = old.filter((each) => each.isFromStart && isCounted(each));
   const probes = lowest(witnesses, ({ requests }) => requests);
   const probeRate = lowest(witnesses, ({ rates }) => rates?.low ?? Number.POSITIVE_INFINITY);
   return got >= 2 * probes + leadMin || peak > 2 * probeRate + probeRateMax || peak >= servingRate;
 }
 
-/** Bytes also include the answers of a database, so they only tell whether a canary is about as busy as the old tasks. */
+/** Judges by bytes. They include a database's answers, so they only tell whether a canary is as busy as old tasks. */
 function judgeBytes(canaries: readonly Tally[], old: readonly Tally[], hadTraffic: boolean): Verdict | undefined {
   if ([...canaries, ...old].some(({ bytes }) => bytes.samples < byteSamplesMin)) return undefined;
   const mean = ({ bytes }: Tally): number => bytes.sum / bytes.samples;

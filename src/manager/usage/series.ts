@@ -37,7 +37,7 @@ export class Series {
     return this.#lastTick;
   }
 
-  /** A point is the mean of its samples. Ticks must not go back. */
+  /** Adds a sample. A point is the mean of its samples. Ticks must not go back. */
   add(tick: number, sample: UsageSample): void {
     const point = this.#pointOf(tick);
     for (let each = Math.max(this.#pointOf(this.#lastTick), point - this.#capacity) + 1; each <= point; each++) {

@@ -48,8 +48,9 @@ interface EngineInfo {
   readonly Swarm?: { readonly NodeID?: string; readonly Cluster?: { readonly DataPathPort?: number } };
 }
 
-/** Skep's firewall drops the VXLAN frames of other swarms on its port. Only a manager's engine tells Docker's port. */
+/** Refuses a VXLAN port that Docker's swarm uses too. */
 async function refuseSharedDataPath(call: LeaderCall): Promise<void> {
+  // Skep's firewall drops the VXLAN frames of other swarms on its port. Only a manager's engine tells Docker's port.
   const answer = await fetchFromEngine<EngineInfo>(call, "GET", "/info", "").catch(() => undefined);
   const swarm = answer && "found" in answer ? answer.found.Swarm : undefined;
   const port = call.control.view.cluster?.dataPathPort || usualDataPathPort;
@@ -102,7 +103,7 @@ function decodeSwitch(from: Reader): SwitchRequest {
   };
 }
 
-/** The values go out as they came, so that long numbers keep their digits. */
+/** Answers with the journal. The values go out as they came, so that long numbers keep their digits. */
 function journal({ control, query }: LeaderCall): ApiResponse {
   const [table, key] = [control.view.table("journal"), query.get("key")];
   const entries = (key === "" ? [...table.all()] : [table.get(key) ?? []].flat()).map(

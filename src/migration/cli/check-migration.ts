@@ -38,7 +38,7 @@ export async function checkMigration(
   return blocking(plan).length > 0 ? 1 : 0;
 }
 
-/** The survey has reported the hosts that are out of reach. */
+/** Checks that Skep can be installed. The survey has reported the hosts that are out of reach. */
 export async function installFindings(
   { nodes }: MigrationPlan,
   hosts: MigrationHosts,

@@ -101,7 +101,7 @@ async function formSwarm(
   return skep;
 }
 
-/** An earlier run may have begun on another host. */
+/** Finds Skep's swarm, or creates it. An earlier run may have begun on another host. */
 async function findOrInit(
   { cluster }: MigrationPlan,
   members: readonly Member[],

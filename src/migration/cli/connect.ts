@@ -17,7 +17,7 @@ export function splitArguments(args: readonly string[]): { url: string | undefin
   return { url: hasUrl ? args[0] : undefined, names: args.slice(hasUrl ? 1 : 0) };
 }
 
-/** Without `url`, the first host is that of `-H`, or this machine. */
+/** Connects to the first host. Without `url`, the first host is that of `-H`, or this machine. */
 export async function connect(
   url: string | undefined,
   flags: SshFlags,
@@ -75,7 +75,7 @@ async function hostOf(machine: Machine, given: { engine?: Client; skep?: Client 
   };
 }
 
-/** A daemon on another socket than the usual one may also use another engine. */
+/** Finds the engine's socket. A daemon on another socket than the usual one may also use another engine. */
 async function enginePathOf(skep: Client): Promise<string | undefined> {
   const status = await skep.get<SystemStatus>("/skep/v1/status").catch(ignoreCliError);
   return /^unix:\/\/(.+)$/s.exec(status?.Node.Engine.Address ?? "")?.[1];

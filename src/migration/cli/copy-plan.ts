@@ -12,7 +12,7 @@ import { constrainedNodeIds } from "./translate.js";
 /** The new node by the id of the old node. */
 export type NodePairs = ReadonlyMap<string, Node>;
 
-/** Without `--node`, a node is replaced by the one with its hostname. */
+/** Pairs old nodes with new nodes. Without `--node`, a node is replaced by the one with its hostname. */
 export function pairNodes(
   old: readonly PlannedNode[],
   fresh: readonly Node[],

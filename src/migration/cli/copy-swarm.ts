@@ -78,7 +78,7 @@ export async function copySwarm(
   return 0;
 }
 
-/** A label that the new node has already keeps its value. */
+/** Copies the labels of the nodes. A label that the new node has already keeps its value. */
 async function copyLabels(plan: MigrationPlan, pairs: NodePairs, skep: Client): Promise<void> {
   for (const { id, labels } of plan.nodes) {
     const paired = pairs.get(id);

@@ -88,7 +88,7 @@ export async function goBack(
   );
 }
 
-/** A service that was removed and created again is no part of the migration, so nothing would stop it in Skep. */
+/** Adopts the services that were removed and created again. Otherwise nothing would stop them in Skep. */
 async function adoptRecreated(switches: readonly GroupSwitch[], skep: Client): Promise<void> {
   const [all, status] = await Promise.all([
     skep.get<Service[]>("/services"),
@@ -105,7 +105,7 @@ async function adoptRecreated(switches: readonly GroupSwitch[], skep: Client): P
   if (body.Services.length > 0) await skep.post("/skep/v1/move/switch", { body });
 }
 
-/** The group would stop in Skep, and could not start in Docker. */
+/** Finds needed nodes that are down. The group would stop in Skep, and could not start in Docker. */
 async function downFindings(
   services: readonly ServiceRecord[],
   { swarm }: Journal,

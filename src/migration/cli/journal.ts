@@ -90,7 +90,7 @@ export class JournalWriter {
     await mapAtMost(services, writesAtOnce, (body) => this.#skep.post(`${path}/service.${body.id}`, { body }));
   }
 
-  /** The services have entries of their own, because the size of an entry is bounded. */
+  /** Stores a group. The services have entries of their own, because the size of an entry is bounded. */
   async putGroup(group: GroupRecord): Promise<void> {
     const { services: _, ...body } = group;
     await this.#skep.post(`${path}/${keyOf(body)}`, { body });
@@ -103,7 +103,7 @@ export class JournalWriter {
 
 export class TakenOver extends CliError {}
 
-/** A group's name can be any text. No two groups have the same service or network. */
+/** A group's key in the journal. A group's name can be any text. No two groups have the same service or network. */
 export function keyOf({ serviceIds, networkIds }: Group): string {
   return `group.${serviceIds[0] ?? networkIds[0]}`;
 }

@@ -69,7 +69,7 @@ export async function findLogins(
   return { logins, findings };
 }
 
-/** The engine has verified each login already. */
+/** Stores the logins in the swarm. The engine has verified each login already. */
 export async function storeLogins(logins: Logins, skep: Client): Promise<void> {
   for (const [Registry, { username, password, identitytoken }] of logins) {
     const body = {
@@ -82,7 +82,7 @@ export async function storeLogins(logins: Logins, skep: Client): Promise<void> {
   }
 }
 
-/** Docker Hub's official images are public, and each request counts against the hosts' pull limit. */
+/** The repositories to check. Docker Hub's official images are public, and asking would use up the pull limit. */
 function repositoriesOf({ services, groups }: MigrationPlan): readonly Repository[] {
   const groupOf = new Map(groups.flatMap(({ name, serviceIds }) => serviceIds.map((id) => [id, name])));
   const uses = services.flatMap(({ id, spec }) => {
@@ -98,7 +98,7 @@ function repositoriesOf({ services, groups }: MigrationPlan): readonly Repositor
   });
 }
 
-/** A registry that stays silent is not asked about its other repositories. */
+/** Checks the access to repositories. A registry that stays silent is not asked about its other repositories. */
 async function askRegistry(
   repositories: readonly Repository[],
   login: AuthConfig | undefined,
@@ -180,8 +180,9 @@ async function chooseLogin(
   return best;
 }
 
-/** Docker Hub also denies a name that it does not have, such as that of an image that was built on the nodes. */
+/** Whether a denial means that a login is missing. */
 function needsLogin({ domain, isPinned }: Repository): boolean {
+  // Docker Hub also denies a name that it does not have, such as that of an image that was built on the nodes.
   return isPinned || domain !== "docker.io";
 }
 

@@ -59,7 +59,7 @@ class Payloads {
     return payloads;
   }
 
-  /** Docker never changes a value. So Skep's copy is outdated only if Docker's object was created again after it. */
+  /** The payloads that Skep lacks, or that Docker created again since. Docker never changes a value. */
   toCopy(payloads: readonly Payload[]): readonly Payload[] {
     return payloads.filter(({ ID, Spec, CreatedAt }) => {
       const present = this.#present.get(Spec.Name);

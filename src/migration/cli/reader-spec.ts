@@ -53,7 +53,7 @@ export function needsIn(error: string, needs: Needs): Needs | undefined {
 
 const targetOf = (at: number): string => `skep-move-${at}`;
 
-/** Each value follows a line with its length. */
+/** The config that prints the secrets. Each value follows a line with its length. */
 export function readerConfig(secrets: readonly Payload[]): object {
   const template = secrets.map((_, at) => `{{len (secret "${targetOf(at)}")}}\n{{secret "${targetOf(at)}"}}`).join("");
   const Data = Buffer.from(template).toString("base64");

@@ -180,7 +180,7 @@ async function startTask(spec: ServiceSpec, { docker, world }: Reader): Promise<
   throw new CliError(`Docker did not start the task that reads the secrets within ${startMaxMs / 1000} s: ${why}`);
 }
 
-/** The error of a template can quote a part of the secret, so it is not shown. */
+/** The error of a failed reading. The error of a template can quote a part of the secret, so it is not shown. */
 function failure(error: string, secrets: readonly Payload[], { hostname }: PlannedNode): CliError {
   const secret = secrets.find(({ ID, Spec }) => Spec.Templating?.Name && error.includes(ID));
   if (secret === undefined)
@@ -202,7 +202,7 @@ async function readFile(container: string, engine: Client): Promise<Buffer> {
   return readAll(output(), valuesBytesMax, () => new CliError(`the secrets are longer than ${valuesBytesMax} bytes`));
 }
 
-/** Docker accepts an update only if it has the stored data. An update without data would pass in any case. */
+/** Checks a value by an update, which Docker accepts only with the stored data, or with none. */
 async function verify({ ID, Spec }: Payload, value: Buffer, docker: Client): Promise<void> {
   const wrong = new CliError(
     `the value that was read for secret ${shown(Spec.Name ?? "")} is not the one that Docker has`,

@@ -28,7 +28,7 @@ export async function createStaged(
   );
 }
 
-/** A busy leader can miss its deadline, and store the service all the same. So each further try looks first. */
+/** Imports a service. Each further try looks first, as a busy leader can miss its deadline and still store it. */
 async function importService(name: string, body: ServiceImport, skep: Client): Promise<string> {
   for (let tries = 1; ; tries++) {
     try {

@@ -57,7 +57,7 @@ export async function startMigration(run: Run): Promise<number> {
   return conclude(isComplete, run);
 }
 
-/** Their services may be down, so the groups that a killed command has left go first, without a question. */
+/** Continues the groups that a killed command has left, without a question, because their services may be down. */
 async function resume(journal: Journal | undefined, run: Run): Promise<boolean> {
   if (journal === undefined) return true;
   const migration = await openMigration(journal.swarm, run);
@@ -143,7 +143,7 @@ async function recordGroups(
   await mapAtMost(leftovers, callsAtOnce, ({ ID }) => unlessNotFound(migration.skep.delete(`/services/${ID}`)));
 }
 
-/** A paused node keeps its tasks but takes no new ones, so it must be active until its tasks have migrated. */
+/** Runs the work with paused nodes made active, because a paused node takes no new tasks. */
 async function withPausedNodesActive<T>({ swarm, skep }: Migration, work: () => Promise<T>): Promise<T> {
   const paused = swarm.nodes.filter(({ availability }) => availability === "pause");
   await mapAtMost(paused, callsAtOnce, ({ skepId }) => updateNode(skep, skepId, { Availability: "active" }));
@@ -199,8 +199,9 @@ function survey(journal: Journal | undefined, run: Run) {
   );
 }
 
-/** An earlier run may have paused Docker's nodes. They then take tasks only while new secrets are read. */
+/** Copies Docker's objects to Skep. */
 function copyObjects(plan: MigrationPlan, migration: Migration): Promise<SkepIds> {
+  // An earlier run may have paused Docker's nodes. They then take tasks only while new secrets are read.
   const { hosts, skep, swarm, world } = migration;
   const ids = new Map(swarm.nodes.map(({ dockerId, skepId }) => [dockerId, skepId]));
   if (!swarm.hasChangedNodes) return createObjects(plan, hosts, skep, ids, world);

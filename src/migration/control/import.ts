@@ -62,7 +62,7 @@ export function importService(tx: Transaction, id: string, request: ImportReques
   if (request.isFinished) for (const task of completedTasks(tx, id, spec, inputs)) tx.put("task", task);
 }
 
-/** The node is the slot of a global service, so it needs no homes. Rows number the slots of a job from 1. */
+/** Checks the homes of the slots. A global service needs none. Rows number the slots of a job from 1. */
 function homesOf(view: View, { spec, homes }: ImportRequest): readonly SlotHome[] {
   if (isGlobal(spec)) return [];
   const given = homes.map(({ slot, nodeId }) => {
@@ -89,7 +89,7 @@ function assignedPorts({ spec, ports }: ImportRequest): readonly PortConfig[] {
   });
 }
 
-/** A home from an earlier import is wrong if Docker has run the slot elsewhere since. The scheduler makes a new row. */
+/** Drops a home from an earlier import if Docker has run the slot elsewhere since. The scheduler makes a new row. */
 function dropOutdatedVolumes(tx: Transaction, service: Service, spec: ServiceSpec, { slot, nodeId }: SlotHome): void {
   for (const { id, isOnlyCopy } of localDataOf(spec, service.id, slot)) {
     const row = tx.table("volume").get(id);

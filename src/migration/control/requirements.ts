@@ -9,7 +9,7 @@ export function requireMigration({ cluster }: View): void {
   throw new SwarmError("FailedPrecondition", "no move from Docker's swarm mode is under way: run 'skep move start'");
 }
 
-/** A node without an engine has never had a session, and has no containers. */
+/** Refuses nodes that are too old. A node without an engine has never had a session, and has no containers. */
 export function requireNewAgents(view: View): void {
   const old = [...view.table("node").all()].filter((node) => node.description?.engine && !agentCan(node, "migrate"));
   if (old.length === 0) return;

@@ -108,7 +108,7 @@ export class DockerSwarmGuard implements OutsideWriters {
     }
   }
 
-  /** An older list may lack a container that Docker has just started. */
+  /** Lists Docker's writers again. An older list may lack a container that Docker has just started. */
   list(signal: AbortSignal): Promise<void> | undefined {
     return this.#migration && this.#listWriters(signal);
   }
@@ -140,7 +140,7 @@ export class DockerSwarmGuard implements OutsideWriters {
     this.#overlapCounter.add(0);
   }
 
-  /** Docker starts a container milliseconds after it has created it, so a known name does not wait for a list. */
+  /** Handles an event. A known name waits for no list, as Docker starts a container milliseconds after creating it. */
   #onEvent({ action, containerId, labels }: ContainerEvent): void {
     const name = labels["name"] ?? "";
     const service = taskFromLabels(labels).serviceName;

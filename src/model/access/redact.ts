@@ -49,7 +49,7 @@ export function redactCommand(words: readonly string[]): string[] {
   return words.length === 0 ? [] : [hiddenValue];
 }
 
-/** An entry without `=` is only a name. */
+/** Hides a variable's value. An entry without `=` is only a name. */
 export function redactVariable(entry: string): string {
   const at = entry.indexOf("=");
   return at < 0 ? entry : `${entry.slice(0, at)}=${hiddenValue}`;
@@ -72,7 +72,7 @@ export function redactOptions(options: Options): Options {
   return Object.fromEntries(Object.keys(options).map((name) => [name, hiddenValue]));
 }
 
-/** Docker's own options are settings such as the MTU. A plugin's options may hold its password. */
+/** Whether all may see an option. Docker's own are settings such as the MTU. A plugin's may hold its password. */
 export function isPublicNetworkOption(name: string): boolean {
   return name === "encrypted" || name.startsWith("com.docker.network.");
 }

@@ -121,7 +121,7 @@ export function isDockerSocket({ type, source }: Mount): boolean {
   return type === MountType.BIND && dockerSocketPaths.includes(cleanPath(source));
 }
 
-/** The engine resolves `.`, `..` and repeated slashes in the same way. */
+/** Normalizes a path. The engine resolves `.`, `..` and repeated slashes in the same way. */
 export function cleanPath(path: string): string {
   const parts: string[] = [];
   for (const part of path.split("/")) {

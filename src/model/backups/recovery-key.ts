@@ -9,7 +9,7 @@ export function recoveryKeyText(bytes: Uint8Array): string {
   return prefix + Buffer.from(bytes).toString("base64url");
 }
 
-/** The error does not repeat the text. */
+/** Refuses a text that is no recovery key. The error does not repeat the text. */
 export function checkedRecoveryKey(text: string): string {
   if (/^SKEPKEY-1-[\w-]{43}$/.test(text)) return text;
   throw new SwarmError("InvalidArgument", `the recovery key must be ${prefix} followed by 43 characters`);

@@ -127,7 +127,7 @@ export function isVolumeRepository(name: string): boolean {
 
 export const stateRepositoryName = "state";
 
-/** A REST server allows only two levels of folders, so the names are flat. */
+/** Names a volume's repository. A REST server allows only two levels of folders, so the names are flat. */
 export function volumeRepositoryName(volume: string): string {
   return `volume-${isBindFolder(volume) ? folderKey(volume) : volume}`;
 }

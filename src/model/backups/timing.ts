@@ -27,7 +27,7 @@ export function hasOpenRequest({ requested, answered }: BackupRecord): boolean {
   return requested > answered;
 }
 
-/** Wall time. Undefined: only a request starts a run. */
+/** The wall time of the next run. Undefined: only a request starts a run. */
 export function nextRunMs(record: BackupRecord, pattern: CronPattern | undefined, nowMs: number): number | undefined {
   if (hasOpenRequest(record)) return 0;
   if (pattern === undefined) return undefined;

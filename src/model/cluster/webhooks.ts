@@ -105,7 +105,7 @@ function lineOf({ hasEnded, severity, message, remedy }: Alert): string {
   return `${severity === "failure" ? "Failure" : "Warning"}: ${message}${remedy && ` Try: ${remedy}`}`;
 }
 
-/** Users' text mentions nobody, hides no link and begins no line. A zero-width space breaks the chat's syntax. */
+/** Escapes users' text, so that it mentions nobody, hides no link and begins no line. It adds zero-width spaces. */
 function asChatText(text: string): string {
   return text
     .replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]+/gu, " ")

@@ -13,7 +13,7 @@ export function runsAtMostOnce(spec: ServiceSpec): boolean {
   return isJob(spec) && spec.task?.restart?.condition === RestartCondition.NONE;
 }
 
-/** A node may start a task at any time after its assignment. Only the node's report proves that it did not. */
+/** Whether the task may have started. After its assignment, only the node's report proves that it did not. */
 export function isAttempt(task: Task): boolean {
   const state = stateOf(task);
   if (state === TaskState.SHUTDOWN) return Boolean(task.status?.container?.containerId);

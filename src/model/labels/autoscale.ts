@@ -217,7 +217,7 @@ function missingTarget(spec: ServiceSpec): string | undefined {
   return hasTarget ? undefined : `needs the label ${cpu.name}, ${memory.name}, ${requests.name} or ${query.name}`;
 }
 
-/** A second replica must not write the data of the first. */
+/** Finds data that replicas would share. A second replica must not write the data of the first. */
 function sharedData(spec: ServiceSpec): string | undefined {
   const onlyCopies = (replicas: number) =>
     localDataOf(withReplicas(withPin(spec), replicas), "", 1).flatMap(({ id, isOnlyCopy }) => (isOnlyCopy ? id : []));

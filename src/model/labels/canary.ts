@@ -56,7 +56,7 @@ export const canaryWeight = defineLabel({
   check: (_, spec) => (httpRoutes.textIn(spec) === undefined ? `needs the label ${httpRoutes.name}` : undefined),
 });
 
-/** A service without replicas runs nothing, so it may be scaled to 0 with any volume. */
+/** Why a task cannot run twice. A service without replicas runs nothing, so it may be scaled to 0 with any volume. */
 function whyNotTwice(spec: ServiceSpec): string | undefined {
   const data = replicasOf(spec) === 0 ? undefined : singleWriterDataOf(spec);
   if (data !== undefined) {

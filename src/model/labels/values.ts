@@ -20,7 +20,7 @@ export function wholeNumber(min: number, max: number): LabelValues<number> {
   };
 }
 
-/** The bounds are written as users write them: `durationMs("1s", "24h")`. */
+/** A label's value that is a duration. The bounds are written as users write them: `durationMs("1s", "24h")`. */
 export function durationMs(min: string, max: string): LabelValues<number> {
   const [minMs, maxMs] = [parseDuration(min) / 1e6, parseDuration(max) / 1e6];
   return {

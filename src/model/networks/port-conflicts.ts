@@ -41,7 +41,7 @@ export function usesMesh(spec: ServiceSpec): boolean {
   return spec.sites !== undefined || ingressPortsOf(spec).length > 0;
 }
 
-/** Two ports with the same key cannot both be open on a node. */
+/** The key of a published port. Two ports with the same key cannot both be open on a node. */
 export function portKey({ publishedPort, protocol }: PortConfig): string {
   return `${publishedPort}/${protocol}`;
 }

@@ -27,7 +27,7 @@ export function notAllowed(node: Node, needed: readonly Allowance[]): readonly A
   return needed.filter((allowance) => !node.spec?.allow?.kinds.includes(allowance));
 }
 
-/** The driver `cdi` gives any device by its name, whatever capabilities the request lists. */
+/** Whether it asks for GPUs. The driver `cdi` gives any device by its name, whatever capabilities the request lists. */
 function isForGpus({ driver, capabilities }: DeviceRequest): boolean {
   if (driver !== "") return driver === "nvidia" || driver === "amd";
   return capabilities.every(({ all }) => all.includes("gpu"));

@@ -17,7 +17,7 @@ export function diskFaultOf({ status }: Node): string | undefined {
   return hasFault ? status.message.slice(diskFaultPrefix.length) : undefined;
 }
 
-/** Unlike `diskFaultOf`, this also holds while the node is suspended for a second reason, such as a restart. */
+/** Whether a disk suspends the node. Unlike `diskFaultOf`, it also holds beside a second reason, such as a restart. */
 export function hasDiskFault({ status }: Node): boolean {
   return status?.state === NodeState.READY && status.suspended && status.message.includes(diskFaultPrefix);
 }

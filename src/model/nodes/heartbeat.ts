@@ -30,8 +30,8 @@ export function reconnectSpreadMsOf(nodes: number): number {
 }
 
 /**
- * A longer period says that the nodes are slow. Their engines and their restarts then get as much extra time as their
- * three heartbeats do.
+ * The extra time that a heartbeat period gives. A longer period says that the nodes are slow. Their engines and their
+ * restarts then get as much extra time as their three heartbeats do.
  */
 export function slackMsOf(periodMs: number): number {
   return Math.min(slackMaxMs, 3 * Math.max(0, periodMs - 1_000 * defaultPeriodSeconds.min));

@@ -9,7 +9,7 @@ export function normalizeArchitecture(name: string): string {
   return aliases[name] ?? name;
 }
 
-/** BuildKit lists the attestations of an image as `unknown/unknown`, but nothing can run them. */
+/** Whether it is real. BuildKit lists the attestations of an image as `unknown/unknown`, but nothing can run them. */
 export function isPlatform(os: string | undefined, architecture: string | undefined): boolean {
   return os !== "unknown" || architecture !== "unknown";
 }

@@ -26,7 +26,7 @@ export function withCanariesPromoted(service: Service, why: string, nowMs: numbe
   return withNote({ ...service, updateStatus }, note, nowMs);
 }
 
-/** The service keeps no previous spec. Otherwise a second rollback would roll the canaries' spec out to all tasks. */
+/** Ends the canaries, and keeps no previous spec. A second rollback would roll their spec out to all tasks. */
 export function withCanariesRolledBack(updated: Service, nowMs: number): Service {
   const { previousRevision: _, ...service } = updated;
   return withNote(service, canaryNote("action", "rolled-back", "A user rolled the canaries back."), nowMs);

@@ -20,8 +20,8 @@ export interface Note {
 }
 
 /**
- * A feature keeps its last action and one other note. An action ends that other note. Returns the same object if the
- * service is already waiting or warning with this note.
+ * Adds a note to a service. A feature keeps its last action and one other note. An action ends that other note. Returns
+ * the same object if the service is already waiting or warning with this note.
  */
 export function withNote(service: Service, note: Note, nowMs: number): Service {
   const added = { ...note, message: truncate(note.message, messageMax), at: wallTime(nowMs) };

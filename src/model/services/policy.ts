@@ -26,7 +26,7 @@ export interface EffectiveRestart {
   readonly windowMs: number;
 }
 
-/** Without a policy a task is always restarted, 5 s after it ended. */
+/** Fills in the defaults. Without a policy a task is always restarted, 5 s after it ended. */
 export function effectiveRestartPolicy(policy: RestartPolicy | undefined): EffectiveRestart {
   return {
     condition: policy?.condition ?? RestartCondition.ANY,

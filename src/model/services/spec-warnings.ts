@@ -51,7 +51,7 @@ function separateDataWarning(spec: ServiceSpec, { before, hasHome }: SpecHistory
   return `The replicas of ${spec.annotations?.name} do not share the ${dataName(data.id)}: a replica on another node starts without its data, and replicas on one node write to the same files. The label ${dataLabel}=pin keeps all replicas with the data. For a database, put {{.Task.Slot}} into its name to give each replica its own.`;
 }
 
-/** A mistyped name gives the task a new volume, and nothing else would tell. */
+/** Warns that an update swaps the data. A mistyped name gives the task a new volume, and nothing else would tell. */
 function otherDataWarning(spec: ServiceSpec, { before, hasHome }: SpecHistory): string | undefined {
   const idsOf = (each: ServiceSpec | undefined) =>
     (each ? localDataOf(each, "", 1) : []).filter(({ isOnlyCopy }) => isOnlyCopy).map(({ id }) => id);

@@ -3,7 +3,7 @@
 
 import { ImportedPorts, type Service } from "../../gen/skep/v1/objects.js";
 
-/** A staged service is prepared but not started: its tasks get nodes and containers, and stay at READY. */
+/** Whether a service is prepared but not started: its tasks get nodes and containers, and stay at READY. */
 export function isStaged(service: Service | undefined): boolean {
   return service?.imported?.isHeld ?? false;
 }

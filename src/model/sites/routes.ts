@@ -21,7 +21,7 @@ export interface Route {
   readonly isPlain: boolean;
 }
 
-/** A string in place of the list says what is wrong. It follows the label's name. */
+/** Parses the routes. A string in place of the list says what is wrong. It follows the label's name. */
 export function parseRoutes(text: string): readonly Route[] | string {
   return parseList(text, "route", parseRoute, routeKey);
 }

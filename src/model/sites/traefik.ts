@@ -46,7 +46,7 @@ export function pinnedConnectionsHint(spec: ServiceSpec): string {
     : "Clients or a proxy may keep their connections to them.";
 }
 
-/** Traefik ignores the case of its labels. */
+/** The labels with lower-case keys. Traefik ignores the case of its labels. */
 function labelsOf({ annotations }: ServiceSpec): ReadonlyMap<string, string> {
   return new Map(Object.entries(annotations?.labels ?? {}).map(([key, value]) => [key.toLowerCase(), value]));
 }

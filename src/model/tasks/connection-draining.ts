@@ -26,7 +26,7 @@ export const drainTime = defineLabel({
   check: (ms, spec) => (ms <= graceMsOf(spec.task?.container) ? undefined : rangeFault(spec)),
 });
 
-/** The time is never longer than the stop grace period. */
+/** The time for connection draining. The time is never longer than the stop grace period. */
 export function drainMsOf(container: ContainerSpec | undefined): number {
   return Math.min(requestedDrainMs(container) ?? drainDefaultMs, graceMsOf(container));
 }

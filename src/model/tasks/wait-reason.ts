@@ -87,7 +87,7 @@ function waitAtReady(task: Task, predecessor: Predecessor | undefined): WaitReas
   };
 }
 
-/** The task's node is working on it. */
+/** The wait of a task on which its node is working. */
 function waitForNode(task: Task): WaitReason {
   const message = task.status?.message ?? "";
   const isUnreported = stateOf(task) === TaskState.ASSIGNED || message === "";

@@ -10,7 +10,7 @@ interface AttachedNetwork {
   readonly predefined: boolean;
 }
 
-/** An engine would join only some of the networks. */
+/** Refuses a mix of predefined and other networks. An engine would join only some of the networks. */
 export function checkNetworkKinds(networks: readonly AttachedNetwork[]): void {
   if (new Set(networks.map(({ predefined }) => predefined)).size < 2) return;
   const why = "conflicting options: cannot attach both user-defined and non-user-defined network-modes";

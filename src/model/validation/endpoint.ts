@@ -12,7 +12,7 @@ export function validateEndpoint(endpoint: EndpointSpec | undefined): void {
   checkDuplicatePorts(endpoint.ports);
 }
 
-/** Docker accepts any number here, and then the task never starts. Here an impossible port is refused at once. */
+/** Refuses an impossible port at once. Docker accepts any number here, and then the task never starts. */
 function validatePort(port: PortConfig, mode: EndpointMode): void {
   if (mode === EndpointMode.DNSRR && port.publishMode === PublishMode.INGRESS) {
     throw invalid("port published with ingress mode can't be used with dnsrr mode");
@@ -26,7 +26,7 @@ function validatePort(port: PortConfig, mode: EndpointMode): void {
   if (port.hostIp) validateHostIp(port.hostIp, port.publishMode);
 }
 
-/** An engine cannot read a zone or a leading zero. Older engines then open the port on all addresses. */
+/** Refuses a wrong address. With a zone or a leading zero, older engines open the port on all addresses. */
 function validateHostIp(ip: string, mode: PublishMode): void {
   const isV6 = ip.includes(":");
   if (!isAddress(ip) || (isV6 && /[%.]/.test(ip))) {
@@ -37,7 +37,7 @@ function validateHostIp(ip: string, mode: PublishMode): void {
   }
 }
 
-/** One number may be open on several addresses. The routing mesh leads all of them to the same target. */
+/** Refuses a port given twice. One number may be open on several addresses, which lead to the same target. */
 function checkDuplicatePorts(ports: readonly PortConfig[]): void {
   const groups = groupBy(
     ports.filter(({ publishedPort }) => publishedPort !== 0),

@@ -86,7 +86,7 @@ function validateMode(field: string, mode: string, modes: readonly string[]): vo
   throw invalid(field, `invalid mode ${quoted(mode)}. ${why}Use ${modes.join(", ")} or no mode`);
 }
 
-/** A value may be a whole seccomp profile, so an error shows only its beginning. */
+/** Quotes a value. A value may be a whole seccomp profile, so an error shows only its beginning. */
 function quoted(value: string): string {
   return JSON.stringify(value.slice(0, 100));
 }

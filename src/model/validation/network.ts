@@ -79,7 +79,7 @@ function validateNodeLocal(driver: string, spec: NetworkSpec, configFrom: string
   spec.ipam.forEach(validateAddresses);
 }
 
-/** The docker CLI 29 parses these fields. One wrong value would make it fail for the whole list of networks. */
+/** Refuses wrong addresses. One would make the docker CLI 29 fail for the whole list of networks. */
 function validateAddresses({ subnet, ipRange, gateway, auxiliaryAddresses }: IpamConfig): void {
   const isSubnet = (text: string): boolean => Boolean(parseSubnet(text) ?? parseSubnet6(text));
   if (!isSubnet(subnet)) throw invalidConfig(`invalid subnet ${truncated(subnet)}: invalid CIDR block notation`);

@@ -24,7 +24,8 @@ export function validateService(spec: ServiceSpec): void {
 }
 
 /**
- * Docker checks only the update settings. A wrong ratio for rollbacks would then show only when a rollback is needed.
+ * Checks the settings of an update or a rollback. Docker checks only the update settings. A wrong ratio for rollbacks
+ * would then show only when a rollback is needed.
  */
 function validateUpdate(config: UpdateConfig | undefined): void {
   if (config === undefined) return;

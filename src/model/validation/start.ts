@@ -31,7 +31,7 @@ export function validateStart({ annotations, task }: ServiceSpec): void {
   validateOomScore(container.oomScoreAdj);
 }
 
-/** Docker also tries templates on an invented task and node. Their ids here are as long as real ones. */
+/** Tries the templates on an invented task and node, as Docker does. Their ids here are as long as real ones. */
 function expanded(container: ContainerSpec, facts: TemplateFacts): ContainerSpec {
   try {
     return expandContainer(container, facts, new Budget(templateStepsMax));

@@ -49,7 +49,7 @@ function validateRestart(restart: RestartPolicy | undefined): void {
   if (isNegative(restart?.window)) throw rpcError("InvalidArgument", "TaskSpec: restart-window cannot be negative");
 }
 
-/** Docker answers 500 here, and clients' tests compare its text. So the kind of the error stays the same. */
+/** Refuses wrong constraints with a 500 as Docker does, because clients' tests compare its text. */
 function validateConstraints(constraints: readonly string[]): void {
   try {
     parseConstraints(constraints);

@@ -69,7 +69,7 @@ export function replacedText(service: string, path: string, source: string): str
   return `${source} will not get the files that ${service} has in its anonymous volume at ${path}. ${rescueText(service, source, [])}.`;
 }
 
-/** The scale to 0 sets the anonymous volume aside. */
+/** The steps that save the data. The scale to 0 sets the anonymous volume aside. */
 function rescueText(service: string, volume: string, olderNodes: readonly string[]): string {
   const steps = [
     ...(olderNodes.length > 0 ? [`upgrade Skep on ${olderNodes.join(", ")}`] : []),

@@ -180,7 +180,7 @@ export function holdsData(source: string): boolean {
   );
 }
 
-/** A bind folder never moves to another node. */
+/** Whether the id is a folder's path. A bind folder never moves to another node. */
 export function isBindFolder(id: string): boolean {
   return id.startsWith("/");
 }
@@ -203,7 +203,7 @@ export function boundFolderOf({ device = "", o = "" }: Readonly<Record<string, s
   return /(^|,)r?bind(,|$)/.test(o) && isBindFolder(device) ? device : undefined;
 }
 
-/** The local driver can also mount a network file system, or memory. */
+/** Whether the data is not on the node's disk. The local driver can also mount a network file system, or memory. */
 function isRemoteOrTmpfs({ type = "", o = "" }: Readonly<Record<string, string>>): boolean {
   return /^(nfs4?|cifs|smb3?|ceph|glusterfs|lustre|davfs|9p|fuse\..+|tmpfs)$/.test(type) || /(^|,)addr=/.test(o);
 }

@@ -117,7 +117,7 @@ export class RaftCore {
     return this.#roles.kind;
   }
 
-  /** Read at each turn: `status` would be too much work. */
+  /** The leader's state. Read at each turn: `status` would be too much work. */
   get leading(): { readonly termStart: number; readonly transferee: number } | undefined {
     return this.#roles.leading;
   }
@@ -229,7 +229,7 @@ export class RaftCore {
     return this.#membership.voters.filter((id) => this.#roles.activityFor(id)?.needsProbe(this.#options.electionTicks));
   }
 
-  /** The process of a silent member exists and can be reached. */
+  /** Notes that the process of a silent member exists and can be reached. */
   reportAlive(member: number): void {
     this.#roles.activityFor(member)?.markAlive(this.#options.electionTicks);
   }
@@ -249,12 +249,12 @@ export class RaftCore {
     this.#roles.reportProbe(member, outcome, (message) => this.step(message));
   }
 
-  /** A message to this member was lost. */
+  /** Notes that a message to this member was lost. */
   reportUnreachable(member: number): void {
     this.#roles.leading?.unreachable(member);
   }
 
-  /** The snapshot sent to this member was taken completely, or not. */
+  /** Notes whether this member took the whole snapshot that it was sent. */
   reportSnapshot(member: number, isTaken: boolean): void {
     this.#roles.leading?.handleSnapshotStatus(member, isTaken);
   }
@@ -295,7 +295,7 @@ export class RaftCore {
     }
   }
 
-  /** A snapshot of this member's own state is on disk. From now on it is the one that is sent. */
+  /** Notes that a snapshot of this member's own state is on disk. From now on it is the one that is sent. */
   snapshotted(meta: SnapshotMeta): void {
     this.#snapshot = meta;
   }

@@ -70,7 +70,7 @@ export class Election {
     this.#isYielding = false;
   }
 
-  /** Another member campaigns at once and goes first. If it fails, this one follows soon. */
+  /** Delays the campaign. Another member campaigns at once and goes first. If it fails, this one follows soon. */
   yieldToCandidate(): void {
     this.#ticks = 0;
     this.#timeout = yieldTicks;

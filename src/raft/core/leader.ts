@@ -300,7 +300,7 @@ export class Leader {
     this.#modules.send(to, { $case: "snapshot", value: { meta } });
   }
 
-  /** The request may have been lost. Or it came before the successor had applied the change that lets it campaign. */
+  /** Repeats the request. It may have been lost, or come before the change that lets the successor campaign. */
   #resendTimeoutNow(): void {
     if (this.#transfer) this.#transfer.isTimeoutNowSent = false;
     this.#maybeSendTimeoutNow();

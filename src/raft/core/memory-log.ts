@@ -154,7 +154,7 @@ export class MemoryLog {
     this.#persisted = this.#persisting;
   }
 
-  /** The mark only rises, because a committed entry stays committed (state-machine safety, §5.4.3). */
+  /** Raises the commit mark. A committed entry stays committed (state-machine safety, §5.4.3). */
   commit(index: number): void {
     invariant(index >= this.#committed && index <= this.lastIndex, "commit only grows, within the log", { index });
     this.#committed = index;
@@ -186,7 +186,7 @@ export class MemoryLog {
     this.#base = { index, term };
   }
 
-  /** The mark of a write under way is lowered, too: the next write replaces the removed entries on disk. */
+  /** Removes entries, and lowers the mark of a write under way: the next write replaces them on disk. */
   #truncateFrom(index: number): void {
     invariant(index > this.#committed, "nothing committed is ever replaced", { index, committed: this.#committed });
     this.#entries.length = index - this.#base.index - 1;

@@ -59,7 +59,7 @@ export class PersistTracker {
     this.#lastChange = index;
   }
 
-  /** A snapshot on disk has brought the membership. */
+  /** Notes that a snapshot on disk has brought the membership. */
   membershipInstalled(): void {
     this.#lastChange = 0;
   }

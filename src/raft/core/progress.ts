@@ -92,7 +92,7 @@ export class Progress {
     }
   }
 
-  /** An append with entries up to `last` was sent, or an empty one (`last` = next − 1). */
+  /** Notes an append. An append with entries up to `last` was sent, or an empty one (`last` = next − 1). */
   sent(last: number, bytes: number): void {
     invariant(last >= this.#next - 1, "appends go on where the last one ended", { last, next: this.#next });
     if (this.#state.kind === "probe") this.#state.isWaiting = true;
@@ -101,12 +101,12 @@ export class Progress {
     this.#next = last + 1;
   }
 
-  /** The member answered, so a lost probe may be repeated. */
+  /** Ends the wait. The member answered, so a lost probe may be repeated. */
   resume(): void {
     if (this.#state.kind === "probe") this.#state.isWaiting = false;
   }
 
-  /** The member has everything up to `index`. Returns whether that is new. */
+  /** Notes that the member has everything up to `index`. Returns whether that is new. */
   acknowledged(index: number): boolean {
     if (this.#state.kind === "replicate") this.#state.inFlight.freeThrough(index);
     const hasAdvanced = index > this.#match;

@@ -40,7 +40,7 @@ export class Reads {
     return true;
   }
 
-  /** A majority answered `round`: returns the reads that can be answered now. */
+  /** Returns the reads that can be answered after a majority answered `round`. */
   take(round: number): readonly PendingRead[] {
     const ready = this.#waiting.filter((read) => read.round <= round);
     if (ready.length > 0) this.#waiting = this.#waiting.filter((read) => read.round > round);

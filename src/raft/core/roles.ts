@@ -145,7 +145,7 @@ export class Roles {
     else this.forgetLeader();
   }
 
-  /** The leader hands over: this member campaigns at once, without a pre-vote. */
+  /** Campaigns at once and without a pre-vote, because the leader hands over. */
   campaignForTransfer(): void {
     if (this.#role.kind !== "leader" && this.#isPromotable) this.#becomeCandidate(newBallot({ isTransfer: true }));
   }
@@ -154,7 +154,7 @@ export class Roles {
     if (this.#role.kind === "follower" && this.leader !== none) this.#follow(none);
   }
 
-  /** The leader is no longer a voter and leaves. So nobody waits for its silence. */
+  /** Forgets the leader. The leader is no longer a voter and leaves. So nobody waits for its silence. */
   onLeaderRemoved(): void {
     this.forgetLeader();
     this.#election.yieldToCandidate();
@@ -168,7 +168,7 @@ export class Roles {
     return this.#election.takeProbe();
   }
 
-  /** Requests that waited for the probe are passed to `step` again, once they can be answered. */
+  /** Takes the result. Requests that waited for the probe are passed to `step` again, once they can be answered. */
   reportProbe(member: number, outcome: ProbeOutcome, step: (message: Message) => void): void {
     const deferred = this.#election.takeDeferred();
     const isFollowing = this.#role.kind === "follower" && this.leader === member;
@@ -196,8 +196,8 @@ export class Roles {
   }
 
   /**
-   * A removed or cut-off member must not disturb a working leader (§6, thesis §4.2.3). But the leader itself may say
-   * that it no longer leads.
+   * Whether a vote must be refused. A removed or cut-off member must not disturb a working leader (§6, thesis §4.2.3).
+   * But the leader itself may say that it no longer leads.
    */
   #isInLeaderLease(candidate: number): boolean {
     if (this.#role.kind === "leader") return true;
@@ -270,12 +270,12 @@ export class Roles {
   }
 
   /**
-   * An entry that one member knows to be committed is committed for every member that has it, whatever the term of the
-   * message. Without this rule an election could hang. A leader may tell only the joining or leaving member that a
-   * change is effective, and write on. Then its power fails before it has written that down. Now it needs the vote of
-   * this member, which has more of the log and refuses. The member cannot campaign, either. A leaving member no longer
-   * has a vote, and a joining member does not know yet that it has a vote. A member that learns of a change campaigns
-   * again once the change is applied (RC1).
+   * Takes the commit index from a message of an election. An entry that one member knows to be committed is committed
+   * for every member that has it, whatever the term of the message. Without this rule an election could hang. A leader
+   * may tell only the joining or leaving member that a change is effective, and write on. Then its power fails before
+   * it has written that down. Now it needs the vote of this member, which has more of the log and refuses. The member
+   * cannot campaign, either. A leaving member no longer has a vote, and a joining member does not know yet that it has
+   * a vote. A member that learns of a change campaigns again once the change is applied (RC1).
    */
   learnCommit(from: number, body: Body): void {
     if (body.$case !== "vote" && body.$case !== "preVote" && body.$case !== "preVoteAnswer") return;

@@ -58,7 +58,7 @@ export class TermState {
     return this.#persisting;
   }
 
-  /** The last batch is on disk. */
+  /** Notes that the last batch is on disk. */
   markDurable(): void {
     this.#durable = this.#persisting;
   }

@@ -25,7 +25,7 @@ export interface AesSealer extends Sealer {
   readonly used: readonly Uint8Array[];
 }
 
-/** Each data key has 32 bytes and must not be used for anything else. The newest comes first. */
+/** Makes a sealer. Each data key has 32 bytes and must not be used for anything else. The newest comes first. */
 export function aesSealer(...dataKeys: readonly Uint8Array[]): AesSealer {
   return new DataKeySealer(dataKeys);
 }
@@ -79,7 +79,7 @@ class DataKeySealer implements AesSealer {
     return known ? openWith(known.key, bytes) : this.#openWithAny(name, salt, bytes);
   }
 
-  /** The data is from a process not seen before. Tries all data keys to find the right one. */
+  /** Tries all data keys, for data from a process not seen before. */
   #openWithAny(name: string, salt: Uint8Array, bytes: Uint8Array): Uint8Array {
     let failure: unknown;
     for (const dataKey of this.#dataKeys) {

@@ -88,7 +88,7 @@ export class RaftLog {
     }
   }
 
-  /** Another member's snapshot with this last entry is now the state. The next batch records that. */
+  /** Resets the log. Another member's snapshot with this last entry is now the state. The next batch records that. */
   startAfter(position: Position): void {
     invariant(!this.#appending, "no append while the log is reset");
     this.#resetPosition = { index: position.index, term: position.term };

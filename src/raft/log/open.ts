@@ -169,7 +169,7 @@ async function listSegmentNumbers(disk: Disk, folder: string): Promise<readonly 
   return numbers;
 }
 
-/** The remains of a half-written frame must never be read again, behind the frame that replaces it. */
+/** Cuts off a half-written frame, so that its remains are never read behind the frame that replaces it. */
 async function cut(segments: readonly Segment[], tornWrite: TornWrite): Promise<void> {
   const torn = segments.find((segment) => segment.path === tornWrite.path);
   if (!torn) return;

@@ -50,7 +50,7 @@ export function decodeBatch(bytes: Uint8Array): Batch {
   return { start, hardState, entries, closed };
 }
 
-/** A slice of the file would keep the whole segment in memory as long as one entry is used. */
+/** Decodes into a copy. A slice of the file would keep the whole segment in memory as long as one entry is used. */
 function decodeEntryCopy(record: Uint8Array): Entry {
   const entry = Entry.decode(record);
   return { ...entry, data: Buffer.from(entry.data) };

@@ -83,7 +83,7 @@ export class SnapshotExchange {
     log.info("raft snapshot installed", { index: position.index });
   }
 
-  /** This member does not lead (any more). The next leader's snapshot must not wait for one that is not needed. */
+  /** Stops sending when this member does not lead, so that the next leader's snapshot need not wait. */
   stopSending(): void {
     this.#sending?.abort(new Error("this member is no longer the leader"));
     this.#sending = undefined;

@@ -58,7 +58,7 @@ export class Snapshotter {
     this.#isStopped = false;
   }
 
-  /** One more entry has been applied. */
+  /** Counts an applied entry. */
   applied(bytes: number): void {
     this.#appliedBytes += bytes;
   }
@@ -120,7 +120,7 @@ export class Snapshotter {
     this.#snapshotBytes = bytes;
   }
 
-  /** A failure here is not serious: an old snapshot is optional, but the new one is needed. */
+  /** Keeps the old snapshot. A failure here is not serious: an old snapshot is optional, but the new one is needed. */
   async #keepOld(): Promise<void> {
     const { snapshots, log } = this.#modules;
     try {
@@ -131,7 +131,7 @@ export class Snapshotter {
     }
   }
 
-  /** Entries that a slow follower needs are kept, within a bound, so that it need not get the whole state. */
+  /** Where to cut the log. A slow follower's entries stay, within a bound, so that it need not get the whole state. */
   #compactionIndex(core: RaftCore, index: number): number {
     const { laggingEntriesMax, keptBytesMax } = this.#options;
     const trailingEntries = this.#options.snapshots()?.trailing || this.#options.trailingEntries;

@@ -61,8 +61,9 @@ async function survey(entries: AsyncIterable<unknown>): Promise<{ longest: reado
   };
 }
 
-/** A node wrote the snapshot, so a path may be anything. restic's list also replaces the bytes that are not UTF-8. */
+/** Whether a path is absolute, normal and whole. */
 function isPlainPath(path: unknown): path is string {
+  // A node wrote the snapshot, so a path may be anything. restic's list also replaces the bytes that are not UTF-8.
   return typeof path === "string" && path.startsWith("/") && normalize(path) === path && !path.includes("\uFFFD");
 }
 

@@ -168,8 +168,9 @@ class Run {
     return isClean;
   }
 
-  /** A reader that takes a chunk at once, as that of restic's progress does, is no sign of life. */
+  /** Tells the watchdog about a slow reader. */
   #whileReaderWorks(): () => void {
+    // A reader that takes a chunk at once, as that of restic's progress does, is no sign of life.
     let isSlow = false;
     const timer = setTimeout(() => {
       isSlow = true;

@@ -153,7 +153,7 @@ export class HostRestic implements Restic {
     return this.#save({ repository, args, source, signal: call.signal }, call);
   }
 
-  /** A node wrote the snapshot, so it may hold anything. Only a real folder leaves the place where restic puts it. */
+  /** Restores a folder. A node wrote the snapshot, so only a real folder leaves the place where restic puts it. */
   async restoreFolder(repository: Repository, snapshotId: string, path: string, call: RestoreCall): Promise<void> {
     const [target, name] = [`${path}.download`, basename(path)];
     await rm(target, { recursive: true, force: true });
@@ -319,7 +319,7 @@ export class HostRestic implements Restic {
     }
   }
 
-  /** A restic that is installed or removed later needs no restart of the daemon. */
+  /** Finds restic. A restic that is installed or removed later needs no restart of the daemon. */
   async #findProgram(): Promise<string> {
     const known = this.#program;
     if (known !== undefined && (await findPrograms("restic", [dirname(known)])).length > 0) return known;

@@ -60,7 +60,7 @@ export function clientTo<Client>(
   return new Client(target, credentialsFor(trust), { ...options, ...overrides });
 }
 
-/** An address needs no resolver, which would cost as much as the rest of a channel. */
+/** The target of a channel. An address needs no resolver, which would cost as much as the rest of a channel. */
 function grpcTarget(host: string, port: number): string {
   if (host.includes(":")) return `ipv6:[${host}]:${port}`;
   return `${isIPv4(host) ? "ipv4" : "dns"}:${host}:${port}`;

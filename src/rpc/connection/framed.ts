@@ -129,15 +129,15 @@ export class FramedConnection {
   }
 
   /**
-   * Waiting messages were sent, so the other side still reads. With megabytes on a slow connection, its answer to a
-   * ping may come late.
+   * Counts a drained socket as a sign of life. Waiting messages were sent, so the other side still reads. With
+   * megabytes on a slow connection, its answer to a ping may come late.
    */
   #onDrain(): void {
     this.#lastReceivedMs = this.#clock.monotonic();
     this.#events?.drained?.();
   }
 
-  /** A side that is ending the connection does not read any more. */
+  /** Whether this side reads. A side that is ending the connection does not read any more. */
   get #isReading(): boolean {
     return this.#phase === "open" && !this.#options.socket.destroyed;
   }
@@ -187,8 +187,8 @@ export class FramedConnection {
   }
 
   /**
-   * A peer that sends pings and never reads gets no endless answers. The unread messages already show that this side
-   * lives.
+   * Answers a ping unless the socket is full. A peer that sends pings and never reads gets no endless answers. The
+   * unread messages already show that this side lives.
    */
   #answerPing(): void {
     if (!this.#options.socket.writableNeedDrain) this.#send(frames.pong, emptyPayload);

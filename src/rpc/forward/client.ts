@@ -125,7 +125,7 @@ export class LeaderLink {
     return this.#channel;
   }
 
-  /** A failed connection is dropped, and the next call makes its own. */
+  /** Drops a failed connection. The next call makes its own. */
   #drop(channel: Channel): void {
     if (this.#channel === channel) this.#channel = undefined;
     channel.closeWhenIdle();
@@ -224,7 +224,7 @@ async function* streamRemainder(
   }
 }
 
-/** A refusal of the leader is an answer. So any error of the call itself means that there was no answer. */
+/** Turns an error of the call into Unavailable, because it means no answer. A refusal of the leader is an answer. */
 function asUnavailable(error: SwarmError): SwarmError {
   const isExplicit =
     error instanceof NotTheLeader || error.kind === "PermissionDenied" || error.kind === "ResourceExhausted";

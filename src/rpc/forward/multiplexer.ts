@@ -130,8 +130,8 @@ export class RequestMultiplexer {
   }
 
   /**
-   * A request that was not sent yet is dropped. Otherwise cancelled requests would pile up when the leader does not
-   * read.
+   * Cancels a request. A request that was not sent yet is dropped. Otherwise cancelled requests would pile up when the
+   * leader does not read.
    */
   #cancel(number: number): void {
     const at = this.#queue.findIndex(({ message }) => message.number === number);

@@ -224,7 +224,7 @@ export class RaftLink {
     this.#shouldReportBreak = false;
   }
 
-  /** Logged once, until the link is open again. */
+  /** Logs a warning once, until the link is open again. */
   #warnOnce(message: string, addr: string, reason: string): void {
     this.#isOutageLogged ||= this.#modules.warningLog.warn(message, { raftId: this.#ends.to, addr, reason });
   }

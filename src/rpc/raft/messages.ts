@@ -46,7 +46,7 @@ export function checkMessage(message: Message, ends: LinkEndpoints): void {
   if (message.body.$case === "append") checkAppend(message.body.value, message.term);
 }
 
-/** Entries with a gap must never reach the log (test/raft/raft-bugs.md, 16). */
+/** Refuses entries that are out of order. Entries with a gap must never reach the log (test/raft/raft-bugs.md, 16). */
 function checkAppend({ prevIndex, prevTerm, entries }: Append, messageTerm: number): void {
   let [index, term] = [prevIndex, prevTerm];
   for (const entry of entries) {

@@ -12,7 +12,7 @@ const aliveMs = 3;
 /** The bound for name lookup and connect. Without a result by then, nothing is known. */
 const probeMs = 300;
 
-/** Refused or reset: the process is gone. Accepted and still open after 3 ms: it lives. Anything else says nothing. */
+/** Connects to a peer. Refused or reset: it is gone. Still open after 3 ms: it lives. Anything else says nothing. */
 export function probe(addr: string, clock: Clock): Promise<LinkProbe> {
   return new Promise((resolve) => {
     const socket = net.connect({ ...hostAndPort(addr), noDelay: true });

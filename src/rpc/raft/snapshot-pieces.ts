@@ -52,21 +52,21 @@ export class PieceSource {
     return piece;
   }
 
-  /** The other side has taken this many pieces. */
+  /** Notes that the other side has taken this many pieces. */
   confirm(pieces: number): void {
     checkPeer(pieces >= this.#confirmed && pieces <= this.#next, "confirms pieces that were not sent");
     this.#unconfirmed.splice(0, pieces - this.#confirmed);
     this.#confirmed = pieces;
   }
 
-  /** A new connection continues after this many pieces. */
+  /** Lets a new connection continue after this many pieces. */
   resumeAfter(pieces: number): void {
     checkPeer(pieces >= this.#confirmed && pieces <= this.cut, "has lost pieces that it had confirmed");
     this.#next = pieces;
     this.confirm(pieces);
   }
 
-  /** The chunks are no longer needed. */
+  /** Releases the chunks. */
   async close(): Promise<void> {
     await this.#chunks.return?.();
   }
@@ -120,7 +120,7 @@ export class PieceSink implements AsyncIterable<Uint8Array> {
     await this.#deliver(chunk);
   }
 
-  /** No more pieces will come. An error is passed on to the reader. */
+  /** Ends the pieces. An error is passed on to the reader. */
   end(error?: Error): void {
     if (this.#ended) return;
     this.#ended = { error };

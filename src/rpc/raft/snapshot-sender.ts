@@ -141,7 +141,7 @@ class Connection {
     throw this.#abortTransfer("the other side ended the transfer");
   }
 
-  /** There was progress, so the wait begins again. */
+  /** Begins the wait again, after progress. */
   #resetStallTimer(): void {
     this.#stallTimer?.cancel();
     this.#stallTimer = this.#modules.clock.after(stallMs, () =>
@@ -157,7 +157,7 @@ class Connection {
   }
 }
 
-/** A refusal is not a break: the binding answers with Aborted, and authorization with PermissionDenied. */
+/** Whether the connection broke. A refusal is Aborted from the binding, or PermissionDenied from authorization. */
 function isRetryable(error: unknown): error is SwarmError {
   return error instanceof SwarmError && retryableKinds.includes(error.kind);
 }

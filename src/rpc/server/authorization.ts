@@ -133,7 +133,7 @@ class AdmittedCall extends ServerInterceptingCall {
   }
 }
 
-/** R3: checks the peer again at every message. */
+/** Checks the peer again at every message (R3). */
 function messageListener(
   call: ServerInterceptingCallInterface,
   peer: Peer,

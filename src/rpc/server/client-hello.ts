@@ -42,7 +42,7 @@ export class ClientHelloReader {
     return offeredProtocols(this.#bytes)?.includes(protocol) ?? false;
   }
 
-  /** A client of the API offers HTTP/1.1 or no protocol at all. A node never does either. */
+  /** Whether it is no node. A client of the API offers HTTP/1.1 or no protocol at all. A node never does either. */
   get isApiClient(): boolean {
     const offered = offeredProtocols(this.#bytes);
     return offered !== undefined && (offered.length === 0 || offered.includes(http1));
@@ -77,7 +77,7 @@ function protocolNames(list: Buffer): readonly string[] {
   return names;
 }
 
-/** A vector is its length, followed by its content. Undefined: the bytes end too early. */
+/** Splits off a vector. A vector is its length, followed by its content. Undefined: the bytes end too early. */
 function splitVector(bytes: Buffer, lengthBytes: number): { content: Buffer; rest: Buffer } | undefined {
   if (bytes.length < lengthBytes) return undefined;
   const end = lengthBytes + bytes.readUIntBE(0, lengthBytes);

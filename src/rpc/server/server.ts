@@ -165,7 +165,7 @@ export class RpcServer {
   }
 }
 
-/** The TLS listener has ended TLS already, so gRPC gets plain connections. */
+/** Makes the way into gRPC. The TLS listener has ended TLS already, so gRPC gets plain connections. */
 function createInjector(server: Server): ConnectionInjector {
   return server.createConnectionInjector(ServerCredentials.createInsecure());
 }

@@ -332,7 +332,7 @@ function connectionKey(ends: ConnectionEnds): string {
   return `${ends.remoteAddress} ${ends.remotePort} ${ends.localAddress} ${ends.localPort}`;
 }
 
-/** R2: only what the handshake verified. */
+/** Describes a peer only by what the handshake verified (R2). */
 function identifyPeer(socket: tls.TLSSocket, certificate: tls.PeerCertificate, address: string): Peer {
   if (certificate.raw === undefined) return { address, node: undefined, problem: undefined };
   if (!socket.authorized) {
@@ -350,7 +350,7 @@ function nodeFromCertificate({ subject, valid_to }: tls.PeerCertificate): PeerNo
   return { nodeId, clusterId, role, notAfterMs: Date.parse(valid_to) };
 }
 
-/** No node resumes a TLS session, so session tickets would only make each handshake slower. */
+/** The TLS settings. No node resumes a TLS session, so session tickets would only make each handshake slower. */
 function secureContext({ root, certificate, key }: TlsIdentity): tls.SecureContextOptions {
   return {
     ca: root,

@@ -14,7 +14,7 @@ export function imagesBinding(answer: (nodeId: string, request: ImageRequest) =>
   return pipeBindingOf(protocol, log, (nodeId, request) => answer(nodeId, ImageRequest.decode(request)));
 }
 
-/** The connection ends when the reader stops. */
+/** Streams a manager's answer. The connection ends when the reader stops. */
 export async function* askForImage(
   target: ManagerTarget,
   request: ImageRequest,

@@ -26,7 +26,7 @@ export function membersBinding(manager: ManagerCalls, log: Log): Binding {
   return defineBinding(MembersService, { join: managersOnly, leave: managersOnly }, { join, leave });
 }
 
-/** R2: the certificate says who the caller is. */
+/** The node that the caller's certificate names (R2). */
 function callerNodeId(call: AuthorizedCall): string {
   const { node } = contextOf(call).peer;
   invariant(node !== undefined, "this call is of a member (R1)");

@@ -22,7 +22,7 @@ export class Census {
     return this.#tallies.get(serviceId)?.get(topology) ?? this.#count(serviceId, topology);
   }
 
-  /** The source has got or lost a task. */
+  /** Updates the counts. The source has got or lost a task. */
   add(serviceId: string, node: Node, by: 1 | -1): void {
     const tallies = this.#tallies.get(serviceId);
     if (tallies === undefined) return;
@@ -34,7 +34,7 @@ export class Census {
     if (this.#tallies.delete(serviceId)) this.changed.add(serviceId);
   }
 
-  /** A node or a home has changed. */
+  /** Drops all counts. A node or a home has changed. */
   forgetAll(): void {
     for (const serviceId of this.#tallies.keys()) this.forget(serviceId);
   }

@@ -27,7 +27,7 @@ export class Recheck {
     return node !== undefined && current.brokenRule(node) === undefined;
   }
 
-  /** The transaction has given the task a node. */
+  /** Counts a placement. The transaction has given the task a node. */
   placed({ serviceId }: Task, nodeId: string): void {
     const node = this.#node(nodeId);
     if (node !== undefined) this.#census.add(serviceId, node, 1);

@@ -103,7 +103,7 @@ export class Balance {
     reserveOnNode(this.#nodes, subject.group, taskId, to);
   }
 
-  /** A paused node keeps its tasks. A task also stays if it is the last that other services run with. */
+  /** Picks a task. A paused node keeps its tasks. A task also stays if it is the last that other services run with. */
   #source({ group, replaceable }: Subject, info: NodeInfo, costs: Costs): Source | undefined {
     const [occupant] = [...info.occupants.values()]
       .filter(({ taskId }) => replaceable.has(taskId))
@@ -189,7 +189,7 @@ class Costs {
     return [Number(isBroken), ...branches, wishes, ...counts];
   }
 
-  /** Equal for nodes whose task, once it is gone, leaves all other nodes with the same cost. */
+  /** A node's class. Equal for nodes whose task, once it is gone, leaves all other nodes with the same cost. */
   classOf(info: NodeInfo): string {
     const { serviceId, needs } = this.#group;
     const domains = (needs.affinity?.rules.list ?? [])

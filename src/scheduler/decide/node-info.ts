@@ -54,7 +54,7 @@ export class NodeInfo {
     if (node.description?.resources !== previous.description?.resources) this.#recount();
   }
 
-  /** The node is gone. A caller that still holds this record finds that the node takes no task. */
+  /** Marks the record. The node is gone. A caller that still holds this record finds that the node takes no task. */
   leave(): void {
     this.isReady = false;
   }

@@ -76,7 +76,7 @@ function holderOf(view: View, query: FolderQuery): string | undefined {
   return data.isOnlyCopy ? [...answers.keys()].find((id) => isFilled(id) && isEligible(view, query, id)) : undefined;
 }
 
-/** A folder on a node that the constraints exclude belongs to something else, unless the slot ran there. */
+/** Whether a node's folder counts. On a node that the constraints exclude, it does only if the slot ran there. */
 function isEligible(view: View, { user, last }: FolderQuery, nodeId: string): boolean {
   const node = view.table("node").get(nodeId);
   return nodeId === last?.nodeId || (node !== undefined && satisfiesAll(node, placementConstraints(user.spec)));

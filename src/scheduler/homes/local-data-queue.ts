@@ -16,7 +16,7 @@ export class LocalDataQueue {
     return this.#queued.size > 0;
   }
 
-  /** The task is new, or its row changed. */
+  /** Queues a task. The task is new, or its row changed. */
   add(taskId: string): void {
     if (!this.#decisions.has(taskId)) this.#decisions.set(taskId, undefined);
     this.#queued.add(taskId);
@@ -72,7 +72,7 @@ export class LocalDataQueue {
     return nowMs - (this.#askingSinceMs.get(taskId) ?? nowMs);
   }
 
-  /** The task has got a node. Returns the basis of its decision, if it has local mounts. */
+  /** Removes a task that has got a node. Returns the basis of its decision, if it has local mounts. */
   take(taskId: string): DecisionInputs | undefined {
     const decision = this.#decisions.get(taskId);
     this.delete(taskId);

@@ -110,7 +110,7 @@ export class Locator {
     return copies;
   }
 
-  /** A task has been sent to a node with data that has no home. That node is about to have a copy. */
+  /** Expects a copy. A task has been sent to a node with data that has no home. That node is about to have a copy. */
   expect(id: string, nodeId: string): void {
     this.#survey.expect(id, nodeId);
   }
@@ -156,7 +156,7 @@ export class Locator {
     }
   }
 
-  /** A service that is scaled down to one replica gives its volume a home. */
+  /** Follows a change of a service. A service that is scaled down to one replica gives its volume a home. */
   #noteService(id: string): void {
     const { store } = this.#modules;
     const service = store.table("service").get(id);
@@ -178,7 +178,7 @@ export class Locator {
     return data.some(({ id }) => store.table("volume").get(id)?.successor === taskId);
   }
 
-  /** A running task is better evidence, so a waiting task does not displace it. */
+  /** Looks for the data again. A running task is better evidence, so a waiting task does not displace it. */
   #reopen(id: string, taskId: string): void {
     const known = this.#modules.store.table("task").get(this.#unresolved.get(id) ?? "");
     if (known === undefined || !isRunning(known)) this.#unresolved.set(id, taskId);

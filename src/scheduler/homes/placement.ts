@@ -203,7 +203,7 @@ class Decision {
     return this.#withFolders(choice, homed.length > 0 && this.inputs.obstacle === undefined);
   }
 
-  /** A home that lacks its data would start the task empty. */
+  /** Waits until the homes have answered. A home that lacks its data would start the task empty. */
   #awaitHomes(homed: readonly Volume[]): Choice | undefined {
     const { view, findings } = this.#context;
     const [unsure] = homed.filter((row) => !findings.isCurrent(row));
@@ -251,13 +251,13 @@ class Decision {
     return this.#context.view.table("service").get(this.#user.serviceId);
   }
 
-  /** A required node binds until the slot has had a task, and whenever its service is staged. */
+  /** The required node. A required node binds until the slot has had a task, and whenever its service is staged. */
   get #required(): RequiredNode | undefined {
     const applies = this.#last === undefined || isStaged(this.#service);
     return applies ? requiredNodeOf(this.#service, this.#user.slot) : undefined;
   }
 
-  /** Two required nodes may have two volumes of one name. With one home, a slot would get the other slot's data. */
+  /** Refuses a home that is not the required node. Two such nodes may each have their own volume of that name. */
   #refuseOtherHome(homed: readonly Volume[]): Choice | undefined {
     const nodeId = this.#last === undefined ? this.#required?.nodeId : undefined;
     const row = homed.find(({ home }) => home !== nodeId);
@@ -267,7 +267,7 @@ class Decision {
     return waiting("imported", row.id, text);
   }
 
-  /** A paused node keeps the slots that it has. */
+  /** Chooses the slot's required node. A paused node keeps the slots that it has. */
   #chooseRequiredNode(): Choice | undefined {
     const info = this.#context.nodes.get(this.#required?.nodeId ?? "");
     if (info === undefined) return undefined;
@@ -328,7 +328,7 @@ class Decision {
     return next !== undefined && this.#failedFilter(next) === undefined ? { kind: "node", info: next } : undefined;
   }
 
-  /** An upgraded swarm fails over as before, but its drains leave no data behind. */
+  /** Whether a drain must wait. An upgraded swarm fails over as before, but its drains leave no data behind. */
   #isDrainedUnasked({ home }: Volume): boolean {
     const { view } = this.#context;
     const node = view.table("node").get(home);
@@ -336,7 +336,7 @@ class Decision {
     return isDrained && !hasChosenPrefer(this.#user.spec, view.cluster);
   }
 
-  /** Nor does it start empty on new hosts after its restore, while the home has never answered. */
+  /** Whether a restored swarm waits for a home that has never answered, instead of starting empty. */
   #awaitsRestore({ home, unasked }: Volume): boolean {
     return unasked.includes(home) && !hasChosenPrefer(this.#user.spec, this.#context.view.cluster);
   }
@@ -362,7 +362,7 @@ class Decision {
     return failed === undefined ? info : obstacleAt(row, info, failed, group);
   }
 
-  /** A slot that ran at home restarts there until its data has moved. After a failed move every slot runs there. */
+  /** Whether a slot runs at home until its data has moved. One that ran there does, and all do after a failed move. */
   #staysUntilMoved(row: Volume, { id, node }: NodeInfo): boolean {
     const { view, task } = this.#context;
     if (node.status?.suspended) return false;
@@ -391,7 +391,7 @@ class Decision {
     return task !== undefined && predecessor?.task.nodeId === nodeId && !!predecessorWait(task, predecessor);
   }
 
-  /** Forgotten data starts empty, so its task gets the best node without a stale copy. */
+  /** Chooses a node. Forgotten data starts empty, so its task gets the best node without a stale copy. */
   #chooseWithoutStaleCopy(forgotten: readonly Volume[]): Choice | undefined {
     const { nodes, group, nowMs } = this.#context;
     const staleOn = (info: NodeInfo): Volume | undefined => forgotten.find(({ stale }) => stale.includes(info.id));

@@ -124,7 +124,7 @@ interface Start {
   readonly task: Task;
 }
 
-/** A folder gets a home if the node has said that it lacks the folder, because Skep then creates it. */
+/** The row for new data. A folder gets a home if the node has said that it lacks it, as Skep then creates it. */
 function rowForFirstStart({ view, user, data, node }: Start, inputs: DecisionInputs): RowUpdate | undefined {
   const finding = inputs.findings.get(data.id);
   if (!data.isOnlyCopy || finding === undefined || finding.isShared) return undefined;
@@ -191,7 +191,7 @@ function withOwner({ view, user, data }: Start, row: Volume): Volume {
   return isOwner || succeeds ? { ...row, service: user.serviceName, slot: user.slot } : row;
 }
 
-/** A second service never takes the home from a service that can stay there, or that must. */
+/** Whether the home moves. A second service never takes the home from a service that can stay there, or that must. */
 function takesOverHome({ view, user, data }: Start, row: Volume, isLost: boolean): boolean {
   if (!data.isWritten || hasStrictWriter(view, user, row)) return false;
   if (row.service === user.serviceName) return true;

@@ -152,7 +152,7 @@ function resolveNewVolume(view: View, { id, task }: HomeQuery, evidence: Evidenc
   return home === undefined || isBindFolder(id) ? found : homeAt(home);
 }
 
-/** A reader prefers the copies that were written last, and gives them no home. */
+/** Finds the data for a reader. A reader prefers the copies that were written last, and gives them no home. */
 function resolveForReader(evidence: Evidence): HomeResolution {
   const { nodeCopies, silent, waitedMs } = evidence;
   const latest = nodeCopies.filter(({ copy }) => writtenAtMs(copy) === writtenAtMs(nodeCopies[0]?.copy ?? copy));
@@ -176,8 +176,9 @@ function nodeThatUsed(view: View, task: Task, id: string): Node | undefined {
   return view.table("node").get(used.nodeId);
 }
 
-/** The data may have moved since the backup. A home that does not answer stays the home, unless its host has rejoined. */
+/** Finds the home after a restore of the swarm. */
 function resolveAfterRestore(view: View, row: Volume, evidence: Evidence): HomeResolution {
+  // The data may have moved since the backup. A home that does not answer stays the home, unless its host has rejoined.
   const { nodeCopies, silent, waitedMs } = evidence;
   if (waitedMs < restoreLookupTimeoutMs && silent.some((node) => mayReturn(node, evidence)))
     return resolution(evidence, false);
@@ -200,7 +201,7 @@ function resolveAfterRestore(view: View, row: Volume, evidence: Evidence): HomeR
   });
 }
 
-/** Every copy of forgotten data is stale, also on a node that has rejoined since. */
+/** Finds the copies that are left. Every copy of forgotten data is stale, also on a node that has rejoined since. */
 function resolveForgotten(view: View, row: Volume, evidence: Evidence): HomeResolution {
   if (evidence.waitedMs < firstLookupTimeoutMs && evidence.silent.some(canListCopies))
     return resolution(evidence, false);
@@ -209,7 +210,7 @@ function resolveForgotten(view: View, row: Volume, evidence: Evidence): HomeReso
   return resolution(evidence, true, isSame ? undefined : { row: next });
 }
 
-/** A node that leaves and joins again gets a new id, and keeps its hostname and its volumes. */
+/** Finds the new home. A node that leaves and joins again gets a new id, and keeps its hostname and its volumes. */
 function homeAfterRejoin(view: View, row: Volume, { nodeCopies }: Evidence): RowUpdate | undefined {
   const rejoiners = rejoinedNodes(view, row);
   const home = lastWritten(nodeCopies.filter(({ node }) => rejoiners.includes(node)));
@@ -218,7 +219,7 @@ function homeAfterRejoin(view: View, row: Volume, { nodeCopies }: Evidence): Row
   return { row: { ...moved, stale: moved.stale.filter((id) => id !== row.home) } };
 }
 
-/** A copy that turns up later wins only if it was written last and no task is on the home. */
+/** Decides the home again. A copy that turns up later wins only if it was written last and no task is on the home. */
 function homeAfterLateAnswer(view: View, row: Volume, evidence: Evidence): RowUpdate | undefined {
   const { copies, nodeCopies } = evidence;
   const unasked = row.unasked.filter((id) => !copies.has(id) && (id === row.home || view.table("node").get(id)));
@@ -246,7 +247,7 @@ function withCopies(view: View, row: Volume, { copies, nodeCopies }: Evidence): 
   return withStale(view, { ...row, stale: row.stale.filter((id) => !copies.has(id)) }, nodeIdsOf(nodeCopies));
 }
 
-/** An empty copy never wins. The favourite wins a tie, and if its last write is unknown or may be later. */
+/** The newest copy with files. The favourite wins a tie, and if its last write is unknown or may be later. */
 function lastWritten(nodeCopies: readonly NodeCopy[], favouriteId?: string): Node | undefined {
   const filled = nodeCopies.filter(({ copy: { usage } }) => usage === undefined || usage.files > 0 || usage.isPartial);
   const [best] = filled;

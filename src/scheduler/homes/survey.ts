@@ -88,7 +88,7 @@ export class Survey {
     this.#modules.onUpdate(id);
   }
 
-  /** A decision has used the answers. */
+  /** Ends a lookup. A decision has used the answers. */
   conclude(id: string): void {
     const lookup = this.#lookups.get(id);
     if (lookup === undefined || lookup.isConcluded) return;
@@ -96,7 +96,7 @@ export class Survey {
     lookup.untilMs = this.#modules.clock.monotonic() + cacheTtlMs;
   }
 
-  /** A decision needs more answers, or more time. */
+  /** Opens a lookup again. A decision needs more answers, or more time. */
   prolong(id: string): void {
     const lookup = this.#lookups.get(id);
     if (!lookup?.isConcluded) return;
@@ -105,7 +105,7 @@ export class Survey {
     this.#unsent.add(lookup);
   }
 
-  /** The answers are out of date. */
+  /** Drops a lookup. The answers are out of date. */
   forget(id: string): void {
     this.#lookups.delete(id);
   }
@@ -133,7 +133,7 @@ export class Survey {
     this.#unsent.clear();
   }
 
-  /** Each node is asked by itself, so that a silent node delays no other answer. */
+  /** Asks one node. Each node is asked by itself, so that a silent node delays no other answer. */
   async #queryNode(nodeId: string, lookups: readonly Lookup[], measure: boolean): Promise<void> {
     for (const { awaited } of lookups) awaited.add(nodeId);
     const names = lookups.map(({ id }) => id);

@@ -97,7 +97,7 @@ export class Verifier {
     return false;
   }
 
-  /** An earlier leader may have seen a first container, and ended before the home had answered. */
+  /** Checks new homes. An earlier leader may have seen a first container, and ended before the home had answered. */
   rebuild(): void {
     const { store } = this.#modules;
     for (const row of store.table("volume").all()) {
@@ -232,7 +232,7 @@ export class Verifier {
     return agentCan(node, nodeId === row.home ? "verifyVolumes" : "listVolumes");
   }
 
-  /** All questions are for one node, which is the home of all rows or of none. */
+  /** Sends questions. All questions are for one node, which is the home of all rows or of none. */
   async #send(questions: readonly Question[]): Promise<void> {
     const [{ row, nodeId }] = questions as [Question];
     for (const each of questions) this.#open.add(`${nodeId} ${each.row.id}`);
@@ -306,14 +306,14 @@ export class Verifier {
   }
 }
 
-/** A short job may end before its node has reported that it runs. A start that failed has another error. */
+/** Whether the program ran. A short job may end before it is reported as running. A failed start has another error. */
 function hasRun(task: Task): boolean {
   const state = stateOf(task);
   if (state === TaskState.FAILED) return /^task: non-zero exit|unhealthy container$/.test(task.status?.err ?? "");
   return state === TaskState.RUNNING || state === TaskState.COMPLETE;
 }
 
-/** The store adds the version when it applies a row. */
+/** Compares rows without their versions. The store adds the version when it applies a row. */
 function isSameRow(stored: Volume, written: Volume | undefined): boolean {
   return deepEqual({ ...stored, meta: undefined }, written && { ...written, meta: undefined });
 }

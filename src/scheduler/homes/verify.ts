@@ -45,8 +45,9 @@ export function verifiedCopy(view: View, row: Volume, answer: HomeAnswer, isName
   return { state: isNamed ? HomeCopyState.PRESENT : HomeCopyState.OPTIONAL, mark: copy.mark ?? (isFree ? "" : known) };
 }
 
-/** Without marks, a copy that follows a loss is a new one. A folder that has content again was mounted or put back. */
+/** Whether the home has another copy than the row knows. */
 function isAnotherCopy(row: Volume, copy: VolumeCopy): boolean {
+  // Without marks, a copy that follows a loss is a new one. A folder that has content again was mounted or put back.
   if (isBindFolder(row.id) && !isBlankFolder(copy)) return false;
   return row.copy?.mark && copy.mark !== undefined ? copy.mark !== row.copy.mark : isCopyLost(row);
 }

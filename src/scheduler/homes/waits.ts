@@ -76,7 +76,7 @@ export function lostCopy(view: View, row: Volume): Obstacle {
   return { cause: "missing", text: `${dataName(row.id)} ${lossText(row, homeName(view, row))}` };
 }
 
-/** A node with the lost home's name is Ready, so neither "down" nor "left" would be true to a user. */
+/** The wait for a home whose name a Ready node has. Neither "down" nor "left" would be true to a user. */
 export function rejoinedHome(view: View, row: Volume, cause: DataCause): Obstacle {
   return { cause, text: `${dataName(row.id)} was on ${homeName(view, row)}, which has joined again without it` };
 }

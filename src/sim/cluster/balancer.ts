@@ -35,7 +35,7 @@ export class SimBalancer {
     return this.#rules;
   }
 
-  /** The namespace ends. */
+  /** Whether the balancer has an interface in this network. */
   has(vni: number): boolean {
     return this.#interfaces.has(vni);
   }
@@ -45,7 +45,7 @@ export class SimBalancer {
     this.flush();
   }
 
-  /** Another program removes the rules. */
+  /** Removes the rules, as another program would. */
   flush(): void {
     this.#rules = undefined;
   }

@@ -349,7 +349,7 @@ export class SimCluster {
     });
   }
 
-  /** A new leader must have everything that was ever applied, and each term has only one leader. */
+  /** Checks leaders. A new leader must have everything that was ever applied, and each term has only one leader. */
   #checkLeaders(leader: SimManager | undefined): void {
     for (const { name, manager, leading } of this.managers.all) {
       if (manager && leading) this.checks.leads(name, manager.raftStatus.term);

@@ -87,7 +87,7 @@ export class SimConnector {
     }
   }
 
-  /** A manager that does not lead cannot serve its own agent. */
+  /** The managers to dial. A manager that does not lead cannot serve its own agent. */
   #candidates(): readonly string[] {
     const own = this.#modules.own();
     if (own?.isLeading) return [own.address];

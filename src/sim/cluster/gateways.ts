@@ -23,7 +23,7 @@ export class SimGateways {
     return this.#bridges.get(vni)?.id ?? this.#engineBridge(vni);
   }
 
-  /** The balancer's namespace ends. */
+  /** Drops the routing. The balancer's namespace ends. */
   forgetRouting(): void {
     this.#hasRouting = false;
   }

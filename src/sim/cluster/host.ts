@@ -202,7 +202,7 @@ export class SimHost {
     return this.#daemon !== undefined && this.#daemon === this.#leavingDaemon;
   }
 
-  /** Somebody removed its node from the swarm. */
+  /** Notes that somebody removed its node from the swarm. */
   wasRemoved(): void {
     this.#isMember = false;
   }

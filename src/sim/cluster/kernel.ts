@@ -109,7 +109,7 @@ export class SimKernel {
     this.#refusals = count;
   }
 
-  /** The plug was pulled. */
+  /** Drops all state. The plug was pulled. */
   forget(): void {
     this.#ports.clear();
     this.#firewall = undefined;
@@ -139,7 +139,7 @@ export class SimKernel {
     return true;
   }
 
-  /** Somebody removed a bridge or made another one, so the port is no longer attached. */
+  /** Notes an outside change. Somebody removed a bridge or made another one, so the port is no longer attached. */
   wasAltered(): void {
     this.#isAltered = true;
   }

@@ -91,13 +91,13 @@ export class Link {
     this.#isCut = true;
   }
 
-  /** The waiting messages arrive now. */
+  /** Repairs the link. The waiting messages arrive now. */
   heal(): void {
     this.#isCut = false;
     this.flush();
   }
 
-  /** The network may work again, so waiting messages are tried. */
+  /** Tries the waiting messages, because the network may work again. */
   flush(): void {
     for (const stalled of this.#stalled.splice(0)) {
       if (this.#isOpenTo(stalled.address, stalled.way)) stalled.deliver();
@@ -190,7 +190,7 @@ class Wire {
     this.#closeListeners.push(fn);
   }
 
-  /** The manager's side begins; false when nobody listens. */
+  /** Begins the manager's side; false when nobody listens. */
   open(accept: WireAccept): boolean {
     if (this.#isReset) return false;
     const { signal } = this.#managerClosed;

@@ -122,7 +122,7 @@ export class Machines {
     return { nowMs: clock.monotonic(), wallMs: clock.now(), gainedMs };
   }
 
-  /** Its daemon starts at once. */
+  /** Adds a host. Its daemon starts at once. */
   addHost(
     of: { readonly name: string; readonly nodeId: string; readonly clusterId: string },
     engine?: EmbeddedOptions,
@@ -222,8 +222,8 @@ export class Machines {
   }
 
   /**
-   * An error in the log of a part is a violation. Only removed nodes and managers without their disk or leadership may
-   * log errors.
+   * The log of all parts. An error in the log of a part is a violation. Only removed nodes and managers without their
+   * disk or leadership may log errors.
    */
   get #log(): Log {
     const onInfo = (message: string, fields: LogFields): void => {

@@ -214,7 +214,7 @@ export class SimManager {
     if (this.#running === running) this.crash();
   }
 
-  /** The node is a worker now, so all files of the manager are removed. */
+  /** Stops the manager for good. The node is a worker now, so all files of the manager are removed. */
   async retire(): Promise<void> {
     this.#isStopped = true;
     await this.stop();
@@ -332,7 +332,7 @@ export class SimManager {
     return answer;
   }
 
-  /** The others removed this member for good, so it joins again as another one. */
+  /** Wipes and restarts the manager. The others removed this member for good, so it joins again as another one. */
   #replaced(program: SimProgram): void {
     if (this.#running?.program !== program) return;
     this.wipe();
@@ -345,8 +345,8 @@ export class SimManager {
   }
 
   /**
-   * A manager whose disk fails ends, and starts again. One that refuses to start with a flipped bit is lost, and its
-   * machine begins again. Any other error is a bug.
+   * Handles the end of a manager. A manager whose disk fails ends, and starts again. One that refuses to start with a
+   * flipped bit is lost, and its machine begins again. Any other error is a bug.
    */
   #failed(program: SimProgram, error: unknown, what: string): void {
     if (program.isDead) return;

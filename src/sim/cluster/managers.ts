@@ -153,7 +153,7 @@ export class SimManagers {
     }
   }
 
-  /** Its machine is gone for good. */
+  /** Forgets a manager. Its machine is gone for good. */
   lost(name: string): void {
     this.#byName.delete(name);
   }

@@ -89,7 +89,7 @@ export class Model {
     else this.services.delete(name);
   }
 
-  /** The user read the service, so the state is known again. */
+  /** Takes the actual state. The user read the service, so the state is known again. */
   known(name: string, actual: Candidate): void {
     this.uncertain.delete(name);
     this.set(name, actual);

@@ -21,7 +21,7 @@ export class SimNetwork {
     return this.#cuts.size === 0 || !this.#cuts.has(`${from}→${to}`);
   }
 
-  /** The forward direction is from the first machine to the second. */
+  /** Whether packets pass. The forward direction is from the first machine to the second. */
   carriesBetween(one: string, other: string, direction: Direction): boolean {
     return direction === "outbound" ? this.carries(one, other) : this.carries(other, one);
   }

@@ -69,7 +69,7 @@ export class RaftLines {
     }
   }
 
-  /** A process begins. */
+  /** Connects a process that begins. */
   join(end: RaftEndpoint): void {
     this.#endpoints.set(end.raftId, end);
     end.program.onEnd(() => this.#dropConnections(end));
@@ -157,7 +157,7 @@ export class RaftLines {
   }
 }
 
-/** The connection breaks when the receiver dies. */
+/** Passes a snapshot on. The connection breaks when the receiver dies. */
 function deliverSnapshot(
   { manager, program }: RaftEndpoint,
   message: Message,

@@ -332,7 +332,10 @@ class Run {
     }
   }
 
-  /** A node may report that a task crashed its engine only after the user has checked. False: no task crashed its engine. */
+  /**
+   * Forces an update of the services that crashed an engine. A node may report that a task crashed its engine only
+   * after the user has checked. False: no task crashed its engine.
+   */
   async #forceCrashers(): Promise<boolean> {
     const { cluster } = this;
     const crashers = [...cluster.store.table("service").all()].filter(({ name, revision }) =>
@@ -372,7 +375,7 @@ class Run {
     }
   }
 
-  /** Expired addresses are deleted at any time, and each node learns it a little later. */
+  /** Whether a kernel lags. Expired addresses are deleted at any time, and each node learns it a little later. */
   #areNetworksLate(): boolean {
     const nowMs = this.cluster.clock.monotonic();
     if (this.#mismatch() === undefined) this.#mismatchSinceMs = undefined;

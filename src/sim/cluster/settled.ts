@@ -93,7 +93,7 @@ function unsettledServices(cluster: SimCluster, model: Model): string | undefine
   return undefined;
 }
 
-/** Every kernel must match the rows, and the rows must belong to networks that somebody wants. */
+/** Lists what differs. Every kernel must match the rows, and the rows must belong to networks that somebody wants. */
 export function unsettledNetworks({ store, members }: SimCluster, { networks }: Model): string | undefined {
   const rows = [...store.table("network").all()].filter(({ spec }) => spec && !spec.ingress);
   const names = rows.map(({ name }) => name);
@@ -140,7 +140,7 @@ function leftovers(cluster: SimCluster, { services }: Model): string | undefined
   return tasks.length > tasksMax(tasks, services) ? `${tasks.length} tasks are kept` : undefined;
 }
 
-/** Docker keeps five ended tasks per slot, and those of slots that were scaled away. */
+/** The bound on the tasks' rows. Docker keeps five ended tasks per slot, and those of slots that were scaled away. */
 function tasksMax(tasks: readonly Task[], services: Model["services"]): number {
   const known = new Set(tasks.map(({ serviceId, slot, nodeId }) => `${serviceId}/${slot || nodeId}`)).size;
   const wanted = [...services.values()].reduce((sum, { replicas }) => sum + replicas, 0);

@@ -28,7 +28,7 @@ const simplifications: readonly ((plan: Plan) => Partial<Plan>)[] = [
   () => ({ hosts: 0 }),
 ];
 
-/** The next step takes over the time of the dropped steps. */
+/** Drops steps from a plan. The next step takes over the time of the dropped steps. */
 function without(plan: Plan, at: number, size: number): Plan {
   const { steps } = plan;
   const lostMs = steps.slice(at, at + size).reduce((sum, { afterMs }) => sum + afterMs, 0);

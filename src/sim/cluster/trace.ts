@@ -48,7 +48,7 @@ export class Trace {
     if (!this.#isSilent) this.#written.set(written.version, written);
   }
 
-  /** Everything up to `version` is committed. */
+  /** Traces changes. Everything up to `version` is committed. */
   committed(changes: readonly RowChange[], version: number, view: View): void {
     if (this.#isSilent) return;
     this.names.learn(changes, view);

@@ -237,7 +237,7 @@ export class User {
   }
 }
 
-/** There was no leader, it went away before it answered, or the row was changed meanwhile. */
+/** Whether to try again. There was no leader, it went away before it answered, or the row was changed meanwhile. */
 function mayRetry(error: unknown): boolean {
   if (error instanceof SwarmError && error.kind === "Unavailable") return true;
   return (

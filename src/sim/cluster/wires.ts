@@ -40,7 +40,7 @@ export class Wires {
     }
   }
 
-  /** The container tries each of its networks, also those to which the target does not belong. */
+  /** Sends a packet. The container tries each of its networks, also those to which the target does not belong. */
   fromContainer({ host, places }: SimContainer, target: string): Receivers {
     const stack = this.#stacks.get(addressOf(host));
     const tries = places.map(({ vni, ip }) =>

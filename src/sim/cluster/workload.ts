@@ -129,12 +129,12 @@ function rotate(cluster: SimCluster, model: Model, random: SeededRandom): Promis
   return model.markBusy(name, cluster.user.rotateSecret(name, `${name} ${random.int(9)}`));
 }
 
-/** Some users give up after a while without an answer. */
+/** Draws a user. Some users give up after a while without an answer. */
 function randomUser({ user }: SimCluster, random: SeededRandom): User {
   return random.chance(shortTimeoutShare) ? user.withTimeout(random.int(3_000)) : user;
 }
 
-/** Half of them are small, so that they fill up. */
+/** Creates a network. Half of them are small, so that they fill up. */
 function createNetwork(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {
   if (model.networks.size >= networksMax) return undefined;
   const name = model.newName("n");
@@ -183,7 +183,7 @@ function join(cluster: SimCluster, _model: Model, random: SeededRandom): Promise
   return role === "manager" ? cluster.managers.changing(joined) : joined;
 }
 
-/** The node says goodbye, stops its containers and ends. The next `remove node` removes its row. */
+/** Lets a node leave. The node says goodbye, stops its containers and ends. The next `remove node` removes its row. */
 function leave(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {
   const host = idleHost(cluster, model, random);
   if (!host || cluster.members.length < 3 || !isPlainWorker(host, cluster)) return undefined;
@@ -238,7 +238,7 @@ function isPlainWorker(host: SimHost, { store, managers }: SimCluster): boolean 
   return host.isDaemonUp && host.isConnected && !managers.get(host.name) && !isWantedManager;
 }
 
-/** The managers may refuse this. */
+/** Ignores one kind of error. The managers may refuse this. */
 function ignoreRejection(kind: SwarmError["kind"]): (error: unknown) => void {
   return (error) => {
     if (!(error instanceof SwarmError) || error.kind !== kind) throw error;

@@ -113,13 +113,13 @@ export class Checks {
     this.#acknowledged = Math.max(this.#acknowledged, index);
   }
 
-  /** The client was told that the write certainly never happens. */
+  /** Notes a refusal. The client was told that the write certainly never happens. */
   writeRefused(text: string): void {
     this.#refused.add(text);
     if (this.#indexOf.has(text)) fail("refused writes never happen", text);
   }
 
-  /** A read was answered from the state at `index`. When it began, `acknowledged` was the last acknowledged write. */
+  /** Checks a read from the state at `index`. When it began, `acknowledged` was the last acknowledged write. */
   read(id: number, acknowledged: number, index: number): void {
     if (index < acknowledged)
       fail("reads are linearizable", `member ${id} answers at ${index}, ${acknowledged} was written`);
@@ -133,7 +133,7 @@ export class Checks {
       fail("no acknowledged write is lost", `member ${id} has ${has.length} of ${all.length}`);
   }
 
-  /** State-machine safety: all members apply the same entry at the same index. */
+  /** Checks an applied entry. State-machine safety: all members apply the same entry at the same index. */
   #checkSameEntry(id: number, { index, text }: Write): void {
     const known = this.#applied.get(index);
     if (known !== undefined && known !== text)
@@ -146,8 +146,8 @@ export class Checks {
   }
 
   /**
-   * Entries with the same index and term must be equal, and so must all before them (§5.3). Goes back from the end to
-   * the entries checked before.
+   * Checks a member's log. Entries with the same index and term must be equal, and so must all before them (§5.3). Goes
+   * back from the end to the entries checked before.
    */
   #matchLog(id: number, seen: MemberObservation, core: CoreView): void {
     const { firstIndex, lastIndex } = core;
@@ -180,7 +180,7 @@ export class Checks {
     }
   }
 
-  /** A term has one leader (§5.2), which has everything committed before (§5.4). */
+  /** Checks a leader. A term has one leader (§5.2), which has everything committed before (§5.4). */
   #checkLeader(id: number, simProcess: number, core: CoreView): void {
     const who = `${id} in life ${simProcess}`;
     const known = this.#leaders.get(core.term);

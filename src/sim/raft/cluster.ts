@@ -95,7 +95,7 @@ export class RaftCluster {
     this.#desiredVoters.delete(id);
   }
 
-  /** The member loses its data for good. A new one with a new id replaces it. */
+  /** Replaces a member. The member loses its data for good. A new one with a new id replaces it. */
   lose(member: SimMember): void {
     this.lost += 1;
     member.crash("kill");
@@ -181,7 +181,7 @@ export class RaftCluster {
     ];
   }
 
-  /** A member that may turn out to be lost must not be needed for a majority then. */
+  /** Whether a voter can go. A member that may turn out to be lost must not be needed for a majority then. */
   #canSpare(id: number, voters: readonly number[]): boolean {
     const rest = voters.filter((voter) => voter !== id);
     const sure = rest.filter((voter) => this.members.get(voter)?.mayBeDamaged === false);

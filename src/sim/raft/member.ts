@@ -169,7 +169,7 @@ export class SimMember implements Endpoint {
     );
   }
 
-  /** The machine loses power, or only the process dies. */
+  /** Ends the member. The machine loses power, or only the process dies. */
   crash(survival: Survival | "kill"): void {
     this.#process?.kill();
     this.#hasFailed = false;

@@ -116,8 +116,8 @@ export class RaftNetwork {
   }
 
   /**
-   * The receiver never shares bytes with the sender (raft-bugs 29). Without encoding, all members must leave messages
-   * unchanged.
+   * Copies a message. The receiver never shares bytes with the sender (raft-bugs 29). Without encoding, all members
+   * must leave messages unchanged.
    */
   #copyMessage(message: Message): Message {
     return this.#options.isEncoded ? Message.decode(Message.encode(message).finish()) : message;

@@ -122,7 +122,7 @@ class Run {
     this.#healedMs = Math.round(this.#clock.monotonic() - sinceMs);
   }
 
-  /** All members have everything now. So the one that continues alone has lost nothing. */
+  /** Forces a new cluster. All members have everything now. So the one that continues alone has lost nothing. */
   async #force(): Promise<void> {
     const { wanted } = this.#cluster;
     const members = [...this.#cluster.members.values()].filter(({ id }) => wanted.includes(id));

@@ -61,7 +61,7 @@ export interface BackupObstacle {
   readonly text: string;
 }
 
-/** The state comes last. It reads every service. */
+/** Plans the backups of the volumes and of the state. The state comes last. It reads every service. */
 export function backupPlansOf(view: View): readonly BackupPlan[] {
   const writersOf = writersIn(view);
   const rows = [...view.table("volume").all()].filter(({ id }) => !isBindFolder(id) || savesFolder(view, id));
@@ -92,7 +92,7 @@ export function dumpedVolumeOf(spec: ServiceSpec, serviceId: string, slot: numbe
   return only && sourceOfSlot(spec, only.source, { serviceId, slot, node: "", task: "" });
 }
 
-/** An older leader would not know the record of a folder. @compat 0.4 */
+/** Whether backups save this folder. An older leader would not know the record of a folder. @compat 0.4 */
 export function savesFolder({ cluster }: View, path: string): boolean {
   return isFolderPath(path) && holdsData(path) && releaseCan(clusterLevel(cluster), "copyFolders");
 }
@@ -173,7 +173,7 @@ function obstacleOf(view: View, row: Volume | undefined): BackupObstacle | undef
     : undefined;
 }
 
-/** The engine makes the volume with the first container. */
+/** Whether the volume's first task has yet to start. The engine makes the volume with the first container. */
 function isAwaitingTask(view: View, { home, service }: Volume): boolean {
   const tasks = [...view.table("task").by("node", home)].filter(
     ({ serviceId }) => view.table("service").get(serviceId)?.name === service,

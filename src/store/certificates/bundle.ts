@@ -116,7 +116,7 @@ function isSignedBy(certificate: X509Certificate, issuer: X509Certificate): bool
   return certificate.issuer === issuer.subject && certificate.verify(issuer.publicKey);
 }
 
-/** OpenSSL parses some certificates that it will not serve, and one of them would fail a proxy's whole configuration. */
+/** Refuses a certificate that OpenSSL parses but will not serve. It would fail a proxy's whole configuration. */
 function requireServable({ chain, key }: Pick<CertificateBundle, "chain" | "key">): void {
   try {
     // Without `ca`, Node loads its root certificates.

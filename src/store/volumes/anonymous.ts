@@ -56,7 +56,7 @@ export function runningAnonymousPaths(view: View, service: Service): readonly st
   return [...new Set(running.flatMap(reportedPaths))];
 }
 
-/** It reads every service. */
+/** Finds the anonymous volumes below named volumes. It reads every service. */
 export function nestedVolumes(view: View): readonly NestedVolume[] {
   return [...view.table("service").all()].flatMap((service) => {
     const spec = specOf(view, service);
@@ -117,7 +117,7 @@ function slotsOf(view: View, { name }: Service, tasks: readonly Task[]): readonl
   return [...new Set([1, ...[...tasks, ...rows].map(({ slot }) => Math.max(1, slot))])];
 }
 
-/** A source that differs by node or by task stands for itself. */
+/** The id of a mount's data. A source that differs by node or by task stands for itself. */
 function idOf(spec: ServiceSpec, source: string, serviceId: string, slot: number): string {
   const [a, b] = ["a", "b"].map((each) => sourceOfSlot(spec, source, { serviceId, slot, node: each, task: each }));
   return a && a === b ? a : source;

@@ -42,7 +42,7 @@ export interface DataUser {
   readonly data: readonly LocalData[];
 }
 
-/** The mounts are the task's. The policy and the number of replicas are the service's, since they change no task. */
+/** Describes a task's use of data: its own mounts, and the service's policy and replicas, which change no task. */
 export function dataUserOf(view: View, task: Task): DataUser {
   const taskSpec = taskSpecOf(view, task);
   const service = view.table("service").get(task.serviceId);

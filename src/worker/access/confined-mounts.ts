@@ -19,7 +19,7 @@ export interface VolumeClaim {
   readonly isKnown: boolean;
 }
 
-/** A mount gets a volume that exists as it is, with the options that it was made with. */
+/** Refuses a foreign volume. A mount gets a volume that exists as it is, with the options that it was made with. */
 export async function requireOwnVolume(
   claim: VolumeClaim,
   { engine }: ConfinedMountsModules,

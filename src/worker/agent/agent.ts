@@ -144,7 +144,7 @@ export class Agent {
     if (this.#isAccepted) this.#session?.probe();
   }
 
-  /** Without a session the question is dropped. */
+  /** Asks the leader about other nodes. Without a session the question is dropped. */
   askNodes(nodeIds: readonly string[]): void {
     if (this.#isAccepted) this.#session?.send({ $case: "askNodes", value: { nodeIds } });
   }
@@ -161,12 +161,12 @@ export class Agent {
     if (report && this.#isAccepted) this.#session?.send({ $case: "attachments", value: report });
   }
 
-  /** Without a session the report is dropped. */
+  /** Sends the usage. Without a session the report is dropped. */
   reportUsage(report: UsageReport): void {
     if (this.#isAccepted && !this.#isStopped) this.#session?.send({ $case: "usage", value: report });
   }
 
-  /** Without a session the report is dropped. */
+  /** Sends the state of the sites. Without a session the report is dropped. */
   reportSites(report: SiteReport): void {
     if (this.#isAccepted && !this.#isStopped) this.#session?.send({ $case: "sites", value: report });
   }

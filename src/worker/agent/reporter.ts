@@ -63,7 +63,7 @@ export class Reporter {
     this.#schedule();
   }
 
-  /** The store leaves out anonymous volumes and closed ports while a manager is too old, so a new level repeats them. */
+  /** Takes the swarm's level. A higher one repeats the anonymous volumes and closed ports, which the store left out. */
   setLevel(level: number): void {
     const hasRisen = level > (this.#level ?? level);
     this.#level = level;
@@ -72,13 +72,13 @@ export class Reporter {
       if (status.container?.anonymousVolumes ?? status.container?.closedPorts) this.report(taskId, status);
   }
 
-  /** The task is gone, and its status is no longer reported. */
+  /** Stops reporting a task that is gone. */
   forget(taskId: string): void {
     this.#statuses.delete(taskId);
     this.#pending.delete(taskId);
   }
 
-  /** The leader has committed report `number`. */
+  /** Notes that the leader has committed report `number`. */
   acknowledge(number: number): void {
     if (number !== this.#sequence) return;
     this.#isInFlight = false;

@@ -89,7 +89,7 @@ export class ScratchCopies {
     this.#watches.delete(name);
   }
 
-  /** A backup ends with its leader. If the same leader returns, its next step keeps the copy. */
+  /** Orphans the copies. A backup ends with its leader. If the same leader returns, its next step keeps the copy. */
   sessionEnded(): void {
     for (const watch of this.#watches.values()) watch.isOrphan = true;
   }

@@ -55,7 +55,7 @@ export function stopGraceSeconds(task: TaskAssignment): number | undefined {
   return grace && grace.seconds + Math.ceil(grace.nanos / 1e9);
 }
 
-/** Swarm's command replaces the image's entrypoint, its args replace the image's command. */
+/** Converts the command. Swarm's command replaces the image's entrypoint, its args replace the image's command. */
 function entrypointAndArgs(spec: ContainerSpec): Pick<CreateContainer, "Entrypoint" | "Cmd"> {
   return { ...unlessEmpty("Entrypoint", spec.command), ...unlessEmpty("Cmd", spec.args) };
 }
@@ -83,7 +83,10 @@ function endpoints(places: readonly Place[]): Readonly<Record<string, EndpointCo
   );
 }
 
-/** A task with overlay networks gets no aliases here. The engine would answer them in place of the virtual address. */
+/**
+ * The endpoints in networks of this node. A task with overlay networks gets no aliases here. The engine would answer
+ * them in place of the virtual address.
+ */
 function nodeLocalEndpoints(
   { nodeLocalNetworks, spec }: TaskAssignment,
   { localNames }: Joining,

@@ -26,7 +26,7 @@ export function ownSecurityOptions(access: HostAccess | undefined): readonly str
     .map(([key, value = "true"]) => `${key}=${value}`);
 }
 
-/** Engines do not know this option. `docker run` sends two empty lists of paths instead. */
+/** Matches `systempaths`. Engines do not know this option. `docker run` sends two empty lists of paths instead. */
 function isSystemPaths(option: string): boolean {
   return splitSecurityOption(option)[0] === "systempaths";
 }

@@ -12,7 +12,7 @@ export function mayNeedLogBound({ HostConfig: { LogConfig: asked } }: CreateCont
   return !asked?.Type && asked?.Config["max-size"] === undefined;
 }
 
-/** The engine adds its other default options by itself. */
+/** Adds the default bound of the log. The engine adds its other default options by itself. */
 export function withLogBound(config: CreateContainer, defaults: LogConfig): CreateContainer {
   if (!mayNeedLogBound(config) || defaults.Type !== "json-file" || "max-size" in defaults.Config) return config;
   const bound = { "max-size": `${logFileMegabytes}m`, "max-file": defaults.Config["max-file"] ?? String(logFiles) };

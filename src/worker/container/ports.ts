@@ -10,7 +10,7 @@ export function exposedPorts(ports: readonly PortConfig[]): Readonly<Record<stri
   return Object.fromEntries(ports.map((port) => [portKey(port), {}]));
 }
 
-/** One target may be published more than once. Without a published port, the engine picks any free one. */
+/** Converts the host ports. A target may have several. Without a published port, the engine picks a free one. */
 export function portBindings(ports: readonly PortConfig[]): Bindings {
   const bindings: Bindings = {};
   for (const port of ports) {

@@ -61,7 +61,7 @@ export class RoleSocket {
     return { ...config, HostConfig: { ...config.HostConfig, Mounts } };
   }
 
-  /** The folder is gone after a reboot, and an earlier daemon may have ended before it made the links. */
+  /** Makes the folder and the links. A reboot removes the folder, and an earlier daemon may have made no links. */
   async beforeStart(container: string, signal: AbortSignal): Promise<void> {
     await this.#open();
     for (const path of this.#links)
@@ -93,8 +93,9 @@ export class RoleSocket {
   }
 }
 
-/** A link needs a writable folder of the container itself. In a mount it would be hidden, or stay in a user's data. */
+/** The paths that get a link to the socket. */
 function linkPaths({ mounts, readOnly }: ContainerSpec): readonly string[] {
+  // A link needs a writable folder of the container itself. In a mount it would be hidden, or stay in a user's data.
   if (readOnly || mounts.some(({ target }) => target.includes("{{"))) return [];
   const paths = mounts.filter(({ source }) => isSocketPlaceholder(source)).map(({ target }) => cleanPath(target));
   const mounted = mounts.filter(({ source }) => !isSocketPlaceholder(source)).map(({ target }) => cleanPath(target));

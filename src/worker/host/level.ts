@@ -123,7 +123,7 @@ export class LevelState implements LocalState {
     }
   }
 
-  /** Opening LevelDB again begins a new log. */
+  /** Closes and opens the database. Opening LevelDB again begins a new log. */
   async #reopen(): Promise<void> {
     if (this.#isClosed) throw new Error("the node's local store is closed");
     await this.#db.close();

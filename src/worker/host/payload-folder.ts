@@ -100,7 +100,7 @@ export async function isWritableMemory(path: string): Promise<boolean> {
   }
 }
 
-/** Every user can make a folder or a link in /dev/shm. */
+/** Refuses a folder that is not the daemon's own. Every user can make a folder or a link in /dev/shm. */
 export async function requirePrivate(root: string): Promise<string> {
   const found = await lstat(root);
   if (found.isDirectory() && found.uid === process.geteuid?.() && (found.mode & 0o077) === 0) return root;

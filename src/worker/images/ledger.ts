@@ -57,7 +57,7 @@ export class ImageLedger {
     this.#isSaved = false;
   }
 
-  /** The next pull or removal saves the times. */
+  /** Notes which images are in use. The next pull or removal saves the times. */
   noteUse(isUsed: (key: string) => boolean, nowMs: number): void {
     for (const entry of this.#entries.values()) if (entry.names.map(imageKey).some(isUsed)) entry.usedMs = nowMs;
   }
@@ -82,7 +82,7 @@ export class ImageLedger {
   }
 }
 
-/** A pull by tag also gives the image a digest in the same repository. */
+/** Whether Skep pulled all of its names. A pull by tag also gives the image a digest in the same repository. */
 function isOwn({ names }: StoredImage, entry: Entry | undefined): boolean {
   if (entry === undefined) return false;
   const [keys, repositories] = [entry.names.map(imageKey), entry.names.map(repositoryOf)];

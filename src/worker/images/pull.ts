@@ -134,7 +134,7 @@ export class Images {
     return pull.isAhead && !isKind(error, "Unavailable") ? undefined : error;
   }
 
-  /** Tasks that ask at the same time share one call of the engine. */
+  /** Whether the engine has the image. Tasks that ask at the same time share one call of the engine. */
   #hasImage(image: string): Promise<boolean> {
     let lookup = this.#lookups.get(image);
     if (lookup === undefined) {

@@ -52,7 +52,7 @@ function listenersIn(lists: SocketLists, protocol: keyof SocketLists) {
     }));
 }
 
-/** The kernel prints each 32 bits of an address in little-endian order. */
+/** Decodes a loopback address. The kernel prints each 32 bits of an address in little-endian order. */
 function loopbackText(address: string): string | undefined {
   if (address === "00000000000000000000000001000000") return "[::1]";
   const bytes = /^(?:0{16}FFFF0000)?(..)(..)(..)(7F)$/.exec(address)?.slice(1);

@@ -51,7 +51,7 @@ export class LogReaders {
     }
   }
 
-  /** The session is over. */
+  /** Ends all readers. The session is over. */
   endAll(): void {
     for (const id of [...this.#running.keys()]) this.#end(id);
   }

@@ -36,7 +36,7 @@ export function lines(program: "ip" | "bridge", all: readonly string[]): readonl
   return [{ command: [program, "-force", "-batch", "-"], input: `${all.join("\n")}\n` }];
 }
 
-/** The whole input is one transaction. */
+/** A call of nft. The whole input is one transaction. */
 export function nft(input: string): Batch {
   return { command: ["nft", "-f", "-"], input };
 }

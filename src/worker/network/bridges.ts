@@ -25,9 +25,10 @@ export interface WantedBridge {
 }
 
 /**
- * The engine must not choose addresses, so its range contains only the gateway. It refuses a container that has no
- * address from the managers. The options keep the gateway's address and the engine's rules for the subnet off the host.
- * Options with their usual value are named, too, because the engine's `default-network-opts` fill in the missing ones.
+ * The engine's settings for a bridge. The engine must not choose addresses, so its range contains only the gateway. It
+ * refuses a container that has no address from the managers. The options keep the gateway's address and the engine's
+ * rules for the subnet off the host. Options with their usual value are named, too, because the engine's
+ * `default-network-opts` fill in the missing ones.
  */
 export function bridgeConfig({ id, head }: WantedBridge): CreateNetwork {
   const ipv6 = head.subnet6 ? [{ Subnet: head.subnet6, Gateway: ipv6Of(head, head.gateway) ?? "" }] : [];
@@ -54,7 +55,7 @@ export function bridgeConfig({ id, head }: WantedBridge): CreateNetwork {
   };
 }
 
-/** Engine 27 knows the gateway modes, but not this value. It does not have the rules that the value turns off, either. */
+/** Uses the gateway mode `nat`. Engine 27 knows neither the other value nor the rules that it turns off. */
 function withUsualGatewayModes(config: CreateNetwork): CreateNetwork {
   const modes = { [`${option}.gateway_mode_ipv4`]: "nat", [`${option}.gateway_mode_ipv6`]: "nat" };
   return { ...config, Options: { ...config.Options, ...modes } };
@@ -139,7 +140,7 @@ export class Bridges {
     return [...wanted.keys()].every((id) => this.#known.has(id)) && (!mayRemove || this.#known.size <= wanted.size);
   }
 
-  /** The known bridges may be out of date. */
+  /** Has the bridges listed again. The known bridges may be out of date. */
   invalidate(): void {
     this.#isCurrent = false;
   }
@@ -213,8 +214,9 @@ export class Bridges {
   }
 
   /**
-   * This host may have another network of that name. A shared engine may get that network at any time, and a bridge of
-   * the same name would make the engine reject the tasks of Docker's swarm.
+   * Creates a bridge, with the id in its name if needed. This host may have another network of that name. A shared
+   * engine may get that network at any time, and a bridge of the same name would make the engine reject the tasks of
+   * Docker's swarm.
    */
   async #create(wanted: WantedBridge, signal: AbortSignal): Promise<string> {
     const config = bridgeConfig(wanted);
@@ -237,7 +239,7 @@ export class Bridges {
     }
   }
 
-  /** The engine refuses to remove a bridge with a running container. A later round removes it. */
+  /** Removes a bridge. The engine refuses to remove a bridge with a running container. A later round removes it. */
   async remove(id: string, signal: AbortSignal): Promise<boolean> {
     const bridge = this.#known.get(id);
     if (bridge === undefined) return false;

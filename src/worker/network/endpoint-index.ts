@@ -13,7 +13,7 @@ export class EndpointIndex {
   readonly #serving = new Map<string, readonly string[]>();
   #remote: { readonly local: string; readonly hosts: ReadonlyMap<string, string> } | undefined;
 
-  /** Without `before` it adds an endpoint, and without `after` it removes an endpoint. */
+  /** Replaces an endpoint. Without `before` it adds an endpoint, and without `after` it removes an endpoint. */
   replace(before: NetworkEndpoint | undefined, after: NetworkEndpoint | undefined): void {
     if (before?.ip !== after?.ip || before?.host !== after?.host) this.#remote = undefined;
     if (before) {

@@ -128,8 +128,9 @@ export const removeFirewall: readonly Batch[] = [
 ];
 
 /**
- * The chain sees the frames of all bridges on the host, and not every kernel can match a bridge's name. So the MAC
- * addresses tell which frames belong to the ingress network. The node's balancer also forwards answers from outside.
+ * The chains that isolate a network. The chain sees the frames of all bridges on the host, and not every kernel can
+ * match a bridge's name. So the MAC addresses tell which frames belong to the ingress network. The node's balancer also
+ * forwards answers from outside.
  */
 export function isolationChains(subnet: string): readonly BaseChain[] {
   const { first, mask } = macRangeOf(subnet);

@@ -113,7 +113,7 @@ export class KernelTables {
     this.#isCurrent = false;
   }
 
-  /** A bridge came or went with the links on it, so a difference is no sign of another program. */
+  /** Drops the tables. A bridge came or went with the links on it, so a difference is no sign of another program. */
   forget(): void {
     this.#applied = undefined;
   }

@@ -91,7 +91,7 @@ function hasAddress(devices: readonly Device[], name: string, address: string): 
   return isUp(device) && (device?.addr_info ?? []).some(({ local }) => local === address);
 }
 
-/** A port with unknown settings equals no wanted port, so it is replaced. */
+/** Parses a VXLAN port. A port with unknown settings equals no wanted port, so it is replaced. */
 function portOf(
   device: Device,
   settings: VxlanSettings = { local: "", udpPort: 0 },
@@ -109,7 +109,7 @@ function networkOf(port: VxlanPort, forwarding: readonly Forwarding[], neighbour
   return { port, remote: remoteOf(entries, families.get("ipv4") ?? []), ...(remote6 && { remote6: new Map(remote6) }) };
 }
 
-/** An endpoint needs three entries: the host for its frames, the bridge port towards it, and the answer to ARP. */
+/** Parses the remote endpoints. Each needs three entries: its host, the bridge port towards it, and the ARP answer. */
 function remoteOf(forwarding: readonly Forwarding[], neighbours: readonly Neighbour[]): ReadonlyMap<string, string> {
   const hosts = new Map<string, string>();
   const bridged = new Set<string>();

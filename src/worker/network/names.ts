@@ -116,7 +116,7 @@ export class Names {
     this.#queries = modules.metrics.counter("skep_worker_dns_queries_total", help, ["result"]);
   }
 
-  /** The rows or the containers have changed. */
+  /** Starts an update. The rows or the containers have changed. */
   changed(): void {
     this.#wake.notify();
     this.#shadowing.rowsChanged();
@@ -237,7 +237,7 @@ export class Names {
     };
   }
 
-  /** NaN: the version is not known. */
+  /** The engine's major version. NaN: the version is not known. */
   #engineMajor(): number {
     return Number.parseInt(this.#modules.dnsClients?.engineVersion() ?? "", 10);
   }

@@ -171,17 +171,17 @@ export class Networks {
     await this.#reconciler.progress.waitFor("attempted", signal).catch(() => signal.throwIfAborted());
   }
 
-  /** Another program has taken or released a published port. */
+  /** Starts a round. Another program has taken or released a published port. */
   portsChanged(): void {
     this.#reconciler.schedule();
   }
 
-  /** A leader has sent all networks of this node. */
+  /** Notes that a leader has sent all networks of this node. */
   confirm(): void {
     this.#reconciler.confirm();
   }
 
-  /** The engine is back, and its bridges may have changed meanwhile. */
+  /** Has the bridges listed again. The engine is back, and its bridges may have changed meanwhile. */
   engineBack(): void {
     this.#reconciler.invalidate();
   }
@@ -240,7 +240,7 @@ export class Networks {
     return this.#modules.journal.flushed();
   }
 
-  /** A node that has networks and cannot serve them is broken. It says so, and checks again. */
+  /** Waits for a repair. A node that has networks and cannot serve them is broken. It says so, and checks again. */
   async #waitForRepair(signal: AbortSignal): Promise<void> {
     const { kernel, dataPath, warnings, clock } = this.#modules;
     if (!kernel || this.rows.size === 0) return;

@@ -220,7 +220,7 @@ async function freeRules(sockets: PortSockets, { rule, protocol, port }: Port): 
   return rules;
 }
 
-/** Node opens no SCTP sockets. A migration takes ports over while Docker still has their sockets. */
+/** The ports to open. Node opens no SCTP sockets. A migration takes ports over while Docker still has their sockets. */
 function publishedIn(networks: Iterable<KnownNetwork>): { ports: readonly Port[]; unchecked: ReadonlySet<string> } {
   const all = [...networks]
     .flatMap((network) => (network.head.ingress ? [...network.services()] : []))

@@ -94,7 +94,7 @@ export class Reconciler {
     this.schedule();
   }
 
-  /** A leader has sent all networks, so entries that were kept until now may have to go. */
+  /** Allows removals. A leader has sent all networks, so entries that were kept until now may have to go. */
   confirm(): void {
     if (this.#isConfirmed) return;
     this.#isConfirmed = true;
@@ -281,8 +281,8 @@ export class Reconciler {
   }
 
   /**
-   * Without a bridge a network has no port. While the engine is silent, the kernel shows that the bridge exists: by its
-   * port, or by its device if somebody removed the port.
+   * The tables that the kernel should have. Without a bridge a network has no port. While the engine is silent, the
+   * kernel shows that the bridge exists: by its port, or by its device if somebody removed the port.
    */
   #wanted(have: Tables): Tables {
     const { networks, local } = this.#modules;
@@ -322,7 +322,7 @@ export class Reconciler {
     this.#changeOver.invalidate();
   }
 
-  /** A node without networks has nothing to sweep. */
+  /** The time until the next sweep. A node without networks has nothing to sweep. */
   get #untilSweepMs(): number {
     const { networks, clock } = this.#modules;
     const hasAny = networks.size > 0 || this.bridges.hasAny;

@@ -61,7 +61,7 @@ export class TaskPayloads {
     return this.#payloads !== undefined;
   }
 
-  /** The task has ended. Never rejects. */
+  /** Removes the task's files. The task has ended. Never rejects. */
   async release(): Promise<void> {
     this.#payloads = undefined;
     if (!this.#hasFiles) return;

@@ -81,7 +81,7 @@ const siteRules = [
   `${refuse(421, "This connection belongs to another site.")} if ${has("sni")} !{ 'var(txn.entry),${siteFields.certificate},strcmp(txn.certificate)' eq 0 }`,
 ];
 
-/** The answer to HTTP-01 follows from the token and the account, so every node knows it. */
+/** The rule for challenges. The answer to HTTP-01 follows from the token and the account, so every node knows it. */
 function challengeRule(thumbprint: string): string {
   const isChallenge = "{ path_beg /.well-known/acme-challenge/ } { path_reg '^/[^/]+/[^/]+/[A-Za-z0-9_-]{1,256}$' }";
   const answer = `content-type text/plain lf-string "%[path,field(4,/)].${thumbprint}"`;

@@ -130,7 +130,7 @@ export class Reach {
     state.verdict = verdict;
   }
 
-  /** A refusal comes from a task, so it is no fault of this node. */
+  /** Warns of unreachable ports. A refusal comes from a task, so it is no fault of this node. */
   #warn(): void {
     const lost = [...this.#ports.values()].filter(({ verdict, last }) => verdict === "unreachable" && last === "lost");
     const names = listSome([...new Set(lost.map(({ name }) => name))], 3);

@@ -13,7 +13,7 @@ const originPattern = new RegExp(`^https?://${labels}${segments}$`);
 /** Longer texts would not fit the lines and buffers of HAProxy. */
 const lengthMax = 1_024;
 
-/** A site with one bad route is left out as a whole, or another of its routes would get that route's requests. */
+/** Leaves out each site with a bad route as a whole, or another of its routes would get that route's requests. */
 export function checkedSites(all: readonly ProxySite[]): { sites: readonly ProxySite[]; faults: SiteFaults } {
   const sites: ProxySite[] = [];
   const faults: [string, string][] = [];

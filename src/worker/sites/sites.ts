@@ -80,7 +80,7 @@ export class Sites {
     this.#set = set ?? noSites;
   }
 
-  /** The numbers of changes count only within a session. */
+  /** Resets the numbers. The numbers of changes count only within a session. */
   sessionOpened(): void {
     this.#parts = [];
     this.#session = { received: 0, applied: 0 };
@@ -202,7 +202,7 @@ export class Sites {
 const remoteEngineText =
   "the engine is on another host: run the daemon there, or give the node the label skep.http=off";
 
-/** The order is fixed, so that equal sets give equal files. */
+/** Applies a change to the sites. The order is fixed, so that equal sets give equal files. */
 function changed(before: SiteSet, parts: readonly SiteChange[]): SiteSet {
   const from = parts.some(({ whole }) => whole) ? noSites : before;
   const sites = new Map(from.sites.map((site) => [site.name, site]));

@@ -29,7 +29,7 @@ export const healthReportStep: MakeTaskStep = (task, { log }) => {
   };
 };
 
-/** An unhealthy task stays so until a check passes, also while it is paused or starts again. */
+/** The fault of health. An unhealthy task stays so until a check passes, also while it is paused or starts again. */
 function faultOf({
   container: { observed },
   status,

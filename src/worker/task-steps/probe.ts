@@ -38,7 +38,7 @@ class Probing implements TaskStep {
     task.container.judgeHealthBy((state) => this.#watchOf(state)?.state.health ?? "starting");
   }
 
-  /** The image's own healthcheck does not run. */
+  /** Turns the image's own healthcheck off. */
   prepare(config: CreateContainer): CreateContainer {
     return { ...config, Healthcheck: { Test: ["NONE"] } };
   }
@@ -66,7 +66,7 @@ class Probing implements TaskStep {
     return this.#watch?.pid === pid && this.#watch.startedAt === startedAt ? this.#watch : undefined;
   }
 
-  /** A container that an earlier daemon has probed keeps its health, so a restart of the daemon changes nothing. */
+  /** The health to begin with. A container that an earlier daemon has probed keeps its own through the restart. */
   #firstHealth({ pid }: RunningState): ProbeState["health"] {
     const { status, sinceStartMs } = this.#task;
     if (Number.isFinite(sinceStartMs)) return "starting";

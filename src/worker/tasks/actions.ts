@@ -99,7 +99,7 @@ export class TaskActions {
     });
   }
 
-  /** The guard of the first step is the outermost. */
+  /** Starts the container inside the steps' guards. The guard of the first step is the outermost. */
   #guardedStart(signal: AbortSignal, from = 0): Promise<void> {
     const step = this.#steps[from];
     if (!step) return this.#start(signal);

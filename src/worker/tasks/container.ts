@@ -63,7 +63,7 @@ export class TaskContainer {
     return !("kind" in this.#observed) && this.#observed.state.kind === "created";
   }
 
-  /** The known state may be out of date. */
+  /** Has the container inspected again. The known state may be out of date. */
   invalidate(): void {
     this.#generation += 1;
     this.#observed = unknown;
@@ -94,8 +94,8 @@ export class TaskContainer {
   }
 
   /**
-   * The container has the task's name, so a second create finds the first one. `waits` ends the wait for a place,
-   * `signal` the call.
+   * Creates the container. The container has the task's name, so a second create finds the first one. `waits` ends the
+   * wait for a place, `signal` the call.
    */
   create(config: CreateContainer, waits: AbortSignal, signal: AbortSignal): Promise<void> {
     return this.#modules.starts.run(this.#options.order, () => this.#createOrAdopt(config, signal), waits);
@@ -106,7 +106,7 @@ export class TaskContainer {
     await starts.run(this.#options.order, () => engine.start(this.#ref, signal), waits);
   }
 
-  /** Other hosts derive the MAC address from the IP address. A container with another one would receive nothing. */
+  /** Refuses a MAC address that does not follow from the IP address. Other hosts could not reach the container. */
   checkMacAddresses(): void {
     if ("kind" in this.#observed) return;
     for (const { ip, mac } of this.#observed.endpoints) {

@@ -152,7 +152,7 @@ export class LocalTask {
     this.wake.notify();
   }
 
-  /** The container has ended or will end, but not by itself. This is stored, so the next daemon starts it too. */
+  /** Stores that the container has ended or will end, but not by itself. So the next daemon starts it too. */
   markInterrupted(): void {
     this.#setInterrupted(true);
   }
@@ -162,7 +162,7 @@ export class LocalTask {
     this.#setInterrupted(false);
   }
 
-  /** This process has started the container. */
+  /** Notes that this process has started the container. */
   markStarted(): void {
     this.markResumed();
     this.#startedMs = this.#modules.clock.monotonic();
@@ -215,13 +215,13 @@ export class LocalTask {
     if (!this.isRemoved) this.#modules.report(this.id, { ...this.#status, ...texts });
   }
 
-  /** The run ends: all waits and calls end at once. */
+  /** Ends all waits and calls at once. */
   abort(reason: unknown): void {
     this.#waitAbort.abort(reason);
     this.#callAbort.abort(reason);
   }
 
-  /** The run has ended. */
+  /** Cancels the timer after the run has ended. */
   close(): void {
     this.#abortTimer?.cancel();
   }

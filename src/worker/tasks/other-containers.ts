@@ -97,7 +97,7 @@ export class OtherContainers {
     }
   }
 
-  /** No events tell of these containers, so a waiting task asks for lists. */
+  /** Asks for a new list. No events tell of these containers, so a waiting task asks for lists. */
   requestRefresh(): void {
     const nowMs = this.#modules.clock.monotonic();
     if (nowMs - this.#listedAtMs < refreshIntervalMs) return;

@@ -33,7 +33,7 @@ export class TaskOutages {
     this.#wasSeen = true;
   }
 
-  /** The container was checked after the outage. */
+  /** Notes that the container was checked after the outage. */
   settle(): void {
     this.#isPossible = false;
     this.#wasSeen = false;

@@ -67,14 +67,14 @@ export class TaskRun {
     if (payloads?.areMissing(status.state)) payloads.take(delivered);
   }
 
-  /** Something happened to the container. A stopping task ignores this, because an inspect follows its stop. */
+  /** Has the container inspected after an event. A stopping task ignores it, because an inspect follows its stop. */
   onContainerEvent(): void {
     if (this.task.isWanted) this.#invalidate();
   }
 
   /**
-   * The container was started, by this daemon or by somebody else. A task that ended is no longer driven, but its
-   * container must not run.
+   * Handles a start. The container was started, by this daemon or by somebody else. A task that ended is no longer
+   * driven, but its container must not run.
    */
   started(identity: ContainerIdentity): void {
     const { status, container, wake, isConfirmed } = this.task;
@@ -92,7 +92,7 @@ export class TaskRun {
     this.#actions.onEngineDisconnect();
   }
 
-  /** The engine is back: waiting steps are tried again. */
+  /** Tries the waiting steps again, because the engine is back. */
   retryNow(): void {
     this.task.wake.notify();
   }
@@ -166,7 +166,7 @@ export class TaskRun {
     });
   }
 
-  /** A container that this process started never counts, so a wall clock that jumps causes no loop. */
+  /** Whether a step wants a restart. A container that this process started never counts, so no clock jump loops. */
   get #needsRestart(): boolean {
     const { observed } = this.task.container;
     if (Number.isFinite(this.task.sinceStartMs) || "kind" in observed) return false;

@@ -159,7 +159,7 @@ function shutdownStep({ desired, status, container, writesData }: StepInput): St
   return report(TaskState.SHUTDOWN);
 }
 
-/** ST1: a stopped container stays for its logs, unless its task is to be deleted. */
+/** Removes a container if due. ST1: a stopped container stays for its logs, unless its task is to be deleted. */
 function leftoverStep(desired: TaskState, container: ObservedContainer): Step {
   return desired === TaskState.REMOVE && containerState(container) ? { kind: "remove" } : wait;
 }
@@ -245,7 +245,7 @@ function exitText(state: ExitedState, wasUnhealthy: boolean): string {
   return cause === "" ? `task: non-zero exit (${state.exitCode})` : `task: non-zero exit (${state.exitCode}): ${cause}`;
 }
 
-/** Somebody else removed the container. */
+/** Fails the task. Somebody else removed the container. */
 function destroyedStep(status: TaskStatus): Step {
   return { kind: "report", report: toFailure(status, "dockerexec: container destroyed") };
 }
@@ -254,7 +254,7 @@ function report(state: keyof typeof messages): Step {
   return { kind: "report", report: { state, message: messages[state] } };
 }
 
-/** ST4: states that need no work, so the task only reports them. */
+/** The state that follows. ST4: states that need no work, so the task only reports them. */
 function nextState(state: TaskState): TaskState & keyof typeof messages {
   if (state <= TaskState.ASSIGNED) return TaskState.ACCEPTED;
   return state === TaskState.ACCEPTED ? TaskState.PREPARING : TaskState.STARTING;

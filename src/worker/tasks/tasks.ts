@@ -202,7 +202,7 @@ export class Tasks {
     this.#taskGauge.set(this.#runs.size);
   }
 
-  /** The engine is back. */
+  /** Lists the containers and retries all tasks, because the engine is back. */
   engineBack(): void {
     this.#containers.refresh();
     for (const run of this.#runs.values()) run.retryNow();
@@ -354,7 +354,7 @@ export class Tasks {
     run.task.remove();
   }
 
-  /** A leader has sent this node its complete set of tasks. */
+  /** Confirms all tasks. A leader has sent this node its complete set of tasks. */
   #confirm(): void {
     this.#hasFirstSet = true;
     for (const run of this.#runs.values()) run.task.confirm();
@@ -374,7 +374,7 @@ export class Tasks {
     for (const run of this.#interrupted.splice(0)) this.#startRun(run);
   }
 
-  /** Events of this daemon's own creates and starts bring nothing new. */
+  /** Passes an event to its task. Events of this daemon's own creates and starts bring nothing new. */
   #onContainerEvent({ action, containerId, labels }: ContainerEvent): void {
     const run = this.#runs.get(labels[taskLabel] ?? "");
     switch (action) {

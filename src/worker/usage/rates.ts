@@ -31,7 +31,7 @@ export function hostUsageBetween(before: HostCounters, after: HostCounters): Hos
   return { cpuShare: 1 - (after.idleTicks - before.idleTicks) / ticks, memoryShare: after.memoryShare };
 }
 
-/** The leader cannot decode other numbers, and would end the session. */
+/** Rounds to a safe unsigned integer. The leader cannot decode other numbers, and would end the session. */
 function toUnsigned(value: number): number {
   return Math.min(Math.max(0, Math.round(value)), Number.MAX_SAFE_INTEGER);
 }

@@ -27,7 +27,7 @@ export async function requireData(
 
 const gone = "is missing on this node, and the task must not start without it";
 
-/** A node that cannot see the folder leaves it to the engine. */
+/** The error for a missing folder. A node that cannot see the folder leaves it to the engine. */
 async function folderFault(path: string, { files }: RequiredDataModules): Promise<string | undefined> {
   const exists = await files?.look(path).then(Boolean, () => true);
   return exists === false ? gone : undefined;

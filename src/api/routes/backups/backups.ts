@@ -58,7 +58,7 @@ async function list(call: LeaderCall): Promise<ApiResponse> {
   return jsonText(JSON.stringify(answer));
 }
 
-/** The path of a folder may have commas of its own. */
+/** Splits a list of backups at its commas. The path of a folder may have commas of its own. */
 function splitNames({ control }: LeaderCall, text: string): readonly string[] {
   const ids = [...control.view.table("backup").all()].map(({ id }) => id);
   return [...text.split(","), ...ids.filter((id) => id.includes(",") && `,${text},`.includes(`,${id},`))];
@@ -73,7 +73,7 @@ function withProgress({ shared }: LeaderCall, status: BackupStatus): BackupStatu
   };
 }
 
-/** The error of a run may quote the service's dump. The other errors are about the target alone. */
+/** Redacts a status. The error of a run may quote the service's dump. The other errors are about the target alone. */
 function asSeenBy({ rights, control: { view } }: LeaderCall, status: BackupStatus): BackupStatus {
   if (seesHost(rights)) return status;
   const [service] = view.table("service").by("name", nameKey(status.Service ?? ""));

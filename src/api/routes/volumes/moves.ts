@@ -47,7 +47,7 @@ function status(call: LeaderCall): ApiResponse {
   return jsonText(toJson(answer));
 }
 
-/** A move lasts until its tasks have started, or its data has returned. */
+/** The phase that users see. A move lasts until its tasks have started, or its data has returned. */
 function phaseOf(move: VolumeMove | undefined): NonNullable<MoveStatus["Move"]>["Phase"] {
   if (move === undefined) return "starting";
   if (move.undoes) return "returning";

@@ -93,7 +93,7 @@ async function prune(call: LeaderCall): Promise<ApiResponse> {
   return removal({ ...report, Warnings: [...Warnings, ...judged.flatMap(({ kept }) => kept)] }, isDryRun);
 }
 
-/** A copy's label says which stack made it, also after that stack was removed. */
+/** Refuses another stack's copies. A copy's label says which stack made it, also after that stack was removed. */
 function requireOwnCopies(deployer: Deployer, { Name, Copies }: SwarmVolume): void {
   deployer.requireVolume(Name);
   for (const stack of Copies.flatMap(({ Labels }) => stackIn(Labels) ?? []))

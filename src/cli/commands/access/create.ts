@@ -79,7 +79,7 @@ async function newKey(): Promise<{ readonly publicKey: string; readonly privateK
   });
 }
 
-/** A credential without its key would only block its name. */
+/** Writes the credential's file, or revokes it. A credential without its key would only block its name. */
 async function writeOrRevoke(
   file: string,
   bytes: Uint8Array,

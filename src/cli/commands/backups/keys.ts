@@ -48,7 +48,7 @@ export async function readRecoveryKey(
   throw new CliError("the backups need their recovery key: type it, or name its file with --key-file");
 }
 
-/** People save the key with the text around it. */
+/** Finds the recovery key in a text. People save the key with the text around it. */
 function keyIn(text: string, source: string): string {
   try {
     return checkedRecoveryKey(/SKEPKEY-[\w-]*/.exec(text)?.[0] ?? "");

@@ -46,8 +46,9 @@ export async function restoreAll(
   if (texts.length > 0) throw new CliError(texts.join("\n"));
 }
 
-/** A volume with other data than its latest backup is not lost, because only the user knows which data is right. */
+/** Names the volumes whose data was replaced. */
 async function replacedTexts(lost: readonly LostVolume[], { client }: CommandContext): Promise<readonly string[]> {
+  // A volume with other data than its latest backup is not lost, because only the user knows which data is right.
   const { Backups } = await client.get<BackupList>("/skep/v1/backups");
   const lostNames = new Set(lost.map(({ Name }) => Name));
   return Backups.flatMap(({ Name, State }) =>

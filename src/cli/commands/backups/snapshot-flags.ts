@@ -14,14 +14,14 @@ export const snapshotFlags = {
 
 type Given = { readonly [name in keyof typeof snapshotFlags]?: string | undefined };
 
-/** An empty value is refused: from an unset shell variable it would mean the latest snapshot. */
+/** The query for a snapshot. It refuses an empty value, as an unset shell variable would choose the latest. */
 export function snapshotQuery({ at, snapshot }: Given, nowMs: number): Query {
   if (at !== undefined && snapshot !== undefined) throw new CliError("--at and --snapshot exclude each other");
   if (snapshot === "") throw new CliError("--snapshot needs an ID that 'skep backup snapshots' lists");
   return { snapshot, at: at === undefined ? undefined : (parseAt(at, nowMs) / 1_000).toFixed(3) };
 }
 
-/** A time without a zone is local, as in Docker's `--since`. A day means its end, so that its backup counts. */
+/** Parses `--at`. A time without a zone is local, as in Docker. A day means its end, so that its backup counts. */
 export function parseAt(text: string, nowMs: number): number {
   const atMs = ageBefore(text, nowMs) ?? timeIn(text);
   if (atMs >= 0) return atMs;
@@ -35,7 +35,7 @@ function ageBefore(text: string, nowMs: number): number | undefined {
   return /^(\d{1,5}[hms]){1,3}$/.test(text) ? nowMs - parseDuration(text) / 1e6 : undefined;
 }
 
-/** NaN: no time. `Date.parse` alone finds a time in almost any text, and takes February 30 for a day in March. */
+/** Parses a time, or gives NaN. `Date.parse` alone accepts almost any text, and takes February 30 for March. */
 function timeIn(text: string): number {
   const form = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d{1,9})?)?)(Z|[+-]\d\d:\d\d)?)?$/;
   const [, day, time = "23:59:59", zone = ""] = form.exec(text) ?? [];

@@ -28,7 +28,7 @@ export const rm = verb({
   },
 });
 
-/** A wrong name is reported by the removal itself. */
+/** Whether this is the ingress network. A wrong name is reported by the removal itself. */
 async function isIngress(client: Client, name: string): Promise<boolean> {
   return (await client.get<Network>(`/networks/${segment(name)}`).catch(ignoreCliError))?.Ingress ?? false;
 }

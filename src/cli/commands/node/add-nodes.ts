@@ -99,7 +99,10 @@ async function memberOn(
   return node;
 }
 
-/** The asked manager takes part in the probes if it allows that. Its other findings are no reason to refuse a host. */
+/**
+ * Checks the hosts before they are added. The asked manager takes part in the probes if it allows that. Its other
+ * findings are no reason to refuse a host.
+ */
 async function check(
   machines: readonly Machine[],
   swarm: Swarm,

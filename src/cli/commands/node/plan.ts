@@ -50,7 +50,7 @@ export async function fetchVolumeRecords(client: Client): Promise<readonly Volum
   return (await client.get<readonly VolumeRecord[]>("/skep/v1/volume-records").catch(ignoreDaemonError)) ?? [];
 }
 
-/** A note never blocks the change. An older manager does not know the route, and the change reports its own refusal. */
+/** Drops the daemon's error, because a note never blocks the change. The change reports its own refusal. */
 function ignoreDaemonError(error: unknown): undefined {
   if (error instanceof DaemonError) return undefined;
   throw error;

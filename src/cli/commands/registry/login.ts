@@ -45,7 +45,7 @@ export const logout = verb({
   },
 });
 
-/** A piped password may have several lines, as a key in JSON has. Only the last line end is removed. */
+/** Reads the password. A piped one may have several lines, as a JSON key has. Only the last line end goes. */
 async function readPassword(stdin: Input, isPiped: boolean): Promise<string> {
   if (stdin.isTerminal && !isPiped) return stdin.readSecret("Password: ");
   if (!isPiped) throw new CliError("cannot ask for the password without a terminal: use --password-stdin");

@@ -6,7 +6,7 @@ export function hostEntry(flag: string): string {
   return `${flag.slice(at + 1)} ${flag.slice(0, at)}`;
 }
 
-/** A new value replaces the old one of the same name in its place; new names come last. */
+/** Applies the env flags. A new value replaces the old one of the same name in its place; new names come last. */
 export function changedEnv(before: readonly string[], added: readonly string[], removed: readonly string[]): string[] {
   const env = new Map(before.map((entry) => [variableName(entry), entry]));
   for (const entry of added) env.set(variableName(entry), entry);

@@ -140,7 +140,7 @@ function taskTemplate(flags: CreateValues, image: string, args: readonly string[
   };
 }
 
-/** Docker ignores options without a driver. Here those that replace the default bound of the log still count. */
+/** The log driver. Docker ignores options without one, but here those that bound the log still count. */
 export function logDriver(
   flags: Pick<CreateValues, "log-driver" | "log-opt">,
   before?: TaskSpec["LogDriver"],

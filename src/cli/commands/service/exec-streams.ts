@@ -51,7 +51,7 @@ async function showOutput(body: AsyncIterable<Uint8Array>, { stdout, stderr }: W
   throw new CliError("the output ended without an exit code");
 }
 
-/** The daemon takes only as much as the command reads. The rest is offered again. */
+/** Sends STDIN to the command. The daemon takes only as much as the command reads. The rest is offered again. */
 async function sendInput(path: string, { client, world }: CommandContext, signal: AbortSignal): Promise<void> {
   let offset = 0;
   for await (const chunk of world.stdin.bytes(signal)) {
@@ -65,7 +65,7 @@ async function sendInput(path: string, { client, world }: CommandContext, signal
   await client.post(`${path}/close`, { signal });
 }
 
-/** One request runs at a time, so that the last size wins. A wrong size is no reason to end the command. */
+/** Sends the terminal's sizes one at a time, so that the last wins. A failure does not end the command. */
 function sendSizes(path: string, { client, world: { terminal } }: CommandContext, signal: AbortSignal): void {
   let sending: Promise<unknown> = Promise.resolve();
   const send = (): Promise<unknown> => {

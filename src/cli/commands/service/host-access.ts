@@ -100,7 +100,7 @@ function changedCdi(
   return names.length === 0 ? others : [...others, { Driver: "cdi", DeviceIDs: [...new Set(names)] }];
 }
 
-/** A new option replaces the option with the same key. Only `label` may occur several times. */
+/** Applies the flags. A new option replaces the option with the same key. Only `label` may occur several times. */
 function changedOptions(before: readonly string[], added: readonly string[], removed: readonly string[]): string[] {
   const optionKey = (option: string): string => option.split(/[=:]/, 1)[0] ?? "";
   const droppedKeys = [...removed, ...added.map(optionKey).filter((key) => key !== "label")];

@@ -93,7 +93,7 @@ function refuseSharedTargets(kind: string, references: readonly FileReference[])
   }
 }
 
-/** The daemon's filter also accepts name prefixes, but only whole names count here. */
+/** Finds payloads by name. The daemon's filter also accepts name prefixes, but only whole names count here. */
 async function lookUp(
   kind: "secret" | "config",
   names: readonly string[],

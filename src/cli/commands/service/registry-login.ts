@@ -42,7 +42,7 @@ function configInEnv(world: World): DockerConfig {
   }
 }
 
-/** Without the file there is no login. If the file cannot be read, the user is told that no login is sent. */
+/** Reads Docker's config file. A missing file has no login. An unreadable one also gives a warning. */
 async function readConfig(file: string, world: World): Promise<DockerConfig> {
   try {
     return parseConfig((await readTextFile(file, world, decodeLeniently)).trim() || "{}");
@@ -59,7 +59,7 @@ function parseConfig(text: string): DockerConfig {
   return (JSON.parse(text) as DockerConfig | null) ?? {};
 }
 
-/** The registry's own key comes first. Other keys may be URLs, such as `https://registry.test/v2/`. */
+/** Finds a login. The registry's own key comes first. Other keys may be URLs, such as `https://registry.test/v2/`. */
 function findLogin({ auths }: DockerConfig, registry: string): AuthConfig | undefined {
   const entries = Object.entries(auths ?? {});
   const own = entries.filter(([key]) => key === registry);

@@ -2,8 +2,8 @@
 import type { PortConfig } from "../../../docker/index.js";
 
 /**
- * A port is removed by target port, protocol and mode. The same port given twice counts once. An added port replaces
- * the same port on all of its earlier addresses.
+ * Applies the port flags. A port is removed by target port, protocol and mode. The same port given twice counts once.
+ * An added port replaces the same port on all of its earlier addresses.
  */
 export function changedPorts(
   before: readonly PortConfig[],

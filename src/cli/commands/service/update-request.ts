@@ -56,7 +56,7 @@ export async function updateRequest(
   return { service, spec: resolved, auth, isUnchecked: reasons.length > 0 };
 }
 
-/** New tasks pull their tag. Without new tasks, the update would succeed while the old image still runs. */
+/** Refuses an unchecked tag if no new task pulls it, because the update would succeed while the old image runs. */
 async function refuseUncheckedImage(
   stored: ServiceSpec,
   spec: ServiceSpec,

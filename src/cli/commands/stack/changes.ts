@@ -106,7 +106,7 @@ export async function stackChanges(
   return { resources, takeover, services, orphans };
 }
 
-/** The plan of any change needs the same rights as a removal. Its other results do not matter. */
+/** Checks the right to remove a service by asking for a plan, which needs the same rights. */
 async function requireRightToRemove({ ID }: Service, client: Client): Promise<void> {
   await client.post("/skep/v1/services/plan", { body: { Service: ID } }).catch((error: unknown) => {
     if (!(error instanceof DaemonError) || error.status === 403) throw error;

@@ -233,8 +233,8 @@ export class Deployment {
 }
 
 /**
- * A program may crash until its database is ready. So its last try must have failed a while after the last progress of
- * all other services.
+ * Whether only crash loops keep the deploy waiting. A program may crash until its database is ready. So its last try
+ * must have failed a while after the last progress of all other services.
  */
 function onlyCrashLoopsRemain(all: readonly (Convergence | undefined)[], open: typeof all): boolean {
   const idleMs = Math.min(...all.filter((verdict) => !verdict?.CrashLoop).map((verdict) => verdict?.IdleMs ?? 0));
@@ -245,7 +245,7 @@ function onlyCrashLoopsRemain(all: readonly (Convergence | undefined)[], open: t
   return loops.length > 0 && open.every(isStuck) && loops.every(({ FailedAgoMs }) => FailedAgoMs + stableMs <= idleMs);
 }
 
-/** Canaries that wait are the goal of their deploy. */
+/** Whether a service has reached its goal. Canaries that wait are the goal of their deploy. */
 function isDeployed(verdict: Convergence | undefined): boolean {
   return verdict?.State === "converged" || (verdict?.State === "waiting" && verdict.Reason === "canaries");
 }

@@ -120,7 +120,7 @@ function kindOf({ folders }: Stack, from: string, to: string): FolderChange["kin
   return isWithin(to, from) || (parent && longest === undefined && from.endsWith(parent)) ? "deeper" : undefined;
 }
 
-/** The leader itself refuses the very folder that was converted. */
+/** Tells a swap between a folder and a volume. The leader itself refuses the very folder that was converted. */
 function kindOfSwap(records: readonly VolumeRecord[], from: string, to: string): FolderChange["kind"] | undefined {
   if (isBindFolder(from)) return isBindFolder(to) ? undefined : "volume";
   return isBindFolder(to) && records.some(({ Name, ConvertedTo }) => ConvertedTo === from && Name !== to)

@@ -35,7 +35,7 @@ export class Images {
     return this.#logins.get(image);
   }
 
-  /** Without an answer from the registry, an unchanged image keeps its digest. So an outage replaces no task. */
+  /** Pins the digest. If the registry is silent, an unchanged image keeps its own, so an outage replaces no task. */
   async pin(spec: ServiceSpec, present: ServiceSpec | undefined): Promise<ServiceSpec> {
     const { resolve } = this.#options;
     const image = taggedImage(imageOf(spec)) ?? imageOf(spec);
@@ -95,7 +95,7 @@ export function uncheckedImagesError(changes: readonly ServiceChange[]): string 
   return lines.length === 0 ? undefined : [...lines, remedy].join("\n");
 }
 
-/** Each new task pulls its tag, unless the spec has a digest. */
+/** Whether the change pulls the image's tag. Each new task pulls its tag, unless the spec has a digest. */
 function pullsTag({ action, spec, plan }: ServiceChange): boolean {
   if (action === "keep" || hasDigest(imageOf(spec))) return false;
   return action === "replace" || isJob(spec) || Boolean(plan.Rollout);

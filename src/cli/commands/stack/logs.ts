@@ -92,7 +92,7 @@ async function* serviceLogLines(
   }
 }
 
-/** The logs of a service with a terminal have no frames. */
+/** Cuts a raw log at line ends. The logs of a service with a terminal have no frames. */
 async function* wholeLines(body: AsyncIterable<Uint8Array>): AsyncGenerator<LogFrame> {
   let rest = Buffer.alloc(0);
   for await (const chunk of body) {

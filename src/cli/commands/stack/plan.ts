@@ -109,7 +109,7 @@ function planSteps(
   ];
 }
 
-/** A service that stays as it is gets no plan, but its admin socket is still named. */
+/** Picks the socket warnings. A service that stays as it is gets no plan, but its admin socket is still named. */
 function socketWarnings({ Warnings }: Plan): readonly string[] {
   return Warnings.filter((text) => text.includes(adminSocketPhrase)).map((text) => `WARNING: ${text}`);
 }

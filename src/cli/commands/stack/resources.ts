@@ -122,7 +122,7 @@ async function payloadChange(
   return { ...payload, action: Changed ? "rotate" : "relabel", others: Services.map(({ Name }) => Name) };
 }
 
-/** The services of the stack get the new version with their own update, so that they roll once. */
+/** Rotates a payload. The stack's services get the new version with their own update, so that they roll once. */
 function rotate(payload: StackPayload, stack: Stack, client: Client, query: Query = {}): Promise<Rotation> {
   const except = stack.services.map(({ name }) => name).join(",");
   const path = `/skep/v1/${payload.kind}s/${segment(payload.name)}/rotate`;

@@ -44,14 +44,14 @@ export function siteTrial(
   };
 }
 
-/** A trial without the real labels says nothing true about them. */
+/** Removes the sites from a trial's plan. A trial without the real labels says nothing true about them. */
 export function withoutTrialSites(plan: Plan, { pending }: SiteTrial): Plan {
   if (pending.length === 0) return plan;
   const Changes = plan.Changes.filter(({ Field }) => !/skep\.(http|canary|autoscale)\b/.test(Field));
   return { ...plan, Changes, Notes: (plan.Notes ?? []).filter(({ Feature }) => Feature !== "sites") };
 }
 
-/** The plan of the whole stack has the same trial as the plan of the service `alone`. */
+/** Corrects the site notes. The plan of the whole stack has the same trial as the plan of the service `alone`. */
 export function withSiteNotesOf(alone: Plan, together: Plan): Plan {
   if (!together.Notes || alone.Notes?.some(({ Feature }) => Feature === "sites")) return together;
   return { ...together, Notes: together.Notes.filter(({ Feature }) => Feature !== "sites") };

@@ -45,7 +45,7 @@ export async function planTogether(
   }
 }
 
-/** The deploy does not wait long for any other dependency. */
+/** The dependencies that must be healthy or complete. The deploy does not wait long for any other dependency. */
 function awaitedServices({ dependencies }: ServiceChange): readonly string[] {
   return dependencies.flatMap(({ service, condition, isRequired }) =>
     isRequired && condition !== "service_started" ? service : [],

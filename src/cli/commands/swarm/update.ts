@@ -41,7 +41,7 @@ export const update = verb({
   },
 });
 
-/** An older leader ignores the settings that it does not know. */
+/** Throws if a setting was not stored. An older leader ignores the settings that it does not know. */
 function requireStored(asked: Partial<SwarmSpec>, stored: SwarmSpec): void {
   const [lost] = Object.entries(asked).find(([name, value]) => value !== "" && !(name in stored)) ?? [];
   if (lost) throw new CliError(`the leader did not store ${lost}: upgrade Skep on every manager first`);

@@ -20,7 +20,7 @@ export async function joinCommand(client: Client, nodeId: string, role: JoinRole
   );
 }
 
-/** Other roles get the swarm with a placeholder for each token. */
+/** Reads the swarm, which needs an admin. Other roles get the swarm with a placeholder for each token. */
 export async function swarmWithTokens(client: Client): Promise<Swarm> {
   const swarm = await client.get<Swarm>("/swarm");
   if (swarm.JoinTokens.Worker === hiddenValue) throw new CliError("permission denied: join tokens need the role admin");

@@ -139,7 +139,7 @@ async function holdsRecoveryKey(file: string, world: World): Promise<boolean> {
   return (await readTextFile(file, world).catch(fileFailure(file))).includes("SKEPKEY-");
 }
 
-/** A backup knows no later revocation. */
+/** Warns that restored credentials are valid again. A backup knows no later revocation. */
 async function warnOfCredentials({ client, world }: CommandContext): Promise<void> {
   const all = await client.get<readonly AccessCredential[]>("/skep/v1/access").catch(ignoreCliError);
   const names = (all ?? []).filter(({ Expired }) => !Expired).map(({ Name }) => Name);

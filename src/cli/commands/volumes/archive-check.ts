@@ -25,7 +25,7 @@ export async function checkArchive(archive: Bytes, volume: string, consent: Cons
   return whole;
 }
 
-/** An archive without a head is cut short, which the node reports. */
+/** Reads the archive's head. An archive without a head is cut short, which the node reports. */
 async function peek(archive: Bytes): Promise<{ readonly head: ArchiveHead | undefined; readonly whole: Bytes }> {
   const rest = archive[Symbol.asyncIterator]();
   let start = Buffer.alloc(0);

@@ -2,7 +2,7 @@
 import type { FilterSet } from "../../flags/filter.js";
 import { type Flag, flag } from "../../flags/flag.js";
 
-/** An empty value is refused: from an unset shell variable it would mean all nodes. */
+/** A flag that names a node. An empty value is refused: from an unset shell variable it would mean all nodes. */
 export function nodeFlag(usage: string): Flag<string> {
   const parse = (text: string): string => {
     if (text === "") throw new Error("name a node");

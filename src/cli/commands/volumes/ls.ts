@@ -43,7 +43,7 @@ export const ls = verb({
   },
 });
 
-/** The home's line tells of a move, so the staging copy has no line. */
+/** The lines of a volume's copies. The home's line tells of a move, so the staging copy has no line. */
 function volumeRows(volume: SwarmVolume): readonly Line[] {
   return volume.Copies.filter(({ Role, Presence }) => Role !== "staging" && (Role === "home" || Presence !== "missing"))
     .sort(
@@ -106,7 +106,7 @@ function errorText({ Warning, Failure, Problems }: SwarmVolume, { Role }: SwarmV
   return Role === "local" || Role === "remote" ? nested : "";
 }
 
-/** No service uses an older copy. */
+/** Names the users of a copy. No service uses an older copy. */
 function usersText({ Services }: SwarmVolume, { Role, Containers }: SwarmVolumeCopy): readonly string[] {
   const services = ["home", "local", "remote"].includes(Role) ? Services : [];
   return [...services, ...Containers.filter((name) => !services.some((service) => name.startsWith(`${service}.`)))];

@@ -97,7 +97,7 @@ async function askWhetherHomeIsOff(name: string, mayAsk: boolean, client: Client
   throw new CliError(`${mayAsk ? "Nothing was restored." : risk} Switch ${host} off, and confirm that with --yes.`);
 }
 
-/** The daemon takes a piece only when the node has room. Otherwise the piece is offered again. */
+/** Uploads the archive. The daemon takes a piece only when the node has room. Otherwise the piece is offered again. */
 async function send(
   path: string,
   archive: AsyncIterable<Uint8Array>,

@@ -27,8 +27,9 @@ export function firewall(host: Host, context: Context): readonly Verdict[] {
   return orOk(problems, "No forward chain drops Skep's traffic, and no rule names an overlay address");
 }
 
-/** These tables name devices that are gone after a boot. Only nftables.service with Skep's drop-in can load them. */
+/** The finding for a saved ruleset with Skep's tables. */
 function savedFastPath(file: string): Verdict {
+  // These tables name devices that are gone after a boot. Only nftables.service with Skep's drop-in can load them.
   const message = `${file} holds Skep's own tables, so the whole firewall may fail to load at the next boot`;
   return failure(
     "saved-fast-path",
@@ -43,7 +44,7 @@ function unread(command: string): Verdict {
 
 const nftAccepts = 'iifname "skep0" accept; oifname "skep0" accept; iifname "skn*" oifname "skn*" accept';
 
-/** Skep itself opens the chains of iptables and firewalld. */
+/** The user's chains that block Skep. Skep itself opens the chains of iptables and firewalld. */
 function closedChains(listing: string): readonly Verdict[] {
   return closedNftChains(listing, "skep0")
     .filter((chain) => isUsersTable(chain.slice(0, chain.lastIndexOf(" "))) && chain !== "ip filter FORWARD")

@@ -41,7 +41,7 @@ function seesTasks(rule: FirewallRule, { side, device, seen }: Side): boolean {
   return rule[side].length === 0 ? rule[device].includes("skep0") : rule[side].some((each) => overlaps(each, seen));
 }
 
-/** A rule that closes all overlay addresses needs a successor that does the same, not one for a single port. */
+/** Whether a rule takes an old rule's place. One for a single port cannot replace one for all overlay addresses. */
 function replaces(successor: FirewallRule, rule: FirewallRule, { side, other }: Side): boolean {
   const isAsWide = successor[side].length > 0 || rule[side].every((each) => prefixOf(each) >= 24);
   const hasSamePeers =

@@ -4,7 +4,7 @@ import type { Problem, SystemStatus } from "../../../docker/index.js";
 import { remedyText } from "../../problems.js";
 import { type Finding, failure, warning } from "../finding.js";
 
-/** A node's problem has that node as its host. The others have the manager that was asked. */
+/** Converts the problems. A node's problem has that node as its host. The others have the manager that was asked. */
 export function problemFindings({ Node, Problems = [], ProblemsLeftOut = 0 }: SystemStatus): readonly Finding[] {
   const more = warning(
     "more-problems",
@@ -17,7 +17,7 @@ export function problemFindings({ Node, Problems = [], ProblemsLeftOut = 0 }: Sy
   ];
 }
 
-/** The exit code says whether the hosts work, so a broken service or volume is only a warning. */
+/** Converts a problem. A broken service or volume is only a warning, as the exit code judges the hosts. */
 function findingOf(problem: Problem, manager: string): Finding {
   const { Kind, Severity, Object: object, Message, Since } = problem;
   const isOfNode = object.Type === "node";

@@ -82,7 +82,7 @@ export function usePolled<T>(path: string, { atMs }: Board): ReturnType<typeof u
   return useFetch<T>(path, Math.floor(atMs / pollEveryMs));
 }
 
-/** A call with a body is a POST. */
+/** Calls the board's server. A call with a body is a POST. */
 export async function call<T>(path: string, body?: object): Promise<T> {
   const response = await fetch(path, body && { method: "POST", body: JSON.stringify(body) }).catch(() => undefined);
   if (!response?.ok) throw new Error((await response?.text()) ?? stopped);

@@ -55,8 +55,9 @@ export function lossOf(view: View, row: Volume, answers: readonly NodeCopies[], 
   return { kind: "lost", older };
 }
 
-/** A stale copy that was written after the snapshot may be the data, for example after a move that the rows lack. */
+/** Judges a loss against a snapshot. */
 export function lossSince(loss: Loss, snapshotMs: number): Loss {
+  // A stale copy that was written after the snapshot may be the data, for example after a move that the rows lack.
   const newer = loss.kind === "lost" ? loss.older.find(({ writtenMs }) => writtenMs > snapshotMs) : undefined;
   return newer ? otherCopy(newer.node, `${nodeName(newer.node)} has a copy that may be newer than the backup`) : loss;
 }
@@ -73,7 +74,7 @@ function otherCopy(node: Node, reason = `${nodeName(node)} has a volume of that 
   return { kind: "other copy", node, reason };
 }
 
-/** Under `prefer`, a task starts without the data that the backups have. */
+/** Whether a task has started empty. Under `prefer`, a task starts without the data that the backups have. */
 function hasStartedAnew(view: View, row: Volume): boolean {
   const record = view.table("backup").get(row.id);
   if (row.warning === undefined || record === undefined) return false;

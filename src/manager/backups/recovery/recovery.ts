@@ -296,7 +296,7 @@ export class Recovery {
     return loaderOf(this.#modules.store, isInto ? as : volume, this.#modules.taskAssignment);
   }
 
-  /** Data may come back at any time, for example with a host that joins again. */
+  /** Checks that a restore may go on. Data may come back at any time, for example with a host that joins again. */
   async #requireConsent(request: SnapshotRestoreRequest, snapshot: BackupSnapshot): Promise<void> {
     const { store, volumes, clock } = this.#modules;
     const { volume: original, as: volume = original, nodeId, isOnlyIfLost, mayReplace } = request;
@@ -319,8 +319,9 @@ export class Recovery {
     if (loss?.kind !== "lost") throw refusal(loss?.reason ?? "its data is no longer lost");
   }
 
-  /** A volume that was never saved has no repository. A target without the state's repository is not the target. */
+  /** Lists a volume's snapshots. */
   async #snapshotsOf(id: string, signal: AbortSignal): Promise<readonly BackupSnapshot[]> {
+    // A volume that was never saved has no repository. A target without the state's repository is not the target.
     const { restic, repository } = this.#open(id);
     return restic.snapshots(repository, signal).catch(async (error: unknown) => {
       if (!isKind(error, "NotFound") || id === stateId) throw error;
@@ -356,7 +357,7 @@ function dumpRefusal(volume: string): SwarmError {
   return new SwarmError("FailedPrecondition", text);
 }
 
-/** A drill replaces nothing. */
+/** Refuses a volume that has data or users, because a drill replaces nothing. */
 function requireUnused(view: View, query: Parameters<typeof holdersOf>[0]): void {
   const { volume } = query;
   const row = view.table("volume").get(volume);

@@ -83,7 +83,7 @@ function parse(certificate: string): X509Certificate {
   }
 }
 
-/** Node prints a subject as one `KEY=value` per line, and escapes characters that could fake a line. */
+/** Parses a subject. Node prints one `KEY=value` per line, and escapes characters that could fake a line. */
 function subjectFacts(subject: string): Pick<CertificateFacts, "nodeId" | "clusterId" | "role"> {
   const fields = new Map(subject.split("\n").map((line) => splitOnce(line)));
   const [nodeId, clusterId, unit] = [fields.get("CN"), fields.get("O"), fields.get("OU")];

@@ -128,7 +128,7 @@ async function nodeExtensions(
   ];
 }
 
-/** During a rotation two roots may have the same name. Then TLS tells them apart only by this id. */
+/** The root's key id. During a rotation two roots may have the same name. Then TLS tells them apart only by this id. */
 function keyIdOf(x509: typeof X509, root: X509.X509Certificate): string {
   const keyId = root.getExtension(x509.SubjectKeyIdentifierExtension)?.keyId;
   if (keyId !== undefined) return keyId;

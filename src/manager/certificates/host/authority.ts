@@ -52,7 +52,7 @@ export class AcmeAuthority implements Authority {
     });
   }
 
-  /** An authority that has lost the account gets it again at once. */
+  /** Makes a call with the account. An authority that has lost the account gets it again at once. */
   async #withAccount<T>(use: (client: Client) => Promise<T>): Promise<T> {
     const attempt = async () => use(this.#client(await this.#accountUrl()));
     return attempt().catch((error: unknown) => {
@@ -98,7 +98,7 @@ async function acceptChallenges(client: Client, order: Order): Promise<void> {
   }
 }
 
-/** An order without any error has expired. */
+/** Finds the error of an invalid order. An order without any error has expired. */
 async function whyInvalid(client: Client, order: Order): Promise<OrderProgress> {
   const authorizations = await client.getAuthorizations(order).catch(() => []);
   const errors = authorizations.flatMap(({ challenges }) => challenges.map(({ error }) => error));

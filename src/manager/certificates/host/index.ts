@@ -5,8 +5,9 @@ import { letsEncryptDirectory } from "../../../model/index.js";
 import type { Acme } from "../acme.js";
 import { askChallenge, resolve } from "./look.js";
 
-/** SKEP_ACME_DIRECTORY replaces the default authority. An empty value keeps a daemon away from all public authorities. */
+/** Makes the real ACME client. */
 export function hostAcme(env: NodeJS.ProcessEnv): Acme {
+  // SKEP_ACME_DIRECTORY replaces the default authority. An empty value keeps a daemon away from all public authorities.
   return {
     defaultDirectory: env["SKEP_ACME_DIRECTORY"] ?? letsEncryptDirectory,
     newKey,

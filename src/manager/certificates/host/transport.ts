@@ -90,7 +90,7 @@ export function problemIn(data: unknown): AuthorityProblem {
   };
 }
 
-/** The header has seconds or a date. */
+/** Parses Retry-After. The header has seconds or a date. */
 function retryAfterMsOf(header: string, nowMs: number): number | undefined {
   const ms = /^\d+$/.test(header) ? Number(header) * 1000 : Date.parse(header) - nowMs;
   return ms > 0 ? ms : undefined;

@@ -57,7 +57,7 @@ export class Credentials {
     return { credential, certificate, authority: authority.certificate };
   }
 
-  /** The certificate stays valid, because it holds no rights. */
+  /** Changes a credential's rights. The certificate stays valid, because it holds no rights. */
   async update(requestId: string, nameOrId: string, change: RightsChange): Promise<Credential> {
     const { store, writes } = this.#modules;
     const id = await writes.once(requestId, (tx) => {
@@ -100,7 +100,7 @@ export class Credentials {
   }
 }
 
-/** The first credential brings a new authority. So an admin can replace a stolen one by revoking all credentials. */
+/** Takes a new authority with the first credential. So revoking all credentials replaces a stolen authority. */
 function replaceUnusedAuthority(tx: Transaction, accessCa: AccessCa): void {
   if (tx.cluster && tx.table("credential").size === 0) tx.put("cluster", { ...tx.cluster, accessCa });
 }

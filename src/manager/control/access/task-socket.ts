@@ -6,8 +6,9 @@ import { requestedSocket, socketRole } from "../../../model/index.js";
 import { mayWrite, type View } from "../../../store/index.js";
 
 /**
- * The field is part of the task's spec, so a change replaces the tasks. A label from an earlier release has no field,
- * and takes effect with the service's first update after all managers were upgraded.
+ * Turns the label into the stored field. The field is part of the task's spec, so a change replaces the tasks. A label
+ * from an earlier release has no field, and takes effect with the service's first update after all managers were
+ * upgraded.
  */
 export function withTaskSocket(view: View, spec: ServiceSpec, stored?: ServiceSpec): ServiceSpec {
   refuseContainerLabel(spec, stored);
@@ -16,7 +17,7 @@ export function withTaskSocket(view: View, spec: ServiceSpec, stored?: ServiceSp
   return { ...spec, task: { ...spec.task, socket } };
 }
 
-/** A warning is not enough here, because the task would get the admin socket in place of the wanted role. */
+/** Refuses the label on a container, because the task would get the admin socket in place of the wanted role. */
 function refuseContainerLabel(spec: ServiceSpec, stored: ServiceSpec | undefined): void {
   const textIn = (each: ServiceSpec | undefined): string | undefined => each?.task?.container?.labels[socketRole.name];
   if (textIn(spec) === undefined || textIn(spec) === textIn(stored)) return;

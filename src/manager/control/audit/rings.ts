@@ -105,12 +105,12 @@ function pageId(ring: Ring, page: number): string {
   return `${ring}.page.${page % pagesMax(ring)}`;
 }
 
-/** Part of the stored format, because the id of a page depends on it. */
+/** The pages of a ring. Part of the stored format, because the id of a page depends on it. */
 function pagesMax(ring: Ring): number {
   return auditRecordsMax[ring] / pageRecords;
 }
 
-/** Encoded lists that follow each other are one list. The copy holds on to no pool of buffers. */
+/** Joins encoded lists. Encoded lists that follow each other are one list. The copy holds on to no pool of buffers. */
 function joined(parts: readonly Uint8Array[]): Buffer {
   const all = Buffer.alloc(parts.reduce((sum, part) => sum + part.length, 0));
   let at = 0;

@@ -47,7 +47,7 @@ export class Trail {
     });
   }
 
-  /** A newer manager may name a ring that this release lacks. */
+  /** Chooses a record's ring. A newer manager may name a ring that this release lacks. */
   #ringOf({ ring, quota }: AuditRecord): Ring {
     return isRing(ring) && (quota === "" || this.#takeFrom(quota)) ? ring : "excess";
   }

@@ -39,7 +39,7 @@ export class Rotations {
     this.#modules = modules;
   }
 
-  /** Equal content makes no new version. Services with an older version are still updated. */
+  /** Stores a new version. Equal content makes no new version. Services with an older version are still updated. */
   async rotate(requestId: string, kind: PayloadKind, input: string, request: RotationRequest): Promise<RotationResult> {
     const id = newId(this.#modules.random);
     const rollout = this.#rolloutFor(kind, input, request.except);
@@ -78,7 +78,10 @@ export class Rotations {
     return { kind, name: payloadName(findCurrent(this.#modules.store, kind, input)), except };
   }
 
-  /** Services that do not fit into the first transaction follow in more transactions, also in a repeated request. */
+  /**
+   * Changes the current version, and updates its services. Services that do not fit into the first transaction follow
+   * in more transactions, also in a repeated request.
+   */
   async #change(
     requestId: string,
     rollout: VersionRollout,

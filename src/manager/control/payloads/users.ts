@@ -42,8 +42,9 @@ function servicesNaming(
     .sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-/** Each reference must match a stored version by id and by name. A removed version may only stay in the `stored` spec. */
+/** Refuses a reference to a missing secret or config. */
 export function checkPayloadsExist(view: View, spec: ServiceSpec, stored?: ServiceSpec): void {
+  // Each reference must match a stored version by id and by name. A removed version may only stay in the `stored` spec.
   for (const kind of payloadKinds) {
     const isKept = (row: Payload): boolean =>
       referencesOf(stored?.task?.container, kind).some(({ id }) => id === row.id);

@@ -6,7 +6,7 @@ import { type PayloadKind, payloadName } from "../../../model/index.js";
 import { nameKey, type View } from "../../../store/index.js";
 import { find } from "../find.js";
 
-/** The current version comes first. Names that differ only in case count as one name. */
+/** Lists a name's versions. The current version comes first. Names that differ only in case count as one name. */
 export function versionsOf(view: View, kind: PayloadKind, name: string): readonly Payload[] {
   return [...view.table(kind).by("name", nameKey(name))].sort((a, b) => b.number - a.number);
 }
@@ -15,7 +15,7 @@ export function currentPayloads(view: View, kind: PayloadKind): Payload[] {
   return [...view.table(kind).all()].filter((row) => !row.removedAt && currentOf(view, kind, row).id === row.id);
 }
 
-/** A name finds the current version. An id finds any version. */
+/** Finds a secret or config. A name finds the current version. An id finds any version. */
 export function findPayload(view: View, kind: PayloadKind, input: string): Payload {
   const table = view.table(kind);
   const named = () => versionsOf(view, kind, input).filter((row, at) => at === 0 && payloadName(row) === input);

@@ -26,7 +26,11 @@ import { nodesWriting, volumeUsers } from "./users.js";
 
 const namesMax = 5;
 
-/** An empty `volume` gets the name that Compose would give it. `look` asks the nodes. @throws SwarmError */
+/**
+ * Plans how a folder becomes a volume. An empty `volume` gets the name that Compose would give it. `look` asks the
+ * nodes.
+ * @throws SwarmError
+ */
 export async function planConversion(
   view: View,
   { folder, volume: asked }: Pick<Conversion, "folder" | "volume">,
@@ -138,7 +142,7 @@ function sourceNodeOf(view: View, folder: string, users: readonly Service[], ans
   return answer.node;
 }
 
-/** The mount equals that of a Compose file, so the next deploy replaces no task. */
+/** Swaps the folder for the volume. The mount equals that of a Compose file, so the next deploy replaces no task. */
 function withVolume(spec: ServiceSpec, folder: string, source: string): ServiceSpec {
   const { task } = spec;
   if (task?.container === undefined) return spec;

@@ -6,7 +6,7 @@ import { stackOf, withPin } from "../../../model/index.js";
 import { mayWrite, type View } from "../../../store/index.js";
 import { keyOf, requireNoRival } from "./rivals.js";
 
-/** An older manager would not keep the replicas together. @compat 0.4 */
+/** Stores the pin if the swarm can. An older manager would not keep the replicas together. @compat 0.4 */
 export function withStoredPin(view: View, spec: ServiceSpec, stored?: ServiceSpec): ServiceSpec {
   return mayWrite(view, "revision.spec.isPinned") ? withPin(spec, stored) : spec;
 }

@@ -88,8 +88,9 @@ export class VolumeRecords {
     return this.#writes.step((tx) => finishConversion(tx, conversion), requestId);
   }
 
-  /** A row goes with its last copy. It stays while a stale copy remains, so that no task takes that for the data. */
+  /** Takes copies out of their rows. */
   async dropCopies(copies: readonly RemovedCopy[]): Promise<void> {
+    // A row goes with its last copy. It stays while a stale copy remains, so that no task takes that for the data.
     for (let at = 0; at < copies.length; at += rowsPerWrite) {
       await this.#writes.step((tx) => {
         const users = volumeUsers(tx);

@@ -72,8 +72,8 @@ function* rivalsOf(view: View, spec: ServiceSpec): Iterable<Rival> {
 }
 
 /**
- * Two of three signs must agree: the key in the file, the program, and the use of data that has a home. The name of a
- * built image does not tell its program.
+ * Whether two stacks run the same service. Two of three signs must agree: the key in the file, the program, and the use
+ * of data that has a home. The name of a built image does not tell its program.
  */
 function isSameService(a: ServiceSpec, b: ServiceSpec, isSameUse: boolean): boolean {
   const images = [a, b].map(({ task }) => task?.container?.image ?? "");

@@ -74,7 +74,7 @@ export class Detach {
     this.#begin([...leaving.values()]);
   }
 
-  /** The node has a new session, which knows no earlier question. */
+  /** Asks the open questions again. The node has a new session, which knows no earlier question. */
   connected(nodeId: string): void {
     for (const [number, { unacknowledged }] of this.#rounds)
       if (unacknowledged.has(nodeId)) this.#modules.ask(nodeId, number);

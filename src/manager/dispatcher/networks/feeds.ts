@@ -67,7 +67,7 @@ export class NetworkFeeds {
     return touched;
   }
 
-  /** Events were lost, so all feeds are made again when they are needed. Nodes then get whole networks. */
+  /** Drops all feeds after lost events. They are made again when needed, and nodes then get whole networks. */
   clear(): void {
     this.#feeds.clear();
     this.#joined = undefined;
@@ -104,7 +104,7 @@ export class NetworkFeeds {
     }
   }
 
-  /** The service has other networks or ports, or is new or gone. */
+  /** Updates a service's rows. The service has other networks or ports, or is new or gone. */
   #noteService(serviceId: string, changed: Set<string>): void {
     if (this.#joined === undefined) return;
     // The service's row in the ingress network depends on its address there, and not on its spec.

@@ -10,7 +10,7 @@ import { expandContainer, shownSlot, taskName } from "../../../model/index.js";
  */
 const shortIdLength = 12;
 
-/** The container's own name comes first. */
+/** The names of a task's container. The container's own name comes first. */
 export function containerNames(
   task: Task,
   { annotations, task: taskSpec }: ServiceSpec,

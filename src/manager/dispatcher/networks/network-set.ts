@@ -56,12 +56,12 @@ export class NetworkSet {
     return true;
   }
 
-  /** Events were lost, so every network is compared again. */
+  /** Has every network compared again, after events were lost. */
   touchAll(): void {
     for (const id of [...this.#sent.keys(), ...this.#feeds.ofNode(this.#nodeId)]) this.#touched.add(id);
   }
 
-  /** The agent will be asked to answer once its kernel has all rows that the feeds have now. */
+  /** Asks the agent to answer once its kernel has all rows that the feeds have now. */
   ask(round: number): void {
     this.#roundToAsk = round;
   }
@@ -102,7 +102,7 @@ export class NetworkSet {
     return { number, parts, wantsAnswer: round !== undefined };
   }
 
-  /** Networks that are gone come first: another network may have their subnet or VXLAN id now. */
+  /** Finds the changes. Networks that are gone come first: another network may have their subnet or VXLAN id now. */
   #diffTouched(): void {
     const networkIds = [...this.#touched];
     this.#touched.clear();

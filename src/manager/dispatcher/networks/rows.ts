@@ -114,7 +114,7 @@ function endpointOf(view: View, address: Address): NetworkEndpoint | undefined {
   };
 }
 
-/** Canaries share a name while they serve. Agents of every release answer it with all its addresses. */
+/** A task's names. Canaries share one while they serve, which every agent answers with all its addresses. */
 function namesOf(task: Task, spec: ServiceSpec, node: Node, networkId: string): readonly string[] {
   const own = containerNames(task, spec, node);
   if (roleOf(task) !== "canary" || !isServing(task)) return own;
@@ -186,7 +186,7 @@ function endpointState(node: Node, task: Task | undefined): EndpointState {
   return task === undefined || isServing(task) ? EndpointState.SERVING : EndpointState.IDLE;
 }
 
-/** The network must have a subnet. */
+/** The settings that nodes get. The network must have a subnet. */
 export function networkHead({ name, spec, allocation }: Network, udpPort: number): NetworkHead {
   return {
     name,

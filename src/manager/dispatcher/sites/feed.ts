@@ -29,7 +29,7 @@ export class SiteFeed implements ProxyFacts {
     this.requests = new SiteRequestCounts(view, clock);
   }
 
-  /** A node without a proxy gets nothing, and so no key. */
+  /** The sites for one node. A node without a proxy gets nothing, and so no key. */
   configFor(nodeId: string): ProxyConfig {
     const config = this.#current();
     const node = this.#view.table("node").get(nodeId);
@@ -45,7 +45,7 @@ export class SiteFeed implements ProxyFacts {
     return isTouched;
   }
 
-  /** Events were lost. */
+  /** Has the sites read again, after events were lost. */
   clear(): void {
     this.#isStale = true;
   }

@@ -79,7 +79,7 @@ export class SiteRequestCounts implements RequestFacts {
     return this.#within(nodeId, withinMs).length > 0;
   }
 
-  /** A service or a node is gone. */
+  /** Drops the counts of a service or a node that is gone. */
   forget(id: string): void {
     this.#totals.delete(id);
     this.#failures.delete(id);

@@ -61,7 +61,7 @@ export class SiteSet {
   }
 }
 
-/** Without `from` the change is whole. */
+/** Splits a change into messages. Without `from` the change is whole. */
 function partsOf(number: number, from: ProxyConfig | undefined, to: ProxyConfig): SiteChange[] {
   const newPart = () => ({
     number,

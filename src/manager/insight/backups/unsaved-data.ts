@@ -105,7 +105,7 @@ function unsavedMount(view: View, service: Service, mount: Mount): Unsaved | und
   return isElsewhere ? because("only the copy on its home is saved", ...pin) : undefined;
 }
 
-/** A volume that has a backup and is only late is a problem, and not listed here. */
+/** Why no backup has the data. A volume that has a backup and is only late is a problem, and not listed here. */
 function reasonOf({ labels, record, row, obstacle }: BackupPlan): string | undefined {
   if (row?.copy?.isAbsent) return undefined;
   if (labels[backupSchedule.name] === "off") return `its label ${backupSchedule.name} is off`;

@@ -105,7 +105,7 @@ function excessHints({ name }: Service, spec: ServiceSpec): readonly string[] {
     : [`'skep service scale ${name}=${replicasMax}' or less: ${replicas} replicas are too many, so none are added`];
 }
 
-/** A global service with a mistyped constraint has no task that could wait. */
+/** The hints for a global service. A global service with a mistyped constraint has no task that could wait. */
 function globalHints(view: View, { name }: Service, spec: ServiceSpec): readonly string[] {
   if (spec.mode?.$case !== "global" && spec.mode?.$case !== "globalJob") return [];
   const subject = { serviceName: name, constraints: spec.task?.placement?.constraints ?? [] };

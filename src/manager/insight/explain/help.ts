@@ -80,7 +80,7 @@ interface HintContext {
   readonly node: EvaluatedNode;
 }
 
-/** Every reason of this node must go, so several hints are joined into one. */
+/** The hint for one node. Every reason of this node must go, so several hints are joined into one. */
 function hintsFor(each: HintContext): readonly Hint[] {
   const parts = each.node.checks.flatMap((check) => (check.failure ? [remedies[check.filter](each, check)] : []));
   if (parts.length === 0) return [];
@@ -139,7 +139,7 @@ function because(message: string | undefined): string {
   return message ? ` (${message})` : "";
 }
 
-/** A user can add a label or change a role, but not a node's other properties. */
+/** Says how a node could fit. A user can add a label or change a role, but not a node's other properties. */
 function constraintHint({ request, subject, node }: HintContext): Hint {
   const { node: row } = node.info;
   const labels: string[] = [];

@@ -44,8 +44,8 @@ export function lackingNodes(
 }
 
 /**
- * The node's properties decide whether it gets a task at all. If only free resources are missing, the task exists and
- * waits for them.
+ * Drops the needs that only make a task wait. The node's properties decide whether it gets a task at all. If only free
+ * resources are missing, the task exists and waits for them.
  */
 function withoutResourceNeeds({ serviceId, needs }: PlacementRequest): PlacementRequest {
   return { serviceId, needs: { ...needs, cpus: 0, memory: 0, generic: [], hostPorts: [], maxReplicas: 0 } };

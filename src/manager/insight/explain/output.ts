@@ -36,7 +36,7 @@ export async function outputsOf(view: View, explanation: Explanation, read: Read
   return outputs.filter(({ Healthcheck, Log, Missing }) => Healthcheck ?? Missing ?? Log.length > 0);
 }
 
-/** Failed tasks come first, and among them one task for each error. */
+/** Chooses the tasks whose output is shown. Failed tasks come first, and among them one task for each error. */
 function tasksToSample(view: View, { ID, Failures, Update, Verdict }: Explanation): readonly Task[] {
   const tasks = [...view.table("task").by("service", ID)].filter(({ status }) => status?.container?.containerId);
   const failed = tasks.filter((task) => stateOf(task) === TaskState.FAILED);
@@ -125,7 +125,7 @@ function secretsOf(view: View, task: Task): readonly string[] {
     .sort((a, b) => b.length - a.length);
 }
 
-/** This comes before the cut, so that no beginning of a secret stays. */
+/** Hides the secrets in a line. This comes before the cut, so that no beginning of a secret stays. */
 function masked(line: string, secrets: readonly string[]): string {
   return secrets.reduce((text, secret) => text.replaceAll(secret, "***"), line.trimEnd());
 }

@@ -76,7 +76,7 @@ function unknownRole(constraint: Constraint): Typo | undefined {
   };
 }
 
-/** No node has the label, but a label with a similar name has the wanted value. */
+/** Finds a mistyped label. No node has the label, but a label with a similar name has the wanted value. */
 function unknownLabel(constraint: Constraint, nodes: readonly Node[]): Typo | undefined {
   const key = similarKey(constraint.key, labelsOf(nodes));
   if (key === undefined || !nodes.some((node) => satisfies(node, { ...constraint, key }))) return undefined;

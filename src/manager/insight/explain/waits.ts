@@ -81,7 +81,7 @@ export function waitsOf(view: View, service: Service, tasks: readonly Task[], no
   };
 }
 
-/** The replacements have no rows yet, so one wait stands for all of them. */
+/** The wait of deferred replacements. The replacements have no rows yet, so one wait stands for all of them. */
 function deferredWait(view: View, service: Service, tasks: readonly Task[]): ExplainedWait {
   const sinceMs = tasks.reduce((first, { outage }) => Math.min(first, millis(outage?.startedAt)), Infinity);
   const group = { stage: "restart", reason: deferredReason, untilMs: undefined, sinceMs, tasks } as const;
@@ -106,8 +106,8 @@ function groupByCause(view: View, tasks: readonly Task[]): readonly Group[] {
 }
 
 /**
- * A NEW task waits for the allocator, and a PENDING one for the scheduler. A task with a node waits for that node, its
- * restart delay, or the task it replaces.
+ * Finds what a task waits for. A NEW task waits for the allocator, and a PENDING one for the scheduler. A task with a
+ * node waits for that node, its restart delay, or the task it replaces.
  */
 export function waitCauseOf(view: View, task: Task): Cause {
   const state = stateOf(task);
@@ -190,7 +190,7 @@ function withNodes(
   };
 }
 
-/** A user who only published a port may not know that the task needs an overlay network. */
+/** Explains the mesh's need. A user who only published a port may not know that the task needs an overlay network. */
 function meshHelp(view: View, { networkIds }: Task, nodes: readonly EvaluatedNode[]): readonly string[] {
   const isOnlyInMesh = networkIds.length === 1 && networkIds[0] === ingressOf(view)?.id;
   const isRefused = nodes.some(({ checks }) => checks.some(({ filter, failure }) => filter === "network" && failure));

@@ -10,7 +10,7 @@ import { compareNatural } from "../names.js";
 const namesMax = 10;
 const notKept = "The client's address is not kept";
 
-/** Whole sentences. Undefined: the service does not have the label. */
+/** Says in whole sentences which address the tasks see. Undefined: the service does not have the label. */
 export function explainClientAddress(view: View, spec: ServiceSpec, tasks: readonly Task[]): string | undefined {
   if (!keepsClientAddress(spec)) return undefined;
   const ingress = ingressOf(view);

@@ -9,7 +9,7 @@ import { bySlot, slotName } from "../names.js";
 /** @limit Logs and boards: hints about closed ports, and the tasks that each names */
 const listedMax = 3;
 
-/** Whole sentences. Tasks with the same sockets share a hint. */
+/** Names the closed ports in whole sentences. Tasks with the same sockets share a hint. */
 export function closedPortHints(
   view: View,
   service: Service,

@@ -14,7 +14,7 @@ import { compareNatural } from "../names.js";
  */
 const nodesMax = 10;
 
-/** The nodes with the most warnings come first, because a node that is cut off has a warning for each peer. */
+/** Lists network warnings. Nodes with the most come first, as a node that is cut off has one for each peer. */
 export function explainNetworkWarnings(view: View, spec: ServiceSpec): readonly ExplainedNetworkWarning[] {
   const addresses = view.table("address");
   const networkIds = new Set(networkIdsOf(view, spec));
@@ -32,7 +32,7 @@ function sharedWarnings(node: Node): readonly string[] {
   return networkWarnings(node).filter((warning) => conflictingPortIn(warning) === undefined);
 }
 
-/** Such as `8080/tcp`. */
+/** The published ports, such as `8080/tcp`. */
 export function publishedPortsOf({ endpoint }: Service): readonly string[] {
   return (endpoint?.ports ?? [])
     .filter(({ protocol }) => protocol !== PortProtocol.SCTP)

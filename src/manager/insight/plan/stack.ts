@@ -158,7 +158,7 @@ function stopsFirst(change: ServiceChange): boolean {
   return change.diff.replaced.length > 0 && !startsFirst(change);
 }
 
-/** The result puts the tasks that the change replaces back on their nodes. */
+/** Notes where the replaced tasks are. The result puts the tasks that the change replaces back on their nodes. */
 function remember(nodes: NodeSet, { diff }: ServiceChange): () => void {
   const places = diff.replaced.flatMap(({ id }) => {
     const info = nodes.nodeOfTask(id);

@@ -38,7 +38,7 @@ export function clockSkewFinding(node: Node, swarm: SwarmFacts): Finding | undef
   };
 }
 
-/** A majority always includes the median. */
+/** Finds the time on which most nodes agree. A majority always includes the median. */
 function voteOf({ view }: SwarmFacts): Vote {
   const voters = [...view.table("node").all()].filter(tellsTime).sort((a, b) => offsetOf(a) - offsetOf(b));
   const median = voters[voters.length >> 1];

@@ -184,7 +184,7 @@ export const nodeKinds = {
   ...proxyKinds,
 } satisfies ProblemKinds<Node>;
 
-/** A node that is down reports nothing, so its last reports may be out of date. */
+/** Whether the node is down. A node that is down reports nothing, so its last reports may be out of date. */
 function isDown({ status }: Node): boolean {
   return status?.state === NodeState.DOWN;
 }
@@ -193,7 +193,7 @@ function statusSinceMs({ status, meta }: Node): number {
   return millis(status?.since ?? meta?.createdAt);
 }
 
-/** A report without a time of its own is at least as old as the node's row. */
+/** When the node last changed. A report without a time of its own is at least as old as the node's row. */
 function changedAtMs({ meta }: Node): number {
   return millis(meta?.updatedAt);
 }

@@ -34,8 +34,9 @@ export function selectProblems(view: View, all: readonly Problem[], filter: Prob
 }
 
 /**
- * A service has its own problems, those of its volumes and of the whole swarm, and those of the nodes that have or had
- * its tasks. While a task looks for a node, every node concerns it. A port conflict concerns only the port's service.
+ * Tells which problems concern a service. A service has its own problems, those of its volumes and of the whole swarm,
+ * and those of the nodes that have or had its tasks. While a task looks for a node, every node concerns it. A port
+ * conflict concerns only the port's service.
  */
 function concernOf(view: View, input: string): (problem: Problem) => boolean {
   const service = findService(view, input);

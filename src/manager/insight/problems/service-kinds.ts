@@ -283,7 +283,7 @@ export const serviceKinds = {
   ...imageKinds,
 } satisfies ProblemKinds<ServiceFacts>;
 
-/** The task with the oldest fault stands for all. `who`: `web.1 on h2 is` */
+/** Reports faults of health. The task with the oldest fault stands for all. `who`: `web.1 on h2 is` */
 function healthFinding({ service, tasks }: ServiceFacts, { view }: SwarmFacts, fault: HealthFault) {
   const faulty = tasks.filter((task) => isActive(task) && isLive(task) && task.status?.container?.health === fault);
   const [first, ...others] = faulty.sort((a, b) => statusAtMs(a) - statusAtMs(b));

@@ -151,7 +151,7 @@ class ProblemTracker {
     return JSON.stringify([view.version, ...managerStatuses.all()]);
   }
 
-  /** A reused scan may name a service that is gone. */
+  /** Whether a problem's object still exists. A reused scan may name a service that is gone. */
   #exists({ object }: Found): boolean {
     return object.Type !== "service" || this.#source.view.table("service").get(object.ID) !== undefined;
   }

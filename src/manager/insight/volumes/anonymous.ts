@@ -56,7 +56,7 @@ export function anonymousPlanWarnings(before: View, draft: View, service: Servic
   return [...nested.map(nestedWarning), ...replaced, ...(isNamed ? [anonymousText(service.name, others)] : [])];
 }
 
-/** An anonymous volume below a volume with a row is a problem of that volume, so it gets no note. */
+/** The notes on anonymous volumes. One below a volume with a row is that volume's problem instead. */
 export function anonymousNotes(view: View, service: Service): readonly Note[] {
   const spec = specOf(view, service);
   const { nested, others } = anonymousVolumesOf(view, service);

@@ -33,7 +33,7 @@ import { countWriterProblems } from "./problems.js";
  */
 export const volumesListedMax = 20;
 
-/** A volume without a row has a record only while an anonymous volume is below it. */
+/** Lists the volumes' records. A volume without a row has a record only while an anonymous volume is below it. */
 export function volumeRecords(view: View): readonly VolumeRecord[] {
   const nested = nestedVolumes(view);
   if (view.table("volume").size + nested.length === 0) return [];
@@ -45,7 +45,7 @@ export function volumeRecords(view: View): readonly VolumeRecord[] {
   });
 }
 
-/** Volumes with problems come first. Undefined: no data of the service has a home. */
+/** Explains a service's data. Volumes with problems come first. Undefined: no data of the service has a home. */
 export function explainData(
   view: View,
   service: Service,
@@ -118,7 +118,7 @@ export function unchosenRiskText(view: View): string | undefined {
   return view.cluster?.spec?.dataPolicy ? undefined : dataRiskText(view, servicesAtRisk(view));
 }
 
-/** A user who set the label has chosen the risk, and gets no warning. */
+/** Warns of data at risk. A user who set the label has chosen the risk, and gets no warning. */
 function dataRiskText(view: View, atRisk: readonly Service[]): string | undefined {
   const names = atRisk
     .filter((each) => specOf(view, each).annotations?.labels[dataLabel] !== "prefer")

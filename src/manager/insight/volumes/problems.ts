@@ -104,8 +104,9 @@ export function countWriterProblems(view: View, records: readonly VolumeRecord[]
   return ofServices.length + records.filter((record) => splitVolumeKinds["volume-split"].find(record, { view })).length;
 }
 
-/** A folder without a home may be on a network file system, and so is pinned data without a home. */
+/** The nodes that have a copy of the data. */
 function nodesWithCopies(view: View, service: Service, data: LocalData): readonly string[] {
+  // A folder without a home may be on a network file system, and so is pinned data without a home.
   const { id, folder, isOnlyCopy } = data;
   const home = view.table("volume").get(id)?.home;
   if (home) return [...new Set([home, ...nodesWriting(view, service.id, id)])];

@@ -9,9 +9,9 @@ import { isDraining, isLost, type ServiceContext } from "../service-context.js";
 export type NodeEligibility = "wanted" | "kept" | "none";
 
 /**
- * Nodes that are gone, drained or unsuitable have none. A paused or DOWN node keeps its task. So does a node that has
- * never reported: its join may have failed half-way. A job starts on READY nodes only, and a
- * scheduled job only during a run.
+ * Says whether a node should have a task. Nodes that are gone, drained or unsuitable have none. A paused or DOWN node
+ * keeps its task. So does a node that has never reported: its join may have failed half-way. A job starts on READY
+ * nodes only, and a scheduled job only during a run.
  */
 export function nodeEligibility(context: ServiceContext, node: Node | undefined): NodeEligibility {
   if (node === undefined || isDraining(node)) return "none";

@@ -51,7 +51,10 @@ export function excessHistory(
   return over.sort((a, b) => endedMs(a) - endedMs(b) || byAge(a, b)).slice(0, tasks.length - limit);
 }
 
-/** A scheduled job keeps the tasks of the runs in its history, because they hold the logs. `limit` counts for each run. */
+/**
+ * The tasks of a scheduled job that may be deleted. A scheduled job keeps the tasks of the runs in its history, because
+ * they hold the logs. `limit` counts for each run.
+ */
 export function excessRunHistory(
   tasks: readonly Task[],
   { runs }: JobSchedule,
@@ -82,7 +85,7 @@ function finalTaskOf(tasks: readonly Task[]): Task | undefined {
   return outcomes.reduce<Task | undefined>((best, task) => (best && outranks(best, task) ? best : task), undefined);
 }
 
-/** The younger task decides. But within one run of a job, a completion outranks a replacement that it made needless. */
+/** Whether a task decides over another: the younger does, but a job's completion outranks a needless replacement. */
 function outranks(a: Task, b: Task): boolean {
   const rank = (task: Task): number =>
     Number(stateOf(task) === TaskState.COMPLETE) + Number(endedByItself(stateOf(task)));

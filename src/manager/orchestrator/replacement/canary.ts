@@ -39,8 +39,9 @@ export function judgeCanary(context: ServiceContext, task: Task, slot: readonly 
   return requeueAfterMs > 0 ? { kind: "wait", requeueAfterMs } : fail(task, `canary ${overdueText(next, task)}`);
 }
 
-/** A canary that differs only in its placement also fits the old spec, but must not take an old task's place. */
+/** Whether the canaries were rolled back. */
 function wasRolledBack({ service }: ServiceContext): boolean {
+  // A canary that differs only in its placement also fits the old spec, but must not take an old task's place.
   return (service.updateStatus?.state ?? UpdateState.UNKNOWN) >= UpdateState.ROLLBACK_STARTED;
 }
 

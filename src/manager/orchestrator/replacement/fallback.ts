@@ -112,7 +112,7 @@ function isOld(context: ServiceContext, task: Task): boolean {
   return roleOf(task) === "replica" && isLive(task) && isTaskDirty(context, task);
 }
 
-/** The youngest task comes first. */
+/** The slot's tasks without canaries. The youngest task comes first. */
 function ownTasks(slot: readonly Task[]): readonly Task[] {
   return slot.filter((task) => roleOf(task) !== "canary").sort(youngestFirst);
 }

@@ -76,12 +76,12 @@ export function endOutage(context: ServiceContext, slot: readonly Task[]): Step 
   return [...end, ...others.filter((other) => !isDue || isTaskDirty(context, other)).flatMap(dismiss)];
 }
 
-/** A slot keeps one stranded task: the one that got further, then the older. */
+/** Compares two stranded tasks. A slot keeps one stranded task: the one that got further, then the older. */
 function isFurther(a: Task, b: Task): boolean {
   return stateOf(a) === stateOf(b) ? isYounger(b, a) : stateOf(a) > stateOf(b);
 }
 
-/** A short task of a job may be seen only when it has completed. */
+/** Whether a task has started. A short task of a job may be seen only when it has completed. */
 function hasStarted(context: ServiceContext, task: Task): boolean {
   if (isFromEarlierIteration(context, task)) return false;
   return isCompletion(context, task) || (stateOf(task) === TaskState.RUNNING && !isUnreachable(context, task));

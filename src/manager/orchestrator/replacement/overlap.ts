@@ -29,7 +29,7 @@ import { stop, type Verdict, wait } from "./verdict.js";
 /** Room that another slot frees sends this slot no event, so a candidate without a node looks again after this time. */
 const roomRecheckMs = 1_000;
 
-/** A task that waits to leave a drained node with its folder is no rival. The rule for drains stops it. */
+/** Whether another task claims the slot. One that waits to leave a drained node with its folder does not. */
 export function hasRival(context: ServiceContext, task: Task, slot: readonly Task[]): boolean {
   return (
     slot.length > 1 && rivalsIn(context, slot).some((other) => other.id !== task.id && !needsFolder(context, other))

@@ -77,7 +77,7 @@ function* scaleUp(context: ServiceContext, slots: Slots, missing: number): Itera
   yield* removeDeadSlots(slots, reused);
 }
 
-/** A staged service first gets the slots that have required nodes. They may have gaps, and data of their own. */
+/** Yields new slot numbers. A staged service first gets those with required nodes, which may have their own data. */
 function* nextNumbers({ service }: ServiceContext, live: readonly Slot[]): Iterable<number> {
   if (isStaged(service)) {
     const taken = new Set(live.map(({ slot }) => slot));

@@ -95,7 +95,7 @@ export function supervise(context: ServiceContext, tasks: readonly Task[]): Supe
   return { steps, requeueAfterMs };
 }
 
-/** An update of the service ends the backoff of a task that it does not replace. */
+/** Ends the backoff of a task that an update of the service does not replace. */
 function endBackoff(context: ServiceContext, task: Task): Decision {
   if (stateOf(task) === TaskState.RUNNING || !task.restart?.backoffMs) return { step: [] };
   const policy = serviceRestartPolicy(context.specOfTask(task));
@@ -123,12 +123,12 @@ function handleProgress(context: ServiceContext, task: Task, slot: readonly Task
   return task.desiredState === TaskState.READY ? handleDelayed(context, task, slot) : monitorTask(context, task);
 }
 
-/** A staged service has only tasks of its current spec that have not started. It needs no rolling update for that. */
+/** Whether a staged service's task has started or has an old spec. It is replaced without a rolling update. */
 function mustBePreparedAgain(context: ServiceContext, task: Task): boolean {
   return isStaged(context.service) && (task.desiredState > TaskState.READY || isTaskDirty(context, task));
 }
 
-/** The task may start, or runs. An update counts it as failed if it makes no progress. */
+/** Watches a task that may start, or runs. An update counts it as failed if it makes no progress. */
 function monitorTask(context: ServiceContext, task: Task, isUnplaced = false): Decision {
   const lateInMs = overdueInMs(context, task, isUnplaced);
   if (lateInMs === 0) return { step: countOverdue(context, task) };
@@ -136,8 +136,8 @@ function monitorTask(context: ServiceContext, task: Task, isUnplaced = false): D
 }
 
 /**
- * A completed task of a job stays as it is. A task of an earlier execution that still runs is removed. A scheduled job
- * only stops it, to keep its logs.
+ * Decides what becomes of a job's task. A completed task of a job stays as it is. A task of an earlier execution that
+ * still runs is removed. A scheduled job only stops it, to keep its logs.
  */
 function finishJobRun(context: ServiceContext, task: Task): Step {
   if (!isTerminal(stateOf(task)))
@@ -161,7 +161,7 @@ function handleExit(context: ServiceContext, task: Task, slot: readonly Task[]):
   return { step: [...stop, { kind: "create", task: asReplacement(next, { of: task.id, cause: "restart" }) }] };
 }
 
-/** The task is delayed. It starts once its delay is over and no other task of its slot still stops. */
+/** Starts a delayed task once its delay is over and no other task of its slot still stops. */
 function handleDelayed(context: ServiceContext, task: Task, slot: readonly Task[]): Decision {
   if (slot.some((other) => needsFolder(context, other))) return { step: [] };
   if (targetState(context) === TaskState.READY) return { step: [] };

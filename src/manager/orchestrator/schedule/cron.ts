@@ -128,7 +128,7 @@ export class Cron extends LeaderLoop<LoopModules> {
     return row === service ? { againInMs: nextStepInMs(service, { settings, nowMs, run }) } : { row };
   }
 
-  /** A leader reads the wall clock only when it first sees a run, so a later step of that clock ends no run. */
+  /** The run's age. The wall clock is read only at first sight, so a later step of that clock ends no run. */
   #runAgeMs(id: string, service: Service | undefined): number | undefined {
     const { clock } = this.modules;
     const run = service && runIn(service, "running");

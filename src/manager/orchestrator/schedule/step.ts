@@ -93,7 +93,7 @@ function handleClockStep(job: ScheduledJob, inputs: StepInputs): ScheduledJob {
   return withCronNote(after, { kind: "warning", reason: "clock-set-back", message }, nowMs);
 }
 
-/** A warning is worth more than this note, because `job ls` shows the pause anyway. */
+/** Notes the pause. A warning is worth more than this note, because `job ls` shows the pause anyway. */
 function withPauseNote(job: ScheduledJob, nowMs: number): ScheduledJob {
   if (job.notes.some(({ feature, kind }) => feature === "cron" && kind !== "action")) return job;
   const message = `The schedule is paused until 'skep job resume ${job.name}'.`;

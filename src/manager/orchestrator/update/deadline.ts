@@ -54,7 +54,7 @@ function siteDeadlineOf(context: ServiceContext, task: Task): number | undefined
     : undefined;
 }
 
-/** A task that stays although it is unhealthy fails its update as long as its end would. */
+/** Whether it is monitored. A task that stays although it is unhealthy fails its update as long as its end would. */
 function isMonitored(context: ServiceContext, task: Task): boolean {
   const since = task.restart?.runningSince;
   const { monitorMs } = effectiveUpdateConfig(context.spec, isRollingBack(context.service));
@@ -99,7 +99,7 @@ function siteFaultText(task: Task, seconds: number, reason: string): string {
   return `did not listen on ${closed.ports.join(", ")} within ${seconds}s${instead}: check the port of ${httpRoutes.name}, or give a slow program a healthcheck with a start period`;
 }
 
-/** A running container is STARTING until it is healthy. So its start period is added to the deadline. */
+/** A task's time to make progress. It includes the start period, as a container is STARTING until it is healthy. */
 function deadlineOf(context: ServiceContext, task: Task): number {
   if (stateOf(task) < TaskState.STARTING) return progressDeadlineMs;
   return progressDeadlineMs + millis(context.specOfTask(task).task?.container?.healthcheck?.startPeriod);

@@ -46,7 +46,7 @@ export function update(context: ServiceContext, slots: readonly SlotProgress[]):
   return advance(context, progress, slots);
 }
 
-/** No slot changes, but the revision may prove to be good. */
+/** The steps while no update runs. No slot changes, but the revision may prove to be good. */
 function rest(context: ServiceContext, slots: readonly SlotProgress[]): UpdateResult {
   const { step, requeueAfterMs } = markRunning(context, slots);
   return { steps: step.length > 0 ? [step] : [], requeueAfterMs };

@@ -143,7 +143,7 @@ export class Move {
     }
   }
 
-  /** The new home takes what arrives for the data. So the move must not carry a later volume of the same name. */
+  /** Refuses a source that is a later volume of the same name, because the new home takes what arrives for the data. */
   async #checkSource(): Promise<void> {
     const { store, volumes } = this.#modules;
     const marked = volumesOfMove(store, this.#move.id).filter((row) => row.copy?.mark && !mayStartEmpty(row));
@@ -158,7 +158,7 @@ export class Move {
     }
   }
 
-  /** The former home's copy serves again if no program has run since it was copied. */
+  /** Whether a return needs no copy. The former home's copy serves again if no program has run since it was copied. */
   async #isUnchangedReturn(): Promise<boolean> {
     const { store, copier } = this.#modules;
     const [first] = volumesOfMove(store, this.#move.id);

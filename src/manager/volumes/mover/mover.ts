@@ -243,7 +243,7 @@ export class Mover extends LeaderLoop<MoverModules> implements VolumeMoves {
     this.#moves.start(stored.id, run, move);
   }
 
-  /** A failure stays as long as the volume must leave, because it lets the tasks run at home. */
+  /** Drops an old failure. A failure stays as long as the volume must leave, because it lets the tasks run at home. */
   async #forgetFailure({ id, home, failure }: Volume): Promise<void> {
     const { store, writer, clock } = this.modules;
     const ageMs = Math.abs(clock.now() - millis(failure?.at));

@@ -21,7 +21,7 @@ export function volumesOfMove(view: View, moveId: string): readonly Volume[] {
   return [...view.table("volume").by("move", moveId)];
 }
 
-/** An earlier failure stays until the move has ended, so that the tasks may still run at home. */
+/** Stores a new move. An earlier failure stays until the move has ended, so that the tasks may still run at home. */
 export function beginMove(tx: Transaction, volumes: readonly Volume[], move: VolumeMove): void {
   for (const volume of volumes) tx.put("volume", { ...volume, move, arrival: undefined });
 }
@@ -32,7 +32,7 @@ export function beginSwitch(tx: Transaction, moveId: string, running: readonly M
   }
 }
 
-/** Earlier failures stay until the tasks have started, so that a return goes on counting them. */
+/** Changes the homes. Earlier failures stay until the tasks have started, so that a return goes on counting them. */
 export function finishMove(tx: Transaction, moveId: string, to: string, at: WallTime): void {
   for (const volume of volumesOfMove(tx, moveId)) {
     const { move, home: from } = volume;
@@ -60,7 +60,7 @@ export function endArrival(tx: Transaction, row: Volume): undefined {
   for (const volume of arrivedWith(tx, row)) tx.put("volume", { ...volume, arrival: undefined, failure: undefined });
 }
 
-/** The tasks are down already, so the return begins with its last pass. */
+/** Begins the move back. The tasks are down already, so the return begins with its last pass. */
 export function beginReturn(
   tx: Transaction,
   row: Volume,

@@ -155,7 +155,7 @@ export class Archives implements VolumeArchives {
     throw new SwarmError("FailedPrecondition", text);
   }
 
-  /** A volume with a row must not fall back to another copy, because that copy is older. */
+  /** Finds the copy to read. A volume with a row must not fall back to another copy, because that copy is older. */
   async #onlyCopyOf(volume: string): Promise<string> {
     const { store, volumes } = this.#modules;
     const answers = await volumes.list({ names: [volume] });

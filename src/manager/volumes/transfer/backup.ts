@@ -92,7 +92,7 @@ export class Backup {
     return outcomeOf("stopped", result, [`${whyStopped}, so the tasks were stopped instead`]);
   }
 
-  /** Such a node can neither pause its tasks nor copy by itself. */
+  /** Makes the staging copy on an older node. Such a node can neither pause its tasks nor copy by itself. */
   async #takeSnapshotOnOlderNode(): Promise<Outcome> {
     const { signal, progress } = this.#reporter;
     const order = { ...this.#key, from: this.#nodeId, to: this.#nodeId, isSnapshot: true };

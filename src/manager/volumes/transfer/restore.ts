@@ -93,7 +93,7 @@ export class Restore {
     }
   }
 
-  /** A lost node or leadership leaves the outcome open once the node may have the order to install. */
+  /** Adds to an error that the outcome is open, if the node may already have the order to install. */
   explain(error: unknown): unknown {
     if (!this.#isInstalling || !isKind(error, "Unavailable")) return error;
     return new SwarmError("Unavailable", `${error.message}: the restore may or may not have happened`, {
@@ -117,7 +117,7 @@ export class Restore {
     return moves.quiesce(volume, install, signal);
   }
 
-  /** The restored copy is the data now, whatever other nodes have. */
+  /** Makes the node the volume's home. The restored copy is the data now, whatever other nodes have. */
   #recordHome(tx: Transaction): void {
     const { volume: id, nodeId: home } = this.#order;
     const row = tx.table("volume").get(id) ?? Volume.fromPartial({ id });

@@ -49,7 +49,7 @@ export class Snapshot {
     }
   }
 
-  /** The last live pass tells how long the pause would take. */
+  /** Repeats the live passes. The last live pass tells how long the pause would take. */
   async #catchUp(): Promise<void> {
     this.#modules.progress("copying");
     await this.#pass(Quiesce.NONE);

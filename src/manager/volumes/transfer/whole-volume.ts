@@ -17,7 +17,7 @@ export function requireWholeBackup(view: View, volume: string): void {
   );
 }
 
-/** A restore replaces the tasks on its node, and the new tasks would get empty anonymous volumes. */
+/** Refuses a restore whose replaced tasks would lose data, because new tasks get empty anonymous volumes. */
 export function requireHarmlessRestore(view: View, volume: string, nodeId: string): void {
   const running = [...view.table("task").by("node", nodeId)].filter((task) => stateOf(task) === TaskState.RUNNING);
   const nested = nestedVolumes(view).find(

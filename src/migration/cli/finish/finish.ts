@@ -95,7 +95,10 @@ function refuseUnmigrated({ Services }: MigrationStatus, journal: Journal | unde
   refuse("these services are held", staged, "run 'skep move start', or remove them with 'skep service rm'");
 }
 
-/** Leaving ends whatever still runs in Docker, and removes the easy way back for a service that fails in Skep. */
+/**
+ * Refuses to finish while a service would be lost. Leaving ends whatever still runs in Docker, and removes the easy way
+ * back for a service that fails in Skep.
+ */
 export async function refuseLosses(
   migration: MigrationStatus,
   journal: Journal,
@@ -125,8 +128,9 @@ function conflictsOf({ Nodes }: MigrationStatus): readonly string[] {
   return Nodes.flatMap(({ Conflicts }) => Conflicts.map((text) => escapeControls(text)));
 }
 
-/** A job is never parked, because each update runs it again. Nor is a service whose tasks had all completed. */
+/** The services that Docker still runs. */
 export function leftInDocker(services: readonly Service[], { groups }: Journal): readonly Service[] {
+  // A job is never parked, because each update runs it again. Nor is a service whose tasks had all completed.
   const jobs = new Set(groups.flatMap((group) => group.services).flatMap(({ id, job }) => (job ? [id] : [])));
   return services.filter(({ ID, Spec }) => !jobs.has(ID) && !isParked(Spec));
 }
@@ -135,7 +139,7 @@ function refuse(what: string, names: readonly string[], remedy: string): void {
   if (names.length > 0) throw new CliError(escapeControls(`${what}: ${listSome(names, namesMax)}: ${remedy}`));
 }
 
-/** Workers leave first, so that each engine still has a manager for its plain containers. */
+/** Ends Docker's swarm. Workers leave first, so that each engine still has a manager for its plain containers. */
 async function dissolve(hosts: readonly NodeHost[], skep: Client, say: (line: string) => void): Promise<void> {
   await mapAtMost(hosts, hostsAtOnce, (host) => reconnectPlainContainers(host, skep, say));
   for (const isManager of [false, true]) {

@@ -50,7 +50,7 @@ export async function reconnectPlainContainers(
   }
 }
 
-/** An address that Docker chose is outside Skep's subnet, so the second try asks for no address. */
+/** Connects a container. The second try asks for no address, as Docker's choice is outside Skep's subnet. */
 async function connectOnce(skep: Client, networkId: string, body: { Container: string; EndpointConfig: Endpoint }) {
   const path = `/networks/${networkId}/connect`;
   const { IPAMConfig, ...anyAddress } = body.EndpointConfig;

@@ -44,7 +44,7 @@ export const reopen = verb({
   },
 });
 
-/** A service that was removed and created again has only its name left. */
+/** Matches services by name. A service that was removed and created again has only its name left. */
 function adoption({ Services }: MigrationStatus, present: readonly Service[]): MigrationSwitch {
   const ids = new Map(present.map(({ ID, Spec }) => [Spec.Name, ID]));
   return {

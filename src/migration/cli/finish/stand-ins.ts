@@ -23,7 +23,7 @@ export async function createStandIns(engine: Client): Promise<void> {
   }
 }
 
-/** The engine would reject the tasks of Docker's swarm beside a network with their overlay network's name. */
+/** Removes the stand-ins. The engine rejects Docker's tasks beside a network with their overlay network's name. */
 export async function removeStandIns(engine: Client): Promise<void> {
   for (const { Id, Labels } of await engine.get<readonly Network[]>("/networks"))
     if (Labels?.[standInLabel] !== undefined) await engine.delete(`/networks/${Id}`);

@@ -26,7 +26,7 @@ export async function doctorFindings(
   }));
 }
 
-/** The engine and the daemon of the first host may be on other sockets than the usual ones. */
+/** A host for the doctor. The engine and the daemon of the first host may be on other sockets than the usual ones. */
 async function targetOf(node: PlannedNode, hosts: MigrationHosts): Promise<Target> {
   const { machine, engine, skep } = await hosts.of(node);
   return {

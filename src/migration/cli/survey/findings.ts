@@ -69,8 +69,9 @@ function refused(refusal: string | undefined): readonly Finding[] {
   return refusal === undefined ? [] : [blocks(`Skep refuses it: ${refusal}`)];
 }
 
-/** The plan leaves out the services that the journal knows as migrated. Without the journal, Docker's state is misleading. */
+/** Reports parked services that the journal does not know. */
 function* parkedFindings({ plan }: Survey): Generator<Finding> {
+  // The plan leaves out the services that the journal knows as migrated. Without the journal, Docker's state is misleading.
   const parked = plan.services.filter(({ spec }) => isParked(spec));
   if (parked.length > 0)
     yield blocks(
@@ -192,7 +193,7 @@ function* stateFindings(
     );
 }
 
-/** A container has a volume that its spec does not name if the image declares it. */
+/** Reports anonymous volumes. A container has a volume that its spec does not name if the image declares it. */
 function* anonymousFindings(
   { name, spec }: PlannedService,
   volumes: HostFacts["volumes"],

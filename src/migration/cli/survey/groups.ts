@@ -45,7 +45,7 @@ export function planGroups(
     .map(({ group, name }) => ({ ...group, name }));
 }
 
-/** Volumes with different names can still be one folder or one export. */
+/** The keys of a service's data. Volumes with different names can still be one folder or one export. */
 function dataKeys(service: PlannedService): readonly string[] {
   return mountsOf(service.spec)
     .filter(({ Type }) => Type === "volume")

@@ -76,7 +76,7 @@ async function readHost(nodeId: string, attachable: ReadonlySet<string>, host: M
   };
 }
 
-/** A line begins with the destination, or with a type such as `local` or `blackhole` before it. */
+/** Parses a route. A line begins with the destination, or with a type such as `local` or `blackhole` before it. */
 function destinationOf(line: string): readonly string[] {
   const word = line.split(" ", 2).find((each) => /^\d/.test(each)) ?? "";
   const subnet = word.includes("/") ? word : `${word}/32`;
@@ -95,7 +95,7 @@ function endpointsIn({ NetworkSettings }: ListedContainer, ids: ReadonlySet<stri
   return Object.values(NetworkSettings?.Networks ?? {}).filter(({ NetworkID = "" }) => ids.has(NetworkID));
 }
 
-/** The list of containers has no aliases. */
+/** Inspects a container for its networks. The list of containers has no aliases. */
 async function attachmentsOf(
   { Id: id, Names, State }: ListedContainer,
   nodeId: string,

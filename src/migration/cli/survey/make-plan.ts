@@ -76,7 +76,7 @@ export function planNodes(nodes: readonly Node[]): readonly PlannedNode[] {
     }));
 }
 
-/** Skep gets a CA of its own, and starts unlocked. Its default heartbeat grows with the swarm, so that stays unset. */
+/** The settings for Skep's swarm. It gets its own CA, starts unlocked, and keeps its growing default heartbeat. */
 function settingsOf({ Spec }: ClusterInfo): SwarmSpec {
   const { NodeCertExpiry } = Spec.CAConfig;
   return {

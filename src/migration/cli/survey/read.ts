@@ -61,7 +61,7 @@ function withoutReader<T extends Service | Payload>(objects: readonly T[]): read
   return objects.filter(({ Spec }) => Spec.Labels?.[readerLabel] === undefined);
 }
 
-/** The list shows `host` and `bridge` with the engine's ids, but services name them by the swarm's ids. */
+/** Reads networks that the list lacks. Services name `host` and `bridge` by the swarm's ids, not the engine's. */
 async function unlistedNetworks(
   services: readonly Service[],
   listed: readonly Network[],

@@ -29,7 +29,7 @@ import {
 import type { PlannedCluster, PlannedNetwork, PlannedNode, PlannedService } from "../plan.js";
 import { networkTargets } from "./services.js";
 
-/** Each function returns Skep's error, or undefined if Skep accepts the object. */
+/** Returns Skep's error for the service, or undefined if Skep accepts it. The next functions do the same. */
 export function serviceRefusal(
   service: PlannedService,
   networks: ReadonlyMap<string, PlannedNetwork>,
@@ -68,7 +68,7 @@ export function networkRefusal(
   });
 }
 
-/** Docker shows no secret's data, so one byte stands in for it. */
+/** Skep's error for a secret or config. Docker shows no secret's data, so one byte stands in for it. */
 export function payloadRefusal(kind: PayloadKind, { Spec }: Payload): string | undefined {
   return refusalOf({ Data: "AA==", ...Spec }, (body) => validatePayload(kind, decodePayloadSpec(kind, body)));
 }

@@ -36,7 +36,7 @@ export function isBind({ Type }: Mount): boolean {
   return !Type || Type === "bind";
 }
 
-/** Each side gives a task its own API at this path, so the mount holds no data. */
+/** Whether it mounts Docker's socket. Each side gives a task its own API at this path, so the mount holds no data. */
 export function isDockerSocket(mount: Mount): boolean {
   return isBind(mount) && /^(\/var)?\/run\/docker\.sock$/.test(mount.Source ?? "");
 }
@@ -68,7 +68,7 @@ function singleReason(spec: ServiceSpec, hostNetworks: ReadonlySet<string>, isJo
   return hasOneReplica && spec.UpdateConfig?.Order !== "start-first" ? "one replica" : undefined;
 }
 
-/** A slot of a smaller number may be missing, because a scale-down removes any slots. */
+/** Finds the node of each slot. A slot of a smaller number may be missing, because a scale-down removes any slots. */
 function homesOf({ Mode }: ServiceSpec, tasks: readonly Task[]): readonly Home[] {
   if (!Mode.Replicated) return [];
   const slots = [...groupBy(tasks.filter(isKept), ({ Slot = 0 }) => Slot)].flatMap(([slot, all]) => {
@@ -82,7 +82,7 @@ function homesOf({ Mode }: ServiceSpec, tasks: readonly Task[]): readonly Home[]
     .toSorted((a, b) => a.slot - b.slot);
 }
 
-/** The data is where a task runs, or else where one last had a container. */
+/** Ranks a task as a sign of the data. The data is where a task runs, or else where one last had a container. */
 function dataRank({ Status, NodeID }: Task): number {
   if (!NodeID) return 0;
   if (Status.State === "running") return 3;
@@ -97,7 +97,7 @@ function jobState({ Spec, JobStatus }: Service, tasks: readonly Task[]): Planned
   return current.every(hasEnded) ? "finished" : "running";
 }
 
-/** Stack files run their one-time steps as services that do not restart. */
+/** Whether all slots have completed. Stack files run their one-time steps as services that do not restart. */
 function hasCompleted({ TaskTemplate }: ServiceSpec, tasks: readonly Task[]): boolean {
   if ((TaskTemplate.RestartPolicy?.Condition ?? "any") === "any") return false;
   const slots = [...groupBy(tasks.filter(isKept), ({ Slot, NodeID }) => Slot ?? NodeID).values()];

@@ -24,7 +24,7 @@ export function nextStepBack(view: GroupView): Step {
   );
 }
 
-/** Skep serves until Docker's tasks run. It closes its sockets first, because Docker needs them. */
+/** Returns overlapping services. Skep serves until Docker's tasks run, but first closes the sockets that they need. */
 function restoreOverlapping(view: GroupView): Step | undefined {
   const { exclusive, overlapping } = partsOf(view);
   const open = view.services.filter(({ skep }) => skep?.Ports === "open");
@@ -105,7 +105,7 @@ function needsRestoring({ docker }: ServiceView): boolean {
   return docker !== undefined && (isParked(docker.Spec) || isUnplaced(docker.Spec));
 }
 
-/** The user may have scaled the service down in Docker. */
+/** Whether Docker runs too few tasks. The user may have scaled the service down in Docker. */
 function isUnhealthy({ record, docker, tasks }: ServiceView): boolean {
   if (docker === undefined) return false;
   return runningIn(tasks) < Math.min(record.running, docker.Spec.Mode.Replicated?.Replicas ?? record.running);

@@ -36,8 +36,9 @@ export function isUnplaced({ Labels }: ServiceSpec): boolean {
   return Labels?.[returningLabel] === "placing";
 }
 
-/** Docker's updater reads the placement of a service whose constraints have changed, so a pinned service keeps one. */
+/** The spec that Docker gets back. */
 export function tidySpec(spec: ServiceSpec, current: ServiceSpec): ServiceSpec {
+  // Docker's updater reads the placement of a service whose constraints have changed, so a pinned service keeps one.
   const isNeeded = !spec.TaskTemplate.Placement && current.TaskTemplate.Placement;
   return isNeeded ? { ...spec, TaskTemplate: { ...spec.TaskTemplate, Placement: {} } } : spec;
 }

@@ -204,7 +204,7 @@ export class Driver {
   }
 }
 
-/** Somebody has replaced a parked spec, and it was not `move back`. */
+/** Whether somebody other than `move back` has replaced a parked spec. */
 function isRevived({ docker, record }: ServiceView): boolean {
   if (docker?.PreviousSpec === undefined || !isParked(docker.PreviousSpec)) return false;
   return !isParked(docker.Spec) && !isReturning(docker.Spec) && differences(record.spec, docker.Spec).length > 0;

@@ -41,7 +41,7 @@ export function nextStepForward(view: GroupView): Step {
   );
 }
 
-/** Skep has the spec from the journal. After a deploy to Docker, the migration would bring an old version back. */
+/** Refuses a service that changed in Docker, because the journal's spec would bring an old version back. */
 function refuseChanges({ services }: GroupView): Step | undefined {
   for (const { record, docker } of services) {
     if (docker === undefined) return { kind: "fail", why: `${record.name} was removed in Docker during the move` };
@@ -53,8 +53,9 @@ function refuseChanges({ services }: GroupView): Step | undefined {
 }
 
 /**
- * Skep has the homes from the journal. A slot that has run elsewhere since has its newest data there. A parked service
- * counts, too, because a task that Docker had placed before the pause can start after the last look.
+ * Refuses a slot that Docker has moved. Skep has the homes from the journal. A slot that has run elsewhere since has
+ * its newest data there. A parked service counts, too, because a task that Docker had placed before the pause can start
+ * after the last look.
  */
 function refuseRescheduled({ services }: GroupView): Step | undefined {
   for (const { record, tasks } of services) {
@@ -118,8 +119,9 @@ function importMissing({ services }: GroupView): Step | undefined {
   return forAny(missing, (some): Step => ({ kind: "import", services: some }));
 }
 
-/** Docker's exclusive services have stopped. Skep's rules take new connections, while Docker still has the sockets. */
+/** Starts the group in Skep. */
 function takeOver(view: GroupView): Step | undefined {
+  // Docker's exclusive services have stopped. Skep's rules take new connections, while Docker still has the sockets.
   const waiting = view.services.filter(({ skep }) => skep?.Held || skep?.Ports === "held");
   const disconnect: Step | false = view.hasContainers && { kind: "disconnect", side: "docker", key: "disconnect" };
   return firstOpen(
@@ -145,7 +147,7 @@ function verify(view: GroupView): Step | undefined {
   );
 }
 
-/** The second write of a parked spec makes it the target of `docker service rollback`, too. */
+/** Parks the services. The second write of a parked spec makes it the target of `docker service rollback`, too. */
 function leaveDocker(view: GroupView): Step | undefined {
   const { exclusive, overlapping } = partsOf(view);
   const unparked = [...exclusive, ...overlapping].filter(
@@ -162,7 +164,7 @@ function isStaged({ skep }: ServiceView): boolean {
   return skep?.Held === true;
 }
 
-/** Skep must run as many tasks as Docker did. A service that was broken before does not stop its group. */
+/** Whether Skep runs fewer tasks than Docker did. A service that was broken before does not stop its group. */
 export function isUnhealthy({ record, skep }: ServiceView): boolean {
   return (skep?.Running ?? 0) < record.running;
 }

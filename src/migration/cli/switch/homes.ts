@@ -39,8 +39,9 @@ export async function withSkepHomes(
   return homes.every((home, at) => home === service.homes[at]) ? service : { ...service, homes };
 }
 
-/** A volume may have migrated although no task has run on its new node. Before the group has migrated, a home may be old. */
+/** The home of a slot's volume. */
 async function volumeHomeOf(skep: Client, service: ServiceRecord, slot: number): Promise<string | undefined> {
+  // A volume may have migrated although no task has run on its new node. Before the group has migrated, a home may be old.
   const nameOf = (source: string, number: number): string => sourceIn(source, service, number);
   const own = writtenMounts(service.spec)
     .filter(isOnNode)

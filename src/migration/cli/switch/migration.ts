@@ -92,7 +92,7 @@ export class Migration {
     await this.#record({ ...this.#swarm, hasChangedNodes: false });
   }
 
-  /** A slot that still waits for its node would start on any node that becomes active, with an empty volume. */
+  /** Withdraws slots that still wait for their node. They would start on any active node, with an empty volume. */
   async #withdrawUnplaced(): Promise<void> {
     const { engine } = this.hosts.first;
     const query = { filters: filtersParam({ label: [returningLabel] }) };

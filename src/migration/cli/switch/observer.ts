@@ -31,7 +31,7 @@ export class Observer {
     this.#migration = migration;
   }
 
-  /** The reading starts after this call, so it shows the caller's last step. */
+  /** Reads the group's state. The reading starts after this call, so it shows the caller's last step. */
   async look(group: GroupRecord): Promise<Pick<GroupView, "services" | "hasActiveNode">> {
     this.#next ??= this.#schedule();
     this.#next.groups.push(group);
@@ -94,7 +94,7 @@ export class Observer {
     return { hasActiveNode, services };
   }
 
-  /** Docker reports the end of a task 2 s late, so the engines are asked. A silent engine has stopped nothing. */
+  /** Asks the engines which tasks ended, because Docker reports that 2 s late. A silent engine has stopped nothing. */
   async #exited(tasks: readonly Task[]): Promise<ReadonlySet<Task>> {
     const stopping = tasks.filter((task) => task.Status.State === "running" && !isWanted(task) && containerOf(task));
     const lists = await mapAtMost([...groupBy(stopping, ({ NodeID = "" }) => NodeID)], callsAtOnce, ([nodeId, own]) =>
@@ -110,7 +110,7 @@ export class Observer {
   }
 }
 
-/** The tasks are read last. So a service that shows as parked has no task that is missing here. */
+/** Reads Docker's services, and then its tasks. So a service that shows as parked has no task that is missing. */
 export async function readDocker(engine: Client, wanted: readonly Pick<ServiceRecord, "id">[]) {
   const ids = wanted.map(({ id }) => id);
   const listed = ids.length === 0 ? [] : await engine.get<Service[]>("/services", only("id", ids));

@@ -57,8 +57,9 @@ export async function perform(
 }
 
 /**
- * A call to stop would hold one of the few connections to the engine until the container has ended. Docker stops the
- * container 2 s later in any case, and enforces its grace period. So a failure here does no harm.
+ * Sends a task its stop signal. A call to stop would hold one of the few connections to the engine until the container
+ * has ended. Docker stops the container 2 s later in any case, and enforces its grace period. So a failure here does no
+ * harm.
  */
 async function signal(migration: Migration, task: Task): Promise<void> {
   const { engine } = await migration.hostOf(task.NodeID ?? "");
@@ -67,15 +68,16 @@ async function signal(migration: Migration, task: Task): Promise<void> {
   await engine.post(`${path}/kill`, { query: { signal: Config.StopSignal || "SIGTERM" } });
 }
 
-/** The second write of the same spec replaces the target of a rollback. Neither write replaces a task. */
+/** Writes the spec twice, so that it also replaces the target of a rollback. Neither write replaces a task. */
 async function tidy({ hosts }: Migration, { docker, record }: ServiceView): Promise<void> {
   if (docker === undefined) return;
   const isOurs = isParked(docker.Spec) || isReturning(docker.Spec);
   await updateService(hosts.first.engine, docker, isOurs ? tidySpec(record.spec, docker.Spec) : docker.Spec);
 }
 
-/** A node keeps an unused bridge for a while, unless its network is removed. The next migration creates the network again. */
+/** Removes a network from Skep. */
 async function removeSkepNetwork(migration: Migration, dockerId: string): Promise<void> {
+  // A node keeps an unused bridge for a while, unless its network is removed. The next migration creates the network again.
   const id = await skepNetworkId(migration, dockerId);
   if (id !== undefined) await migration.skep.delete(`/networks/${segment(id)}`).catch(ignoreCliError);
 }
@@ -98,7 +100,7 @@ interface Inspected {
   readonly NetworkSettings: { readonly Networks?: Readonly<Record<string, { readonly NetworkID?: string }>> };
 }
 
-/** A container that was removed meanwhile needs no network. */
+/** Connects or disconnects a plain container. A container that was removed meanwhile needs no network. */
 async function setConnection(
   migration: Migration,
   { id, nodeId, networkId, aliases }: PlainContainer,

@@ -37,7 +37,7 @@ export function restore(migration: Migration, { record, docker }: ServiceView): 
   });
 }
 
-/** A paused node had kept its task of a global service, but would not get a new one. */
+/** Restores global tasks. A paused node had kept its task of a global service, but would not get a new one. */
 async function restoreOnPausedNodes(migration: Migration, record: ServiceRecord): Promise<void> {
   const { hosts, world } = migration;
   await migration.changeNodes((_, original) => (original === "pause" ? "active" : original));

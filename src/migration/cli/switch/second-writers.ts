@@ -41,8 +41,9 @@ export function secondWriters(
   };
 }
 
-/** A folder counts only within one service, because unrelated services mount folders such as /etc/localtime. */
+/** The keys of the data that a service writes. */
 function keysOf(service: PlannedService): readonly string[] {
+  // A folder counts only within one service, because unrelated services mount folders such as /etc/localtime.
   const volumes = writtenMounts(service.spec).filter(({ Type }) => Type === "volume");
   const names = volumes.flatMap((mount) => sourcesOf(mount, service));
   return [`service ${service.name}`, ...names.map((name) => `volume ${name}`)];

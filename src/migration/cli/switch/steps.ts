@@ -94,7 +94,7 @@ export function switchAll(services: readonly ServiceView[], change: (service: Se
   return { kind: "switch", changes };
 }
 
-/** Any update runs a job again, so Docker's jobs are never parked. */
+/** Sorts a group's services by kind. Any update runs a job again, so Docker's jobs are never parked. */
 export function partsOf({ services, stopsFirst }: GroupView) {
   const lasting = services.filter(({ record }) => record.job === undefined);
   const isExclusive = ({ record }: ServiceView): boolean => stopsFirst || record.single !== undefined;

@@ -131,7 +131,7 @@ function faultOf(grant: string, all: readonly string[]): string | undefined {
   return name === "bind" ? bindFault(pathOf(value ?? ""), all) : undefined;
 }
 
-/** An engine follows symbolic links in the source of a bind mount. So no granted path lies in a writable path. */
+/** Why a path cannot be granted. It must not lie in a writable path, because an engine follows symbolic links. */
 function bindFault(path: string, all: readonly string[]): string | undefined {
   if (dockerSocketPaths.includes(path)) return "use socket=viewer, socket=deployer or socket=admin";
   const outer = all.find((other) => other.startsWith("bind=/") && `bind=${path}`.startsWith(`${other}/`));

@@ -15,7 +15,7 @@ export function serviceLabelNeeds(labels: Labels): readonly Need[] {
   });
 }
 
-/** Skep and other programs find the stack of a container by its label. */
+/** The rights that container labels need. Skep and other programs find the stack of a container by its label. */
 export function containerLabelNeeds(labels: Labels, spec: ServiceSpec): readonly Need[] {
   const stack = stackIn(labels);
   const isForged = stack !== undefined && stack !== stackOf(spec);

@@ -131,7 +131,7 @@ function logTemplateNeeds({ options }: LogDriver): readonly Need[] {
   );
 }
 
-/** Other drivers make the engine connect to any socket or address, or read a file of the host. */
+/** What a driver needs. Other drivers make the engine connect to any socket or address, or read a file of the host. */
 function logDriverNeeds({ name, options }: LogDriver): readonly Need[] {
   if (!fileLogDrivers.includes(name)) return [{ what: `the log driver ${name}`, grant: `log-driver=${name}` }];
   // Without a name the engine gives the options to its default driver.

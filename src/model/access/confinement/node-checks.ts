@@ -42,7 +42,7 @@ export function confinementOfSpec(
   return volumes.length + readOnlyBinds.length === 0 ? undefined : { ...confinement, volumes, readOnlyBinds };
 }
 
-/** An engine takes a name such as `db` for the start of an image's id, unless the name has a tag. */
+/** Adds a tag to a name such as `db`, which an engine would otherwise take for the start of an image's id. */
 export function withTaggedImage(task: TaskSpec | undefined): TaskSpec | undefined {
   if (task?.container === undefined || !/^[0-9a-f]{1,3}$/.test(task.container.image)) return task;
   return { ...task, container: { ...task.container, image: `${task.container.image}:latest` } };

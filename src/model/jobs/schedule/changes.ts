@@ -21,7 +21,7 @@ export function withSchedule(service: Service, tasks: Iterable<Task>, inputs: Ru
   return handledUntil({ ...closed, schedule: { ...closed.schedule, pattern: pattern.text, timeZone } }, inputs);
 }
 
-/** The present run continues. The due times of a pause are not missed, and are not made up for. */
+/** Pauses a schedule. The present run continues. The due times of a pause are not missed, and are not made up for. */
 export function pauseSchedule(job: ScheduledJob, inputs: RunInputs): ScheduledJob {
   if (job.schedule.isPaused) return job;
   const message = "the schedule was paused";
@@ -82,7 +82,7 @@ function withEmptySchedule(service: Service, tasks: Iterable<Task>): ScheduledJo
   return { ...service, schedule: { ...JobSchedule.fromPartial({}), runs: [...tasks].some(isAtWork) ? [run] : [] } };
 }
 
-/** A change may come between a due time and its run, for example right after an election. */
+/** Records runs as missed. A change may come between a due time and its run, for example right after an election. */
 function missOpenRuns(job: ScheduledJob, message: string, inputs: RunInputs): ScheduledJob {
   const { nextRunAt, pattern: text, timeZone } = job.schedule;
   const pattern = parsePattern(text);

@@ -155,7 +155,7 @@ export function timeIn({ schedule }: ScheduledJob, atMs: number): string {
   return zonedText(atMs, schedule.timeZone);
 }
 
-/** A warning stays until a run completes, so that an alert does not end with each start. */
+/** Notes an action. A warning stays until a run completes, so that an alert does not end with each start. */
 function withAction(job: ScheduledJob, reason: string, message: string, { nowMs }: RunInputs): ScheduledJob {
   const lasting = job.notes.filter(({ feature, kind }) => feature === "cron" && kind !== "action");
   const noted = withCronNote(job, { kind: "action", reason, message }, nowMs);

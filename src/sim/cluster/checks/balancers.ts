@@ -46,7 +46,7 @@ export class BalancersCheck {
     }
   }
 
-  /** The host's daemon has changed the kernel. */
+  /** Checks the new rules. The host's daemon has changed the kernel. */
   changed(host: SimHost, view: View): readonly string[] {
     const [before, now] = [this.#lastRules.get(host), host.kernel.balancerRules];
     this.#lastRules.set(host, now);

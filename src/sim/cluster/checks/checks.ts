@@ -90,14 +90,14 @@ export class Checks {
     for (const what of doublePorts(store)) this.add("a host port is given once", what);
   }
 
-  /** A host tells its engine to stop a container. It stops unhealthy containers by itself, and all when it leaves. */
+  /** Checks a host's order to stop a container. It stops unhealthy containers by itself, and all when it leaves. */
   stops(host: SimHost, containerId: string, hosts: readonly SimHost[], instant: Instant): void {
     const container = containersOf([host]).find((each) => each.containerId === containerId);
     if (!container?.isRunning || container.isUnhealthy || host.isLeaving) return;
     for (const what of this.#detach.stops(container.taskId, hosts, instant)) this.add("balancers let go first", what);
   }
 
-  /** A host's daemon has changed its kernel. */
+  /** Checks the balancers. A host's daemon has changed its kernel. */
   kernelChanged(host: SimHost, view: View | undefined): void {
     if (view) for (const what of this.#balancers.changed(host, view)) this.add("balancers stay filled", what);
   }

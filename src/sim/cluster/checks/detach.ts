@@ -28,7 +28,7 @@ export class DetachCheck {
     }
   }
 
-  /** A node sends the stop signal to the healthy container of this task. */
+  /** Checks a stop. A node sends the stop signal to the healthy container of this task. */
   stops(taskId: string, hosts: readonly SimHost[], { nowMs, gainedMs }: Instant): readonly string[] {
     const leaving = this.#leaving.get(taskId);
     if (leaving === undefined) return [];
@@ -60,8 +60,9 @@ function isUp(view: View, nodeId: string): boolean {
   return (view.table("node").get(nodeId)?.status?.state ?? NodeState.DOWN) !== NodeState.DOWN;
 }
 
-/** A frontend for one of the task's `own` addresses only relays, and stays until the task has ended. */
+/** Whether a kernel sends new connections to the task. */
 function balancesTo({ kernel }: SimHost, ip: string, own: readonly string[]): boolean {
+  // A frontend for one of the task's `own` addresses only relays, and stays until the task has ended.
   return [...(kernel.balancerRules?.frontends ?? [])].some(
     ([frontend, backends]) =>
       !own.includes(frontend.split("/")[2] ?? "") && backends.some((each) => each.split(":")[0] === ip),

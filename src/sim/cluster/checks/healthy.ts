@@ -69,7 +69,7 @@ export class HealthyCheck {
   }
 }
 
-/** A user may scale to any number, and Docker's rules choose the slots. The autoscaler must keep its healthy tasks. */
+/** Reports an autoscaler that stops healthy tasks. A user may scale to any number, by Docker's rules. */
 function scaleViolation(
   service: Service,
   stops: readonly Task[],
@@ -106,14 +106,14 @@ const isWanted = (task: Task): boolean => task.desiredState <= TaskState.COMPLET
 const isScaledAway = (task: Task): boolean => task.desiredState === TaskState.REMOVE;
 const isSilent = ({ outage }: Task): boolean => outage !== undefined && outage.endedAt === undefined;
 
-/** A canary does not count, because a rollback may end it at any time. */
+/** Whether the task serves. A canary does not count, because a rollback may end it at any time. */
 function isHealthy(task: Task): boolean {
   return isWanted(task) && isReady(task) && !task.isCanary && !isSilent(task);
 }
 
 /**
- * A task on a node that is down is not, also in the moment before the orchestrator marks or stops it. Nor is a task that
- * waits for a node which a user has paused.
+ * Whether a task is about to run. A task on a node that is down is not, also in the moment before the orchestrator
+ * marks or stops it. Nor is a task that waits for a node which a user has paused.
  */
 function isOnItsWay(taskId: string, view: View): boolean {
   const task = view.table("task").get(taskId);

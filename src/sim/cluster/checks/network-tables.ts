@@ -129,7 +129,7 @@ function* endpointLines(site: NodeNetwork, address: Address): Iterable<string> {
   if (relay) yield `ip/${vni}/${ip} to ${relay}`;
 }
 
-/** Simulated services publish only TCP ports. */
+/** The expected rules of the services. Simulated services publish only TCP ports. */
 function* serviceLines(site: NodeNetwork, serviceId: string, vip: string): Iterable<string> {
   const { view, vni, addresses } = site;
   const backends = addresses.flatMap((address) => {

@@ -274,7 +274,7 @@ function creationViolations(part: string, change: RowChange): readonly string[] 
   return state === TaskState.NEW ? [] : [`a task was made ${stateText(state)}`];
 }
 
-/** Rules that depend on more than the field's name. */
+/** Checks how a row changed. Rules that depend on more than the field's name. */
 function transitionViolations(part: string, change: RowChange): readonly string[] {
   if (change.table === "task" && change.row && change.previous)
     return taskTransitions(part, change.row, change.previous);

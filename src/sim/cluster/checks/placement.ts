@@ -81,7 +81,7 @@ export function satisfiesAll(spec: ServiceSpec, node: Node): boolean {
   return (spec.task?.placement?.constraints ?? []).every((constraint) => satisfies(constraint, node));
 }
 
-/** These forms are `node.hostname` and `node.labels.KEY`, with `==` and `!=`. */
+/** Whether a node meets a constraint. These forms are `node.hostname` and `node.labels.KEY`, with `==` and `!=`. */
 function satisfies(constraint: string, { description, spec }: Node): boolean {
   const hostname = description?.hostname ?? "";
   const labels = spec?.annotations?.labels ?? {};

@@ -42,7 +42,7 @@ function dueViolations(before: JobSchedule, after: JobSchedule, added: readonly 
   return [...wrong, `has not exactly one record for the run of ${new Date(unaccounted).toISOString()}`];
 }
 
-/** An older row of skipped runs may reach around a queued run. */
+/** Whether a run's row stands for a due time. An older row of skipped runs may reach around a queued run. */
 function covers({ dueAt, lastDueAt, state, wasEarly }: JobRun, atMs: number, before: JobSchedule): boolean {
   if (dueAt === undefined || wasEarly) return false;
   const isQueued = atMs <= millis(before.handledUntil);

@@ -100,8 +100,9 @@ export class SlotsCheck {
     for (const task of view.table("task").by("node", nodeId)) this.#onDownNode.add(task.id);
   }
 
-  /** The replacements that the outage began are dismissed now, but their nodes may have started them already. */
+  /** Counts the task of a node that has returned. */
   #countAgain(task: Task, view: View): void {
+    // The replacements that the outage began are dismissed now, but their nodes may have started them already.
     this.#onDownNode.delete(task.id);
     for (const other of otherTasksOfSlot(task, view))
       if (other.desiredState > TaskState.COMPLETE) this.#writtenOff.add(other.id);

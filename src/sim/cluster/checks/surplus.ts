@@ -17,7 +17,7 @@ export class SurplusCheck {
   /** Since when each container on a healthy host has been surplus, by its id. */
   #since = new Map<string, number>();
 
-  /** Without a leader, nobody tells a node anything. */
+  /** Starts the waits again. Without a leader, nobody tells a node anything. */
   reset(): void {
     this.#since.clear();
   }

@@ -11,7 +11,7 @@ export class WaitingCheck {
   /** Since when a task has waited without a reason. */
   #unexplainedSince = new Map<string, number>();
 
-  /** Time without a leader does not count. */
+  /** Starts the waits again. Time without a leader does not count. */
   reset(): void {
     this.#unexplainedSince.clear();
   }

@@ -33,25 +33,26 @@ export class WritesCheck {
     return this.#confirmed;
   }
 
-  /** A user begins a request after which a task may start on `content`. */
+  /** Notes a consent. A user begins a request after which a task may start on `content`. */
   asks(content: Content | undefined): Consent {
     const consent = { content, changedCopies: new Set<Folder>() };
     this.#consents.add(consent);
     return consent;
   }
 
-  /** The request was refused, so it has changed nothing. */
+  /** Drops a consent. The request was refused, so it has changed nothing. */
   refused(consent: Consent): void {
     this.#consents.delete(consent);
   }
 
-  /** The request has had its effect, or nobody knows. */
+  /** Closes a consent. The request has had its effect, or nobody knows. */
   ended(consent: Consent, view: View | undefined): void {
     if (view) consent.earlierTasks = new Set(placedTasks(view).map(({ id }) => id));
   }
 
-  /** A further replica may share the home's copy. On another node it has a copy of its own, also on a former home. */
+  /** Notes a task's write. */
   wrote({ folder, taskId, volume }: Mounted, view: View | undefined): void {
+    // A further replica may share the home's copy. On another node it has a copy of its own, also on a former home.
     if (folder !== this.#current) return;
     const task = view?.table("task").get(taskId);
     if (!this.#owners.has(taskId) && task?.nodeId !== view?.table("volume").get(volume)?.home) return;
@@ -103,7 +104,7 @@ function covers({ content, changedCopies }: Consent, folder: Folder): boolean {
   return content === undefined || isSameContent(content, folder.content) || changedCopies.has(folder);
 }
 
-/** A user who scales up asks for replicas without the data. A reader needs the data once it has a home. */
+/** Whether a task must have the data. Further replicas need not. A reader must, once the data has a home. */
 export function ownsData(task: Task, { volume, isWriter }: Mounted, view: View): boolean {
   const row = view.table("volume").get(volume);
   const service = view.table("service").get(task.serviceId);
@@ -112,8 +113,9 @@ export function ownsData(task: Task, { volume, isWriter }: Mounted, view: View):
   return Boolean(row?.home) && (!isWriter || task.slot === Math.max(1, row?.slot ?? 1));
 }
 
-/** The volume's readers follow its writer. The task of a removed service may still be starting. */
+/** Whether the user accepts an empty start. */
 function hasChosenPrefer(task: Task, volume: string, view: View): boolean {
+  // The volume's readers follow its writer. The task of a removed service may still be starting.
   const [writer] = view.table("service").by("name", view.table("volume").get(volume)?.service ?? "");
   return (writer ? specOf(view, writer) : taskSpecOf(view, task)).annotations?.labels["skep.data"] === "prefer";
 }

@@ -63,7 +63,7 @@ export class SimData {
     return service?.specVersion === this.#stopped?.specVersion ? this.#stopped?.what : undefined;
   }
 
-  /** The user has taken the data away, or sent it to a node of the user's choice. */
+  /** Stops expecting a restart. The user has taken the data away, or sent it to a node of the user's choice. */
   excuseStop(): void {
     this.check();
     this.#stopped = undefined;
@@ -86,7 +86,7 @@ export class SimData {
     else if (before) this.#noteStop(before, view);
   }
 
-  /** A task of an older image was to be replaced anyway. */
+  /** Notes a task that stopped for a copy. A task of an older image was to be replaced anyway. */
   #noteStop({ taskId, host }: Mounted, view: View): void {
     const task = view.table("task").get(taskId);
     const service = task && view.table("service").get(task.serviceId);
@@ -115,7 +115,7 @@ export class SimData {
     return [...this.#disks.values()].flatMap(({ mounted }) => [...mounted]);
   }
 
-  /** A manager that restarts applies its log again, so its store may be older than the last. */
+  /** The newest view. A manager that restarts applies its log again, so its store may be older than the last. */
   #currentView(): View | undefined {
     const view = this.#modules.view();
     if (view && view.version >= (this.#view?.version ?? 0)) this.#view = view;

@@ -64,7 +64,7 @@ export async function restartDatabase(cluster: SimCluster, model: Model): Promis
   await wait("the database starts empty", isRestarted);
 }
 
-/** The user has removed the home, or has closed it to a task whose data does not follow. */
+/** Whether the user has removed the home, or has closed it to a task whose data does not follow. */
 function isKeptDownByUser(cluster: SimCluster): boolean {
   const { store } = cluster;
   const home = homeHost(cluster);
@@ -75,7 +75,7 @@ function isKeptDownByUser(cluster: SimCluster): boolean {
   return !follows && (node.spec?.availability === NodeAvailability.DRAIN || !satisfiesAll(spec, node));
 }
 
-/** Skep's word counts only where the user has removed something. */
+/** Whether the data is lost. Skep's word counts only where the user has removed something. */
 function isDataLost(cluster: SimCluster): boolean {
   const row = cluster.store.table("volume").get(dataVolume);
   if (row === undefined || row.move) return false;

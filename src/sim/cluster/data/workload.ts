@@ -73,7 +73,7 @@ function createDatabase(cluster: SimCluster, model: Model, random: SeededRandom)
   return create(cluster, model, drawDatabase(random));
 }
 
-/** Its constraint may exclude the volume's home. */
+/** Creates a job that reads the volume. Its constraint may exclude the volume's home. */
 function createReader(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {
   return create(cluster, model, {
     name: reader,
@@ -89,7 +89,7 @@ function createReader(cluster: SimCluster, model: Model, random: SeededRandom): 
   });
 }
 
-/** It wants more than a node's room, so one of its tasks always waits. */
+/** Creates a rival for the home's room. It wants more than a node's room, so one of its tasks always waits. */
 function createRival(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {
   const { name } = likelyHome(cluster, random) ?? {};
   const constraints = [`node.hostname==${name}`];
@@ -144,7 +144,7 @@ function move(cluster: SimCluster, model: Model, random: SeededRandom): Promise<
   return model.markBusy(target.nodeId, cluster.user.moveVolume(dataVolume, target.nodeId).catch(ignoreRefusal));
 }
 
-/** The user waits for one backup, restore or forget before the next. */
+/** Makes a request about the volume. The user waits for one backup, restore or forget before the next. */
 function onVolume(request: (cluster: SimCluster, random: SeededRandom) => Promise<void> | undefined): RequestGenerator {
   return (cluster, model, random) => {
     const begun = model.isBusy(dataVolume) ? undefined : request(cluster, random);
@@ -158,7 +158,7 @@ function restoreSomewhere(cluster: SimCluster, random: SeededRandom): Promise<vo
   return archive && restore(cluster, archive, { nodeId: target?.nodeId, isHomeOff: random.chance(0.5) });
 }
 
-/** The home's task still writes. Without the user's word that the host is off, the restore must be refused. */
+/** Restores while the home's task still writes. Without the user's word that the host is off, it must be refused. */
 function restoreWhileCutOff(cluster: SimCluster, random: SeededRandom): Promise<void> | undefined {
   const [archive, home, target] = [
     random.pick(dataOf(cluster).archives),
@@ -206,7 +206,7 @@ export async function prune(cluster: SimCluster, host: SimHost, model: Model): P
     if (containers.length === 0) await removeVolume(cluster, host, name, !isNamed(model) || dataOf(cluster).isOrphan);
 }
 
-/** The host comes back with an empty engine, and as the same node. */
+/** Wipes a host. The host comes back with an empty engine, and as the same node. */
 async function wipe(cluster: SimCluster, host: SimHost, model: Model): Promise<void> {
   disturb(cluster, host);
   host.killDaemon();
@@ -252,12 +252,12 @@ async function removeVolume(cluster: SimCluster, host: SimHost, name: string, is
   return true;
 }
 
-/** A service that is being created or removed may not name the volume. */
+/** Whether a service names the volume. A service that is being created or removed may not name the volume. */
 function isNamed(model: Model): boolean {
   return [database, reader].some((name) => model.services.has(name) && !model.isBusy(name));
 }
 
-/** One node cannot pull the database's images until the plan ends. */
+/** Plants a fault. One node cannot pull the database's images until the plan ends. */
 function blockPulls(cluster: SimCluster, _model: Model, random: SeededRandom): Promise<void> | undefined {
   const host = otherHost(cluster, random);
   if (host === undefined) return undefined;

@@ -21,7 +21,7 @@ function skewClock({ host, random }: Target): ReturnType<Fault> {
   return { what: `the wall clock of ${name} is off by ${clock.wallOffsetMs} ms` };
 }
 
-/** Somebody sets the wall clock, which all hosts share. */
+/** Sets the wall clock, which all hosts share. */
 function jumpClocks(cluster: SimCluster, random: SeededRandom): ReturnType<Fault> {
   const byMs = random.pick([-3_600_000, -5_000, 5_000, 3_600_000]) ?? 0;
   cluster.clock.jumpWall(byMs);

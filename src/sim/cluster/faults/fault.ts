@@ -28,14 +28,14 @@ export function onHost(fault: (target: Target) => ReturnType<Fault>): Fault {
   };
 }
 
-/** Without power there is nothing to repair on a host, because it comes back healthy. */
+/** Repairs only a powered host. Without power there is nothing to repair on a host, because it comes back healthy. */
 export function ifPowered(host: SimHost, end: () => void): EndFault {
   return () => {
     if (host.isPowered) end();
   };
 }
 
-/** A manager's fault may affect all hosts. */
+/** Marks the hosts that a fault disturbs. A manager's fault may affect all hosts. */
 export function disturb(cluster: SimCluster, host: SimHost): void {
   if (cluster.managers.get(host.name)) cluster.disturb();
   else host.disturb();

@@ -72,7 +72,7 @@ function failedDisk({ manager, cluster, random }: ManagerTarget): ReturnType<Fau
   return { what: `the next ${kind} of manager ${manager.name} fails`, end: () => repair(cluster, manager) };
 }
 
-/** The manager forgets its promises. So this targets only one at a time, while the others do not need it. */
+/** Wipes a manager's log, and so its promises. It targets one at a time, while the others do not need it. */
 function wipeLog({ manager, host, cluster }: ManagerTarget): ReturnType<Fault> {
   if (!cluster.managers.mayLose(manager) || !host.isDaemonUp) return undefined;
   manager.wipe();
@@ -80,7 +80,7 @@ function wipeLog({ manager, host, cluster }: ManagerTarget): ReturnType<Fault> {
   return { what: `manager ${host.name} loses its log` };
 }
 
-/** The manager must notice the flipped bit and refuse to start. Another member then replaces it. */
+/** Damages a log. The manager must notice the flipped bit and refuse to start. Another member then replaces it. */
 function flippedBit({ manager, host, cluster, random }: ManagerTarget): ReturnType<Fault> {
   if (!cluster.managers.mayLose(manager) || !host.isDaemonUp) return undefined;
   const isFlipped = manager.flip(random.next());

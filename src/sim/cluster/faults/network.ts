@@ -34,7 +34,7 @@ function oneWay(cluster: SimCluster, random: SeededRandom): ReturnType<Fault> {
   return cut(cluster, [victim], some, way, `nothing comes ${way} of or into ${victim}, of ${some.join(", ")}`);
 }
 
-/** The leader still hears its agents, but no other manager. */
+/** Cuts the leader off. The leader still hears its agents, but no other manager. */
 function isolateLeader(cluster: SimCluster): ReturnType<Fault> {
   const { leader } = cluster.managers;
   if (!leader) return undefined;
@@ -55,7 +55,7 @@ function isolateSlowLeader(cluster: SimCluster): ReturnType<Fault> {
   return { what: `${alone.what}, and its clock takes ${slowRate} ms for one`, end };
 }
 
-/** The managers hear each other, but none of the workers, until these are Down. */
+/** Cuts the managers off. The managers hear each other, but none of the workers, until these are Down. */
 function isolateManagers(cluster: SimCluster, random: SeededRandom): ReturnType<Fault> {
   const names = machineNames(cluster);
   const managers = cluster.managers.all.map(({ name }) => name);

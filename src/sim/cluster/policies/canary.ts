@@ -41,12 +41,12 @@ export const canary: Policy = {
   },
 };
 
-/** The model does not know the image of such a service, because a failed canary rolls back by itself. */
+/** Whether the labels ask for canaries. The model cannot know the image then, as a failed canary rolls back. */
 export function hasCanaries({ labels }: SimServiceOptions): boolean {
   return labels?.[countLabel] !== undefined;
 }
 
-/** Canaries that certainly have room must promote themselves. The other services update without canaries. */
+/** The last spec of a plan. Canaries that certainly have room must promote themselves. Others are left out. */
 function settledSpec(cluster: SimCluster, options: SimServiceOptions): (spec: ServiceSpec) => ServiceSpec {
   const specs = [specOf(cluster.store, findService(cluster.store, options.name)), cluster.previousSpec(options.name)];
   const isBad = specs.some((spec) => spec?.task?.container?.image === badImage);
@@ -75,7 +75,7 @@ function steer(action: "promote" | "pause" | "resume", label?: string): RequestG
   };
 }
 
-/** The update is not in the state that the request needs. */
+/** Ignores an expected error. The update is not in the state that the request needs. */
 export function ignoreRefusal(error: unknown): void {
   if (!isKind(error, "FailedPrecondition")) throw error;
 }

@@ -37,7 +37,7 @@ export const cron: Policy = {
       }),
     ],
   },
-  /** Each schedule must catch up. Then it is removed, so that the job runs a last time and the swarm comes to rest. */
+  /** Waits until each schedule has caught up, and removes it. The job runs a last time, and the swarm comes to rest. */
   async settle(cluster, model) {
     for (const [name, { options }] of model.services) {
       if (options.labels?.[label] === undefined) continue;

@@ -45,7 +45,7 @@ export const placement: Policy = {
     ],
   },
 
-  /** A required rule may leave a task without a node for good. Wishes stay. */
+  /** Removes the required rules. A required rule may leave a task without a node for good. Wishes stay. */
   async settle(cluster, model) {
     for (const [name, { options }] of model.services) {
       if (!required.some((label) => options.labels?.[label] !== undefined)) continue;

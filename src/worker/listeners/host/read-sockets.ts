@@ -3,7 +3,7 @@
 import { readFile } from "node:fs/promises";
 import type { SocketLists } from "../sockets.js";
 
-/** All lists are missing when the process has ended, and two of them when the kernel has no IPv6. */
+/** Reads a process's sockets. All lists are missing after its end, and two when the kernel has no IPv6. */
 export async function readSockets(pid: number): Promise<SocketLists | undefined> {
   const read = (name: string): Promise<string> => readFile(`/proc/${pid}/net/${name}`, "latin1").catch(() => "");
   const [tcp6, udp6, udp, tcp] = [await read("tcp6"), await read("udp6"), await read("udp"), await read("tcp")];

@@ -160,8 +160,9 @@ export class Attachments implements NetworkAttacher {
     await this.#modules.networks.published(signal);
   }
 
-  /** Compose creates the next container with a fixed address before it removes the last container. */
+  /** Finds another container with the same address. */
   #sharedWith({ network, ip }: AddressRequest): Request | undefined {
+    // Compose creates the next container with a fixed address before it removes the last container.
     for (const [key, spec] of specsOf(this.#containers.all ?? [])) {
       if (spec.network === network && spec.ip === ip) return { key, spec };
     }
@@ -176,7 +177,7 @@ export class Attachments implements NetworkAttacher {
     return { key: newId(this.#modules.random), spec: AttachmentSpec.fromPartial(asked) };
   }
 
-  /** The address comes as a row of its network. @throws the leader's refusal. */
+  /** The leader's answer. The address comes as a row of its network. @throws the leader's refusal. */
   #answerTo({ key, spec }: Request): TaskAddress | undefined {
     const id = attachmentId(this.#nodeId, key);
     const refusal = this.#refusals[id];

@@ -95,7 +95,7 @@ export class AttachedContainers {
     }
   }
 
-  /** A new network may replace the bridge of a stopped container. */
+  /** Watches for new networks. A new network may replace the bridge of a stopped container. */
   async #watchNetworks(signal: AbortSignal): Promise<void> {
     const { engine } = this.#modules;
     if (!engine.createdNetworks) return;

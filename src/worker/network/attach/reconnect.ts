@@ -5,7 +5,7 @@ import type { AttachedContainer, Engine } from "../../../engine/index.js";
 import { macOf } from "../../../model/index.js";
 import type { Networks } from "../networks.js";
 
-/** One call replaces an endpoint, so a crash cannot lose its address or aliases. */
+/** Reconnects a stopped container. One call replaces an endpoint, so a crash cannot lose its address or aliases. */
 export async function reconnect(
   { engine, networks }: { readonly engine: Engine; readonly networks: Pick<Networks, "rows" | "joining"> },
   { id, isRunning, endpoints }: AttachedContainer,

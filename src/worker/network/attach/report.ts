@@ -19,7 +19,7 @@ export function specsOf(containers: Iterable<AttachedContainer>): Map<string, At
   return specs;
 }
 
-/** The API refuses too many aliases, but the engine's own socket takes any name. */
+/** The names that fit a report. The API refuses too many aliases, but the engine's own socket takes any name. */
 function fitting(names: readonly string[]): string[] {
   let length = 0;
   return [...new Set(names)].filter((name) => {

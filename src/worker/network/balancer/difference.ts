@@ -23,7 +23,7 @@ export function changedFrontends(from: Frontends, to: Frontends): readonly strin
   return changed;
 }
 
-/** Unwanted rules need no change, because they go with the balancer's namespace. */
+/** The change of the rules. Unwanted rules need no change, because they go with the balancer's namespace. */
 function ruleChanges(from: BalancerRules | undefined, to: BalancerRules | undefined): readonly BalancerChange[] {
   return !to || (from && isSameRules(from, to)) ? [] : [{ kind: "balance", from, to }];
 }
@@ -50,7 +50,7 @@ function interfaceChanges(
   ];
 }
 
-/** The routing rules of the senders would outlive the interface. */
+/** Removes an interface and its senders. The routing rules of the senders would outlive the interface. */
 function removal(vni: number, { senders = new Set() }: BalancerInterface): readonly BalancerChange[] {
   return [
     ...[...senders].map((ip) => ({ kind: "remove sender", vni, ip }) as const),

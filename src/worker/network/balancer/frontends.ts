@@ -40,7 +40,7 @@ export function frontendsText(table: string, from: Frontends, to: Frontends): st
   ].join("");
 }
 
-/** A frontend with one backend needs no map. */
+/** The frontends that need a map. A frontend with one backend needs no map. */
 function mapsOf(frontends: Frontends, names: readonly string[]): ReadonlySet<string> {
   return new Set(
     names

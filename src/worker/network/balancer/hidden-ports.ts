@@ -8,7 +8,10 @@ export interface HiddenFrontend {
   readonly backends: readonly { readonly ip: string; readonly port: number }[];
 }
 
-/** A side without tasks gets those of the other side, because a proxy learns of a promotion later than the balancer. */
+/**
+ * The frontends of a site's hidden ports. A side without tasks gets those of the other side, because a proxy learns of
+ * a promotion later than the balancer.
+ */
 export function hiddenFrontends(
   ports: readonly HiddenPort[],
   serving: readonly NetworkEndpoint[],

@@ -80,7 +80,7 @@ export const balancerChains: readonly BaseChain[] = [
 
 const noRules: BalancerRules = { frontends: new Map(), lost: new Set() };
 
-/** Without `from` it replaces all rules. */
+/** The nft input that changes the balancer. Without `from` it replaces all rules. */
 export function balanceText(from: BalancerRules | undefined, to: BalancerRules): string {
   if (!from) return tableText(table, sets, balancerChains) + balanceText(noRules, to);
   return [

@@ -90,7 +90,7 @@ function interfaceOf(
   };
 }
 
-/** A virtual address in the ingress network gets no frontend, because that would open all ports of its service. */
+/** Yields the frontends. A virtual address in the ingress network gets none, as that would open all its ports. */
 function* frontendsOf(
   network: KnownNetwork,
   relays: ReadonlyMap<string, string>,

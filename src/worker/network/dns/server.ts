@@ -113,7 +113,7 @@ export class NameServer {
   }
 }
 
-/** A known name has no records of other types. Addresses get a new order each time, because clients take the first. */
+/** The records of the asked type. Addresses get a new order each time, because clients take the first. */
 function recordsOf(found: Found, type: number, random: NameServerModules["random"]): Records {
   if (found.kind === "name" && type === recordTypes.ptr) {
     const name = encodeName(found.name);

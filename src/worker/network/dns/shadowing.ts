@@ -69,7 +69,7 @@ export class Shadowing {
     }
   }
 
-  /** The engine writes resolv.conf again at each start. */
+  /** Follows the starts of containers. The engine writes resolv.conf again at each start. */
   async #followStarts(signal: AbortSignal): Promise<void> {
     for await (const { containerId, action } of this.#modules.engine.events({}, signal)) {
       if (action === "start") await this.#edit(containerId, this.#affected(), signal);

@@ -45,7 +45,7 @@ function sentOf(network: NetworkRows): Sent {
   return { version: network.version, services: [...network.services()], endpoints: byIp, serving };
 }
 
-/** A changed row is a new object. */
+/** Finds what changed in a zone. A changed row is a new object. */
 function difference(head: NetworkHead, before: Sent | undefined, { services, endpoints, serving }: Sent) {
   const areSame = before?.services.length === services.length && services.every((s, at) => s === before.services[at]);
   const changed = [...endpoints.values()].filter(

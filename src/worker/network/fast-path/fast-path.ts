@@ -63,7 +63,7 @@ export class FastPath {
     if (!isKnown) this.#wake.notify();
   }
 
-  /** Another program may have changed rules or devices. */
+  /** Starts a check. Another program may have changed rules or devices. */
   invalidate(): void {
     this.#wake.notify();
   }

@@ -73,8 +73,9 @@ interface Hook {
 }
 
 /**
- * Each port has a base chain, by name. Depending on the kernel, a chain goes with its device, stays without one, or
- * takes the next device of that name. The name has the device's index, so a new device always gets a new chain.
+ * The base chains of the ports. Each port has a base chain, by name. Depending on the kernel, a chain goes with its
+ * device, stays without one, or takes the next device of that name. The name has the device's index, so a new device
+ * always gets a new chain.
  */
 function hooksOf(vni: number, ports: readonly Device[]): ReadonlyMap<string, Hook> {
   return new Map(

@@ -58,7 +58,7 @@ const hostRoute = `${balancerAddress6} dev ${uplinkName}`;
 const defaultRoute = `default via ${uplinkAddress6} dev ${balancerUplink}`;
 const markRule = `pref 10 fwmark ${uplinkMark} lookup ${uplinkMark}`;
 
-/** The engine turns on the host's forwarding when it creates a network with IPv6. */
+/** The commands that set up IPv6. The engine turns on the host's forwarding when it creates a network with IPv6. */
 export function setIpv6(engineBridges: Iterable<string> = []): Plan {
   const bridges = elementsText(
     "add",

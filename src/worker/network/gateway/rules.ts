@@ -13,8 +13,9 @@ import { bridgeGroup, outboundGroup, uplinkMark } from "./tables.js";
 /** With br_netfilter, bridged frames pass the host's hooks. They must not meet its connections or address translation. */
 export const untrackedRule = `iifgroup ${bridgeGroup} notrack accept`;
 
-/** Each chain on a hook costs every bridged frame some time, so other rules for forwarded packets share this chain. */
+/** The chains that filter the bridges. */
 export function bridgeChains(...forwardRules: readonly string[]): readonly BaseChain[] {
+  // Each chain on a hook costs every bridged frame some time, so other rules for forwarded packets share this chain.
   return [
     { name: "c_input", hook: "filter hook input priority -10", rules: [`iifgroup ${bridgeGroup} drop`] },
     {
@@ -28,7 +29,7 @@ export function bridgeChains(...forwardRules: readonly string[]): readonly BaseC
 /** Tasks reach the containers of the engine's other bridges only through published ports. */
 export const engineBridgesRule = `iifname "${uplinkName}" oifname @engine_bridges ct state new ct status ! dnat drop`;
 
-/** The host and the balancer must count as one hop, because some servers allow their replies only one. */
+/** Makes the host and the balancer count as one hop, because some servers allow their replies only one. */
 export function lastHopRule(field: "ip ttl" | "ip6 hoplimit"): string {
   return `iifname "${balancerUplink}" ${field} 1 ${field} set 2`;
 }

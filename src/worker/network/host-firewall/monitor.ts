@@ -39,7 +39,7 @@ export class FirewallMonitor {
     this.#modules = modules;
   }
 
-  /** Another program deleted rules. */
+  /** Starts a check. Another program deleted rules. */
   reloaded(): void {
     this.#adaptations = adaptationsMax;
     this.#wake.notify();

@@ -120,8 +120,8 @@ function elementsOf(to: HostPorts): string {
 }
 
 /**
- * The proxy needs some route to the container's IPv4 address before the rules can act. The kernel uses the table
- * `default` only when the host has no other route. For IPv6 it has no such table.
+ * The route to a container. The proxy needs some route to the container's IPv4 address before the rules can act. The
+ * kernel uses the table `default` only when the host has no other route. For IPv6 it has no such table.
  */
 function routeText(ip: string): string {
   if (ip.includes(":")) return `${ip} via ${balancerAddress6} onlink`;

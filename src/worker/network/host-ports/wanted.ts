@@ -48,7 +48,7 @@ interface Reachable extends Omit<Publisher, "ips"> {
   readonly ip6: string | undefined;
 }
 
-/** The engine serves the other addresses by itself, and publishes nothing in an internal network. */
+/** Keeps those in overlay networks. The engine serves the others, and publishes nothing in an internal network. */
 function inNetworks(publishers: readonly Publisher[], heads: readonly NetworkHead[]): readonly Reachable[] {
   const subnets = heads.filter(({ internal }) => !internal).map((head) => ({ head, subnet: parseSubnet(head.subnet) }));
   return publishers.flatMap(({ ips, ...publisher }) =>
@@ -69,7 +69,7 @@ function aliasesIn(frontends: Frontends): ReadonlyMap<string, string> {
   return aliases;
 }
 
-/** An address keeps its alias, because the rules of the host and of the balancer do not change at the same instant. */
+/** Assigns aliases. An address keeps its own, as the host's and the balancer's rules do not change at one instant. */
 function aliasesFor(
   reachable: readonly Reachable[],
   before: ReadonlyMap<string, string>,

@@ -113,7 +113,7 @@ export class Relay implements PortSockets {
     };
   }
 
-  /** Each client has its own socket towards the balancer, so it stays with one task. */
+  /** Finds or opens a flow. Each client has its own socket towards the balancer, so it stays with one task. */
   #flowOf(front: UdpSocket, port: number, client: RemoteInfo): UdpFlow {
     const key = `${port} ${client.address} ${client.port}`;
     const answer = (datagram: Buffer): void => front.send(datagram, client.port, client.address, () => undefined);

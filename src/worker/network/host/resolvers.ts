@@ -66,7 +66,7 @@ async function engineProcess(pid: string): Promise<EngineProcess | undefined> {
   return its === own ? { pid, startedAt: Number(fields[21]) } : undefined;
 }
 
-/** The engine may see other files than the daemon, as in a snap. */
+/** Reads the engine's DNS settings. The engine may see other files than the daemon, as in a snap. */
 async function settingsOf(pid: string): Promise<DnsSettings> {
   const words = (await bytesAt(`/proc/${pid}/cmdline`)).toString().split("\0");
   const path = flagValues(words, "--config-file").at(-1) ?? daemonJsonPath;

@@ -76,8 +76,8 @@ export class ChangeOver {
   }
 
   /**
-   * A task counts until it ends, because a container that is not running names its bridge, too. A task with other
-   * networks does not join the ingress network.
+   * Whether a task of this node needs the bridge. A task counts until it ends, because a container that is not running
+   * names its bridge, too. A task with other networks does not join the ingress network.
    */
   #hasTasks({ head, index }: NetworkRows): boolean {
     const others = [...this.#modules.networks.values()].filter((each) => head.ingress && !each.head.ingress);

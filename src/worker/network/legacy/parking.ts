@@ -16,7 +16,7 @@ export function isBridgeOf(vni: number, master: string | undefined): boolean {
   return master === bridgeName(vni) || master === spareBridge;
 }
 
-/** A step that fails leaves a port detached, and the end of the round repairs that. */
+/** The commands that park ports. A step that fails leaves a port detached, and the end of the round repairs that. */
 export function parkingPlan(changes: readonly Change[]): Plan {
   const all = changes.flatMap((change) => {
     if (change.kind === "unpark") return [...moves(change.vni, bridgeName(change.vni)), `link del ${spareBridge}`];
@@ -27,7 +27,7 @@ export function parkingPlan(changes: readonly Change[]): Plan {
   return lines("ip", all).map(optional);
 }
 
-/** The bridge's static entries are lost. With only two ports, flooding does their work. */
+/** Moves both ports. The bridge's static entries are lost. With only two ports, flooding does their work. */
 function moves(vni: number, bridge: string): readonly string[] {
   return [
     ...[interfacePortName(vni), portName(vni)].map((port) => `link set ${port} master ${bridge}`),

@@ -84,7 +84,7 @@ export function tunnelOf({ links, filter, rules, dump }: TunnelListings, publicK
   };
 }
 
-/** The VXLAN id is 24 bits long, and starts 96 bits after the start of the UDP header. */
+/** The tunnel's firewall chains. The VXLAN id is 24 bits long, and starts 96 bits after the start of the UDP header. */
 function chainsOf(udpPort: number, vnis: ReadonlySet<number>): readonly BaseChain[] {
   const plain = `udp dport ${udpPort} iifname != "${tunnelName}" @th,96,24 { ${[...vnis].join(", ")} } drop`;
   const onlyFrames = [`iifname "${tunnelName}" udp dport ${udpPort} accept`, `iifname "${tunnelName}" drop`];

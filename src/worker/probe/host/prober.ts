@@ -51,7 +51,7 @@ export class Prober {
     return new Promise((resolve) => this.#pending.set(id, { request, resolve }));
   }
 
-  /** The helper ends with its input, and so with the daemon. */
+  /** Starts the helper. The helper ends with its input, and so with the daemon. */
   #start(): ChildProcess | undefined {
     const setns = setnsNumbers[process.arch];
     if (setns === undefined) return this.#ended(`probes do not support the architecture ${process.arch}`);

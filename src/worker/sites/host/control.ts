@@ -44,7 +44,7 @@ export class Control {
     this.#socket.destroy();
   }
 
-  /** The first command must be `prompt`. Rejects when the process has ended or hangs. */
+  /** Sends a command. The first command must be `prompt`. Rejects when the process has ended or hangs. */
   ask(command: string): Promise<string> {
     return new Promise((resolve, reject) => {
       let seconds = 0;

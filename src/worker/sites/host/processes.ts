@@ -110,7 +110,7 @@ export class Processes {
     this.#old = [];
   }
 
-  /** A process that hangs would keep the ports, so it is killed. */
+  /** Connects to a process. A process that hangs would keep the ports, so it is killed. */
   async #connect(each: Process): Promise<boolean> {
     each.control = await Control.open(join(each.folder, controlFile), this.#onEnd);
     await each.control?.ask("prompt").catch(() => undefined);
@@ -175,7 +175,7 @@ export class Processes {
   }
 }
 
-/** Each configuration has a folder with its number. */
+/** The number of a configuration. Each configuration has a folder with its number. */
 export function numberOf(folder: string): number {
   return Number(basename(folder)) || 0;
 }

@@ -136,7 +136,7 @@ export class AnonymousKeeper {
     }
   }
 
-  /** A copy that a service has mounted has a mark, and is a volume of its own from then on. */
+  /** Lists unused copies. A copy that a service has mounted has a mark, and is a volume of its own from then on. */
   async #unusedCopies(signal: AbortSignal): Promise<readonly EngineVolume[]> {
     const { engine, marks } = this.#modules;
     const names = new Set(await engine.volumes({ [label.name]: "" }, signal));
@@ -164,14 +164,15 @@ interface Written {
   readonly usage: CopyUsage;
 }
 
-/** The engine does not delete a volume that another container uses. */
+/** Whether the volume is local and unshared. The engine does not delete a volume that another container uses. */
 function isPlainAndUnshared({ driver, options, containers }: EngineVolume): boolean {
   return driver === "local" && Object.keys(options).length === 0 && containers.length <= 1;
 }
 
 /**
- * The engine fills a new volume with the image's files, which keep their old times. The time of the last change finds
- * a program that also keeps old times. It is not enough, because some engines note the start after the first writes.
+ * Whether a task wrote to the volume. The engine fills a new volume with the image's files, which keep their old times.
+ * The time of the last change finds a program that also keeps old times. It is not enough, because some engines note
+ * the start after the first writes.
  */
 function wasWritten({ isPartial, files, lastWrite, lastChange }: CopyUsage, times: AnonymousMounts): boolean {
   if (isPartial) return true;

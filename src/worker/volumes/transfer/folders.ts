@@ -76,7 +76,7 @@ export class VolumesAndFolders {
     return { name, driver: "local", options: {}, labels: {}, mountpoint, createdAt: "", containers };
   }
 
-  /** A copy lies beside the real folder, because a link may lead to another disk. */
+  /** The real path of a copy. A copy lies beside the real folder, because a link may lead to another disk. */
   async #pathOf(path: string): Promise<string> {
     const copy = parseCopyName(path);
     const real = await this.#folders.resolve(copy?.volume ?? path);

@@ -117,7 +117,7 @@ export class TransferJobs {
     }
   }
 
-  /** A step ends the earlier steps on the same files and waits for them. Those steps are an earlier leader's. */
+  /** Starts a step, after ending and awaiting an earlier leader's steps on the same files. */
   #start(job: Job): Job {
     const earlier = [...this.#running].filter(([{ order }]) => jobsConflict(order, job.order));
     for (const [{ life }] of earlier) life.abort(new SwarmError("Aborted", "a newer order replaced the step"));

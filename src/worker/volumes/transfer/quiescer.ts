@@ -99,7 +99,7 @@ export class Quiescer {
     }
   }
 
-  /** A container that a user has paused stays paused. */
+  /** Runs the work while the writers are paused. A container that a user has paused stays paused. */
   async #paused<T>(volumes: Volumes, work: Work<T>, boundMs: number, signal: AbortSignal): Promise<Quiesced<T>> {
     const { clock, pauseGuard } = this.#modules;
     const writers = await this.#settledWriters(volumes, signal);
@@ -140,7 +140,7 @@ export class Quiescer {
     }
   }
 
-  /** The call is never cut short, because the engine would then pause the container after its resume. */
+  /** Pauses a container. The call is never cut short, or the engine would pause the container after its resume. */
   async #pause(id: string, signal: AbortSignal): Promise<void> {
     const { engine, clock } = this.#modules;
     for (let count = 1; ; count++) {

@@ -104,7 +104,7 @@ export class TransferSteps {
     return this.scratch.during(names, (signal) => work({ ...step, signal }), step.signal);
   }
 
-  /** A prune takes a staging copy at any moment. The step then fails with the words of some program or system call. */
+  /** Whether a step failed because a prune took its staging copy. The error may come from any program or call. */
   async #hasLostStaging({ order, signal }: Step, error: unknown): Promise<boolean> {
     const text = messageOf(error);
     if (text.startsWith("ENOENT") && text.includes(`/${stagingName(order)}/`)) return true;
@@ -178,7 +178,7 @@ export class TransferSteps {
     return factsOf(volume);
   }
 
-  /** The task pulls a tag again when it starts, and falls back to this image. */
+  /** Pulls a missing image. The task pulls a tag again when it starts, and falls back to this image. */
   async #pull({ order: { image, registryAuth }, signal }: Step): Promise<StepResult> {
     const { engine } = this.#modules;
     if (await engine.hasImage(image, signal)) return {};
@@ -338,7 +338,7 @@ export class TransferSteps {
     return { aside: aside?.name ?? "" };
   }
 
-  /** Without Docker's own labels, so that the removal of a stack leaves the copy alone. */
+  /** Creates the set-aside copy. Without Docker's own labels, so that the removal of a stack leaves the copy alone. */
   async #createAside({ name, labels }: EngineVolume, signal: AbortSignal): Promise<EngineVolume> {
     const own = Object.entries(labels).filter(([key]) => !key.startsWith("com.docker."));
     for (let atMs = this.#modules.clock.now(); ; atMs += 1_000) {
@@ -355,7 +355,7 @@ export class TransferSteps {
     }
   }
 
-  /** The files go first, because an engine with a full disk cannot remove a volume. */
+  /** Removes a staging copy. The files go first, because an engine with a full disk cannot remove a volume. */
   async #discard(key: TransferKey, signal: AbortSignal): Promise<void> {
     const { files, loader, log } = this.#modules;
     await loader?.removeLeftOver(signal);
@@ -382,7 +382,7 @@ export class TransferSteps {
     return staging;
   }
 
-  /** An existing volume stays as it is. */
+  /** Creates a volume. An existing volume stays as it is. */
   async #create(name: string, labels: Labels, signal: AbortSignal): Promise<EngineVolume> {
     await this.#volumes.create(name, labels, signal);
     const volume = await this.#find(name, signal);

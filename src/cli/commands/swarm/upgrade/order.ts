@@ -3,7 +3,7 @@ import type { Node } from "../../../../docker/index.js";
 import { nodeName } from "../../../machines/node-state.js";
 import { compareNatural } from "../../../words.js";
 
-/** First the managers that do not lead, then the leader, then the workers. */
+/** Sorts the nodes. First the managers that do not lead, then the leader, then the workers. */
 export function inUpgradeOrder(nodes: readonly Node[]): readonly Node[] {
   return nodes.toSorted((a, b) => rank(a) - rank(b) || compareNatural(nodeName(a), nodeName(b)));
 }

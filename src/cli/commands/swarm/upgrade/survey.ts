@@ -95,7 +95,7 @@ function withoutSkipped(nodes: readonly Node[], names: readonly string[]): reado
   return nodes.filter((node) => !names.some((name) => isNamed(node, name)));
 }
 
-/** A node's private address may lead to another host from here, so this also checks the node's id. */
+/** Reads the daemon's version. It also checks the node's id, as a private address may lead to another host. */
 async function versionOn(machine: Machine, node: Node): Promise<string> {
   const name = nodeName(node);
   const remedy = `Name its login with --ssh ${name}=ssh://USER@HOST`;

@@ -90,7 +90,7 @@ export function PayloadPage({ board, kind, name }: { board: Board; kind: Payload
   );
 }
 
-/** The current version comes first. */
+/** Lists a payload's versions. The current version comes first. */
 function Versions({ board, versions }: { board: Board; versions: readonly PayloadVersion[] }) {
   const services = [...board.services.values()];
   return (

@@ -97,7 +97,7 @@ function Changes({ service }: { service: ServiceOverview }) {
   );
 }
 
-/** The short waits of a healthy rollout are left out, because the page would jump with each task. */
+/** Shows why tasks wait or fail. It omits the short waits of a healthy rollout, which would make the page jump. */
 function Reasons({ board, service }: { board: Board; service: ServiceOverview }) {
   const { Update: _, Notes: __, ...Explanation } = service.Explanation;
   const details = serviceProblem({ ...service, Explanation }, board.atMs);

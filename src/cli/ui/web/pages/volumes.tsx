@@ -105,7 +105,7 @@ function Copies({ lines, nowMs }: { lines: readonly Line[]; nowMs: number }) {
   );
 }
 
-/** A home comes before the other copies of its volume. */
+/** Makes a row for each copy. A home comes before the other copies of its volume. */
 function volumeRows(
   homes: readonly VolumeOverview[],
   list: SwarmVolumeList | undefined,

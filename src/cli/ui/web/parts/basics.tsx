@@ -40,7 +40,7 @@ export function Section({ title, aside, children }: Parent & { title: string; as
   );
 }
 
-/** Each health has a shape of its own, so that colour is not needed. */
+/** Shows a health as an icon. Each health has a shape of its own, so that colour is not needed. */
 export function Mark({ health }: { health: Health }) {
   return <i class={`mark ${health}`} role="img" aria-label={health} />;
 }

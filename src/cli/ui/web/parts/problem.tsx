@@ -5,7 +5,7 @@ import type { Problem } from "../../../board/health.js";
 import { linkTo } from "../route.js";
 import { Mark, Sentence } from "./basics.js";
 
-/** A short card has only the first reason and the first help. */
+/** Shows one problem. A short card has only the first reason and the first help. */
 export function ProblemCard({
   problem,
   isShort,

@@ -85,7 +85,7 @@ function DiskMeter({ disk }: { disk: DiskUsage }) {
   );
 }
 
-/** Other programs share the host, so nothing counts as free unless the host is measured. */
+/** Sums up a resource. Other programs share the host, so nothing counts as free unless the host is measured. */
 function shortText(amounts: Amounts, { key, show }: Resource): string {
   const { capacity, reserved, hostUse } = amounts;
   if (hostUse === undefined) return `tasks: ${percentText(usedAmount(amounts, key) / (capacity[key] || 1))}`;

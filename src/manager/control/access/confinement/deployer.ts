@@ -81,12 +81,12 @@ export class Deployer extends Reach {
     this.#requireLabel(kind, payloadName(row), stackOf(row.spec), current && { stack: stackOf(current.spec) });
   }
 
-  /** New content reaches each service that mounts the secret or config. */
+  /** Checks the rights to a payload's users. New content reaches each service that mounts the secret or config. */
   requirePayloadUsers(kind: PayloadKind, name: string): void {
     this.#requireUsers(`${kind} ${name}`, this.usersOf(mountsPayload(kind, name)));
   }
 
-  /** Whoever replaces a certificate has the key of its sites, and can end their HTTPS. */
+  /** Checks the rights to sites. Whoever replaces a certificate has the key of its sites, and can end their HTTPS. */
   requireCertificateUsers(secret: string): void {
     const isOfOthers = ({ service, stack }: ServiceClaim): boolean =>
       !managesStack(this.rights, stack) ||
@@ -109,7 +109,7 @@ export class Deployer extends Reach {
     requireGrants(needIf(owner !== undefined, `a change of the volume ${name} ${owner}`, undefined), this.rights);
   }
 
-  /** Volumes that tasks use together move together. */
+  /** Checks the rights to all volumes of a group. Volumes that tasks use together move together. */
   requireVolumeGroup(name: string): void {
     const names = new Set([name]);
     for (const each of names) {

@@ -6,7 +6,10 @@ import type { Service } from "../../../../gen/skep/v1/objects.js";
 import { confinementOfSpec, isWanted, mountsToCheck, nodeName } from "../../../../model/index.js";
 import { agentCan, mayWrite, nodeLevel, specOf, type View } from "../../../../store/index.js";
 
-/** The mounts of earlier revisions stay listed, because their tasks may start again and a rollback may return to them. */
+/**
+ * Marks a deployer's service with the mounts that nodes must check. The mounts of earlier revisions stay listed,
+ * because their tasks may start again and a rollback may return to them.
+ */
 export function withConfinement(
   view: View,
   service: Service,

@@ -78,7 +78,7 @@ function needsOf(reach: Reach, spec: ServiceSpec): readonly (Need & { readonly k
   return [...inDns, ...avoided];
 }
 
-/** A proxy may join any network, and then gets that network's answers for all names. */
+/** Finds a clash of DNS names. A proxy may join any network, and then gets that network's answers for all names. */
 function dnsConflict(reach: Reach, spec: ServiceSpec, networkId: string, name: NamePattern): string | undefined {
   const head = name.head.toLowerCase().replace(/^((tasks|canary)\.)+/, "");
   const service = head.split(".", 1)[0] ?? "";

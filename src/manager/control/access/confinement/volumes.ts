@@ -70,7 +70,7 @@ export function otherOwner(reach: Reach, given: NamePattern): string | undefined
   return rival === undefined ? stronger : ownerText(rival);
 }
 
-/** An engine keeps the options of the first mount that names a volume. */
+/** Finds volume options that others set. An engine keeps the options of the first mount that names a volume. */
 function optionsOfOthers(reach: Reach, name: NamePattern): string | undefined {
   if (isGranted(reach.rights.grants, "volume-options")) return undefined;
   const hasOptions = ({ mount: { volume } }: MountedVolume): boolean =>

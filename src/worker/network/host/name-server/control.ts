@@ -18,7 +18,7 @@ export type Request =
   /** The reply is a `NameReport`. */
   | { readonly kind: "update"; readonly update: NameUpdate };
 
-/** Newer versions of `readline` also end a line at U+2028 and U+2029, and `JSON.stringify` does not escape them. */
+/** Encodes a message as a line. It escapes U+2028 and U+2029, at which newer versions of `readline` end a line. */
 export function lineOf(message: object): string {
   return `${JSON.stringify(message).replaceAll("\u2028", "\\u2028").replaceAll("\u2029", "\\u2029")}\n`;
 }

@@ -98,7 +98,7 @@ async function dial(): Promise<Socket | undefined> {
   );
 }
 
-/** The process has a session of its own, so the signals of the daemon's terminal do not reach it. */
+/** Starts the process in a session of its own, so the signals of the daemon's terminal do not reach it. */
 async function start([program = "", ...words]: readonly string[], signal: AbortSignal): Promise<Socket> {
   const child = spawn(program, words, { cwd: "/", detached: true, stdio: ["ignore", "ignore", "pipe"] });
   let stderr = "";

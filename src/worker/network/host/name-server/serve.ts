@@ -31,7 +31,7 @@ export function serveUdp(udp: UdpSocket, server: Answerer): void {
   });
 }
 
-/** The socket can still send. Node has no public call for this, so the socket's private handle does it. */
+/** Stops reading a socket that can still send. Node has no public call for this, so its private handle does it. */
 export function stopReading(udp: UdpSocket): void {
   for (const key of Object.getOwnPropertySymbols(udp)) {
     (Reflect.get(udp, key) as { handle?: { recvStop?: () => void } } | undefined)?.handle?.recvStop?.();

@@ -56,7 +56,7 @@ export async function requirePrograms(): Promise<void> {
   }
 }
 
-/** The environment is not passed on, because variables such as TAR_OPTIONS would change the result. */
+/** Starts a program without the environment, because variables such as TAR_OPTIONS would change the result. */
 export function start(command: Command, { signal, folders, usesSocket = false }: ProgramOptions): Running {
   signal.throwIfAborted();
   const child = startSupervised(folders ? confined(command, folders) : command, {
@@ -151,7 +151,7 @@ async function* untilEnd(output: Readable): Bytes {
   }
 }
 
-/** File names in the text may have control characters. */
+/** Makes one printable line. File names in the text may have control characters. */
 function oneLine(text: string): string {
   const lines = text.slice(0, messageLengthMax).trim().split("\n").slice(0, 2);
   return lines.join("; ").replace(/\p{Cc}/gu, "?");

@@ -43,7 +43,7 @@ export async function send(
   throw exitError("rsync", exit);
 }
 
-/** The client reports the errors of both ends. */
+/** Runs the receiving rsync. The client reports the errors of both ends. */
 export async function receive(copy: string, { signal, pipe }: Step): Promise<void> {
   const place = { folders: { copy }, signal };
   await runOnPipe(["rsync", "--server", "--daemon", `--config=${rsyncConfigPath}`, "."], place, pipe);

@@ -19,7 +19,7 @@ const preserveFlags = ["--numeric-owner", "--acls", "--xattrs", "--xattrs-includ
 /** tar ends with this code if a file changed while it was read. */
 const changedCode = 1;
 
-/** An archive that failed gets no checksum, so no restore takes it. */
+/** Writes the archive. An archive that failed gets no checksum, so no restore takes it. */
 export async function pack(volume: string, facts: ArchiveFacts, { order, signal, pipe }: Step): Promise<void> {
   const comment = archiveCommentStart + Buffer.from(JSON.stringify({ volume: order.volume, ...facts })).toString("hex");
   const format = ["--format=posix", "--sparse", `--pax-option=delete=atime,delete=ctime,comment=${comment}`];

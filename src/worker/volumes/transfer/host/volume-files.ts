@@ -290,13 +290,13 @@ async function dropOldListings(notes: string, { base }: Step["order"]): Promise<
   }
 }
 
-/** Without the base's listing, every entry counts as changed. */
+/** Lists the entries that changed since a pass. Without the base's listing, every entry counts as changed. */
 async function changesSinceBase(notes: string, order: Step["order"], signal: AbortSignal): Promise<Changes> {
   const [base, listing] = [join(notes, listingName(order.base)), join(notes, listingName(order.pass))];
   return compare((await stat(base).catch(absent)) ? base : "/dev/null", listing, signal);
 }
 
-/** An archive need not have an entry for its top folder. */
+/** Gives the target the source's owner and mode. An archive need not have an entry for its top folder. */
 async function copyOwnerAndMode(source: string, target: string): Promise<void> {
   const { uid, gid, mode } = await stat(source);
   await chown(target, uid, gid);
@@ -319,7 +319,7 @@ async function exposeLaterWrites(volume: string, signal: AbortSignal): Promise<v
   await run(["sync", "--file-system", volume], { signal });
 }
 
-/** A snapshot that was removed and made again is empty, and would give a valid archive without files. */
+/** Refuses a staging copy that was removed and made again. It would give a valid archive without files. */
 async function requireSnapshot(staging: EngineVolume): Promise<void> {
   if (await readNote<Committed>(committedPath(staging))) return;
   throw new SwarmError("Aborted", `the staging copy ${staging.name} was removed`);
