@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { familiarImage, taggedImage } from "../../src/cli/commands/image.js";
+import { familiarImage, taggedImage } from "../../src/cli/commands/images/names.js";
 import { portRanges } from "../../src/cli/commands/ports.js";
 import { alignTable } from "../../src/cli/table.js";
 import { compareNatural, ellipsis, humanDuration } from "../../src/cli/words.js";

@@ -5,7 +5,7 @@ import type { DrainPlan, Node, Plan, Service } from "../../docker/index.js";
 import { type Client, segment } from "../client.js";
 import { plain } from "../colour.js";
 import type { CommandContext } from "../command.js";
-import { familiarImage } from "../commands/image.js";
+import { familiarImage } from "../commands/images/names.js";
 import { readHistory } from "../commands/jobs/history.js";
 import { nodePlanLines } from "../commands/node/plan.js";
 import { planText } from "../commands/service/plan-text.js";

@@ -10,7 +10,7 @@ import { filter } from "../flags/filter.js";
 import type { FlagValues } from "../flags/flag.js";
 import { type Listing, renderListing } from "../format.js";
 import { capitalize, compareNatural, ellipsis, humanDuration, parseTimeMs, shortId } from "../words.js";
-import { familiarImage } from "./image.js";
+import { familiarImage } from "./images/names.js";
 import { portText } from "./ports.js";
 
 export const taskFlags = {

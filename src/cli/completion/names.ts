@@ -9,7 +9,7 @@ import {
   type VolumeRecord,
 } from "../../docker/index.js";
 import type { Client } from "../client.js";
-import { familiarImage } from "../commands/image.js";
+import { familiarImage } from "../commands/images/names.js";
 import type { NamedKind } from "../flags/flag.js";
 import type { World } from "../world.js";
 import type { Candidate } from "./place.js";

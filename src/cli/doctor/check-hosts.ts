@@ -6,7 +6,7 @@ import type { World } from "../world.js";
 import { type HostFacts, skepOf } from "./facts.js";
 import { type Finding, failure, warning } from "./finding.js";
 import { gather, skepFacts, type Target } from "./gather.js";
-import { probe } from "./probe.js";
+import { probe } from "./port-probe.js";
 import { judge } from "./rules/judge.js";
 import { daemon, swarmFindings } from "./rules/swarm.js";
 import { type SettingOptions, settingOf } from "./setting.js";

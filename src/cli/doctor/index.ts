@@ -3,7 +3,7 @@
  *
  * Must stay true: a check writes no file, binds no port and changes no setting. A host needs only `sh`, and `perl` for
  * the probes. What could not be checked is a finding, and never counts as good. Start at check-hosts.ts. gather.ts and
- * probe.ts collect the facts, and rules/ judges them (pure).
+ * port-probe.ts collect the facts, and rules/ judges them (pure).
  */
 export { type CheckOptions, checkHosts, checkThroughApi } from "./check-hosts.js";
 export { type Finding, findingsText, hasFailure } from "./finding.js";

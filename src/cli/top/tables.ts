@@ -6,7 +6,7 @@ import type { Board } from "../board/board.js";
 import { liveState, nodeHealth, serviceHealth, taskHealth } from "../board/health.js";
 import { fullestDiskOf, percentText, usedShare } from "../board/node-use.js";
 import { byName, countWaiting, hasEnded, isDesired, nodeNameOf, taskNameOf, taskTag } from "../board/select.js";
-import { familiarImage } from "../commands/image.js";
+import { familiarImage } from "../commands/images/names.js";
 import { compareNatural } from "../words.js";
 import { ageText } from "./figures.js";
 import { mark } from "./paint.js";

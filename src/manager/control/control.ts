@@ -8,7 +8,7 @@ import type { Batch, View, WriterModules } from "../../store/index.js";
 import { guardedFor } from "./access/confinement/guard.js";
 import { Credentials, type CredentialsModules } from "./access/credentials.js";
 import { Trail } from "./audit/trail.js";
-import { Certificates } from "./certificates.js";
+import { Certificates } from "./certificates/certificates.js";
 import { type CertificateAuthority, ClusterControl } from "./cluster.js";
 import { History } from "./history.js";
 import { RequestHooks } from "./hooks.js";

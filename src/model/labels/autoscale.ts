@@ -5,8 +5,8 @@ import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { replicasOf } from "../services/policy.js";
 import { replicasMax } from "../validation/limits.js";
 import { dataName, localDataOf, withPin, withReplicas } from "../volumes/data.js";
-import { httpRoutes } from "./http.js";
 import { defineLabel, type SkepLabel } from "./label.js";
+import { httpRoutes } from "./sites.js";
 import { durationMs, wholeNumber } from "./values.js";
 
 const downAfterDefaultMs = 5 * 60_000;

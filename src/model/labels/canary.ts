@@ -4,8 +4,8 @@ import { type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { fixedHostPortOf, isGlobal, replicasOf } from "../services/policy.js";
 import { dataName } from "../volumes/data.js";
 import { dataWriters, singleWriterDataOf } from "../volumes/one-writer.js";
-import { httpRoutes } from "./http.js";
 import { defineLabel } from "./label.js";
+import { httpRoutes } from "./sites.js";
 import { durationMs, oneOfWords, wholeNumber } from "./values.js";
 
 /** @limit Services: canaries of a service */

@@ -7,19 +7,19 @@ import { probeTarget, unhealthyAction } from "../tasks/probe.js";
 import { dataPolicy } from "../volumes/data.js";
 import { dataWriters } from "../volumes/one-writer.js";
 import { autoscaleLabels } from "./autoscale.js";
-import { backupLabels } from "./backup.js";
+import { backupLabels } from "./backups.js";
 import { canaryCount, canaryPromoteAfter, canaryTraffic, canaryWeight } from "./canary.js";
 import { cronLabels } from "./cron.js";
-import { httpLabels } from "./http.js";
 import type { SkepLabel } from "./label.js";
 import { placementLabels } from "./placement.js";
+import { httpLabels } from "./sites.js";
 import { backupUnsaved } from "./unsaved.js";
 
 export { type Autoscaling, autoscaleTolerance, autoscalingOf } from "./autoscale.js";
-export * from "./backup.js";
+export * from "./backups.js";
 export { canaryCount, canaryPromoteAfter, canaryTraffic, canaryWeight } from "./canary.js";
-export * from "./http.js";
 export * from "./placement.js";
+export * from "./sites.js";
 export { backupUnsaved } from "./unsaved.js";
 
 export const skepLabels: readonly SkepLabel<unknown>[] = [

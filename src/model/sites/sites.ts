@@ -3,7 +3,7 @@
 
 import type { Node } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { httpRedirects, httpRoutes } from "../labels/http.js";
+import { httpRedirects, httpRoutes } from "../labels/sites.js";
 import { type Route, routeUrl } from "./routes.js";
 
 /** The proxy binds these TCP ports on every node. */

@@ -13,8 +13,8 @@ import {
 import type { Message } from "../../gen/skep/raft/v1/messages.js";
 import type { Credentials } from "../connection/credentials.js";
 import { RaftDial } from "./dial.js";
+import { probe } from "./link-probe.js";
 import type { LinkEndpoints } from "./messages.js";
-import { probe } from "./probe.js";
 import { LinkQueue } from "./queue.js";
 
 /** The wait before dialling again; it doubles with each failure in a row. */

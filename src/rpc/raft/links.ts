@@ -4,7 +4,7 @@ import { type Counter, getOrInsert, ThrottledLog, type Timer, type World } from 
 import type { Message } from "../../gen/skep/raft/v1/messages.js";
 import type { Credentials } from "../connection/credentials.js";
 import { RaftLink } from "./link.js";
-import { type LinkProbe, probe } from "./probe.js";
+import { type LinkProbe, probe } from "./link-probe.js";
 import { sendSnapshot } from "./snapshot-sender.js";
 
 /** How often addresses, certificates and the list of peers are checked. */

@@ -1,7 +1,7 @@
 // Each finding of `skep doctor`, from the facts that cause it. test/e2e/doctor.long.test.ts plants faults on real hosts.
 import { describe, expect, test } from "vitest";
 import type { Host, Path } from "../../../src/cli/doctor/facts.js";
-import { pathOf, readArrivals, readDials } from "../../../src/cli/doctor/probe.js";
+import { pathOf, readArrivals, readDials } from "../../../src/cli/doctor/port-probe.js";
 import { type Around, engineWith, faultsOf, goodHost, node, skepWith } from "./support.js";
 
 const good = goodHost(1);

@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, test } from "vitest";
 import { Cluster, Node } from "../../../src/gen/skep/v1/objects.js";
 import { AuthorityError, CertificateIssuer } from "../../../src/manager/certificates/index.js";
-import { Certificates } from "../../../src/manager/control/certificates.js";
+import { Certificates } from "../../../src/manager/control/certificates/certificates.js";
 import { Writes } from "../../../src/manager/control/write.js";
 import { letsEncryptDirectory } from "../../../src/model/index.js";
 import { SimAuthority } from "../../../src/sim/cluster/authority.js";

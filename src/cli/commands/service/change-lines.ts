@@ -3,7 +3,7 @@
 import type { PlannedChange } from "../../../docker/index.js";
 import type { Paint } from "../../colour.js";
 import { showBytes, showDuration } from "../../flags/quantities.js";
-import { familiarImage } from "../image.js";
+import { familiarImage } from "../images/names.js";
 
 export function changeLines(changes: readonly PlannedChange[], paint: Paint): readonly string[] {
   const named = changes.map((change) => ({ ...change, ...fieldFormatFor(change.Field) }));

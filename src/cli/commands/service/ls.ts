@@ -7,7 +7,7 @@ import { filter } from "../../flags/filter.js";
 import { listFormat } from "../../flags/shared.js";
 import { type Listing, renderListing } from "../../format.js";
 import { compareNatural, shortId } from "../../words.js";
-import { familiarImage } from "../image.js";
+import { familiarImage } from "../images/names.js";
 import { portRanges } from "../ports.js";
 
 export const ls = verb({

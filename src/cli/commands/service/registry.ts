@@ -4,7 +4,7 @@ import { isPlatform } from "../../../model/index.js";
 import { type Client, segment } from "../../client.js";
 import type { CommandContext } from "../../command.js";
 import { CliError } from "../../errors.js";
-import { hasDigest, taggedImage } from "../image.js";
+import { hasDigest, taggedImage } from "../images/names.js";
 import { withContainer, withTemplate } from "../stack/specs.js";
 
 export interface RegistryOptions {

@@ -11,7 +11,7 @@ import { deepEqual } from "../../../model/index.js";
 import { type Client, segment } from "../../client.js";
 import type { CommandContext } from "../../command.js";
 import { CliError } from "../../errors.js";
-import { hasDigest } from "../image.js";
+import { hasDigest } from "../images/names.js";
 import { imageOf, isJob } from "../stack/specs.js";
 import { parseEnvironment } from "./env.js";
 import { changedHostAccess } from "./host-access.js";

@@ -2,7 +2,7 @@
 import type { ServiceSpec } from "../../../docker/index.js";
 import type { CommandContext } from "../../command.js";
 import { withSlowNotice } from "../../slow-notice.js";
-import { hasDigest, taggedImage } from "../image.js";
+import { hasDigest, taggedImage } from "../images/names.js";
 import { withResolvedImage } from "../service/registry.js";
 import { registryAuth } from "../service/registry-login.js";
 import { isLocalImage, loginRemedy, type UncheckedImage, uncheckedText } from "../service/unchecked-image.js";

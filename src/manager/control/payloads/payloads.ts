@@ -6,9 +6,9 @@ import { PayloadSpec } from "../../../gen/skep/v1/specs.js";
 import { type PayloadKind, payloadKinds, payloadName, validatePayload, webhookUsing } from "../../../model/index.js";
 import { mayWrite, requireWritable, type Transaction } from "../../../store/index.js";
 import { deployerOf } from "../access/confinement/guard.js";
+import { certificateUsers } from "../certificates/users.js";
 import { outOfSequence } from "../version.js";
 import type { PartModules } from "../write.js";
-import { certificateUsers } from "./certificate-users.js";
 import { servicesKeeping, servicesNeeding, unusedAmong } from "./users.js";
 import { findPayload, versionsOf } from "./versions.js";
 

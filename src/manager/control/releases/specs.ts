@@ -11,7 +11,7 @@ import {
   withReplicas,
 } from "../../../model/index.js";
 import type { View } from "../../../store/index.js";
-import { certificateUsers } from "../payloads/certificate-users.js";
+import { certificateUsers } from "../certificates/users.js";
 import { withVersion } from "../payloads/move.js";
 import { versionsOf } from "../payloads/versions.js";
 

@@ -9,7 +9,7 @@ import type { ProgressReporter } from "./events.js";
 import type { TransferJobs } from "./jobs.js";
 import type { FieldsOf, StepOrder, TransferKey } from "./orders.js";
 import { type Bytes, Pipes } from "./pipes.js";
-import { Snapshot } from "./snapshot.js";
+import { Snapshot } from "./staging-snapshot.js";
 
 /** tar's headers for one entry. */
 const entryBytes = 1_536;

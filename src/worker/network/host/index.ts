@@ -7,7 +7,7 @@ import { balancerAddress, uplinkAddress } from "../uplink.js";
 import { containerHost } from "./containers.js";
 import { HostKernel } from "./kernel.js";
 import { connectToNameServer } from "./name-server/link.js";
-import { ProbeSockets } from "./probes.js";
+import { ProbeSockets } from "./path-probes.js";
 import { Relay } from "./relay.js";
 import { resolvFilesIn } from "./resolv-files.js";
 import { Resolvers } from "./resolvers.js";

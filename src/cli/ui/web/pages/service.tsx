@@ -4,7 +4,7 @@ import type { ExplainedWait, ServiceOverview } from "../../../../docker/index.js
 import type { Board } from "../../../board/board.js";
 import { serviceHealth, serviceProblem } from "../../../board/health.js";
 import { problemsOf } from "../../../board/problems.js";
-import { familiarImage } from "../../../commands/image.js";
+import { familiarImage } from "../../../commands/images/names.js";
 import { entrances } from "../../../commands/ports.js";
 import { dataLines } from "../../../commands/service/data-text.js";
 import { capitalize } from "../../../words.js";

@@ -4,7 +4,7 @@ import type { ServiceOverview } from "../../../../docker/index.js";
 import type { Board } from "../../../board/board.js";
 import { serviceHealth } from "../../../board/health.js";
 import { byName, countWaiting } from "../../../board/select.js";
-import { familiarImage } from "../../../commands/image.js";
+import { familiarImage } from "../../../commands/images/names.js";
 import { entrances } from "../../../commands/ports.js";
 import { replicas, serviceState } from "../format.js";
 import { Empty, PageHead, Status } from "../parts/basics.js";

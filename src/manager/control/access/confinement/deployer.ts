@@ -24,7 +24,7 @@ import {
   unmetNeeds,
 } from "../../../../model/index.js";
 import { certificateFor, findImage, revisionOf, type ServiceClaim, specOf } from "../../../../store/index.js";
-import { certificateUsers } from "../../payloads/certificate-users.js";
+import { certificateUsers } from "../../certificates/users.js";
 import { currentOf, versionsOf } from "../../payloads/versions.js";
 import { asStored } from "./asked-spec.js";
 import { nameNeeds, requireOwnName } from "./names.js";

@@ -6,7 +6,7 @@ import type { Machine } from "../machines/machine.js";
 import { hostsAtOnce, mapAtMost } from "../parallel.js";
 import { mtuOf } from "./addresses.js";
 import { type Host, type Path, type Probes, skepOf } from "./facts.js";
-import { probeProgram } from "./probe-program.js";
+import { probeProgram } from "./port-probe-program.js";
 
 /** The smallest size tells an open port from a closed one. The others are usual MTUs. */
 const sizes = [100, 576, 1280, 1360, 1380, 1400, 1420, 1450, 1460, 1480, 1492, 1500];

@@ -1,10 +1,10 @@
 // What users change about the certificates of sites.
 
-import { millis, SwarmError, wallTime } from "../../base/index.js";
-import { SiteCertificate } from "../../gen/skep/v1/certificates.js";
-import { certificateStateOf, sitesOf, type View } from "../../store/index.js";
-import { refuseInDrill } from "./drill.js";
-import type { PartModules } from "./write.js";
+import { millis, SwarmError, wallTime } from "../../../base/index.js";
+import { SiteCertificate } from "../../../gen/skep/v1/certificates.js";
+import { certificateStateOf, sitesOf, type View } from "../../../store/index.js";
+import { refuseInDrill } from "../drill.js";
+import type { PartModules } from "../write.js";
 
 export interface RetryRequest {
   /** Skips the leader's check of the name, and the wait that a rate limit asks for. */
