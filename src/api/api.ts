@@ -50,7 +50,7 @@ export class Api {
   #headersSource: EngineFacts | undefined;
 
   constructor(options: ApiOptions, modules: ApiModules) {
-    const probe = new EngineProbe(modules);
+    const engineProbe = new EngineProbe(modules);
     this.#modules = modules;
     this.#requestDuration = modules.metrics.histogram(
       "skep_api_request_seconds",
@@ -62,7 +62,7 @@ export class Api {
     this.#shared = {
       options,
       modules,
-      probe,
+      engineProbe,
       aliases: new NetworkAliases(modules),
       search,
       forwarded,
@@ -111,7 +111,7 @@ export class Api {
   }
 
   enginePath(path: string): string {
-    return enginePath(path, this.#shared.probe.facts.apiVersion);
+    return enginePath(path, this.#shared.engineProbe.facts.apiVersion);
   }
 
   /** The swarm's login for a request to the engine, if it needs a login. */
@@ -127,11 +127,11 @@ export class Api {
 
   /** The headers of every answer except "page not found". */
   headers(): Readonly<Record<string, string>> {
-    const { probe, options } = this.#shared;
-    const { facts } = probe;
+    const { engineProbe, options } = this.#shared;
+    const { facts } = engineProbe;
     if (facts !== this.#headersSource) {
       this.#headersSource = facts;
-      this.#headers = { "Api-Version": probe.advertised, "Skep-Version": options.version, ...facts.headers };
+      this.#headers = { "Api-Version": engineProbe.advertised, "Skep-Version": options.version, ...facts.headers };
     }
     return this.#headers;
   }

@@ -10,7 +10,7 @@ import type { EngineRequest, EngineResponse } from "./modules.js";
 /** `path` has no version. If the client's version is too old for the engine, the engine's oldest is used. */
 export async function openEngine({ version, shared }: Call, request: EngineRequest): Promise<EngineResponse> {
   const ask = (spoken: ApiVersion) => shared.modules.engine.fetch({ ...request, path: `/v${spoken}${request.path}` });
-  const answer = await ask(minVersion(version, (await shared.probe.known()).apiVersion));
+  const answer = await ask(minVersion(version, (await shared.engineProbe.known()).apiVersion));
   if (answer.status !== 400) return answer;
   // The engine names its oldest version only in this text.
   const { text } = await withText(answer);

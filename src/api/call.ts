@@ -18,7 +18,7 @@ export interface SharedState {
   readonly rows: RowJsonCache;
   /** The same rows without the values that may be secret. */
   readonly redactedRows: RowJsonCache;
-  readonly probe: EngineProbe;
+  readonly engineProbe: EngineProbe;
   readonly aliases: NetworkAliases;
   /** For calls that look for a leader, and `forwarded` for those that wait for a leader's answer. */
   readonly search: LeaderWatch;

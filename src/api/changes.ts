@@ -28,12 +28,12 @@ export async function withChangeLog(
   handle: () => HandlerResult | Promise<HandlerResult>,
 ): Promise<HandlerResult> {
   if (actions[action] === undefined) return handle();
-  const before = view && snapshot(view, object, input);
+  const before = view && objectState(view, object, input);
   const answer = await handle();
   if ("passToEngine" in answer || answer.status >= 400) return answer;
   const describe = (): object => {
     const known = before?.id ?? (action === "create" ? createdId(answer) : input);
-    const after = view && snapshot(view, object, known);
+    const after = view && objectState(view, object, known);
     const changes = before && after && changesBetween(before, after).join(", ");
     const { id = known, name } = after ?? before ?? {};
     return { id: id || undefined, name: name || undefined, changes: changes || undefined };
@@ -60,7 +60,7 @@ export function callerFields(caller: Caller, { modules, options }: SharedState):
   return { from: callerText(caller), at: view?.table("node").get(nodeId)?.description?.hostname || nodeId };
 }
 
-interface Snapshot {
+interface ObjectState {
   readonly id?: string;
   readonly name?: string | undefined;
   readonly spec?: ReturnType<typeof specOf>;
@@ -74,10 +74,10 @@ const loggableFields = ["Role", "Availability"];
 const changesMax = 20;
 
 /** `image`, `Availability active → drain`, `Labels.zone` */
-export function changesBetween(before: Snapshot, after: Snapshot): readonly string[] {
+export function changesBetween(before: ObjectState, after: ObjectState): readonly string[] {
   if (before.spec && after.spec) return specChanges(before.spec, after.spec);
   if (before.rights && after.rights) return rightsChanges(before.rights, after.rights);
-  const json = ({ settings = {} }: Snapshot): unknown => JSON.parse(toJson(settings));
+  const json = ({ settings = {} }: ObjectState): unknown => JSON.parse(toJson(settings));
   const all = differences(json(before), json(after)).map(({ Field, Old, New }) =>
     loggableFields.includes(Field) ? `${Field} ${String(Old)} → ${String(New)}` : Field,
   );
@@ -94,7 +94,7 @@ function rightsChanges(before: Rights, after: Rights): readonly string[] {
 }
 
 /** Undefined if there is no such object, or the handler will refuse the name. */
-export function snapshot(view: View, object: ObjectKind, input: string): Snapshot | undefined {
+export function objectState(view: View, object: ObjectKind, input: string): ObjectState | undefined {
   if (object === "swarm" && view.cluster) {
     const { Spec, JoinTokens } = encodeSwarm(view.cluster, view.table("node").size);
     return { settings: { ...Spec, JoinTokens, UnlockKey: view.cluster.unlockKey?.key.join() } };

@@ -100,7 +100,7 @@ export class Worker {
       changed: () => this.factsChanged(),
     });
     const name = modules.daemonFacts().name;
-    const contact = new LeaderContact(modules.clock, () => this.#agent.probe());
+    const contact = new LeaderContact(modules.clock, () => this.#agent.ping());
     const { files, volumeFiles } = modules;
     const keeper = files && volumeFiles && new AnonymousKeeper({ ...modules, files, volumeFiles });
     const setAnonymousAside = keeper?.setAside.bind(keeper);
@@ -320,7 +320,7 @@ export class Worker {
   /** Runs the agent. A session needs the engine's description, so this waits for the engine's first check. */
   async #serve(signal: AbortSignal): Promise<void> {
     await this.#engineWatch.firstCheck;
-    await this.#networks.probed;
+    await this.#networks.kernelProbed;
     // Without the list of its bridges this node would count as old, and all nodes would hide the clients' addresses.
     if (!this.#engineWatch.isUnresponsive) await this.#networks.listed;
     signal.throwIfAborted();

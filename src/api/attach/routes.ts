@@ -49,7 +49,7 @@ async function create(call: Call): Promise<HandlerResult> {
         ? passToEngine
         : await relayToEngine(call, "POST", "/containers/create", printJson(body));
     }
-    const { apiVersion } = await call.shared.probe.known();
+    const { apiVersion } = await call.shared.engineProbe.known();
     const hasOneMac = hasEndpointMac(apiVersion) && !hasEndpointMac(call.version);
     return await send(call, "/containers/create", containerWithAddresses(body, addresses, hasOneMac));
   } finally {

@@ -5,7 +5,7 @@ import type { Release } from "../../gen/skep/v1/releases.js";
 import { type Transaction, underLock } from "../../manager/control/index.js";
 import { roleName } from "../../model/index.js";
 import type { HandlerResult, LeaderCall } from "../call.js";
-import { changesBetween, snapshot } from "../changes.js";
+import { changesBetween, objectState } from "../changes.js";
 import { actions, type Declaration } from "../route.js";
 import { recordOf, type Subject, userOf } from "./record.js";
 
@@ -26,9 +26,9 @@ export async function withRecord(
     recordOf({ ring: "change", caller, rights, action, object, result: "ok", ...subject }, shared);
   let isRecorded = false;
   const around = (tx: Transaction, write: () => string): string => {
-    const before = snapshot(tx, object, id);
+    const before = objectState(tx, object, id);
     const result = underLock(tx, query.get("lock"), write);
-    const after = action === "remove" ? undefined : snapshot(tx, object, before?.id ?? result);
+    const after = action === "remove" ? undefined : objectState(tx, object, before?.id ?? result);
     const changes = before && after ? changesBetween(before, after) : [];
     const known = after ?? before;
     control.trail.add(tx, recordFor(withWrites(tx, route, { id: known?.id, name: known?.name ?? id, changes })));

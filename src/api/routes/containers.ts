@@ -44,7 +44,7 @@ async function list(call: Call): Promise<HandlerResult> {
 async function withoutTasks(call: Call, filters: Filters): Promise<HandlerResult> {
   const { request, query, shared } = call;
   const limit = Number(query.get("limit") || 0);
-  const path = enginePath(request.path, shared.probe.facts.apiVersion);
+  const path = enginePath(request.path, shared.engineProbe.facts.apiVersion);
   // `limit` counts the remaining containers, and includes stopped ones.
   const all = limit > 0 ? { all: "1", limit: undefined } : {};
   const requested = { method: "GET", path, query: queryWith(call, filters, all), signal: request.closed() };

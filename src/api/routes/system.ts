@@ -43,7 +43,7 @@ async function status(call: Call): Promise<ApiResponse> {
 }
 
 async function ping({ request, shared }: Call): Promise<ApiResponse> {
-  const { builderVersion } = await shared.probe.known();
+  const { builderVersion } = await shared.engineProbe.known();
   return {
     status: 200,
     headers: {
@@ -74,7 +74,7 @@ async function version(call: Call): Promise<ApiResponse> {
       Os: "linux",
       ...engine,
       Components: [...(Array.isArray(components) ? (components as readonly unknown[]) : []), ours],
-      ApiVersion: shared.probe.advertised,
+      ApiVersion: shared.engineProbe.advertised,
       MinAPIVersion: oldestVersion(engine?.["MinAPIVersion"]),
     }),
   );

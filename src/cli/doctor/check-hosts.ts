@@ -6,7 +6,7 @@ import type { World } from "../world.js";
 import { type HostFacts, skepOf } from "./facts.js";
 import { type Finding, failure, warning } from "./finding.js";
 import { gather, skepFacts, type Target } from "./gather.js";
-import { probe } from "./port-probe.js";
+import { probePorts } from "./port-probe.js";
 import { judge } from "./rules/judge.js";
 import { daemon, swarmFindings } from "./rules/swarm.js";
 import { type SettingOptions, settingOf } from "./setting.js";
@@ -58,7 +58,7 @@ export async function checkHosts(
   const setting = settingOf(reached, options);
   const reachedTargets = reached.map(({ target }) => target);
   const machines = new Map(setting.hosts.map((host, at) => [host, (reachedTargets[at] as Target).machine]));
-  return [...judge({ ...setting, probes: await probe(machines, setting.udpPort) }), ...unreachable];
+  return [...judge({ ...setting, probes: await probePorts(machines, setting.udpPort) }), ...unreachable];
 }
 
 /** For a daemon behind TCP, whose host runs no command for the caller. */

@@ -100,7 +100,7 @@ export interface Path {
   readonly largestBytes: number;
 }
 
-export interface Probes {
+export interface PortProbes {
   readonly paths: readonly Path[];
   /** Why a host took no part. */
   readonly skipped: ReadonlyMap<Host, string>;
@@ -116,7 +116,7 @@ export interface Context {
   /** The IPv4 subnets of the swarm's overlay networks. */
   readonly overlays: readonly { readonly name: string; readonly subnet: string }[];
   readonly besideDockerSwarm: boolean;
-  readonly probes: Probes;
+  readonly probes: PortProbes;
 }
 
 export function hasFailed(answer: object): answer is Failed {

@@ -10,7 +10,7 @@
  *
  * A datagram starts with "skep", which lacks the flag of a valid VXLAN header. So a VXLAN device ignores it.
  */
-export const probeProgram = String.raw`
+export const portProbeProgram = String.raw`
 use strict;
 use Socket;
 use IO::Handle;

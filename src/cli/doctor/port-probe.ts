@@ -5,8 +5,8 @@ import { CliError } from "../errors.js";
 import type { Machine } from "../machines/machine.js";
 import { hostsAtOnce, mapAtMost } from "../parallel.js";
 import { mtuOf } from "./addresses.js";
-import { type Host, type Path, type Probes, skepOf } from "./facts.js";
-import { probeProgram } from "./port-probe-program.js";
+import { type Host, type Path, type PortProbes, skepOf } from "./facts.js";
+import { portProbeProgram } from "./port-probe-program.js";
 
 /** The smallest size tells an open port from a closed one. The others are usual MTUs. */
 const sizes = [100, 576, 1280, 1360, 1380, 1400, 1420, 1450, 1460, 1480, 1492, 1500];
@@ -15,14 +15,15 @@ const sizeMax = 65_535;
 /** The listeners of an interrupted check end after this time. */
 const listenSeconds = { base: 120, forEachHost: 3 };
 
-export async function probe(machines: ReadonlyMap<Host, Machine>, udpPort: number): Promise<Probes> {
+export async function probePorts(machines: ReadonlyMap<Host, Machine>, udpPort: number): Promise<PortProbes> {
   const all = [...machines.keys()];
   const token = randomBytes(8).toString("hex");
   const skipped = new Map<Host, string>();
   const run = async (host: Host, mode: string, ...args: readonly (string | number)[]): Promise<string> => {
     try {
       const command = ["perl", "-", mode, token, ...args.map(String)];
-      return (await (machines.get(host) as Machine).run(command, { input: probeProgram, asRoot: host.isRoot })).stdout;
+      return (await (machines.get(host) as Machine).run(command, { input: portProbeProgram, asRoot: host.isRoot }))
+        .stdout;
     } catch (error) {
       if (!(error instanceof CliError)) throw error;
       skipped.set(host, error.message);

@@ -29,7 +29,7 @@ import { exposeBackups } from "./metrics.js";
 import type { BackupModules } from "./modules.js";
 import { Pacing } from "./pacing.js";
 import { addRequests, recordFailure, requestedPlans, upToDate } from "./records.js";
-import { probe, setUp } from "./setup.js";
+import { probeBackupTarget, setUp } from "./setup.js";
 import { Target } from "./target.js";
 
 /** A pass reads every service, so changes and waiting work cause at most one pass in this time. */
@@ -64,8 +64,8 @@ export class BackupLoop extends LeaderLoop<BackupModules> implements ScheduledBa
     return super.run(signal);
   }
 
-  async probe(request: SetupRequest, signal: AbortSignal): Promise<TargetProbe> {
-    const { use, hasKey, lastWrite } = await probe(request, this.modules, signal);
+  async probeBackupTarget(request: SetupRequest, signal: AbortSignal): Promise<TargetProbe> {
+    const { use, hasKey, lastWrite } = await probeBackupTarget(request, this.modules, signal);
     return { use, hasKey, ...(lastWrite && { lastWrite }) };
   }
 

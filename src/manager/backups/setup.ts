@@ -24,7 +24,11 @@ interface Found extends TargetProbe {
   readonly isOwn?: boolean;
 }
 
-export async function probe(request: SetupRequest, modules: BackupModules, signal: AbortSignal): Promise<Found> {
+export async function probeBackupTarget(
+  request: SetupRequest,
+  modules: BackupModules,
+  signal: AbortSignal,
+): Promise<Found> {
   const { store, random } = modules;
   refuseInDrill(store, "makes no backups");
   requireWritable(store, "cluster.backups", "backup init");
@@ -59,7 +63,7 @@ export async function setUp(
   const { store, writer, random, clock, log } = modules;
   onStep("opening");
   const stored = store.cluster?.backups;
-  const { use, newestClaim, isOwn = false } = await probe(request, modules, signal);
+  const { use, newestClaim, isOwn = false } = await probeBackupTarget(request, modules, signal);
   const key = request.recoveryKey ?? stored?.recoveryKey;
   if (key === undefined || use === "locked") throw new SwarmError("InvalidArgument", "the target needs a recovery key");
   if (use === "taken" && !request.takesOver)

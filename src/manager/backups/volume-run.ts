@@ -15,7 +15,7 @@ import {
 } from "../../gen/skep/v1/transfer.js";
 import { dataName, hasSpareRoom, mayStartEmpty, nodeRepository, withPipefail } from "../../model/index.js";
 import { type BackupPlan, backupPlansOf, backupRecordOf } from "../../store/index.js";
-import { Snapshot, type StepOrder } from "../volumes/transfer/index.js";
+import { StagingSnapshot, type StepOrder } from "../volumes/transfer/index.js";
 import type { Work } from "./due.js";
 import { dumpTaskOf } from "./dump-task.js";
 import type { FoundData } from "./generation.js";
@@ -197,7 +197,7 @@ export class VolumeRun {
   async #copy(members: readonly Member[], claimed: Promise<void>): Promise<number> {
     const { random, progress } = this.#context;
     const [volume = "", ...companions] = members.map(({ plan }) => plan.id);
-    const snapshot = new Snapshot({
+    const snapshot = new StagingSnapshot({
       step: async (order) => {
         if (order.quiesce) await claimed;
         return this.#step(volume, { ...order, companions });

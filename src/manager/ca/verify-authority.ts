@@ -10,7 +10,7 @@ export interface VerifyModules extends SignerModules {
 }
 
 /** No swarm has this id, so the certificate of a trial opens nothing. */
-const probeId = "skep-trial";
+const trialId = "skep-trial";
 
 /** Tries the key, and all external CAs side by side. One working external CA is enough. */
 export async function verifyAuthority(
@@ -38,7 +38,7 @@ export async function verifyAuthority(
 async function signAndConnect(authority: Authority, modules: VerifyModules): Promise<void> {
   const { pki, clock } = modules;
   const { csr, key } = await pki.createRequest();
-  const manager = { nodeId: probeId, clusterId: probeId, role: NodeRole.MANAGER };
+  const manager = { nodeId: trialId, clusterId: trialId, role: NodeRole.MANAGER };
   const profile = nodeProfile({ ...manager, nowMs: clock.now(), expiryMs: nodeExpiryMinMs });
   const { certificate } = await new Signer(modules).sign(authority, csr, profile);
   await pki.tryHandshake(authority.roots, { certificate, key }).catch((error: unknown) => {

@@ -1,15 +1,15 @@
 // Decides whether the canaries of a service got traffic. Pure.
 //
-// A probe, such as a proxy's healthcheck or a scrape of metrics, looks like any request. But probes are slow, steady,
-// and the same for all tasks. So a canary needs more requests than probes explain, or about as many as the old tasks.
+// A poll, such as a proxy's healthcheck or a scrape of metrics, looks like any request. But polls are slow, steady,
+// and the same for all tasks. So a canary needs more requests than polls explain, or about as many as the old tasks.
 
 import type { Tally } from "./tally.js";
 
-/** @limit Services: requests a second to each task that may all be probes */
-const probeRateMax = 2;
+/** @limit Services: requests a second to each task that may all be healthchecks and other polls */
+const pollRateMax = 2;
 /** A canary with this many requests a second has traffic, however busy the old tasks are. */
 const servingRate = 10;
-/** Probes reach the tasks one after the other, so a smaller lead over a quiet task means nothing. */
+/** Polls reach the tasks one after the other, so a smaller lead over a quiet task means nothing. */
 const leadMin = 5;
 /** The requests that a canary may miss while a proxy has yet to find it. */
 const lagMax = 30;
@@ -22,7 +22,7 @@ const noiseBytesPerSecond = 200;
 const byteSamplesMin = 5;
 
 export type Verdict =
-  /** `served`: a canary got more than probes. `even`: so far it got about as much as the old tasks, which may be nothing. */
+  /** `served`: a canary got more than polls. `even`: so far it got about as much as the old tasks, which may be nothing. */
   | { readonly kind: "served" | "even" | "starved" }
   /** The next readings will tell. */
   | { readonly kind: "counting" }
@@ -47,8 +47,8 @@ export function judgeTraffic({ running, endedRequests, wasStarved }: Evidence): 
     highest(old, ({ requests }) => requests),
   );
   const peak = highest(canaries, ({ rates }) => rates?.high ?? 0);
-  if (exceedsProbes(got, peak, old)) return { kind: "served" };
-  if (peak > probeRateMax && 2 * got >= busiest && running.every(isCounted)) return { kind: "even" };
+  if (exceedsPolls(got, peak, old)) return { kind: "served" };
+  if (peak > pollRateMax && 2 * got >= busiest && running.every(isCounted)) return { kind: "even" };
   const missedMax = Math.min(got, Math.max(lagMax, deviationsMax * Math.sqrt(got)));
   const isStarved = busiest - got > missedMax || (wasStarved && got === 0);
   if (isStarved && canaries.every(isCounted)) return { kind: "starved" };
@@ -60,12 +60,12 @@ export function judgeTraffic({ running, endedRequests, wasStarved }: Evidence): 
 }
 
 /** Whether a canary got more requests than polls explain. */
-function exceedsProbes(got: number, peak: number, old: readonly Tally[]): boolean {
-  // The probes of a task are at most the requests of the quietest old task, and at most those of its quietest time.
+function exceedsPolls(got: number, peak: number, old: readonly Tally[]): boolean {
+  // The polls of a task are at most the requests of the quietest old task, and at most those of its quietest time.
   const witnesses = old.filter((each) => each.isFromStart && isCounted(each));
-  const probes = lowest(witnesses, ({ requests }) => requests);
-  const probeRate = lowest(witnesses, ({ rates }) => rates?.low ?? Number.POSITIVE_INFINITY);
-  return got >= 2 * probes + leadMin || peak > 2 * probeRate + probeRateMax || peak >= servingRate;
+  const polls = lowest(witnesses, ({ requests }) => requests);
+  const pollRate = lowest(witnesses, ({ rates }) => rates?.low ?? Number.POSITIVE_INFINITY);
+  return got >= 2 * polls + leadMin || peak > 2 * pollRate + pollRateMax || peak >= servingRate;
 }
 
 /** Judges by bytes. They include a database's answers, so they only tell whether a canary is as busy as old tasks. */

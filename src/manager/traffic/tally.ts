@@ -4,12 +4,12 @@ import type { TaskTraffic } from "../../gen/skep/v1/dispatcher.js";
 
 /** The samples of a canary's bytes count after this time, because the first samples cover its start. */
 const canarySampledAfterMs = 20_000;
-/** A shorter time between two readings gives no rate, because one probe would look like a burst. */
+/** A shorter time between two readings gives no rate, because one poll would look like a burst. */
 const rateWindowMinMs = 1_800;
 
 export interface Tally {
   readonly isCanary: boolean;
-  /** False: its count began later than that of the canaries, so it has missed probes. */
+  /** False: its count began later than that of the canaries, so it has missed polls. */
   readonly isFromStart: boolean;
   readonly requests: number;
   /** The lowest and the highest requests a second between two readings. Undefined before the second reading. */

@@ -5,7 +5,7 @@ import type { VerifyMode } from "./verify.js";
 
 export interface ScheduledBackups {
   /** Writes nothing. */
-  probe(request: SetupRequest, signal: AbortSignal): Promise<TargetProbe>;
+  probeBackupTarget(request: SetupRequest, signal: AbortSignal): Promise<TargetProbe>;
   /** Stores the settings after the target has taken a snapshot and given it back. */
   setUp(request: SetupRequest, onStep: (step: SetupStep) => void, signal: AbortSignal): Promise<void>;
   setVerify(requestId: string, mode: VerifyMode): Promise<void>;

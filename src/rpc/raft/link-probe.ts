@@ -13,7 +13,7 @@ const aliveMs = 3;
 const probeMs = 300;
 
 /** Connects to a peer. Refused or reset: it is gone. Still open after 3 ms: it lives. Anything else says nothing. */
-export function probe(addr: string, clock: Clock): Promise<LinkProbe> {
+export function probePeer(addr: string, clock: Clock): Promise<LinkProbe> {
   return new Promise((resolve) => {
     const socket = net.connect({ ...hostAndPort(addr), noDelay: true });
     const settle = (outcome: LinkProbe): void => {

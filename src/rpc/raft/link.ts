@@ -13,7 +13,7 @@ import {
 import type { Message } from "../../gen/skep/raft/v1/messages.js";
 import type { Credentials } from "../connection/credentials.js";
 import { RaftDial } from "./dial.js";
-import { probe } from "./link-probe.js";
+import { probePeer } from "./link-probe.js";
 import type { LinkEndpoints } from "./messages.js";
 import { LinkQueue } from "./queue.js";
 
@@ -151,7 +151,7 @@ export class RaftLink {
       this.#flush();
       this.#reportDropped();
     };
-    probe(addr, this.#modules.clock).then(
+    probePeer(addr, this.#modules.clock).then(
       (outcome) => onProbed(outcome === "unknown" ? `${addr} does not answer` : undefined),
       (error: unknown) => onProbed(messageOf(error)),
     );

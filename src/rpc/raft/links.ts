@@ -4,7 +4,7 @@ import { type Counter, getOrInsert, ThrottledLog, type Timer, type World } from 
 import type { Message } from "../../gen/skep/raft/v1/messages.js";
 import type { Credentials } from "../connection/credentials.js";
 import { RaftLink } from "./link.js";
-import { type LinkProbe, probe } from "./link-probe.js";
+import { type LinkProbe, probePeer } from "./link-probe.js";
 import { sendSnapshot } from "./snapshot-sender.js";
 
 /** How often addresses, certificates and the list of peers are checked. */
@@ -89,7 +89,7 @@ export class RaftLinks {
   /** Finds out with a plain connect whether the member's process is gone. */
   async probe(raftId: number): Promise<LinkProbe> {
     const addr = this.#modules.addressOf(raftId);
-    return addr === undefined ? "unknown" : await probe(addr, this.#modules.clock);
+    return addr === undefined ? "unknown" : await probePeer(addr, this.#modules.clock);
   }
 
   /** Ends all links so that the others see no break. */

@@ -140,8 +140,8 @@ export class Agent {
   }
 
   /** Sends the leader a heartbeat, if there is a session. */
-  probe(): void {
-    if (this.#isAccepted) this.#session?.probe();
+  ping(): void {
+    if (this.#isAccepted) this.#session?.ping();
   }
 
   /** Asks the leader about other nodes. Without a session the question is dropped. */

@@ -16,15 +16,15 @@ interface Waiter {
 
 export class LeaderContact {
   readonly #clock: Clock;
-  readonly #probe: () => void;
+  readonly #ping: () => void;
   readonly #waiters = new Set<Waiter>();
   /** The monotonic time since which the node has had no session. */
   #lostAtMs: number | undefined;
 
-  /** `probe` sends a message that the leader answers, if there is a session. */
-  constructor(clock: Clock, probe: () => void) {
+  /** `ping` sends a message that the leader answers, if there is a session. */
+  constructor(clock: Clock, ping: () => void) {
     this.#clock = clock;
-    this.#probe = probe;
+    this.#ping = ping;
     this.#lostAtMs = clock.monotonic();
   }
 
@@ -54,7 +54,7 @@ export class LeaderContact {
     const untilMs = this.#clock.monotonic() + timeoutMs;
     const waiter: Waiter = { wake: new Wake(), isAnswered: false };
     this.#waiters.add(waiter);
-    if (this.#waiters.size === 1) this.#probe();
+    if (this.#waiters.size === 1) this.#ping();
     try {
       while (!waiter.isAnswered) {
         if (this.#lostAtMs === undefined) {

@@ -124,7 +124,7 @@ export class AgentSession {
   }
 
   /** Sends a heartbeat, which the leader answers at once. */
-  probe(): void {
+  ping(): void {
     this.#heartbeatNumber += 1;
     this.send({ $case: "heartbeat", value: { number: this.#heartbeatNumber, wallMs: this.#clock.now() } });
   }
@@ -230,7 +230,7 @@ export class AgentSession {
       return;
     }
     this.#missedHeartbeats += 1;
-    this.probe();
+    this.ping();
     this.#timer = this.#clock.after(this.#periodMs, () => this.#heartbeatLoop());
   }
 

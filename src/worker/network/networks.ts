@@ -24,7 +24,7 @@ export interface NetworksModules extends Omit<ReconcilerModules, "networks" | "l
   /** Absent: names are not served. */
   readonly names: NameHost | undefined;
   readonly dnsClients?: DnsClients;
-  /** Absent: paths to other nodes are not probed. */
+  /** Absent: paths to other nodes are not kernelProbed. */
   readonly sendProbes?: SendProbes;
   readonly journal: Journal;
   readonly rowsChanged?: () => void;
@@ -58,9 +58,9 @@ export class Networks {
   readonly #reconciler: Reconciler;
   readonly #names: Names;
   #ability: OverlayAbility = unable(notProbedText);
-  readonly #probed = deferred();
+  readonly #kernelProbed = deferred();
   /** Resolves once `ability` is known: soon after `run` began. */
-  readonly probed = this.#probed.promise;
+  readonly kernelProbed = this.#kernelProbed.promise;
 
   #publishers: readonly Publisher[] | undefined;
   readonly #listed = deferred();
@@ -192,7 +192,7 @@ export class Networks {
    */
   async joining(addresses: readonly TaskAddress[], signal: AbortSignal, task?: TaskAssignment): Promise<Joining> {
     if (addresses.length === 0) return notJoining;
-    await this.probed;
+    await this.kernelProbed;
     const { missing } = this.#ability;
     if (missing !== "") {
       throw new SwarmError("FailedPrecondition", `this node cannot take part in overlay networks: ${missing}`);
@@ -219,7 +219,7 @@ export class Networks {
 
   /** Keeps the networks up until the signal is aborted. Aborting removes nothing, so traffic goes on. */
   async run(signal: AbortSignal): Promise<void> {
-    await this.#probe();
+    await this.#probeKernel();
     if (this.#ability.missing !== "") this.#listed.resolve();
     await this.#waitForRepair(signal);
     if (this.#ability.missing !== "") return;
@@ -269,14 +269,14 @@ export class Networks {
     }).run(signal);
   }
 
-  async #probe(): Promise<void> {
+  async #probeKernel(): Promise<void> {
     const { kernel, dataPath, log } = this.#modules;
     this.#ability = kernel ? await kernel.probe(dataPath()) : unable(noKernelText);
     const { missing: reason, dataPathAddr } = this.#ability;
     if (reason === "") log.debug("this node can take part in overlay networks", { dataPathAddr });
     // @log `reason` names what is missing. Other tasks still work. Install it, then restart the daemon.
     else if (kernel) log.warn("this node cannot take part in overlay networks", { reason });
-    this.#probed.resolve();
+    this.#kernelProbed.resolve();
   }
 
   #noteLegacyBridges(): void {

@@ -30,7 +30,7 @@ const pathsMax = 256;
 /** After this many rounds in which nothing could be sent, the results no longer count. */
 const errorsMax = 10;
 
-export interface ProbeTarget {
+export interface PathProbeTarget {
   /** The address of another node's balancer. */
   readonly ip: string;
   readonly mtu: number;
@@ -40,7 +40,7 @@ export interface ProbeTarget {
 /** The packets that got an answer. */
 export type Answered = "all" | "small" | "none";
 /** Each round calls it, also without targets. */
-export type SendProbes = (targets: readonly ProbeTarget[]) => Promise<readonly Answered[]>;
+export type SendProbes = (targets: readonly PathProbeTarget[]) => Promise<readonly Answered[]>;
 
 export interface PathProbeModules {
   readonly sendProbes: SendProbes;
@@ -60,7 +60,7 @@ interface Path {
   readonly host: string;
   readonly udpPort: number;
   /** The peer's balancer in each of those networks, the largest MTU first. */
-  readonly targets: ProbeTarget[];
+  readonly targets: PathProbeTarget[];
 }
 
 interface Health {
@@ -70,7 +70,7 @@ interface Health {
   readonly latest: Answered;
   readonly streak: number;
   /** The target that last gave an answer. */
-  readonly answeredBy: ProbeTarget | undefined;
+  readonly answeredBy: PathProbeTarget | undefined;
   readonly dueMs: number;
 }
 
@@ -162,14 +162,14 @@ function udpPortOf(head: NetworkHead): number {
 }
 
 /** After a loss it tries the other networks in turn, because a peer that lacks one network is still reachable. */
-function nextTarget({ targets }: Path, health: Health | undefined): ProbeTarget {
+function nextTarget({ targets }: Path, health: Health | undefined): PathProbeTarget {
   const losses = health?.latest === "none" ? health.streak : 0;
   const answered = targets.find(({ ip, vni }) => ip === health?.answeredBy?.ip && vni === health.answeredBy.vni);
   const isRecovering = health?.state === "none" && losses === 0;
-  return (((losses === 1 || isRecovering) && answered) || targets[losses % targets.length]) as ProbeTarget;
+  return (((losses === 1 || isRecovering) && answered) || targets[losses % targets.length]) as PathProbeTarget;
 }
 
-function nextHealth(before: Health | undefined, target: ProbeTarget, latest: Answered, nowMs: number): Health {
+function nextHealth(before: Health | undefined, target: PathProbeTarget, latest: Answered, nowMs: number): Health {
   const streak = latest === before?.latest ? before.streak + 1 : 1;
   const [toFail, toRecover] = before?.state ? [needed.toFail, needed.toRecover] : [needed.toFailNew, 1];
   const state = streak >= (latest === "all" ? toRecover : toFail) ? latest : before?.state;

@@ -12,7 +12,7 @@ import type { Warnings } from "./warnings.js";
 /** Time until a port that did not open is tried again. */
 const retryMs = 2_000;
 /**
- * A port that another program has held must be free for this long. So that program can restart.
+ * A port that another program has used must be free for this long. So that program can restart.
  * @limit Networks: wait for a published port that became free
  */
 const freeMs = 5_000;

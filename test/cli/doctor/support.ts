@@ -1,5 +1,5 @@
 // Good hosts, which a test then spoils.
-import type { Context, Host, HostFacts, Probes, SkepFacts } from "../../../src/cli/doctor/facts.js";
+import type { Context, Host, HostFacts, PortProbes, SkepFacts } from "../../../src/cli/doctor/facts.js";
 import { judge } from "../../../src/cli/doctor/rules/judge.js";
 import type { Info, Node, SystemStatus } from "../../../src/docker/index.js";
 
@@ -64,7 +64,7 @@ export function skepWith(status: object = {}, own: object = {}, nodes = [node(1)
   };
 }
 
-export type Around = Partial<Omit<Context, "probes">> & Partial<Probes>;
+export type Around = Partial<Omit<Context, "probes">> & Partial<PortProbes>;
 
 /** Each warning and failure as `HOST SEVERITY CODE: message | remedy`. */
 export function faultsOf(

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { silentLog } from "../../../src/base/index.js";
 import { EndpointState, type NetworkHead, NetworkRow } from "../../../src/gen/skep/v1/dispatcher.js";
 import { VirtualClock } from "../../../src/sim/index.js";
-import { type Answered, PathProbe, type ProbeTarget } from "../../../src/worker/network/path-probe.js";
+import { type Answered, PathProbe, type PathProbeTarget } from "../../../src/worker/network/path-probe.js";
 import { NetworkRows } from "../../../src/worker/network/rows.js";
 import { aHead, own } from "./support.js";
 
@@ -37,7 +37,7 @@ function start(...networks: NetworkRows[]) {
   const clock = new VirtualClock();
   const node = {
     clock,
-    answer: (() => "all") as (target: ProbeTarget) => Answered,
+    answer: (() => "all") as (target: PathProbeTarget) => Answered,
     shown: [] as readonly string[],
     ever: new Set(),
     sent: 0,

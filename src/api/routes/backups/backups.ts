@@ -118,7 +118,7 @@ function setUp(call: LeaderCall): ApiResponse {
       step = next;
     };
     const work = isTrial
-      ? backups.probe(asked, lifetime.signal).then(encodeUse)
+      ? backups.probeBackupTarget(asked, lifetime.signal).then(encodeUse)
       : backups.setUp(asked, onStep, lifetime.signal).then(() => ({}));
     const outcome = work.then(
       (Result): BackupSetupLine => ({ Result }),

@@ -58,7 +58,7 @@ export interface StackChanges {
   readonly takeover: Takeover;
 }
 
-interface StackSnapshot {
+interface StackFacts {
   readonly client: Client;
   readonly resources: ResourceChanges;
   /** The ports that this deploy frees, each with the name of its service. */
@@ -85,19 +85,18 @@ export async function stackChanges(
   const wanted = new Map(stack.services.map(({ name, spec }) => [name, spec]));
   const changing = members.filter((service) => flags.prune === true || wanted.has(objectName(service)));
   const verdicts = await new ConvergencePoller({ stack: stack.name }, parts).poll();
-  const snapshot: StackSnapshot = {
+  const facts: StackFacts = {
     client,
     resources,
     verdicts,
     freed: freedPorts(changing, wanted),
     earlier: new Map(),
   };
-  for (const candidate of candidates)
-    snapshot.earlier.set(candidate.name, await planServiceChange(candidate, snapshot));
+  for (const candidate of candidates) facts.earlier.set(candidate.name, await planServiceChange(candidate, facts));
   const orphans = members.filter((service) => !wanted.has(objectName(service)));
   const pruned = flags.prune === true ? orphans : [];
   for (const orphan of pruned) await requireRightToRemove(orphan, client);
-  const services = await planTogether([...snapshot.earlier.values()], pruned, client);
+  const services = await planTogether([...facts.earlier.values()], pruned, client);
   const present = candidates.flatMap(({ present }) =>
     present && !hasClientLabel(present.Spec) ? withNetworkNames(present.Spec, resources.networkNames) : [],
   );
@@ -147,27 +146,27 @@ function freedPorts(
   return new Map(freed);
 }
 
-async function planServiceChange(candidate: Candidate, snapshot: StackSnapshot): Promise<ServiceChange> {
+async function planServiceChange(candidate: Candidate, facts: StackFacts): Promise<ServiceChange> {
   const { present } = candidate;
-  await requireKnownLabels(snapshot.client, candidate.spec, present?.Spec);
-  const restarts = restartCauses(candidate, snapshot);
+  await requireKnownLabels(facts.client, candidate.spec, present?.Spec);
+  const restarts = restartCauses(candidate, facts);
   const spec = restarts.length > 0 ? withForceUpdate(candidate.spec) : candidate.spec;
-  const sites = siteTrial(spec, present?.Spec, snapshot.resources, snapshot.freed);
-  const { trial: dryRun, pending: lacking } = dryRunSpec({ ...spec, Labels: sites.labels }, snapshot);
+  const sites = siteTrial(spec, present?.Spec, facts.resources, facts.freed);
+  const { trial: dryRun, pending: lacking } = dryRunSpec({ ...spec, Labels: sites.labels }, facts);
   const pending = [...lacking, ...sites.pending];
-  const holders = (spec.EndpointSpec?.Ports ?? []).flatMap((port) => snapshot.freed.get(portKey(port)) ?? []);
+  const holders = (spec.EndpointSpec?.Ports ?? []).flatMap((port) => facts.freed.get(portKey(port)) ?? []);
   const after = [...holders, ...sites.after];
   // The leader checks a deployer's rights to the parts that the trial lacks.
   const final = pending.length > 0 ? { FinalSpec: spec } : {};
   const ask = (body: object): Promise<Plan> =>
     withErrorOrigin(
       candidate,
-      snapshot.client.post<Plan>(`${wholeSpecPrefix}/skep/v1/services/plan`, { body: { ...body, ...final } }),
+      facts.client.post<Plan>(`${wholeSpecPrefix}/skep/v1/services/plan`, { body: { ...body, ...final } }),
     ).then((plan) => withoutTrialSites(plan, sites));
   const change = { ...candidate, spec, after, causes: [], request: { Spec: dryRun, ...final } };
   if (present === undefined) return { ...change, action: "create", plan: await ask({ Spec: dryRun }) };
   if (isJob(present.Spec) !== isJob(spec)) {
-    await withErrorOrigin(candidate, requireRightToRemove(present, snapshot.client));
+    await withErrorOrigin(candidate, requireRightToRemove(present, facts.client));
     // The old service still has the name and the ports.
     const Name = `${candidate.name.slice(0, trialNameLength)}-trial`;
     const plan = await ask({ Spec: { ...dryRun, Name, EndpointSpec: {} }, FinalSpec: spec });
@@ -177,7 +176,7 @@ async function planServiceChange(candidate: Candidate, snapshot: StackSnapshot):
   const request = { ...final, Service: present.ID, Spec: pending.length > 0 ? withForceUpdate(dryRun) : dryRun };
   const plan = await ask(request);
   const Changes = plan.Changes.filter(({ Field }) => Field !== "TaskTemplate.ForceUpdate");
-  const causes = [...pending, ...restarts, ...stateCauses(present, candidate, snapshot)];
+  const causes = [...pending, ...restarts, ...stateCauses(present, candidate, facts)];
   return {
     ...change,
     action: Changes.length + causes.length === 0 ? "keep" : "update",
@@ -188,18 +187,18 @@ async function planServiceChange(candidate: Candidate, snapshot: StackSnapshot):
 }
 
 /** The reasons to replace the tasks even if the spec is the same. */
-function restartCauses({ present, dependencies }: Candidate, snapshot: StackSnapshot): readonly string[] {
+function restartCauses({ present, dependencies }: Candidate, facts: StackFacts): readonly string[] {
   const causes = dependencies
-    .filter(({ service, restarts }) => restarts && snapshot.earlier.get(service)?.plan.Rollout)
+    .filter(({ service, restarts }) => restarts && facts.earlier.get(service)?.plan.Rollout)
     .map(({ service }) => `${service} gets new tasks`);
-  const hasGivenUp = present && !isJob(present.Spec) && snapshot.verdicts.get(present.ID)?.Outcome === "failed";
+  const hasGivenUp = present && !isJob(present.Spec) && facts.verdicts.get(present.ID)?.Outcome === "failed";
   return hasGivenUp ? [...causes, "its tasks have failed, and its restart policy starts no more"] : causes;
 }
 
 /** The spec without the networks, secrets, configs and ports that the deploy must provide first. */
 function dryRunSpec(
   spec: ServiceSpec,
-  { resources, freed }: StackSnapshot,
+  { resources, freed }: StackFacts,
 ): { trial: ServiceSpec; pending: readonly string[] } {
   const [networks, ports] = [spec.TaskTemplate.Networks ?? [], spec.EndpointSpec?.Ports ?? []];
   const isNew = (target: string | undefined): boolean => resources.newNetworks.some(({ name }) => name === target);
@@ -229,17 +228,17 @@ function dryRunSpec(
 }
 
 /** Each update runs a job again. So a job that has completed gets no update for a new login alone. */
-function stateCauses(service: Service, { auth }: Candidate, snapshot: StackSnapshot): readonly string[] {
+function stateCauses(service: Service, { auth }: Candidate, facts: StackFacts): readonly string[] {
   const { Spec, ServiceStatus, UpdateStatus } = service;
-  if (isJob(Spec) && snapshot.verdicts.get(service.ID)?.Reason !== "scheduled") {
+  if (isJob(Spec) && facts.verdicts.get(service.ID)?.Reason !== "scheduled") {
     const { RunningTasks = 0, DesiredTasks = 0, CompletedTasks = 0 } = ServiceStatus ?? {};
     const total = Spec.Mode.ReplicatedJob?.TotalCompletions ?? Math.max(1, DesiredTasks + CompletedTasks);
     return RunningTasks === 0 && CompletedTasks < total ? ["the job has not completed"] : [];
   }
-  if (snapshot.verdicts.get(service.ID)?.Outcome === "completed") return [];
+  if (facts.verdicts.get(service.ID)?.Outcome === "completed") return [];
   const isDeliberate = UpdateStatus?.Canary !== undefined || UpdateStatus?.PausedByUser;
   if (UpdateStatus?.State?.endsWith("paused") && !isDeliberate) return ["the last update is paused"];
-  const isRestarting = !isDeliberate && !isJob(Spec) && snapshot.verdicts.get(service.ID)?.Reason === "restarting";
+  const isRestarting = !isDeliberate && !isJob(Spec) && facts.verdicts.get(service.ID)?.Reason === "restarting";
   if (isRestarting) return ["a task waits for its restart, and the deploy ends its backoff"];
   return auth === undefined ? [] : ["the registry login is sent again"];
 }

@@ -9,7 +9,7 @@ import type { ProgressReporter } from "./events.js";
 import type { TransferJobs } from "./jobs.js";
 import type { FieldsOf, StepOrder, TransferKey } from "./orders.js";
 import { type Bytes, Pipes } from "./pipes.js";
-import { Snapshot } from "./staging-snapshot.js";
+import { StagingSnapshot } from "./staging-snapshot.js";
 
 /** tar's headers for one entry. */
 const entryBytes = 1_536;
@@ -86,7 +86,11 @@ export class Backup {
     const { size } = await this.#step({ step: TransferStep.SCAN });
     const target = await this.#step({ step: TransferStep.PREPARE, isSnapshot: true });
     copier.checkFreeSpace({ ...this.#key, to: this.#nodeId, isSnapshot: true }, size, target);
-    const snapshot = new Snapshot({ step: (order) => this.#step(order), progress: this.#reporter.progress, random });
+    const snapshot = new StagingSnapshot({
+      step: (order) => this.#step(order),
+      progress: this.#reporter.progress,
+      random,
+    });
     const { result, whyStopped } = await snapshot.take();
     if (whyStopped === undefined) return outcomeOf("paused", result);
     return outcomeOf("stopped", result, [`${whyStopped}, so the tasks were stopped instead`]);

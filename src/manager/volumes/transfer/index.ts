@@ -20,4 +20,4 @@ export { TransferJobs } from "./jobs.js";
 export type { VolumeLocks } from "./locks.js";
 export type { Order, StepOrder } from "./orders.js";
 export { type RestoreSource, requireReplaceable } from "./restore.js";
-export { Snapshot } from "./staging-snapshot.js";
+export { StagingSnapshot } from "./staging-snapshot.js";

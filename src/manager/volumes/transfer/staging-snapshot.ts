@@ -27,7 +27,7 @@ export interface LastPass {
   readonly whyStopped: string | undefined;
 }
 
-export class Snapshot {
+export class StagingSnapshot {
   readonly #modules: SnapshotModules;
   /** The pass that the staging copy has. Empty: none. */
   #base = "";

@@ -7,7 +7,7 @@ import { balancerAddress, uplinkAddress } from "../uplink.js";
 import { containerHost } from "./containers.js";
 import { HostKernel } from "./kernel.js";
 import { connectToNameServer } from "./name-server/link.js";
-import { ProbeSockets } from "./path-probes.js";
+import { PathProbeSockets } from "./path-probes.js";
 import { Relay } from "./relay.js";
 import { resolvFilesIn } from "./resolv-files.js";
 import { Resolvers } from "./resolvers.js";
@@ -16,7 +16,7 @@ import { Resolvers } from "./resolvers.js";
 export function openHostNetwork(dataDir: string): HostNetwork {
   const relay = new Relay({ target: balancerAddress, source: uplinkAddress });
   const resolvers = new Resolvers();
-  const probes = new ProbeSockets();
+  const probes = new PathProbeSockets();
   const prober = new Prober();
   return {
     connections: countConnections,

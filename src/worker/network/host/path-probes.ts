@@ -5,7 +5,7 @@ import { spawn } from "node:child_process";
 import type { Socket } from "node:dgram";
 import { once } from "node:events";
 import { inBalancer } from "../batch.js";
-import type { Answered, ProbeTarget } from "../path-probe.js";
+import type { Answered, PathProbeTarget } from "../path-probe.js";
 import { balancerNamespace } from "../uplink.js";
 import { namespaceId } from "./name-server/sockets.js";
 
@@ -32,13 +32,13 @@ process.on("disconnect", () => process.exit(1));
 open(Number(process.argv[1]));
 `;
 
-export class ProbeSockets {
+export class PathProbeSockets {
   readonly #sockets: Socket[] = [];
   #namespace: string | undefined;
   #unused: NodeJS.Timeout | undefined;
 
   /** Calls must not overlap. */
-  async send(targets: readonly ProbeTarget[]): Promise<readonly Answered[]> {
+  async send(targets: readonly PathProbeTarget[]): Promise<readonly Answered[]> {
     if (targets.length === 0 && this.#sockets.length === 0) return [];
     // A socket keeps its namespace alive, so it must go when the balancer is removed or replaced.
     const namespace = namespaceId();
@@ -78,7 +78,7 @@ export class ProbeSockets {
   }
 }
 
-function probe(socket: Socket, { ip, mtu }: ProbeTarget): Promise<Answered> {
+function probe(socket: Socket, { ip, mtu }: PathProbeTarget): Promise<Answered> {
   const tries = ["all", "all", "small", "small"] as const;
   return new Promise((resolve) => {
     let sent = 0;

@@ -158,7 +158,7 @@ export class Haproxy implements Proxy {
       if (isOk) await processes.replace(folder);
       else await rm(folder, everything);
       if (isOk) this.#options.log.debug("the proxy has a new configuration", { number: this.#number });
-      // The port may be held by a process whose daemon died while it started.
+      // The port may be in use by a process whose daemon died while it started.
       else if (current === undefined) await processes.adopt();
       return isOk ? undefined : output;
     } catch (error) {

@@ -168,9 +168,9 @@ export class HostVolumeFiles implements VolumeFiles {
 
   async pack(volume: EngineVolume, facts: ArchiveFacts, step: Step): Promise<StepResult> {
     const { isSnapshot } = step.order;
-    if (isSnapshot) await requireSnapshot(volume);
+    if (isSnapshot) await requireStagingSnapshot(volume);
     await pack(isSnapshot ? treePath(volume) : volume.mountpoint, facts, step);
-    if (isSnapshot) await requireSnapshot(volume);
+    if (isSnapshot) await requireStagingSnapshot(volume);
     return {};
   }
 
@@ -179,7 +179,7 @@ export class HostVolumeFiles implements VolumeFiles {
   }
 
   async snapshotPath(staging: EngineVolume): Promise<string> {
-    await requireSnapshot(staging);
+    await requireStagingSnapshot(staging);
     return treePath(staging);
   }
 
@@ -320,7 +320,7 @@ async function exposeLaterWrites(volume: string, signal: AbortSignal): Promise<v
 }
 
 /** Refuses a staging copy that was removed and made again. It would give a valid archive without files. */
-async function requireSnapshot(staging: EngineVolume): Promise<void> {
+async function requireStagingSnapshot(staging: EngineVolume): Promise<void> {
   if (await readNote<Committed>(committedPath(staging))) return;
   throw new SwarmError("Aborted", `the staging copy ${staging.name} was removed`);
 }
