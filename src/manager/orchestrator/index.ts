@@ -21,9 +21,9 @@
 export { dryRun, updateSkips } from "./dry-run.js";
 export { Enforcer } from "./enforcer/enforcer.js";
 export { rejections } from "./enforcer/violations.js";
+export { Cron } from "./jobs/schedule/cron.js";
 export { Orchestrator } from "./orchestrator.js";
 export { Reaper } from "./reaper/reaper.js";
-export { Cron } from "./schedule/cron.js";
 export { hasUpdate, isRollingBack, isUpdating } from "./service-context.js";
 export { progressDeadlineMs } from "./update/deadline.js";
 export { diskWaits } from "./update/disks.js";

@@ -1,4 +1,4 @@
-// Scheduled jobs. Start at runs.ts; manager/orchestrator/schedule decides when a run starts and ends.
+// Scheduled jobs. Start at runs.ts; manager/orchestrator/jobs/schedule decides when a run starts and ends.
 
 export * from "./changes.js";
 export { dueAfter, lastDueUntil } from "./due-times.js";

@@ -1,8 +1,8 @@
 // The loop that starts and ends the runs of scheduled jobs. It writes only the service's row, and the orchestrator
 // makes and stops the tasks. At rest it has one timer and reads no rows.
 
-import { Deadlines, millis } from "../../../base/index.js";
-import type { Service } from "../../../gen/skep/v1/objects.js";
+import { Deadlines, millis } from "../../../../base/index.js";
+import type { Service } from "../../../../gen/skep/v1/objects.js";
 import {
   isScheduled,
   isStaged,
@@ -10,10 +10,10 @@ import {
   runIn,
   scheduleSettingsOf,
   withSchedule,
-} from "../../../model/index.js";
-import { LeaderLoop, type LoopModules, mayWrite, type RowChange, specOf, type View } from "../../../store/index.js";
-import { serviceContextOf } from "../service-context.js";
-import { take } from "../take.js";
+} from "../../../../model/index.js";
+import { LeaderLoop, type LoopModules, mayWrite, type RowChange, specOf, type View } from "../../../../store/index.js";
+import { serviceContextOf } from "../../service-context.js";
+import { take } from "../../take.js";
 import { exposeSchedules } from "./metrics.js";
 import { lateResult, lossText, runProgress } from "./progress.js";
 import { nextStep, nextStepInMs } from "./step.js";
