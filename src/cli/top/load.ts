@@ -7,8 +7,8 @@ import { prepareChange } from "../board/changes.js";
 import { followLog, type LogEntry } from "../board/log.js";
 import type { CommandContext } from "../command.js";
 import { historyText, readHistory } from "../commands/jobs/history.js";
-import { stackHistoryText } from "../commands/stack/releases/history.js";
-import { readStackHistory } from "../commands/stack/releases/path.js";
+import { stackHistoryText } from "../commands/releases/history.js";
+import { readStackHistory } from "../commands/releases/path.js";
 import type { Loaded, Subject } from "./state.js";
 
 const historyEveryMs = 5_000;

@@ -4,6 +4,7 @@ import { CliError } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
 import { positiveDuration } from "../../flags/quantities.js";
 import { quietProgress } from "../../flags/shared.js";
+import { deployAsRelease, releaseFlags } from "../releases/deploy.js";
 import { buildFlags, withBuiltImages } from "./builds.js";
 import { changeFlags, type StackChanges, stackChanges } from "./changes.js";
 import { Deployment, type DeploymentOptions } from "./deployment.js";
@@ -11,7 +12,6 @@ import { fileFlags, type ReadStack, readStack } from "./files.js";
 import { uncheckedImagesError } from "./images.js";
 import { capacityLossError } from "./losses.js";
 import { objectName } from "./members.js";
-import { deployAsRelease, releaseFlags } from "./releases/deploy.js";
 import { applyResources } from "./resources.js";
 import { withPayloadIds } from "./specs.js";
 

@@ -1,13 +1,13 @@
 // `skep stack …`
 import type { Noun } from "../../command.js";
+import { cancel } from "../releases/cancel.js";
+import { history } from "../releases/history.js";
+import { rollback } from "../releases/rollback.js";
 import { config } from "./config.js";
 import { deploy } from "./deploy.js";
 import { ls, ps, services } from "./lists.js";
 import { logs } from "./logs.js";
 import { plan } from "./plan.js";
-import { cancel } from "./releases/cancel.js";
-import { history } from "./releases/history.js";
-import { rollback } from "./releases/rollback.js";
 import { rm } from "./rm.js";
 
 export const stack: Noun = {

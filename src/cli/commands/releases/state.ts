@@ -1,10 +1,10 @@
 // The last lines of a failed deploy: which services run which release, whether each site answers, and the way back.
 
-import { escapeControls, plural } from "../../../../base/index.js";
-import type { Convergence, ServiceRelease, SiteRoute, StackHistory } from "../../../../docker/index.js";
-import type { CommandContext } from "../../../command.js";
-import { ignoreCliError } from "../../../errors.js";
-import { ConvergencePoller } from "../../../progress/convergence.js";
+import { escapeControls, plural } from "../../../base/index.js";
+import type { Convergence, ServiceRelease, SiteRoute, StackHistory } from "../../../docker/index.js";
+import type { CommandContext } from "../../command.js";
+import { ignoreCliError } from "../../errors.js";
+import { ConvergencePoller } from "../../progress/convergence.js";
 import { readStackHistory } from "./path.js";
 
 /** Empty if the managers do not answer, so that the deploy's own error is not lost. */

@@ -1,19 +1,14 @@
 // Holds the lock of a stack during a deploy, so that two deploys never interleave.
 
-import type {
-  DeployEndRequest,
-  DeployStartRequest,
-  ReleaseSource,
-  StackLockResponse,
-} from "../../../../docker/index.js";
-import { lockLeaseMs, releasedServicesMax } from "../../../../model/index.js";
-import type { Client } from "../../../client.js";
-import type { CommandContext } from "../../../command.js";
-import { CliError, hasCode, ignoreCliError } from "../../../errors.js";
-import { retryDuringOutage } from "../../../progress/wait.js";
-import { humanDuration } from "../../../words.js";
-import type { World } from "../../../world.js";
-import type { StackChanges } from "../changes.js";
+import type { DeployEndRequest, DeployStartRequest, ReleaseSource, StackLockResponse } from "../../../docker/index.js";
+import { lockLeaseMs, releasedServicesMax } from "../../../model/index.js";
+import type { Client } from "../../client.js";
+import type { CommandContext } from "../../command.js";
+import { CliError, hasCode, ignoreCliError } from "../../errors.js";
+import { retryDuringOutage } from "../../progress/wait.js";
+import { humanDuration } from "../../words.js";
+import type { World } from "../../world.js";
+import type { StackChanges } from "../stack/changes.js";
 import { stackPath } from "./path.js";
 
 /** @limit Stacks: waiting for another deploy, without --timeout */

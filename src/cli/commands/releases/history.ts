@@ -1,14 +1,14 @@
 // `skep stack history`: the releases of a stack, newest first.
 
-import { escapeControls } from "../../../../base/index.js";
-import type { StackHistory, StackRelease } from "../../../../docker/index.js";
-import { oneArgument, verb } from "../../../command.js";
-import { CliError } from "../../../errors.js";
-import { toggle } from "../../../flags/basic.js";
-import { listFormat } from "../../../flags/shared.js";
-import { type Listing, renderListing } from "../../../format.js";
-import { ellipsis, humanDuration, parseTimeMs } from "../../../words.js";
-import { checkStackName } from "../files.js";
+import { escapeControls } from "../../../base/index.js";
+import type { StackHistory, StackRelease } from "../../../docker/index.js";
+import { oneArgument, verb } from "../../command.js";
+import { CliError } from "../../errors.js";
+import { toggle } from "../../flags/basic.js";
+import { listFormat } from "../../flags/shared.js";
+import { type Listing, renderListing } from "../../format.js";
+import { ellipsis, humanDuration, parseTimeMs } from "../../words.js";
+import { checkStackName } from "../stack/files.js";
 import { readStackHistory } from "./path.js";
 import { changedText, commitText, historyNotes, messageText } from "./words.js";
 

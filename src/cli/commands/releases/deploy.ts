@@ -1,12 +1,12 @@
 // Makes a deploy a release: locks the stack, reports the result, and deals with a failure.
 
 import { dirname } from "node:path";
-import type { StackRollback } from "../../../../docker/index.js";
-import type { CommandContext } from "../../../command.js";
-import { CliError, hasCode } from "../../../errors.js";
-import { toggle } from "../../../flags/basic.js";
-import { isTemporary } from "../../../progress/wait.js";
-import type { StackChanges } from "../changes.js";
+import type { StackRollback } from "../../../docker/index.js";
+import type { CommandContext } from "../../command.js";
+import { CliError, hasCode } from "../../errors.js";
+import { toggle } from "../../flags/basic.js";
+import { isTemporary } from "../../progress/wait.js";
+import type { StackChanges } from "../stack/changes.js";
 import { type FollowOptions, followRollback, printRollback } from "./follow.js";
 import { StackLock, whenUnlocked } from "./lock.js";
 import { readStackHistory, stackPath } from "./path.js";

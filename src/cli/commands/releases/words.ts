@@ -1,7 +1,7 @@
 // The words about releases that the command line and the boards share. Pure.
 
-import { listSome } from "../../../../base/index.js";
-import type { StackHistory, StackRelease } from "../../../../docker/index.js";
+import { listSome } from "../../../base/index.js";
+import type { StackHistory, StackRelease } from "../../../docker/index.js";
 
 /** `41d07e9 +dirty` */
 export function commitText({ Commit = "", Dirty }: StackRelease): string {

@@ -1,13 +1,13 @@
 // `skep stack rollback`: asks the leader to return a stack to a release. It needs no file and no build.
 
-import type { StackRollback, StackRollbackRequest } from "../../../../docker/index.js";
-import { oneArgument, verb } from "../../../command.js";
-import { CliError, needsNewerManagers } from "../../../errors.js";
-import { toggle, uint } from "../../../flags/basic.js";
-import { positiveDuration } from "../../../flags/quantities.js";
-import { quietProgress } from "../../../flags/shared.js";
-import { words } from "../../../flags/words.js";
-import { checkStackName } from "../files.js";
+import type { StackRollback, StackRollbackRequest } from "../../../docker/index.js";
+import { oneArgument, verb } from "../../command.js";
+import { CliError, needsNewerManagers } from "../../errors.js";
+import { toggle, uint } from "../../flags/basic.js";
+import { positiveDuration } from "../../flags/quantities.js";
+import { quietProgress } from "../../flags/shared.js";
+import { words } from "../../flags/words.js";
+import { checkStackName } from "../stack/files.js";
 import { followRollback, printRollback } from "./follow.js";
 import { whenUnlocked } from "./lock.js";
 import { stackPath } from "./path.js";
