@@ -9,7 +9,19 @@ import Long from "long";
 import _m0 from "protobufjs/minimal.js";
 import { Timestamp } from "../../google/protobuf/timestamp.js";
 import { JobSchedule } from "./schedule.js";
-import { ClusterSpec, EndpointSpec, GenericResource, NetworkSpec, NodeRole, NodeSpec, PayloadSpec, Platform, PortConfig, Resources, ServiceSpec } from "./specs.js";
+import {
+  ClusterSpec,
+  EndpointSpec,
+  GenericResource,
+  NetworkSpec,
+  NodeRole,
+  NodeSpec,
+  PayloadSpec,
+  Platform,
+  PortConfig,
+  Resources,
+  ServiceSpec,
+} from "./specs.js";
 
 export const protobufPackage = "skep.v1";
 
