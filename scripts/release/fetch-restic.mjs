@@ -54,7 +54,7 @@ function licencesIn(prefix) {
   const records = join(prefix, "conda-meta");
   const record = readdirSync(records).find((name) => name.startsWith("restic-"));
   const folder = join(JSON.parse(readFileSync(join(records, record), "utf8")).extracted_package_dir, "info/licenses");
-  return readdirSync(folder, { recursive: true })
+  return readdirSync(folder, { recursive: true, encoding: "utf8" })
     .filter((name) => /(^|\/)(LICEN[CS]E|COPYING|NOTICE)[^/]*$/i.test(name) && statSync(join(folder, name)).isFile())
     .sort()
     .map((name) => `${name}\n\n${readFileSync(join(folder, name), "utf8")}`)

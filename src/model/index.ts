@@ -97,7 +97,6 @@ export {
   drainingSuffix,
   drainMsOf,
   lastTaskDrainMs,
-  longDrainMs,
   requestedDrainMs,
   siteDrainMs,
 } from "./tasks/connection-draining.js";

@@ -28,6 +28,6 @@ test.each(files)("%s runs scripts that exist", (file) => {
 });
 
 test("a tag that is not the version makes no packages", () => {
-  const { status, stderr } = spawnSync(".ci/packages", ["v0.0.0"], { encoding: "utf8" });
+  const { status, stderr } = spawnSync("./.ci/packages", ["v0.0.0"], { encoding: "utf8" });
   expect([status, stderr]).toEqual([1, expect.stringContaining("the tag is v0.0.0, but package.json has")]);
 });
