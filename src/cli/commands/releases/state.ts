@@ -56,7 +56,10 @@ function wayBack(stack: string, { Releases, Services }: StackHistory): readonly 
   if (good === Releases[0]) return [];
   const isBack = ({ RunsOnce, Release, Running }: ServiceRelease): boolean =>
     RunsOnce || [{ Release }, ...Running].every((each) => each.Release === good.Number);
+  // A release may converge, and fail later.
+  const earlier = Releases.find(({ Result, Number: number }) => Result === "converged" && number < good.Number);
+  const further = earlier ? [`To go further back, run: skep stack rollback --to ${earlier.Number} ${stack}`] : [];
   return good.Current && Services.every(isBack)
-    ? [`The stack is on release ${good.Number}, so it needs no rollback.`]
+    ? [`The stack is on release ${good.Number}, the last that converged.`, ...further]
     : [`To go back to release ${good.Number}, run: skep stack rollback ${stack}`];
 }
