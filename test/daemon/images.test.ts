@@ -147,15 +147,17 @@ test("a node pulls an image only for its task, and only with the password of tha
 test("a damaged layer is served by another manager, and is fetched again", async () => {
   const { ID } = await push(version("3"));
   await expect.poll(() => copiesOf(ID)).toBe(3);
-  const [damaged, path] = [follower(), fileOf(follower(), base)];
+  // The write below blocks the process, and a leader that has stalled is briefly unsure that it leads.
+  const [damaged, intact, path] = [follower(), leader(), fileOf(follower(), base)];
   const good = readFileSync(path);
   writeFileSync(path, Buffer.from(good).fill(0, 1_000, 2_000));
-  const bytes = await buffer(sourceOf(worker, [damaged, leader()]).blob(ID, digestOf(base), 0, signal));
+  const bytes = await buffer(sourceOf(worker, [damaged, intact]).blob(ID, digestOf(base), 0, signal));
   expect(digestOf(bytes)).toBe(digestOf(base));
   await expect.poll(() => readFileSync(path).equals(good)).toBe(true);
 });
 
 test("a deployer cannot use a layer of another stack by its hash, until it has uploaded the layer", async () => {
+  await expect.poll(leader).toBeDefined();
   const intake = leader().node.leading()?.imageIntake as ImageIntake;
   const blog = { stack: "blog", manages: (stack: string) => stack === "blog" };
   const upload = async (bytes: Buffer): Promise<void> => {
