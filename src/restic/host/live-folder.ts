@@ -3,11 +3,13 @@
 /** The top folder of each snapshot of a volume. */
 export const treeName = "tree";
 
-/** /sys exists also on a full disk, and has no volume below it. Linux 5.10 and newer follow no link in the mount. */
+/** /sys exists also on a full disk, and has no volume below it. An older kernel would follow links in the mount. */
 const mount = `mount -n -t tmpfs -o size=4k skep /sys
 cd /sys
 mkdir ${treeName}
 mount -n --rbind -o ro,nosymfollow,nodev,nosuid,noexec "$1" /sys/${treeName}
+grep -q ' /sys/${treeName} [^ ]*nosymfollow' /proc/self/mountinfo ||
+  { echo 'Fatal: a backup without a copy needs the mount option nosymfollow (Linux 5.10)' >&2; exit 1; }
 shift
 exec "$@"`;
 
