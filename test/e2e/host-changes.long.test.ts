@@ -4,6 +4,7 @@ import { chmodSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "
 import { join as joinPath } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { ProblemList } from "../../src/docker/index.js";
+import { needs } from "../support/programs.js";
 import { busybox, eventually, type Host, type Hosts, startHosts } from "./support/index.js";
 import { onRealHosts } from "./support/on-real-hosts.js";
 import { join, managerStates } from "./support/swarm.js";
@@ -55,7 +56,7 @@ function untilServing(address = h1.address): Promise<unknown> {
   });
 }
 
-onRealHosts("a host that changes", () => {
+onRealHosts(...needs(["curl", "haproxy", "rsync"], "a host that changes"), () => {
   describe("in a swarm of one", { timeout: 3 * withinMs }, () => {
     beforeAll(async () => {
       hosts = await startHosts(1);
