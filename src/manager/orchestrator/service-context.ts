@@ -197,6 +197,7 @@ function mayFillUp(view: View, networkId: string, added: number): boolean {
 
 /** Whether the task differs from the service's current spec. */
 export function isTaskDirty(context: ServiceContext, task: Task): boolean {
+  if (task.revision === context.service.revision) return false;
   return isDirty({
     task,
     taskSpec: context.specOfTask(task),
@@ -270,10 +271,9 @@ export function isRollingBack(service: Service): boolean {
 export function isCreatedByUpdate(context: ServiceContext, task: Task): boolean {
   const { service } = context;
   const restart = task.restart;
-  if (context.canary || roleOf(task) === "canary" || isTaskDirty(context, task) || !restart || !replacedIdOf(task))
-    return false;
+  if (context.canary || roleOf(task) === "canary" || !restart || !replacedIdOf(task)) return false;
   if (restart.starts.length > 0 || restart.backoffMs > 0) return false;
-  return createdAtMs(task) >= millis(service.updateStatus?.startedAt);
+  return createdAtMs(task) >= millis(service.updateStatus?.startedAt) && !isTaskDirty(context, task);
 }
 
 /** Sorts by the time of the stored status, oldest first, then by creation, then by id. No two tasks are equal. */
