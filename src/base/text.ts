@@ -48,3 +48,8 @@ export function humanDuration(ms: number): string {
   if (hours < 24 * 365 * 2) return `${Math.floor(hours / 24 / 30)} months`;
   return `${Math.floor(ms / day / 365)} years`;
 }
+
+/** Quotes a word of a suggested command for a shell. It uses double quotes, because messages put commands in single ones. */
+export function shellQuote(text: string): string {
+  return /^[\w@%+=:,./!-]+$/.test(text) ? text : `"${text.replace(/["$`\\]/g, "\\$&")}"`;
+}

@@ -1,6 +1,6 @@
 // Says what is wrong with a volume, and what would help.
 
-import { humanDuration } from "../../base/index.js";
+import { humanDuration, shellQuote } from "../../base/index.js";
 import { dataName, isBindFolder, type NestedVolume, nestedRemedy, nestedText } from "../../model/index.js";
 import type { VolumeNode, VolumeProblem, VolumeRecord } from "./volume.js";
 
@@ -33,14 +33,14 @@ function lostHome(record: Facts, nowMs: number | undefined, hasSnapshot: boolean
   const { Name, Home, Loss, Services } = record;
   if (Home === undefined || (Home.State === "ready" && !Loss) || Services.length === 0) return undefined;
   const [state, ...first] = lossOf(record, Home);
-  const forget = `'skep volume forget ${Name}' to start empty`;
+  const forget = `'skep volume forget ${shellQuote(Name)}' to start empty`;
   const isAway = Home.State === "down" && !record.Rejoined;
   return {
     Kind: "lost home",
     Message: `The ${dataName(Name)} of ${Services.join(", ")} ${state}.`,
     WouldHelp: [
       ...first,
-      ...(hasSnapshot ? [`'skep backup restore ${Name}' to restore its latest backup`] : []),
+      ...(hasSnapshot ? [`'skep backup restore ${shellQuote(Name)}' to restore its latest backup`] : []),
       ...(isBindFolder(Name) ? [] : restores(record, Home, nowMs)),
       isAway ? `${forget} if ${Home.Hostname} is lost for good` : forget,
     ],
@@ -54,7 +54,7 @@ function lossOf({ Name, Loss, Rejoined }: Facts, { Hostname, State }: VolumeNode
   if (State === "down") return [`is on ${Hostname}, which is down`, `bring ${Hostname} back`];
   if (State === "removed") return [`is on ${Hostname}, which has left the swarm`, `join ${Hostname} again`];
   if (Loss === "missing") return [`is missing on ${Hostname}`, ...putBack];
-  const accept = `'skep volume dismiss ${Name}' if you have put the data there yourself`;
+  const accept = `'skep volume dismiss ${shellQuote(Name)}' if you have put the data there yourself`;
   return [`was replaced on ${Hostname} by another of that name`, accept];
 }
 
@@ -65,17 +65,20 @@ function restores({ Name, Stale = [] }: Facts, home: VolumeNode, nowMs: number |
   const older = Stale.slice(0, staleShownMax).map(({ Node, LastWrite }) => {
     const age =
       nowMs === undefined ? `at ${LastWrite}` : `${humanDuration(nowMs - Date.parse(LastWrite)).toLowerCase()} ago`;
-    const backup = `'skep volume backup ${Name} --node ${Node.Hostname} -o FILE'`;
+    const backup = `'skep volume backup ${shellQuote(Name)} --node ${Node.Hostname} -o FILE'`;
     return `${backup} and restore that file, to use the stale copy that was last written ${age}`;
   });
-  return [`'skep volume restore ${Name} -i FILE${node}' to restore a backup`, ...older];
+  return [`'skep volume restore ${shellQuote(Name)} -i FILE${node}' to restore a backup`, ...older];
 }
 
 const leftBehind: ProblemCheck = ({ Name, Warning }) =>
   Warning && {
     Kind: "left behind",
     Message: `${Warning.Message}.`,
-    WouldHelp: [`'skep volume inspect ${Name}' to compare the copies`, `'skep volume dismiss ${Name}' to accept it`],
+    WouldHelp: [
+      `'skep volume inspect ${shellQuote(Name)}' to compare the copies`,
+      `'skep volume dismiss ${shellQuote(Name)}' to accept it`,
+    ],
   };
 
 const failedMove: ProblemCheck = ({ Name, Home, Failure }) => {
@@ -87,7 +90,10 @@ const failedMove: ProblemCheck = ({ Name, Home, Failure }) => {
     Kind: "failed move",
     Message: `${what}${To && Count > 1 ? ` ${Count} times` : ""}: ${Message}.${stays}`,
     WouldHelp: Requested
-      ? [`'skep volume move ${Name} NODE' to try again`, `'skep volume dismiss ${Name}' to accept it`]
+      ? [
+          `'skep volume move ${shellQuote(Name)} NODE' to try again`,
+          `'skep volume dismiss ${shellQuote(Name)}' to accept it`,
+        ]
       : ["remove the cause, and Skep tries again", "undo the drain or the constraint"],
   };
 };

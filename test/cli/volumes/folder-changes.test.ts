@@ -74,3 +74,12 @@ test("a folder's backups keep their name, and similar paths get different names"
   expect(folderKey("/srv/shop/data")).toMatchInlineSnapshot(`"_srv-shop-data-4b8f64fc478f"`);
   expect(folderKey("/srv/shop-data")).not.toBe(folderKey("/srv/shop/data"));
 });
+
+test("a suggested command quotes a path with a space", async () => {
+  const [change = expect.unreachable()] = await changesOf("./my data:/d", "data:/d");
+  const verdict = judgeFolderChange(change, [
+    { Name: change.from, Content: "files" },
+    { Name: change.to, Content: "missing" },
+  ]);
+  expect(verdict).toEqual({ refusal: expect.stringContaining('skep volume convert "/alice/app/my data" ') });
+});

@@ -1,4 +1,5 @@
 // Texts that `backup ls` and `backup run` share.
+import { shellQuote } from "../../../base/index.js";
 import type { BackupStatus } from "../../../docker/index.js";
 
 export function pauseText({ Pause, Dump }: NonNullable<BackupStatus["Last"]>): string {
@@ -9,7 +10,7 @@ export function pauseText({ Pause, Dump }: NonNullable<BackupStatus["Last"]>): s
 export function unconfirmedText(name: string, cause = "the volume was replaced or emptied"): string {
   return (
     `${cause}, so a restore still takes its earlier data. ` +
-    `'skep backup restore ${name}' brings that back, and 'skep backup run --accept ${name}' goes on with the new data`
+    `'skep backup restore ${shellQuote(name)}' brings that back, and 'skep backup run --accept ${shellQuote(name)}' goes on with the new data`
   );
 }
 

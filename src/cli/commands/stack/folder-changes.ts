@@ -1,5 +1,6 @@
 // Finds the mounts that a deploy would take away from a folder with data, and decides what happens to each. Pure.
 
+import { shellQuote } from "../../../base/index.js";
 import type { Stack, StackService } from "../../../compose/index.js";
 import type { FolderContent, Mount, Service, ServiceSpec, VolumeRecord } from "../../../docker/index.js";
 import { bringsSettings, holdsData, isBindFolder, isWithin } from "../../../model/index.js";
@@ -60,7 +61,7 @@ export function judgeFolderChange(
   });
   const mayHaveData = old.Content === "files" || old.Content === "unknown";
   const startsEmpty = `${service.name} would start empty, because its data is in ${from} and not in ${to}`;
-  const convert = `keep the data in a named volume: 'skep volume convert ${from}'`;
+  const convert = `keep the data in a named volume: 'skep volume convert ${shellQuote(from)}'`;
   const isNew = next.Content === "missing" || next.Content === "unknown";
   switch (kind) {
     case "checkout":
@@ -85,7 +86,7 @@ export function judgeFolderChange(
       if (!mayHaveData || !isNew) return "change";
       return refuse(
         startsEmpty,
-        `keep the data: 'skep volume convert ${from} ${to}'`,
+        `keep the data: 'skep volume convert ${shellQuote(from)} ${to}'`,
         `to start empty, run 'skep service rm ${service.name}' first`,
       );
     case "converted":

@@ -1,6 +1,7 @@
 // Keeps a stack's services with the folders that hold their data. `./data` has another path in each checkout, so a
 // deploy from a colleague's folder or from CI would otherwise start the database empty.
 
+import { shellQuote } from "../../../base/index.js";
 import type { Stack } from "../../../compose/index.js";
 import type { FolderContent, Service, ServiceSpec } from "../../../docker/index.js";
 import { isBindFolder, isFolderPath, isVolumeName, isWithin } from "../../../model/index.js";
@@ -84,9 +85,9 @@ function withSources(spec: ServiceSpec, kept: ReadonlyMap<string, FolderChange>)
 }
 
 function keptText({ service, from, to }: FolderChange): string {
-  return `${service.name} keeps its data in ${from}, and does not get ${to}. Do not delete that folder. 'skep volume convert ${from}' makes the data independent of any checkout.`;
+  return `${service.name} keeps its data in ${from}, and does not get ${to}. Do not delete that folder. 'skep volume convert ${shellQuote(from)}' makes the data independent of any checkout.`;
 }
 
 function addedText(path: string): string {
-  return `the folder ${path} cannot move to another node, and is lost if someone deletes the project. 'skep volume convert ${path}' turns it into a named volume.`;
+  return `the folder ${path} cannot move to another node, and is lost if someone deletes the project. 'skep volume convert ${shellQuote(path)}' turns it into a named volume.`;
 }

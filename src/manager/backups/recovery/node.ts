@@ -1,6 +1,6 @@
 // Chooses the node on which a volume is restored. Pure.
 
-import { listSome, SwarmError } from "../../../base/index.js";
+import { listSome, SwarmError, shellQuote } from "../../../base/index.js";
 import type { Node } from "../../../gen/skep/v1/objects.js";
 import { Volume } from "../../../gen/skep/v1/volume.js";
 import {
@@ -56,7 +56,7 @@ export function obstacleToDownload(node: Node, query: NodeQuery): string | undef
   if (freeBytes < needed && !isBindFolder(volume)) {
     const text = `the data needs ${megabytes(needed)}, and it has ${megabytes(freeBytes)} free`;
     if (!holdersOf(query).some(({ id }) => id === node.id)) return text;
-    return `${text} beside the present files. To give those up, remove their service, and run 'skep volume rm ${volume}'`;
+    return `${text} beside the present files. To give those up, remove their service, and run 'skep volume rm ${shellQuote(volume)}'`;
   }
   return copyObstacle || undefined;
 }

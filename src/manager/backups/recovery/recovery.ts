@@ -1,6 +1,6 @@
 // Lists the snapshots of a volume, plans its restore, and carries the plan out.
 
-import { type Clock, isKind, SwarmError, sleep } from "../../../base/index.js";
+import { type Clock, isKind, SwarmError, shellQuote, sleep } from "../../../base/index.js";
 import {
   encodeSnapshot,
   encodeVolumeNode,
@@ -345,11 +345,11 @@ export class Recovery {
 function wordsFor(id: string): Parameters<typeof chooseSnapshot>[2] {
   return id === stateId
     ? { subject: "the swarm's state" }
-    : { subject: `volume ${id}`, listCommand: `skep backup snapshots ${id}` };
+    : { subject: `volume ${id}`, listCommand: `skep backup snapshots ${shellQuote(id)}` };
 }
 
 function skippedText(volume: string): string {
-  return `newer snapshots of ${volume} are unconfirmed, and were passed over: see 'skep backup snapshots ${volume}'`;
+  return `newer snapshots of ${volume} are unconfirmed, and were passed over: see 'skep backup snapshots ${shellQuote(volume)}'`;
 }
 
 function dumpRefusal(volume: string): SwarmError {
@@ -363,7 +363,7 @@ function requireUnused(view: View, query: Parameters<typeof holdersOf>[0]): void
   const row = view.table("volume").get(volume);
   const hasData = row !== undefined && row.home !== "" && !row.copy?.isAbsent;
   if (!hasData && holdersOf(query).length === 0) return;
-  const text = `volume ${volume} exists: choose another name for --as, or remove it with 'skep volume rm ${volume}'`;
+  const text = `volume ${volume} exists: choose another name for --as, or remove it with 'skep volume rm ${shellQuote(volume)}'`;
   throw new SwarmError("AlreadyExists", text);
 }
 

@@ -1,5 +1,6 @@
 // Tells a user what to do about a lost volume that Skep cannot restore by itself.
 
+import { shellQuote } from "../../../base/index.js";
 import type { LostVolume } from "../../../docker/index.js";
 import type { Volume } from "../../../gen/skep/v1/volume.js";
 import { nodeName } from "../../../model/index.js";
@@ -10,22 +11,22 @@ export function undecidedVolume({ id, home }: Volume, loss: Exclude<Loss, { kind
   const node = nodeName(loss.node);
   const keep =
     loss.node.id === home
-      ? `skep volume dismiss ${id}`
-      : `skep volume backup ${id} --node ${node} -o FILE && skep volume restore ${id} --node ${node} -i FILE`;
+      ? `skep volume dismiss ${shellQuote(id)}`
+      : `skep volume backup ${shellQuote(id)} --node ${node} -o FILE && skep volume restore ${shellQuote(id)} --node ${node} -i FILE`;
   const Steps = [
-    `look at the copies: skep volume inspect ${id}`,
+    `look at the copies: skep volume inspect ${shellQuote(id)}`,
     `to keep the copy on ${node}: ${keep}`,
-    `or to take the backup: skep backup restore ${id}`,
+    `or to take the backup: skep backup restore ${shellQuote(id)}`,
   ];
   return { Name: id, Message: loss.reason, Steps };
 }
 
 export function dumpedVolume({ id, service }: Volume): LostVolume {
   const Steps = [
-    `save the dump: skep backup restore ${id} > ${id}.dump`,
-    `let the task start empty: skep volume forget ${id}`,
-    `load the dump with the database's client: skep service exec -i ${service || "SERVICE"} CLIENT < ${id}.dump`,
-    `let the backups go on from this data: skep backup run ${id} --accept`,
+    `save the dump: skep backup restore ${shellQuote(id)} > ${shellQuote(id)}.dump`,
+    `let the task start empty: skep volume forget ${shellQuote(id)}`,
+    `load the dump with the database's client: skep service exec -i ${service || "SERVICE"} CLIENT < ${shellQuote(id)}.dump`,
+    `let the backups go on from this data: skep backup run ${shellQuote(id)} --accept`,
   ];
   return {
     Name: id,
@@ -36,5 +37,9 @@ export function dumpedVolume({ id, service }: Volume): LostVolume {
 }
 
 export function unsavedVolume({ id }: Volume, Message: string): LostVolume {
-  return { Name: id, Message, Steps: [`if no other copy exists, let the task start empty: skep volume forget ${id}`] };
+  return {
+    Name: id,
+    Message,
+    Steps: [`if no other copy exists, let the task start empty: skep volume forget ${shellQuote(id)}`],
+  };
 }

@@ -1,6 +1,6 @@
 // Checks and completes what a spec says about its data.
 
-import { SwarmError } from "../../../base/index.js";
+import { SwarmError, shellQuote } from "../../../base/index.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import { stackOf, withPin } from "../../../model/index.js";
 import { mayWrite, type View } from "../../../store/index.js";
@@ -20,7 +20,7 @@ export function checkMountedData(view: View, spec: ServiceSpec, before?: Service
     const lines = [
       `the folder ${source} has become the volume ${volume}, and lacks all later writes. Mount that volume instead.`,
       ...composeLinesFor([spec], source, volume),
-      `'skep volume dismiss ${source}' allows the old files again.`,
+      `'skep volume dismiss ${shellQuote(source)}' allows the old files again.`,
     ];
     throw new SwarmError("FailedPrecondition", lines.join("\n"));
   }

@@ -1,7 +1,7 @@
 // Finds the same service in another stack that writes the same files, as when one Compose file is deployed under two
 // names. Two database servers destroy the folder that they share. Different programs may share a folder. Pure.
 
-import { getOrInsert, isStoredImage, parseImage, SwarmError } from "../../../base/index.js";
+import { getOrInsert, isStoredImage, parseImage, SwarmError, shellQuote } from "../../../base/index.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import {
   boundFolderOf,
@@ -50,7 +50,7 @@ export function rivalRemedies({ id }: Rival): readonly [string, ...string[]] {
   const share = `to share the files, mount them read-only, or set the label ${dataWriters.name}=many`;
   if (!isBindFolder(id)) return [`remove the volume's "name" or "external", so that each stack gets its own`, share];
   return [
-    `give each stack a named volume: 'skep volume convert ${id}' keeps the present data`,
+    `give each stack a named volume: 'skep volume convert ${shellQuote(id)}' keeps the present data`,
     `give each stack a folder, such as ./${lastNameOf(id)}/\${COMPOSE_PROJECT_NAME}`,
     share,
   ];

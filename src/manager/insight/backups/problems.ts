@@ -1,7 +1,7 @@
 // The kinds of problems of the scheduled backups. An error may quote a dump's output or the target's address, so no
 // message has it.
 
-import { getOrInsert, millis } from "../../../base/index.js";
+import { getOrInsert, millis, shellQuote } from "../../../base/index.js";
 import type { VolumeRecord } from "../../../docker/index.js";
 import type { Cluster } from "../../../gen/skep/v1/objects.js";
 import { lateSinceMs, stateId } from "../../../model/index.js";
@@ -32,8 +32,8 @@ export const volumeBackupKinds = {
         message: `Volume ${Name} may have lost its data: ${suddenLossText(loss)}. The backups from before that are kept.`,
         remedies: [
           loss.isDump ? "check the database, and the command in skep.backup.dump" : "check the service's data",
-          `'skep backup restore ${Name}' to get the earlier data back`,
-          `'skep backup run --accept ${Name}' if the present data is right`,
+          `'skep backup restore ${shellQuote(Name)}' to get the earlier data back`,
+          `'skep backup run --accept ${shellQuote(Name)}' if the present data is right`,
         ],
       };
     },
@@ -47,8 +47,8 @@ export const volumeBackupKinds = {
         severity: "warning",
         message: `Volume ${Name} has other data than its latest backup. It was replaced or emptied, so its new backups are kept apart.`,
         remedies: [
-          `'skep backup restore ${Name}' to get the earlier data back`,
-          `'skep backup run --accept ${Name}' to go on with the new data`,
+          `'skep backup restore ${shellQuote(Name)}' to get the earlier data back`,
+          `'skep backup run --accept ${shellQuote(Name)}' to go on with the new data`,
         ],
       };
     },
@@ -84,7 +84,7 @@ export const swarmBackupKinds = {
           message: record.check?.isInconclusive
             ? `The check of the backups of ${subjectOf(id)} could not finish. It is repeated each day.`
             : `The backups of ${subjectOf(id)} failed their check. They may be damaged.`,
-          remedies: [seeError, `'skep backup run --check ${id}' after the repair`],
+          remedies: [seeError, `'skep backup run --check ${shellQuote(id)}' after the repair`],
           sinceMs: millis(record.check?.at),
           key: id,
         })),
@@ -97,7 +97,7 @@ export const swarmBackupKinds = {
         .map(({ id }) => ({
           severity: "failure",
           message: `The backup of ${subjectOf(id)} failed its restore test. Its older backups stay until a test passes.`,
-          remedies: [seeError, `'skep backup run --test-restore ${id}' to save and test it again`],
+          remedies: [seeError, `'skep backup run --test-restore ${shellQuote(id)}' to save and test it again`],
           key: id,
         })),
   },
@@ -127,7 +127,7 @@ function failed(plan: BackupPlan | undefined): Finding | undefined {
   return {
     severity: "warning",
     message: `The backup of ${subjectOf(plan.id)} failed. ${lastText(plan)}`,
-    remedies: [seeError, `'skep backup run ${plan.id}' to try again now`],
+    remedies: [seeError, `'skep backup run ${shellQuote(plan.id)}' to try again now`],
     sinceMs: millis(plan.record.failure.at),
   };
 }

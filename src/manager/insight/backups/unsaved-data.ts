@@ -1,6 +1,6 @@
 // Finds the data of services that no backup holds.
 
-import { groupBy } from "../../../base/index.js";
+import { groupBy, shellQuote } from "../../../base/index.js";
 import type { UnsavedData } from "../../../docker/index.js";
 import type { Service } from "../../../gen/skep/v1/objects.js";
 import { type Mount, MountType, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
@@ -92,7 +92,7 @@ function unsavedMount(view: View, service: Service, mount: Mount): Unsaved | und
   const placed = [...view.table("task").by("service", service.id)].filter((task) => isWanted(task) && isOnNode(task));
   const pin = isGlobal(spec) || isPinned(spec) ? [] : [pinRemedy(spec)];
   if (isBindFolder(id) && !home) {
-    const remedies = [`'skep volume convert ${id}'`, ...(mount.bind?.createMountpoint ? pin : [])];
+    const remedies = [`'skep volume convert ${shellQuote(id)}'`, ...(mount.bind?.createMountpoint ? pin : [])];
     return because("it is a bind mount without a home", ...remedies, `mount ${id} read-only if it holds no data`);
   }
   if (isBindFolder(id) && !savesFolder(view, id))

@@ -1,6 +1,7 @@
 // Suggests how a task could find a node. For nodes that refuse it for one reason only, it names the command that
 // removes that reason.
 
+import { shellQuote } from "../../../base/index.js";
 import { NodeState } from "../../../gen/skep/v1/objects.js";
 import { NodeAvailability } from "../../../gen/skep/v1/specs.js";
 import { type Constraint, isOnNode, isWanted, nodeName, notAllowed, satisfiesAll } from "../../../model/index.js";
@@ -202,8 +203,3 @@ function resourceHint({ request, subject, node }: HintContext): Hint {
 }
 
 const mib = 2 ** 20;
-
-/** The text quoted for a shell. */
-function shellQuote(text: string): string {
-  return /^[\w@%+=:,./!-]+$/.test(text) ? text : `"${text}"`;
-}

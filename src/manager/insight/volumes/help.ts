@@ -1,5 +1,6 @@
 // Why a task waits for its data, and what would help.
 
+import { shellQuote } from "../../../base/index.js";
 import { encodeVolumeRecord } from "../../../docker/index.js";
 import type { Task } from "../../../gen/skep/v1/objects.js";
 import { dataLabel, hasLocalMounts, isBindFolder } from "../../../model/index.js";
@@ -25,7 +26,7 @@ export function isUnfit({ cause }: DataWait): boolean {
 export function dataHelp(view: View, { cause, volume }: DataWait, nowMs: number): readonly string[] {
   const row = view.table("volume").get(volume);
   const home = view.table("node").get(row?.home ?? "")?.description?.hostname || row?.hostname;
-  const move = isBindFolder(volume) ? [] : [`'skep volume move ${volume} NODE'`];
+  const move = isBindFolder(volume) ? [] : [`'skep volume move ${shellQuote(volume)} NODE'`];
   switch (cause) {
     case "down":
     case "removed":
@@ -43,7 +44,10 @@ export function dataHelp(view: View, { cause, volume }: DataWait, nowMs: number)
     case "split":
       return move;
     case "converted":
-      return [`mount the volume ${row?.convertedTo}`, `'skep volume dismiss ${volume}' to use the old files again`];
+      return [
+        `mount the volume ${row?.convertedTo}`,
+        `'skep volume dismiss ${shellQuote(volume)}' to use the old files again`,
+      ];
     case "stale":
       return [`'skep volume rm --node NODE ${volume}' to delete a stale copy`];
     case "imported":

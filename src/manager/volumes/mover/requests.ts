@@ -1,6 +1,6 @@
 // Checks and stores a user's request to move a volume, or to cancel its move.
 
-import { SwarmError, type WallTime } from "../../../base/index.js";
+import { SwarmError, shellQuote, type WallTime } from "../../../base/index.js";
 import { MovePhase, type Volume } from "../../../gen/skep/v1/volume.js";
 import { isBindFolder, nodeName } from "../../../model/index.js";
 import { requireWritable, type Transaction, type View } from "../../../store/index.js";
@@ -24,7 +24,7 @@ export function requestMove(tx: Transaction, request: MoveRequest): string {
   if (isBindFolder(volume.id))
     throw cannotMoveError(
       volume,
-      `it is a bind folder, and bind folders are never copied to other nodes: 'skep volume convert ${volume.id}' makes it a volume`,
+      `it is a bind folder, and bind folders are never copied to other nodes: 'skep volume convert ${shellQuote(volume.id)}' makes it a volume`,
     );
   if (volume.move === undefined && volume.home === node.id) return "";
   if (volume.move?.to === node.id && volume.home !== node.id) return volume.move.id;
