@@ -8,7 +8,7 @@ import { load } from "../../compose/support.js";
 async function stackIn(user: string, mounts: string, key = "db") {
   const [HOME, PWD] = [`/${user}`, `/${user}/app`];
   const file = `services: {${key}: {image: db, volumes: [${mounts}]}}\nvolumes: {data: }`;
-  return (await load(file, { workingFolder: PWD, env: { HOME, PWD } })).stack();
+  return (await load(file, { name: "demo", workingFolder: PWD, env: { HOME, PWD } })).stack();
 }
 
 async function changesOf(before: string, after: string, key?: string) {
@@ -18,6 +18,7 @@ async function changesOf(before: string, after: string, key?: string) {
 
 test.each([
   ["./data:/d", "./data:/d", ["checkout /alice/app/data"]],
+  ["./data:/d", "./data-$COMPOSE_PROJECT_NAME:/d", ["deeper /alice/app/data"]],
   ["./data:/d", "./data:/other", ["checkout /alice/app/data"]],
   ["../data:/d", "../data:/d", ["checkout /alice/data"]],
   ["~/data:/d", "~/data:/d", ["checkout /alice/data"]],

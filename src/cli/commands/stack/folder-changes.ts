@@ -7,8 +7,9 @@ import { bringsSettings, holdsData, isBindFolder, isWithin } from "../../../mode
 
 export interface FolderChange {
   /**
-   * `checkout`: the file has the same path, in another folder. `deeper`: the new folder lies in the old one. `volume`: a
-   * volume takes the folder's place. `converted`: a folder takes the place of the volume that was made from a folder.
+   * `checkout`: the file has the same path, in another folder. `deeper`: the new folder lies in the old one, or beside
+   * it with the stack's name at its end. `volume`: a volume takes the folder's place. `converted`: a folder takes the
+   * place of the volume that was made from a folder.
    */
   readonly kind: "checkout" | "deeper" | "volume" | "converted";
   readonly service: StackService;
@@ -111,12 +112,14 @@ export function dataMountsOf({ TaskTemplate }: ServiceSpec): readonly Mount[] {
   );
 }
 
-function kindOf({ folders }: Stack, from: string, to: string): FolderChange["kind"] | undefined {
+function kindOf({ folders, name }: Stack, from: string, to: string): FolderChange["kind"] | undefined {
   const end = folders.get(to);
   if (!isBindFolder(from) || isWithin(from, to)) return undefined;
   // The earlier path of ./db/data also ends with /data.
   const [longest] = [...folders.values()].filter((each) => from.endsWith(each)).sort((a, b) => b.length - a.length);
   if (end !== undefined && end === longest) return "checkout";
+  const stem = to.endsWith(`-${name}`) ? (end ?? to).slice(0, -name.length - 1) : undefined;
+  if (stem && longest === undefined && (from.endsWith(stem) || from.endsWith(`${stem}/${name}`))) return "deeper";
   const parent = end?.replace(/\/[^/]*$/, "");
   return isWithin(to, from) || (parent && longest === undefined && from.endsWith(parent)) ? "deeper" : undefined;
 }

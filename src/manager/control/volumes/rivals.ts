@@ -15,6 +15,7 @@ import {
   isBindFolder,
   isJob,
   isLocalMount,
+  isWithin,
   lastNameOf,
   placementConstraints,
   satisfiesAll,
@@ -26,7 +27,7 @@ import { specOf, type View } from "../../../store/index.js";
 export interface Rival {
   /** The name of the other service. */
   readonly service: string;
-  /** The folder or the volume that both write. */
+  /** The folder or the volume that both write. Of two nested folders, the outer one. */
   readonly id: string;
 }
 
@@ -49,9 +50,10 @@ export function rivalOf(view: View, spec: ServiceSpec): Rival | undefined {
 export function rivalRemedies({ id }: Rival): readonly [string, ...string[]] {
   const share = `to share the files, mount them read-only, or set the label ${dataWriters.name}=many`;
   if (!isBindFolder(id)) return [`remove the volume's "name" or "external", so that each stack gets its own`, share];
+  const folder = `./${lastNameOf(id)}`;
   return [
     `give each stack a named volume: 'skep volume convert ${shellQuote(id)}' keeps the present data`,
-    `give each stack a folder, such as ./${lastNameOf(id)}/\${COMPOSE_PROJECT_NAME}`,
+    `give each stack a folder, such as ${folder}-\${COMPOSE_PROJECT_NAME} (${folder}/\${COMPOSE_PROJECT_NAME} only if no stack writes ${folder})`,
     share,
   ];
 }
@@ -61,12 +63,25 @@ function* rivalsOf(view: View, spec: ServiceSpec): Iterable<Rival> {
   if (own.size === 0) return;
   for (const service of view.table("service").all()) {
     const other = specOf(view, service);
-    for (const [id, target] of writtenBy(other)) {
-      if (!own.has(id) || stackOf(other) === stackOf(spec) || service.name === spec.annotations?.name) continue;
+    if (stackOf(other) === stackOf(spec) || service.name === spec.annotations?.name) continue;
+    for (const { id, ids, isSameTarget } of overlapsOf(own, writtenBy(other))) {
       // Services with different keys name one volume only on purpose.
       if (!isBindFolder(id) && keyOf(other) !== keyOf(spec)) continue;
-      const isSameUse = own.get(id) === target && !!view.table("volume").get(id)?.home;
+      const isSameUse = isSameTarget && ids.some((each) => view.table("volume").get(each)?.home);
       if (isSameService(spec, other, isSameUse) && mayMeet(view, spec, other)) yield { service: service.name, id };
+    }
+  }
+}
+
+/** Pairs the volumes and folders that are the same, or lie inside each other. `id`: the outer one. */
+function* overlapsOf(
+  a: ReadonlyMap<string, string>,
+  b: ReadonlyMap<string, string>,
+): Iterable<{ readonly id: string; readonly ids: readonly string[]; readonly isSameTarget: boolean }> {
+  for (const [first, target] of a) {
+    for (const [second, otherTarget] of b) {
+      const [id, inner] = first.length <= second.length ? [first, second] : [second, first];
+      if (isWithin(inner, id)) yield { id, ids: [id, inner], isSameTarget: target === otherTarget };
     }
   }
 }
