@@ -62,7 +62,7 @@ export { specChanges } from "./spec-changes.js";
 export { countTasks, isTaskRunning, isUpToDate, type ServiceCounts } from "./status.js";
 export { hasOlderManagers, requireStorableCluster, requireStorableNode, requireStorableSpec } from "./storable.js";
 export type { UpdateOptions } from "./update.js";
-export { planConversion } from "./volumes/conversion.js";
+export { formerFolderOf, planConversion } from "./volumes/conversion.js";
 export { type RemovedCopy, requireForgettable } from "./volumes/records.js";
 export { rivalOf, rivalRemedies } from "./volumes/rivals.js";
 export { nodesWriting, type VolumeUser, volumeUsers } from "./volumes/users.js";

@@ -33,12 +33,14 @@ import {
 } from "../../../model/index.js";
 import { rejoinedNodes } from "../../../scheduler/index.js";
 import { agentCan, type View } from "../../../store/index.js";
+import { formerFolderOf } from "../../control/index.js";
 import {
   type Archives,
   type Order,
   type ProgressReporter,
   type RestoreSource,
   requireReplaceable,
+  requireUnconverted,
   type TransferJobs,
 } from "../../volumes/transfer/index.js";
 import { unmetConstraints } from "./constraints.js";
@@ -85,7 +87,7 @@ export class Recovery {
   snapshots(id: string, client: AbortSignal): AsyncIterable<ArchiveEvent<SnapshotList>> {
     return this.#modules.archives.follow(async ({ signal }) => {
       const snapshots = await this.#snapshotsOf(id, signal);
-      if (snapshots.length === 0) chooseSnapshot(snapshots, {}, wordsFor(id));
+      if (snapshots.length === 0) this.#choose(id, snapshots, {});
       const latest = snapshots.findLast(({ isUnconfirmed }) => !isUnconfirmed);
       return { Snapshots: snapshots.map(encodeSnapshot), ...(latest && { Latest: latest.id }) };
     }, client);
@@ -196,7 +198,8 @@ export class Recovery {
   async #plan(request: SnapshotRestoreRequest, snapshots: readonly BackupSnapshot[]): Promise<Plan> {
     const { store, volumes } = this.#modules;
     const { volume: original, as: volume = original, nodeId, choice = {} } = request;
-    const snapshot = chooseSnapshot(snapshots, choice, wordsFor(original));
+    if (!request.wantsDump) requireUnconverted(store, volume, original);
+    const snapshot = this.#choose(original, snapshots, choice);
     const Snapshot = encodeSnapshot(snapshot);
     const skipped = snapshots.slice(snapshots.indexOf(snapshot) + 1).some(({ isUnconfirmed }) => isUnconfirmed);
     const warnings = [
@@ -230,6 +233,18 @@ export class Recovery {
       Warnings: unfit ? [...warnings, `the tasks of ${volume} cannot run on ${nodeName(node)}: ${unfit}`] : warnings,
     };
     return { snapshot, node, json };
+  }
+
+  /** Chooses a snapshot. If none fits, the error names the folder that has the volume's earlier backups. */
+  #choose(id: string, snapshots: readonly BackupSnapshot[], choice: SnapshotChoice): BackupSnapshot {
+    try {
+      return chooseSnapshot(snapshots, choice, wordsFor(id));
+    } catch (error) {
+      const folder = formerFolderOf(this.#modules.store, id);
+      if (folder === undefined || !isKind(error, "NotFound")) throw error;
+      const hint = `'skep backup restore ${shellQuote(folder)} --into ${id}' takes a backup from before its conversion`;
+      throw new SwarmError("NotFound", `${error.message}: ${hint}`);
+    }
   }
 
   #sourceOf(

@@ -15,6 +15,7 @@ import {
 } from "../../../store/index.js";
 import type { BackupModules } from "./backup.js";
 import type { ProgressReporter } from "./events.js";
+import { requireNoInnerWriter } from "./folder-restore.js";
 import type { TransferKey } from "./orders.js";
 
 export interface RestoreModules extends BackupModules {
@@ -138,6 +139,7 @@ export class Restore {
 export function requireReplaceable(view: View, { volume, nodeId, isHomeOff }: RestoreTarget): Volume | undefined {
   const row = view.table("volume").get(volume);
   if (row?.move) throw new SwarmError("FailedPrecondition", `volume ${volume} is being moved, backed up or restored`);
+  requireNoInnerWriter(view, volume, nodeId);
   // Under `prefer`, a task may be about to start on another copy. It would go on there, and the restore would be lost.
   const successor = view.table("task").get(row?.successor ?? "");
   if (successor && isOnNode(successor) && isWanted(successor) && successor.nodeId !== nodeId) {

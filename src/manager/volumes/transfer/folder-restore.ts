@@ -1,0 +1,43 @@
+// Refuses the restore of a folder that would miss its service, or hit another one. Pure.
+
+import { SwarmError, shellQuote } from "../../../base/index.js";
+import { isBindFolder, isCopyLost, isWithin, localDataOf, stackOf } from "../../../model/index.js";
+import { specOf, type View } from "../../../store/index.js";
+import { nodesWriting, volumeUsers } from "../../control/index.js";
+
+/** Refuses a folder that has become a volume. `saved`: the folder or the volume whose backup is wanted. */
+export function requireUnconverted(view: View, folder: string, saved: string): void {
+  const volume = view.table("volume").get(folder)?.convertedTo;
+  if (volume === undefined) return;
+  const command = `skep backup restore ${shellQuote(saved)}${saved === volume ? "" : ` --into ${volume}`}`;
+  const text = `the folder ${folder} has become the volume ${volume}, so no service would get the files: '${command}' restores the volume`;
+  throw new SwarmError("FailedPrecondition", text);
+}
+
+/** Refuses a folder around another service's folder. A restore replaces both, and stops only the outer one's tasks. */
+export function requireNoInnerWriter(view: View, folder: string, nodeId: string): void {
+  if (!isBindFolder(folder)) return;
+  const users = volumeUsers(view);
+  const owners = (users.get(folder) ?? []).map(({ service }) => service);
+  const stacks = new Set(owners.map((service) => stackOf(specOf(view, service))));
+  const inner = [...users].filter(([path]) => isWithin(path, folder) && !isWithin(folder, path));
+  for (const [path, innerUsers] of inner) {
+    // A folder without a home is where the outer folder is.
+    const row = view.table("volume").get(path) ?? view.table("volume").get(folder);
+    const isHere = row === undefined || (row.home === nodeId && !isCopyLost(row));
+    for (const { service } of innerUsers.filter((each) => !owners.includes(each.service))) {
+      const spec = specOf(view, service);
+      const refusal = (remedy: string) =>
+        new SwarmError(
+          "FailedPrecondition",
+          `a restore of ${folder} would also replace ${path}, which ${service.name} writes: ${remedy}, or restore a copy with --as`,
+        );
+      const writes = localDataOf(spec, service.id, row?.slot || 1).some(
+        ({ id, isWritten }) => id === path && isWritten,
+      );
+      if (writes && isHere && !stacks.has(stackOf(spec))) throw refusal("move that folder out and change its mount");
+      if (nodesWriting(view, service.id, path).includes(nodeId))
+        throw refusal("scale that service to 0 to restore both");
+    }
+  }
+}

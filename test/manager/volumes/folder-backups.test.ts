@@ -1,0 +1,60 @@
+// The backups of a folder that has become a volume, or that holds another service's folder.
+import { expect, test } from "vitest";
+import { BackupSettings } from "../../../src/gen/skep/v1/objects.js";
+import { type DeepPartial, Mount, MountType, ServiceSpec } from "../../../src/gen/skep/v1/specs.js";
+import { HomeCopyState, Volume } from "../../../src/gen/skep/v1/volume.js";
+import { Recovery, type RecoveryModules } from "../../../src/manager/backups/recovery/recovery.js";
+import { requireReplaceable } from "../../../src/manager/volumes/transfer/index.js";
+import { stackLabel } from "../../../src/model/index.js";
+import { aCluster, aNode, aService, aTask, memoryStore, putService } from "../../support/memory.js";
+
+const aRow = (id: string, home = "h1") => Volume.fromPartial({ id, home, copy: { state: HomeCopyState.PRESENT } });
+
+async function converted() {
+  const memory = memoryStore();
+  await memory.writer.update((tx) => {
+    tx.put("cluster", { ...aCluster(), backups: BackupSettings.fromPartial({ target: "/mnt/backups" }) });
+    tx.put("node", aNode({ id: "h1" }));
+    tx.put("volume", Volume.fromPartial({ id: "/my app/data", convertedTo: "shop_data" }));
+    for (const id of ["shop_data", "other"]) tx.put("volume", aRow(id));
+  });
+  return memory;
+}
+
+test.each(["/my app/data", "shop_data"])("after a conversion, the restore of %s names --into", async (volume) => {
+  const { signal } = new AbortController();
+  const archives = { follow: (work: (reporter: object) => unknown) => work({ signal }) };
+  const modules = { ...(await converted()), archives, restic: { snapshots: async () => [] } };
+  const plan = new Recovery(modules as unknown as RecoveryModules).plan({ volume }, signal);
+  await expect(plan).rejects.toThrow(`'skep backup restore "/my app/data" --into shop_data'`);
+});
+
+test.each([
+  ["staging", "/srv/data/inner", "h1", "RUNNING", "move that folder out"],
+  ["staging", "/srv/data/inner", "h1", "SHUTDOWN", "move that folder out"],
+  ["shop", "/srv/data/inner", "h1", "RUNNING", "scale that service to 0"],
+  ["shop", "/srv/data/inner", "h1", "SHUTDOWN", ""],
+  ["staging", "/srv/data/inner", "h2", "RUNNING", ""],
+  ["staging", "/srv/data-staging", "h1", "RUNNING", ""],
+] as const)("the restore of shop's folder while %s has %s on %s, %s", async (stack, path, nodeId, state, refusal) => {
+  const { store, writer } = memoryStore();
+  await writer.update((tx) => {
+    for (const [id, owner, source, home] of [
+      ["db", "shop", "/srv/data", "h1"],
+      ["other", stack, path, nodeId],
+    ] as const) {
+      const built = aService({ id });
+      const spec = ServiceSpec.fromPartial<DeepPartial<ServiceSpec>>({
+        mode: { $case: "replicated", value: { replicas: 1 } },
+        annotations: { name: id, labels: { [stackLabel]: owner } },
+        task: { container: { mounts: [Mount.fromPartial({ type: MountType.BIND, source, target: "/d" })] } },
+      });
+      putService(tx, { ...built, revision: { ...built.revision, spec } });
+      tx.put("volume", aRow(source, home));
+    }
+    tx.put("task", aTask({ serviceId: "other", nodeId, state, desired: state }));
+  });
+  const check = () => requireReplaceable(store, { volume: "/srv/data", nodeId: "h1" });
+  if (refusal) expect(check).toThrow(refusal);
+  else expect(check()?.home).toBe("h1");
+});
