@@ -145,7 +145,7 @@ export class BackupLoop extends LeaderLoop<BackupModules> implements ScheduledBa
     const { store, writer, clock } = this.modules;
     const changesIn = (view: View) =>
       backupPlansOf(view)
-        .map((plan) => ({ id: plan.id, next: upToDate(plan, clock.now()) }))
+        .map((plan) => ({ id: plan.id, next: upToDate(view, plan, clock.now()) }))
         .filter(({ id, next }) => next !== view.table("backup").get(id));
     if (changesIn(store).length === 0) return;
     await writer.update((tx) => {

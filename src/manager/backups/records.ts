@@ -11,6 +11,7 @@ import {
   type Transaction,
   type View,
 } from "../../store/index.js";
+import { formerFolderOf } from "../control/index.js";
 import { afterSnapshot } from "./sudden-loss.js";
 
 /** Bounds the size of a row, because the message may come from a program on a node. */
@@ -22,12 +23,19 @@ export function change(tx: Transaction, id: string, fields: (record: BackupRecor
 }
 
 /** The record as the volume's row and labels call for it. Undefined: it has nothing to remember. */
-export function upToDate({ id, record, row, labels, pattern }: BackupPlan, nowMs: number): BackupRecord | undefined {
+export function upToDate(
+  view: View,
+  { id, record, row, labels, pattern }: BackupPlan,
+  nowMs: number,
+): BackupRecord | undefined {
   const isUnused = id !== stateId && row === undefined && record.generation === 0 && !hasOpenRequest(record);
   if (isUnused) return undefined;
   // The wait for the first due time begins with the schedule.
   const handledUntil = pattern && (record.handledUntil ?? wallTime(nowMs));
-  const next = { ...record, labels, handledUntil, source: sourceOf(record, row) };
+  // A converted volume has data from its start, so its first backup does not wait.
+  const isUrgent = pattern && !record.handledUntil && formerFolderOf(view, id);
+  const requested = record.requested + (isUrgent ? 1 : 0);
+  const next = { ...record, requested, labels, handledUntil, source: sourceOf(record, row) };
   return deepEqual(next, record) ? record : next;
 }
 

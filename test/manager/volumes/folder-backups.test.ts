@@ -1,11 +1,14 @@
 // The backups of a folder that has become a volume, or that holds another service's folder.
+
 import { expect, test } from "vitest";
 import { BackupSettings } from "../../../src/gen/skep/v1/objects.js";
 import { type DeepPartial, Mount, MountType, ServiceSpec } from "../../../src/gen/skep/v1/specs.js";
 import { HomeCopyState, Volume } from "../../../src/gen/skep/v1/volume.js";
+import { upToDate } from "../../../src/manager/backups/records.js";
 import { Recovery, type RecoveryModules } from "../../../src/manager/backups/recovery/recovery.js";
 import { requireReplaceable } from "../../../src/manager/volumes/transfer/index.js";
 import { stackLabel } from "../../../src/model/index.js";
+import { backupPlansOf } from "../../../src/store/index.js";
 import { aCluster, aNode, aService, aTask, memoryStore, putService } from "../../support/memory.js";
 
 const aRow = (id: string, home = "h1") => Volume.fromPartial({ id, home, copy: { state: HomeCopyState.PRESENT } });
@@ -57,4 +60,14 @@ test.each([
   const check = () => requireReplaceable(store, { volume: "/srv/data", nodeId: "h1" });
   if (refusal) expect(check).toThrow(refusal);
   else expect(check()?.home).toBe("h1");
+});
+
+test("only a converted volume asks for a backup at once, and only once", async () => {
+  const { store, writer } = await converted();
+  for (const nowMs of [1_000, 2_000]) {
+    await writer.update((tx) => {
+      for (const plan of backupPlansOf(tx)) tx.put("backup", upToDate(tx, plan, nowMs) ?? plan.record);
+    });
+    expect(["shop_data", "other"].map((id) => store.table("backup").get(id)?.requested)).toEqual([1, 0]);
+  }
 });
