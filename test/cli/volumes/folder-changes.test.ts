@@ -1,9 +1,13 @@
 // What a deploy does when a mount of the file differs from the mount in the swarm.
+
 import { expect, test } from "vitest";
+import type { CommandContext } from "../../../src/cli/command.js";
 import { folderChanges, judgeFolderChange } from "../../../src/cli/commands/stack/folder-changes.js";
+import { withKeptFolders } from "../../../src/cli/commands/stack/folders.js";
 import type { FolderContent, Service } from "../../../src/docker/index.js";
 import { folderKey } from "../../../src/model/index.js";
 import { load } from "../../compose/support.js";
+import { fakeWorld } from "../support/world.js";
 
 async function stackIn(user: string, mounts: string, key = "db") {
   const [HOME, PWD] = [`/${user}`, `/${user}/app`];
@@ -83,4 +87,17 @@ test("a suggested command quotes a path with a space", async () => {
     { Name: change.to, Content: "missing" },
   ]);
   expect(verdict).toEqual({ refusal: expect.stringContaining('skep volume convert "/alice/app/my data" ') });
+});
+
+test.each([
+  [undefined, true],
+  ["shop_data", false],
+])("a deploy on a folder converted to %s recommends a conversion: %s", async (ConvertedTo, recommends) => {
+  const world = fakeWorld({ transport: () => expect.unreachable() });
+  const client = {
+    negotiate: async () => ({ isSkep: true }),
+    get: async () => [{ Name: "/alice/app/data", ConvertedTo }],
+  };
+  await withKeptFolders(await stackIn("alice", "./data:/d"), [], { client, world } as unknown as CommandContext);
+  expect(world.err().includes("volume convert")).toBe(recommends);
 });

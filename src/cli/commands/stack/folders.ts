@@ -23,8 +23,11 @@ export async function withKeptFolders<S extends Stack>(
   const present = new Set(members.flatMap(({ Spec }) => sourcesOf(Spec)));
   const wanted = new Set(stack.services.flatMap(({ spec }) => sourcesOf(spec)));
   if (![...present, ...wanted].some(isBindFolder)) return stack;
-  const kept = await keptFolders(folderChanges(stack, members, await fetchVolumeRecords(client)), client);
-  const [added] = [...wanted].filter((path) => stack.folders.has(path) && !present.has(path) && !kept.has(path));
+  const records = await fetchVolumeRecords(client);
+  const kept = await keptFolders(folderChanges(stack, members, records), client);
+  const converted = records.filter(({ ConvertedTo }) => ConvertedTo).map(({ Name }) => Name);
+  const known = new Set([...present, ...kept.keys(), ...converted]);
+  const [added] = [...wanted].filter((path) => stack.folders.has(path) && !known.has(path));
   warn([...[...kept.values()].map(keptText), ...(added ? [addedText(added)] : [])], world);
   if (kept.size === 0) return stack;
   return {
