@@ -1,5 +1,6 @@
 // The /skep/v1 API as an OpenAPI document, and as a page that lists its routes.
 
+import { actions } from "../../src/api/route.js";
 import { bytesType, type Schema } from "./json-schema.js";
 import { code, compareText, page, table } from "./markdown.js";
 import { apiPrefix, type Operation, type Operations } from "./read-operations.js";
@@ -8,6 +9,15 @@ import { lowestRole } from "./routes.js";
 const introduction =
   "Skep adds these routes to Docker's Engine API, on the same socket. `{id}` is the id or the name of an object. " +
   'A failure has a status of 400 or more, and the body `{"message": "…"}`.';
+
+/** Every change at the leader reads this parameter. */
+const lock = {
+  name: "lock",
+  in: "query",
+  description: "The token of a stack's lock. The change is refused if the deploy has lost that lock.",
+  required: false,
+  schema: { type: "string" },
+};
 
 export function openApiDocument({ operations, schemas }: Operations): string {
   const paths: Record<string, Record<string, object>> = {};
@@ -52,6 +62,7 @@ export function apiPage({ operations }: Operations): string {
 
 function encodeOperation({ route, summary, query, headers, body, answer, lines, status }: Operation): object {
   const id = { name: "id", in: "path", required: true, schema: { type: "string" } };
+  const isChange = route.where === "leader" && actions[route.action] !== undefined;
   const content = lines ? { "application/x-ndjson": { schema: lines } } : answer && contentOf(answer);
   return {
     operationId: operationId(route),
@@ -62,6 +73,7 @@ function encodeOperation({ route, summary, query, headers, body, answer, lines, 
     parameters: [
       ...(route.path.includes("{id}") ? [id] : []),
       ...parameters("query", query),
+      ...(isChange && !query?.properties?.["lock"] ? [lock] : []),
       ...parameters("header", headers),
     ],
     requestBody: body && { content: contentOf(body) },
