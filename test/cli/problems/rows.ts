@@ -359,6 +359,10 @@ export const rows = {
     says: "Volume data has other data than its latest backup.",
     cause: (scene) => putBackup(scene, "data", { isUnconfirmed: true }),
   },
+  "backup-data-lost": {
+    says: "Volume data may have lost its data: its data shrank by 99 %.",
+    cause: (scene) => putBackup(scene, "data", { isUnconfirmed: true, loss: { beforeBytes: 100_000, bytes: 1_000 } }),
+  },
   "backups-suspended": {
     says: "The swarm makes no backups.",
     cause: ({ tx }) => tx.put("cluster", Cluster.fromPartial({ ...tx.cluster, backups: { isSuspended: true } })),
