@@ -380,7 +380,11 @@ export interface Operations {
   /** Takes the lock away from a deploy or a rollback. */
   "POST /stacks/{id}/cancel": { answer: { Cancelled: string } };
   /** Shows what a rollback would do. */
-  "POST /stacks/{id}/rollback-plan": { body: api.StackRollbackRequest; answer: api.StackRollback };
+  "POST /stacks/{id}/rollback-plan": {
+    query: { lock?: string };
+    body: api.StackRollbackRequest;
+    answer: api.StackRollback;
+  };
   /** Starts a rollback, which the leader carries out. With the lock of a failed deploy, it leaves databases that have written. */
   "POST /stacks/{id}/rollback": { query: { lock?: string }; body: api.StackRollbackRequest; answer: api.StackRollback };
   /** Removes the volumes of a stack on all nodes. */

@@ -70,8 +70,12 @@ export const examples: readonly (readonly [RegExp, (context: Context) => Example
     /\/stacks\/.*\/deploy$/,
     () => ({ query: { lock: "a" }, body: { Services: [{ Name: "a", After: ["b"], Pending: true }] } }),
   ],
+  [/\/stacks\/.*\/renew$/, () => ({ query: { lock: "a" } })],
   [/\/stacks\/.*\/unlock$/, () => ({ query: { lock: "a" }, body: { Result: "failed" } })],
-  [/\/stacks\/.*\/rollback/, () => ({ body: { To: 1, Except: ["web"], Force: true, Message: "a" } })],
+  [
+    /\/stacks\/.*\/rollback/,
+    ({ random }) => ({ body: { To: 1, ...some(random, { Except: ["web"], Force: true, Message: "a" }) } }),
+  ],
   [/\/services\/.*\/rollback$/, () => ({ query: { to: "1" } })],
   [
     /\/exec$/,

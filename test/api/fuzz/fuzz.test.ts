@@ -7,7 +7,7 @@ import { routeNames } from "./inputs.js";
 
 test("seeded requests to every route cause no crash, no hang and no unexplained 500", async () => {
   const campaign = new Campaign();
-  for (let seed = 1; seed <= 5; seed++) await campaign.run(seed);
+  for (let seed = 1; seed <= 10; seed++) await campaign.run(seed);
   expect(campaign.faults).toEqual([]);
   // If the examples were no longer valid, the inputs would never pass the first check of their route.
   expect(campaign.accepted.size).toBeGreaterThan(0.85 * routeNames.length);

@@ -7,6 +7,7 @@ import type { SystemStatus } from "../../../src/docker/index.js";
 import { EmbeddedEngine, handleEmbedded } from "../../../src/engine/index.js";
 import { Image } from "../../../src/gen/skep/v1/images.js";
 import { ContainerStatus, Node } from "../../../src/gen/skep/v1/objects.js";
+import { Release, StackLock } from "../../../src/gen/skep/v1/releases.js";
 import { Volume } from "../../../src/gen/skep/v1/volume.js";
 import { BackupLoop, KeptBackups } from "../../../src/manager/backups/index.js";
 import { Recovery } from "../../../src/manager/backups/recovery/index.js";
@@ -73,6 +74,11 @@ export class FuzzedSwarm {
     const { control } = await swarmOfTwo(leading.signal, memory, (asked) => settingsFor(memory.store, asked, trial));
     await memory.writer.update((tx) => {
       for (const node of [...tx.table("node").all()]) tx.put("node", capableNode(node));
+      tx.put("stackLock", StackLock.fromPartial({ id: "locked", token: "a", origin: {} }));
+      tx.put(
+        "release",
+        Release.fromPartial({ id: "shop/1", stack: "shop", number: 1, result: "converged", origin: {} }),
+      );
       const home = [...tx.table("node").all()][0]?.id ?? "";
       for (const id of ["data", "logs"]) tx.put("volume", Volume.fromPartial({ id, home }));
       tx.put("image", {
@@ -149,6 +155,7 @@ export class FuzzedSwarm {
     if (kind === "exec") return { id: this.#lastExecId, name: this.#lastExecId, version: 1 };
     if (kind === "restores") return { id: this.#lastRestoreId, name: this.#lastRestoreId, version: 1 };
     const { store, random } = this.#loops;
+    if (kind === "stacks") return { id: "locked", name: "shop", version: 1 };
     const row = random.pick([...store.table(tables[kind as keyof typeof tables] ?? "cluster").all()]);
     if (row === undefined) return { id: "missing", name: "missing", version: 1 };
     const name = "name" in row ? row.name : "spec" in row && row.spec?.annotations?.name;
