@@ -140,11 +140,11 @@ export function createService(
   running?: ServiceSpec,
 ): string {
   const name = asked.annotations?.name ?? "";
+  checkServiceLimits(asked);
+  deployerOf(tx)?.requireAsked(asked);
   if (isTaken(tx, name)) {
     throw rpcError("AlreadyExists", `name conflicts with an existing object: service ${name} already exists`);
   }
-  checkServiceLimits(asked);
-  deployerOf(tx)?.requireAsked(asked);
   checkTaskCapacity(tx, asked);
   checkPayloadsExist(tx, asked);
   checkMountedData(tx, asked, running);

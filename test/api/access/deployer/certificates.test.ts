@@ -120,6 +120,7 @@ describe(...needs(["openssl"], "another stack's wildcard certificate"), () => {
       await ci("POST /skep/v1/services/plan", { Spec }),
       await ci("POST /skep/v1/stacks/plan", { Services: [{ Spec }] }),
       await ci("POST /services/create", site("shop_new", "other.test", "blog_key")),
+      await ci("POST /services/create", site("blog_site", "other.test")),
     ])
       expect({ status, message }).toEqual({ status: 403, message: expect.not.stringMatching(/hidden|secret=/) });
   });
