@@ -1,9 +1,11 @@
 // The kept specs of a service, and the return to one of them.
 
 import { beforeEach, describe, expect, test } from "vitest";
+import { Image } from "../../../src/gen/skep/v1/images.js";
 import { UpdateState } from "../../../src/gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../../src/gen/skep/v1/specs.js";
 import { historyOf } from "../../../src/manager/control/index.js";
+import { unusedRevisions } from "../../../src/manager/orchestrator/reaper/revisions.js";
 import { aServiceSpec, type ServiceOptions } from "../../support/memory.js";
 import { type Controlled, controlled, plain } from "./support.js";
 
@@ -88,4 +90,25 @@ describe("rollback to a kept revision", () => {
     await update(aServiceSpec({ image: "c" }));
     await expect(c.control.history.rollBackTo(c.request(), "web", 1, seen)).rejects.toThrow("update out of sequence");
   });
+});
+
+test("the stored image of the last good revision outlives a prune, until a newer revision is good", async () => {
+  const image = `skep.internal/web@sha256:${"0".repeat(64)}`;
+  const markGood = () =>
+    c.writer.update((tx) => tx.put("service", { ...service(), lastGoodRevision: service().revision }));
+  const prune = async () => {
+    await c.writer.update((tx) => {
+      for (const row of unusedRevisions([...tx.table("revision").all()], service(), () => false))
+        tx.delete("revision", row.id);
+    });
+    return c.control.images.prune(c.request(), () => true);
+  };
+  await c.writer.update((tx) => tx.put("image", Image.fromPartial({ id: image, isReady: true, holders: ["m"] })));
+  await update(aServiceSpec({ image }));
+  await markGood();
+  for (let count = 1; count <= 12; count++) await update(aServiceSpec({ image: `bad:${count}` }));
+  expect(await prune()).toEqual([]);
+  await markGood();
+  await update(aServiceSpec({ image: "next" }));
+  expect(await prune()).toEqual([image]);
 });
