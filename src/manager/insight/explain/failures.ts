@@ -12,6 +12,7 @@ import {
   isWanted,
   mayRestart,
   serviceRestartPolicy,
+  shownState,
   stateOf,
   statusAtMs,
   wasCutShort,
@@ -88,11 +89,11 @@ function currentFailures({ updateStatus, revision }: Service, tasks: readonly Ta
   return hasMovedOn ? failed.filter((task) => !isEarlier(task)) : failed;
 }
 
-/** Whether the task after the failed one runs, or ran until a drain or the loss of its node moved it. */
+/** Whether the task after the failed one serves, or ran until a drain or the loss of its node moved it. */
 function replacementStarted(next: Task, last: Task, tasks: readonly Task[], nowMs: number): boolean {
   const wasMoved = (task: Task): boolean =>
     !isWanted(task) && task.revision === next.revision && changedMs(task, nowMs) > changedMs(last, nowMs);
-  return stateOf(next) === TaskState.RUNNING || tasks.some(wasMoved);
+  return shownState(next) === TaskState.RUNNING || tasks.some(wasMoved);
 }
 
 /** Whether no task followed, and this one stays as history instead of being removed. */
