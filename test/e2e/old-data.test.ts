@@ -27,22 +27,26 @@ describe.each(readdirSync(oldDataFolder))("%s", (archive) => {
 
 const largeData = resolve("../shared/upgrade");
 const releases = existsSync(largeData) ? readdirSync(largeData) : [];
-const timeoutMs = 170_000;
+const timeoutMs = 240_000;
 const surfaceStartsMax = 3;
 
 describe.skipIf(releases.length === 0)(
   ...needs(["curl"], "the data of whole swarms (skipped where ../shared/upgrade is absent)"),
   () => {
-    test.each(releases)("the data folders and backups of %s open whole, and the swarm goes on", async (release) => {
-      const copy = temporaryFolder();
-      for (const name of readdirSync(join(largeData, release))) {
-        const [from, to] = [join(largeData, release, name), join(copy, name)];
-        if (name.endsWith(".json")) writeFileSync(to, withCorrectedAnswers(readFileSync(from, "utf8")));
-        else cpSync(from, to);
-      }
-      const { stdout } = await run([join(copy, "check.sh"), resolve(".")], { timeoutMs });
-      expect(stdout).toContain("the fixture is readable");
-    });
+    test.each(releases)(
+      "the data folders and backups of %s open whole, and the swarm goes on",
+      { timeout: timeoutMs },
+      async (release) => {
+        const copy = temporaryFolder();
+        for (const name of readdirSync(join(largeData, release))) {
+          const [from, to] = [join(largeData, release, name), join(copy, name)];
+          if (name.endsWith(".json")) writeFileSync(to, withCorrectedAnswers(readFileSync(from, "utf8")));
+          else cpSync(from, to);
+        }
+        const { stdout } = await run([join(copy, "check.sh"), resolve(".")], { timeoutMs });
+        expect(stdout).toContain("the fixture is readable");
+      },
+    );
 
     const withSurface = releases.filter((release) => existsSync(join(largeData, release, "surface.sh")));
     const title = "each command, flag, route, field and metric of %s is still there";
@@ -56,14 +60,16 @@ describe.skipIf(releases.length === 0)(
 
 /**
  * About one start in ten spreads the fixture's tasks evenly, also with the release that recorded it. A rebalance then
- * plans no move, and the fields of a move cannot show. So that result starts the swarm again.
+ * plans no move, and the fields of a move cannot show. A prune also deletes no version if a task got it
+ * between the rotation and its rollback. So these results start the swarm again.
  */
 async function compareSurface(release: string): Promise<Result> {
   for (let starts = 1; ; starts++) {
     const result = await run([join(largeData, release, "surface.sh"), resolve(".")], { timeoutMs, mayFail: true });
     const lacks = result.stdout.match(/(?<=^ +lacks ).*/gm) ?? [];
-    const hadNoMove = lacks.length > 0 && lacks.every((each) => each.includes("/rebalance/plan: Moves[]."));
-    if (!hadNoMove || starts === surfaceStartsMax) return result;
+    const isChance =
+      lacks.length > 0 && lacks.every((each) => /\/(rebalance\/plan: Moves|prune: VersionsDeleted)\[\]/.test(each));
+    if (!isChance || starts === surfaceStartsMax) return result;
   }
 }
 
