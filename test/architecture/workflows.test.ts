@@ -2,6 +2,7 @@
 
 import { spawnSync } from "node:child_process";
 import { accessSync, constants, readdirSync, readFileSync } from "node:fs";
+import { resolve } from "node:path";
 import { describe, expect, test } from "vitest";
 import { needs, programPath } from "../support/programs.js";
 
@@ -28,6 +29,6 @@ test.each(files)("%s runs scripts that exist", (file) => {
 });
 
 test("a tag that is not the version makes no packages", () => {
-  const { status, stderr } = spawnSync("./.ci/packages", ["v0.0.0"], { encoding: "utf8" });
+  const { status, stderr } = spawnSync(resolve(".ci/packages"), ["v0.0.0"], { encoding: "utf8" });
   expect([status, stderr]).toEqual([1, expect.stringContaining("the tag is v0.0.0, but package.json has")]);
 });
