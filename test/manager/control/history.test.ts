@@ -103,7 +103,9 @@ test("the stored image of the last good revision outlives a prune, until a newer
     });
     return c.control.images.prune(c.request(), () => true);
   };
-  await c.writer.update((tx) => tx.put("image", Image.fromPartial({ id: image, isReady: true, holders: ["m"] })));
+  await c.writer.update((tx) =>
+    tx.put("image", { ...Image.fromPartial({ id: image, isReady: true }), holders: ["m"] }),
+  );
   await update(aServiceSpec({ image }));
   await markGood();
   for (let count = 1; count <= 12; count++) await update(aServiceSpec({ image: `bad:${count}` }));
