@@ -69,6 +69,26 @@ const never = new AbortController().signal;
 const failed = (text: string | RegExp) => ({ exit: 1, err: expect.stringMatching(text) });
 
 describe("backup restore", () => {
+  test("ends when the task runs again, or warns that it does not", async () => {
+    const w = await start({}, { hasData: false });
+    const startContainer = w.home.engine.start.bind(w.home.engine);
+    const starts = vi.spyOn(w.home.engine, "start").mockImplementation(async (...args) => {
+      await sleep(w.cluster.clock, 25_000, never);
+      return startContainer(...args);
+    });
+    expect(await w.skep("backup restore --yes data")).toMatchObject({
+      exit: 0,
+      err: expect.not.stringMatching("WARNING"),
+    });
+    expect(w.cluster.running("db")).toHaveLength(1);
+
+    starts.mockRejectedValue(new SwarmError("InvalidArgument", "the files are too old"));
+    expect(await w.skep("backup restore --yes data")).toMatchObject({
+      exit: 0,
+      err: expect.stringMatching(/WARNING: the data is restored, but db does not run yet: .*the files are too old/),
+    });
+  });
+
   test("names a job that ran after the snapshot, and keeps its question out of STDOUT", async () => {
     const w = await start({}, { hasData: false });
     await w.cluster.do(

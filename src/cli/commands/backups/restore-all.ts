@@ -3,6 +3,7 @@
 import type { BackupList, LostVolume } from "../../../docker/index.js";
 import type { CommandContext } from "../../command.js";
 import { CliError } from "../../errors.js";
+import { waitForRestoredTasks } from "../volumes/restored-tasks.js";
 import { warn } from "../volumes/words.js";
 import { requireHomesOff, restoreSnapshot } from "./restore-snapshot.js";
 import { snapshotText } from "./snapshot-flags.js";
@@ -44,6 +45,10 @@ export async function restoreAll(
   const left = planned.length === 0 ? lost : await findLost(failures.size > 0);
   const texts = [...left.map((each) => leftText(each, failures.get(each.Name))), ...replaced];
   if (texts.length > 0) throw new CliError(texts.join("\n"));
+  await waitForRestoredTasks(
+    planned.map(({ name }) => name),
+    context,
+  );
 }
 
 /** Names the volumes whose data was replaced. */

@@ -35,7 +35,6 @@ export async function restoreSnapshot(
   world.stdout.write(`${typeof given["as"] === "string" ? given["as"] : volume}\n`);
   if (!quiet) world.stderr.write(`restored the ${snapshotText(Snapshot, world.now())} on ${outcome.Hostname}\n`);
   if (outcome.Previous) world.stderr.write(`The previous data is in ${dataName(outcome.Previous)}.\n`);
-  if (outcome.Previous && !quiet) world.stderr.write("Its tasks may still be starting: see 'skep service ls'.\n");
 }
 
 /** Throws unless the user says that the hosts of the silent homes are off. */

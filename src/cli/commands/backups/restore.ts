@@ -8,6 +8,7 @@ import { quietProgress } from "../../flags/shared.js";
 import { confirm } from "../confirm.js";
 import { dataIdOf } from "../volumes/data-id.js";
 import { nodeFlag } from "../volumes/flags.js";
+import { waitForRestoredTasks } from "../volumes/restored-tasks.js";
 import { warn } from "../volumes/words.js";
 import { restoreAll } from "./restore-all.js";
 import { requireHomesOff, restoreSnapshot } from "./restore-snapshot.js";
@@ -75,6 +76,7 @@ export const restore = verb({
       { query: { as, into, node: plan.Node.ID, replace, overwrite }, quiet },
       context,
     );
+    await waitForRestoredTasks([as ?? volume], context);
   },
 });
 

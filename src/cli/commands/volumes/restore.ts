@@ -14,6 +14,7 @@ import { checkArchive } from "./archive-check.js";
 import { ConnectionLost, followArchive } from "./archive-stream.js";
 import { dataIdOf } from "./data-id.js";
 import { nodeFlag } from "./flags.js";
+import { waitForRestoredTasks } from "./restored-tasks.js";
 import { warn } from "./words.js";
 
 /** The size of one request. The daemon takes at most 4 MiB. */
@@ -81,6 +82,7 @@ export const restore = verb({
     world.stdout.write(`${name}\n`);
     if (!quiet) world.stderr.write(`restored on ${outcome.Hostname}\n`);
     if (outcome.Previous) world.stderr.write(`The previous data is in ${dataName(outcome.Previous)}.\n`);
+    await waitForRestoredTasks([dataIdOf(name)], { client, world });
   },
 });
 

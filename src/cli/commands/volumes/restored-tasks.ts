@@ -1,0 +1,53 @@
+// Waits until tasks run on restored data, so that a script's next line finds its database.
+
+import { escapeControls } from "../../../base/index.js";
+import type { Convergence } from "../../../docker/index.js";
+import type { CommandContext } from "../../command.js";
+import { CliError } from "../../errors.js";
+import { untilInterrupted } from "../../interrupt.js";
+import { ConvergencePoller } from "../../progress/convergence.js";
+import { pollMs, retryDuringOutage } from "../../progress/wait.js";
+import { fetchVolumeRecords } from "../node/plan.js";
+import { warn } from "./words.js";
+
+/** @limit Backups: a restore's wait for a service that starts */
+const startMaxMs = 5 * 60_000;
+/** @limit Backups: a restore's wait for a service without progress */
+const idleMaxMs = 20_000;
+
+/** Warns of each service that does not run. It never fails, because a script must not repeat a restore that is done. */
+export async function waitForRestoredTasks(volumes: readonly string[], context: CommandContext): Promise<void> {
+  const { client, world } = context;
+  await untilInterrupted(world, async (signal) => {
+    const records = (await fetchVolumeRecords(client)).filter(({ Name }) => volumes.includes(Name));
+    for (const name of new Set(records.flatMap(({ Services }) => Services))) {
+      const verdict = await waitForService(name, context, signal);
+      if (verdict === undefined) continue;
+      const cause = verdict.Error ? `: ${escapeControls(verdict.Error)}` : "";
+      warn([`the data is restored, but ${name} does not run yet${cause}. See 'skep service explain ${name}'.`], world);
+    }
+  }).catch((error: unknown) => {
+    if (!(error instanceof CliError)) throw error;
+    warn([`the data is restored, but the state of its tasks is unknown: ${error.message}`], world);
+  });
+}
+
+/** Returns the last verdict if the service still lacks a task. */
+async function waitForService(
+  service: string,
+  context: CommandContext,
+  signal: AbortSignal,
+): Promise<Convergence | undefined> {
+  const { world } = context;
+  const poller = new ConvergencePoller({ service }, context);
+  for (const endMs = world.monotonic() + startMaxMs; ; await world.sleep(pollMs, signal)) {
+    const [verdict] = (await retryDuringOutage(() => poller.poll(signal), world, signal)).values();
+    if (verdict === undefined || !lacksTask(verdict)) return undefined;
+    if (verdict.IdleMs >= idleMaxMs || world.monotonic() >= endMs) return verdict;
+  }
+}
+
+function lacksTask({ Mode, State, Reason, Running, Total }: Convergence): boolean {
+  const isJob = Mode.ReplicatedJob ?? Mode.GlobalJob;
+  return !isJob && State !== "converged" && Reason !== "stopped" && Reason !== "held" && Running < Total;
+}
