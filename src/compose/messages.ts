@@ -14,6 +14,11 @@ export function placeText({ file, line, key }: Place): string {
   return `${file}${line === 0 ? "" : `:${line}`}${key === "" ? "" : `: ${key}`}`;
 }
 
+/** Also names the file that an override file adds to, because the cause may be in either. */
+export function mergedPlaceText(place: Place): string {
+  return place.base ? `${placeText({ ...place.base, key: "" })} and ${placeText(place)}` : placeText(place);
+}
+
 /** For a message whose words vary. */
 export interface Kind {
   readonly kind: string;

@@ -6,6 +6,8 @@ export interface Place {
   readonly line: number;
   /** `services.web.ports[0]` */
   readonly key: string;
+  /** Where an earlier file has more keys of this mapping. */
+  readonly base?: Place;
 }
 
 interface Placed {

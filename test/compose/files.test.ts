@@ -116,6 +116,11 @@ describe("an error names the file, the line, the key and what is right", () => {
 });
 
 describe("several files", () => {
+  test("a message about a merged service names both files", async () => {
+    const loaded = await load({ "compose.yaml": web(""), "compose.override.yaml": web("user: me") });
+    expect((await loaded.stack()).services[0]?.origin).toBe("compose.yaml:2 and compose.override.yaml:2: services.web");
+  });
+
   test("!reset deletes a value, and !override replaces it", async () => {
     const files = {
       "compose.yaml": web("ports: [80]\ndns: [10.0.0.1]\nuser: me\nenvironment: [A=1, B=2]"),

@@ -2,7 +2,7 @@
 
 import { TemplateChecker } from "../../model/index.js";
 import type { Project } from "../load.js";
-import { placeText } from "../messages.js";
+import { mergedPlaceText } from "../messages.js";
 import { normalize } from "../read/normalize.js";
 import { checkSources } from "../schema/project.js";
 import { child, mapping, withDefaults, withKeys } from "../tree.js";
@@ -107,7 +107,7 @@ async function convertServices(scope: Scope): Promise<ReadonlyMap<string, StackS
     const role = { names: [...(names.get(key) ?? [])], mustComplete: jobs.has(name), takenPorts, leavesBridge };
     services.set(key, {
       name,
-      origin: placeText(service.place),
+      origin: mergedPlaceText(service.place),
       spec: await convertService(key, role, scope),
       dependencies,
     });

@@ -140,7 +140,9 @@ function asMapping(tree: Tree): Tree {
 function mergeKeys(base: Tree, over: Tree, shapeOf: (key: string) => Shape): Tree {
   const entries = new Map(entriesOf(base));
   for (const [key, value] of entriesOf(over)) entries.set(key, merge(shapeOf(key), entries.get(key), value));
-  return { ...over, kind: "mapping", entries };
+  const first = base.place.base ?? base.place;
+  const place = first.file === over.place.file ? over.place : { ...over.place, base: first };
+  return { ...over, kind: "mapping", entries, place };
 }
 
 /**
