@@ -3,6 +3,7 @@
 
 import { randomBytes } from "node:crypto";
 import {
+  cpSync,
   existsSync,
   mkdirSync,
   readdirSync,
@@ -51,7 +52,15 @@ export async function closeRunFolder(run: RunFolder): Promise<void> {
     if (leftovers(run).every((left) => left.startsWith("folder "))) break;
     await new Promise((resolve) => setTimeout(resolve, 20));
   }
+  keepLogs(run, process.env["SKEP_LOGS"]);
   rmSync(run.path, { recursive: true, force: true, maxRetries: 10, retryDelay: 50 });
+}
+
+/** Copies the logs of each host's daemon and engine into the folder. */
+function keepLogs({ id, path }: RunFolder, folder: string | undefined): void {
+  if (!folder || !existsSync(path)) return;
+  const logs = readdirSync(path).flatMap((host) => [join(host, "skep.log"), join(host, "docker.log")]);
+  for (const log of logs) if (existsSync(join(path, log))) cpSync(join(path, log), join(folder, id, log));
 }
 
 /** The remains of a run: processes, cgroups, mounts and its folder. There are none after `closeRunFolder`. */
