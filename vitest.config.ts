@@ -35,6 +35,8 @@ const longAlone = ["test/e2e/{compose,demo,machine,passthrough,ui}.long.test.ts"
 const onHosts = { testTimeout: 180_000, hookTimeout: 180_000, expect: { poll: { timeout: 60_000 } } };
 const sideBySide = { ...onHosts, maxWorkers: 2, sequence: { groupOrder: 1 } };
 const oneByOne = { ...onHosts, maxWorkers: 1, sequence: { groupOrder: 2 } };
+/** Long tests import large images and start databases while another file runs. */
+const longLimits = { testTimeout: 600_000, hookTimeout: 600_000 };
 
 const inProcess = {
   // Files share a worker's modules, because loading them for each file takes longer than most tests do.
@@ -73,8 +75,8 @@ export default defineConfig({
       { test: { ...inProcess, name: "integration", include: integration } },
       { test: { ...sideBySide, name: "e2e", include: ["test/e2e/**/*.test.ts"], exclude: [...alone, ...long] } },
       { test: { ...oneByOne, name: "e2e-alone", include: alone } },
-      { test: { ...sideBySide, name: "long", include: long, exclude: longAlone } },
-      { test: { ...oneByOne, name: "long-alone", include: longAlone } },
+      { test: { ...sideBySide, ...longLimits, name: "long", include: long, exclude: longAlone } },
+      { test: { ...oneByOne, ...longLimits, name: "long-alone", include: longAlone } },
     ],
   },
 });
