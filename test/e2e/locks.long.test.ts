@@ -112,7 +112,7 @@ onRealHosts("locked managers and backups", () => {
     for (const number of [1, 2, 3]) await host(number).killDaemon();
     await wipe(host(1));
     await host(1).startDaemon();
-    expect((await restore(host(1), "")).stderr).toContain("invalid key string");
+    expect((await restore(host(1), "")).stderr).toContain("restoring it needs its unlock key");
     expect((await restore(host(1), firstKey)).stderr).toContain("invalid key provided");
     expect((await host(1).daemon.http.get("/_ping")).headers["swarm"]).toBe("inactive");
     expect((await restore(host(1), key)).stdout).toMatch(
