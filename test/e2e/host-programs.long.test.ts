@@ -118,6 +118,8 @@ onRealHosts("an engine with userns-remap", () => {
       writeFileSync(join(host.folder, file), `${range}\n`);
       await host.exec(["mount", "--bind", join(host.folder, file), `/etc/${file}`]);
     }
+    // A user namespace cannot mount /proc while the test host's own boot id covers a file there.
+    await host.exec(["umount", "/proc/sys/kernel/random/boot_id"]);
     // The remapped root must reach the engine's folder.
     for (const folder of [dirname(host.folder), host.folder]) chmodSync(folder, 0o711);
     await host.startEngine({ extra: ["--userns-remap", "nobody:nogroup"] });
