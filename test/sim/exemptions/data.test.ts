@@ -135,6 +135,30 @@ edges("no task starts on fewer writes than were confirmed", {
       return starts("db2", copy(0));
     },
   ],
+  "a failover under prefer outlasts the label, but not a warning that came after the label was gone": [
+    fewer,
+    async (w, bug) => {
+      const { check, starts } = await database(w, { dataPolicy: "prefer" });
+      w.onCommit = () => check.noteFailover("data", w.store);
+      if (bug) await w.service("db", db);
+      await w.volume({ warning: { message: "it started elsewhere" } });
+      await w.service("db", db);
+      await w.task("db2", onN2);
+      return starts("db2", copy(0));
+    },
+  ],
+  "a failover under prefer outlasts the label, but not its warning": [
+    fewer,
+    async (w, bug) => {
+      const { check, starts } = await database(w, { dataPolicy: "prefer" });
+      w.onCommit = () => check.noteFailover("data", w.store);
+      await w.volume({ warning: { message: "it started elsewhere" } });
+      await w.service("db", db);
+      if (bug) await w.volume({ warning: undefined });
+      await w.task("db2", onN2);
+      return starts("db2", copy(0));
+    },
+  ],
   "a task on a copy that was given up may start again, but no later task may": [
     fewer,
     async (w, bug) => {

@@ -23,6 +23,7 @@ export class WritesCheck {
   #hasServed = false;
   /** A user who chooses `prefer` accepts a start on any copy, for as long as Skep warns of it. */
   #hasFailedOver = false;
+  #wasWarned = false;
   /** The tasks that started as the writer of the data. A further replica is none of them. */
   readonly #owners = new Set<string>();
   readonly #consents = new Set<Consent>();
@@ -48,6 +49,13 @@ export class WritesCheck {
   /** Closes a consent. The request has had its effect, or nobody knows. */
   ended(consent: Consent, view: View | undefined): void {
     if (view) consent.earlierTasks = new Set(placedTasks(view).map(({ id }) => id));
+  }
+
+  /** Notes a failover when its warning appears. The user may drop `prefer` before any task starts. */
+  noteFailover(volume: string, view: View): void {
+    const isWarned = view.table("volume").get(volume)?.warning !== undefined;
+    if (isWarned !== this.#wasWarned) this.#hasFailedOver = isWarned && isPrefer(writerSpec(volume, view));
+    this.#wasWarned = isWarned;
   }
 
   /** Notes a task's write. */
@@ -116,8 +124,16 @@ export function ownsData(task: Task, { volume, isWriter }: Mounted, view: View):
 /** Whether the user accepts an empty start. */
 function hasChosenPrefer(task: Task, volume: string, view: View): boolean {
   // The volume's readers follow its writer. The task of a removed service may still be starting.
+  return isPrefer(writerSpec(volume, view) ?? taskSpecOf(view, task));
+}
+
+function writerSpec(volume: string, view: View): ServiceSpec | undefined {
   const [writer] = view.table("service").by("name", view.table("volume").get(volume)?.service ?? "");
-  return (writer ? specOf(view, writer) : taskSpecOf(view, task)).annotations?.labels["skep.data"] === "prefer";
+  return writer && specOf(view, writer);
+}
+
+function isPrefer(spec: ServiceSpec | undefined): boolean {
+  return spec?.annotations?.labels["skep.data"] === "prefer";
 }
 
 function hasSeveralReplicas(spec: ServiceSpec | undefined): boolean {

@@ -74,6 +74,7 @@ export class SimData {
     for (const disk of this.#disks.values()) disk.catchUp();
     const view = this.#currentView();
     if (view === undefined) return;
+    this.writes.noteFailover(dataVolume, view);
     if ([...view.table("service").by("name", database)].length === 0) this.isOrphan = true;
     else if (this.#writer) this.isOrphan = false;
     if (view.table("volume").get(dataVolume)?.copy?.state === HomeCopyState.PRESENT) this.isOrphan = false;
