@@ -127,6 +127,7 @@ export {
   keepsUnhealthy,
   type Probe,
   type ProbeTarget,
+  pausedError,
   probeOf,
 } from "./tasks/probe.js";
 export {

@@ -106,6 +106,31 @@ test("a kept task stays through a restart of its daemon, and no view calls it he
   expect(ids()).toEqual(before);
 });
 
+test.each(["", "--health-cmd true ", "--unhealthy keep ", "--unhealthy keep --health-cmd true "])(
+  "a paused container with the flags '%s' stays, and is unhealthy until it resumes",
+  async (flags) => {
+    const { cluster, skep, ids, out } = await start();
+    await skep(`${create} ${flags}a`);
+    const [id = ""] = ids();
+    const host = cluster.host(Object.keys(cluster.spread("web"))[0] ?? "");
+    const { signal } = new AbortController();
+    void host.engine.pause(id, signal);
+    await cluster.advance(50_000);
+    expect(await out("service ls")).toContain("0/1");
+    host.killDaemon();
+    await cluster.advance(500);
+    host.startDaemon();
+    await cluster.advance(10_000);
+    expect(await out("service explain web")).toMatch(
+      new RegExp(`the container is paused.*docker unpause ${id.slice(0, 12)}`, "s"),
+    );
+    void host.engine.unpause(id, signal);
+    await cluster.advance(5_000);
+    expect(await out("service explain web")).toContain("1 of 1 task running. Nothing is waiting.");
+    expect(ids()).toEqual([id]);
+  },
+);
+
 test("an ordinary healthcheck also keeps its task", async () => {
   const { cluster, skep, ids, out } = await start();
   await skep(`${create} --unhealthy keep --container-label skep.sim=health=bad@20s a`);

@@ -88,6 +88,8 @@ export function keepsUnhealthy(container: ContainerSpec | undefined): boolean {
 /** The error of a task with `container.health` begins with these words. Docker's JSON has no other place for it. */
 export const healthPrefixes = { unhealthy: "unhealthy: ", unknown: "health unknown: " } as const;
 
+export const pausedError = `${healthPrefixes.unhealthy}the container is paused`;
+
 export type HealthFault = keyof typeof healthPrefixes;
 
 export function healthFaultIn(error: string | undefined): HealthFault | undefined {

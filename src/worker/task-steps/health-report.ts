@@ -2,7 +2,7 @@
 // say so, because a state never goes back.
 
 import { TaskState } from "../../gen/skep/v1/objects.js";
-import { type HealthFault, healthPrefixes, keepsUnhealthy, probeOf } from "../../model/index.js";
+import { type HealthFault, healthPrefixes, keepsUnhealthy, pausedError, probeOf } from "../../model/index.js";
 import type { LocalTask } from "../tasks/local-task.js";
 import type { MakeTaskStep } from "./task-step.js";
 
@@ -37,6 +37,7 @@ function faultOf({
   keepsUnhealthy,
 }: LocalTask): HealthFault | "same" | undefined {
   if ("kind" in observed || (observed.state.kind !== "running" && observed.state.kind !== "paused")) return "same";
+  if (observed.state.kind === "paused" && status.err === pausedError) return "same";
   const { health } = observed.state;
   if (health === "unhealthy") return keepsUnhealthy ? "unhealthy" : "same";
   if (status.container?.health === "unhealthy" && health !== "healthy") return "same";

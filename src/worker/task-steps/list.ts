@@ -11,6 +11,7 @@ import { healthReportStep } from "./health-report.js";
 import { hostPortsStep } from "./host-ports.js";
 import { localRestartStep } from "./local-restart.js";
 import { oneOffStep } from "./one-off.js";
+import { pauseReportStep } from "./pause-report.js";
 import { payloadsStep } from "./payloads.js";
 import { prePullReportStep } from "./pre-pull-report.js";
 import { probeStep } from "./probe.js";
@@ -41,6 +42,7 @@ export const taskSteps: readonly MakeTaskStep[] = [
   closedPortsStep,
   probeStep,
   routedPortsStep,
+  pauseReportStep,
   healthReportStep,
   prePullReportStep,
   failedLogsStep,

@@ -31,9 +31,14 @@ export class QuiescedVolumes {
     return this.#openings;
   }
 
+  /** Whether a backup may have kept any container of this node still since the mark. */
+  hasHeldAny(mark: number): boolean {
+    return this.#gates.size > 0 || mark !== this.#openings;
+  }
+
   /** Whether a backup may have kept the task still at any time since the mark. */
   hasHeld(taskId: string, mark: number): boolean {
-    if (this.#gates.size === 0 && mark === this.#openings) return false;
+    if (!this.hasHeldAny(mark)) return false;
     const task = [...this.tasks].find(({ id }) => id === taskId);
     return task !== undefined && ((this.#openedAt.get(task) ?? 0) > mark || this.blockerOf(task) !== undefined);
   }

@@ -665,3 +665,17 @@ test("a task that waits for its secret after a reboot does not fail when it is t
   await clock.advance(5_000);
   expect(second.statuses.get("t1")).toMatchObject({ state: SHUTDOWN, err: "" });
 });
+
+test("a long pause is no fault while a backup holds a volume", async () => {
+  const bench = await Bench.start({});
+  await bench.assign(task("t1"));
+  await bench.until(RUNNING, "t1");
+  const container = () => bench.statuses.get("t1")?.container;
+  bench.tasks.quiesced.close("data");
+  void bench.engine.pause(container()?.containerId ?? "", new AbortController().signal);
+  await bench.clock.advance(120_000);
+  expect(container()?.health).toBeUndefined();
+  bench.tasks.quiesced.open("data");
+  await bench.clock.advance(31_000);
+  expect(container()?.health).toBe("unhealthy");
+});

@@ -5,7 +5,7 @@ import { messageOf } from "../../../base/index.js";
 import type { Explanation, TaskOutput } from "../../../docker/index.js";
 import type { LogLine, LogReadOptions } from "../../../gen/skep/v1/logs.js";
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
-import { isWanted, type LogPart, shownState, stateOf, statusAtMs } from "../../../model/index.js";
+import { isWanted, type LogPart, pausedError, shownState, stateOf, statusAtMs } from "../../../model/index.js";
 import { taskSpecOf, type View } from "../../../store/index.js";
 import { bySlot, hostname, slotName } from "../names.js";
 
@@ -49,7 +49,11 @@ function tasksToSample(view: View, { ID, Failures, Update, Verdict }: Explanatio
   const exited = Verdict?.Reason === "restarting" ? tasks.filter((task) => stateOf(task) === TaskState.COMPLETE) : [];
   if (exited.length > 0) return exited.sort((a, b) => statusAtMs(b) - statusAtMs(a)).slice(0, 1);
   const starting = tasks.filter((task) => isWanted(task) && shownState(task) === TaskState.STARTING);
-  return starting.sort(bySlot).slice(0, 1);
+  // The output of a paused task explains nothing, and would hide that of a task which fails.
+  return starting
+    .filter(({ status }) => status?.err !== pausedError)
+    .sort(bySlot)
+    .slice(0, 1);
 }
 
 async function outputOf(view: View, { Name }: Explanation, task: Task, read: ReadLogs): Promise<TaskOutput> {

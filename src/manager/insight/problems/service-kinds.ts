@@ -20,6 +20,7 @@ import {
   isStaged,
   isUnhealthy,
   isWanted,
+  pausedError,
   replicasOf,
   runIn,
   stateOf,
@@ -66,7 +67,8 @@ export const serviceKinds = {
     },
   },
   "tasks-unhealthy": {
-    about: "Tasks with the label `skep.unhealthy=keep` are unhealthy. They stay, and get no traffic.",
+    about:
+      "Tasks with the label `skep.unhealthy=keep` are unhealthy, or somebody has paused the containers of tasks. They stay, and get no traffic.",
     find(facts, swarm) {
       const found = healthFinding(facts, swarm, "unhealthy");
       if (found === undefined) return undefined;
@@ -75,7 +77,7 @@ export const serviceKinds = {
         severity: severityOf(facts),
         message: `${countText(facts)} ${found.who} unhealthy, and without traffic: ${found.cause}.`,
         remedies: [
-          `'skep service logs ${name}' to find the cause`,
+          unpauseRemedy(found.first, swarm) ?? `'skep service logs ${name}' to find the cause`,
           `'skep service update --force ${name}' for new tasks`,
         ],
         sinceMs: found.sinceMs,
@@ -298,10 +300,16 @@ function healthFinding({ service, tasks }: ServiceFacts, { view }: SwarmFacts, f
   if (first === undefined) return undefined;
   const verb = others.length === 0 ? "is" : `and ${others.length} more are`;
   return {
+    first,
     who: `${slotName(view, service.name, first)} on ${hostname(view, first.nodeId)} ${verb}`,
     cause: first.status?.err.slice(healthPrefixes[fault].length),
     sinceMs: statusAtMs(first),
   };
+}
+
+function unpauseRemedy({ status, nodeId }: Task, { view }: SwarmFacts): string | undefined {
+  if (status?.err !== pausedError) return undefined;
+  return `'docker unpause ${status.container?.containerId.slice(0, 12)}' on ${hostname(view, nodeId)}`;
 }
 
 function severityOf({ running }: ServiceFacts): ProblemSeverity {

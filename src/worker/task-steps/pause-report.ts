@@ -1,0 +1,58 @@
+// Reports a task as unhealthy while somebody keeps its container paused. The engine runs no healthcheck then, so nothing
+// else would show the fault. The container stays as it is.
+
+import type { Timer } from "../../base/index.js";
+import { TaskState } from "../../gen/skep/v1/objects.js";
+import { pausedError, probeOf } from "../../model/index.js";
+import type { MakeTaskStep } from "./task-step.js";
+
+/** @limit Services: pause of a container until its task is unhealthy, from when its node sees the pause */
+const pauseGraceMs = 15_000;
+
+export const pauseReportStep: MakeTaskStep = (task, { clock, quiesced, log }) => {
+  // A probe finds a pause by itself.
+  if (probeOf(task.assignment.spec?.container)) return undefined;
+  let timer: Timer | undefined;
+  let hasLasted = false;
+
+  const lookLater = (): void => {
+    const { mark } = quiesced;
+    timer ??= clock.after(pauseGraceMs, () => {
+      timer = undefined;
+      hasLasted = !quiesced.hasHeldAny(mark);
+      task.container.invalidate();
+      task.wake.notify();
+    });
+  };
+  const forget = (): undefined => {
+    timer?.cancel();
+    timer = undefined;
+    hasLasted = false;
+  };
+  const report = (health: "unhealthy" | undefined): void => {
+    const { status } = task;
+    const container = status.container && { ...status.container, health };
+    const { state, message } = status;
+    task.report({ state, message }, { ...status, err: health ? pausedError : "", container });
+    // @log Somebody has paused the container on the engine. The task gets no traffic until `docker unpause`.
+    if (health) log.warn("container of a task is paused", { task: task.name });
+  };
+
+  return {
+    follow() {
+      const { status, isWanted, container } = task;
+      if (!isWanted || status.state !== TaskState.RUNNING) return forget();
+      const { observed } = container;
+      if ("kind" in observed) return;
+      const { state } = observed;
+      if (state.kind !== "paused") {
+        forget();
+        if (status.err === pausedError && state.kind === "running" && state.health !== "unhealthy") report(undefined);
+      } else if (status.container?.health === undefined) {
+        if (hasLasted) report("unhealthy");
+        else lookLater();
+      }
+    },
+    release: forget,
+  };
+};
