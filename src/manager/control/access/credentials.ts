@@ -10,13 +10,15 @@ import {
   type RightsChange,
   validateCredential,
 } from "../../../model/index.js";
-import { nameKey, requireWritable, type Transaction, type View } from "../../../store/index.js";
+import { nameKey, requireWritable, serviceConfinement, type Transaction, type View } from "../../../store/index.js";
 import type { PartModules } from "../write.js";
 
 /** @limit Access: credentials of a swarm, including expired ones */
 const credentialsMax = 1_000;
 /** @limit Access: different hosts in `--address` of all credentials */
 const serverNamesMax = 32;
+/** Half of a write, or several hundred services. A revocation must never fail because of its size. */
+const markedBytesMax = 512 * 1024;
 
 export interface CredentialsModules extends PartModules {
   /** Absent: this manager cannot sign. */
@@ -71,7 +73,7 @@ export class Credentials {
   async revoke(requestId: string, nameOrId: string): Promise<void> {
     await this.#modules.writes.once(requestId, (tx) => {
       const { id } = findCredential(tx, nameOrId);
-      tx.delete("credential", id);
+      removeCredential(tx, id);
       return id;
     });
   }
@@ -85,7 +87,7 @@ export class Credentials {
         "AlreadyExists",
         `credential ${before.name} already exists: revoke it, or choose another name`,
       );
-    if (before) tx.delete("credential", before.id);
+    if (before) removeCredential(tx, before.id);
     if (tx.table("credential").size >= credentialsMax)
       throw new SwarmError(
         "FailedPrecondition",
@@ -118,4 +120,18 @@ export function serverNamesIn(view: View): readonly string[] {
 
 function named(view: View, name: string): Credential | undefined {
   return [...view.table("credential").all()].find((each) => nameKey(each.name) === nameKey(name));
+}
+
+/** Deletes a credential. Its services from before 0.4 get their mark first, because the mark follows from the credential. */
+function removeCredential(tx: Transaction, id: string): void {
+  let bytes = 0;
+  for (const service of [...tx.table("service").all()].filter(({ confinement }) => !confinement)) {
+    const confinement = serviceConfinement(tx, service.id);
+    if (confinement?.credentialId !== id) continue;
+    const marked = { ...service, confinement };
+    bytes += new TextEncoder().encode(JSON.stringify(marked)).length;
+    if (bytes > markedBytesMax) break;
+    tx.put("service", marked);
+  }
+  tx.delete("credential", id);
 }

@@ -100,3 +100,14 @@ test("a change from before 0.4 is checked if its author is a deployer", async ()
   );
   expect(await checkedFor(ci?.name)).toEqual([undefined, undefined]);
 });
+
+test("a deployer's change from before 0.4 stays checked after its credential is revoked", async () => {
+  const { admin, store, writer, update, assignment } = await start();
+  await update(admin, web(volume("shop_data")));
+  const { id, revision } = findService(store, "shop_web");
+  const ci = store.table("credential").oldest();
+  await writer.update((tx) => tx.put("revision", { ...revisionOf(tx, id, revision), author: ci?.name }));
+  await admin(`DELETE /skep/v1/access/${ci?.id}`);
+  expect(store.table("credential").get(ci?.id ?? "")).toBeUndefined();
+  expect(assignment().confinement).toMatchObject({ stacks: ["shop"], volumes: ["shop_data"] });
+});
