@@ -75,7 +75,7 @@ export interface StackRollbackRequest {
   readonly To?: number;
   /** Services that stay as they are. */
   readonly Except?: readonly string[];
-  /** Also returns services to their earlier volumes, or stops tasks that no node can replace. */
+  /** Also returns services to their earlier volumes, opens protected sites, or stops tasks that no node can replace. */
   readonly Force?: boolean;
   readonly Message?: string;
 }

@@ -8,7 +8,7 @@ import { levelTooLowError, nodeLevel, onlyCopiesOn, type Transaction } from "../
 import { demotionError } from "./demotion.js";
 import { findNode } from "./find.js";
 import type { ManagerStatuses } from "./manager-statuses.js";
-import { checkProxyLabel } from "./sites.js";
+import { checkProxyLabel } from "./sites/sites.js";
 import { requireStorableNode } from "./storable.js";
 import { checkVersion } from "./version.js";
 import type { PartModules } from "./write.js";

@@ -23,7 +23,8 @@ import { specOfRun } from "./one-offs.js";
 import { checkPayloadsExist } from "./payloads/users.js";
 import { restartService } from "./restart.js";
 import { putRevision } from "./revisions.js";
-import { withCheckedEndpoint } from "./sites.js";
+import { checkGuardsKept } from "./sites/guards.js";
+import { withCheckedEndpoint } from "./sites/sites.js";
 import { type UpdateOptions, updateService } from "./update.js";
 import { removeService } from "./volumes/left-folders.js";
 import { checkMountedData, withStoredPin } from "./volumes/mounts.js";
@@ -169,13 +170,19 @@ export class Services {
   }
 }
 
-/** `running`: the spec with which the service already runs in Docker's swarm. */
+interface CreateOptions {
+  /** The spec with which the service already runs in Docker's swarm. */
+  readonly running?: ServiceSpec;
+  /** The plan of a rollback has judged the guards of the service's sites already. */
+  readonly isRollback?: boolean;
+}
+
 export function createService(
   tx: Transaction,
   id: string,
   asked: ServiceSpec,
   now: WallTime,
-  running?: ServiceSpec,
+  { running, isRollback }: CreateOptions = {},
 ): string {
   const name = asked.annotations?.name ?? "";
   checkServiceLimits(asked);
@@ -192,6 +199,7 @@ export function createService(
     withTaskSocket(tx, withNetworkIds(tx, withStoredImage(tx, withStoredPin(tx, asked)))),
     millis(now),
   );
+  if (!isRollback) checkGuardsKept(tx, id, spec);
   putRevision(tx, id, 1, spec);
   if (tx.table("leftFolders").get(name)) tx.delete("leftFolders", name);
   const row = { id, name, specVersion: tx.version + 1, revision: 1, lastRevision: 1 };

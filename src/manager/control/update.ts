@@ -7,7 +7,6 @@ import {
   autoscalingOf,
   checkServiceLimits,
   deepEqual,
-  droppedGuardFault,
   isJob,
   keepingStoredReplicas,
   newUpdateStatus,
@@ -28,7 +27,8 @@ import { checkNetworksExist, withNetworkIds } from "./networks.js";
 import { withStoredOrder } from "./payloads/order.js";
 import { checkPayloadsExist, checkRollbackPayloads } from "./payloads/users.js";
 import { previousSpecOf, putRevision } from "./revisions.js";
-import { checkEndpoint, withCheckedEndpoint } from "./sites.js";
+import { checkGuardsKept } from "./sites/guards.js";
+import { checkEndpoint, withCheckedEndpoint } from "./sites/sites.js";
 import { checkVersion } from "./version.js";
 import { checkMountedData, withStoredPin } from "./volumes/mounts.js";
 
@@ -67,8 +67,7 @@ export function updateService(
   const resolved = withNetworkIds(tx, withStoredImage(tx, withStoredOrder(asked, current), current));
   const completed = withRegistryAuth(tx, service, resolved, options);
   const spec = withCheckedEndpoint(tx, id, completed, options.nowMs, current);
-  const fault = droppedGuardFault(spec, current);
-  if (fault) throw rpcError("FailedPrecondition", fault);
+  checkGuardsKept(tx, id, spec, current);
   // Docker's `stack deploy` consists of updates, and a deploy starts a stopped stack.
   const started = withoutStop(service, current, options.nowMs);
   putSpec(tx, withJobState(tx, started, spec, options.nowMs), current, spec);

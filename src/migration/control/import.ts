@@ -48,7 +48,7 @@ export function importService(tx: Transaction, id: string, request: ImportReques
   if (!spec.annotations?.name) throw invalid("Spec.Name is required");
   const homes = homesOf(tx, request);
   const ports = assignedPorts(request);
-  createService(tx, id, spec, inputs.now, spec);
+  createService(tx, id, spec, inputs.now, { running: spec });
   checkPortConflicts(ports, portHolders(tx, id));
   const service = tx.table("service").get(id);
   invariant(service !== undefined, "a service exists after it was created", { id });

@@ -101,19 +101,11 @@ export const sitePayloads = [
   { label: httpPage, kind: "config", field: "page" },
 ] as const;
 
-/** Refuses an update that drops a password or an address list. A forgotten Compose file must not open a site. */
-export function droppedGuardFault(spec: ServiceSpec, stored: ServiceSpec): string | undefined {
-  if (spec.sites === undefined || stored.sites === undefined) return undefined;
-  const guards = [
-    { label: httpPassword, open: noPassword },
-    { label: httpAllow, open: allClients },
-  ];
-  const dropped = guards.find(({ label }) => label.of(stored)?.length && label.textIn(spec) === undefined);
-  return (
-    dropped &&
-    `the label ${dropped.label.name} is missing, but protects ${stored.annotations?.name} now: keep it, or set it to ${dropped.open} to open the site`
-  );
-}
+/** The labels that keep visitors out, each with the value that opens the site on purpose. */
+export const siteGuards = [
+  { label: httpPassword, open: noPassword },
+  { label: httpAllow, open: allClients },
+] as const;
 
 /** Refuses a routed port that is also published, because its clients would pass no proxy. */
 export function openPortFault(routes: readonly Route[] = [], tcpTargets: readonly number[] = []): string | undefined {

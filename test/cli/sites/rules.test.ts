@@ -12,12 +12,13 @@ const opened = { "skep.http.password": "none", "skep.http.allow": "all" };
 async function start() {
   const cluster = await SimCluster.start({ hosts: 2 });
   const skep = commandLineOf(cluster);
-  const deploy = (labels: object, { web = {}, files = {} } = {}) => {
+  const deploy = (labels: object, { web = {}, files = {}, name = "web", flags = "", others = {} } = {}) => {
     const services = {
-      web: { image: "a", deploy: { replicas: 2, labels: { "skep.http": "a.test:80", ...labels } }, ...web },
+      ...others,
+      [name]: { image: "a", deploy: { replicas: 2, labels: { "skep.http": "a.test:80", ...labels } }, ...web },
     };
     const compose = JSON.stringify({ services, ...("skep.http.password" in labels && payloads) });
-    return skep("stack deploy --resolve-image=never shop", {
+    return skep(`stack deploy --resolve-image=never ${flags}shop`, {
       files: { "compose.yaml": compose, users: users.ann, page: "<p>Soon", ...files },
     });
   };
@@ -61,6 +62,44 @@ test.each([
   expect(await deploy(opened, { web: { ports: ["8080:80"] } })).toMatchObject({ exit: 0 });
   expect(await guards()).toBe("");
   expect(await deploy({})).toMatchObject({ exit: 0 });
+});
+
+test("a service with a new name does not take a route without its password", async () => {
+  const { skep, deploy } = await start();
+  const renamed = { name: "app", flags: "--prune " };
+  await deploy(guarded);
+  expect(await deploy({}, renamed)).toMatchObject({ exit: 1, err: expect.stringContaining("protects shop_web now") });
+  expect((await skep("service ls --format {{.Name}}")).out).toBe("shop_web\n");
+  expect(await deploy(guarded, renamed)).toMatchObject({ exit: 0 });
+  expect(await deploy(opened, { flags: "--prune " })).toMatchObject({ exit: 0 });
+});
+
+test.each([
+  ["web", {}, guarded, "password"],
+  ["app", {}, guarded, "password"],
+  ["web", opened, { "skep.http.allow": "10.0.0.0/8" }, "addresses"],
+])("a rollback from %s to the labels %j opens the site only with --force", async (name, old, labels, guard) => {
+  const { skep, deploy } = await start();
+  const guards = async () => (await skep("site ls --format {{.Guards}}")).out.trim();
+  await deploy(old);
+  await deploy(labels, { name, flags: "--prune " });
+  expect(await skep("stack rollback shop")).toMatchObject({
+    exit: 1,
+    err: expect.stringContaining(`--except shop_${name}, or open the site with --force`),
+  });
+  expect(await guards()).toBe(guard);
+  const { exit, out, err } = await skep("stack rollback --force shop");
+  expect([exit, out + err]).toEqual([0, expect.stringContaining("shop_web would serve its site without")]);
+  expect(await guards()).toBe("");
+});
+
+test("the rollback of a failed deploy keeps a password", async () => {
+  const { skep, deploy } = await start();
+  await deploy({});
+  const others = { bad: { image: "a", labels: { "skep.sim": "health=bad@1s" } } };
+  const { exit, out, err } = await deploy(guarded, { others, flags: "--timeout 10s --rollback-on-failure " });
+  expect([exit, out + err]).toEqual([1, expect.stringContaining("its site would lose skep.http.password")]);
+  expect((await skep("site ls --format {{.Guards}}")).out).toBe("password\n");
 });
 
 test("a rule that would not hold is refused before any change", async () => {

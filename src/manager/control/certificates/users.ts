@@ -2,7 +2,7 @@
 
 import type { PayloadKind } from "../../../model/index.js";
 import { checkOwnCertificate, type ServiceClaim, type View } from "../../../store/index.js";
-import { otherClaims } from "../sites.js";
+import { otherClaims } from "../sites/sites.js";
 
 interface Named {
   readonly kind: PayloadKind;

@@ -7,7 +7,7 @@ import { type PayloadKind, payloadKinds, payloadName, settingUsing, validatePayl
 import { mayWrite, requireWritable, type Transaction } from "../../../store/index.js";
 import { deployerOf } from "../access/confinement/guard.js";
 import { certificateUsers } from "../certificates/users.js";
-import { sitePayloadUsers } from "../sites.js";
+import { sitePayloadUsers } from "../sites/sites.js";
 import { outOfSequence } from "../version.js";
 import type { PartModules } from "../write.js";
 import { servicesKeeping, servicesNeeding, unusedAmong } from "./users.js";

@@ -6,7 +6,7 @@ import { PayloadSpec, type TemplateDriver } from "../../../gen/skep/v1/specs.js"
 import { deepEqual, type PayloadKind, payloadName, validatePayload } from "../../../model/index.js";
 import { checkAccountBinding, type Transaction, type View } from "../../../store/index.js";
 import { checkCertificateUsers } from "../certificates/users.js";
-import { checkSitePayloads, sitePayloadUsers } from "../sites.js";
+import { checkSitePayloads, sitePayloadUsers } from "../sites/sites.js";
 import { rollbackStarted } from "../update.js";
 import { checkWebhookSecrets } from "../webhooks.js";
 import type { PartModules } from "../write.js";

@@ -14,7 +14,7 @@ import type { View } from "../../../store/index.js";
 import { certificateUsers } from "../certificates/users.js";
 import { withVersion } from "../payloads/move.js";
 import { versionsOf } from "../payloads/versions.js";
-import { sitePayloadUsers } from "../sites.js";
+import { sitePayloadUsers } from "../sites/sites.js";
 
 /**
  * The spec that a rollback gives a service. Restarts, the registry's login and the secrets of others stay as they are

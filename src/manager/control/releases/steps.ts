@@ -69,7 +69,7 @@ export function applyStep(tx: Transaction, stackName: string, step: RollbackStep
   const nowMs = modules.clock.now();
   checkNetworksExist(tx, spec);
   if (service && step.action === "update") returnToSpec(tx, stack, service, spec, nowMs);
-  else createService(tx, newId(modules.random), spec, wallTime(nowMs));
+  else createService(tx, newId(modules.random), spec, wallTime(nowMs), { isRollback: true });
   // A rollback starts nothing, so a user can stop a harmful release and go back before the next start.
   const [row] = tx.table("service").by("name", nameKey(step.name));
   const staysStopped = service ? isStopped(service) : stack.isStopped;

@@ -5,7 +5,7 @@ import type { ServiceSpec } from "../../../../gen/skep/v1/specs.js";
 import { requestedSocket } from "../../../../model/index.js";
 import type { View } from "../../../../store/index.js";
 import { findNetwork } from "../../find.js";
-import { withAskedSites } from "../../sites.js";
+import { withAskedSites } from "../../sites/sites.js";
 
 /** Adds what the rules read of a stored spec: the sites, the task's socket, and the ids of the networks that exist. */
 export function asStored(view: View, asked: ServiceSpec, stored: ServiceSpec | undefined): ServiceSpec {

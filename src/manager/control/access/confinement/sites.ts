@@ -4,7 +4,7 @@
 import type { ServiceSpec } from "../../../../gen/skep/v1/specs.js";
 import { type Need, namesOverlap, needIf, routeKey, siteClaimsOf, stackOf } from "../../../../model/index.js";
 import type { View } from "../../../../store/index.js";
-import { otherClaims } from "../../sites.js";
+import { otherClaims } from "../../sites/sites.js";
 import { ownerText } from "./reach.js";
 
 export function sharedSiteNeeds(view: View, spec: ServiceSpec): readonly Need[] {

@@ -1,14 +1,14 @@
 // The rules for sites: a route belongs to one stack, and the proxy has the ports 80 and 443 to itself.
 
-import { rpcError, SwarmError } from "../../base/index.js";
-import { type Service, UpdateState } from "../../gen/skep/v1/objects.js";
+import { rpcError, SwarmError } from "../../../base/index.js";
+import { type Service, UpdateState } from "../../../gen/skep/v1/objects.js";
 import {
   type CheckedSites,
   type NodeSpec,
   PortProtocol,
   PublishMode,
   type ServiceSpec,
-} from "../../gen/skep/v1/specs.js";
+} from "../../../gen/skep/v1/specs.js";
 import {
   claimsCollide,
   deepEqual,
@@ -33,7 +33,7 @@ import {
   stackOf,
   validateLabels,
   withoutUnsetMarks,
-} from "../../model/index.js";
+} from "../../../model/index.js";
 import {
   checkOwnCertificate,
   claimsOfRevision,
@@ -46,9 +46,9 @@ import {
   specOf,
   taskSpecOf,
   type View,
-} from "../../store/index.js";
-import { checkPorts } from "./ingress.js";
-import { versionsOf } from "./payloads/versions.js";
+} from "../../../store/index.js";
+import { checkPorts } from "../ingress.js";
+import { versionsOf } from "../payloads/versions.js";
 
 /**
  * The spec with the field that gives its labels effect, after the checks of its ports and sites. A label from an earlier

@@ -1,0 +1,32 @@
+// Keeps a site from losing its password or its address list by accident. Pure.
+
+import { rpcError } from "../../../base/index.js";
+import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import { claimsCollide, siteClaimsOf, siteGuards } from "../../../model/index.js";
+import { specOf, type View } from "../../../store/index.js";
+import { otherClaims } from "./sites.js";
+
+/** Refuses a spec that only leaves a guard out. A forgotten Compose file must not open a site. */
+export function checkGuardsKept(view: View, serviceId: string, spec: ServiceSpec, stored?: ServiceSpec): void {
+  const lost = lostGuards(view, serviceId, spec, stored).find(({ label }) => label.textIn(spec) === undefined);
+  if (lost === undefined) return;
+  throw rpcError(
+    "FailedPrecondition",
+    `the label ${lost.label.name} is missing, but protects ${lost.holder} now: keep it, or set it to ${lost.open} to open the site`,
+  );
+}
+
+/** The guards that a spec lacks, of its own service and of the services whose routes it takes, as after a new name. */
+export function lostGuards(view: View, serviceId: string, spec: ServiceSpec, stored: ServiceSpec | undefined) {
+  if (spec.sites === undefined) return [];
+  const had = stored ? siteClaimsOf(stored).filter(({ redirectTo }) => !redirectTo) : [];
+  const gained = siteClaimsOf(spec).filter((each) => !each.redirectTo && !had.some((old) => claimsCollide(each, old)));
+  const givers = (gained.length > 0 ? otherClaims(view, serviceId) : [])
+    .filter((other) => !other.redirectTo && gained.some((each) => claimsCollide(each, other)))
+    .map(({ service }) => specOf(view, service));
+  const before = stored?.sites ? [stored, ...givers] : givers;
+  return siteGuards.flatMap(({ label, open }) => {
+    const holder = before.find((each) => label.of(each)?.length);
+    return holder && !label.of(spec)?.length ? { label, open, holder: holder.annotations?.name } : [];
+  });
+}
