@@ -155,7 +155,8 @@ onRealHosts(...needs(treePrograms, "the files of volumes"), () => {
       door.folder,
       `$SKEP volume restore big --node ${leader.name} < big.tar 2>&1 || true`,
     );
-    expect(late).toContain("the disk of its volumes is full");
+    // The node watches the free space, and may end the copy just before the disk does.
+    expect(late).toMatch(/the disk of its volumes is full|the copy gave its room to the tasks/);
     expect([await volumesOn(leader), await shell(leader, volumes, "ls")]).toEqual([[], ""]);
   });
 
