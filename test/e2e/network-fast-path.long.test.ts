@@ -204,7 +204,8 @@ describe.skipIf(!hasRelease(thirdRelease))(`the fast path after a downgrade to $
     [h1, h2] = [hosts.host(1), hosts.host(2)];
     h1.daemon.program = old;
     await startSwarm(hosts);
-    await docker(h1, "network create -d overlay --attachable --subnet 10.0.1.0/24 open");
+    // Without the range, the old leader gives a node the address after a fixed one.
+    await docker(h1, "network create -d overlay --attachable --subnet 10.0.1.0/24 --ip-range 10.0.1.0/27 open");
     const run = async (host: Host, name: string, ip: string) => {
       await soon(() => docker(host, `run -d --rm --name ${name} --network open --ip ${ip} web:1`));
       return await placeOf(host, name);

@@ -45,6 +45,11 @@ export class AddressPool {
     if (address >= this.#first && address < this.#first + this.#size) this.#last = address;
   }
 
+  /** Takes an address, but the search goes on where it was. */
+  reserve(address: number): void {
+    this.#set(address, true);
+  }
+
   release(address: number): void {
     this.#set(address, false);
   }

@@ -21,7 +21,8 @@ export class AddressPools {
     const pool = new AddressPool(network);
     let latest: Address | undefined;
     for (const row of this.#view.table("address").by("network", network.id)) {
-      pool.take(addressOf(row));
+      pool.reserve(addressOf(row));
+      if (this.#isFixed(row)) continue;
       if (millis(row.meta?.createdAt) >= millis(latest?.meta?.createdAt)) latest = row;
     }
     if (latest) pool.take(addressOf(latest));
@@ -31,7 +32,9 @@ export class AddressPools {
 
   /** Notes a new row. A row that only changed still has the same address. */
   markTaken(row: Address): void {
-    this.#pools.get(row.networkId)?.take(addressOf(row));
+    const pool = this.#pools.get(row.networkId);
+    if (this.#isFixed(row)) pool?.reserve(addressOf(row));
+    else pool?.take(addressOf(row));
   }
 
   markReleased(row: Address): void {
@@ -44,6 +47,12 @@ export class AddressPools {
 
   clear(): void {
     this.#pools.clear();
+  }
+
+  /** Whether a user chose the address with `--ip`. That user probably wants the following addresses too. */
+  #isFixed({ owner }: Address): boolean {
+    const spec = owner?.$case === "attachmentId" ? this.#view.table("attachment").get(owner.value)?.spec : undefined;
+    return Boolean(spec?.ip || spec?.ip6);
   }
 }
 

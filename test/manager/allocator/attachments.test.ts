@@ -63,6 +63,12 @@ describe("R-1130 a plain container", () => {
     expect(addresses()).toEqual([]);
   });
 
+  test("leaves the addresses after its fixed address free", async () => {
+    await report("n1", { a: { ip: "10.9.0.5" } });
+    await report("n2", { b: {} });
+    expect(addresses()).toEqual(["2 n1", "3 n2/b", "4 n2", "5 n1/a"]);
+  });
+
   test("gets a fixed address as soon as its last container is gone, and keeps it", async () => {
     await report("n1", { a: { ip: "10.9.0.2" } });
     await report("n2", { a: { ip6: "fd00::2" } });
