@@ -1,7 +1,7 @@
 // Plants faults on three real hosts, and lets `skep doctor` find them from a laptop over ssh.
 
 import { writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Finding } from "../../src/cli/doctor/index.js";
 import { needs, programPath } from "../support/programs.js";
@@ -11,7 +11,7 @@ import { onRealHosts } from "./support/on-real-hosts.js";
 import { type Laptop, startSsh } from "./support/sshd.js";
 import { join as joinSwarm, setHeartbeat } from "./support/swarm.js";
 
-onRealHosts(...needs(["ssh", "sshd", "perl", "ufw", "libfaketime"], "skep doctor"), () => {
+onRealHosts(...needs(["ssh", "sshd", "perl", "ufw", "libfaketime", "restic"], "skep doctor"), () => {
   let hosts: Hosts;
   let laptop: Laptop;
   let [h1, h2, h3] = [] as unknown as [Host, Host, Host];
@@ -21,7 +21,9 @@ onRealHosts(...needs(["ssh", "sshd", "perl", "ufw", "libfaketime"], "skep doctor
   beforeAll(async () => {
     hosts = await startHosts(3);
     [h1, h2, h3] = [hosts.host(1), hosts.host(2), hosts.host(3)];
-    laptop = await startSsh(hosts);
+    // These hosts run the checkout, so no package brings restic.
+    const loginPath = `/usr/sbin:/usr/bin:/sbin:/bin:${dirname(programPath("restic"))}`;
+    laptop = await startSsh(hosts, { sshdConfig: () => `SetEnv PATH=${loginPath}` });
   });
 
   afterAll(() => hosts?.end());
