@@ -7,6 +7,7 @@ import type { Payload, Rotation } from "../../src/docker/index.js";
 import { skepProgram } from "./support/daemon.js";
 import { type DockerSwarm, startDockerSwarm } from "./support/docker-swarm.js";
 import { busybox, eventually, type Hosts, run, startHosts } from "./support/index.js";
+import { withoutSlowNotices } from "./support/notices.js";
 import { onRealHosts } from "./support/on-real-hosts.js";
 import { type Laptop, startSsh } from "./support/sshd.js";
 
@@ -21,7 +22,7 @@ let laptop: Laptop;
 let old: DockerSwarm;
 
 const migration = (line: string, env = {}) =>
-  laptop.skep(["move", ...line.split(" ")], { mayFail: true, timeoutMs, env });
+  laptop.skep(["move", ...line.split(" ")], { mayFail: true, timeoutMs, env }).then(withoutSlowNotices);
 const skep = async (line: string) => (await hosts.host(3).skep(line.split(" "), { timeoutMs })).stdout;
 const linesOf = (text: string, title: string) => text.split("\n").filter((line) => line.startsWith(title));
 

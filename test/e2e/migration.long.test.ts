@@ -8,6 +8,7 @@ import { skepProgram } from "./support/daemon.js";
 import { CountingWriter, postgres } from "./support/databases.js";
 import { type DockerSwarm, startDockerSwarm } from "./support/docker-swarm.js";
 import { busybox, eventually, type Host, type Hosts, startHosts } from "./support/index.js";
+import { withoutSlowNotices } from "./support/notices.js";
 import { onRealHosts } from "./support/on-real-hosts.js";
 import { startRequests } from "./support/requests.js";
 import { type Laptop, startSsh } from "./support/sshd.js";
@@ -335,7 +336,8 @@ onRealHosts("a Docker swarm on a single host", { timeout: 2 * withinMs }, () => 
     const picky = untilStopped("[ -e /data/id ] || echo $NODE > /data/id; grep -q $NODE /data/id || exit 3");
     await create("picky", "--env", "NODE={{.Node.ID}}", busybox.name, ...picky);
     await swarm.converged();
-    const migration = (...args: string[]) => host.skep(["move", ...args], { timeoutMs: withinMs, mayFail: true });
+    const migration = (...args: string[]) =>
+      host.skep(["move", ...args], { timeoutMs: withinMs, mayFail: true }).then(withoutSlowNotices);
     expect(await migration("start", "--yes", "notes")).toMatchObject({ code: 0, stderr: "" });
     const failed = await migration("start", "--yes", "--timeout", "15s", "picky");
     console.info(failed.stdout, failed.stderr);
