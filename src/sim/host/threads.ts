@@ -6,6 +6,9 @@ import { isMainThread, parentPort, Worker } from "node:worker_threads";
 /** Most objects of a simulation die young. */
 const resourceLimits = { maxYoungGenerationSizeMb: 192 };
 
+/** A task takes seconds. One that takes this long loops without letting virtual time pass. */
+const taskMaxMs = 10 * 60_000;
+
 /** Whether this is the main thread. */
 export { isMainThread };
 
@@ -34,7 +37,7 @@ export async function inThreads<Task, Result>(
     try {
       for (let next = tasks.next(); next.done !== true; next = tasks.next()) {
         thread.postMessage(next.value);
-        const [result] = await once(thread, "message");
+        const [result] = await resultOf(thread, next.value);
         await onResult(result as Result);
       }
     } finally {
@@ -42,4 +45,11 @@ export async function inThreads<Task, Result>(
     }
   };
   await Promise.all(Array.from({ length: count }, one));
+}
+
+function resultOf(thread: Worker, task: unknown): Promise<readonly unknown[]> {
+  const signal = AbortSignal.timeout(taskMaxMs);
+  return once(thread, "message", { signal }).catch((error: unknown) => {
+    throw signal.aborted ? new Error(`this task does not end: ${JSON.stringify(task)}`) : error;
+  });
 }
