@@ -1,7 +1,7 @@
 // A store with nodes, services that have data, and a running scheduler.
 
 import { afterEach } from "vitest";
-import { silentLog, silentMetrics, wallTime } from "../../src/base/index.js";
+import { silentLog, silentMetrics, sleep, wallTime } from "../../src/base/index.js";
 import { VolumeCopy } from "../../src/gen/skep/v1/copies.js";
 import { Node, type Service, type Task, TaskState, type TaskStatus } from "../../src/gen/skep/v1/objects.js";
 import { type DeepPartial, Mount, MountType, NodeAvailability, ServiceSpec } from "../../src/gen/skep/v1/specs.js";
@@ -50,6 +50,8 @@ export async function homesWorld({ level = 3 } = {}) {
   const copies = new Map<string, VolumeCopy>();
   /** The nodes that never answer. */
   const mute = new Set<string>();
+  /** The nodes that have lost their session. A question fails after a millisecond. */
+  const away = new Set<string>();
   /** A node that is named here looks at once, but answers only when the promise resolves. */
   const late = new Map<string, Promise<unknown>>();
   const questions: CopiesQuery[] = [];
@@ -58,6 +60,8 @@ export async function homesWorld({ level = 3 } = {}) {
     const { nodeIds: [id = ""] = [], names = [] } = query;
     const node = m.store.table("node").get(id) as Node;
     if ((node.description?.level ?? 0) < 3) return [{ node, unanswered: { kind: "old", message: "" } as const }];
+    if (away.has(id))
+      return sleep(m.clock, 1).then(() => [{ node, unanswered: { kind: "away", message: "" } as const }]);
     if (mute.has(id)) await new Promise(() => undefined);
     const found = names.flatMap((name) => copies.get(`${id} ${name}`) ?? []);
     await late.get(id);
@@ -86,6 +90,7 @@ export async function homesWorld({ level = 3 } = {}) {
     counted,
     copies,
     mute,
+    away,
     late,
     questions,
     /** Gives the node a copy that was last written at this second; 0: an empty copy. */

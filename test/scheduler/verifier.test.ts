@@ -89,6 +89,18 @@ describe("a task whose home is asked", () => {
     expect(w.where("db2")).toBe("n1");
   });
 
+  test("does not ask the absent node of an older copy again and again", async () => {
+    const w = await placed();
+    await w.setState("db1", "RUNNING", undefined, { container });
+    await w.end("db1");
+    w.mute.add("n1");
+    w.away.add("n2");
+    await w.write((tx) => tx.put("volume", { ...w.row(), stale: ["n2"] }));
+    await w.add("db2");
+    await w.clock.advance(1_000);
+    expect(w.questions.filter(({ nodeIds }) => nodeIds?.includes("n2"))).toHaveLength(1);
+  });
+
   test("still says that its data is missing while the home is silent", async () => {
     const w = await placed();
     await w.setState("db1", "RUNNING", undefined, { container });

@@ -93,7 +93,8 @@ export class Verifier {
     if (confirmed?.row === row && this.#modules.clock.monotonic() - confirmed.atMs < freshMs)
       // The node does not check a row that allows an empty start. So its silence is not enough.
       return confirmed.isAnswered || !this.#used.has(row.id);
-    this.#due.add(row.id);
+    // A further question would only go to the older copies, and each of their answers would lead back here.
+    if (!this.#open.has(`${row.home} ${row.id}`)) this.#due.add(row.id);
     return false;
   }
 
